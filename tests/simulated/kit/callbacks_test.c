@@ -148,6 +148,22 @@ static enum callback_rule observe(mesh_node *node, const char *id, mesh_test_cli
     return attempt.rc != MESH_OK ? REFUSE : attempt.has_effect ? ALLOW : IGNORE;
 }
 
+static int begin(void **state)
+{
+    (void)state;
+    snapshot_fails = false;
+    logged_clear();
+    mesh_test_begin(0);
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void)state;
+    mesh_test_end();
+    return 0;
+}
+
 static void the_manual_has_the_table(void **state)
 {
     static char page[16384];
@@ -200,22 +216,6 @@ static void clients_do_not_hear_a_state_that_the_store_has_refused(void **state)
     (void)state;
     (void)join(rival, "a");
     assert_int_equal(observe(node, "a", client, &situations[IN_TERMINATE], OPERATION_SEND_EVENT), IGNORE);
-}
-
-static int begin(void **state)
-{
-    (void)state;
-    snapshot_fails = false;
-    logged_clear();
-    mesh_test_begin(0);
-    return 0;
-}
-
-static int end(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)

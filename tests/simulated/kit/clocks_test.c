@@ -268,6 +268,28 @@ static void an_ancestor_does_not_replace_its_descendant(void **state)
     }
 }
 
+/* The store reports a failure for a save that has taken effect. Then the state returns to the one that was loaded. */
+static void a_save_with_an_unknown_outcome_is_overwritten(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof own_stores / sizeof *own_stores; i++) {
+        begin(&own_stores[i]);
+        mesh_node *node = start("a@test", 0);
+        assert_int_equal(ask(node, 0, "5"), 5);
+        stop(node);
+        node = start("a@test", 0);
+        assert_int_equal(ask(node, 0, "1"), 6);
+        save_outcome = MESH_ETIMEOUT;
+        assert_int_equal(ask(node, 0, ":save"), 6);
+        mesh_test_settle();
+        save_outcome = MESH_OK;
+        assert_int_equal(ask(node, 0, "-1"), 5);
+        stop(node);
+        assert_int_equal(shelves[0].sum, 5);
+        mesh_test_end();
+    }
+}
+
 static void the_later_change_wins_whichever_clock_is_wrong(void **state)
 {
     (void)state;
@@ -443,28 +465,6 @@ static void a_process_raises_its_token_for_its_successors_too(void **state)
     stop(a);
     assert_true(ask(b, 0, ":epoch") > fence + 1);
     mesh_test_end();
-}
-
-/* The store reports a failure for a save that has taken effect. Then the state returns to the one that was loaded. */
-static void a_save_with_an_unknown_outcome_is_overwritten(void **state)
-{
-    (void)state;
-    for (size_t i = 0; i < sizeof own_stores / sizeof *own_stores; i++) {
-        begin(&own_stores[i]);
-        mesh_node *node = start("a@test", 0);
-        assert_int_equal(ask(node, 0, "5"), 5);
-        stop(node);
-        node = start("a@test", 0);
-        assert_int_equal(ask(node, 0, "1"), 6);
-        save_outcome = MESH_ETIMEOUT;
-        assert_int_equal(ask(node, 0, ":save"), 6);
-        mesh_test_settle();
-        save_outcome = MESH_OK;
-        assert_int_equal(ask(node, 0, "-1"), 5);
-        stop(node);
-        assert_int_equal(shelves[0].sum, 5);
-        mesh_test_end();
-    }
 }
 
 int main(void)

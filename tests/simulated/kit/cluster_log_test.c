@@ -324,6 +324,16 @@ static void an_unconfirmed_quarantine_is_logged(void **state)
     assert_logged("WARN quarantine is not yet confirmed by all peers and the store waited_ms=500");
 }
 
+static void a_dropped_cast_is_logged(void **state)
+{
+    (void)state;
+    join_three();
+    const mesh_request to = {.capability = "test", .module = "Nobody", .id = mesh_str(id_on(b))};
+    assert_int_equal(mesh_cast(a, &to), MESH_OK);
+    mesh_test_settle();
+    assert_logged("WARN cast dropped capability=test module=Nobody error=MESH_ENOMODULE");
+}
+
 static void an_incomplete_handover_is_logged(void **state)
 {
     (void)state;
@@ -450,16 +460,6 @@ static void a_peer_that_cannot_prove_its_store_is_logged(void **state)
              store_identity(store_of(&stores[0])));
     assert_false(meet(&stores[0], "[1]", entries));
     assert_logged("WARN peer's store is unproven; accepted by its identity peer=old@test capability=test *");
-}
-
-static void a_dropped_cast_is_logged(void **state)
-{
-    (void)state;
-    join_three();
-    const mesh_request to = {.capability = "test", .module = "Nobody", .id = mesh_str(id_on(b))};
-    assert_int_equal(mesh_cast(a, &to), MESH_OK);
-    mesh_test_settle();
-    assert_logged("WARN cast dropped capability=test module=Nobody error=MESH_ENOMODULE");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

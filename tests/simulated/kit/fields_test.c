@@ -272,6 +272,45 @@ static void a_refused_state_stays_intact(void **state)
     expect(node, "u", ":visit", "2");
 }
 
+static void an_invalid_member_is_never_saved(void **state)
+{
+    mesh_node *node = start("a@h", first_fields);
+    (void)state;
+    expect(node, "u", ":visit", "1");
+    if (durable) {
+        expect_failure(node, "u", ":nan", MESH_ECRASHED,
+                       "{:snapshot, {:MESH_EINVAL, \"field scores[0]: the number is NaN or infinite\"}}");
+        expect_failure(node, "u", "{:count, 99}", MESH_ECRASHED,
+                       "{:snapshot, {:MESH_EINVAL, \"field scores: the count is 99, and the capacity 2\"}}");
+    } else {
+        expect(node, "u", "{:count, 99}", "0");
+        assert_int_equal(mesh_passivate(node, "c", 0, NULL), MESH_OK);
+        assert_logged("ERROR state has an invalid field *field scores: the count is 99*");
+        expect(node, "u", "{:count, 0}", "0");
+    }
+    expect(node, "u", ":visit", "2");
+}
+
+static int fail_to_load(void *context, const mesh_store_key *key, mesh_buf *out)
+{
+    (void)context, (void)key, (void)out;
+    return MESH_ESYSTEM;
+}
+
+static int fail_to_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
+{
+    (void)context, (void)key, (void)epoch, (void)snapshot;
+    return MESH_ESYSTEM;
+}
+
+static void a_failed_load_is_named(void **state)
+{
+    static mesh_store broken = {.size = sizeof broken, .save = fail_to_save, .load = fail_to_load};
+    (void)state;
+    store = &broken;
+    expect_failure(start("a@h", first_fields), "u", ":visit", MESH_EINIT, "{:load, :MESH_ESYSTEM}");
+}
+
 static void a_retyped_number_is_never_rounded(void **state)
 {
     static const mesh_field before[] = {MESH_FIELD(struct user, serial), MESH_FIELD(struct user, wide), {0}};
@@ -356,45 +395,6 @@ static void a_conversion_may_normalise_and_refuse(void **state)
     expect_failure(node, "v", ":serial", MESH_EINIT,
                    "{:restore, {:MESH_ENOMATCH, \"field serial: the conversion refused -1\"}}");
     assert_int_equal(logged_count("WARN value would change *"), 0);
-}
-
-static int fail_to_load(void *context, const mesh_store_key *key, mesh_buf *out)
-{
-    (void)context, (void)key, (void)out;
-    return MESH_ESYSTEM;
-}
-
-static int fail_to_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
-{
-    (void)context, (void)key, (void)epoch, (void)snapshot;
-    return MESH_ESYSTEM;
-}
-
-static void a_failed_load_is_named(void **state)
-{
-    static mesh_store broken = {.size = sizeof broken, .save = fail_to_save, .load = fail_to_load};
-    (void)state;
-    store = &broken;
-    expect_failure(start("a@h", first_fields), "u", ":visit", MESH_EINIT, "{:load, :MESH_ESYSTEM}");
-}
-
-static void an_invalid_member_is_never_saved(void **state)
-{
-    mesh_node *node = start("a@h", first_fields);
-    (void)state;
-    expect(node, "u", ":visit", "1");
-    if (durable) {
-        expect_failure(node, "u", ":nan", MESH_ECRASHED,
-                       "{:snapshot, {:MESH_EINVAL, \"field scores[0]: the number is NaN or infinite\"}}");
-        expect_failure(node, "u", "{:count, 99}", MESH_ECRASHED,
-                       "{:snapshot, {:MESH_EINVAL, \"field scores: the count is 99, and the capacity 2\"}}");
-    } else {
-        expect(node, "u", "{:count, 99}", "0");
-        assert_int_equal(mesh_passivate(node, "c", 0, NULL), MESH_OK);
-        assert_logged("ERROR state has an invalid field *field scores: the count is 99*");
-        expect(node, "u", "{:count, 0}", "0");
-    }
-    expect(node, "u", ":visit", "2");
 }
 
 static void a_table_holds_structs(void **state)

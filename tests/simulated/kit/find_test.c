@@ -328,69 +328,6 @@ static void tag_many(mesh_node *node, int count, const char *before, int64_t fir
     }
 }
 
-static void extreme_values_compare_exactly(void **state)
-{
-    mesh_node *node = start("a@test", &store, false);
-    (void)state;
-    tag_four(node, "{-1.0e308, :day}", "-0.0", "{5.0e-324, :nanosecond}", "18446744073709551615");
-    assert_string_equal(find(node, QUERY(.limit = 1)), "a|b|c|d|");
-    assert_string_equal(find(node, QUERY(.equal = key_of("{0, :hour}"))), "b|");
-    assert_string_equal(find(node, QUERY(.from = key_of("-1.0e308"), .to = key_of("5.0e-324"))), "bc|");
-    assert_string_equal(find(node, QUERY(.to = key_of("{1.0e308, :day}"))), "abcd|");
-    assert_string_equal(find(node, QUERY(.from = key_of("{-1.7e308, :day}"))), "abcd|");
-    assert_string_equal(find(node, QUERY(.from = key_of("18446744073709551616.0"))), "");
-    tag_four(node, "{2, {1, 3}}", "{3, {1, 3}}", "{1, {3, 2}}", "{1, {604800, 1}}");
-    assert_string_equal(find(node, QUERY(.from = key_of("{1, :second}"), .to = key_of("{7, :day}"))), "bc|");
-    assert_int_equal(warnings, 0);
-}
-
-static void values_that_resemble_times_keep_byte_order(void **state)
-{
-    mesh_node *node = start("a@test", &store, false);
-    (void)state;
-    tag_four(node, "{1, :first}", "{1, :second}", "{2, :first}", "{2, :second}");
-    assert_string_equal(find(node, QUERY(.limit = 1)), "a|b|c|d|");
-    assert_string_equal(find(node, QUERY(.from = key_of("{1, :second}"))), "bcd|");
-    tag_four(node, "{1, {1, 2}}", "{1, {2, 4}}", "{1, {9, 1}}", "{2, {1, 7}}");
-    assert_string_equal(find(node, QUERY(.from = key_of("{1, {2, 4}}"), .limit = 2)), "bc|d|");
-    tag_four(node, "<<2, 127>>", "<<2, 128>>", "<<2, 129>>", "<<3, 0>>"); /* the second is the key of 0 */
-    assert_string_equal(find(node, QUERY(.from = key_of("<<2, 128>>"), .limit = 1)), "b|c|d|");
-}
-
-static void another_kind_of_value_is_reported_once(void **state)
-{
-    mesh_node *node = start("a@test", &store, false);
-    (void)state;
-    tag_four(node, "5", "7.5", ":off", "\"off\"");
-    assert_string_equal(find(node, QUERY(.equal = key_of(":off"))), "c|");
-    assert_int_equal(warnings, 1);
-    assert_string_equal(find(node, QUERY(.from = key_of("6"), .limit = 1)), "b|c|d|");
-    assert_int_equal(warnings, 1);
-}
-
-static void expect_round_trips(mesh_node *node, const mesh_query *query, const char *ids, uint32_t count)
-{
-    const uint32_t before = fake.reads;
-    assert_string_equal(find(node, query), ids);
-    assert_int_equal(fake.reads - before, count);
-}
-
-static void queries_take_few_round_trips(void **state)
-{
-    mesh_node *node = start("a@test", &store, false);
-    (void)state;
-    tag_many(node, 300, "", 0, "");
-    expect_round_trips(node, QUERY(.to = key_of("2")), "01|", 1);
-    expect_round_trips(node, QUERY(.to = key_of("1.5")), "01|", 2);
-    tag_many(node, 300, "{", 1800000000, ", :second}");
-    expect_round_trips(node, QUERY(.to = key_of("{1800000002, :second}")), "01|", 3);
-    tag_many(node, 300, "{", 1800000000000000000, ", :nanosecond}");
-    expect_round_trips(node, QUERY(.to = key_of("{1800000000000000002, :nanosecond}")), "01|", 1);
-    tag_many(node, 300, "{", 0, ", :second}");
-    tag(node, "hidden", "{150, :minute}");
-    expect_round_trips(node, QUERY(.from = key_of("{1, :hour}")), "hidden|", 5);
-}
-
 /* ---- Handlers ---- */
 
 static void a_query_does_not_end_a_durable_step(void **state)
@@ -595,6 +532,69 @@ static void activation_saves_the_tags_of_restore(void **state)
     assert_string_equal(activate(node, "Device", "a"), "{:ok, %{node: \"a@test\", runs: false}}");
     mesh_test_crash(node);
     assert_string_equal(find(start("a@test", &store, false), QUERY(.limit = 0)), "ab|");
+}
+
+static void extreme_values_compare_exactly(void **state)
+{
+    mesh_node *node = start("a@test", &store, false);
+    (void)state;
+    tag_four(node, "{-1.0e308, :day}", "-0.0", "{5.0e-324, :nanosecond}", "18446744073709551615");
+    assert_string_equal(find(node, QUERY(.limit = 1)), "a|b|c|d|");
+    assert_string_equal(find(node, QUERY(.equal = key_of("{0, :hour}"))), "b|");
+    assert_string_equal(find(node, QUERY(.from = key_of("-1.0e308"), .to = key_of("5.0e-324"))), "bc|");
+    assert_string_equal(find(node, QUERY(.to = key_of("{1.0e308, :day}"))), "abcd|");
+    assert_string_equal(find(node, QUERY(.from = key_of("{-1.7e308, :day}"))), "abcd|");
+    assert_string_equal(find(node, QUERY(.from = key_of("18446744073709551616.0"))), "");
+    tag_four(node, "{2, {1, 3}}", "{3, {1, 3}}", "{1, {3, 2}}", "{1, {604800, 1}}");
+    assert_string_equal(find(node, QUERY(.from = key_of("{1, :second}"), .to = key_of("{7, :day}"))), "bc|");
+    assert_int_equal(warnings, 0);
+}
+
+static void values_that_resemble_times_keep_byte_order(void **state)
+{
+    mesh_node *node = start("a@test", &store, false);
+    (void)state;
+    tag_four(node, "{1, :first}", "{1, :second}", "{2, :first}", "{2, :second}");
+    assert_string_equal(find(node, QUERY(.limit = 1)), "a|b|c|d|");
+    assert_string_equal(find(node, QUERY(.from = key_of("{1, :second}"))), "bcd|");
+    tag_four(node, "{1, {1, 2}}", "{1, {2, 4}}", "{1, {9, 1}}", "{2, {1, 7}}");
+    assert_string_equal(find(node, QUERY(.from = key_of("{1, {2, 4}}"), .limit = 2)), "bc|d|");
+    tag_four(node, "<<2, 127>>", "<<2, 128>>", "<<2, 129>>", "<<3, 0>>"); /* the second is the key of 0 */
+    assert_string_equal(find(node, QUERY(.from = key_of("<<2, 128>>"), .limit = 1)), "b|c|d|");
+}
+
+static void another_kind_of_value_is_reported_once(void **state)
+{
+    mesh_node *node = start("a@test", &store, false);
+    (void)state;
+    tag_four(node, "5", "7.5", ":off", "\"off\"");
+    assert_string_equal(find(node, QUERY(.equal = key_of(":off"))), "c|");
+    assert_int_equal(warnings, 1);
+    assert_string_equal(find(node, QUERY(.from = key_of("6"), .limit = 1)), "b|c|d|");
+    assert_int_equal(warnings, 1);
+}
+
+static void expect_round_trips(mesh_node *node, const mesh_query *query, const char *ids, uint32_t count)
+{
+    const uint32_t before = fake.reads;
+    assert_string_equal(find(node, query), ids);
+    assert_int_equal(fake.reads - before, count);
+}
+
+static void queries_take_few_round_trips(void **state)
+{
+    mesh_node *node = start("a@test", &store, false);
+    (void)state;
+    tag_many(node, 300, "", 0, "");
+    expect_round_trips(node, QUERY(.to = key_of("2")), "01|", 1);
+    expect_round_trips(node, QUERY(.to = key_of("1.5")), "01|", 2);
+    tag_many(node, 300, "{", 1800000000, ", :second}");
+    expect_round_trips(node, QUERY(.to = key_of("{1800000002, :second}")), "01|", 3);
+    tag_many(node, 300, "{", 1800000000000000000, ", :nanosecond}");
+    expect_round_trips(node, QUERY(.to = key_of("{1800000000000000002, :nanosecond}")), "01|", 1);
+    tag_many(node, 300, "{", 0, ", :second}");
+    tag(node, "hidden", "{150, :minute}");
+    expect_round_trips(node, QUERY(.from = key_of("{1, :hour}")), "hidden|", 5);
 }
 
 static void activation_repairs_a_tag_with_too_many_forms(void **state)

@@ -299,6 +299,20 @@ static void a_move_gives_up_a_reply_that_never_comes(void **state)
     assert_string_equal(call("0"), "1");
 }
 
+static void a_drain_that_times_out_names_the_busy_process(void **state)
+{
+    char text[512];
+    mesh_buf value;
+    (void)state;
+    mesh_buf_init(&value);
+    cast(run.b, "{:block, 12000}");
+    assert_int_equal(admin_drain(&(struct functions){.node = run.a}, mesh_constant("[500]"), &value), SPAWN_RETURN);
+    assert_non_null(strstr(mesh_inspect_text(mesh_buf_term(&value), text, sizeof text), "for rooms Room \\\"r\\\""));
+    mesh_buf_fini(&value);
+    (void)stop_within(3 * DRAIN_MS);
+    assert_logged("WARN stopping before handover is complete * busy=\"rooms Room ?\"r?\"\" awaits=\"states\" count=1");
+}
+
 static void a_drain_interrupts_a_handler_that_never_ends(void **state)
 {
     (void)state;
@@ -431,14 +445,6 @@ static void a_stop_hands_over_a_process_that_awaits_a_task(void **state)
     assert_int_equal(run.outcomes[ANSWERED], 1);
 }
 
-static void a_stop_hands_over_the_caller_of_an_interrupted_step(void **state)
-{
-    (void)state;
-    cast(run.b, ":relay");
-    assert_int_equal(stop_within(DRAIN_MS), run.module.durable);
-    assert_string_equal(call("0"), "1");
-}
-
 static void a_stop_hands_over_a_process_that_is_starting(void **state)
 {
     (void)state;
@@ -448,6 +454,14 @@ static void a_stop_hands_over_a_process_that_is_starting(void **state)
     assert_int_equal(stop_within(DRAIN_MS), 0);
     assert_string_equal(call("0"), "2");
     assert_int_equal(run.outcomes[ANSWERED], 1);
+}
+
+static void a_stop_hands_over_the_caller_of_an_interrupted_step(void **state)
+{
+    (void)state;
+    cast(run.b, ":relay");
+    assert_int_equal(stop_within(DRAIN_MS), run.module.durable);
+    assert_string_equal(call("0"), "1");
 }
 
 static void a_stop_passes_a_long_mailbox_on(void **state)
@@ -485,20 +499,6 @@ static void a_stop_reports_a_process_that_ends_too_late(void **state)
     (void)state;
     cast(run.b, "{:block, 12000}");
     assert_one_loss(stop_within(3 * DRAIN_MS));
-}
-
-static void a_drain_that_times_out_names_the_busy_process(void **state)
-{
-    char text[512];
-    mesh_buf value;
-    (void)state;
-    mesh_buf_init(&value);
-    cast(run.b, "{:block, 12000}");
-    assert_int_equal(admin_drain(&(struct functions){.node = run.a}, mesh_constant("[500]"), &value), SPAWN_RETURN);
-    assert_non_null(strstr(mesh_inspect_text(mesh_buf_term(&value), text, sizeof text), "for rooms Room \\\"r\\\""));
-    mesh_buf_fini(&value);
-    (void)stop_within(3 * DRAIN_MS);
-    assert_logged("WARN stopping before handover is complete * busy=\"rooms Room ?\"r?\"\" awaits=\"states\" count=1");
 }
 
 static void a_stop_reports_a_process_that_is_stuck(void **state)

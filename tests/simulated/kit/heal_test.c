@@ -176,26 +176,54 @@ static void a_read_is_not_a_change(void **state)
     }
 }
 
-/* … nor at one from before the cut. Its state and the later one have nothing in common, and the log says so. */
-static void an_old_state_does_not_replace_a_later_one(void **state)
+/* Two nodes that share a third are not apart: it forwards their calls, without retries, and no state forks. */
+static void a_third_node_bridges_a_cut(void **state)
 {
     (void)state;
     begin(&counter);
+    mesh_node *const all[] = {nodes[0], nodes[1], start("c@test", &counter)};
+    mesh_test_advance(MOVED_MS);
     for (int id = 0; id < IDS; id++)
-        assert_int_equal(add(nodes[0], id, 100), 100);
+        assert_int_equal(add(all[2], id, 1), 1);
     cut();
-    for (int id = 0; id < IDS; id++) { /* each has one from before the cut, and one that knows nothing of it */
-        assert_int_equal(add(nodes[0], id, 0) + add(nodes[1], id, 0), 100);
-        mesh_node *fresh = add(nodes[0], id, 0) == 0 ? nodes[0] : nodes[1];
-        assert_int_equal(add(fresh, id, 5), 5);
-    }
-    mesh_test_advance(1000);
-    for (int id = 0; id < IDS; id++)
-        assert_int_equal(add(nodes[0], id, 0) + add(nodes[1], id, 0), 105);
+    const uint64_t began_ms = mesh_test_now_ms();
+    for (int from = 0; from < 3; from++)
+        for (int id = 0; id < IDS; id++)
+            assert_int_equal(add(all[from], id, 1), 2 + from);
+    assert_int_equal(mesh_test_now_ms(), began_ms);
     heal();
     for (int id = 0; id < IDS; id++)
-        assert_int_equal(add(nodes[id % 2], id, 1), 6);
-    assert_in_range(logged, 1, IDS);
+        assert_int_equal(add(all[id % 3], id, 1), 5);
+    assert_int_equal(logged, 0);
+    mesh_test_end();
+}
+
+/* The client counts as an older cluster, which outdates the states, but does not make their processes idle. */
+static void an_older_client_ends_no_active_process(void **state)
+{
+    enum { IDLE_MS = 60000, LONGER_MS = 2 * IDLE_MS };
+    mesh_module module = counter;
+    (void)state;
+    module.snapshot = NULL;
+    module.restore = NULL;
+    module.idle_timeout_ms = IDLE_MS;
+    mesh_test_begin(0);
+    mesh_node *client = join("client@test", &module);
+    mesh_test_advance(LONGER_MS);
+    mesh_node *server;
+    assert_int_equal(
+        mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .name = "a@test"}, &server), MESH_OK);
+    assert_true(wires_join(world_wires(world_here(__func__)), server));
+    mesh_test_cut(client, server);
+    assert_int_equal(mesh_register_module(server, &module), MESH_OK);
+    serve(server, 8);
+    mesh_test_advance(CUT_MS);
+    for (int id = 0; id < 2; id++)
+        assert_int_equal(add(server, id, 1), 1);
+    heal();
+    assert_int_equal(add(server, 0, 1), 2);
+    mesh_test_advance(LONGER_MS);
+    assert_int_equal(add(server, 1, 1), 1);
     mesh_test_end();
 }
 
@@ -219,6 +247,29 @@ static void the_later_of_two_passivated_states_wins(void **state)
             assert_int_equal(add(nodes[id % 2], id, 1), 8);
         mesh_test_end();
     }
+}
+
+/* … nor at one from before the cut. Its state and the later one have nothing in common, and the log says so. */
+static void an_old_state_does_not_replace_a_later_one(void **state)
+{
+    (void)state;
+    begin(&counter);
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(nodes[0], id, 100), 100);
+    cut();
+    for (int id = 0; id < IDS; id++) { /* each has one from before the cut, and one that knows nothing of it */
+        assert_int_equal(add(nodes[0], id, 0) + add(nodes[1], id, 0), 100);
+        mesh_node *fresh = add(nodes[0], id, 0) == 0 ? nodes[0] : nodes[1];
+        assert_int_equal(add(fresh, id, 5), 5);
+    }
+    mesh_test_advance(1000);
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(nodes[0], id, 0) + add(nodes[1], id, 0), 105);
+    heal();
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(nodes[id % 2], id, 1), 6);
+    assert_in_range(logged, 1, IDS);
+    mesh_test_end();
 }
 
 /* Links are slow: what is called while the other state is on its way waits for it, also where a process lives. */
@@ -523,17 +574,6 @@ static void change_on_both_sides(const mesh_store *shared, int later, int sleepi
 static const mesh_store now = {.size = sizeof now, .save = shelf_save, .load = shelf_load, .epoch_of = shelf_epoch_of};
 static const mesh_store first = {.size = offsetof(mesh_store, forget), .save = shelf_save, .load = shelf_load};
 
-static void the_later_change_wins_in_a_store(void **state)
-{
-    (void)state;
-    for (int later = 0; later < 2; later++)
-        for (int sleeping = rounds_of(later, 0); sleeping < 4; sleeping += rounds_of(2, 1)) {
-            change_on_both_sides(&now, later, sleeping, false);
-            change_on_both_sides(&now, later, sleeping, true);
-            change_on_both_sides(&first, later, sleeping, false);
-        }
-}
-
 /* With the memory of the nodes, and with a store: there the one that lives finds what the other has saved. */
 static void a_module_can_merge_both(void **state)
 {
@@ -560,26 +600,15 @@ static void a_module_can_merge_both(void **state)
     store = NULL;
 }
 
-/* Two nodes that share a third are not apart: it forwards their calls, without retries, and no state forks. */
-static void a_third_node_bridges_a_cut(void **state)
+static void the_later_change_wins_in_a_store(void **state)
 {
     (void)state;
-    begin(&counter);
-    mesh_node *const all[] = {nodes[0], nodes[1], start("c@test", &counter)};
-    mesh_test_advance(MOVED_MS);
-    for (int id = 0; id < IDS; id++)
-        assert_int_equal(add(all[2], id, 1), 1);
-    cut();
-    const uint64_t began_ms = mesh_test_now_ms();
-    for (int from = 0; from < 3; from++)
-        for (int id = 0; id < IDS; id++)
-            assert_int_equal(add(all[from], id, 1), 2 + from);
-    assert_int_equal(mesh_test_now_ms(), began_ms);
-    heal();
-    for (int id = 0; id < IDS; id++)
-        assert_int_equal(add(all[id % 3], id, 1), 5);
-    assert_int_equal(logged, 0);
-    mesh_test_end();
+    for (int later = 0; later < 2; later++)
+        for (int sleeping = rounds_of(later, 0); sleeping < 4; sleeping += rounds_of(2, 1)) {
+            change_on_both_sides(&now, later, sleeping, false);
+            change_on_both_sides(&now, later, sleeping, true);
+            change_on_both_sides(&first, later, sleeping, false);
+        }
 }
 
 /* Counts the casts that arrive in order. */
@@ -703,35 +732,6 @@ static void a_stop_moves_states_across_shard_counts(void **state)
 {
     (void)state;
     leave_to_another_shard_count(true);
-}
-
-/* The client counts as an older cluster, which outdates the states, but does not make their processes idle. */
-static void an_older_client_ends_no_active_process(void **state)
-{
-    enum { IDLE_MS = 60000, LONGER_MS = 2 * IDLE_MS };
-    mesh_module module = counter;
-    (void)state;
-    module.snapshot = NULL;
-    module.restore = NULL;
-    module.idle_timeout_ms = IDLE_MS;
-    mesh_test_begin(0);
-    mesh_node *client = join("client@test", &module);
-    mesh_test_advance(LONGER_MS);
-    mesh_node *server;
-    assert_int_equal(
-        mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .name = "a@test"}, &server), MESH_OK);
-    assert_true(wires_join(world_wires(world_here(__func__)), server));
-    mesh_test_cut(client, server);
-    assert_int_equal(mesh_register_module(server, &module), MESH_OK);
-    serve(server, 8);
-    mesh_test_advance(CUT_MS);
-    for (int id = 0; id < 2; id++)
-        assert_int_equal(add(server, id, 1), 1);
-    heal();
-    assert_int_equal(add(server, 0, 1), 2);
-    mesh_test_advance(LONGER_MS);
-    assert_int_equal(add(server, 1, 1), 1);
-    mesh_test_end();
 }
 
 int main(void)

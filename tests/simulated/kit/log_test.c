@@ -60,6 +60,19 @@ static void admin(const char *function, const char *text)
 
 /* ---- Processes ---- */
 
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+static void failed_tasks_of_another_node_use_up_no_rate_limit(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 100; i++)
+        mesh_cpp_task_failed(node, "first");
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    start();
+    mesh_cpp_task_failed(node, "second");
+    assert_logged("ERROR task failed with an exception reason=\"second\"");
+}
+
 static void a_crash_and_a_failed_start_are_logged(void **state)
 {
     (void)state;
@@ -321,19 +334,6 @@ static void the_end_of_a_test_with_a_cluster_logs_no_error(void **state)
         assert_int_equal(act_number(node, id, act_add, NULL), 1);
     mesh_test_end();
     assert_int_equal(logged_count("ERROR *"), 0);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-static void failed_tasks_of_another_node_use_up_no_rate_limit(void **state)
-{
-    (void)state;
-    for (int i = 0; i < 100; i++)
-        mesh_cpp_task_failed(node, "first");
-    assert_int_equal(mesh_node_stop(node), MESH_OK);
-    start();
-    mesh_cpp_task_failed(node, "second");
-    assert_logged("ERROR task failed with an exception reason=\"second\"");
 }
 
 int main(void)

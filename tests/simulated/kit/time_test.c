@@ -26,6 +26,22 @@ static int tear_down(void **state)
     return 0;
 }
 
+/* More than a 32-bit number of milliseconds holds. */
+static void a_timer_of_60_days_takes_60_days(void **state)
+{
+    const uint64_t day_ms = 86400000;
+    (void)state;
+    assert_string_equal(ask(node, "a", "1", 0), "1");
+    const mesh_pid pid = *answered_by();
+    assert_int_equal(mesh_send_after(node, 60 * day_ms, &pid, (mesh_term){0}, NULL), MESH_OK);
+    assert_int_equal(mesh_send_after(node, 40000 * day_ms, &pid, (mesh_term){0}, NULL), MESH_EINVAL);
+    expect_diary("a@0 1");
+    mesh_test_advance(60 * day_ms - 1);
+    expect_diary("");
+    mesh_test_advance(1);
+    expect_diary("a@5184000000 nil");
+}
+
 static void a_call_is_answered_without_advancing_the_clock(void **state)
 {
     (void)state;
@@ -123,6 +139,60 @@ static void repeated_crashes_cause_back_off(void **state)
     assert_string_equal(ask(node, "a", "1", 0), "1");
 }
 
+/* In a test it is that of the clock, which stands until it is moved; in production that of the machine. */
+static void the_wall_clock_follows_the_simulated_clock(void **state)
+{
+    (void)state;
+    const uint64_t begin_ms = mesh_now_ms();
+    assert_int_equal(mesh_now_ms(), begin_ms);
+    mesh_test_advance(90000);
+    assert_int_equal(mesh_now_ms(), begin_ms + 90000);
+    mesh_test_end();
+    const uint64_t before_s = (uint64_t)time(NULL), now_s = mesh_now_ms() / 1000;
+    assert_in_range(now_s, before_s, (uint64_t)time(NULL) + 1);
+    mesh_test_begin(0);
+    node = diary_node(NULL);
+}
+
+static int tell_time(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)state, (void)message;
+    return mesh_replyf(from, "~u", mesh_now_ms());
+}
+
+static mesh_node *start_clock_node(const char *name)
+{
+    static const mesh_module module = {.size = sizeof module, .name = "Clock", .handle_call = tell_time};
+    mesh_node *started;
+    assert_int_equal(mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .name = name}, &started),
+                     MESH_OK);
+    assert_int_equal(mesh_register_module(started, &module), MESH_OK);
+    assert_int_equal(mesh_register_capability(started, "clocks", NULL), MESH_OK);
+    return started;
+}
+
+/* Relative to the test's own clock. */
+static int64_t skew_ms_of(mesh_node *of)
+{
+    return strtoll(mesh_test_call(of, "clocks", "Clock", "a", "nil"), NULL, 10) - (int64_t)mesh_now_ms();
+}
+
+static void each_node_has_its_own_wall_clock(void **state)
+{
+    struct world *world = world_here(__func__);
+    (void)state;
+    mesh_node *a = start_clock_node("a@test");
+    world_set_skew(world, NULL, -3600000);
+    mesh_node *b = start_clock_node("b@test");
+    world_set_skew(world, NULL, 0);
+    assert_int_equal(skew_ms_of(a), 0);
+    assert_int_equal(skew_ms_of(b), -3600000);
+    world_set_skew(world, a, 10000);
+    assert_int_equal(skew_ms_of(a), 10000);
+    assert_int_equal(skew_ms_of(b), -3600000);
+    assert_int_equal(mesh_test_now_ms(), 0);
+}
+
 static void monitors_deliver_down_messages(void **state)
 {
     mesh_test_message m;
@@ -208,76 +278,6 @@ static void a_seed_always_gives_the_same_order(void **state)
         }
     }
     assert_true(others > 10);
-}
-
-/* More than a 32-bit number of milliseconds holds. */
-static void a_timer_of_60_days_takes_60_days(void **state)
-{
-    const uint64_t day_ms = 86400000;
-    (void)state;
-    assert_string_equal(ask(node, "a", "1", 0), "1");
-    const mesh_pid pid = *answered_by();
-    assert_int_equal(mesh_send_after(node, 60 * day_ms, &pid, (mesh_term){0}, NULL), MESH_OK);
-    assert_int_equal(mesh_send_after(node, 40000 * day_ms, &pid, (mesh_term){0}, NULL), MESH_EINVAL);
-    expect_diary("a@0 1");
-    mesh_test_advance(60 * day_ms - 1);
-    expect_diary("");
-    mesh_test_advance(1);
-    expect_diary("a@5184000000 nil");
-}
-
-/* In a test it is that of the clock, which stands until it is moved; in production that of the machine. */
-static void the_wall_clock_follows_the_simulated_clock(void **state)
-{
-    (void)state;
-    const uint64_t begin_ms = mesh_now_ms();
-    assert_int_equal(mesh_now_ms(), begin_ms);
-    mesh_test_advance(90000);
-    assert_int_equal(mesh_now_ms(), begin_ms + 90000);
-    mesh_test_end();
-    const uint64_t before_s = (uint64_t)time(NULL), now_s = mesh_now_ms() / 1000;
-    assert_in_range(now_s, before_s, (uint64_t)time(NULL) + 1);
-    mesh_test_begin(0);
-    node = diary_node(NULL);
-}
-
-static int tell_time(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state, (void)message;
-    return mesh_replyf(from, "~u", mesh_now_ms());
-}
-
-static mesh_node *start_clock_node(const char *name)
-{
-    static const mesh_module module = {.size = sizeof module, .name = "Clock", .handle_call = tell_time};
-    mesh_node *started;
-    assert_int_equal(mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .name = name}, &started),
-                     MESH_OK);
-    assert_int_equal(mesh_register_module(started, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(started, "clocks", NULL), MESH_OK);
-    return started;
-}
-
-/* Relative to the test's own clock. */
-static int64_t skew_ms_of(mesh_node *of)
-{
-    return strtoll(mesh_test_call(of, "clocks", "Clock", "a", "nil"), NULL, 10) - (int64_t)mesh_now_ms();
-}
-
-static void each_node_has_its_own_wall_clock(void **state)
-{
-    struct world *world = world_here(__func__);
-    (void)state;
-    mesh_node *a = start_clock_node("a@test");
-    world_set_skew(world, NULL, -3600000);
-    mesh_node *b = start_clock_node("b@test");
-    world_set_skew(world, NULL, 0);
-    assert_int_equal(skew_ms_of(a), 0);
-    assert_int_equal(skew_ms_of(b), -3600000);
-    world_set_skew(world, a, 10000);
-    assert_int_equal(skew_ms_of(a), 10000);
-    assert_int_equal(skew_ms_of(b), -3600000);
-    assert_int_equal(mesh_test_now_ms(), 0);
 }
 
 int main(void)

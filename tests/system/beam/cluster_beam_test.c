@@ -119,6 +119,39 @@ static void call_other(struct cluster *c, int i, int other)
     mesh_buf_fini(&value);
 }
 
+/* If all nodes allow overlapping partitions, a lost connection closes no other. The BEAM node disconnects from a; by
+ * default a would notify m, which would disconnect too. */
+static void overlapping_partitions_keep_other_connections(void **state)
+{
+    static const char *const a = "a@127.0.0.1", *const m = "m@127.0.0.1";
+    const mesh_cluster_options options = {.size = sizeof options, .overlapping_partitions = true};
+    static struct cluster c;
+    (void)state;
+    c.epmd_port = free_port();
+    c.epmd = beam_start_epmd(c.epmd_port);
+    nodes_use_epmd(c.epmd_port);
+    setenv("ERL_AFLAGS", "-kernel prevent_overlapping_partitions false", 1);
+    start(&c, 0);
+    unsetenv("ERL_AFLAGS");
+    c.node[2] = nodes_start(a, &options, NULL);
+    c.node[3] = nodes_start(m, &options, NULL);
+    c.up[2] = c.up[3] = true;
+    for (int i = 2; i <= 3; i++)
+        meet(&c, 0, i);
+    all_see_all(&c);
+    all_know_all(&c);
+    expect(&c, 0, "net_kernel:monitor_nodes(true), erlang:disconnect_node('a@127.0.0.1')", "true");
+    nodes_await(c.node[2], 1); /* any notification to m has been sent */
+    call_other(&c, 2, 3);
+    expect(&c, 0, "net_adm:ping('m@127.0.0.1'), gen_server:call(global_name_server, get_known), nodes()",
+           "['m@127.0.0.1']");
+    expect(&c, 0, "receive {nodedown, 'm@127.0.0.1'} -> parted after 0 -> together end", "together");
+    for (int i = 0; i < ALL; i++)
+        if (c.up[i])
+            stop(&c, i);
+    beam_kill_program(c.epmd);
+}
+
 /* Waits until every global has handled the others' messages, including forwarded ones. A BEAM node calls each global,
  * its own first. A C node's rpc proves only that its messages are in global's mailbox; the next round handles them. */
 static void all_is_heard(struct cluster *c)
@@ -225,39 +258,6 @@ static void nodes_join_and_leave_in_any_order(void **state)
     all_works(&c, rounds);
     for (int i = 0; i < ALL; i++)
         stop(&c, i);
-    beam_kill_program(c.epmd);
-}
-
-/* If all nodes allow overlapping partitions, a lost connection closes no other. The BEAM node disconnects from a; by
- * default a would notify m, which would disconnect too. */
-static void overlapping_partitions_keep_other_connections(void **state)
-{
-    static const char *const a = "a@127.0.0.1", *const m = "m@127.0.0.1";
-    const mesh_cluster_options options = {.size = sizeof options, .overlapping_partitions = true};
-    static struct cluster c;
-    (void)state;
-    c.epmd_port = free_port();
-    c.epmd = beam_start_epmd(c.epmd_port);
-    nodes_use_epmd(c.epmd_port);
-    setenv("ERL_AFLAGS", "-kernel prevent_overlapping_partitions false", 1);
-    start(&c, 0);
-    unsetenv("ERL_AFLAGS");
-    c.node[2] = nodes_start(a, &options, NULL);
-    c.node[3] = nodes_start(m, &options, NULL);
-    c.up[2] = c.up[3] = true;
-    for (int i = 2; i <= 3; i++)
-        meet(&c, 0, i);
-    all_see_all(&c);
-    all_know_all(&c);
-    expect(&c, 0, "net_kernel:monitor_nodes(true), erlang:disconnect_node('a@127.0.0.1')", "true");
-    nodes_await(c.node[2], 1); /* any notification to m has been sent */
-    call_other(&c, 2, 3);
-    expect(&c, 0, "net_adm:ping('m@127.0.0.1'), gen_server:call(global_name_server, get_known), nodes()",
-           "['m@127.0.0.1']");
-    expect(&c, 0, "receive {nodedown, 'm@127.0.0.1'} -> parted after 0 -> together end", "together");
-    for (int i = 0; i < ALL; i++)
-        if (c.up[i])
-            stop(&c, i);
     beam_kill_program(c.epmd);
 }
 

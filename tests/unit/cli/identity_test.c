@@ -64,6 +64,22 @@ static void the_host_name_is_read(void **state)
     assert_true(host.full[0] == '\0' || strncmp(host.full, host.short_name, strlen(host.short_name)) == 0);
 }
 
+static void every_address_is_listed_once(void **state)
+{
+    (void)state;
+    char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE];
+    const size_t count = hosts_list_local(hosts);
+    unsigned loopback = 0;
+    assert_true(count >= 2 && count <= HOSTS_LOCAL_MAX);
+    for (size_t i = 0; i < count; i++) {
+        loopback += strcmp(hosts[i], "127.0.0.1") == 0 || strcmp(hosts[i], "localhost") == 0;
+        assert_true(hosts[i][0] != '\0' && strchr(hosts[i], '%') == NULL);
+        for (size_t j = 0; j < i; j++)
+            assert_int_not_equal(strcasecmp(hosts[i], hosts[j]), 0);
+    }
+    assert_int_equal(loopback, 2);
+}
+
 static void cookie(const char *text, size_t len, const char *wanted)
 {
     char out[COOKIE_SIZE];
@@ -187,22 +203,6 @@ static void the_cookie_is_found_in_the_xdg_directory(void **state)
     rmdir(config);
     rmdir(home);
     settings_fini(&s);
-}
-
-static void every_address_is_listed_once(void **state)
-{
-    (void)state;
-    char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE];
-    const size_t count = hosts_list_local(hosts);
-    unsigned loopback = 0;
-    assert_true(count >= 2 && count <= HOSTS_LOCAL_MAX);
-    for (size_t i = 0; i < count; i++) {
-        loopback += strcmp(hosts[i], "127.0.0.1") == 0 || strcmp(hosts[i], "localhost") == 0;
-        assert_true(hosts[i][0] != '\0' && strchr(hosts[i], '%') == NULL);
-        for (size_t j = 0; j < i; j++)
-            assert_int_not_equal(strcasecmp(hosts[i], hosts[j]), 0);
-    }
-    assert_int_equal(loopback, 2);
 }
 
 int main(void)

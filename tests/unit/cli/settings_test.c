@@ -38,6 +38,51 @@ static const char *take(struct settings *s, int count, char **words)
         settings_fini(&refused_);                                                                                      \
     } while (0)
 
+static void put_setting(struct settings *s, enum setting which, const char *text)
+{
+    mesh_reason reason;
+    assert_true(settings_begin(s, which, FROM_FLAG, 0, &reason) && settings_put(s, which, text, strlen(text), &reason));
+}
+
+static void the_report_of_shared_settings_has_no_secret(void **state)
+{
+    struct settings s;
+    char text[4096];
+    (void)state;
+    LOCAL_BUF(report);
+    settings_init(&s);
+    put_setting(&s, SETTING_PUBLIC, "127.0.0.1:4000");
+    put_setting(&s, SETTING_PUBLIC_HOOKS, "/s3cret=a:B:c");
+    put_setting(&s, SETTING_SERVICES, "bank,url=https://s3cret.test");
+    put_setting(&s, SETTING_STORE, "postgresql://me:s3cret@db/");
+    put_setting(&s, SETTING_COOKIE, "s3cret");
+    assert_int_equal(shared_settings_build(&s, &report), MESH_OK);
+    mesh_inspect_text(mesh_buf_term(&report), text, sizeof text);
+    assert_non_null(strstr(text, "\"bank\""));
+    assert_non_null(strstr(text, "\"a value with the digest "));
+    assert_null(memmem(report.data, report.len, "s3cret", 6));
+    settings_fini(&s);
+}
+
+static bool reports_majority(char *flag)
+{
+    struct settings s;
+    LOCAL_BUF(report);
+    settings_init(&s);
+    assert_null(take(&s, 1, &flag));
+    assert_int_equal(shared_settings_build(&s, &report), MESH_OK);
+    settings_fini(&s);
+    return memmem(report.data, report.len, "majority-of", strlen("majority-of")) != NULL;
+}
+
+static void only_a_client_may_omit_majority_of(void **state)
+{
+    (void)state;
+    assert_true(reports_majority((char[]){"--capability=game"}));
+    assert_true(reports_majority((char[]){"--majority-of=3"}));
+    assert_false(reports_majority((char[]){"--name=client@host"}));
+}
+
 static void the_definitions_are_consistent(void **state)
 {
     (void)state;
@@ -153,6 +198,22 @@ static void flags_are_parsed(void **state)
     assert_int_equal(s.capabilities[1].strategy, MESH_CAPPED);
     assert_int_equal(s.capabilities[1].shards, 0);
     settings_fini(&s);
+}
+
+static void the_collector_url_is_validated(void **state)
+{
+    static const char *const good[] = {"http://127.0.0.1:4318", "https://otel.example/v1/traces?a=b", "http://[::1]",
+                                       "http://[::1]:4318/"};
+    static const char *const bad[] = {"http://",  "http://:1",          "http://a:",     "http://a:65536",
+                                      "http://[", "http://me:secret@a", "grpc://a:4317", "http://a/b c"};
+    (void)state;
+    for (size_t i = 0; i < sizeof good / sizeof *good; i++)
+        assert_true(syntax_is_valid(SYNTAX_URL, good[i], strlen(good[i])));
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
+        assert_false(syntax_is_valid(SYNTAX_URL, bad[i], strlen(bad[i])));
+    REFUSED("--otlp: expected a URL without credentials, such as http://127.0.0.1:4318, got \"a:4318\"", "--otlp",
+            "a:4318");
+    assert_false(syntax_is_valid(SYNTAX_HEADER, "key=value", 9));
 }
 
 static void an_option_enables_its_section(void **state)
@@ -414,67 +475,6 @@ static void lists_are_bounded(void **state)
     assert_int_equal(count, SETTING_LIST_MAX);
     assert_string_equal(reason.text, "expected at most 1024");
     settings_fini(&s);
-}
-
-static void the_collector_url_is_validated(void **state)
-{
-    static const char *const good[] = {"http://127.0.0.1:4318", "https://otel.example/v1/traces?a=b", "http://[::1]",
-                                       "http://[::1]:4318/"};
-    static const char *const bad[] = {"http://",  "http://:1",          "http://a:",     "http://a:65536",
-                                      "http://[", "http://me:secret@a", "grpc://a:4317", "http://a/b c"};
-    (void)state;
-    for (size_t i = 0; i < sizeof good / sizeof *good; i++)
-        assert_true(syntax_is_valid(SYNTAX_URL, good[i], strlen(good[i])));
-    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
-        assert_false(syntax_is_valid(SYNTAX_URL, bad[i], strlen(bad[i])));
-    REFUSED("--otlp: expected a URL without credentials, such as http://127.0.0.1:4318, got \"a:4318\"", "--otlp",
-            "a:4318");
-    assert_false(syntax_is_valid(SYNTAX_HEADER, "key=value", 9));
-}
-
-static void put_setting(struct settings *s, enum setting which, const char *text)
-{
-    mesh_reason reason;
-    assert_true(settings_begin(s, which, FROM_FLAG, 0, &reason) && settings_put(s, which, text, strlen(text), &reason));
-}
-
-static void the_report_of_shared_settings_has_no_secret(void **state)
-{
-    struct settings s;
-    char text[4096];
-    (void)state;
-    LOCAL_BUF(report);
-    settings_init(&s);
-    put_setting(&s, SETTING_PUBLIC, "127.0.0.1:4000");
-    put_setting(&s, SETTING_PUBLIC_HOOKS, "/s3cret=a:B:c");
-    put_setting(&s, SETTING_SERVICES, "bank,url=https://s3cret.test");
-    put_setting(&s, SETTING_STORE, "postgresql://me:s3cret@db/");
-    put_setting(&s, SETTING_COOKIE, "s3cret");
-    assert_int_equal(shared_settings_build(&s, &report), MESH_OK);
-    mesh_inspect_text(mesh_buf_term(&report), text, sizeof text);
-    assert_non_null(strstr(text, "\"bank\""));
-    assert_non_null(strstr(text, "\"a value with the digest "));
-    assert_null(memmem(report.data, report.len, "s3cret", 6));
-    settings_fini(&s);
-}
-
-static bool reports_majority(char *flag)
-{
-    struct settings s;
-    LOCAL_BUF(report);
-    settings_init(&s);
-    assert_null(take(&s, 1, &flag));
-    assert_int_equal(shared_settings_build(&s, &report), MESH_OK);
-    settings_fini(&s);
-    return memmem(report.data, report.len, "majority-of", strlen("majority-of")) != NULL;
-}
-
-static void only_a_client_may_omit_majority_of(void **state)
-{
-    (void)state;
-    assert_true(reports_majority((char[]){"--capability=game"}));
-    assert_true(reports_majority((char[]){"--majority-of=3"}));
-    assert_false(reports_majority((char[]){"--name=client@host"}));
 }
 
 int main(void)

@@ -8,6 +8,40 @@
 #include "cli/text/args.h"
 #include "cli/text/text.h"
 
+static void help_wraps_on_a_narrow_screen(void **state)
+{
+    static const char help[] = "usage: mesh x\n\nSome words that go on for\na while.\n\n"
+                               "  --flag     what it means, and more than\n"
+                               "             fits\n"
+                               "  --a-long-one\n"
+                               "             of others\n";
+    static const struct {
+        size_t width;
+        const char *text;
+    } rows[] = {
+        {80, help},
+        {37, "usage: mesh x\n\nSome words that go on for a while.\n\n"
+             "  --flag     what it means, and more\n"
+             "             than fits\n"
+             "  --a-long-one\n"
+             "             of others\n"},
+        {24, "usage: mesh x\n\nSome words that go on\nfor a while.\n\n"
+             "  --flag\n      what it means, and\n      more than fits\n"
+             "  --a-long-one\n      of others\n"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        char *text = NULL;
+        size_t len = 0;
+        FILE *to = open_memstream(&text, &len);
+        assert_non_null(to);
+        text_wrap(help, rows[i].width, to);
+        fclose(to);
+        assert_string_equal(text, rows[i].text);
+        free(text);
+    }
+}
+
 static void quotes(const char *text, size_t len, const char *wanted)
 {
     char out[QUOTE_SIZE];
@@ -110,40 +144,6 @@ static void long_flags_are_truncated(void **state)
     args_init(&args, 1, words);
     assert_true(args_next(&args, &arg));
     assert_int_equal(strlen(arg.flag), ARG_NAME_MAX_BYTES);
-}
-
-static void help_wraps_on_a_narrow_screen(void **state)
-{
-    static const char help[] = "usage: mesh x\n\nSome words that go on for\na while.\n\n"
-                               "  --flag     what it means, and more than\n"
-                               "             fits\n"
-                               "  --a-long-one\n"
-                               "             of others\n";
-    static const struct {
-        size_t width;
-        const char *text;
-    } rows[] = {
-        {80, help},
-        {37, "usage: mesh x\n\nSome words that go on for a while.\n\n"
-             "  --flag     what it means, and more\n"
-             "             than fits\n"
-             "  --a-long-one\n"
-             "             of others\n"},
-        {24, "usage: mesh x\n\nSome words that go on\nfor a while.\n\n"
-             "  --flag\n      what it means, and\n      more than fits\n"
-             "  --a-long-one\n      of others\n"},
-    };
-    (void)state;
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        char *text = NULL;
-        size_t len = 0;
-        FILE *to = open_memstream(&text, &len);
-        assert_non_null(to);
-        text_wrap(help, rows[i].width, to);
-        fclose(to);
-        assert_string_equal(text, rows[i].text);
-        free(text);
-    }
 }
 
 int main(void)

@@ -372,41 +372,6 @@ static void the_summary_totals_all_nodes(void **state)
     top_sample_fini(&now);
 }
 
-#define HOT(id, truncated, messages, mean_ns)                                                                          \
-    "%{capability: \"game\", module: \"Room\", id: \"" id "\", truncated: " #truncated ", messages: " #messages        \
-    ", mean_ns: " #mean_ns ", max_ns: 9000000}"
-#define HOT_IDS(most_called, slowest) "%{window_ms: 5000, most_called: [" most_called "], slowest: [" slowest "]}"
-
-static void hot_ids_of_all_nodes_are_ranked_together(void **state)
-{
-    struct top_sample before, now;
-    (void)state;
-    rounds(&before, &now);
-    now.survey.hot_ids.nodes = calloc(3, sizeof *now.survey.hot_ids.nodes);
-    assert_non_null(now.survey.hot_ids.nodes);
-    add(&now.survey.hot_ids, "a@h", false,
-        HOT_IDS(HOT("warm", false, 51, 2000) ", " HOT("cool", false, 49, 100), HOT("quick", false, 5, 999999)), 0);
-    add(&now.survey.hot_ids, "b@h", false, HOT_IDS(HOT("\\e[2J", false, 500000, 100), HOT("long", true, 2, 5000000)),
-        0);
-    add(&now.survey.hot_ids, "older@h", false, NULL, 0);
-    char *text = print(&before, &now, (struct size){0, 0}, false, false);
-    assert_non_null(strstr(text, "\n\n"
-                                 "NODE  MODULE  MOST CALLED ID  MESSAGES/S  MEAN US  MAX US\n"
-                                 "b@h   Room    \\x1b[2J           100000.0      0.1  9000.0\n"
-                                 "a@h   Room    warm                  10.2      2.0  9000.0\n"
-                                 "\n"
-                                 "NODE  MODULE  SLOWEST ID  MESSAGES/S  MEAN US  MAX US\n"
-                                 "b@h   Room    long...            0.4   5000.0  9000.0\n"
-                                 "\n"));
-    free(text);
-    text = print(&before, &now, (struct size){0, 0}, false, true);
-    assert_non_null(strstr(text, "\"id\": \"cool\", \"messages_per_s\": 9.8, \"mean_us\": 0.1, \"max_us\": 9000.0}]\n"
-                                 ", \"slowest\": [{\"node\": \"b@h\", \"capability\": \"game\""));
-    free(text);
-    top_sample_fini(&before);
-    top_sample_fini(&now);
-}
-
 /* ---- the order of those that are busy ---- */
 
 /* Rows of one node: a letter for the id of each, and what it uses. */
@@ -494,6 +459,41 @@ static void output_fits_every_window(void **state)
             assert_in_range(lines, 1, height);
             free(text);
         }
+    top_sample_fini(&before);
+    top_sample_fini(&now);
+}
+
+#define HOT(id, truncated, messages, mean_ns)                                                                          \
+    "%{capability: \"game\", module: \"Room\", id: \"" id "\", truncated: " #truncated ", messages: " #messages        \
+    ", mean_ns: " #mean_ns ", max_ns: 9000000}"
+#define HOT_IDS(most_called, slowest) "%{window_ms: 5000, most_called: [" most_called "], slowest: [" slowest "]}"
+
+static void hot_ids_of_all_nodes_are_ranked_together(void **state)
+{
+    struct top_sample before, now;
+    (void)state;
+    rounds(&before, &now);
+    now.survey.hot_ids.nodes = calloc(3, sizeof *now.survey.hot_ids.nodes);
+    assert_non_null(now.survey.hot_ids.nodes);
+    add(&now.survey.hot_ids, "a@h", false,
+        HOT_IDS(HOT("warm", false, 51, 2000) ", " HOT("cool", false, 49, 100), HOT("quick", false, 5, 999999)), 0);
+    add(&now.survey.hot_ids, "b@h", false, HOT_IDS(HOT("\\e[2J", false, 500000, 100), HOT("long", true, 2, 5000000)),
+        0);
+    add(&now.survey.hot_ids, "older@h", false, NULL, 0);
+    char *text = print(&before, &now, (struct size){0, 0}, false, false);
+    assert_non_null(strstr(text, "\n\n"
+                                 "NODE  MODULE  MOST CALLED ID  MESSAGES/S  MEAN US  MAX US\n"
+                                 "b@h   Room    \\x1b[2J           100000.0      0.1  9000.0\n"
+                                 "a@h   Room    warm                  10.2      2.0  9000.0\n"
+                                 "\n"
+                                 "NODE  MODULE  SLOWEST ID  MESSAGES/S  MEAN US  MAX US\n"
+                                 "b@h   Room    long...            0.4   5000.0  9000.0\n"
+                                 "\n"));
+    free(text);
+    text = print(&before, &now, (struct size){0, 0}, false, true);
+    assert_non_null(strstr(text, "\"id\": \"cool\", \"messages_per_s\": 9.8, \"mean_us\": 0.1, \"max_us\": 9000.0}]\n"
+                                 ", \"slowest\": [{\"node\": \"b@h\", \"capability\": \"game\""));
+    free(text);
     top_sample_fini(&before);
     top_sample_fini(&now);
 }

@@ -47,6 +47,88 @@ static void keywords_select_postgresql(void **state)
     assert_kind(addresses, ADDRESS_KEYWORDS);
 }
 
+/* Asserts an option of a connection, and returns its hosts. Its port is invalid, so it ends before any I/O. */
+static const struct postgres_hosts *assert_option(const char *where, const char *key, const char *expected)
+{
+    static struct postgres_hosts hosts;
+    postgres_list_hosts(where, &hosts);
+    assert_int_equal(hosts.count, 1);
+    PGconn *conn = postgres_dial(where, &hosts.addresses[0], hosts.target);
+    PQconninfoOption *options = pq.conninfo(conn);
+    assert_string_equal(pq_value(options, key), expected);
+    pq.conninfoFree(options);
+    pq.finish(conn);
+    return &hosts;
+}
+
+static void the_environment_and_a_service_replace_the_defaults(void **state)
+{
+    static const char *const defaults[][2] = {{"connect_timeout", "5"},
+                                              {"keepalives_idle", "3"},
+                                              {"keepalives_interval", "2"},
+                                              {"keepalives_count", "3"},
+                                              {"tcp_user_timeout", "10000"},
+                                              {"application_name", ""},
+                                              {"fallback_application_name", "mesh"}};
+    static const char plain[] = "host=127.0.0.1 port=0", served[] = "host=127.0.0.1 port=0 service=bank";
+    (void)state;
+    if (pq_load(&(store_reason){0}) != MESH_OK)
+        skip();
+    setenv("PGSERVICEFILE", "services", 1);
+    setenv("PGCONNECT_TIMEOUT", "30", 1);
+    setenv("PGAPPNAME", "bank", 1);
+    assert_int_equal(assert_option(plain, "application_name", "bank")->connect_ms, 30000);
+    assert_option("host=127.0.0.1 port=0 connect_timeout=9", "connect_timeout", "9");
+    unsetenv("PGCONNECT_TIMEOUT");
+    unsetenv("PGAPPNAME");
+    for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++) {
+        FILE *services = fopen("services", "w");
+        assert_non_null(services);
+        fprintf(services, "[bank]\n%s=77\ntarget_session_attrs=prefer-standby\n", defaults[i][0]);
+        fclose(services);
+        assert_int_equal(assert_option(plain, defaults[i][0], defaults[i][1])->connect_ms, 5000);
+        assert_int_equal(assert_option(served, defaults[i][0], "77")->target, POSTGRES_WRITABLE);
+    }
+    unsetenv("PGSERVICEFILE");
+}
+
+/* Returns the address as it is shown, or the error's text. */
+static const char *check(const char *where, int *error)
+{
+    static mesh_reason text;
+    mesh_buf shown;
+    mesh_buf_init(&shown);
+    *error = mesh_store_check_address(where, &shown, &text);
+    if (*error == MESH_OK)
+        snprintf(text.text, sizeof text.text, "%.*s", (int)shown.len, (const char *)shown.data);
+    mesh_buf_fini(&shown);
+    return text.text;
+}
+
+static void an_unknown_option_is_named(void **state)
+{
+    static const char *const cases[][2] = {
+        {"postgresql://me@db/bank?colour=red", "\"colour\""},
+        {"postgresql://me:hunter2@db:5432/bank?sslmode=require&colour=red", "\"colour\""},
+        {"postgresql://db/bank?colour=red&password=hunter2", "\"colour\""},
+        {"postgresql://db/bank?password=hunter2&user=me&colour=red", "\"colour\""},
+        {"postgresql://db/bank?password=hunter2&sslmdoe=require", "\"sslmdoe\""},
+        {"postgresql://db/bank?password=hunter2&pgbouncer=true", "\"pgbouncer\""},
+        {"postgresql://db/bank?password=hunter2&colour=red", "an option after the password"},
+        {"colour=red user=me@db password=hunter2", "\"colour\""},
+        {"host=db password='hunter2' colour=red", "\"colour\""},
+        {"host=db pasword=hunter2", "\"pasword\""}};
+    (void)state;
+    if (pq_load(&(store_reason){0}) != MESH_OK)
+        skip();
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        int error;
+        const char *text = check(cases[i][0], &error);
+        if (error != MESH_EINVAL || strstr(text, cases[i][1]) == NULL || strstr(text, "hunter") != NULL)
+            fail_msg("%s: \"%s\"", cases[i][0], text);
+    }
+}
+
 static void other_names_are_files(void **state)
 {
     static const char *const addresses[] = {
@@ -139,19 +221,6 @@ static void a_new_store_at_a_relative_path_is_reported(void **state)
     assert_string_equal(warning_of(folder_path("absolute.db")), "");
 }
 
-/* Returns the address as it is shown, or the error's text. */
-static const char *check(const char *where, int *error)
-{
-    static mesh_reason text;
-    mesh_buf shown;
-    mesh_buf_init(&shown);
-    *error = mesh_store_check_address(where, &shown, &text);
-    if (*error == MESH_OK)
-        snprintf(text.text, sizeof text.text, "%.*s", (int)shown.len, (const char *)shown.data);
-    mesh_buf_fini(&shown);
-    return text.text;
-}
-
 static void only_secrets_are_hidden(void **state)
 {
     static const char *const cases[][2] = {
@@ -210,75 +279,6 @@ static void no_mistake_reveals_a_password(void **state)
     int error;
     assert_non_null(strstr(check("hots=db dbname=bank", &error), "\"hots\""));
     assert_int_equal(error, MESH_EINVAL);
-}
-
-static void an_unknown_option_is_named(void **state)
-{
-    static const char *const cases[][2] = {
-        {"postgresql://me@db/bank?colour=red", "\"colour\""},
-        {"postgresql://me:hunter2@db:5432/bank?sslmode=require&colour=red", "\"colour\""},
-        {"postgresql://db/bank?colour=red&password=hunter2", "\"colour\""},
-        {"postgresql://db/bank?password=hunter2&user=me&colour=red", "\"colour\""},
-        {"postgresql://db/bank?password=hunter2&sslmdoe=require", "\"sslmdoe\""},
-        {"postgresql://db/bank?password=hunter2&pgbouncer=true", "\"pgbouncer\""},
-        {"postgresql://db/bank?password=hunter2&colour=red", "an option after the password"},
-        {"colour=red user=me@db password=hunter2", "\"colour\""},
-        {"host=db password='hunter2' colour=red", "\"colour\""},
-        {"host=db pasword=hunter2", "\"pasword\""}};
-    (void)state;
-    if (pq_load(&(store_reason){0}) != MESH_OK)
-        skip();
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        int error;
-        const char *text = check(cases[i][0], &error);
-        if (error != MESH_EINVAL || strstr(text, cases[i][1]) == NULL || strstr(text, "hunter") != NULL)
-            fail_msg("%s: \"%s\"", cases[i][0], text);
-    }
-}
-
-/* Asserts an option of a connection, and returns its hosts. Its port is invalid, so it ends before any I/O. */
-static const struct postgres_hosts *assert_option(const char *where, const char *key, const char *expected)
-{
-    static struct postgres_hosts hosts;
-    postgres_list_hosts(where, &hosts);
-    assert_int_equal(hosts.count, 1);
-    PGconn *conn = postgres_dial(where, &hosts.addresses[0], hosts.target);
-    PQconninfoOption *options = pq.conninfo(conn);
-    assert_string_equal(pq_value(options, key), expected);
-    pq.conninfoFree(options);
-    pq.finish(conn);
-    return &hosts;
-}
-
-static void the_environment_and_a_service_replace_the_defaults(void **state)
-{
-    static const char *const defaults[][2] = {{"connect_timeout", "5"},
-                                              {"keepalives_idle", "3"},
-                                              {"keepalives_interval", "2"},
-                                              {"keepalives_count", "3"},
-                                              {"tcp_user_timeout", "10000"},
-                                              {"application_name", ""},
-                                              {"fallback_application_name", "mesh"}};
-    static const char plain[] = "host=127.0.0.1 port=0", served[] = "host=127.0.0.1 port=0 service=bank";
-    (void)state;
-    if (pq_load(&(store_reason){0}) != MESH_OK)
-        skip();
-    setenv("PGSERVICEFILE", "services", 1);
-    setenv("PGCONNECT_TIMEOUT", "30", 1);
-    setenv("PGAPPNAME", "bank", 1);
-    assert_int_equal(assert_option(plain, "application_name", "bank")->connect_ms, 30000);
-    assert_option("host=127.0.0.1 port=0 connect_timeout=9", "connect_timeout", "9");
-    unsetenv("PGCONNECT_TIMEOUT");
-    unsetenv("PGAPPNAME");
-    for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++) {
-        FILE *services = fopen("services", "w");
-        assert_non_null(services);
-        fprintf(services, "[bank]\n%s=77\ntarget_session_attrs=prefer-standby\n", defaults[i][0]);
-        fclose(services);
-        assert_int_equal(assert_option(plain, defaults[i][0], defaults[i][1])->connect_ms, 5000);
-        assert_int_equal(assert_option(served, defaults[i][0], "77")->target, POSTGRES_WRITABLE);
-    }
-    unsetenv("PGSERVICEFILE");
 }
 
 /* Without a password, OpenSSL would prompt for one. libpq's hook for that belongs to the host program. */

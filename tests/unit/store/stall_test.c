@@ -291,19 +291,6 @@ static void expect_stacks_during_starts_of(const char *module, bool as_due)
     fake_fini(&f);
 }
 
-static void casts_that_wait_for_a_load_leave_stacks_for_others(void **state)
-{
-    (void)state;
-    expect_stacks_during_starts_of("Durable", false);
-    expect_stacks_during_starts_of("Plain", false);
-}
-
-static void overdue_reminders_leave_stacks_for_others(void **state)
-{
-    (void)state;
-    expect_stacks_during_starts_of("Durable", true);
-}
-
 /* ---- Snapshots ---- */
 
 /* The first snapshot is in the commit that hangs, and the second is queued behind it. */
@@ -440,28 +427,6 @@ static void forget_of_an_unknown_module_outlasts_a_kept_snapshot(void **state)
 
 /* ---- Stops ---- */
 
-static void a_large_save_gets_time_beyond_the_patience_of_a_stop(void **state)
-{
-    (void)state;
-    static char value[8 << 20];
-    const struct store_row row = {.part = STORE_STATE, .value = {value, sizeof value}};
-    struct store_step step = {.save = {.of = step_id("x"), .version = step_version(1), .rows = &row, .row_count = 1}};
-    struct fake f;
-    fake_init(&f);
-    struct store *opened = fake_open(&f, false);
-    fake_hold(&f, true);
-    const uint64_t began_ns = clock_now_ns();
-    step_begin_save(opened, &step);
-    fake_await(&f, &f.begun, 1);
-    store_begin_stop(opened, SHORT_MS);
-    assert_true(store_give_up_ns(opened) >= began_ns + UINT64_C(2000000000));
-    store_end_stop(opened);
-    fake_hold(&f, false);
-    assert_int_equal(step_await(&step), MESH_OK);
-    store_close(opened, LONG_MS);
-    fake_fini(&f);
-}
-
 static void a_stop_abandons_a_hanging_commit(void **state)
 {
     (void)state;
@@ -531,6 +496,28 @@ static void a_close_abandons_a_hanging_merge(void **state)
     stop_cleanly();
 }
 
+static void a_large_save_gets_time_beyond_the_patience_of_a_stop(void **state)
+{
+    (void)state;
+    static char value[8 << 20];
+    const struct store_row row = {.part = STORE_STATE, .value = {value, sizeof value}};
+    struct store_step step = {.save = {.of = step_id("x"), .version = step_version(1), .rows = &row, .row_count = 1}};
+    struct fake f;
+    fake_init(&f);
+    struct store *opened = fake_open(&f, false);
+    fake_hold(&f, true);
+    const uint64_t began_ns = clock_now_ns();
+    step_begin_save(opened, &step);
+    fake_await(&f, &f.begun, 1);
+    store_begin_stop(opened, SHORT_MS);
+    assert_true(store_give_up_ns(opened) >= began_ns + UINT64_C(2000000000));
+    store_end_stop(opened);
+    fake_hold(&f, false);
+    assert_int_equal(step_await(&step), MESH_OK);
+    store_close(opened, LONG_MS);
+    fake_fini(&f);
+}
+
 static void commits_wait_for_a_hanging_merge_at_the_memory_limit(void **state)
 {
     (void)state;
@@ -584,6 +571,28 @@ static void a_stop_ends_hanging_loads(void **state)
     expect_the_end_of_hanging_loads(true);
     clear_log();
     expect_the_end_of_hanging_loads(false);
+}
+
+static void load_in_background(void *database)
+{
+    const mesh_store *given = database;
+    (void)given->epoch_of(given->context, &(mesh_store_key){"math", "Plain", mesh_str("x")}, &(uint64_t){0});
+}
+
+/* The node waits for such a job last, after its processes have ended. */
+static void a_stop_ends_the_load_of_a_background_job(void **state)
+{
+    (void)state;
+    struct fake f;
+    fake_init(&f);
+    mesh_store database = store_adapter_of(fake_open(&f, false));
+    start_on(&database, SHORT_MS);
+    fake_hold_loads(&f, true);
+    assert_int_equal(threads_run(&node->runtime.threads, load_in_background, &database), MESH_OK);
+    AWAIT(health().oldest_load_ms > 0);
+    assert_int_equal(stop(), 0);
+    store_close(store_of(&database), LONG_MS);
+    fake_fini(&f);
 }
 
 /* No process needs the store while the program waits for a handover or for pending calls. */
@@ -665,26 +674,17 @@ static void the_time_between_loads_of_a_damaged_process_is_no_outage(void **stat
     fake_fini(&f);
 }
 
-static void load_in_background(void *database)
-{
-    const mesh_store *given = database;
-    (void)given->epoch_of(given->context, &(mesh_store_key){"math", "Plain", mesh_str("x")}, &(uint64_t){0});
-}
-
-/* The node waits for such a job last, after its processes have ended. */
-static void a_stop_ends_the_load_of_a_background_job(void **state)
+static void casts_that_wait_for_a_load_leave_stacks_for_others(void **state)
 {
     (void)state;
-    struct fake f;
-    fake_init(&f);
-    mesh_store database = store_adapter_of(fake_open(&f, false));
-    start_on(&database, SHORT_MS);
-    fake_hold_loads(&f, true);
-    assert_int_equal(threads_run(&node->runtime.threads, load_in_background, &database), MESH_OK);
-    AWAIT(health().oldest_load_ms > 0);
-    assert_int_equal(stop(), 0);
-    store_close(store_of(&database), LONG_MS);
-    fake_fini(&f);
+    expect_stacks_during_starts_of("Durable", false);
+    expect_stacks_during_starts_of("Plain", false);
+}
+
+static void overdue_reminders_leave_stacks_for_others(void **state)
+{
+    (void)state;
+    expect_stacks_during_starts_of("Durable", true);
 }
 
 int main(void)

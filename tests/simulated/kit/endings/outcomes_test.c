@@ -261,29 +261,6 @@ static void an_awake_process_restarts_at_once_after_an_orderly_end_of_its_link(v
     }
 }
 
-static int link_to_a_process_that_ends(mesh_process *self)
-{
-    if (mesh_id(self).len > 1)
-        return MESH_OK;
-    assert_in_range(subject.starts, 0, 100);
-    const int rc = subject_run(self, "{:link, :c}");
-    subject_cast(mesh_process_node(self), "other", ":shut_down");
-    return rc;
-}
-
-static void a_link_that_ends_every_start_causes_no_busy_loop(void **state)
-{
-    (void)state;
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
-        subject_begin(kinds[i]);
-        mesh_node *node = subject_node("a@test", true);
-        subject.on_start = link_to_a_process_that_ends;
-        subject_cast(node, "s", "{:add, 1}");
-        mesh_test_advance(10000);
-        assert_in_range(subject.starts, 5, 30);
-    }
-}
-
 /* The exit signal of the first to move reaches the other before its own release. */
 /* Such a signal interrupts no call, so the handler runs on, and finds that the linked pid has ended. */
 static void the_orderly_end_of_a_link_marks_a_busy_process(void **state)
@@ -311,6 +288,29 @@ static void the_orderly_end_of_a_link_marks_a_busy_process(void **state)
             assert_int_equal(subject_discards(node, "cast", "crash_in_ending"), crashes ? 1 + is_durable : 0);
             assert_int_equal(subject_discards(node, "cast", "interrupted"), !crashes && is_durable);
         }
+}
+
+static int link_to_a_process_that_ends(mesh_process *self)
+{
+    if (mesh_id(self).len > 1)
+        return MESH_OK;
+    assert_in_range(subject.starts, 0, 100);
+    const int rc = subject_run(self, "{:link, :c}");
+    subject_cast(mesh_process_node(self), "other", ":shut_down");
+    return rc;
+}
+
+static void a_link_that_ends_every_start_causes_no_busy_loop(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        subject_begin(kinds[i]);
+        mesh_node *node = subject_node("a@test", true);
+        subject.on_start = link_to_a_process_that_ends;
+        subject_cast(node, "s", "{:add, 1}");
+        mesh_test_advance(10000);
+        assert_in_range(subject.starts, 5, 30);
+    }
 }
 
 static void linked_awake_processes_restart_where_their_shard_goes(void **state)

@@ -154,6 +154,21 @@ static int64_t hand_over_and_disconnect(bool may_serve_bank)
     return sum;
 }
 
+static int set_up(void **state)
+{
+    (void)state;
+    mesh_test_begin(1);
+    logged_clear();
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    mesh_test_end();
+    return 0;
+}
+
 static void the_last_state_of_an_authorized_peer_is_adopted(void **state)
 {
     (void)state;
@@ -219,21 +234,6 @@ static void a_deadlock_is_found_without_the_placement_function(void **state)
     assert_int_equal(mesh_castf(b, &shop, ":bank"), MESH_OK);
     mesh_test_advance(SETTLED_MS);
     assert_int_equal(cycles, 1);
-}
-
-static int set_up(void **state)
-{
-    (void)state;
-    mesh_test_begin(1);
-    logged_clear();
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

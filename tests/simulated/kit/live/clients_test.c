@@ -827,10 +827,9 @@ static void a_healed_partition_is_told(void **state)
 }
 
 /* The test writes to the store as the other side would. */
-static void an_idle_client_is_told_of_a_save_by_an_unknown_node(void **state)
+static void assert_an_unknown_save_is_told(void)
 {
     const mesh_term other = mesh_constant("%{said: 7}");
-    (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Saved"), *bob = joined(k.node, "bob", "Saved");
     mesh_test_advance(600000);
     HEARS(ada, "");
@@ -849,7 +848,13 @@ static void an_idle_client_is_told_of_a_save_beyond_a_partition(void **state)
     mesh_test_cut(k.node, b);
     mesh_test_cut(k.front, b);
     mesh_test_advance(8000);
-    an_idle_client_is_told_of_a_save_by_an_unknown_node(state);
+    assert_an_unknown_save_is_told();
+}
+
+static void an_idle_client_is_told_of_a_save_by_an_unknown_node(void **state)
+{
+    (void)state;
+    assert_an_unknown_save_is_told();
 }
 
 /* A client that joins again whenever it is told to, and requires each event to follow from the last. */

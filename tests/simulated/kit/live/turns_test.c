@@ -216,11 +216,43 @@ static void expect_others_served(mesh_node *node, int count, const char *id, con
     assert_int_equal(answered, USERS);
 }
 
+static void a_flood_keeps_its_order_and_lets_others_pass(void **state)
+{
+    mesh_node *node = begin((mesh_node_options){0});
+    (void)state;
+    flood_room(node, gateway);
+    for (int i = 0; i < USERS; i++) {
+        char subject[16];
+        snprintf(subject, sizeof subject, "user%d", i);
+        mesh_test_client *user = mesh_test_connect(node, subject, NULL);
+        assert_string_equal(i % 2 == 0 ? mesh_test_client_join(user, "town", "Room", "main", NULL)
+                                       : mesh_test_client_request(user, "town", "Room", "main", "hello", NULL, NULL),
+                            "{:ok, 1}");
+        if (i % 10 == 0) {
+            assert_string_equal(mesh_test_client_push(user, "hello", NULL), "{:ok, 1}");
+            mesh_test_client_leave(user);
+        }
+    }
+    assert_true(handled[0] < FLOOD && handled[1] < FLOOD);
+    mesh_test_advance(PATIENCE_MS);
+    assert_int_equal(answered, 2 * FLOOD);
+}
+
 /* The limits have the proportion of the defaults. */
 static void a_flood_leaves_threads_and_stacks_to_others(void **state)
 {
     (void)state;
     expect_others_served(begin((mesh_node_options){.max_threads = 16, .max_suspended = 512}), 32, NULL, "block");
+}
+
+static void a_flood_from_many_gateways_leaves_room_in_a_mailbox(void **state)
+{
+    (void)state;
+    mesh_node *node = begin((mesh_node_options){.max_mailbox = 512});
+    expect_others_served(node, 512, "main", "work");
+    mesh_test_advance(PATIENCE_MS);
+    assert_int_equal(request(node, "ada", 100, "main", "hello"), 100);
+    record_recovery("ration of public requests");
 }
 
 static bool reach_slowly(struct fake *f)
@@ -242,16 +274,6 @@ static void a_flood_of_new_ids_leaves_loads_to_others(void **state)
     database.batch_max = 1;
     expect_others_served(node, 20, NULL, "hello");
     database.reach = NULL;
-}
-
-static void a_flood_from_many_gateways_leaves_room_in_a_mailbox(void **state)
-{
-    (void)state;
-    mesh_node *node = begin((mesh_node_options){.max_mailbox = 512});
-    expect_others_served(node, 512, "main", "work");
-    mesh_test_advance(PATIENCE_MS);
-    assert_int_equal(request(node, "ada", 100, "main", "hello"), 100);
-    record_recovery("ration of public requests");
 }
 
 static void anonymous_clients_alone_get_a_whole_mailbox(void **state)
@@ -276,28 +298,6 @@ static void a_new_join_stays_behind_the_leave_of_its_subject(void **state)
     }
     mesh_test_advance(1000);
     assert_int_equal(bobs, 1);
-}
-
-static void a_flood_keeps_its_order_and_lets_others_pass(void **state)
-{
-    mesh_node *node = begin((mesh_node_options){0});
-    (void)state;
-    flood_room(node, gateway);
-    for (int i = 0; i < USERS; i++) {
-        char subject[16];
-        snprintf(subject, sizeof subject, "user%d", i);
-        mesh_test_client *user = mesh_test_connect(node, subject, NULL);
-        assert_string_equal(i % 2 == 0 ? mesh_test_client_join(user, "town", "Room", "main", NULL)
-                                       : mesh_test_client_request(user, "town", "Room", "main", "hello", NULL, NULL),
-                            "{:ok, 1}");
-        if (i % 10 == 0) {
-            assert_string_equal(mesh_test_client_push(user, "hello", NULL), "{:ok, 1}");
-            mesh_test_client_leave(user);
-        }
-    }
-    assert_true(handled[0] < FLOOD && handled[1] < FLOOD);
-    mesh_test_advance(PATIENCE_MS);
-    assert_int_equal(answered, 2 * FLOOD);
 }
 
 int main(void)

@@ -329,35 +329,6 @@ static void arguments_are_read_like_fields(void **store)
                          "%{qty: 1, sku: \"\"}], name: \"nobody\", note: {:gift, 1}, starts: 1, total: 0}");
 }
 
-/* Short ones have a shortcut on both sides, unless the node checks its handlers. */
-static void strings_of_every_length_arrive(void **store)
-{
-    char text[300] = "";
-    mesh_result reply;
-    struct cart copy;
-    mesh_test_crash(node);
-    start(*store, &cart_module, false);
-    for (size_t len = 0; len < sizeof text - 1; text[len++] = 'a') {
-        assert_int_equal(mesh_invoke(node, &ada, NULL, cart_own, text, mesh_str(text), text), MESH_OK);
-        assert_int_equal(mesh_invoke(node, &ada, &reply, cart_read, &copy), MESH_OK);
-        assert_string_equal(copy.owner, text);
-        mesh_result_release(&reply);
-    }
-    assert_cart("{:own, <<0>>, \"\", \"\"}",
-                "{:error, {:bad_argument, :own, \"argument 1: the string contains a NUL\"}}");
-}
-
-static void a_zeroed_buffer_takes_a_message(void **store)
-{
-    mesh_buf typed = {0}, untyped = {0};
-    (void)store;
-    assert_int_equal(mesh_build(&typed, mesh_message(cart_count, 1)), MESH_OK);
-    assert_int_equal(mesh_build(&untyped, "{:count, ~i}", 1), MESH_OK);
-    assert_true(mesh_term_equal(mesh_buf_term(&typed), mesh_buf_term(&untyped)));
-    mesh_buf_fini(&typed);
-    mesh_buf_fini(&untyped);
-}
-
 static void every_kind_of_message_invokes_a_method(void **store)
 {
     (void)store;
@@ -499,6 +470,64 @@ static void an_untyped_module_has_the_same_members(void **store)
     (void)mesh_test_call(node, "shop", "Shelf", "b", ":constant");
 }
 
+/* ---- Mistakes ---- */
+
+static void assert_crash(const char *how, const char *reason)
+{
+    char text[128];
+    mesh_result reply;
+    assert_int_equal(mesh_invoke(node, &ada, &reply, cart_err, how, NULL), MESH_ECRASHED);
+    assert_string_equal(mesh_inspect_text(reply.value, text, sizeof text), reason);
+    mesh_result_release(&reply);
+    mesh_test_advance(60000); /* the back-off */
+    assert_cart("{:count, 0}", "5");
+}
+
+static void a_method_that_would_lose_data_crashes(void **store)
+{
+    (void)store;
+    assert_cart("{:count, 5}", "5");
+    assert_crash("local", "{:points_to_local_variable, :owner}");
+    assert_crash("unreturned", "{:refusal_not_returned, :no}");
+    assert_crash("callee", "{:refused, {:negative, -1}}");
+    assert_crash("post", ":MESH_EBADID");
+    assert_crash("reminder", ":MESH_EINVAL");
+    assert_crash("row", ":MESH_EINVAL");
+    assert_crash("broadcast", ":MESH_EBADNAME");
+    assert_cart("{:err, \"checked post\"}", "{:error, :no_id}");
+    assert_cart("{:divide, 1, 0}", "MESH_ECRASHED");
+    assert_logged("WARN process crashed*bad_result*NaN*");
+}
+
+/* Short ones have a shortcut on both sides, unless the node checks its handlers. */
+static void strings_of_every_length_arrive(void **store)
+{
+    char text[300] = "";
+    mesh_result reply;
+    struct cart copy;
+    mesh_test_crash(node);
+    start(*store, &cart_module, false);
+    for (size_t len = 0; len < sizeof text - 1; text[len++] = 'a') {
+        assert_int_equal(mesh_invoke(node, &ada, NULL, cart_own, text, mesh_str(text), text), MESH_OK);
+        assert_int_equal(mesh_invoke(node, &ada, &reply, cart_read, &copy), MESH_OK);
+        assert_string_equal(copy.owner, text);
+        mesh_result_release(&reply);
+    }
+    assert_cart("{:own, <<0>>, \"\", \"\"}",
+                "{:error, {:bad_argument, :own, \"argument 1: the string contains a NUL\"}}");
+}
+
+static void a_zeroed_buffer_takes_a_message(void **store)
+{
+    mesh_buf typed = {0}, untyped = {0};
+    (void)store;
+    assert_int_equal(mesh_build(&typed, mesh_message(cart_count, 1)), MESH_OK);
+    assert_int_equal(mesh_build(&untyped, "{:count, ~i}", 1), MESH_OK);
+    assert_true(mesh_term_equal(mesh_buf_term(&typed), mesh_buf_term(&untyped)));
+    mesh_buf_fini(&typed);
+    mesh_buf_fini(&untyped);
+}
+
 static void shelf_terminate(mesh_process *self, void *state, mesh_term reason)
 {
     (void)self;
@@ -530,35 +559,6 @@ static void a_struct_that_nothing_copies_owns_its_strings(void **store)
     assert_shelf(":read", "%{corners: [0, 0], keys: [], label: \"top\", owned: nil}");
     assert_string_equal(shelf.label, "of a task");
     mesh_struct_free(mesh_struct(shelf_fields, &shelf));
-}
-
-/* ---- Mistakes ---- */
-
-static void assert_crash(const char *how, const char *reason)
-{
-    char text[128];
-    mesh_result reply;
-    assert_int_equal(mesh_invoke(node, &ada, &reply, cart_err, how, NULL), MESH_ECRASHED);
-    assert_string_equal(mesh_inspect_text(reply.value, text, sizeof text), reason);
-    mesh_result_release(&reply);
-    mesh_test_advance(60000); /* the back-off */
-    assert_cart("{:count, 0}", "5");
-}
-
-static void a_method_that_would_lose_data_crashes(void **store)
-{
-    (void)store;
-    assert_cart("{:count, 5}", "5");
-    assert_crash("local", "{:points_to_local_variable, :owner}");
-    assert_crash("unreturned", "{:refusal_not_returned, :no}");
-    assert_crash("callee", "{:refused, {:negative, -1}}");
-    assert_crash("post", ":MESH_EBADID");
-    assert_crash("reminder", ":MESH_EINVAL");
-    assert_crash("row", ":MESH_EINVAL");
-    assert_crash("broadcast", ":MESH_EBADNAME");
-    assert_cart("{:err, \"checked post\"}", "{:error, :no_id}");
-    assert_cart("{:divide, 1, 0}", "MESH_ECRASHED");
-    assert_logged("WARN process crashed*bad_result*NaN*");
 }
 
 static void a_checked_node_reports_hazards(void **store)

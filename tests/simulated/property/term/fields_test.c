@@ -18,6 +18,53 @@ static int read_text(const char *text, struct sample *s)
 
 /* ---- Round trips ---- */
 
+struct scores {
+    int ids[4], points[2], count;
+};
+
+static const mesh_field scores_fields[] = {
+    MESH_ARRAY(struct scores, ids, count), MESH_ARRAY(struct scores, points, count), {0}};
+
+static void a_shared_count_fits_each_of_its_arrays(void **state)
+{
+    struct scores read = {0};
+    const mesh_arg value = mesh_struct(scores_fields, &read);
+    (void)state;
+    assert_int_equal(mesh_struct_read(mesh_constant("%{ids: [1, 2]}"), value, &why), MESH_OK);
+    assert_int_equal(mesh_struct_read(mesh_constant("%{ids: [1, 2, 3]}"), value, &why), MESH_ENOMATCH);
+    assert_string_equal(why.text, "field ids: the list has 3 elements, and at most 2 fit");
+    assert_int_equal(read.count, 2);
+}
+
+struct gauge {
+    int limit;
+};
+static const mesh_field gauge_fields[] = {MESH_FIELD(struct gauge, limit), MESH_DEFAULT(struct gauge, limit, 7), {0}};
+
+struct panel {
+    int ids[2];
+    struct gauge gauges[2];
+    int count;
+};
+static const mesh_field panel_fields[] = {
+    MESH_ARRAY(struct panel, ids, count), MESH_ARRAY(struct panel, gauges, count, gauge_fields), {0}};
+
+static void a_missing_array_that_shares_a_count_has_its_defaults(void **state)
+{
+    struct panel read = {0};
+    const mesh_arg value = mesh_struct(panel_fields, &read);
+    mesh_buf map;
+    (void)state;
+    mesh_buf_init(&map);
+    assert_int_equal(mesh_build(&map, "%{gauges: [%{limit: 1}, %{}], ids: [1, 2]}"), MESH_OK);
+    assert_int_equal(mesh_struct_read(mesh_buf_term(&map), value, NULL), MESH_OK);
+    assert_true(read.gauges[0].limit == 1 && read.gauges[1].limit == 7);
+    assert_int_equal(mesh_build(&map, "%{ids: [1, 2]}"), MESH_OK);
+    assert_int_equal(mesh_struct_read(mesh_buf_term(&map), value, NULL), MESH_OK);
+    assert_true(read.gauges[0].limit == 7 && read.gauges[1].limit == 7);
+    mesh_buf_fini(&map);
+}
+
 /* Mostly the extremes of each width. */
 static uint64_t random_bits(uint64_t *seed)
 {
@@ -348,53 +395,6 @@ static void wrong_tables_and_arguments_are_refused(void **state)
     assert_int_equal(mesh_build(&buf, "~t", mesh_struct(part_fields, &constant)), MESH_EINVAL);
     assert_int_equal(mesh_match(mesh_constant("%{}"), "~m", &n), MESH_EINVAL);
     assert_int_equal(mesh_match(mesh_constant("1"), "~i", mesh_struct(part_fields, &box.part)), MESH_EINVAL);
-}
-
-struct gauge {
-    int limit;
-};
-static const mesh_field gauge_fields[] = {MESH_FIELD(struct gauge, limit), MESH_DEFAULT(struct gauge, limit, 7), {0}};
-
-struct panel {
-    int ids[2];
-    struct gauge gauges[2];
-    int count;
-};
-static const mesh_field panel_fields[] = {
-    MESH_ARRAY(struct panel, ids, count), MESH_ARRAY(struct panel, gauges, count, gauge_fields), {0}};
-
-static void a_missing_array_that_shares_a_count_has_its_defaults(void **state)
-{
-    struct panel read = {0};
-    const mesh_arg value = mesh_struct(panel_fields, &read);
-    mesh_buf map;
-    (void)state;
-    mesh_buf_init(&map);
-    assert_int_equal(mesh_build(&map, "%{gauges: [%{limit: 1}, %{}], ids: [1, 2]}"), MESH_OK);
-    assert_int_equal(mesh_struct_read(mesh_buf_term(&map), value, NULL), MESH_OK);
-    assert_true(read.gauges[0].limit == 1 && read.gauges[1].limit == 7);
-    assert_int_equal(mesh_build(&map, "%{ids: [1, 2]}"), MESH_OK);
-    assert_int_equal(mesh_struct_read(mesh_buf_term(&map), value, NULL), MESH_OK);
-    assert_true(read.gauges[0].limit == 7 && read.gauges[1].limit == 7);
-    mesh_buf_fini(&map);
-}
-
-struct scores {
-    int ids[4], points[2], count;
-};
-
-static const mesh_field scores_fields[] = {
-    MESH_ARRAY(struct scores, ids, count), MESH_ARRAY(struct scores, points, count), {0}};
-
-static void a_shared_count_fits_each_of_its_arrays(void **state)
-{
-    struct scores read = {0};
-    const mesh_arg value = mesh_struct(scores_fields, &read);
-    (void)state;
-    assert_int_equal(mesh_struct_read(mesh_constant("%{ids: [1, 2]}"), value, &why), MESH_OK);
-    assert_int_equal(mesh_struct_read(mesh_constant("%{ids: [1, 2, 3]}"), value, &why), MESH_ENOMATCH);
-    assert_string_equal(why.text, "field ids: the list has 3 elements, and at most 2 fit");
-    assert_int_equal(read.count, 2);
 }
 
 int main(void)

@@ -95,24 +95,6 @@ static void beam_connects_and_disconnects(void **state)
     assert_int_equal(us.disorder, 0);
 }
 
-static void beam_with_another_cookie_is_rejected(void **state)
-{
-    (void)state;
-    struct net_stats stats;
-    const struct net_options o = {.epmd_port = free_port(), .listen = "127.0.0.1", .cookie = {"other", 5}};
-    party_start(&us, US, &o);
-    beam_start(&them, "-name", THEM, "mesh", o.epmd_port);
-    expect("net_kernel:connect_node('" US "')", "false");
-    assert_int_equal(net_dial(us.net, THEM), MESH_OK);
-    party_await(&us, &us.failures, 1);
-    assert_int_equal(party_reason(&us).why, NET_HANDSHAKE);
-    net_read_stats(us.net, &stats);
-    assert_true(stats.refusals[REFUSAL_DIGEST] >= 1);
-    assert_int_equal(party_count(&us, &us.ups), 0);
-    beam_stop(&them);
-    party_stop(&us);
-}
-
 /* Uses Erlang's own epmd, which is killed and restarted. */
 static void node_registers_again_after_epmd_restarts(void **state)
 {
@@ -133,6 +115,24 @@ static void node_registers_again_after_epmd_restarts(void **state)
     party_await(&us, &us.downs, 1);
     party_stop(&us);
     beam_kill_program(epmd);
+}
+
+static void beam_with_another_cookie_is_rejected(void **state)
+{
+    (void)state;
+    struct net_stats stats;
+    const struct net_options o = {.epmd_port = free_port(), .listen = "127.0.0.1", .cookie = {"other", 5}};
+    party_start(&us, US, &o);
+    beam_start(&them, "-name", THEM, "mesh", o.epmd_port);
+    expect("net_kernel:connect_node('" US "')", "false");
+    assert_int_equal(net_dial(us.net, THEM), MESH_OK);
+    party_await(&us, &us.failures, 1);
+    assert_int_equal(party_reason(&us).why, NET_HANDSHAKE);
+    net_read_stats(us.net, &stats);
+    assert_true(stats.refusals[REFUSAL_DIGEST] >= 1);
+    assert_int_equal(party_count(&us, &us.ups), 0);
+    beam_stop(&them);
+    party_stop(&us);
 }
 
 int main(void)

@@ -393,35 +393,6 @@ static void senders_in_all_places_do_not_retry_in_lockstep(void **state)
     bank_close(&b);
 }
 
-static void a_post_that_is_too_deep_for_a_link_is_returned(void **state)
-{
-    struct bank b;
-    char message[32];
-    (void)state;
-    bank_open(&b);
-    assert_string_equal(say(&b, "a", "{:nest, \"b\", 512}"), ":MESH_OK");
-    mesh_test_advance(100);
-    assert_string_equal(say(&b, "b", "0"), "1");
-
-    mesh_node *far;
-    const mesh_node_options options = {.size = sizeof options, .name = "far@test", .log = bank_log};
-    assert_int_equal(mesh_node_start(&options, &far), MESH_OK);
-    far->durable.store = b.store;
-    mesh_test_join(far);
-    assert_int_equal(mesh_register_module(far, &account), MESH_OK);
-    assert_int_equal(mesh_register_capability(far, "far", NULL), MESH_OK);
-    mesh_test_advance(5000);
-    for (int levels = 512; levels >= 509; levels--) {
-        snprintf(message, sizeof message, "{:nest, \"b\", %d}", levels);
-        assert_string_equal(mesh_test_call(far, "far", "Account", "a", message), ":MESH_OK");
-    }
-    mesh_test_advance(1000);
-    assert_int_equal(returned, 3);
-    assert_string_equal(reason, "too_big");
-    assert_string_equal(say(&b, "b", "0"), "2");
-    bank_close(&b);
-}
-
 static void a_sender_that_fills_its_shard_reaches_its_receiver(void **state)
 {
     const mesh_capability_options one = {.size = sizeof one, .shards = 1};
@@ -472,6 +443,35 @@ static void reminders_with_the_same_times_share_the_only_place(void **state)
     bank_start(&b);
     for (char id[] = "a"; id[0] <= 'h'; id[0]++)
         assert_in_range(strtol(say(&b, id, "0"), NULL, 10), 17, 20);
+    bank_close(&b);
+}
+
+static void a_post_that_is_too_deep_for_a_link_is_returned(void **state)
+{
+    struct bank b;
+    char message[32];
+    (void)state;
+    bank_open(&b);
+    assert_string_equal(say(&b, "a", "{:nest, \"b\", 512}"), ":MESH_OK");
+    mesh_test_advance(100);
+    assert_string_equal(say(&b, "b", "0"), "1");
+
+    mesh_node *far;
+    const mesh_node_options options = {.size = sizeof options, .name = "far@test", .log = bank_log};
+    assert_int_equal(mesh_node_start(&options, &far), MESH_OK);
+    far->durable.store = b.store;
+    mesh_test_join(far);
+    assert_int_equal(mesh_register_module(far, &account), MESH_OK);
+    assert_int_equal(mesh_register_capability(far, "far", NULL), MESH_OK);
+    mesh_test_advance(5000);
+    for (int levels = 512; levels >= 509; levels--) {
+        snprintf(message, sizeof message, "{:nest, \"b\", %d}", levels);
+        assert_string_equal(mesh_test_call(far, "far", "Account", "a", message), ":MESH_OK");
+    }
+    mesh_test_advance(1000);
+    assert_int_equal(returned, 3);
+    assert_string_equal(reason, "too_big");
+    assert_string_equal(say(&b, "b", "0"), "2");
     bank_close(&b);
 }
 

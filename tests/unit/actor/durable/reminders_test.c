@@ -679,6 +679,36 @@ static void reminders_follow_a_step_of_the_clock(void **state)
     shelf_close(&s);
 }
 
+/* Sets a reminder by a clock that is skew_ms ahead. Returns how far the watermark is then ahead of the right time. */
+static int64_t set_with_skew(struct shelf *s, int64_t skew_ms)
+{
+    uint64_t watermark_ms = 0;
+    world_set_skew(world_here(__func__), s->node, skew_ms);
+    tell(s, "x", "{:in, 864000000, 0, \"far\"}");
+    mesh_test_settle();
+    assert_int_equal(watermark_read(s->store, &watermark_ms), MESH_OK);
+    return (int64_t)watermark_ms - (int64_t)clock_wall_ms();
+}
+
+static void the_watermark_shows_a_clock_that_was_ahead_for_a_day(void **state)
+{
+    enum { AHEAD_MS = 3 * WATERMARK_KEPT_MS };
+    struct shelf s = {0};
+    (void)state;
+    shelf_open(&s, false);
+    assert_true(set_with_skew(&s, 0) == -(int64_t)clock_wall_ms()); /* none in the test kit */
+    mesh_test_advance(1);
+    s.node->durable.watermark.is_written = true;
+    assert_true(set_with_skew(&s, 0) == 0);
+    mesh_test_advance(WATERMARK_EVERY_MS - 1);
+    assert_true(set_with_skew(&s, 0) == 1 - WATERMARK_EVERY_MS);
+    assert_true(set_with_skew(&s, AHEAD_MS) == AHEAD_MS);
+    assert_true(set_with_skew(&s, 0) == AHEAD_MS);
+    assert_true(set_with_skew(&s, WATERMARK_KEPT_MS - WATERMARK_EVERY_MS) == AHEAD_MS);
+    assert_true(set_with_skew(&s, WATERMARK_KEPT_MS) == WATERMARK_KEPT_MS);
+    shelf_close(&s);
+}
+
 static void a_reminder_fires_again_after_a_crash(void **state)
 {
     struct shelf s = {.apart = false};
@@ -742,36 +772,6 @@ static void expired_keys_are_deleted_from_the_store(void **state)
     assert_int_equal(keys, 0);
     assert_int_equal(mesh_stats_read(s.node, NULL, NULL, &stats), MESH_OK);
     assert_int_equal(stats.processes, 0);
-    shelf_close(&s);
-}
-
-/* Sets a reminder by a clock that is skew_ms ahead. Returns how far the watermark is then ahead of the right time. */
-static int64_t set_with_skew(struct shelf *s, int64_t skew_ms)
-{
-    uint64_t watermark_ms = 0;
-    world_set_skew(world_here(__func__), s->node, skew_ms);
-    tell(s, "x", "{:in, 864000000, 0, \"far\"}");
-    mesh_test_settle();
-    assert_int_equal(watermark_read(s->store, &watermark_ms), MESH_OK);
-    return (int64_t)watermark_ms - (int64_t)clock_wall_ms();
-}
-
-static void the_watermark_shows_a_clock_that_was_ahead_for_a_day(void **state)
-{
-    enum { AHEAD_MS = 3 * WATERMARK_KEPT_MS };
-    struct shelf s = {0};
-    (void)state;
-    shelf_open(&s, false);
-    assert_true(set_with_skew(&s, 0) == -(int64_t)clock_wall_ms()); /* none in the test kit */
-    mesh_test_advance(1);
-    s.node->durable.watermark.is_written = true;
-    assert_true(set_with_skew(&s, 0) == 0);
-    mesh_test_advance(WATERMARK_EVERY_MS - 1);
-    assert_true(set_with_skew(&s, 0) == 1 - WATERMARK_EVERY_MS);
-    assert_true(set_with_skew(&s, AHEAD_MS) == AHEAD_MS);
-    assert_true(set_with_skew(&s, 0) == AHEAD_MS);
-    assert_true(set_with_skew(&s, WATERMARK_KEPT_MS - WATERMARK_EVERY_MS) == AHEAD_MS);
-    assert_true(set_with_skew(&s, WATERMARK_KEPT_MS) == WATERMARK_KEPT_MS);
     shelf_close(&s);
 }
 

@@ -955,20 +955,6 @@ static void a_second_signal_gives_a_message_up(void **state)
     assert_int_equal(stored("x").count[STORE_REMINDER], 1); /* it repeats again */
 }
 
-static void the_retry_of_a_stopped_reminder_can_cancel_it(void **state)
-{
-    (void)state;
-    start_node();
-    call("x", "{:remind, :r, 10, 20000, :signal}");
-    mesh_test_advance(UINT64_C(10) * QUARANTINE_MS);
-    t.fixed = t.cancels = true;
-    retry_dead_letter("x");
-    mesh_test_advance(UINT64_C(10) * QUARANTINE_MS);
-    assert_int_equal(runs_of(":signal"), 3);
-    assert_int_equal(stored("x").count[STORE_REMINDER], 0);
-    expect_letters("x", 0, 0, "");
-}
-
 static void a_suspect_that_hangs_delays_the_others_for_a_limited_time(void **state)
 {
     (void)state;
@@ -981,6 +967,20 @@ static void a_suspect_that_hangs_delays_the_others_for_a_limited_time(void **sta
     assert_true(run_of(":signal", 1)->now_ms >= run_of(":hang", 1)->now_ms + QUARANTINE_MS);
     t.fixed = true;
     mesh_test_advance(UINT64_C(20) * QUARANTINE_MS);
+}
+
+static void the_retry_of_a_stopped_reminder_can_cancel_it(void **state)
+{
+    (void)state;
+    start_node();
+    call("x", "{:remind, :r, 10, 20000, :signal}");
+    mesh_test_advance(UINT64_C(10) * QUARANTINE_MS);
+    t.fixed = t.cancels = true;
+    retry_dead_letter("x");
+    mesh_test_advance(UINT64_C(10) * QUARANTINE_MS);
+    assert_int_equal(runs_of(":signal"), 3);
+    assert_int_equal(stored("x").count[STORE_REMINDER], 0);
+    expect_letters("x", 0, 0, "");
 }
 
 /* Restarts the node as soon as a handler has "killed" it. */

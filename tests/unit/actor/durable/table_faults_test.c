@@ -112,6 +112,26 @@ static int careless_then_fails(mesh_process *self)
     return MESH_EINVAL;
 }
 
+/* Leaves one stored row, and no running process. */
+static int set_up(void **state)
+{
+    (void)state;
+    memset(&t, 0, sizeof t);
+    mesh_test_begin(0);
+    shelf_start(true, 1, 0);
+    OK(shelf_call("x", put_first));
+    restart();
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    shelf_stop();
+    mesh_test_end();
+    return 0;
+}
+
 /* ---- Failed loads ---- */
 
 static void a_load_does_not_end_the_step(void **state)
@@ -432,26 +452,6 @@ static void a_node_forgets_tables_without_starting_the_module(void **state)
         OK(shelf_call("x", post_to_nobody));
         assert_error(shelf_call("x", crash), MESH_ECRASHED);
     }
-}
-
-/* Leaves one stored row, and no running process. */
-static int set_up(void **state)
-{
-    (void)state;
-    memset(&t, 0, sizeof t);
-    mesh_test_begin(0);
-    shelf_start(true, 1, 0);
-    OK(shelf_call("x", put_first));
-    restart();
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    shelf_stop();
-    mesh_test_end();
-    return 0;
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

@@ -373,22 +373,6 @@ static void a_second_crash_does_not_end_the_drain(void **state)
     assert_non_null(strstr(strstr(end.text, "mesh: crashed by") + 1, "mesh: crashed by SIGSEGV at 0x0"));
 }
 
-static void a_crash_without_spare_threads_is_logged_and_ends_the_program(void **state)
-{
-    (void)state;
-    in_child(crash_without_threads, ":crash", &end);
-    assert_killed(&end, SIGSEGV);
-    assert_error_logged("cannot replace worker thread after handler crash", "");
-}
-
-static void a_task_that_crashes_drains_the_node_too(void **state)
-{
-    (void)state;
-    run(crash_in_a_task, "", SIGSEGV);
-    assert_says(&end, "in a task");
-    assert_says(&end, ":shutdown idle\n");
-}
-
 static void earlier_durable_steps_are_saved_and_answered(void **state)
 {
     const mesh_store_key key = {.capability = "work", .module = "Worker", .id = mesh_str("account")};
@@ -411,6 +395,22 @@ static void earlier_durable_steps_are_saved_and_answered(void **state)
     assert_int_equal(balance, DEPOSITS);
     mesh_buf_fini(&saved);
     assert_int_equal(mesh_store_close(store), MESH_OK);
+}
+
+static void a_crash_without_spare_threads_is_logged_and_ends_the_program(void **state)
+{
+    (void)state;
+    in_child(crash_without_threads, ":crash", &end);
+    assert_killed(&end, SIGSEGV);
+    assert_error_logged("cannot replace worker thread after handler crash", "");
+}
+
+static void a_task_that_crashes_drains_the_node_too(void **state)
+{
+    (void)state;
+    run(crash_in_a_task, "", SIGSEGV);
+    assert_says(&end, "in a task");
+    assert_says(&end, ":shutdown idle\n");
 }
 
 int main(void)

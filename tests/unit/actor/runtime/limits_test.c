@@ -164,6 +164,26 @@ static void the_scope_of_topics_is_beyond_the_limit(void **state)
     assert_int_equal(members_in("Elixir.Phoenix.PubSub"), 0);
 }
 
+static void flood_with_signals(mesh_process *self)
+{
+    mesh_ref ref;
+    for (int i = 0; i < 2 * MAILBOX; i++)
+        assert_int_equal(mesh_exit(node, &other, term_of(i)), MESH_OK);
+    node->runtime.backlog.bytes += BACKLOG_MAX_BYTES;
+    assert_int_equal(mesh_exit(node, &other, term_of(0)), MESH_EBUSY);
+    assert_int_equal(mesh_monitor(self, &other, &ref), MESH_EBUSY);
+    assert_int_equal(mesh_link(self, &other), MESH_EBUSY);
+    assert_int_equal(mesh_exit(node, &other, (mesh_term){.data = (const uint8_t *)"w\4kill", .len = 6}), MESH_OK);
+    node->runtime.backlog.bytes -= BACKLOG_MAX_BYTES;
+}
+
+static void a_full_node_refuses_signals_to_a_full_mailbox_except_a_kill(void **state)
+{
+    (void)state;
+    perform("a", flood_with_signals);
+    assert_int_equal(times_reached(node, "queued_bytes"), 3);
+}
+
 static void subscribe(mesh_process *self)
 {
     assert_int_equal(mesh_subscribe(self, mesh_str("news")), MESH_OK);
@@ -201,26 +221,6 @@ static void publications_from_other_nodes_have_a_bounded_queue(void **state)
     while (mesh_test_mailbox(node, "test", "Performer", "a", NULL, 0) == 0)
         assert_true(mesh_test_step());
     record_recovery("publish_queue");
-}
-
-static void flood_with_signals(mesh_process *self)
-{
-    mesh_ref ref;
-    for (int i = 0; i < 2 * MAILBOX; i++)
-        assert_int_equal(mesh_exit(node, &other, term_of(i)), MESH_OK);
-    node->runtime.backlog.bytes += BACKLOG_MAX_BYTES;
-    assert_int_equal(mesh_exit(node, &other, term_of(0)), MESH_EBUSY);
-    assert_int_equal(mesh_monitor(self, &other, &ref), MESH_EBUSY);
-    assert_int_equal(mesh_link(self, &other), MESH_EBUSY);
-    assert_int_equal(mesh_exit(node, &other, (mesh_term){.data = (const uint8_t *)"w\4kill", .len = 6}), MESH_OK);
-    node->runtime.backlog.bytes -= BACKLOG_MAX_BYTES;
-}
-
-static void a_full_node_refuses_signals_to_a_full_mailbox_except_a_kill(void **state)
-{
-    (void)state;
-    perform("a", flood_with_signals);
-    assert_int_equal(times_reached(node, "queued_bytes"), 3);
 }
 
 static void never_called(void *context, int error, const mesh_result *result)

@@ -22,6 +22,13 @@ static void add_all(void)
     }
 }
 
+static int forget_handles(void **state)
+{
+    (void)state;
+    memset(handles, 0, sizeof handles);
+    return 0;
+}
+
 static void the_table_shrinks_whatever_the_order_of_removal(void **state)
 {
     static const int strides[] = {1, BURST - 1, 7919};
@@ -49,13 +56,6 @@ static void the_table_shrinks_under_load_once_its_last_slot_is_free(void **state
     assert_int_equal(table.capacity, HANDLE_TABLE_KEPT);
     assert_ptr_equal(handle_table_at(&table, lasting), &table);
     handle_table_fini(&table);
-}
-
-static int forget_handles(void **state)
-{
-    (void)state;
-    memset(handles, 0, sizeof handles);
-    return 0;
 }
 
 int main(void)

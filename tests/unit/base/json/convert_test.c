@@ -78,6 +78,37 @@ static void refuses(const char *json, const char *why)
     refuses_bytes(json, strlen(json), MESH_EBADTERM, why);
 }
 
+static void a_pattern_keeps_its_order_and_follows_its_instructions(void **state)
+{
+    (void)state;
+    LOCAL_BUF(json);
+    assert_int_equal(JSON_PUT_LINE(&json,
+                                   "%{z: {:if, ~o, 1}, y: {:if, ~o, ~u}, x: {:object, ~t}, b: {:term, ~t}, a: ~s}",
+                                   false, true, UINT64_MAX, mesh_constant("[{:k, [1, 2]}, {\"$\", {:json, \"1.50\"}}]"),
+                                   mesh_constant("{:json, \"}\"}"), ":\n\x1b\x7f"),
+                     MESH_OK);
+    assert_int_equal(JSON_PUT(&json, "[1, ~s]", "\xff"), MESH_EINVAL);
+    assert_int_equal(JSON_PUT(&json, "[{:unknown, 1}]"), MESH_EINVAL);
+    assert_int_equal(JSON_PUT(&json, "{:object, [1]}"), MESH_EINVAL);
+    assert_int_equal(JSON_PUT(&json, "[{:object, []}, ~s]", json_text_or_empty("\xff")), MESH_OK);
+    assert_int_equal(mesh_buf_append(&json, "", 1), MESH_OK);
+    assert_string_equal((char *)json.data, "{\"y\":18446744073709551615,\"x\":{\"k\":[1,2],\"$\":1.50},"
+                                           "\"b\":[\":json\",\"}\"],\"a\":\":\\n\\u001B\x7f\"}\n[{},\"\"]");
+}
+
+static void a_printed_pattern_suits_a_terminal(void **state)
+{
+    (void)state;
+    char text[128] = "";
+    FILE *to = fmemopen(text, sizeof text, "w");
+    assert_non_null(to);
+    JSON_PRINT(to, "%{b: [nil, true], a: {:term, [1, 2]}}");
+    JSON_PRINT_PART(to, "~s", "\"\n\x1b\x7f\xc2\x9b\xff\xc3\xa9");
+    fclose(to);
+    assert_string_equal(text,
+                        "{\"b\": [null, true], \"a\": [1,2]}\n\"\\\"\\u000a\\u001b\\u007f\\u009b\\ufffd\xc3\xa9\"");
+}
+
 static void json_maps_to_terms(void **state)
 {
     (void)state;
@@ -380,37 +411,6 @@ static void plain_json_is_validated_and_bounded(void **state)
         text[i] = '0', text[i + 1] = ',';
     plain_refuses((mesh_bytes){text, 200000}, MESH_ETOOBIG, "elements");
     free(text);
-}
-
-static void a_pattern_keeps_its_order_and_follows_its_instructions(void **state)
-{
-    (void)state;
-    LOCAL_BUF(json);
-    assert_int_equal(JSON_PUT_LINE(&json,
-                                   "%{z: {:if, ~o, 1}, y: {:if, ~o, ~u}, x: {:object, ~t}, b: {:term, ~t}, a: ~s}",
-                                   false, true, UINT64_MAX, mesh_constant("[{:k, [1, 2]}, {\"$\", {:json, \"1.50\"}}]"),
-                                   mesh_constant("{:json, \"}\"}"), ":\n\x1b\x7f"),
-                     MESH_OK);
-    assert_int_equal(JSON_PUT(&json, "[1, ~s]", "\xff"), MESH_EINVAL);
-    assert_int_equal(JSON_PUT(&json, "[{:unknown, 1}]"), MESH_EINVAL);
-    assert_int_equal(JSON_PUT(&json, "{:object, [1]}"), MESH_EINVAL);
-    assert_int_equal(JSON_PUT(&json, "[{:object, []}, ~s]", json_text_or_empty("\xff")), MESH_OK);
-    assert_int_equal(mesh_buf_append(&json, "", 1), MESH_OK);
-    assert_string_equal((char *)json.data, "{\"y\":18446744073709551615,\"x\":{\"k\":[1,2],\"$\":1.50},"
-                                           "\"b\":[\":json\",\"}\"],\"a\":\":\\n\\u001B\x7f\"}\n[{},\"\"]");
-}
-
-static void a_printed_pattern_suits_a_terminal(void **state)
-{
-    (void)state;
-    char text[128] = "";
-    FILE *to = fmemopen(text, sizeof text, "w");
-    assert_non_null(to);
-    JSON_PRINT(to, "%{b: [nil, true], a: {:term, [1, 2]}}");
-    JSON_PRINT_PART(to, "~s", "\"\n\x1b\x7f\xc2\x9b\xff\xc3\xa9");
-    fclose(to);
-    assert_string_equal(text,
-                        "{\"b\": [null, true], \"a\": [1,2]}\n\"\\\"\\u000a\\u001b\\u007f\\u009b\\ufffd\xc3\xa9\"");
 }
 
 int main(void)

@@ -196,38 +196,6 @@ static void run_time_patterns_are_compiled_on_each_call(void **state)
     mesh_buf_fini(&b);
 }
 
-static void long_patterns_work_too(void **state)
-{
-    (void)state;
-    mesh_buf b;
-    mesh_buf_init(&b);
-    for (int i = 0; i < 3; i++)
-        assert_builds(
-            "{\"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
-            "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\", "
-            "1}",
-            "{\"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
-            "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\", "
-            "~i}",
-            1);
-    mesh_buf_fini(&b);
-}
-
-static void large_arguments_grow_the_buffer(void **state)
-{
-    (void)state;
-    mesh_buf b;
-    static char large[100000];
-    mesh_buf_init(&b);
-    for (int i = 0; i < 2; i++) {
-        mesh_bytes back = {NULL, 0};
-        assert_int_equal(mesh_build(&b, "{:large, ~b}", ((mesh_bytes){large, sizeof large})), MESH_OK);
-        assert_int_equal(mesh_match(mesh_buf_term(&b), "{:large, ~b}", &back), MESH_OK);
-        assert_int_equal(back.len, sizeof large);
-    }
-    mesh_buf_fini(&b);
-}
-
 static void assert_encoded_like(const mesh_buf *built, const char *flat)
 {
     mesh_buf b;
@@ -276,6 +244,38 @@ static void prepending_adds_no_depth(void **state)
     assert_int_equal(count, COUNT);
     mesh_buf_fini(&b[0]);
     mesh_buf_fini(&b[1]);
+}
+
+static void long_patterns_work_too(void **state)
+{
+    (void)state;
+    mesh_buf b;
+    mesh_buf_init(&b);
+    for (int i = 0; i < 3; i++)
+        assert_builds(
+            "{\"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
+            "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\", "
+            "1}",
+            "{\"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
+            "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\", "
+            "~i}",
+            1);
+    mesh_buf_fini(&b);
+}
+
+static void large_arguments_grow_the_buffer(void **state)
+{
+    (void)state;
+    mesh_buf b;
+    static char large[100000];
+    mesh_buf_init(&b);
+    for (int i = 0; i < 2; i++) {
+        mesh_bytes back = {NULL, 0};
+        assert_int_equal(mesh_build(&b, "{:large, ~b}", ((mesh_bytes){large, sizeof large})), MESH_OK);
+        assert_int_equal(mesh_match(mesh_buf_term(&b), "{:large, ~b}", &back), MESH_OK);
+        assert_int_equal(back.len, sizeof large);
+    }
+    mesh_buf_fini(&b);
 }
 
 int main(void)

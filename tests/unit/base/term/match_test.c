@@ -128,6 +128,25 @@ static void nothing_is_written_unless_all_matches(void **state)
     assert_null(rest.data);
 }
 
+static void a_string_is_copied_into_an_array_if_it_fits(void **state)
+{
+    char name[4] = "old", *pointer = name;
+    int n = 0;
+    (void)state;
+    assert_int_equal(mesh_match(given("{1, \"four\"}"), "{~i, ~s}", &n, name), MESH_ENOMATCH);
+    assert_int_equal(mesh_match(given("{1, <<97, 0>>}"), "{~i, ~s}", &n, name), MESH_ENOMATCH);
+    assert_int_equal(mesh_match(given("{1, :ada}"), "{~i, ~s}", &n, name), MESH_ENOMATCH);
+    assert_int_equal(mesh_match(given("{\"ada\", :x}"), "{~s, ~i}", name, &n), MESH_ENOMATCH);
+    assert_int_equal(mesh_match(given("\"a\""), "~s", pointer), MESH_EINVAL);
+    assert_int_equal(mesh_match(given("\"a\""), "~s", "a literal"), MESH_EINVAL);
+    assert_int_equal(mesh_match(given("\"a\""), "~b", name), MESH_EINVAL);
+    assert_string_equal(name, "old");
+    assert_int_equal(n, 0);
+    assert_int_equal(mesh_match(given("%{n: 2, name: \"ada\"}"), "%{name: ~s, n: ~i}", name, &n), MESH_OK);
+    assert_string_equal(name, "ada");
+    assert_int_equal(n, 2);
+}
+
 static void list_tails_are_captured(void **state)
 {
     (void)state;
@@ -264,25 +283,6 @@ static int set_up(void **state)
     (void)state;
     mesh_buf_init(&held);
     return 0;
-}
-
-static void a_string_is_copied_into_an_array_if_it_fits(void **state)
-{
-    char name[4] = "old", *pointer = name;
-    int n = 0;
-    (void)state;
-    assert_int_equal(mesh_match(given("{1, \"four\"}"), "{~i, ~s}", &n, name), MESH_ENOMATCH);
-    assert_int_equal(mesh_match(given("{1, <<97, 0>>}"), "{~i, ~s}", &n, name), MESH_ENOMATCH);
-    assert_int_equal(mesh_match(given("{1, :ada}"), "{~i, ~s}", &n, name), MESH_ENOMATCH);
-    assert_int_equal(mesh_match(given("{\"ada\", :x}"), "{~s, ~i}", name, &n), MESH_ENOMATCH);
-    assert_int_equal(mesh_match(given("\"a\""), "~s", pointer), MESH_EINVAL);
-    assert_int_equal(mesh_match(given("\"a\""), "~s", "a literal"), MESH_EINVAL);
-    assert_int_equal(mesh_match(given("\"a\""), "~b", name), MESH_EINVAL);
-    assert_string_equal(name, "old");
-    assert_int_equal(n, 0);
-    assert_int_equal(mesh_match(given("%{n: 2, name: \"ada\"}"), "%{name: ~s, n: ~i}", name, &n), MESH_OK);
-    assert_string_equal(name, "ada");
-    assert_int_equal(n, 2);
 }
 
 static int tear_down(void **state)

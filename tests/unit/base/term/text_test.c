@@ -375,28 +375,6 @@ static void some_structs_print_but_do_not_parse(void **state)
     mesh_buf_fini(&b);
 }
 
-/* What is not shown is not looked at: so it takes as long as what is shown, and a text is one by its beginning. */
-static void truncated_output_is_a_prefix_of_the_full_output(void **state)
-{
-    (void)state;
-    enum { LEN = 100000 };
-    static char letters[LEN];
-    char text[12];
-    mesh_buf b;
-    mesh_buf_init(&b);
-    memset(letters, 'a', LEN);
-    letters[LEN - 1] = '\xff';
-    assert_int_equal(mesh_put_binary(&b, (mesh_bytes){letters, LEN}), MESH_OK);
-    assert_string_equal(mesh_inspect_text(mesh_buf_term(&b), text, sizeof text), "\"aaaaaaaaaa");
-    mesh_buf_clear(&b);
-    assert_int_equal(mesh_put_list(&b, LEN), MESH_OK);
-    for (int i = 0; i < LEN; i++)
-        assert_int_equal(mesh_put_int(&b, i < LEN - 1 ? 'a' : -1), MESH_OK);
-    assert_int_equal(mesh_put_empty(&b), MESH_OK);
-    assert_string_equal(mesh_inspect_text(mesh_buf_term(&b), text, sizeof text), "'aaaaaaaaaa");
-    mesh_buf_fini(&b);
-}
-
 /* Native records, of OTP 29, are passed on as they are. They come between tuples and maps, by module and name. */
 static void native_records_are_supported(void **state)
 {
@@ -437,6 +415,28 @@ static void truncation_respects_character_boundaries(void **state)
     assert_string_equal(mesh_inspect_text(t, text, 5), "{\"é");
     assert_string_equal(mesh_inspect_text(t, text, 1), "");
     assert_string_equal(mesh_inspect_text((mesh_term){NULL, 0, NULL}, text, sizeof text), "invalid argumen");
+    mesh_buf_fini(&b);
+}
+
+/* What is not shown is not looked at: so it takes as long as what is shown, and a text is one by its beginning. */
+static void truncated_output_is_a_prefix_of_the_full_output(void **state)
+{
+    (void)state;
+    enum { LEN = 100000 };
+    static char letters[LEN];
+    char text[12];
+    mesh_buf b;
+    mesh_buf_init(&b);
+    memset(letters, 'a', LEN);
+    letters[LEN - 1] = '\xff';
+    assert_int_equal(mesh_put_binary(&b, (mesh_bytes){letters, LEN}), MESH_OK);
+    assert_string_equal(mesh_inspect_text(mesh_buf_term(&b), text, sizeof text), "\"aaaaaaaaaa");
+    mesh_buf_clear(&b);
+    assert_int_equal(mesh_put_list(&b, LEN), MESH_OK);
+    for (int i = 0; i < LEN; i++)
+        assert_int_equal(mesh_put_int(&b, i < LEN - 1 ? 'a' : -1), MESH_OK);
+    assert_int_equal(mesh_put_empty(&b), MESH_OK);
+    assert_string_equal(mesh_inspect_text(mesh_buf_term(&b), text, sizeof text), "'aaaaaaaaaa");
     mesh_buf_fini(&b);
 }
 

@@ -47,6 +47,20 @@ static const char *line_of_one(mesh_log_field field)
 
 #define START "2026-11-23T21:41:52.123Z INFO m"
 
+static void a_long_message_or_name_keeps_its_beginning(void **state)
+{
+    char text[2 * LOG_LINE_MAX_BYTES + 1] = "", line[LOG_LINE_MAX_BYTES];
+    (void)state;
+    memset(text, 'x', sizeof text - 1);
+    assert_non_null(strstr(line_of_one(log_name("k", mesh_str(text))), "xxx...\n"));
+    for (size_t i = 0; i < sizeof text - 1; i++)
+        text[i] = "é"[i % 2];
+    for (size_t size = sizeof line - 1; size <= sizeof line; size++) {
+        const size_t len = log_line(&(mesh_log_event){.level = MESH_LOG_ERROR, .message = text}, false, line, size);
+        assert_memory_equal(line + len - 6, "é...\n", 6);
+    }
+}
+
 static void a_message_reaches_the_sink_with_its_fields(void **state)
 {
     (void)state;
@@ -248,6 +262,38 @@ static void colours_surround_the_level_only(void **state)
     assert_memory_equal(line, want, n);
 }
 
+static const char *json_of(const mesh_log_field *fields, size_t count, const mesh_trace *trace)
+{
+    static char line[LOG_JSON_MAX_BYTES + 1];
+    struct log_trace_space space;
+    mesh_log_event event = {MESH_LOG_WARN, WHEN_MS, "m", fields, count};
+    log_trace_add(&event, trace, &space);
+    line[log_json_line(&event, line)] = 0;
+    return line;
+}
+
+static void json_has_the_trace_and_the_fields(void **state)
+{
+    const mesh_log_field fields[] = {log_bytes("id", mesh_str("\"\n\xffä")), log_number("n", -1)};
+    (void)state;
+    assert_string_equal(json_of(fields, 2, &(mesh_trace){{0xab}, {0xcd}, 0}),
+                        "{\"time\":\"2026-11-23T21:41:52.123Z\",\"level\":\"warn\",\"msg\":\"m\","
+                        "\"trace_id\":\"ab000000000000000000000000000000\",\"span_id\":\"cd00000000000000\","
+                        "\"id\":\"\\\"\\u000a\\\\xffä\",\"n\":-1}\n");
+}
+
+static void long_json_loses_no_field(void **state)
+{
+    static char text[5000];
+    mesh_log_field fields[MESH_LOG_FIELDS_MAX];
+    (void)state;
+    memset(text, '"', sizeof text - 1);
+    for (size_t i = 0; i < MESH_LOG_FIELDS_MAX; i++)
+        fields[i] = i + 1 < MESH_LOG_FIELDS_MAX ? log_bytes(text, mesh_str(text)) : log_number("last", INT64_MIN);
+    const char *line = json_of(fields, MESH_LOG_FIELDS_MAX, &(mesh_trace){{1}, {2}, 0});
+    assert_non_null(strstr(line, "\\\"...\",\"last\":-9223372036854775808}\n"));
+}
+
 static const char bad_frame[] = "bad frame";
 
 static void a_flood_is_limited_and_counted(void **state)
@@ -347,52 +393,6 @@ static void a_limit_holds_for_all_threads_together(void **state)
     assert_int_equal(passed, 100);
     log_report(&flood.logger, UINT64_MAX);
     assert_int_equal(dropped, THREADS * TRIES - 100);
-}
-
-static const char *json_of(const mesh_log_field *fields, size_t count, const mesh_trace *trace)
-{
-    static char line[LOG_JSON_MAX_BYTES + 1];
-    struct log_trace_space space;
-    mesh_log_event event = {MESH_LOG_WARN, WHEN_MS, "m", fields, count};
-    log_trace_add(&event, trace, &space);
-    line[log_json_line(&event, line)] = 0;
-    return line;
-}
-
-static void json_has_the_trace_and_the_fields(void **state)
-{
-    const mesh_log_field fields[] = {log_bytes("id", mesh_str("\"\n\xffä")), log_number("n", -1)};
-    (void)state;
-    assert_string_equal(json_of(fields, 2, &(mesh_trace){{0xab}, {0xcd}, 0}),
-                        "{\"time\":\"2026-11-23T21:41:52.123Z\",\"level\":\"warn\",\"msg\":\"m\","
-                        "\"trace_id\":\"ab000000000000000000000000000000\",\"span_id\":\"cd00000000000000\","
-                        "\"id\":\"\\\"\\u000a\\\\xffä\",\"n\":-1}\n");
-}
-
-static void long_json_loses_no_field(void **state)
-{
-    static char text[5000];
-    mesh_log_field fields[MESH_LOG_FIELDS_MAX];
-    (void)state;
-    memset(text, '"', sizeof text - 1);
-    for (size_t i = 0; i < MESH_LOG_FIELDS_MAX; i++)
-        fields[i] = i + 1 < MESH_LOG_FIELDS_MAX ? log_bytes(text, mesh_str(text)) : log_number("last", INT64_MIN);
-    const char *line = json_of(fields, MESH_LOG_FIELDS_MAX, &(mesh_trace){{1}, {2}, 0});
-    assert_non_null(strstr(line, "\\\"...\",\"last\":-9223372036854775808}\n"));
-}
-
-static void a_long_message_or_name_keeps_its_beginning(void **state)
-{
-    char text[2 * LOG_LINE_MAX_BYTES + 1] = "", line[LOG_LINE_MAX_BYTES];
-    (void)state;
-    memset(text, 'x', sizeof text - 1);
-    assert_non_null(strstr(line_of_one(log_name("k", mesh_str(text))), "xxx...\n"));
-    for (size_t i = 0; i < sizeof text - 1; i++)
-        text[i] = "é"[i % 2];
-    for (size_t size = sizeof line - 1; size <= sizeof line; size++) {
-        const size_t len = log_line(&(mesh_log_event){.level = MESH_LOG_ERROR, .message = text}, false, line, size);
-        assert_memory_equal(line + len - 6, "é...\n", 6);
-    }
 }
 
 int main(void)

@@ -115,36 +115,6 @@ static void start_unlisted(struct pair *p, uint32_t i)
     pair_register(p, i);
 }
 
-static void an_unlisted_node_joins_one_that_serves(void **state)
-{
-    struct pair p;
-    (void)state;
-    pair_init(&p, 2);
-    boot(&p, 0, CLUSTER_NOT_REFUSED);
-    pair_wait(&p, LONG_MS);
-    start_unlisted(&p, 1);
-    pair_link(&p, 0, 1);
-    pair_wait(&p, LONG_MS);
-    assert_true(pair_stats(&p, 1).held > 0);
-    pair_fini(&p);
-}
-
-static void two_unlisted_nodes_wait_until_one_has_ended_discovery(void **state)
-{
-    struct pair p;
-    (void)state;
-    pair_init(&p, 2);
-    start_unlisted(&p, 0);
-    start_unlisted(&p, 1);
-    pair_link(&p, 0, 1);
-    pair_wait(&p, LONG_MS);
-    assert_int_equal(pair_stats(&p, 0).claims + pair_stats(&p, 1).claims, 0);
-    cluster_discovered(p.node[1].cluster); /* b claims, and a follows it */
-    pair_wait(&p, LONG_MS);
-    assert_true(pair_stats(&p, 0).held > 0 && pair_stats(&p, 1).held > 0);
-    pair_fini(&p);
-}
-
 /* A third node, which has all states, may list one of them, or be about to answer the dial of one. */
 static void two_starting_nodes_wait_for_a_redial_and_for_the_end_of_a_doubt(void **state)
 {
@@ -193,6 +163,36 @@ static void an_established_peer_without_shards_causes_no_wait_for_a_redial(void 
     pair_link(&p, 0, 1);
     pair_wait(&p, 150);
     assert_int_equal(pair_stats(&p, 1).held, PAIR_SHARDS);
+    pair_fini(&p);
+}
+
+static void an_unlisted_node_joins_one_that_serves(void **state)
+{
+    struct pair p;
+    (void)state;
+    pair_init(&p, 2);
+    boot(&p, 0, CLUSTER_NOT_REFUSED);
+    pair_wait(&p, LONG_MS);
+    start_unlisted(&p, 1);
+    pair_link(&p, 0, 1);
+    pair_wait(&p, LONG_MS);
+    assert_true(pair_stats(&p, 1).held > 0);
+    pair_fini(&p);
+}
+
+static void two_unlisted_nodes_wait_until_one_has_ended_discovery(void **state)
+{
+    struct pair p;
+    (void)state;
+    pair_init(&p, 2);
+    start_unlisted(&p, 0);
+    start_unlisted(&p, 1);
+    pair_link(&p, 0, 1);
+    pair_wait(&p, LONG_MS);
+    assert_int_equal(pair_stats(&p, 0).claims + pair_stats(&p, 1).claims, 0);
+    cluster_discovered(p.node[1].cluster); /* b claims, and a follows it */
+    pair_wait(&p, LONG_MS);
+    assert_true(pair_stats(&p, 0).held > 0 && pair_stats(&p, 1).held > 0);
     pair_fini(&p);
 }
 

@@ -224,34 +224,6 @@ static void nothing_of_the_private_port_is_served(void **state)
     end_public(w);
 }
 
-static void a_post_is_a_request_in_plain_json(void **state)
-{
-    struct world *w = begin_public((mesh_gateway_options){0});
-    const char *bob = token_of(BOB);
-    (void)state;
-    post(w, "lab/Room/1/s%C3%A4y", bob, "", "[':a',{'$term':':b'},{'$tuple':[1]}]");
-    assert_answer(w, 200, "['s\xc3\xa4y',{");
-    assert_answer(w, 200, "'subject':'bob'");
-    assert_answer(w, 200, "'topics':['*']");
-    assert_answer(w, 200, "[\\':a\\', %{\\'$term\\' => \\':b\\'}, %{\\'$tuple\\' => [1]}]");
-    assert_null(strstr(w->answer, "Mesh-Node"));
-    assert_answer(post(w, "lab/Room/1/full", bob, "", ""), 409, "'HTTP_REFUSED'");
-    assert_answer(post(w, "lab/Room/1/refuse", bob, "", "{'a':1}"), 400, "'reason':{'a':1}}");
-    assert_answer(post(w, "lab/Room/1/pid", bob, "", ""), 200, "\r\n\r\nnull\n");
-    assert_answer(post(w, "lab/Room/1/crash", bob, "", "'inner detail'"), 500, "MESH_ECRASHED");
-    assert_null(strstr(w->answer, "inner detail"));
-    assert_answer(post(w, "lab/Room/2/traced", bob, "traceparent: 00-" SECRET "-0123456789abcdef-01\r\n", ""), 200,
-                  "false");
-    assert_answer(post(w, "lab/Room/2/phx_join", bob, "", ""), 400, "MESH_EBADNAME");
-    assert_answer(post(w, "lab/Room/2/", bob, "", ""), 400, "MESH_EBADNAME");
-    assert_answer(post(w, "lab/Room/%/x", bob, "", ""), 400, "MESH_EINVAL");
-    assert_answer(post(w, "lab/Room/2/x", bob, "", "{"), 400, "line 1, column 2");
-    assert_answer(post(w, "lab/Room/2/x", bob, "Content-Encoding: gzip\r\n", ""), 415, "HTTP_ENCODING");
-    assert_answer(post(w, "gone/Room/2/x", bob, "", ""), 503, "MESH_ENOCAPABILITY");
-    has_metric(w, "mesh_public_requests_total{code='409'} 1\n");
-    end_public(w);
-}
-
 static int remove_entry(const char *path, const struct stat *s, int type, struct FTW *walk)
 {
     (void)s, (void)type, (void)walk;
@@ -294,6 +266,34 @@ static void joins_and_pushes_are_sampled_like_requests(void **state)
     say(fd, "['1','3','lab:Room:1','say',{}]");
     hears(w, fd, "'response':true");
     close(fd);
+    end_public(w);
+}
+
+static void a_post_is_a_request_in_plain_json(void **state)
+{
+    struct world *w = begin_public((mesh_gateway_options){0});
+    const char *bob = token_of(BOB);
+    (void)state;
+    post(w, "lab/Room/1/s%C3%A4y", bob, "", "[':a',{'$term':':b'},{'$tuple':[1]}]");
+    assert_answer(w, 200, "['s\xc3\xa4y',{");
+    assert_answer(w, 200, "'subject':'bob'");
+    assert_answer(w, 200, "'topics':['*']");
+    assert_answer(w, 200, "[\\':a\\', %{\\'$term\\' => \\':b\\'}, %{\\'$tuple\\' => [1]}]");
+    assert_null(strstr(w->answer, "Mesh-Node"));
+    assert_answer(post(w, "lab/Room/1/full", bob, "", ""), 409, "'HTTP_REFUSED'");
+    assert_answer(post(w, "lab/Room/1/refuse", bob, "", "{'a':1}"), 400, "'reason':{'a':1}}");
+    assert_answer(post(w, "lab/Room/1/pid", bob, "", ""), 200, "\r\n\r\nnull\n");
+    assert_answer(post(w, "lab/Room/1/crash", bob, "", "'inner detail'"), 500, "MESH_ECRASHED");
+    assert_null(strstr(w->answer, "inner detail"));
+    assert_answer(post(w, "lab/Room/2/traced", bob, "traceparent: 00-" SECRET "-0123456789abcdef-01\r\n", ""), 200,
+                  "false");
+    assert_answer(post(w, "lab/Room/2/phx_join", bob, "", ""), 400, "MESH_EBADNAME");
+    assert_answer(post(w, "lab/Room/2/", bob, "", ""), 400, "MESH_EBADNAME");
+    assert_answer(post(w, "lab/Room/%/x", bob, "", ""), 400, "MESH_EINVAL");
+    assert_answer(post(w, "lab/Room/2/x", bob, "", "{"), 400, "line 1, column 2");
+    assert_answer(post(w, "lab/Room/2/x", bob, "Content-Encoding: gzip\r\n", ""), 415, "HTTP_ENCODING");
+    assert_answer(post(w, "gone/Room/2/x", bob, "", ""), 503, "MESH_ENOCAPABILITY");
+    has_metric(w, "mesh_public_requests_total{code='409'} 1\n");
     end_public(w);
 }
 

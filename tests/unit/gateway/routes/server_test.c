@@ -707,45 +707,6 @@ static void check_line(const char *line, char family[128])
     assert_true(value >= 0);
 }
 
-static void metrics_by_module_are_bounded(void **state)
-{
-    struct world *w = begin(NULL, 0);
-    char name[16], line[64];
-    (void)state;
-    answers(w, "POST /call/lab/Probe/1", "\":crash\"", 500, "MESH_ECRASHED");
-    answers(w, "GET /metrics", "", 200,
-            "\nmesh_module_errors_total{capability=\"lab\",module=\"Probe\",error=\"MESH_ECRASHED\"} 1\n");
-    assert_non_null(strstr(w->body, "\nmesh_module_calls_total{capability=\"lab\",module=\"Probe\"} 1\n"));
-    assert_non_null(strstr(w->body, "\nmesh_module_crashes_total{capability=\"lab\",module=\"Probe\"} 1\n"));
-    assert_non_null(strstr(w->body, "\nmesh_module_handler_seconds_count{capability=\"lab\",module=\"Probe\"} 1\n"));
-    for (int i = 1; i <= METRICS_MAX_MODULES + 1; i++) {
-        snprintf(name, sizeof name, "M\"%d", i);
-        const mesh_module module = {.size = sizeof module, .name = name};
-        assert_int_equal(mesh_register_module(w->node, &module), MESH_OK);
-        snprintf(line, sizeof line, "POST /call/lab/M%%22%d/1", i);
-        answers(w, line, "1", 500, "MESH_ENOREPLY");
-    }
-    answers(w, "GET /metrics", "", 200, "\nmesh_modules_omitted 2\n");
-    assert_non_null(strstr(w->body, "module=\"M\\\"127\",error=\"MESH_ENOREPLY\"} 1\n"));
-    assert_null(strstr(w->body, "M\\\"128"));
-    end(w);
-}
-
-/* A series that appeared with its first discard would hide that one from increase(). */
-static void metrics_have_every_discard_from_the_start(void **state)
-{
-    (void)state;
-    struct world *w = begin(NULL, 0);
-    char line[128];
-    mesh_discard d;
-    answers(w, "GET /metrics", "", 200, "\nmesh_discarded_total{kind=\"state\",cause=\"not_saved\"} 0\n");
-    for (size_t i = 0; mesh_discard_read(w->node, i, &d) == MESH_OK; i++) {
-        snprintf(line, sizeof line, "\nmesh_discarded_total{kind=\"%s\",cause=\"%s\"} 0\n", d.kind, d.cause);
-        assert_non_null(strstr(w->body, line));
-    }
-    end(w);
-}
-
 static void metrics_are_prometheus(void **state)
 {
     (void)state;
@@ -772,6 +733,45 @@ static void metrics_are_prometheus(void **state)
     free(text);
     answers(w, "GET /stats", "", 200, "{\"node\":\"nonode@nohost\",\"stats\":{\"processes\":1,");
     assert_non_null(strstr(w->body, "\"odd\\\"\\\\\\n\":{"));
+    end(w);
+}
+
+/* A series that appeared with its first discard would hide that one from increase(). */
+static void metrics_have_every_discard_from_the_start(void **state)
+{
+    (void)state;
+    struct world *w = begin(NULL, 0);
+    char line[128];
+    mesh_discard d;
+    answers(w, "GET /metrics", "", 200, "\nmesh_discarded_total{kind=\"state\",cause=\"not_saved\"} 0\n");
+    for (size_t i = 0; mesh_discard_read(w->node, i, &d) == MESH_OK; i++) {
+        snprintf(line, sizeof line, "\nmesh_discarded_total{kind=\"%s\",cause=\"%s\"} 0\n", d.kind, d.cause);
+        assert_non_null(strstr(w->body, line));
+    }
+    end(w);
+}
+
+static void metrics_by_module_are_bounded(void **state)
+{
+    struct world *w = begin(NULL, 0);
+    char name[16], line[64];
+    (void)state;
+    answers(w, "POST /call/lab/Probe/1", "\":crash\"", 500, "MESH_ECRASHED");
+    answers(w, "GET /metrics", "", 200,
+            "\nmesh_module_errors_total{capability=\"lab\",module=\"Probe\",error=\"MESH_ECRASHED\"} 1\n");
+    assert_non_null(strstr(w->body, "\nmesh_module_calls_total{capability=\"lab\",module=\"Probe\"} 1\n"));
+    assert_non_null(strstr(w->body, "\nmesh_module_crashes_total{capability=\"lab\",module=\"Probe\"} 1\n"));
+    assert_non_null(strstr(w->body, "\nmesh_module_handler_seconds_count{capability=\"lab\",module=\"Probe\"} 1\n"));
+    for (int i = 1; i <= METRICS_MAX_MODULES + 1; i++) {
+        snprintf(name, sizeof name, "M\"%d", i);
+        const mesh_module module = {.size = sizeof module, .name = name};
+        assert_int_equal(mesh_register_module(w->node, &module), MESH_OK);
+        snprintf(line, sizeof line, "POST /call/lab/M%%22%d/1", i);
+        answers(w, line, "1", 500, "MESH_ENOREPLY");
+    }
+    answers(w, "GET /metrics", "", 200, "\nmesh_modules_omitted 2\n");
+    assert_non_null(strstr(w->body, "module=\"M\\\"127\",error=\"MESH_ENOREPLY\"} 1\n"));
+    assert_null(strstr(w->body, "M\\\"128"));
     end(w);
 }
 

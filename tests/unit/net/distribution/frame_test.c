@@ -380,26 +380,6 @@ static void the_reader_owns_the_prefix_of_a_skipped_message(void **state)
     teardown(&r);
 }
 
-/* What is over a limit is skipped; what comes behind it is read. */
-static void an_untracked_message_has_one_size_at_any_split(void **state)
-{
-    enum { HEAD = 4 + 19, PIECE = 2 * FRAME_PREFIX_BYTES };
-    const struct frame_limits limits = {.max_message = 8, .unfinished = 1, .unfinished_bytes = 8};
-    uint8_t packet[HEAD + PIECE] = {[4] = 0x83, [5] = 0x45, [13] = 2, [21] = 3}; /* the first of three fragments */
-    (void)state;
-    store_be32(packet, sizeof packet - 4);
-    for (size_t split = 0; split <= HEAD; split += HEAD) {
-        struct reading r;
-        setup(&r, &limits);
-        FEED(&r, FIRST("\x14", "\1", "\2", "x"));
-        feed(&r, (mesh_bytes){packet, split});
-        feed(&r, (mesh_bytes){packet + split, sizeof packet - split});
-        assert_int_equal(r.skipped, 1);
-        assert_int_equal(r.size, 3 * PIECE);
-        teardown(&r);
-    }
-}
-
 static void limits_hold(void **state)
 {
     (void)state;
@@ -449,6 +429,26 @@ static void limits_hold(void **state)
     assert_skipped(&r, REFUSAL_UNFINISHED, 8, "012345");
     assert_int_equal(r.reader.unfinished_bytes, 0);
     teardown(&r);
+}
+
+/* What is over a limit is skipped; what comes behind it is read. */
+static void an_untracked_message_has_one_size_at_any_split(void **state)
+{
+    enum { HEAD = 4 + 19, PIECE = 2 * FRAME_PREFIX_BYTES };
+    const struct frame_limits limits = {.max_message = 8, .unfinished = 1, .unfinished_bytes = 8};
+    uint8_t packet[HEAD + PIECE] = {[4] = 0x83, [5] = 0x45, [13] = 2, [21] = 3}; /* the first of three fragments */
+    (void)state;
+    store_be32(packet, sizeof packet - 4);
+    for (size_t split = 0; split <= HEAD; split += HEAD) {
+        struct reading r;
+        setup(&r, &limits);
+        FEED(&r, FIRST("\x14", "\1", "\2", "x"));
+        feed(&r, (mesh_bytes){packet, split});
+        feed(&r, (mesh_bytes){packet + split, sizeof packet - split});
+        assert_int_equal(r.skipped, 1);
+        assert_int_equal(r.size, 3 * PIECE);
+        teardown(&r);
+    }
 }
 
 /* A message in more bytes than its count of pieces allows for, each piece within the limit of a packet. */

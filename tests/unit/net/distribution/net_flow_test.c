@@ -555,6 +555,30 @@ static void a_local_pause_does_not_count_as_peer_silence(void **state)
     party_stop(&a);
 }
 
+/* The peer reconnects before this node has noticed that the first connection is lost. */
+static void a_second_connection_replaces_the_first(void **state)
+{
+    (void)state;
+    static struct link raw, again;
+    uint8_t byte;
+    start_both();
+    struct net_link *first = log_in(&raw, &a);
+    struct net_link *second = log_in(&again, &a);
+    assert_ptr_not_equal(first, second);
+    assert_int_equal(party_count(&a, &a.downs), 1); /* before the second came up */
+    assert_int_equal(party_reason(&a).why, NET_REPLACED);
+    assert_int_equal(recv(raw.fd, &byte, 1, 0), 0);
+    assert_int_equal(party_send(&a, first, 1, 1, 0), MESH_ESTOPPED);
+    struct control control;
+    assert_int_equal(party_send(&a, second, 1, 1, 0), MESH_OK);
+    assert_true(link_next(&again, &control));
+    net_link_release(first);
+    net_link_release(second);
+    link_close(&raw);
+    link_close(&again);
+    stop_both();
+}
+
 /* The worker is held in the first message while the others arrive, a reply is queued, and the peer resets. */
 static void a_failed_write_discards_no_input(void **state)
 {
@@ -580,30 +604,6 @@ static void a_failed_write_discards_no_input(void **state)
     assert_int_equal(a.messages, COUNT);
     net_link_release(link);
     party_stop(&a);
-}
-
-/* The peer reconnects before this node has noticed that the first connection is lost. */
-static void a_second_connection_replaces_the_first(void **state)
-{
-    (void)state;
-    static struct link raw, again;
-    uint8_t byte;
-    start_both();
-    struct net_link *first = log_in(&raw, &a);
-    struct net_link *second = log_in(&again, &a);
-    assert_ptr_not_equal(first, second);
-    assert_int_equal(party_count(&a, &a.downs), 1); /* before the second came up */
-    assert_int_equal(party_reason(&a).why, NET_REPLACED);
-    assert_int_equal(recv(raw.fd, &byte, 1, 0), 0);
-    assert_int_equal(party_send(&a, first, 1, 1, 0), MESH_ESTOPPED);
-    struct control control;
-    assert_int_equal(party_send(&a, second, 1, 1, 0), MESH_OK);
-    assert_true(link_next(&again, &control));
-    net_link_release(first);
-    net_link_release(second);
-    link_close(&raw);
-    link_close(&again);
-    stop_both();
 }
 
 static void garbage_ends_only_its_own_link(void **state)

@@ -658,6 +658,28 @@ static void locks_end_with_their_process(void **state)
     pair_stop(&p);
 }
 
+static void a_hidden_node_takes_locks(void **state)
+{
+    struct pair p;
+    mesh_buf request;
+    (void)state;
+    pair_make(&p);
+    give_name(&p.f, p.us, ":x");
+    p.peer->is_hidden = true;
+    fabric_link(&p.f, p.us, p.script);
+    parsed(&request, "{:set_lock, {:r, :me}}");
+    call(&p, MESH_OK, &request);
+    heard(&p, "monitor");
+    answered(&p, "true");
+    ask(&p, "{:set_lock, {:r, :you}}", "false");
+    parsed(&request, "{:unregister, :x}"); /* a hidden node cannot change names */
+    call(&p, MESH_OK, &request);
+    assert_int_equal(counts(&p.f, p.us).names, 1);
+    fabric_cut(&p.f, p.us, p.script);
+    assert_int_equal(counts(&p.f, p.us).locks, 0);
+    pair_stop(&p);
+}
+
 /* A lookup waits while names may change. */
 static void whereis_waits_for_the_lock(void **state)
 {
@@ -740,6 +762,29 @@ static void tables_are_bounded(void **state)
     pair_stop(&p);
 }
 
+static void a_registration_fails_if_the_table_fills_meanwhile(void **state)
+{
+    struct pair p;
+    mesh_buf name;
+    (void)state;
+    pair_make(&p);
+    struct global *g = global_of(&p.f, p.us);
+    const mesh_term lock = mesh_constant("{:global, :other}"), other = mesh_buf_term(&p.locker);
+    assert_true(lock_set(g, lock, other));
+    give_name(&p.f, p.us, ":x");
+    mesh_buf_init(&name);
+    for (int i = 0; i < GLOBAL_NAMES_MAX; i++) {
+        assert_int_equal(mesh_build(&name, "~i", i), MESH_OK);
+        name_insert(g, mesh_buf_term(&name), other, names_default_method());
+    }
+    mesh_buf_fini(&name);
+    lock_del(g, lock, other);
+    global_tick(g, p.f.now_ms += 1000);
+    assert_int_equal(p.f.nodes[p.us].done, 1);
+    assert_int_equal(p.f.nodes[p.us].done_yes, 0);
+    pair_stop(&p);
+}
+
 /* A local process that has exited, or belongs to an earlier incarnation, gets no name. */
 static void dead_processes_lose_their_names(void **state)
 {
@@ -759,6 +804,26 @@ static void dead_processes_lose_their_names(void **state)
         mesh_buf_fini(&pid);
     }
     pair_stop(&p);
+}
+
+static void a_named_process_of_a_hidden_node_is_monitored(void **state)
+{
+    (void)state;
+    for (int is_linked = 0; is_linked <= 1; is_linked++) {
+        struct pair p;
+        pair_make(&p);
+        p.peer->is_hidden = true;
+        if (is_linked)
+            fabric_link(&p.f, p.us, p.script);
+        assert_int_equal(
+            global_register(global_of(&p.f, p.us), mesh_constant(":x"), mesh_buf_term(&p.locker), 1, p.f.now_ms),
+            MESH_OK);
+        fabric_pass(&p.f, 200);
+        assert_string_equal(incumbent(&p.f, p.us, ":x"), "a@h");
+        heard(&p, "monitor");
+        assert_string_equal(fabric_heard(p.peer), "");
+        pair_stop(&p);
+    }
 }
 
 /* Resolves a conflict between the peer's process 3 and a local process. Checks the winner and the notifications. */
@@ -807,6 +872,33 @@ static void otp_resolve_methods_are_supported(void **state)
     mesh_buf_fini(&theirs);
     mesh_buf_fini(&ours);
     pair_stop(&p);
+}
+
+static void only_a_real_clash_ends_a_process(void **state)
+{
+    static const struct {
+        bool is_hidden, is_named;
+        uint64_t killed;
+    } rows[] = {{false, true, 1}, {false, false, 0}, {true, true, 0}};
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct pair p;
+        mesh_buf m, ours;
+        pair_make(&p);
+        if (rows[i].is_named)
+            give_name(&p.f, p.us, ":x");
+        p.peer->is_hidden = rows[i].is_hidden;
+        fabric_link(&p.f, p.us, p.script);
+        const mesh_term theirs = mesh_buf_term(&p.locker);
+        mesh_buf_init(&m);
+        const int built =
+            mesh_build(&m, "{~t, {:call, :global, :resolve_it, [~t, :x, ~t, ~t], :user}}", theirs,
+                       names_default_method(), theirs, fabric_pid(&p.f.nodes[p.us], FABRIC_USER_PID, &ours));
+        fabric_say(&p.f, p.script, p.us, "rex", built, &m);
+        assert_int_equal(p.f.nodes[p.us].killed, rows[i].killed);
+        mesh_buf_fini(&ours);
+        pair_stop(&p);
+    }
 }
 
 static void invalid_messages_are_dropped(void **state)
@@ -874,98 +966,6 @@ static void pids_sort_in_erlang_order(void **state)
             mesh_buf_fini(&a);
             mesh_buf_fini(&b);
         }
-}
-
-static void a_hidden_node_takes_locks(void **state)
-{
-    struct pair p;
-    mesh_buf request;
-    (void)state;
-    pair_make(&p);
-    give_name(&p.f, p.us, ":x");
-    p.peer->is_hidden = true;
-    fabric_link(&p.f, p.us, p.script);
-    parsed(&request, "{:set_lock, {:r, :me}}");
-    call(&p, MESH_OK, &request);
-    heard(&p, "monitor");
-    answered(&p, "true");
-    ask(&p, "{:set_lock, {:r, :you}}", "false");
-    parsed(&request, "{:unregister, :x}"); /* a hidden node cannot change names */
-    call(&p, MESH_OK, &request);
-    assert_int_equal(counts(&p.f, p.us).names, 1);
-    fabric_cut(&p.f, p.us, p.script);
-    assert_int_equal(counts(&p.f, p.us).locks, 0);
-    pair_stop(&p);
-}
-
-static void a_named_process_of_a_hidden_node_is_monitored(void **state)
-{
-    (void)state;
-    for (int is_linked = 0; is_linked <= 1; is_linked++) {
-        struct pair p;
-        pair_make(&p);
-        p.peer->is_hidden = true;
-        if (is_linked)
-            fabric_link(&p.f, p.us, p.script);
-        assert_int_equal(
-            global_register(global_of(&p.f, p.us), mesh_constant(":x"), mesh_buf_term(&p.locker), 1, p.f.now_ms),
-            MESH_OK);
-        fabric_pass(&p.f, 200);
-        assert_string_equal(incumbent(&p.f, p.us, ":x"), "a@h");
-        heard(&p, "monitor");
-        assert_string_equal(fabric_heard(p.peer), "");
-        pair_stop(&p);
-    }
-}
-
-static void a_registration_fails_if_the_table_fills_meanwhile(void **state)
-{
-    struct pair p;
-    mesh_buf name;
-    (void)state;
-    pair_make(&p);
-    struct global *g = global_of(&p.f, p.us);
-    const mesh_term lock = mesh_constant("{:global, :other}"), other = mesh_buf_term(&p.locker);
-    assert_true(lock_set(g, lock, other));
-    give_name(&p.f, p.us, ":x");
-    mesh_buf_init(&name);
-    for (int i = 0; i < GLOBAL_NAMES_MAX; i++) {
-        assert_int_equal(mesh_build(&name, "~i", i), MESH_OK);
-        name_insert(g, mesh_buf_term(&name), other, names_default_method());
-    }
-    mesh_buf_fini(&name);
-    lock_del(g, lock, other);
-    global_tick(g, p.f.now_ms += 1000);
-    assert_int_equal(p.f.nodes[p.us].done, 1);
-    assert_int_equal(p.f.nodes[p.us].done_yes, 0);
-    pair_stop(&p);
-}
-
-static void only_a_real_clash_ends_a_process(void **state)
-{
-    static const struct {
-        bool is_hidden, is_named;
-        uint64_t killed;
-    } rows[] = {{false, true, 1}, {false, false, 0}, {true, true, 0}};
-    (void)state;
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct pair p;
-        mesh_buf m, ours;
-        pair_make(&p);
-        if (rows[i].is_named)
-            give_name(&p.f, p.us, ":x");
-        p.peer->is_hidden = rows[i].is_hidden;
-        fabric_link(&p.f, p.us, p.script);
-        const mesh_term theirs = mesh_buf_term(&p.locker);
-        mesh_buf_init(&m);
-        const int built =
-            mesh_build(&m, "{~t, {:call, :global, :resolve_it, [~t, :x, ~t, ~t], :user}}", theirs,
-                       names_default_method(), theirs, fabric_pid(&p.f.nodes[p.us], FABRIC_USER_PID, &ours));
-        fabric_say(&p.f, p.script, p.us, "rex", built, &m);
-        assert_int_equal(p.f.nodes[p.us].killed, rows[i].killed);
-        mesh_buf_fini(&ours);
-        pair_stop(&p);
-    }
 }
 
 int main(void)

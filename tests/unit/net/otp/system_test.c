@@ -91,6 +91,24 @@ static void rex_reports_its_features(void **state)
     fabric_fini(&p.f);
 }
 
+static void rex_confirms_a_broadcast(void **state)
+{
+    struct pair p;
+    mesh_buf m, pid;
+    (void)state;
+    pair_start(&p);
+    const mesh_term from = fabric_pid(p.peer, 3, &pid);
+    mesh_buf_init(&m);
+    fabric_say(&p.f, p.script, p.us, "rex", mesh_build(&m, "{~t, {:sbcast, :mesh, :hello}}", from), &m);
+    heard(p.own, "send_name :hello", "");
+    heard(p.peer, "send {:rex, :b@h, :b@h}", "");
+    mesh_buf_init(&m);
+    fabric_say(&p.f, p.script, p.us, "rex", mesh_build(&m, "{~t, {:sbcast, :nobody, :hello}}", from), &m);
+    heard(p.peer, "send {:rex, :b@h, {:nonexisting_name, :nobody}}", "");
+    mesh_buf_fini(&pid);
+    fabric_fini(&p.f);
+}
+
 static void the_group_leader_accepts_output(void **state)
 {
     static const struct {
@@ -331,24 +349,6 @@ static void recorded_beam_traffic_is_answered(void **state)
     frame_reader_fini(&reader);
     recorded_free(&all);
     system_fini(&b.system);
-}
-
-static void rex_confirms_a_broadcast(void **state)
-{
-    struct pair p;
-    mesh_buf m, pid;
-    (void)state;
-    pair_start(&p);
-    const mesh_term from = fabric_pid(p.peer, 3, &pid);
-    mesh_buf_init(&m);
-    fabric_say(&p.f, p.script, p.us, "rex", mesh_build(&m, "{~t, {:sbcast, :mesh, :hello}}", from), &m);
-    heard(p.own, "send_name :hello", "");
-    heard(p.peer, "send {:rex, :b@h, :b@h}", "");
-    mesh_buf_init(&m);
-    fabric_say(&p.f, p.script, p.us, "rex", mesh_build(&m, "{~t, {:sbcast, :nobody, :hello}}", from), &m);
-    heard(p.peer, "send {:rex, :b@h, {:nonexisting_name, :nobody}}", "");
-    mesh_buf_fini(&pid);
-    fabric_fini(&p.f);
 }
 
 int main(void)

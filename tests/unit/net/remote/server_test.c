@@ -268,6 +268,40 @@ static void test_dropped_call(void **state)
     expect_nothing();
 }
 
+static int read_a_bad_id(struct scene *s)
+{
+    const int rc = mesh_read_only(s->self);
+    return rc == MESH_OK ? MESH_EBADID : rc;
+}
+
+/* A typed actor survives an unfit value, so no exit tells the caller. */
+static void test_failed_call_of_a_surviving_process(void **state)
+{
+    (void)state;
+    static const mesh_shape shape = {.kind = MESH_SHAPE_MODULE_};
+    mesh_module typed = agent_module(false);
+    typed.name = "Typed";
+    typed.shape = &shape;
+    assert_int_equal(mesh_register_module(node, &typed), MESH_OK);
+    mesh_pid b = caller(), x = {0};
+    mesh_buf message;
+    mesh_result result;
+    act_message(&message, act_self, &x);
+    mesh_request r = act_request("x", &message);
+    r.module = "Typed";
+    assert_int_equal(mesh_call(node, &r, &result), MESH_OK);
+    mesh_result_release(&result);
+    mesh_buf_fini(&message);
+    label(&x, "x");
+    assert_true(come_monitor(&b, &x, 1));
+    assert_true(come_act_call(&b, &x, read_a_bad_id, NULL));
+    expect("beam@host down x b ref1 :MESH_EBADID");
+    assert_true(come_act_call(&b, &x, act_ok, NULL));
+    expect(answer("x", 1, ":ok"));
+    assert_true(remote_is_alive(remote, x.number));
+    expect_nothing();
+}
+
 static int never_reply(struct scene *s)
 {
     (void)s;
@@ -304,40 +338,6 @@ static void test_many_callers_give_up(void **state)
     assert_true(come_demonitor(&b, &x, 1));
     act_on("x", act_trap, NULL);
     assert_int_equal(calls_open(), 0);
-}
-
-static int read_a_bad_id(struct scene *s)
-{
-    const int rc = mesh_read_only(s->self);
-    return rc == MESH_OK ? MESH_EBADID : rc;
-}
-
-/* A typed actor survives an unfit value, so no exit tells the caller. */
-static void test_failed_call_of_a_surviving_process(void **state)
-{
-    (void)state;
-    static const mesh_shape shape = {.kind = MESH_SHAPE_MODULE_};
-    mesh_module typed = agent_module(false);
-    typed.name = "Typed";
-    typed.shape = &shape;
-    assert_int_equal(mesh_register_module(node, &typed), MESH_OK);
-    mesh_pid b = caller(), x = {0};
-    mesh_buf message;
-    mesh_result result;
-    act_message(&message, act_self, &x);
-    mesh_request r = act_request("x", &message);
-    r.module = "Typed";
-    assert_int_equal(mesh_call(node, &r, &result), MESH_OK);
-    mesh_result_release(&result);
-    mesh_buf_fini(&message);
-    label(&x, "x");
-    assert_true(come_monitor(&b, &x, 1));
-    assert_true(come_act_call(&b, &x, read_a_bad_id, NULL));
-    expect("beam@host down x b ref1 :MESH_EBADID");
-    assert_true(come_act_call(&b, &x, act_ok, NULL));
-    expect(answer("x", 1, ":ok"));
-    assert_true(remote_is_alive(remote, x.number));
-    expect_nothing();
 }
 
 static int hold_and_stop(struct scene *s)
@@ -625,6 +625,69 @@ static void test_mesh_casts(void **state)
     expect_nothing();
 }
 
+static void test_mesh_is_a_process(void **state)
+{
+    (void)state;
+    mesh_pid b = caller(), mesh = pid_of("x");
+    mesh.number = PIDS_MESH;
+    assert_true(come_monitor(&b, &mesh, 1));
+    assert_true(come_demonitor(&b, &mesh, 1));
+    assert_true(come_link(&b, &mesh));
+    assert_true(come_exit2(&b, &mesh, ":kill"));
+    static const uint8_t request[] = {119, 1, 'x'};
+    assert_true(come_call(&b, &mesh, TAG_PLAIN, 4, (mesh_term){.data = request, .len = sizeof request}));
+    expect(answer("c@host/11", 4, "{:error, :nomatch}"));
+    expect_counts(0, 0);
+    expect_nothing();
+}
+
+struct on_worker {
+    struct poll_callback errand;
+    mesh_pid to;
+    struct gate done;
+    bool there[3];
+};
+
+static void deliver_here(struct worker *w, struct poll_callback *e)
+{
+    struct on_worker *o = (struct on_worker *)e;
+    const mesh_pid b = beam(1);
+    mesh_buf act, message, request, to;
+    struct control c = {.kind = CONTROL_SEND};
+    act_message(&act, act_ok, NULL);
+    put_call(&message, &b, TAG_PLAIN, 1, mesh_buf_term(&act));
+    mesh_buf_init(&to);
+    mesh_put_pid(&to, &o->to);
+    c.to = mesh_buf_term(&to);
+    c.message = mesh_buf_term(&message);
+    o->there[0] = remote_deliver(remote, w, mesh_str("beam@host"), &c);
+    mesh_buf_fini(&message);
+    put_call(&message, &b, TAG_PLAIN, 7, request_term(&request, "Agent", "x", &act));
+    mesh_buf_clear(&to);
+    mesh_put_atom(&to, mesh_str("mesh"));
+    c = (struct control){.kind = CONTROL_SEND_NAME, .to = mesh_buf_term(&to), .message = mesh_buf_term(&message)};
+    o->there[1] = remote_deliver(remote, w, mesh_str("beam@host"), &c);
+    mesh_buf_fini(&message);
+    mesh_buf_fini(&request);
+    mesh_buf_fini(&act);
+    mesh_buf_fini(&to);
+    o->there[2] = remote_watch(remote, w, o->to.number);
+    gate_add(&o->done);
+}
+
+static void test_on_a_worker(void **state)
+{
+    (void)state;
+    caller();
+    struct on_worker o = {.errand.run = deliver_here, .to = pid_of("x"), .done = GATE_INIT};
+    worker_defer_to_poll(&node->runtime.workers[0], &o.errand);
+    gate_await(&o.done, 1);
+    for (int i = 0; i < 3; i++)
+        assert_true(o.there[i]);
+    expect(answer("x", 1, ":ok"));
+    expect_ok(&o.to, ":ok");
+}
+
 static void come_text(const char *text)
 {
     mesh_buf message;
@@ -735,70 +798,7 @@ static void test_only_an_unreadable_key_is_refused(void **state)
     fake_fini(&fake);
 }
 
-static void test_mesh_is_a_process(void **state)
-{
-    (void)state;
-    mesh_pid b = caller(), mesh = pid_of("x");
-    mesh.number = PIDS_MESH;
-    assert_true(come_monitor(&b, &mesh, 1));
-    assert_true(come_demonitor(&b, &mesh, 1));
-    assert_true(come_link(&b, &mesh));
-    assert_true(come_exit2(&b, &mesh, ":kill"));
-    static const uint8_t request[] = {119, 1, 'x'};
-    assert_true(come_call(&b, &mesh, TAG_PLAIN, 4, (mesh_term){.data = request, .len = sizeof request}));
-    expect(answer("c@host/11", 4, "{:error, :nomatch}"));
-    expect_counts(0, 0);
-    expect_nothing();
-}
-
 /* ---- On a worker ---- */
-
-struct on_worker {
-    struct poll_callback errand;
-    mesh_pid to;
-    struct gate done;
-    bool there[3];
-};
-
-static void deliver_here(struct worker *w, struct poll_callback *e)
-{
-    struct on_worker *o = (struct on_worker *)e;
-    const mesh_pid b = beam(1);
-    mesh_buf act, message, request, to;
-    struct control c = {.kind = CONTROL_SEND};
-    act_message(&act, act_ok, NULL);
-    put_call(&message, &b, TAG_PLAIN, 1, mesh_buf_term(&act));
-    mesh_buf_init(&to);
-    mesh_put_pid(&to, &o->to);
-    c.to = mesh_buf_term(&to);
-    c.message = mesh_buf_term(&message);
-    o->there[0] = remote_deliver(remote, w, mesh_str("beam@host"), &c);
-    mesh_buf_fini(&message);
-    put_call(&message, &b, TAG_PLAIN, 7, request_term(&request, "Agent", "x", &act));
-    mesh_buf_clear(&to);
-    mesh_put_atom(&to, mesh_str("mesh"));
-    c = (struct control){.kind = CONTROL_SEND_NAME, .to = mesh_buf_term(&to), .message = mesh_buf_term(&message)};
-    o->there[1] = remote_deliver(remote, w, mesh_str("beam@host"), &c);
-    mesh_buf_fini(&message);
-    mesh_buf_fini(&request);
-    mesh_buf_fini(&act);
-    mesh_buf_fini(&to);
-    o->there[2] = remote_watch(remote, w, o->to.number);
-    gate_add(&o->done);
-}
-
-static void test_on_a_worker(void **state)
-{
-    (void)state;
-    caller();
-    struct on_worker o = {.errand.run = deliver_here, .to = pid_of("x"), .done = GATE_INIT};
-    worker_defer_to_poll(&node->runtime.workers[0], &o.errand);
-    gate_await(&o.done, 1);
-    for (int i = 0; i < 3; i++)
-        assert_true(o.there[i]);
-    expect(answer("x", 1, ":ok"));
-    expect_ok(&o.to, ":ok");
-}
 
 int main(void)
 {

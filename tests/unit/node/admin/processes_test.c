@@ -600,27 +600,6 @@ static void crash(struct kept *k, const char *id)
     mesh_buf_fini(&message);
 }
 
-static void quarantined_ids_are_listed_and_lifted(void **state)
-{
-    struct kept k;
-    struct class *class;
-    (void)state;
-    kept_open(&k, false);
-    admin_call_expect(&k.client, "quarantined", "[]", "[]");
-    assert_int_equal(runtime_class_here(&k.node->runtime, "Agent", "test", &class), MESH_OK);
-    for (int i = 0; i < 8; i++) /* an hour */
-        quarantine_blame(&k.node->runtime, class, mesh_str("x"), 0, "SIGBUS", 0);
-    matches(&k, "quarantined", "[]",
-            "[%{capability: \"test\", module: \"Agent\", id: \"x\", signal: \"SIGBUS\", signals: 8, build: _, "
-            "remaining_ms: _}]");
-    matches(&k, "call", "[\"test\", \"Agent\", \"x\", nil, nil, 60000]",
-            "{:error, %{error: :MESH_EBACKOFF, reason: :SIGBUS}}");
-    admin_call_expect(&k.client, "lift", "[\"test\", :Agent, \"x\"]", ":ok");
-    admin_call_refused(&k.client, "lift", "[\"test\", :Agent, \"x\"]", "MESH_ENOPROCESS");
-    assert_int_equal(add(&k, "Agent", "x"), 1);
-    kept_close(&k);
-}
-
 static void crashes_are_listed_and_logged(void **state)
 {
     struct kept k;
@@ -645,6 +624,27 @@ static void crashes_are_listed_and_logged(void **state)
     matches(&k, "log", "[0]",
             "[%{level: :error, message: \"the cause\", fields: \"\"}, %{message: \"an effect\", fields: \"n=1\"} | _]");
     matches(&k, "log", "[3600]", "[%{level: :warn} | _]");
+    kept_close(&k);
+}
+
+static void quarantined_ids_are_listed_and_lifted(void **state)
+{
+    struct kept k;
+    struct class *class;
+    (void)state;
+    kept_open(&k, false);
+    admin_call_expect(&k.client, "quarantined", "[]", "[]");
+    assert_int_equal(runtime_class_here(&k.node->runtime, "Agent", "test", &class), MESH_OK);
+    for (int i = 0; i < 8; i++) /* an hour */
+        quarantine_blame(&k.node->runtime, class, mesh_str("x"), 0, "SIGBUS", 0);
+    matches(&k, "quarantined", "[]",
+            "[%{capability: \"test\", module: \"Agent\", id: \"x\", signal: \"SIGBUS\", signals: 8, build: _, "
+            "remaining_ms: _}]");
+    matches(&k, "call", "[\"test\", \"Agent\", \"x\", nil, nil, 60000]",
+            "{:error, %{error: :MESH_EBACKOFF, reason: :SIGBUS}}");
+    admin_call_expect(&k.client, "lift", "[\"test\", :Agent, \"x\"]", ":ok");
+    admin_call_refused(&k.client, "lift", "[\"test\", :Agent, \"x\"]", "MESH_ENOPROCESS");
+    assert_int_equal(add(&k, "Agent", "x"), 1);
     kept_close(&k);
 }
 

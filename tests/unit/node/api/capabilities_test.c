@@ -109,53 +109,6 @@ static void test_unregister_in_a_handler(void **state)
     check_all("");
 }
 
-enum { PASSING_NAMES = 40 /* more than keep their memory after their removal */ };
-
-struct passing {
-    _Atomic bool done;
-    _Atomic int unexpected;
-};
-
-static const char *passing_name(int number, char name[16])
-{
-    snprintf(name, 16, "passing_%d", number % PASSING_NAMES);
-    return name;
-}
-
-static void *call_passing_names(void *arg)
-{
-    struct passing *p = arg;
-    mesh_stats stats = {.size = sizeof stats};
-    char name[16];
-    for (int i = 0; !p->done; i++) {
-        const int rc = call_on(passing_name(i, name));
-        p->unexpected += rc != MESH_OK && rc != MESH_ENOCAPABILITY && rc != MESH_ESTOPPING;
-        p->unexpected += i % PASSING_NAMES == 0 && mesh_stats_read(node, NULL, NULL, &stats) != MESH_OK;
-    }
-    return NULL;
-}
-
-static void test_calls_race_with_retirement(void **state)
-{
-    (void)state;
-    const mesh_capability_options options = {.size = sizeof options, .shards = 256};
-    struct passing passing = {false, 0};
-    pthread_t caller;
-    char name[16];
-    int failed = 0;
-    assert_int_equal(pthread_create(&caller, NULL, call_passing_names, &passing), 0);
-    for (int i = 0; i < rounds_of(3 * PASSING_NAMES, 2000); i++) {
-        failed += mesh_register_capability(node, passing_name(i, name), &options) != MESH_OK;
-        const int rc = call_on(name);
-        failed += rc != MESH_OK && rc != MESH_ESTOPPING; /* a process of the earlier round may still be ending */
-        failed += mesh_unregister_capabilities(node, (const char *[]){name}, 1) != MESH_OK;
-    }
-    passing.done = true;
-    assert_int_equal(pthread_join(caller, NULL), 0);
-    assert_int_equal(failed, 0);
-    assert_int_equal(passing.unexpected, 0);
-}
-
 static void test_set(void **state)
 {
     (void)state;
@@ -303,6 +256,53 @@ static void test_modules(void **state)
     assert_int_equal(mesh_register_module(node, &m), MESH_EINVAL);
     assert_int_equal(mesh_register_module(NULL, &m), MESH_EINVAL);
     assert_int_equal(mesh_register_module(node, NULL), MESH_EINVAL);
+}
+
+enum { PASSING_NAMES = 40 /* more than keep their memory after their removal */ };
+
+struct passing {
+    _Atomic bool done;
+    _Atomic int unexpected;
+};
+
+static const char *passing_name(int number, char name[16])
+{
+    snprintf(name, 16, "passing_%d", number % PASSING_NAMES);
+    return name;
+}
+
+static void *call_passing_names(void *arg)
+{
+    struct passing *p = arg;
+    mesh_stats stats = {.size = sizeof stats};
+    char name[16];
+    for (int i = 0; !p->done; i++) {
+        const int rc = call_on(passing_name(i, name));
+        p->unexpected += rc != MESH_OK && rc != MESH_ENOCAPABILITY && rc != MESH_ESTOPPING;
+        p->unexpected += i % PASSING_NAMES == 0 && mesh_stats_read(node, NULL, NULL, &stats) != MESH_OK;
+    }
+    return NULL;
+}
+
+static void test_calls_race_with_retirement(void **state)
+{
+    (void)state;
+    const mesh_capability_options options = {.size = sizeof options, .shards = 256};
+    struct passing passing = {false, 0};
+    pthread_t caller;
+    char name[16];
+    int failed = 0;
+    assert_int_equal(pthread_create(&caller, NULL, call_passing_names, &passing), 0);
+    for (int i = 0; i < rounds_of(3 * PASSING_NAMES, 2000); i++) {
+        failed += mesh_register_capability(node, passing_name(i, name), &options) != MESH_OK;
+        const int rc = call_on(name);
+        failed += rc != MESH_OK && rc != MESH_ESTOPPING; /* a process of the earlier round may still be ending */
+        failed += mesh_unregister_capabilities(node, (const char *[]){name}, 1) != MESH_OK;
+    }
+    passing.done = true;
+    assert_int_equal(pthread_join(caller, NULL), 0);
+    assert_int_equal(failed, 0);
+    assert_int_equal(passing.unexpected, 0);
 }
 
 int main(void)

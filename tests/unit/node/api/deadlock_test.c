@@ -184,20 +184,17 @@ static void test_deadlocks_across_nodes(void **state)
     }
 }
 
-/* A node joins, and takes shards about a second later, in which handlers wait for each other. Calls go the long way
- * round or wait for a moment, so that the ring may be found later. It is opened once even so. */
-static void test_deadlocks_while_processes_move(void **state)
+/* Not all of it can be named. */
+static void test_a_long_deadlock_cycle(void **state)
 {
     (void)state;
-    for (uint64_t seed = 0; seed < 8; seed += (uint64_t)rounds_of(3, 1)) {
-        begin(2, seed);
-        begin_node(2, true);
-        mesh_test_advance(800 + 50 * seed);
-        begin_ring(4 + (int)seed);
-        mesh_test_advance(LONG_MS);
-        check_opened();
-        mesh_test_end();
-    }
+    begin(3, 1);
+    play_ring(MEMBERS_MAX, FOUND_MS);
+    check_opened();
+    const char *more = strrchr(ring.reason, ' ');
+    assert_non_null(more);
+    assert_true(atoi(more) > 0 && atoi(more) < MEMBERS_MAX);
+    mesh_test_end();
 }
 
 /* A handler that awaits a task waits for whom that has called. */
@@ -230,17 +227,20 @@ static void test_deadlocks_through_calls_by_pid(void **state)
     mesh_test_end();
 }
 
-/* Not all of it can be named. */
-static void test_a_long_deadlock_cycle(void **state)
+/* A node joins, and takes shards about a second later, in which handlers wait for each other. Calls go the long way
+ * round or wait for a moment, so that the ring may be found later. It is opened once even so. */
+static void test_deadlocks_while_processes_move(void **state)
 {
     (void)state;
-    begin(3, 1);
-    play_ring(MEMBERS_MAX, FOUND_MS);
-    check_opened();
-    const char *more = strrchr(ring.reason, ' ');
-    assert_non_null(more);
-    assert_true(atoi(more) > 0 && atoi(more) < MEMBERS_MAX);
-    mesh_test_end();
+    for (uint64_t seed = 0; seed < 8; seed += (uint64_t)rounds_of(3, 1)) {
+        begin(2, seed);
+        begin_node(2, true);
+        mesh_test_advance(800 + 50 * seed);
+        begin_ring(4 + (int)seed);
+        mesh_test_advance(LONG_MS);
+        check_opened();
+        mesh_test_end();
+    }
 }
 
 /* A ring whose calls have less time than it takes to find it ends by that, as it would without anybody looking. */

@@ -40,64 +40,7 @@ static int call_first(mesh_node *n, int round)
     return rc;
 }
 
-static void *call_all(void *arg)
-{
-    struct caller *c = arg;
-    for (int round = 0; round < ROUNDS; round++) {
-        pthread_barrier_wait(c->line);
-        c->failures += call_first(node, round) != MESH_OK;
-    }
-    return NULL;
-}
-
-static int call_all_in_task(mesh_node *n, void *arg)
-{
-    int failures = 0;
-    (void)arg;
-    for (int round = 0; round < ROUNDS; round++)
-        failures += call_first(n, round) != MESH_OK;
-    return failures;
-}
-
-static void test_first_calls_start_one_process(void **state)
-{
-    (void)state;
-    struct caller callers[CALLERS];
-    mesh_task *tasks[CALLERS];
-    pthread_barrier_t line;
-    assert_int_equal(pthread_barrier_init(&line, NULL, CALLERS), 0);
-    for (int i = 0; i < CALLERS; i++) {
-        callers[i] = (struct caller){.line = &line};
-        assert_int_equal(mesh_spawn(node, call_all_in_task, NULL, &tasks[i]), MESH_OK);
-        assert_int_equal(pthread_create(&callers[i].thread, NULL, call_all, &callers[i]), 0);
-    }
-    for (int i = 0; i < CALLERS; i++) {
-        int failures = -1;
-        pthread_join(callers[i].thread, NULL);
-        assert_int_equal(callers[i].failures, 0);
-        assert_int_equal(mesh_await(tasks[i], PATIENCE_MS, &failures), MESH_OK);
-        assert_int_equal(failures, 0);
-    }
-    pthread_barrier_destroy(&line);
-    assert_int_equal(script_count(&script.inits), ROUNDS);
-    for (int round = 0; round < ROUNDS; round++) {
-        char id[16];
-        snprintf(id, sizeof id, "id%d", round);
-        assert_int_equal(act_number(node, id, act_add, NULL), 2 * CALLERS + 1);
-    }
-}
-
 /* ---- Passivation ---- */
-
-/* A process that owes an answer stays, but not for a caller that has given up. */
-static void test_passivate_with_deferred_replies(void **state)
-{
-    (void)state;
-    static struct parked parked = PARKED_INIT;
-    act_abandon(node, "x", &parked);
-    agent_passivate(node, 1);
-    assert_int_equal(reply_number(parked.from[0], 1), MESH_EREPLIED);
-}
 
 static void test_passivate(void **state)
 {
@@ -116,6 +59,16 @@ static void test_passivate(void **state)
     assert_int_equal(mesh_passivate(node, NULL, 0, NULL), MESH_EINVAL);
     assert_int_equal(mesh_passivate(node, "", 0, NULL), MESH_EBADNAME);
     assert_int_equal(mesh_passivate(node, "nothing", 0, NULL), MESH_ENOCAPABILITY);
+}
+
+/* A process that owes an answer stays, but not for a caller that has given up. */
+static void test_passivate_with_deferred_replies(void **state)
+{
+    (void)state;
+    static struct parked parked = PARKED_INIT;
+    act_abandon(node, "x", &parked);
+    agent_passivate(node, 1);
+    assert_int_equal(reply_number(parked.from[0], 1), MESH_EREPLIED);
 }
 
 /* All that were idle have ended when it returns, however many they are. */
@@ -137,40 +90,6 @@ static void test_passivate_many(void **state)
     assert_int_equal(all, MANY);
     assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
     assert_int_equal(stats.processes, 0);
-}
-
-static struct gate dying = GATE_INIT, buried = GATE_INIT;
-
-static void await_burial(void *arg)
-{
-    (void)arg;
-    gate_await(&buried, 1);
-}
-
-static int die_slowly(struct scene *s)
-{
-    gate_add(&dying);
-    return mesh_blocking(s->node, await_burial, NULL);
-}
-
-static void test_passivate_reports_remaining_processes(void **state)
-{
-    (void)state;
-    mesh_node_options o = {.drain_ms = 50};
-    restart(&o);
-    script.on_terminate = die_slowly;
-    assert_int_equal(act_number(node, "x", act_add, NULL), 1);
-    int rc = MESH_OK;
-    for (uint64_t until = now_ms() + PATIENCE_MS; gate_count(&dying) == 0 && keep_polling(until);)
-        rc = mesh_passivate(node, "test", 0, NULL);
-    assert_int_equal(rc, MESH_ETIMEOUT);
-    gate_add(&buried);
-    script_await(&script.terminates, 1);
-    while (mesh_passivate(node, "test", 0, NULL) != MESH_OK)
-        ;
-    stop_with_retries(node);
-    script_reset();
-    node = agent_node(NULL);
 }
 
 static int passivate_all(struct scene *s)
@@ -298,48 +217,6 @@ static int note_runtime(struct scene *s)
     return act_add(s);
 }
 
-/* A process is busy for a moment after its reply, and while it is evicted. */
-static void await_rest(struct runtime *rt)
-{
-    const uint64_t until_ms = now_ms() + PATIENCE_MS;
-    while (closing_find_work(rt).running)
-        assert_true(keep_polling(until_ms));
-}
-
-/* A refusal only when all are busy. */
-static void test_max_processes(void **state)
-{
-    (void)state;
-    enum { MOST = 6, WAITING = MOST - 1 }; /* and the agent that parks their calls */
-    mesh_node_options o = {.max_processes = MOST};
-    static struct parked parked = PARKED_INIT;
-    struct runtime *rt = NULL;
-    char id[16];
-    restart(&o);
-    for (int i = 0; i < 50; i++) {
-        snprintf(id, sizeof id, "id%d", i);
-        assert_int_equal(act_call(node, id, note_runtime, &rt, NULL), MESH_OK);
-    }
-    for (int i = 0; i < WAITING; i++) {
-        snprintf(id, sizeof id, "busy%d", i);
-        await_rest(rt);
-        assert_int_equal(act_cast(node, id, wait_for_answer, &parked), MESH_OK);
-        gate_await(&parked.gate, i + 1);
-    }
-    int rc; /* the parking agent is idle as well, but owes answers */
-    while ((rc = act_call(node, "one more", act_add, NULL, NULL)) == MESH_OK)
-        assert_int_equal(act_call(node, "another", act_add, NULL, NULL), MESH_OK); /* one was still on its way out */
-    assert_int_equal(rc, MESH_ELIMIT);
-    assert_int_equal(act_cast(node, "one more", act_add, NULL), MESH_ELIMIT);
-    assert_true(times_reached(node, "max_processes") >= 2);
-    for (int i = 0; i < WAITING; i++)
-        assert_int_equal(reply_number(parked.from[i], 0), MESH_OK);
-    while ((rc = act_call(node, "one more", act_add, NULL, NULL)) == MESH_ELIMIT)
-        ; /* until one of their handlers has returned */
-    assert_int_equal(rc, MESH_OK);
-    record_recovery("max_processes");
-}
-
 static int subscribe_to_news(struct scene *s)
 {
     const int rc = mesh_subscribe(s->self, mesh_str("news"));
@@ -387,43 +264,46 @@ static void test_a_deferred_reply_allows_eviction(void **state)
     assert_int_equal(act_number(node, "one more", act_add, NULL), 1);
 }
 
-enum { RACERS = 3, RACES = 500 };
-
-static void *race(void *arg)
+/* A process is busy for a moment after its reply, and while it is evicted. */
+static void await_rest(struct runtime *rt)
 {
-    struct caller *c = arg;
-    for (int i = 0; i < RACES; i++) {
-        pthread_barrier_wait(c->line);
-        c->failures += call_first(node, 0) != MESH_OK;
-        pthread_barrier_wait(c->line);
-    }
-    return NULL;
+    const uint64_t until_ms = now_ms() + PATIENCE_MS;
+    while (closing_find_work(rt).running)
+        assert_true(keep_polling(until_ms));
 }
 
-/* First calls to one id that meet at the limit start one process, which is not too many. */
-static void test_first_calls_at_the_limit(void **state)
+/* A refusal only when all are busy. */
+static void test_max_processes(void **state)
 {
     (void)state;
-    mesh_node_options o = {.max_processes = 1};
-    struct caller callers[RACERS];
-    pthread_barrier_t line;
+    enum { MOST = 6, WAITING = MOST - 1 }; /* and the agent that parks their calls */
+    mesh_node_options o = {.max_processes = MOST};
+    static struct parked parked = PARKED_INIT;
+    struct runtime *rt = NULL;
+    char id[16];
     restart(&o);
-    assert_int_equal(pthread_barrier_init(&line, NULL, RACERS + 1), 0);
-    for (int i = 0; i < RACERS; i++) {
-        callers[i] = (struct caller){.line = &line};
-        assert_int_equal(pthread_create(&callers[i].thread, NULL, race, &callers[i]), 0);
+    for (int i = 0; i < 50; i++) {
+        snprintf(id, sizeof id, "id%d", i);
+        assert_int_equal(act_call(node, id, note_runtime, &rt, NULL), MESH_OK);
     }
-    for (int i = 0; i < RACES; i++) {
-        pthread_barrier_wait(&line); /* they call */
-        pthread_barrier_wait(&line);
-        agent_passivate(node, 1);
+    for (int i = 0; i < WAITING; i++) {
+        snprintf(id, sizeof id, "busy%d", i);
+        await_rest(rt);
+        assert_int_equal(act_cast(node, id, wait_for_answer, &parked), MESH_OK);
+        gate_await(&parked.gate, i + 1);
     }
-    for (int i = 0; i < RACERS; i++) {
-        pthread_join(callers[i].thread, NULL);
-        assert_int_equal(callers[i].failures, 0);
-    }
-    pthread_barrier_destroy(&line);
-    assert_int_equal(act_call(node, "x", act_add, NULL, NULL), MESH_OK);
+    int rc; /* the parking agent is idle as well, but owes answers */
+    while ((rc = act_call(node, "one more", act_add, NULL, NULL)) == MESH_OK)
+        assert_int_equal(act_call(node, "another", act_add, NULL, NULL), MESH_OK); /* one was still on its way out */
+    assert_int_equal(rc, MESH_ELIMIT);
+    assert_int_equal(act_cast(node, "one more", act_add, NULL), MESH_ELIMIT);
+    assert_true(times_reached(node, "max_processes") >= 2);
+    for (int i = 0; i < WAITING; i++)
+        assert_int_equal(reply_number(parked.from[i], 0), MESH_OK);
+    while ((rc = act_call(node, "one more", act_add, NULL, NULL)) == MESH_ELIMIT)
+        ; /* until one of their handlers has returned */
+    assert_int_equal(rc, MESH_OK);
+    record_recovery("max_processes");
 }
 
 static void test_max_shard(void **state)
@@ -836,48 +716,6 @@ static void test_all_stores_behave_alike(void **state)
     node = agent_node(NULL);
 }
 
-/* A store that refuses what is older, as it should. */
-static int store_save_newer(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
-{
-    const struct store *store = context;
-    return store->full && epoch < store->epoch ? MESH_EMOVED : store_save(context, key, epoch, snapshot);
-}
-
-/* The clock of the machine was an hour ahead when the store was written to. */
-static void test_a_clock_that_is_behind(void **state)
-{
-    (void)state;
-    const uint64_t hour = UINT64_C(3600000) << 16;
-    struct store store = {.full = true, .epoch = ((uint64_t)time(NULL) * 1000 << 16) + hour};
-    const uint64_t before = store.epoch;
-    mesh_store ops = {sizeof ops, &store, store_save_newer, store_load, NULL, NULL, NULL};
-    mesh_node_options o = {.store = &ops};
-    mesh_stats stats = {.size = sizeof stats};
-    mesh_buf_init(&store.saved);
-    assert_int_equal(mesh_build(&store.saved, "%{n: 41}"), MESH_OK);
-    use_snapshots(&o);
-    assert_int_equal(keeper_number("x", act_add), 42);
-    agent_passivate(node, 1);
-    assert_in_range(store.epoch, before, before + hour);
-    assert_int_equal(keeper_number("x", act_add), 43);
-    const int saves = store.saves;
-    agent_passivate(node, 1); /* the node has learned it */
-    assert_int_equal(store.saves, saves + 1);
-    assert_int_equal(keeper_number("x", act_add), 44);
-
-    /* A process of another node has saved since: that is no matter of clocks. */
-    mesh_buf_clear(&store.saved);
-    assert_int_equal(mesh_build(&store.saved, "%{n: 100}"), MESH_OK);
-    store.epoch += hour;
-    agent_passivate(node, 1);
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    assert_int_equal(stats.save_failures, 1);
-    assert_int_equal(keeper_number("x", act_add), 101);
-    agent_stop(node);
-    mesh_buf_fini(&store.saved);
-    node = agent_node(NULL);
-}
-
 /* Over the limit those go that were saved first; programs that know neither the option nor the numbers go on. */
 static void test_snapshots_have_a_limit(void **state)
 {
@@ -953,6 +791,168 @@ static void test_enoprocess_from_restore_fails_the_start(void **state)
     for (int i = 0; i < 2; i++)
         assert_int_equal(keeper_number("x", act_add), -MESH_EINIT);
     assert_int_equal(script_count(&script.inits), 1);
+}
+
+static void *call_all(void *arg)
+{
+    struct caller *c = arg;
+    for (int round = 0; round < ROUNDS; round++) {
+        pthread_barrier_wait(c->line);
+        c->failures += call_first(node, round) != MESH_OK;
+    }
+    return NULL;
+}
+
+static int call_all_in_task(mesh_node *n, void *arg)
+{
+    int failures = 0;
+    (void)arg;
+    for (int round = 0; round < ROUNDS; round++)
+        failures += call_first(n, round) != MESH_OK;
+    return failures;
+}
+
+static void test_first_calls_start_one_process(void **state)
+{
+    (void)state;
+    struct caller callers[CALLERS];
+    mesh_task *tasks[CALLERS];
+    pthread_barrier_t line;
+    assert_int_equal(pthread_barrier_init(&line, NULL, CALLERS), 0);
+    for (int i = 0; i < CALLERS; i++) {
+        callers[i] = (struct caller){.line = &line};
+        assert_int_equal(mesh_spawn(node, call_all_in_task, NULL, &tasks[i]), MESH_OK);
+        assert_int_equal(pthread_create(&callers[i].thread, NULL, call_all, &callers[i]), 0);
+    }
+    for (int i = 0; i < CALLERS; i++) {
+        int failures = -1;
+        pthread_join(callers[i].thread, NULL);
+        assert_int_equal(callers[i].failures, 0);
+        assert_int_equal(mesh_await(tasks[i], PATIENCE_MS, &failures), MESH_OK);
+        assert_int_equal(failures, 0);
+    }
+    pthread_barrier_destroy(&line);
+    assert_int_equal(script_count(&script.inits), ROUNDS);
+    for (int round = 0; round < ROUNDS; round++) {
+        char id[16];
+        snprintf(id, sizeof id, "id%d", round);
+        assert_int_equal(act_number(node, id, act_add, NULL), 2 * CALLERS + 1);
+    }
+}
+
+static struct gate dying = GATE_INIT, buried = GATE_INIT;
+
+static void await_burial(void *arg)
+{
+    (void)arg;
+    gate_await(&buried, 1);
+}
+
+static int die_slowly(struct scene *s)
+{
+    gate_add(&dying);
+    return mesh_blocking(s->node, await_burial, NULL);
+}
+
+static void test_passivate_reports_remaining_processes(void **state)
+{
+    (void)state;
+    mesh_node_options o = {.drain_ms = 50};
+    restart(&o);
+    script.on_terminate = die_slowly;
+    assert_int_equal(act_number(node, "x", act_add, NULL), 1);
+    int rc = MESH_OK;
+    for (uint64_t until = now_ms() + PATIENCE_MS; gate_count(&dying) == 0 && keep_polling(until);)
+        rc = mesh_passivate(node, "test", 0, NULL);
+    assert_int_equal(rc, MESH_ETIMEOUT);
+    gate_add(&buried);
+    script_await(&script.terminates, 1);
+    while (mesh_passivate(node, "test", 0, NULL) != MESH_OK)
+        ;
+    stop_with_retries(node);
+    script_reset();
+    node = agent_node(NULL);
+}
+
+enum { RACERS = 3, RACES = 500 };
+
+static void *race(void *arg)
+{
+    struct caller *c = arg;
+    for (int i = 0; i < RACES; i++) {
+        pthread_barrier_wait(c->line);
+        c->failures += call_first(node, 0) != MESH_OK;
+        pthread_barrier_wait(c->line);
+    }
+    return NULL;
+}
+
+/* First calls to one id that meet at the limit start one process, which is not too many. */
+static void test_first_calls_at_the_limit(void **state)
+{
+    (void)state;
+    mesh_node_options o = {.max_processes = 1};
+    struct caller callers[RACERS];
+    pthread_barrier_t line;
+    restart(&o);
+    assert_int_equal(pthread_barrier_init(&line, NULL, RACERS + 1), 0);
+    for (int i = 0; i < RACERS; i++) {
+        callers[i] = (struct caller){.line = &line};
+        assert_int_equal(pthread_create(&callers[i].thread, NULL, race, &callers[i]), 0);
+    }
+    for (int i = 0; i < RACES; i++) {
+        pthread_barrier_wait(&line); /* they call */
+        pthread_barrier_wait(&line);
+        agent_passivate(node, 1);
+    }
+    for (int i = 0; i < RACERS; i++) {
+        pthread_join(callers[i].thread, NULL);
+        assert_int_equal(callers[i].failures, 0);
+    }
+    pthread_barrier_destroy(&line);
+    assert_int_equal(act_call(node, "x", act_add, NULL, NULL), MESH_OK);
+}
+
+/* A store that refuses what is older, as it should. */
+static int store_save_newer(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
+{
+    const struct store *store = context;
+    return store->full && epoch < store->epoch ? MESH_EMOVED : store_save(context, key, epoch, snapshot);
+}
+
+/* The clock of the machine was an hour ahead when the store was written to. */
+static void test_a_clock_that_is_behind(void **state)
+{
+    (void)state;
+    const uint64_t hour = UINT64_C(3600000) << 16;
+    struct store store = {.full = true, .epoch = ((uint64_t)time(NULL) * 1000 << 16) + hour};
+    const uint64_t before = store.epoch;
+    mesh_store ops = {sizeof ops, &store, store_save_newer, store_load, NULL, NULL, NULL};
+    mesh_node_options o = {.store = &ops};
+    mesh_stats stats = {.size = sizeof stats};
+    mesh_buf_init(&store.saved);
+    assert_int_equal(mesh_build(&store.saved, "%{n: 41}"), MESH_OK);
+    use_snapshots(&o);
+    assert_int_equal(keeper_number("x", act_add), 42);
+    agent_passivate(node, 1);
+    assert_in_range(store.epoch, before, before + hour);
+    assert_int_equal(keeper_number("x", act_add), 43);
+    const int saves = store.saves;
+    agent_passivate(node, 1); /* the node has learned it */
+    assert_int_equal(store.saves, saves + 1);
+    assert_int_equal(keeper_number("x", act_add), 44);
+
+    /* A process of another node has saved since: that is no matter of clocks. */
+    mesh_buf_clear(&store.saved);
+    assert_int_equal(mesh_build(&store.saved, "%{n: 100}"), MESH_OK);
+    store.epoch += hour;
+    agent_passivate(node, 1);
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
+    assert_int_equal(stats.save_failures, 1);
+    assert_int_equal(keeper_number("x", act_add), 101);
+    agent_stop(node);
+    mesh_buf_fini(&store.saved);
+    node = agent_node(NULL);
 }
 
 int main(void)

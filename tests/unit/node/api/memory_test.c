@@ -17,6 +17,151 @@ static mesh_pid x;
 static mesh_queue *queue;
 static struct gate done_gate = GATE_INIT;
 
+/* ---- From handlers ---- */
+
+/* A reply that fails with MESH_ENOMEM leaves the call open. */
+static int reply_large(struct scene *s)
+{
+    refuse_after(0);
+    int rc = mesh_reply(s->from, large_term);
+    bool all = refuse_end();
+    return reply_number(s->from, rc == MESH_ENOMEM && !all);
+}
+
+/* A stop that fails with MESH_ENOMEM leaves the process running. It may stop with another reason. */
+static int stop_large(struct scene *s)
+{
+    refuse_after(0);
+    int rc = mesh_stop(s->self, large_term);
+    bool all = refuse_end();
+    return reply_number(s->from, rc == MESH_ENOMEM && !all);
+}
+
+static void test_reply_and_stop(void **state)
+{
+    (void)state;
+    node = agent_node(NULL);
+    assert_int_equal(act_number(node, "x", reply_large, NULL), 1);
+    assert_int_equal(act_number(node, "x", stop_large, NULL), 1);
+    assert_int_equal(act_number(node, "x", act_add, NULL), 1);
+    assert_int_equal(script_count(&script.terminates), 0);
+    agent_stop(node);
+}
+
+static int calm_echo(struct scene *s)
+{
+    refuse_end();
+    return act_add(s);
+}
+
+struct nested {
+    int n;
+    mesh_buf message;
+    int rc, next;
+    bool all;
+};
+
+/* A call from a handler, with an init_arg that needs memory; the callee runs in the same thread. */
+static int call_out(struct scene *s)
+{
+    struct nested *t = s->arg;
+    mesh_request r = act_request("callee", &t->message);
+    mesh_result result;
+    r.init_arg = large_term;
+    refuse_after(t->n);
+    t->rc = mesh_call(s->node, &r, &result);
+    t->all = refuse_end() || t->rc == MESH_OK;
+    mesh_result_release(&result);
+    t->next = mesh_call(s->node, &r, &result);
+    int64_t n = -1;
+    mesh_match(result.value, "~i", &n);
+    mesh_result_release(&result);
+    return reply_number(s->from, n);
+}
+
+static void test_call_in_a_handler(void **state)
+{
+    (void)state;
+    static struct nested t;
+    mesh_node_options o = {.workers = 1};
+    act_message(&t.message, calm_echo, NULL);
+    for (t.n = 0, t.all = false; t.n < STEPS_MAX && !t.all; t.n++) {
+        node = agent_node(&o);
+        /* Allocates a stack for the callee in advance; without one the call gives MESH_ESUSPENDED. */
+        assert_int_equal(act_call(node, "y", act_add, NULL, NULL), MESH_OK);
+        int64_t n = act_number(node, "x", call_out, &t);
+        assert_int_equal(t.rc, t.all ? MESH_OK : t.rc == MESH_ESUSPENDED ? MESH_ESUSPENDED : MESH_ENOMEM);
+        assert_int_equal(t.next, MESH_OK);
+        assert_int_equal(n, t.rc == MESH_OK ? 2 : 1);
+        agent_stop(node);
+    }
+    assert_true(t.all && t.n > 3);
+    mesh_buf_fini(&t.message);
+}
+
+/* ---- Exits ---- */
+
+struct crash {
+    int n;
+    mesh_pid pid;
+    mesh_ref ref;
+};
+
+static int crash_large(struct scene *s)
+{
+    struct crash *crash = s->arg;
+    refuse_after(crash->n);
+    return mesh_crash(s->self, large_term);
+}
+
+static int watch(struct scene *s)
+{
+    struct crash *crash = s->arg;
+    int rc = mesh_monitor(s->self, &crash->pid, &crash->ref);
+    return rc == MESH_OK ? act_ok(s) : rc;
+}
+
+static int calm(struct scene *s)
+{
+    refuse_end();
+    return act_ok(s);
+}
+
+static bool is_reason(mesh_term term)
+{
+    return mesh_term_equal(term, large_term) || mesh_match(term, ":MESH_ECRASHED") == MESH_OK ||
+           mesh_match(term, "nil") == MESH_OK;
+}
+
+/* The caller and the monitors always learn of a crash; only its reason may be lost. */
+static void check_crash(int n)
+{
+    static struct crash crash;
+    mesh_node_options o = {.workers = 1};
+    mesh_result result;
+    mesh_term reason;
+    crash.n = n;
+    node = agent_node(&o);
+    assert_int_equal(act_call(node, "x", act_self, &crash.pid, NULL), MESH_OK);
+    assert_int_equal(act_call(node, "watcher", watch, &crash, NULL), MESH_OK);
+    assert_int_equal(act_call(node, "x", crash_large, &crash, &result), MESH_ECRASHED);
+    assert_true(is_reason(result.value));
+    mesh_result_release(&result);
+    script_await(&script.infos, 1);
+    assert_int_equal(mesh_match(script.info[0], "{:DOWN, _, :process, _, ~t}", &reason), MESH_OK);
+    assert_true(is_reason(reason));
+    assert_int_equal(act_call(node, "watcher", calm, NULL, NULL), MESH_OK);
+    assert_int_equal(act_number(node, "x", act_add, NULL), 1);
+    agent_stop(node);
+}
+
+static void test_crash_is_reported(void **state)
+{
+    (void)state;
+    for (int n = 0; n < 8; n++)
+        check_crash(n);
+}
+
 static mesh_request large_request(const char *id)
 {
     return (mesh_request){
@@ -172,151 +317,6 @@ static void test_from_threads(void **state)
             n++;
         assert_in_range(n, operations[i].least, STEPS_MAX - 1);
     }
-}
-
-/* ---- From handlers ---- */
-
-/* A reply that fails with MESH_ENOMEM leaves the call open. */
-static int reply_large(struct scene *s)
-{
-    refuse_after(0);
-    int rc = mesh_reply(s->from, large_term);
-    bool all = refuse_end();
-    return reply_number(s->from, rc == MESH_ENOMEM && !all);
-}
-
-/* A stop that fails with MESH_ENOMEM leaves the process running. It may stop with another reason. */
-static int stop_large(struct scene *s)
-{
-    refuse_after(0);
-    int rc = mesh_stop(s->self, large_term);
-    bool all = refuse_end();
-    return reply_number(s->from, rc == MESH_ENOMEM && !all);
-}
-
-static void test_reply_and_stop(void **state)
-{
-    (void)state;
-    node = agent_node(NULL);
-    assert_int_equal(act_number(node, "x", reply_large, NULL), 1);
-    assert_int_equal(act_number(node, "x", stop_large, NULL), 1);
-    assert_int_equal(act_number(node, "x", act_add, NULL), 1);
-    assert_int_equal(script_count(&script.terminates), 0);
-    agent_stop(node);
-}
-
-static int calm_echo(struct scene *s)
-{
-    refuse_end();
-    return act_add(s);
-}
-
-struct nested {
-    int n;
-    mesh_buf message;
-    int rc, next;
-    bool all;
-};
-
-/* A call from a handler, with an init_arg that needs memory; the callee runs in the same thread. */
-static int call_out(struct scene *s)
-{
-    struct nested *t = s->arg;
-    mesh_request r = act_request("callee", &t->message);
-    mesh_result result;
-    r.init_arg = large_term;
-    refuse_after(t->n);
-    t->rc = mesh_call(s->node, &r, &result);
-    t->all = refuse_end() || t->rc == MESH_OK;
-    mesh_result_release(&result);
-    t->next = mesh_call(s->node, &r, &result);
-    int64_t n = -1;
-    mesh_match(result.value, "~i", &n);
-    mesh_result_release(&result);
-    return reply_number(s->from, n);
-}
-
-static void test_call_in_a_handler(void **state)
-{
-    (void)state;
-    static struct nested t;
-    mesh_node_options o = {.workers = 1};
-    act_message(&t.message, calm_echo, NULL);
-    for (t.n = 0, t.all = false; t.n < STEPS_MAX && !t.all; t.n++) {
-        node = agent_node(&o);
-        /* Allocates a stack for the callee in advance; without one the call gives MESH_ESUSPENDED. */
-        assert_int_equal(act_call(node, "y", act_add, NULL, NULL), MESH_OK);
-        int64_t n = act_number(node, "x", call_out, &t);
-        assert_int_equal(t.rc, t.all ? MESH_OK : t.rc == MESH_ESUSPENDED ? MESH_ESUSPENDED : MESH_ENOMEM);
-        assert_int_equal(t.next, MESH_OK);
-        assert_int_equal(n, t.rc == MESH_OK ? 2 : 1);
-        agent_stop(node);
-    }
-    assert_true(t.all && t.n > 3);
-    mesh_buf_fini(&t.message);
-}
-
-/* ---- Exits ---- */
-
-struct crash {
-    int n;
-    mesh_pid pid;
-    mesh_ref ref;
-};
-
-static int crash_large(struct scene *s)
-{
-    struct crash *crash = s->arg;
-    refuse_after(crash->n);
-    return mesh_crash(s->self, large_term);
-}
-
-static int watch(struct scene *s)
-{
-    struct crash *crash = s->arg;
-    int rc = mesh_monitor(s->self, &crash->pid, &crash->ref);
-    return rc == MESH_OK ? act_ok(s) : rc;
-}
-
-static int calm(struct scene *s)
-{
-    refuse_end();
-    return act_ok(s);
-}
-
-static bool is_reason(mesh_term term)
-{
-    return mesh_term_equal(term, large_term) || mesh_match(term, ":MESH_ECRASHED") == MESH_OK ||
-           mesh_match(term, "nil") == MESH_OK;
-}
-
-/* The caller and the monitors always learn of a crash; only its reason may be lost. */
-static void check_crash(int n)
-{
-    static struct crash crash;
-    mesh_node_options o = {.workers = 1};
-    mesh_result result;
-    mesh_term reason;
-    crash.n = n;
-    node = agent_node(&o);
-    assert_int_equal(act_call(node, "x", act_self, &crash.pid, NULL), MESH_OK);
-    assert_int_equal(act_call(node, "watcher", watch, &crash, NULL), MESH_OK);
-    assert_int_equal(act_call(node, "x", crash_large, &crash, &result), MESH_ECRASHED);
-    assert_true(is_reason(result.value));
-    mesh_result_release(&result);
-    script_await(&script.infos, 1);
-    assert_int_equal(mesh_match(script.info[0], "{:DOWN, _, :process, _, ~t}", &reason), MESH_OK);
-    assert_true(is_reason(reason));
-    assert_int_equal(act_call(node, "watcher", calm, NULL, NULL), MESH_OK);
-    assert_int_equal(act_number(node, "x", act_add, NULL), 1);
-    agent_stop(node);
-}
-
-static void test_crash_is_reported(void **state)
-{
-    (void)state;
-    for (int n = 0; n < 8; n++)
-        check_crash(n);
 }
 
 int main(void)

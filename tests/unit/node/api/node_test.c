@@ -101,31 +101,6 @@ static void test_smallest_and_largest_values(void **state)
     assert_int_equal(start(&o), MESH_OK);
 }
 
-static void test_workers_from_the_environment(void **state)
-{
-    const uint32_t cores = cpus_usable() < 256 ? cpus_usable() : 256;
-    const struct {
-        const char *variable;
-        uint32_t option, workers;
-        int warnings;
-    } cases[] = {{"5", 0, 5, 0},     {"5", 3, 3, 0},       {"", 0, cores, 0},
-                 {"0", 0, cores, 1}, {"257", 0, cores, 1}, {"5x", 0, cores, 1}};
-    (void)state;
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        logged_clear();
-        const mesh_node_options o = {.size = sizeof o, .workers = cases[i].option, .log = logged_sink};
-        mesh_node *node;
-        setenv("MESH_WORKERS", cases[i].variable, 1);
-        assert_int_equal(mesh_node_start(&o, &node), MESH_OK);
-        unsetenv("MESH_WORKERS");
-        assert_int_equal(node->runtime.worker_count, cases[i].workers);
-        assert_int_equal(mesh_node_stop(node), MESH_OK);
-        assert_int_equal(logged_count("*"), cases[i].warnings);
-        if (cases[i].warnings > 0)
-            assert_logged("WARN ignoring MESH_WORKERS: expected 1 to 256 value=\"%s\"", cases[i].variable);
-    }
-}
-
 static void test_several_nodes(void **state)
 {
     (void)state;
@@ -155,6 +130,100 @@ static void test_pids_of_another_node(void **state)
     assert_int_equal(act_send(a, &pid, act_add, NULL), MESH_OK);
     agent_stop(a);
     agent_stop(b);
+}
+
+static int do_nothing(mesh_node *node, void *arg)
+{
+    (void)node;
+    (void)arg;
+    return 0;
+}
+
+/* A stopped node's handle is recognised as long as no new node reuses its address. */
+static void test_a_stopped_node(void **state)
+{
+    (void)state;
+    mesh_node *node = NULL;
+    mesh_result result;
+    mesh_names *names = NULL;
+    mesh_stats stats = {.size = sizeof stats};
+    mesh_reason reason;
+    const mesh_cluster_options cluster = {.size = sizeof cluster};
+    const mesh_request request = {.module = "M", .capability = "c", .id = mesh_str("x")};
+    const mesh_pid pid = {.number = 1};
+    const mesh_server to = mesh_server_pid(&pid);
+    assert_int_equal(mesh_node_start(NULL, &node), MESH_OK);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    assert_error(mesh_node_stop(node), MESH_ESTOPPED);
+    assert_null(mesh_node_name(node));
+    assert_int_equal(mesh_call(node, &request, &result), MESH_ESTOPPED);
+    assert_int_equal(mesh_match(result.value, "nil"), MESH_OK);
+    assert_int_equal(mesh_cast(node, &request), MESH_ESTOPPED);
+    assert_int_equal(mesh_gen_call(node, &to, (mesh_term){0}, 0, &result), MESH_ESTOPPED);
+    assert_int_equal(mesh_register_capability(node, "c", NULL), MESH_ESTOPPED);
+    assert_int_equal(mesh_nodes_for(node, "c", &names), MESH_ESTOPPED);
+    assert_int_equal(mesh_send(node, &pid, (mesh_term){0}), MESH_ESTOPPED);
+    assert_int_equal(mesh_spawn(node, do_nothing, NULL, NULL), MESH_ESTOPPED);
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_ESTOPPED);
+    assert_int_equal(mesh_cluster_join(node, &cluster, &reason), MESH_ESTOPPED);
+    assert_int_equal(mesh_connect(node, "a@b", 0), MESH_ESTOPPED);
+}
+
+static int stop_own_node(struct scene *s)
+{
+    return reply_number(s->from, mesh_node_stop(s->node));
+}
+
+static void test_stop_in_a_handler(void **state)
+{
+    (void)state;
+    mesh_node *node = agent_node(NULL);
+    assert_error(act_number(node, "x", stop_own_node, NULL), MESH_ECONTEXT);
+    assert_int_equal(act_number(node, "x", act_add, NULL), 1);
+    agent_stop(node);
+}
+
+/* A terminate callback that calls another process. The call is refused, and the stop completes. */
+static int call_another(struct scene *s)
+{
+    s->agent->n = act_call(s->node, "other", act_add, NULL, NULL);
+    return MESH_OK;
+}
+
+static void test_terminate_may_not_call_when_the_node_stops(void **state)
+{
+    (void)state;
+    mesh_node *node = agent_node(NULL);
+    script.on_terminate = call_another;
+    assert_int_equal(act_number(node, "x", act_add, NULL), 1);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    assert_int_equal(script.inits, 1);
+    assert_int_equal(script.terminates, 1);
+}
+
+static void test_workers_from_the_environment(void **state)
+{
+    const uint32_t cores = cpus_usable() < 256 ? cpus_usable() : 256;
+    const struct {
+        const char *variable;
+        uint32_t option, workers;
+        int warnings;
+    } cases[] = {{"5", 0, 5, 0},     {"5", 3, 3, 0},       {"", 0, cores, 0},
+                 {"0", 0, cores, 1}, {"257", 0, cores, 1}, {"5x", 0, cores, 1}};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        logged_clear();
+        const mesh_node_options o = {.size = sizeof o, .workers = cases[i].option, .log = logged_sink};
+        mesh_node *node;
+        setenv("MESH_WORKERS", cases[i].variable, 1);
+        assert_int_equal(mesh_node_start(&o, &node), MESH_OK);
+        unsetenv("MESH_WORKERS");
+        assert_int_equal(node->runtime.worker_count, cases[i].workers);
+        assert_int_equal(mesh_node_stop(node), MESH_OK);
+        assert_int_equal(logged_count("*"), cases[i].warnings);
+        if (cases[i].warnings > 0)
+            assert_logged("WARN ignoring MESH_WORKERS: expected 1 to 256 value=\"%s\"", cases[i].variable);
+    }
 }
 
 /* ---- Leaks ---- */
@@ -192,6 +261,24 @@ static void test_stop_leaks_nothing(void **state)
     assert_true(count_entries("/proc/self/task") <= threads);
 }
 
+/* A forked child has none of the node's threads, so no function may wait for them. */
+static void test_a_forked_child_has_no_node(void **state)
+{
+    (void)state;
+    mesh_node *node = NULL;
+    mesh_result result;
+    int status = -1;
+    const mesh_request request = {.module = "M", .capability = "c", .id = mesh_str("x")};
+    assert_int_equal(mesh_node_start(NULL, &node), MESH_OK);
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(mesh_call(node, &request, &result) != MESH_ESTOPPED || mesh_node_stop(node) != MESH_ESTOPPED);
+    assert_true(child > 0);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
 /* A start that fails for lack of descriptors is rolled back. Descriptors are not counted afterwards, because libuv 1.44
  * leaks one when uv_loop_init fails. */
 static void test_no_descriptors(void **state)
@@ -215,20 +302,6 @@ static void test_no_descriptors(void **state)
 }
 
 /* ---- Stopping ---- */
-
-static int stop_own_node(struct scene *s)
-{
-    return reply_number(s->from, mesh_node_stop(s->node));
-}
-
-static void test_stop_in_a_handler(void **state)
-{
-    (void)state;
-    mesh_node *node = agent_node(NULL);
-    assert_error(act_number(node, "x", stop_own_node, NULL), MESH_ECONTEXT);
-    assert_int_equal(act_number(node, "x", act_add, NULL), 1);
-    agent_stop(node);
-}
 
 /* A handler that blocks its thread until `leave` is set. */
 struct stuck {
@@ -339,79 +412,6 @@ static void test_stop_finishes_mailboxes(void **state)
     assert_int_equal(atomic_load(&answered), 1);
     assert_int_equal(script.terminates, 1);
     mesh_buf_fini(&message);
-}
-
-/* A terminate callback that calls another process. The call is refused, and the stop completes. */
-static int call_another(struct scene *s)
-{
-    s->agent->n = act_call(s->node, "other", act_add, NULL, NULL);
-    return MESH_OK;
-}
-
-static void test_terminate_may_not_call_when_the_node_stops(void **state)
-{
-    (void)state;
-    mesh_node *node = agent_node(NULL);
-    script.on_terminate = call_another;
-    assert_int_equal(act_number(node, "x", act_add, NULL), 1);
-    assert_int_equal(mesh_node_stop(node), MESH_OK);
-    assert_int_equal(script.inits, 1);
-    assert_int_equal(script.terminates, 1);
-}
-
-static int do_nothing(mesh_node *node, void *arg)
-{
-    (void)node;
-    (void)arg;
-    return 0;
-}
-
-/* A stopped node's handle is recognised as long as no new node reuses its address. */
-static void test_a_stopped_node(void **state)
-{
-    (void)state;
-    mesh_node *node = NULL;
-    mesh_result result;
-    mesh_names *names = NULL;
-    mesh_stats stats = {.size = sizeof stats};
-    mesh_reason reason;
-    const mesh_cluster_options cluster = {.size = sizeof cluster};
-    const mesh_request request = {.module = "M", .capability = "c", .id = mesh_str("x")};
-    const mesh_pid pid = {.number = 1};
-    const mesh_server to = mesh_server_pid(&pid);
-    assert_int_equal(mesh_node_start(NULL, &node), MESH_OK);
-    assert_int_equal(mesh_node_stop(node), MESH_OK);
-    assert_error(mesh_node_stop(node), MESH_ESTOPPED);
-    assert_null(mesh_node_name(node));
-    assert_int_equal(mesh_call(node, &request, &result), MESH_ESTOPPED);
-    assert_int_equal(mesh_match(result.value, "nil"), MESH_OK);
-    assert_int_equal(mesh_cast(node, &request), MESH_ESTOPPED);
-    assert_int_equal(mesh_gen_call(node, &to, (mesh_term){0}, 0, &result), MESH_ESTOPPED);
-    assert_int_equal(mesh_register_capability(node, "c", NULL), MESH_ESTOPPED);
-    assert_int_equal(mesh_nodes_for(node, "c", &names), MESH_ESTOPPED);
-    assert_int_equal(mesh_send(node, &pid, (mesh_term){0}), MESH_ESTOPPED);
-    assert_int_equal(mesh_spawn(node, do_nothing, NULL, NULL), MESH_ESTOPPED);
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_ESTOPPED);
-    assert_int_equal(mesh_cluster_join(node, &cluster, &reason), MESH_ESTOPPED);
-    assert_int_equal(mesh_connect(node, "a@b", 0), MESH_ESTOPPED);
-}
-
-/* A forked child has none of the node's threads, so no function may wait for them. */
-static void test_a_forked_child_has_no_node(void **state)
-{
-    (void)state;
-    mesh_node *node = NULL;
-    mesh_result result;
-    int status = -1;
-    const mesh_request request = {.module = "M", .capability = "c", .id = mesh_str("x")};
-    assert_int_equal(mesh_node_start(NULL, &node), MESH_OK);
-    const pid_t child = fork();
-    if (child == 0)
-        _exit(mesh_call(node, &request, &result) != MESH_ESTOPPED || mesh_node_stop(node) != MESH_ESTOPPED);
-    assert_true(child > 0);
-    assert_int_equal(waitpid(child, &status, 0), child);
-    assert_int_equal(status, 0);
-    assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
 int main(void)

@@ -37,6 +37,106 @@ static void join_caller(struct caller *c)
     assert_int_equal(pthread_join(c->thread, NULL), 0);
 }
 
+static int reply_twice(struct scene *s)
+{
+    reply_number(s->from, 0);
+    int second = reply_number(s->from, 1);
+    s->agent->n = second == MESH_EREPLIED && mesh_from_drop(s->from) == MESH_EREPLIED;
+    return second; /* no crash: below, the state is still there */
+}
+
+static void test_reply_twice(void **state)
+{
+    (void)state;
+    assert_int_equal(act_number(node, "x", reply_twice, NULL), 0);
+    assert_int_equal(act_number(node, "x", act_add, NULL), 2);
+}
+
+static int drop_then_reply(struct scene *s)
+{
+    s->agent->n = mesh_from_drop(s->from) == MESH_OK && reply_number(s->from, 1) == MESH_EREPLIED;
+    return MESH_OK;
+}
+
+static void test_drop_then_reply(void **state)
+{
+    (void)state;
+    assert_int_equal(act_call(node, "x", drop_then_reply, NULL, NULL), MESH_ENOREPLY);
+    assert_int_equal(act_number(node, "x", act_add, NULL), 2);
+}
+
+/* An answer that comes when the caller's time is over is no error, and frees the debtor. */
+static void test_reply_after_the_timeout(void **state)
+{
+    (void)state;
+    static struct parked parked = PARKED_INIT;
+    static uint8_t large[100 << 10];
+    mesh_buf answer;
+    act_abandon(node, "x", &parked);
+    mesh_bytes bytes = {large, sizeof large};
+    mesh_buf_init(&answer);
+    assert_int_equal(mesh_build(&answer, "~b", bytes), MESH_OK);
+    const int rc = mesh_reply(parked.from[0], mesh_buf_term(&answer));
+    assert_true(rc == MESH_OK || rc == MESH_EREPLIED); /* the process may know by now that nobody waits */
+    assert_int_equal(act_number(node, "x", act_add, NULL), 1);
+    agent_passivate(node, 1);
+    mesh_buf_fini(&answer);
+}
+
+enum { LONG = 200000 };
+
+static int handle_mirror(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    mesh_term part;
+    (void)self;
+    (void)state;
+    if (mesh_match(message, "{:part, ~t, _}", &part) == MESH_OK)
+        return mesh_reply(from, part);
+    return mesh_reply(from, message);
+}
+
+static void ask_mirror(const mesh_buf *message, mesh_result *result)
+{
+    mesh_request r = act_request("m", message);
+    r.module = "Mirror";
+    assert_int_equal(mesh_call(node, &r, result), MESH_OK);
+}
+
+/* They last when the process has handled other messages, and has ended. */
+static void test_large_replies_outlive_the_request(void **state)
+{
+    static const mesh_module mirror = {.size = sizeof mirror, .name = "Mirror", .handle_call = handle_mirror};
+    static uint8_t bytes[LONG];
+    const mesh_bytes all = {bytes, LONG}, few = {bytes, LONG / 10};
+    mesh_buf message[3];
+    mesh_result result[3];
+    mesh_bytes back;
+    (void)state;
+    assert_int_equal(mesh_register_module(node, &mirror), MESH_OK);
+    for (size_t i = 0; i < LONG; i++)
+        bytes[i] = (uint8_t)(i * 7);
+    for (int i = 0; i < 3; i++)
+        mesh_buf_init(&message[i]);
+    assert_int_equal(mesh_build(&message[0], "{:all, ~b}", all), MESH_OK);
+    assert_int_equal(mesh_build(&message[1], "{:part, ~b, 1}", all), MESH_OK);
+    assert_int_equal(mesh_build(&message[2], "{:part, ~b, ~b}", few, all), MESH_OK);
+    for (int i = 0; i < 3; i++) {
+        ask_mirror(&message[i], &result[i]);
+        memset(message[i].data, 0, message[i].len);
+        mesh_buf_fini(&message[i]);
+    }
+    const char *const capability = "test";
+    assert_int_equal(mesh_unregister_capabilities(node, &capability, 1), MESH_OK);
+    assert_int_equal(mesh_match(result[0].value, "{:all, ~b}", &back), MESH_OK);
+    assert_true(back.len == LONG && memcmp(back.data, bytes, LONG) == 0);
+    assert_int_equal(mesh_match(result[1].value, "~b", &back), MESH_OK);
+    assert_true(back.len == LONG && memcmp(back.data, bytes, LONG) == 0);
+    assert_int_equal(mesh_match(result[2].value, "~b", &back), MESH_OK);
+    assert_true(back.len == LONG / 10 && memcmp(back.data, bytes, LONG / 10) == 0);
+    for (int i = 0; i < 3; i++)
+        mesh_result_release(&result[i]);
+}
+
 static void test_reply_from_a_thread(void **state)
 {
     (void)state;
@@ -71,34 +171,6 @@ static void test_reply_from_another_handler(void **state)
     join_caller(&c);
     assert_int_equal(c.rc, MESH_OK);
     assert_int_equal(c.value, 5);
-}
-
-static int reply_twice(struct scene *s)
-{
-    reply_number(s->from, 0);
-    int second = reply_number(s->from, 1);
-    s->agent->n = second == MESH_EREPLIED && mesh_from_drop(s->from) == MESH_EREPLIED;
-    return second; /* no crash: below, the state is still there */
-}
-
-static void test_reply_twice(void **state)
-{
-    (void)state;
-    assert_int_equal(act_number(node, "x", reply_twice, NULL), 0);
-    assert_int_equal(act_number(node, "x", act_add, NULL), 2);
-}
-
-static int drop_then_reply(struct scene *s)
-{
-    s->agent->n = mesh_from_drop(s->from) == MESH_OK && reply_number(s->from, 1) == MESH_EREPLIED;
-    return MESH_OK;
-}
-
-static void test_drop_then_reply(void **state)
-{
-    (void)state;
-    assert_int_equal(act_call(node, "x", drop_then_reply, NULL, NULL), MESH_ENOREPLY);
-    assert_int_equal(act_number(node, "x", act_add, NULL), 2);
 }
 
 static void test_drop_from_a_thread(void **state)
@@ -238,24 +310,6 @@ static void test_a_deferred_reply_prevents_passivation(void **state)
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
 }
 
-/* An answer that comes when the caller's time is over is no error, and frees the debtor. */
-static void test_reply_after_the_timeout(void **state)
-{
-    (void)state;
-    static struct parked parked = PARKED_INIT;
-    static uint8_t large[100 << 10];
-    mesh_buf answer;
-    act_abandon(node, "x", &parked);
-    mesh_bytes bytes = {large, sizeof large};
-    mesh_buf_init(&answer);
-    assert_int_equal(mesh_build(&answer, "~b", bytes), MESH_OK);
-    const int rc = mesh_reply(parked.from[0], mesh_buf_term(&answer));
-    assert_true(rc == MESH_OK || rc == MESH_EREPLIED); /* the process may know by now that nobody waits */
-    assert_int_equal(act_number(node, "x", act_add, NULL), 1);
-    agent_passivate(node, 1);
-    mesh_buf_fini(&answer);
-}
-
 /* ---- Answers while the debtor ends ---- */
 
 enum { DEBTS = 32, ENDS = 100 };
@@ -330,60 +384,6 @@ static void test_replies_race_with_the_process_ending(void **state)
 }
 
 /* ---- Long answers that are the request, or a part of it ---- */
-
-enum { LONG = 200000 };
-
-static int handle_mirror(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    mesh_term part;
-    (void)self;
-    (void)state;
-    if (mesh_match(message, "{:part, ~t, _}", &part) == MESH_OK)
-        return mesh_reply(from, part);
-    return mesh_reply(from, message);
-}
-
-static void ask_mirror(const mesh_buf *message, mesh_result *result)
-{
-    mesh_request r = act_request("m", message);
-    r.module = "Mirror";
-    assert_int_equal(mesh_call(node, &r, result), MESH_OK);
-}
-
-/* They last when the process has handled other messages, and has ended. */
-static void test_large_replies_outlive_the_request(void **state)
-{
-    static const mesh_module mirror = {.size = sizeof mirror, .name = "Mirror", .handle_call = handle_mirror};
-    static uint8_t bytes[LONG];
-    const mesh_bytes all = {bytes, LONG}, few = {bytes, LONG / 10};
-    mesh_buf message[3];
-    mesh_result result[3];
-    mesh_bytes back;
-    (void)state;
-    assert_int_equal(mesh_register_module(node, &mirror), MESH_OK);
-    for (size_t i = 0; i < LONG; i++)
-        bytes[i] = (uint8_t)(i * 7);
-    for (int i = 0; i < 3; i++)
-        mesh_buf_init(&message[i]);
-    assert_int_equal(mesh_build(&message[0], "{:all, ~b}", all), MESH_OK);
-    assert_int_equal(mesh_build(&message[1], "{:part, ~b, 1}", all), MESH_OK);
-    assert_int_equal(mesh_build(&message[2], "{:part, ~b, ~b}", few, all), MESH_OK);
-    for (int i = 0; i < 3; i++) {
-        ask_mirror(&message[i], &result[i]);
-        memset(message[i].data, 0, message[i].len);
-        mesh_buf_fini(&message[i]);
-    }
-    const char *const capability = "test";
-    assert_int_equal(mesh_unregister_capabilities(node, &capability, 1), MESH_OK);
-    assert_int_equal(mesh_match(result[0].value, "{:all, ~b}", &back), MESH_OK);
-    assert_true(back.len == LONG && memcmp(back.data, bytes, LONG) == 0);
-    assert_int_equal(mesh_match(result[1].value, "~b", &back), MESH_OK);
-    assert_true(back.len == LONG && memcmp(back.data, bytes, LONG) == 0);
-    assert_int_equal(mesh_match(result[2].value, "~b", &back), MESH_OK);
-    assert_true(back.len == LONG / 10 && memcmp(back.data, bytes, LONG / 10) == 0);
-    for (int i = 0; i < 3; i++)
-        mesh_result_release(&result[i]);
-}
 
 int main(void)
 {

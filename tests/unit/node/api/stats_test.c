@@ -28,66 +28,6 @@ static void a_new_node_has_zero_counters(void **state)
     assert_memory_equal(&stats, &zero, sizeof zero);
 }
 
-static void calls_processes_and_latencies_are_counted(void **state)
-{
-    (void)state;
-    int64_t n;
-    for (int i = 0; i < 20; i++)
-        assert_int_equal(probe_run(i % 2 == 0 ? "a" : "b", "{:add, 5}", &n), MESH_OK);
-    /* The answer arrives before the handler has ended and counted itself. */
-    eventually(read_stats(NULL, NULL).handler_max_ns > 0);
-    mesh_stats stats = read_stats("probes", "Probe");
-    assert_int_equal(stats.processes, 2);
-    assert_int_equal(stats.shards, 0);
-    assert_int_equal(stats.calls, 20);
-    assert_int_equal(stats.replies, 20);
-    assert_int_equal(stats.activations, 2);
-    assert_true(stats.call_p50_ns > 0 && stats.call_p50_ns <= stats.call_p99_ns);
-    assert_true(stats.call_p999_ns <= stats.call_max_ns);
-    assert_int_equal(read_stats("probes", NULL).shards, 2);
-    assert_int_equal(read_stats(NULL, NULL).shards, 2);
-    assert_int_equal(read_stats(NULL, NULL).processes, 2);
-    assert_int_equal(read_stats(NULL, "Probe").processes, 2);
-}
-
-static void filters_separate_capabilities_and_modules(void **state)
-{
-    (void)state;
-    mesh_module other = {.size = sizeof other, .name = "Other", .handle_call = probe_call};
-    assert_int_equal(mesh_register_module(probe.node, &other), MESH_OK);
-    assert_int_equal(mesh_register_capability(probe.node, "others", NULL), MESH_OK);
-    assert_int_equal(probe_run("a", "{:add, 1}", NULL), MESH_OK);
-    mesh_buf buf;
-    mesh_buf_init(&buf);
-    assert_int_equal(mesh_build(&buf, "{:add, 1}"), MESH_OK);
-    const char *const modules[] = {"Probe", "Other", "Other"};
-    const char *const ids[] = {"a", "b", "c"};
-    for (int i = 0; i < 3; i++) {
-        mesh_request r = probe_request(ids[i]);
-        mesh_result result;
-        r.module = modules[i];
-        r.capability = "others";
-        r.payload = mesh_buf_term(&buf);
-        assert_int_equal(mesh_call(probe.node, &r, &result), MESH_OK);
-        mesh_result_release(&result);
-    }
-    mesh_buf_fini(&buf);
-    assert_int_equal(read_stats("others", NULL).calls, 3);
-    assert_int_equal(read_stats("others", NULL).processes, 3);
-    assert_int_equal(read_stats("others", "Other").calls, 2);
-    assert_int_equal(read_stats("others", "Other").processes, 2);
-    assert_int_equal(read_stats("probes", "Other").calls, 0);
-    assert_int_equal(read_stats("probes", "Other").processes, 0);
-    assert_int_equal(read_stats(NULL, "Probe").calls, 2);
-    assert_int_equal(read_stats(NULL, "Probe").processes, 2);
-    assert_int_equal(read_stats(NULL, NULL).calls, 4);
-    /* Latencies too: nobody has called the one in the other. */
-    assert_int_equal(read_stats("probes", "Other").call_max_ns, 0);
-    assert_true(read_stats("probes", "Probe").call_max_ns > 0 && read_stats("others", "Other").call_max_ns > 0);
-    eventually(read_stats("others", "Other").handler_max_ns > 0 && read_stats("probes", NULL).handler_max_ns > 0);
-    assert_int_equal(read_stats("probes", "Other").handler_max_ns, 0);
-}
-
 static void ordinary_threads_count_timeouts_and_replies(void **state)
 {
     (void)state;
@@ -157,6 +97,66 @@ static void crashes_are_counted(void **state)
     assert_int_equal(stats.crashes, 1);
     assert_int_equal(stats.processes, 0);
     assert_int_equal(read_stats("probes", NULL).shards, 0);
+}
+
+static void calls_processes_and_latencies_are_counted(void **state)
+{
+    (void)state;
+    int64_t n;
+    for (int i = 0; i < 20; i++)
+        assert_int_equal(probe_run(i % 2 == 0 ? "a" : "b", "{:add, 5}", &n), MESH_OK);
+    /* The answer arrives before the handler has ended and counted itself. */
+    eventually(read_stats(NULL, NULL).handler_max_ns > 0);
+    mesh_stats stats = read_stats("probes", "Probe");
+    assert_int_equal(stats.processes, 2);
+    assert_int_equal(stats.shards, 0);
+    assert_int_equal(stats.calls, 20);
+    assert_int_equal(stats.replies, 20);
+    assert_int_equal(stats.activations, 2);
+    assert_true(stats.call_p50_ns > 0 && stats.call_p50_ns <= stats.call_p99_ns);
+    assert_true(stats.call_p999_ns <= stats.call_max_ns);
+    assert_int_equal(read_stats("probes", NULL).shards, 2);
+    assert_int_equal(read_stats(NULL, NULL).shards, 2);
+    assert_int_equal(read_stats(NULL, NULL).processes, 2);
+    assert_int_equal(read_stats(NULL, "Probe").processes, 2);
+}
+
+static void filters_separate_capabilities_and_modules(void **state)
+{
+    (void)state;
+    mesh_module other = {.size = sizeof other, .name = "Other", .handle_call = probe_call};
+    assert_int_equal(mesh_register_module(probe.node, &other), MESH_OK);
+    assert_int_equal(mesh_register_capability(probe.node, "others", NULL), MESH_OK);
+    assert_int_equal(probe_run("a", "{:add, 1}", NULL), MESH_OK);
+    mesh_buf buf;
+    mesh_buf_init(&buf);
+    assert_int_equal(mesh_build(&buf, "{:add, 1}"), MESH_OK);
+    const char *const modules[] = {"Probe", "Other", "Other"};
+    const char *const ids[] = {"a", "b", "c"};
+    for (int i = 0; i < 3; i++) {
+        mesh_request r = probe_request(ids[i]);
+        mesh_result result;
+        r.module = modules[i];
+        r.capability = "others";
+        r.payload = mesh_buf_term(&buf);
+        assert_int_equal(mesh_call(probe.node, &r, &result), MESH_OK);
+        mesh_result_release(&result);
+    }
+    mesh_buf_fini(&buf);
+    assert_int_equal(read_stats("others", NULL).calls, 3);
+    assert_int_equal(read_stats("others", NULL).processes, 3);
+    assert_int_equal(read_stats("others", "Other").calls, 2);
+    assert_int_equal(read_stats("others", "Other").processes, 2);
+    assert_int_equal(read_stats("probes", "Other").calls, 0);
+    assert_int_equal(read_stats("probes", "Other").processes, 0);
+    assert_int_equal(read_stats(NULL, "Probe").calls, 2);
+    assert_int_equal(read_stats(NULL, "Probe").processes, 2);
+    assert_int_equal(read_stats(NULL, NULL).calls, 4);
+    /* Latencies too: nobody has called the one in the other. */
+    assert_int_equal(read_stats("probes", "Other").call_max_ns, 0);
+    assert_true(read_stats("probes", "Probe").call_max_ns > 0 && read_stats("others", "Other").call_max_ns > 0);
+    eventually(read_stats("others", "Other").handler_max_ns > 0 && read_stats("probes", NULL).handler_max_ns > 0);
+    assert_int_equal(read_stats("probes", "Other").handler_max_ns, 0);
 }
 
 int main(void)

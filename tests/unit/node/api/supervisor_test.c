@@ -290,29 +290,6 @@ static void test_trapping_worker_is_stopped(void **state)
     journal_await("+a+b+c-c-b-a");
 }
 
-static void *stop_beside(void *pid)
-{
-    return mesh_supervisor_stop(node, pid, PATIENCE_MS) == MESH_OK ? NULL : pid;
-}
-
-static void test_busy_worker_is_waited_for(void **state)
-{
-    (void)state;
-    pthread_t thread;
-    void *failed;
-    children[1].module = "Busy";
-    children[1].shutdown_ms = 1; /* then it is killed: it ends when its handler returns */
-    mesh_pid pid = start();
-    assert_int_equal(tell("b", ":hello"), MESH_OK);
-    gate_await(&entered, 1);
-    assert_int_equal(pthread_create(&thread, NULL, stop_beside, &pid), 0);
-    journal_await("+a+b+c-c");
-    gate_add(&left);
-    assert_int_equal(pthread_join(thread, &failed), 0);
-    assert_null(failed);
-    journal_await("+a+b+c-c-b-a");
-}
-
 static void test_stops_in_order_at_the_limit_on_timers(void **state)
 {
     (void)state;
@@ -514,6 +491,29 @@ static void test_rejects_invalid_arguments(void **state)
     options.max_restarts = 65537;
     assert_int_equal(mesh_supervisor_start(node, &options, &pid), MESH_EINVAL);
     journal_await("");
+}
+
+static void *stop_beside(void *pid)
+{
+    return mesh_supervisor_stop(node, pid, PATIENCE_MS) == MESH_OK ? NULL : pid;
+}
+
+static void test_busy_worker_is_waited_for(void **state)
+{
+    (void)state;
+    pthread_t thread;
+    void *failed;
+    children[1].module = "Busy";
+    children[1].shutdown_ms = 1; /* then it is killed: it ends when its handler returns */
+    mesh_pid pid = start();
+    assert_int_equal(tell("b", ":hello"), MESH_OK);
+    gate_await(&entered, 1);
+    assert_int_equal(pthread_create(&thread, NULL, stop_beside, &pid), 0);
+    journal_await("+a+b+c-c");
+    gate_add(&left);
+    assert_int_equal(pthread_join(thread, &failed), 0);
+    assert_null(failed);
+    journal_await("+a+b+c-c-b-a");
 }
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up_workers, tear_down_workers)

@@ -241,6 +241,17 @@ static void block(void *arg)
     w->runs++;
 }
 
+static void test_blocking_in_a_thread(void **state)
+{
+    (void)state;
+    struct work work = {.begun = GATE_INIT, .leave = GATE_INIT};
+    gate_add(&work.leave);
+    assert_int_equal(mesh_blocking(node, block, &work), MESH_OK);
+    assert_int_equal(work.runs, 1);
+    assert_int_equal(mesh_blocking(NULL, block, &work), MESH_EINVAL);
+    assert_int_equal(mesh_blocking(node, NULL, &work), MESH_EINVAL);
+}
+
 static int block_in_handler(struct scene *s)
 {
     int rc = mesh_blocking(s->node, block, s->arg);
@@ -277,17 +288,6 @@ static void test_blocking(void **state)
     gate_await(&outcomes[0], BLOCKED);
     for (int i = 0; i < BLOCKED; i++)
         assert_int_equal(work[i].runs, 1);
-}
-
-static void test_blocking_in_a_thread(void **state)
-{
-    (void)state;
-    struct work work = {.begun = GATE_INIT, .leave = GATE_INIT};
-    gate_add(&work.leave);
-    assert_int_equal(mesh_blocking(node, block, &work), MESH_OK);
-    assert_int_equal(work.runs, 1);
-    assert_int_equal(mesh_blocking(NULL, block, &work), MESH_EINVAL);
-    assert_int_equal(mesh_blocking(node, NULL, &work), MESH_EINVAL);
 }
 
 static int block_in_task(mesh_node *n, void *work)

@@ -71,42 +71,6 @@ static void an_idle_node_lists_no_process(void **state)
     assert_int_equal(count_waits(), 0);
 }
 
-static void calls_awaits_and_blocking_are_distinguished(void **state)
-{
-    (void)state;
-    atomic_store(&done_count, 0);
-    atomic_store(&done_error, 0);
-    start_call(mesh_str("caller"), "{:ask, \"callee\"}");
-    start_call(mesh_str("awaiter"), ":await");
-    start_call(mesh_str("blocker"), ":block");
-    eventually(count_waits() == 4 && atomic_load(&probe.held) == 1);
-    mesh_waits *waits = list();
-
-    const mesh_wait *call = find(waits, "caller", "call");
-    assert_string_equal(call->module, "Probe");
-    assert_string_equal(call->on_module, "Probe");
-    assert_true(same(call->on_id, "callee"));
-    assert_string_equal(call->pid.node, mesh_node_name(probe.node));
-    assert_true(call->pid.number != 0);
-    assert_true(call->since_ms < PATIENCE_MS);
-
-    const mesh_wait *await = find(waits, "awaiter", "await");
-    assert_null(await->on_module);
-    assert_int_equal(await->on_id.len, 0);
-    assert_string_equal(find(waits, "blocker", "blocking")->module, "Probe");
-
-    const mesh_wait *task = find(waits, "", "blocking");
-    assert_null(task->module);
-    assert_int_equal(task->pid.number, 0);
-    mesh_waits_free(waits);
-
-    probe_answer(3);
-    atomic_store(&probe.open, true);
-    eventually(atomic_load(&done_count) == 3);
-    assert_int_equal(atomic_load(&done_error), MESH_OK);
-    eventually(count_waits() == 0);
-}
-
 static void only_the_callees_id_is_truncated(void **state)
 {
     char id[101] = {0}, text[128];
@@ -147,6 +111,42 @@ static void a_querying_handler_lists_itself(void **state)
     assert_string_equal(waits->wait[0].on, "blocking");
     assert_null(waits->wait[0].module);
     mesh_waits_free(waits);
+}
+
+static void calls_awaits_and_blocking_are_distinguished(void **state)
+{
+    (void)state;
+    atomic_store(&done_count, 0);
+    atomic_store(&done_error, 0);
+    start_call(mesh_str("caller"), "{:ask, \"callee\"}");
+    start_call(mesh_str("awaiter"), ":await");
+    start_call(mesh_str("blocker"), ":block");
+    eventually(count_waits() == 4 && atomic_load(&probe.held) == 1);
+    mesh_waits *waits = list();
+
+    const mesh_wait *call = find(waits, "caller", "call");
+    assert_string_equal(call->module, "Probe");
+    assert_string_equal(call->on_module, "Probe");
+    assert_true(same(call->on_id, "callee"));
+    assert_string_equal(call->pid.node, mesh_node_name(probe.node));
+    assert_true(call->pid.number != 0);
+    assert_true(call->since_ms < PATIENCE_MS);
+
+    const mesh_wait *await = find(waits, "awaiter", "await");
+    assert_null(await->on_module);
+    assert_int_equal(await->on_id.len, 0);
+    assert_string_equal(find(waits, "blocker", "blocking")->module, "Probe");
+
+    const mesh_wait *task = find(waits, "", "blocking");
+    assert_null(task->module);
+    assert_int_equal(task->pid.number, 0);
+    mesh_waits_free(waits);
+
+    probe_answer(3);
+    atomic_store(&probe.open, true);
+    eventually(atomic_load(&done_count) == 3);
+    assert_int_equal(atomic_load(&done_error), MESH_OK);
+    eventually(count_waits() == 0);
 }
 
 static int keep_thread(mesh_node *node, void *arg)

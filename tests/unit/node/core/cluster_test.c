@@ -341,20 +341,9 @@ static void test_link_loss_fails_calls(void **state)
     memnet_destroy(net);
 }
 
-/* ---- Two nodes with the capability ---- */
-
 static void name_id(char id[16], int i)
 {
     snprintf(id, 16, "id%d", i);
-}
-
-static void two(struct memnet *net, mesh_node *nodes[2])
-{
-    nodes[0] = memnet_node(net, 0, "test", SHARDS);
-    nodes[1] = memnet_node(net, 1, NULL, 0);
-    memnet_link(net, nodes[0], nodes[1]);
-    memnet_await_linked(nodes[1], 1); /* otherwise it would claim all shards */
-    memnet_register(nodes[1], "test", SHARDS);
 }
 
 static bool splits(const struct membership_stats *s, uint64_t n)
@@ -369,6 +358,45 @@ static void await_split(mesh_node *nodes[2])
     memnet_await(nodes[0], splits, 1);
     memnet_await(nodes[1], splits, 1);
     assert_int_equal(memnet_read_stats(nodes[0]).cluster.held + memnet_read_stats(nodes[1]).cluster.held, SHARDS);
+}
+
+static void test_a_caller_becomes_a_holder(void **state)
+{
+    (void)state;
+    struct memnet *net = memnet_create();
+    mesh_node *nodes[2] = {memnet_node(net, 0, "test", SHARDS), memnet_node(net, 1, NULL, 0)};
+    memnet_link(net, nodes[0], nodes[1]);
+    memnet_await_held(nodes[0], SHARDS);
+    memnet_await_linked(nodes[1], 1);
+    for (int i = 0; i < IDS; i++) {
+        char id[16];
+        name_id(id, i);
+        assert_int_equal(add(nodes[1], id), 1);
+    }
+    memnet_register(nodes[1], "test", SHARDS);
+    await_split(nodes);
+    for (int i = 0; i < IDS; i++) {
+        char id[16];
+        name_id(id, i);
+        assert_int_equal(add(nodes[1], id), 2);
+    }
+    mesh_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_stats_read(nodes[1], "test", "Agent", &stats), MESH_OK);
+    assert_true(stats.processes > 0 && stats.restores == stats.processes);
+    stop(nodes[1]);
+    stop(nodes[0]);
+    memnet_destroy(net);
+}
+
+/* ---- Two nodes with the capability ---- */
+
+static void two(struct memnet *net, mesh_node *nodes[2])
+{
+    nodes[0] = memnet_node(net, 0, "test", SHARDS);
+    nodes[1] = memnet_node(net, 1, NULL, 0);
+    memnet_link(net, nodes[0], nodes[1]);
+    memnet_await_linked(nodes[1], 1); /* otherwise it would claim all shards */
+    memnet_register(nodes[1], "test", SHARDS);
 }
 
 static void test_ids_are_spread(void **state)
@@ -423,34 +451,6 @@ static void test_order_is_per_process(void **state)
     assert_true(memnet_order(net) != order);
     assert_int_equal(add(nodes[1], "x"), 2);
     assert_true(memnet_order(net) == order);
-    stop(nodes[1]);
-    stop(nodes[0]);
-    memnet_destroy(net);
-}
-
-static void test_a_caller_becomes_a_holder(void **state)
-{
-    (void)state;
-    struct memnet *net = memnet_create();
-    mesh_node *nodes[2] = {memnet_node(net, 0, "test", SHARDS), memnet_node(net, 1, NULL, 0)};
-    memnet_link(net, nodes[0], nodes[1]);
-    memnet_await_held(nodes[0], SHARDS);
-    memnet_await_linked(nodes[1], 1);
-    for (int i = 0; i < IDS; i++) {
-        char id[16];
-        name_id(id, i);
-        assert_int_equal(add(nodes[1], id), 1);
-    }
-    memnet_register(nodes[1], "test", SHARDS);
-    await_split(nodes);
-    for (int i = 0; i < IDS; i++) {
-        char id[16];
-        name_id(id, i);
-        assert_int_equal(add(nodes[1], id), 2);
-    }
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(nodes[1], "test", "Agent", &stats), MESH_OK);
-    assert_true(stats.processes > 0 && stats.restores == stats.processes);
     stop(nodes[1]);
     stop(nodes[0]);
     memnet_destroy(net);

@@ -97,28 +97,6 @@ static void test_exactly_once_calls(void **state)
     }
 }
 
-static void test_recalls(void **state)
-{
-    (void)state;
-    struct encoded_message encoded;
-    struct envelope e = a_call((mesh_term){0}, (mesh_term){0}), out;
-    e.op = ENVELOPE_CAST;
-    e.way = ENVELOPE_RETURNED;
-    e.node = mesh_str("b@test");
-    out = again(&e, &encoded);
-    assert_true(out.op == ENVELOPE_CAST && out.way == ENVELOPE_RETURNED && out.node.len == e.node.len);
-    encoded_fini(&encoded);
-    for (enum envelope_op op = ENVELOPE_REDIRECT; op <= ENVELOPE_RECALLED; op++) {
-        e = (struct envelope){.op = op, .number = 9, .capability = mesh_str("game"), .shard = UINT16_MAX};
-        out = again(&e, &encoded);
-        assert_true(out.op == op && out.number == 9 && out.capability.len == 4 && out.shard == UINT16_MAX);
-        encoded_fini(&encoded);
-    }
-    assert_int_equal(read_text("{:mesh, 1, :recall, %{number: 1, clock: 1, capability: \"g\"}}", &out), MESH_EBADTERM);
-    assert_int_equal(read_text("{:mesh, 1, :recall, %{number: 1, clock: 1, capability: \"g\", shard: 65536}}", &out),
-                     MESH_EBADTERM);
-}
-
 static void test_a_reply(void **state)
 {
     (void)state;
@@ -140,6 +118,28 @@ static void test_a_reply(void **state)
     assert_true(out.op == ENVELOPE_MOVED && out.number == 4 && out.node.len == 3);
     encoded_fini(&encoded);
     mesh_buf_fini(&buf);
+}
+
+static void test_recalls(void **state)
+{
+    (void)state;
+    struct encoded_message encoded;
+    struct envelope e = a_call((mesh_term){0}, (mesh_term){0}), out;
+    e.op = ENVELOPE_CAST;
+    e.way = ENVELOPE_RETURNED;
+    e.node = mesh_str("b@test");
+    out = again(&e, &encoded);
+    assert_true(out.op == ENVELOPE_CAST && out.way == ENVELOPE_RETURNED && out.node.len == e.node.len);
+    encoded_fini(&encoded);
+    for (enum envelope_op op = ENVELOPE_REDIRECT; op <= ENVELOPE_RECALLED; op++) {
+        e = (struct envelope){.op = op, .number = 9, .capability = mesh_str("game"), .shard = UINT16_MAX};
+        out = again(&e, &encoded);
+        assert_true(out.op == op && out.number == 9 && out.capability.len == 4 && out.shard == UINT16_MAX);
+        encoded_fini(&encoded);
+    }
+    assert_int_equal(read_text("{:mesh, 1, :recall, %{number: 1, clock: 1, capability: \"g\"}}", &out), MESH_EBADTERM);
+    assert_int_equal(read_text("{:mesh, 1, :recall, %{number: 1, clock: 1, capability: \"g\", shard: 65536}}", &out),
+                     MESH_EBADTERM);
 }
 
 #define CALL "number: 1, clock: 1, hops: 1, capability: \"c\", module: \"m\", id: \"i\""
@@ -216,25 +216,35 @@ static void must_read_alike(mesh_bytes bytes, int rc, const struct envelope *e)
     assert_true(mesh_pid_equal(&e->pid, &any.pid));
 }
 
-/* Releases up to 0.4 send the key `trace`. */
-static void test_trace_number_is_ignored(void **state)
+/* Truncated or corrupted input may be rejected or accepted, but is never read past its end. */
+static void test_broken_bytes(void **state)
 {
     (void)state;
-    static const char trace[] = "w\5tracea\7";
-    uint8_t bytes[ENCODED_INLINE_BYTES];
+    mesh_buf one, two;
     struct encoded_message encoded;
-    struct envelope e = {.op = ENVELOPE_REPLY, .number = 3, .clock = 9};
+    struct envelope e = a_call(term_of(&one, "%{action: :join}"), term_of(&two, "[1, 2]")), out;
     assert_int_equal(envelope_write(&e, &encoded), MESH_OK);
-    memcpy(bytes, encoded.bytes.data, encoded.bytes.len);
-    memcpy(bytes + encoded.bytes.len, trace, sizeof trace - 1);
-    uint8_t *map = memchr(bytes, 't', encoded.bytes.len); /* its tag */
-    assert_non_null(map);
-    map[4]++;
-    const mesh_bytes old = {bytes, encoded.bytes.len + sizeof trace - 1};
-    assert_int_equal(envelope_read(old, MAX_BYTES, &e), MESH_OK);
-    assert_true(e.op == ENVELOPE_REPLY && e.number == 3 && e.clock == 9);
-    must_read_alike(old, MESH_OK, &e);
+    int refused = 0;
+    for (size_t len = 0; len < encoded.bytes.len; len++) {
+        uint8_t *copy = malloc(len + 1);
+        memcpy(copy, encoded.bytes.data, len);
+        int rc = envelope_read((mesh_bytes){copy, len}, MAX_BYTES, &out);
+        refused += rc != MESH_OK || out.op == ENVELOPE_OTHER;
+        free(copy);
+    }
+    assert_int_equal(refused, encoded.bytes.len);
+    uint8_t *bytes = encoded.space;
+    for (size_t at = 0; at < encoded.bytes.len; at++)
+        for (int change = 1; change < 256; change += 37) {
+            bytes[at] ^= (uint8_t)change;
+            int rc = envelope_read(encoded.bytes, MAX_BYTES, &out);
+            assert_true(rc == MESH_OK || rc == MESH_EBADTERM || rc == MESH_ETOOBIG);
+            must_read_alike(encoded.bytes, rc, &out);
+            bytes[at] ^= (uint8_t)change;
+        }
     encoded_fini(&encoded);
+    mesh_buf_fini(&one);
+    mesh_buf_fini(&two);
 }
 
 /* Corrupts each byte of a typical envelope in turn. Both readers must agree. */
@@ -276,6 +286,27 @@ static void test_both_readers_agree(void **state)
     mesh_buf_fini(&two);
 }
 
+/* Releases up to 0.4 send the key `trace`. */
+static void test_trace_number_is_ignored(void **state)
+{
+    (void)state;
+    static const char trace[] = "w\5tracea\7";
+    uint8_t bytes[ENCODED_INLINE_BYTES];
+    struct encoded_message encoded;
+    struct envelope e = {.op = ENVELOPE_REPLY, .number = 3, .clock = 9};
+    assert_int_equal(envelope_write(&e, &encoded), MESH_OK);
+    memcpy(bytes, encoded.bytes.data, encoded.bytes.len);
+    memcpy(bytes + encoded.bytes.len, trace, sizeof trace - 1);
+    uint8_t *map = memchr(bytes, 't', encoded.bytes.len); /* its tag */
+    assert_non_null(map);
+    map[4]++;
+    const mesh_bytes old = {bytes, encoded.bytes.len + sizeof trace - 1};
+    assert_int_equal(envelope_read(old, MAX_BYTES, &e), MESH_OK);
+    assert_true(e.op == ENVELOPE_REPLY && e.number == 3 && e.clock == 9);
+    must_read_alike(old, MESH_OK, &e);
+    encoded_fini(&encoded);
+}
+
 /* A long envelope is written to a block, and reads back unchanged. */
 static void test_long_message(void **state)
 {
@@ -291,37 +322,6 @@ static void test_long_message(void **state)
     assert_true(mesh_term_equal(out.payload, e.payload));
     encoded_fini(&encoded);
     mesh_buf_fini(&buf);
-}
-
-/* Truncated or corrupted input may be rejected or accepted, but is never read past its end. */
-static void test_broken_bytes(void **state)
-{
-    (void)state;
-    mesh_buf one, two;
-    struct encoded_message encoded;
-    struct envelope e = a_call(term_of(&one, "%{action: :join}"), term_of(&two, "[1, 2]")), out;
-    assert_int_equal(envelope_write(&e, &encoded), MESH_OK);
-    int refused = 0;
-    for (size_t len = 0; len < encoded.bytes.len; len++) {
-        uint8_t *copy = malloc(len + 1);
-        memcpy(copy, encoded.bytes.data, len);
-        int rc = envelope_read((mesh_bytes){copy, len}, MAX_BYTES, &out);
-        refused += rc != MESH_OK || out.op == ENVELOPE_OTHER;
-        free(copy);
-    }
-    assert_int_equal(refused, encoded.bytes.len);
-    uint8_t *bytes = encoded.space;
-    for (size_t at = 0; at < encoded.bytes.len; at++)
-        for (int change = 1; change < 256; change += 37) {
-            bytes[at] ^= (uint8_t)change;
-            int rc = envelope_read(encoded.bytes, MAX_BYTES, &out);
-            assert_true(rc == MESH_OK || rc == MESH_EBADTERM || rc == MESH_ETOOBIG);
-            must_read_alike(encoded.bytes, rc, &out);
-            bytes[at] ^= (uint8_t)change;
-        }
-    encoded_fini(&encoded);
-    mesh_buf_fini(&one);
-    mesh_buf_fini(&two);
 }
 
 int main(void)

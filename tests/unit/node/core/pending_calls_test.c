@@ -301,6 +301,19 @@ static void test_calls_without_a_request(void **state)
 
 /* ---- Routes ---- */
 
+static void test_reservations_are_awaited(void **state)
+{
+    struct fixture f = begin();
+    struct reservation res;
+    (void)state;
+    assert_true(link_await_reservations(f.link));
+    assert_int_equal(pending_reserve(f.table, NULL, false, MOST, &res), MESH_OK);
+    assert_false(link_await_reservations(f.link));
+    pending_release(&res);
+    assert_true(link_await_reservations(f.link));
+    end(&f);
+}
+
 static void test_routes(void **state)
 {
     (void)state;
@@ -330,19 +343,6 @@ static void test_routes(void **state)
     routes_store(routes, &a, 11, 4, 2);
     assert_int_equal(routes_find(routes, &a, 15), 2);
     free(routes);
-}
-
-static void test_reservations_are_awaited(void **state)
-{
-    struct fixture f = begin();
-    struct reservation res;
-    (void)state;
-    assert_true(link_await_reservations(f.link));
-    assert_int_equal(pending_reserve(f.table, NULL, false, MOST, &res), MESH_OK);
-    assert_false(link_await_reservations(f.link));
-    pending_release(&res);
-    assert_true(link_await_reservations(f.link));
-    end(&f);
 }
 
 int main(void)

@@ -335,115 +335,6 @@ static void an_unanswered_call_times_out(void **state)
     finish(&s);
 }
 
-static void answered(struct stage *s, const char *module, const char *outcome)
-{
-    struct control c;
-    char text[256];
-    const uint32_t ref = call_process(s, module, act_add, NULL);
-    begun(s, ref);
-    next(s, &c);
-    assert_int_equal(c.kind, CONTROL_DOWN);
-    assert_int_equal(number_of(c.ref), ref);
-    mesh_inspect_text(c.message, text, sizeof text);
-    if (strstr(text, outcome) == NULL)
-        fail_msg("%s has not %s", text, outcome);
-}
-
-/* Calls that wait for a stalled disk may take only half of a peer's limit. */
-static void durable_calls_leave_room_for_other_calls(void **state)
-{
-    enum { MOST = 8 };
-    static struct stage s;
-    struct fake fake;
-    struct control c;
-    (void)state;
-    begin(&s);
-    mesh_module keeper = agent_module(true);
-    keeper.name = "Keeper";
-    keeper.durable = true;
-    fake_init(&fake);
-    struct store *store = s.node->durable.store = fake_open(&fake, false);
-    assert_int_equal(mesh_register_module(s.node, &keeper), MESH_OK);
-    assert_int_equal(mesh_register_capability(s.node, "test", NULL), MESH_OK);
-    answered(&s, "Keeper", ", 1}}");
-    junction_of(s.node)->peers->incoming.requester.max_calls = MOST;
-    fake_hold(&fake, true);
-    for (int i = 0; i < MOST / 2; i++)
-        begun(&s, call_process(&s, "Keeper", act_add, NULL));
-    answered(&s, "Keeper", "{:error, :busy}");
-    for (int i = 1; i <= 2 * MOST; i++)
-        answered(&s, "Agent", ":return, {:ok, ");
-    fake_hold(&fake, false);
-    for (int i = 0; i < MOST / 2; i++) {
-        next(&s, &c);
-        assert_int_equal(c.kind, CONTROL_DOWN);
-    }
-    answered(&s, "Keeper", ", 6}}");
-    finish(&s);
-    store_close(store, PATIENCE_MS);
-    fake_fini(&fake);
-}
-
-static void a_closed_link_frees_its_calls(void **state)
-{
-    enum { CALLS = 100 };
-    static struct stage s;
-    (void)state;
-    begin(&s);
-    for (int i = 0; i < CALLS; i++)
-        begun(&s, spawn(&s, false, "[:r, :m, :keep, [1]]"));
-    gate_await(&shelf.gate, CALLS);
-    link_close(&s.link);
-    for (int i = 0; i < CALLS / 2; i++) /* the stop ends the others */
-        assert_int_equal(reply_number(shelf.from[i], 1), MESH_OK);
-    uint64_t lost = 1;
-    assert_int_equal(mesh_node_finish_stop(s.node, &lost), MESH_OK);
-    assert_int_equal(lost, 0); /* the callers have disconnected */
-    script_reset();
-}
-
-/* The reply to a cast is not sent, but marks its work as finished. */
-static void a_stop_waits_for_deferred_casts(void **state)
-{
-    enum { CASTS = 100 };
-    static struct stage s;
-    (void)state;
-    begin(&s);
-    for (int i = 0; i < CASTS; i++)
-        spawn(&s, true, "[:m, :keep, [1]]");
-    gate_await(&shelf.gate, CASTS);
-    assert_int_equal(callables_finish(s.node->callables), CASTS);
-    for (int i = 0; i < CASTS; i++)
-        assert_int_equal(reply_number(shelf.from[i], 1), MESH_OK);
-    finish(&s);
-}
-
-static void calls_in_flight_are_bounded(void **state)
-{
-    static struct stage s;
-    struct control c;
-    (void)state;
-    begin(&s);
-    for (uint32_t i = 0; i < INCOMING_CALLS_MAX; i += 64) {
-        for (int k = 0; k < 64; k++)
-            spawn(&s, false, "[:r, :m, :keep, [1]]");
-        for (uint32_t k = 1; k <= 64; k++)
-            begun(&s, i + k);
-    }
-    const uint32_t ref = spawn(&s, false, "[:r, :m, :echo, [1]]");
-    next(&s, &c);
-    assert_int_equal(c.kind, CONTROL_SPAWN_REPLY);
-    assert_int_equal(number_of(c.ref), ref);
-    assert_int_equal(mesh_match(c.result, ":system_limit"), MESH_OK);
-    gate_await(&shelf.gate, INCOMING_CALLS_MAX);
-    assert_int_equal(reply_number(shelf.from[0], 1), MESH_OK);
-    next(&s, &c);
-    assert_int_equal(c.kind, CONTROL_DOWN);
-    silence(&s);
-    shutdown(s.link.fd, SHUT_WR); /* or the stop would wait for this peer to read all the replies */
-    finish(&s);
-}
-
 static void a_crash_with_a_large_payload_keeps_the_link(void **state)
 {
     static struct stage s;
@@ -584,6 +475,115 @@ static void a_stop_waits_for_the_replies_of_rex(void **state)
     mesh_buf_fini(&message);
     mesh_buf_fini(&from);
     finish(&s);
+}
+
+static void a_closed_link_frees_its_calls(void **state)
+{
+    enum { CALLS = 100 };
+    static struct stage s;
+    (void)state;
+    begin(&s);
+    for (int i = 0; i < CALLS; i++)
+        begun(&s, spawn(&s, false, "[:r, :m, :keep, [1]]"));
+    gate_await(&shelf.gate, CALLS);
+    link_close(&s.link);
+    for (int i = 0; i < CALLS / 2; i++) /* the stop ends the others */
+        assert_int_equal(reply_number(shelf.from[i], 1), MESH_OK);
+    uint64_t lost = 1;
+    assert_int_equal(mesh_node_finish_stop(s.node, &lost), MESH_OK);
+    assert_int_equal(lost, 0); /* the callers have disconnected */
+    script_reset();
+}
+
+/* The reply to a cast is not sent, but marks its work as finished. */
+static void a_stop_waits_for_deferred_casts(void **state)
+{
+    enum { CASTS = 100 };
+    static struct stage s;
+    (void)state;
+    begin(&s);
+    for (int i = 0; i < CASTS; i++)
+        spawn(&s, true, "[:m, :keep, [1]]");
+    gate_await(&shelf.gate, CASTS);
+    assert_int_equal(callables_finish(s.node->callables), CASTS);
+    for (int i = 0; i < CASTS; i++)
+        assert_int_equal(reply_number(shelf.from[i], 1), MESH_OK);
+    finish(&s);
+}
+
+static void calls_in_flight_are_bounded(void **state)
+{
+    static struct stage s;
+    struct control c;
+    (void)state;
+    begin(&s);
+    for (uint32_t i = 0; i < INCOMING_CALLS_MAX; i += 64) {
+        for (int k = 0; k < 64; k++)
+            spawn(&s, false, "[:r, :m, :keep, [1]]");
+        for (uint32_t k = 1; k <= 64; k++)
+            begun(&s, i + k);
+    }
+    const uint32_t ref = spawn(&s, false, "[:r, :m, :echo, [1]]");
+    next(&s, &c);
+    assert_int_equal(c.kind, CONTROL_SPAWN_REPLY);
+    assert_int_equal(number_of(c.ref), ref);
+    assert_int_equal(mesh_match(c.result, ":system_limit"), MESH_OK);
+    gate_await(&shelf.gate, INCOMING_CALLS_MAX);
+    assert_int_equal(reply_number(shelf.from[0], 1), MESH_OK);
+    next(&s, &c);
+    assert_int_equal(c.kind, CONTROL_DOWN);
+    silence(&s);
+    shutdown(s.link.fd, SHUT_WR); /* or the stop would wait for this peer to read all the replies */
+    finish(&s);
+}
+
+static void answered(struct stage *s, const char *module, const char *outcome)
+{
+    struct control c;
+    char text[256];
+    const uint32_t ref = call_process(s, module, act_add, NULL);
+    begun(s, ref);
+    next(s, &c);
+    assert_int_equal(c.kind, CONTROL_DOWN);
+    assert_int_equal(number_of(c.ref), ref);
+    mesh_inspect_text(c.message, text, sizeof text);
+    if (strstr(text, outcome) == NULL)
+        fail_msg("%s has not %s", text, outcome);
+}
+
+/* Calls that wait for a stalled disk may take only half of a peer's limit. */
+static void durable_calls_leave_room_for_other_calls(void **state)
+{
+    enum { MOST = 8 };
+    static struct stage s;
+    struct fake fake;
+    struct control c;
+    (void)state;
+    begin(&s);
+    mesh_module keeper = agent_module(true);
+    keeper.name = "Keeper";
+    keeper.durable = true;
+    fake_init(&fake);
+    struct store *store = s.node->durable.store = fake_open(&fake, false);
+    assert_int_equal(mesh_register_module(s.node, &keeper), MESH_OK);
+    assert_int_equal(mesh_register_capability(s.node, "test", NULL), MESH_OK);
+    answered(&s, "Keeper", ", 1}}");
+    junction_of(s.node)->peers->incoming.requester.max_calls = MOST;
+    fake_hold(&fake, true);
+    for (int i = 0; i < MOST / 2; i++)
+        begun(&s, call_process(&s, "Keeper", act_add, NULL));
+    answered(&s, "Keeper", "{:error, :busy}");
+    for (int i = 1; i <= 2 * MOST; i++)
+        answered(&s, "Agent", ":return, {:ok, ");
+    fake_hold(&fake, false);
+    for (int i = 0; i < MOST / 2; i++) {
+        next(&s, &c);
+        assert_int_equal(c.kind, CONTROL_DOWN);
+    }
+    answered(&s, "Keeper", ", 6}}");
+    finish(&s);
+    store_close(store, PATIENCE_MS);
+    fake_fini(&fake);
 }
 
 int main(void)

@@ -79,6 +79,43 @@ static void two_nodes_share_shards(void **state)
     agent_stop(nodes[0]);
 }
 
+static int note_own_pid(struct scene *s)
+{
+    static mesh_pid pid;
+    mesh_self(s->self, &pid);
+    return mesh_register_name(s->node, "child", &pid);
+}
+
+static void pids_from_before_the_join_stay_valid(void **state)
+{
+    const mesh_node_options options = {.size = sizeof options, .name = "a@127.0.0.1", .log_level = MESH_LOG_ERROR};
+    const mesh_module module = agent_module(false);
+    const mesh_child child = {.id = "child", .module = "Agent"};
+    mesh_node *node;
+    mesh_pid supervisor, before, after;
+    (void)state;
+    nodes_begin();
+    script_reset();
+    script.on_init = note_own_pid;
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    const mesh_supervisor tree = {.size = sizeof tree, .children = &child, .count = 1};
+    assert_int_equal(mesh_supervisor_start(node, &tree, &supervisor), MESH_OK);
+    assert_int_equal(mesh_whereis(node, "child", &before), MESH_OK);
+
+    const mesh_cluster_options cluster = {.size = sizeof cluster, .cookie = COOKIE, .epmd_port = nodes_epmd_port()};
+    assert_int_equal(join_without_daemon(node, &cluster, NULL), MESH_OK);
+    assert_int_equal(mesh_whereis(node, "child", &after), MESH_OK);
+    assert_true(mesh_pid_equal(&before, &after));
+    mesh_node *peer = nodes_start("b@127.0.0.1", NULL, NULL);
+    nodes_connect(peer, node);
+    assert_int_equal(mesh_send(peer, &before, mesh_constant(":hello")), MESH_OK);
+    script_await(&script.infos, 1);
+    assert_int_equal(mesh_supervisor_stop(node, &supervisor, PATIENCE_MS), MESH_OK);
+    agent_stop(peer);
+    agent_stop(node);
+}
+
 static void large_messages_are_delivered(void **state)
 {
     enum { LARGE = 3 << 20 };
@@ -418,6 +455,35 @@ static void capabilities_per_node_are_bounded(void **state)
     agent_stop(a);
 }
 
+static void remote_functions_are_called(void **state)
+{
+    mesh_buf args, value;
+    (void)state;
+    nodes_begin();
+    mesh_node *a = nodes_start("a@127.0.0.1", NULL, NULL);
+    mesh_node *ask = nodes_start("ask@127.0.0.1",
+                                 &(mesh_cluster_options){.size = sizeof(mesh_cluster_options), .hidden = true}, NULL);
+    mesh_buf_init(&args);
+    assert_int_equal(mesh_build(&args, "[1]"), MESH_OK);
+    assert_int_equal(mesh_rpc(ask, "a@127.0.0.1", "lists", "nothing", mesh_buf_term(&args), PATIENCE_MS, &value),
+                     MESH_ECRASHED);
+    assert_int_equal(mesh_match(mesh_buf_term(&value), "{:EXIT, {:undef, _}}"), MESH_OK);
+    mesh_buf_fini(&value);
+    assert_int_equal(mesh_rpc(ask, "no@127.0.0.1", "lists", "nothing", mesh_buf_term(&args), PATIENCE_MS, &value),
+                     MESH_ELOST);
+    mesh_buf_fini(&value);
+    mesh_names *names;
+    assert_int_equal(mesh_nodes(a, false, &names), MESH_OK);
+    assert_int_equal(names->count, 0);
+    mesh_names_free(names);
+    assert_int_equal(mesh_nodes(a, true, &names), MESH_OK);
+    assert_int_equal(names->count, 1);
+    mesh_names_free(names);
+    mesh_buf_fini(&args);
+    agent_stop(ask);
+    agent_stop(a);
+}
+
 static int twice(void *context, mesh_node *node, mesh_from from, mesh_term args)
 {
     int64_t n;
@@ -501,35 +567,6 @@ static void stopping_fails_pending_rpcs(void **state)
     script_reset();
 }
 
-static void remote_functions_are_called(void **state)
-{
-    mesh_buf args, value;
-    (void)state;
-    nodes_begin();
-    mesh_node *a = nodes_start("a@127.0.0.1", NULL, NULL);
-    mesh_node *ask = nodes_start("ask@127.0.0.1",
-                                 &(mesh_cluster_options){.size = sizeof(mesh_cluster_options), .hidden = true}, NULL);
-    mesh_buf_init(&args);
-    assert_int_equal(mesh_build(&args, "[1]"), MESH_OK);
-    assert_int_equal(mesh_rpc(ask, "a@127.0.0.1", "lists", "nothing", mesh_buf_term(&args), PATIENCE_MS, &value),
-                     MESH_ECRASHED);
-    assert_int_equal(mesh_match(mesh_buf_term(&value), "{:EXIT, {:undef, _}}"), MESH_OK);
-    mesh_buf_fini(&value);
-    assert_int_equal(mesh_rpc(ask, "no@127.0.0.1", "lists", "nothing", mesh_buf_term(&args), PATIENCE_MS, &value),
-                     MESH_ELOST);
-    mesh_buf_fini(&value);
-    mesh_names *names;
-    assert_int_equal(mesh_nodes(a, false, &names), MESH_OK);
-    assert_int_equal(names->count, 0);
-    mesh_names_free(names);
-    assert_int_equal(mesh_nodes(a, true, &names), MESH_OK);
-    assert_int_equal(names->count, 1);
-    mesh_names_free(names);
-    mesh_buf_fini(&args);
-    agent_stop(ask);
-    agent_stop(a);
-}
-
 static void a_cast_to_the_name_mesh_ends_no_link(void **state)
 {
     const mesh_server library = mesh_server_named("mesh", "b@127.0.0.1");
@@ -575,43 +612,6 @@ static void discovery_connects_and_reconnects(void **state)
     nodes_await(nodes[1], 2);
     for (int i = 0; i < 3; i++)
         agent_stop(nodes[i]);
-}
-
-static int note_own_pid(struct scene *s)
-{
-    static mesh_pid pid;
-    mesh_self(s->self, &pid);
-    return mesh_register_name(s->node, "child", &pid);
-}
-
-static void pids_from_before_the_join_stay_valid(void **state)
-{
-    const mesh_node_options options = {.size = sizeof options, .name = "a@127.0.0.1", .log_level = MESH_LOG_ERROR};
-    const mesh_module module = agent_module(false);
-    const mesh_child child = {.id = "child", .module = "Agent"};
-    mesh_node *node;
-    mesh_pid supervisor, before, after;
-    (void)state;
-    nodes_begin();
-    script_reset();
-    script.on_init = note_own_pid;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    const mesh_supervisor tree = {.size = sizeof tree, .children = &child, .count = 1};
-    assert_int_equal(mesh_supervisor_start(node, &tree, &supervisor), MESH_OK);
-    assert_int_equal(mesh_whereis(node, "child", &before), MESH_OK);
-
-    const mesh_cluster_options cluster = {.size = sizeof cluster, .cookie = COOKIE, .epmd_port = nodes_epmd_port()};
-    assert_int_equal(join_without_daemon(node, &cluster, NULL), MESH_OK);
-    assert_int_equal(mesh_whereis(node, "child", &after), MESH_OK);
-    assert_true(mesh_pid_equal(&before, &after));
-    mesh_node *peer = nodes_start("b@127.0.0.1", NULL, NULL);
-    nodes_connect(peer, node);
-    assert_int_equal(mesh_send(peer, &before, mesh_constant(":hello")), MESH_OK);
-    script_await(&script.infos, 1);
-    assert_int_equal(mesh_supervisor_stop(node, &supervisor, PATIENCE_MS), MESH_OK);
-    agent_stop(peer);
-    agent_stop(node);
 }
 
 int main(void)

@@ -172,6 +172,43 @@ static void a_blocked_registration_times_out(void **state)
     mesh_buf_fini(&message);
 }
 
+static int act_join_scope(struct scene *s)
+{
+    return reply_number(s->from, mesh_group_join(s->self, s->arg, mesh_buf_term(&room)));
+}
+
+/* Starts a named agent on the first node. The second one calls it by name, and finds it in a group of the scope. */
+static void assert_scope_and_name_work(const char *scope, const char *name)
+{
+    const mesh_server to = mesh_server_named(name, "a@127.0.0.1");
+    const uint64_t until_ms = now_ms() + PATIENCE_MS;
+    mesh_result result;
+    mesh_buf join;
+    size_t count = 0;
+    start_agent(nodes[0], name, (mesh_term){0});
+    act_message(&join, act_join_scope, scope);
+    for (int i = 0; i < 2; i++) { /* before and after the scope has started */
+        assert_int_equal(mesh_gen_call(nodes[1], &to, mesh_buf_term(&join), PATIENCE_MS, &result), MESH_OK);
+        mesh_result_release(&result);
+    }
+    mesh_buf_fini(&join);
+    while (count == 0 && keep_polling(until_ms))
+        assert_int_equal(mesh_group_members(nodes[1], scope, mesh_buf_term(&room), NULL, 0, &count), MESH_OK);
+    assert_int_equal(count, 1);
+}
+
+static void a_scope_may_be_named_mesh(void **state)
+{
+    (void)state;
+    assert_scope_and_name_work("mesh", "chat");
+}
+
+static void a_scope_does_not_hide_a_process_of_its_name(void **state)
+{
+    (void)state;
+    assert_scope_and_name_work("chat", "chat");
+}
+
 static void some_nodes_have_no_global_names(void **state)
 {
     (void)state;
@@ -254,43 +291,6 @@ static void a_name_that_only_init_registers_is_a_hazard(void **state)
     mesh_result_release(&result);
     agent_stop(node);
     assert_int_equal(logged_count("WARN * hazard=only_in_init *"), 1);
-}
-
-static int act_join_scope(struct scene *s)
-{
-    return reply_number(s->from, mesh_group_join(s->self, s->arg, mesh_buf_term(&room)));
-}
-
-/* Starts a named agent on the first node. The second one calls it by name, and finds it in a group of the scope. */
-static void assert_scope_and_name_work(const char *scope, const char *name)
-{
-    const mesh_server to = mesh_server_named(name, "a@127.0.0.1");
-    const uint64_t until_ms = now_ms() + PATIENCE_MS;
-    mesh_result result;
-    mesh_buf join;
-    size_t count = 0;
-    start_agent(nodes[0], name, (mesh_term){0});
-    act_message(&join, act_join_scope, scope);
-    for (int i = 0; i < 2; i++) { /* before and after the scope has started */
-        assert_int_equal(mesh_gen_call(nodes[1], &to, mesh_buf_term(&join), PATIENCE_MS, &result), MESH_OK);
-        mesh_result_release(&result);
-    }
-    mesh_buf_fini(&join);
-    while (count == 0 && keep_polling(until_ms))
-        assert_int_equal(mesh_group_members(nodes[1], scope, mesh_buf_term(&room), NULL, 0, &count), MESH_OK);
-    assert_int_equal(count, 1);
-}
-
-static void a_scope_may_be_named_mesh(void **state)
-{
-    (void)state;
-    assert_scope_and_name_work("mesh", "chat");
-}
-
-static void a_scope_does_not_hide_a_process_of_its_name(void **state)
-{
-    (void)state;
-    assert_scope_and_name_work("chat", "chat");
 }
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, start, stop)

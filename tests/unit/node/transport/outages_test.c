@@ -244,6 +244,25 @@ static void a_lack_of_memory_ends_the_link(void **state)
     node_stop();
 }
 
+static void a_peer_that_does_not_read_is_sent_a_bounded_number_of_events(void **state)
+{
+    (void)state;
+    static uint8_t event[1 << 20] = {109, 0, 0x0f, 0xff, 0xfb}; /* a binary */
+    const mesh_pid endpoint = {.number = 1, .creation = 7, .node = PEER};
+    const struct signal info = {.kind = MESSAGE_INFO, .term = {event, sizeof event, NULL}};
+    size_t sent = 0;
+    node_start((mesh_cluster_options){0});
+    peer_connect(&peer, 0);
+    while (sent < 2 * (size_t)OUTBOX_LARGE_BYTES &&
+           signal_link_admits(&node->runtime, mesh_str(PEER), sizeof event, SEND_ACCEPTED) &&
+           signal_push_to_pid(&node->runtime, NULL, &endpoint, &info) == MESH_OK)
+        sent += sizeof event;
+    assert_in_range(sent, OUTBOX_LARGE_BYTES, 2 * OUTBOX_LARGE_BYTES - 1); /* the kernel takes some */
+    assert_int_equal(signal_push_to_pid(&node->runtime, NULL, &endpoint, &info), MESH_OK);
+    link_close(&peer);
+    node_stop();
+}
+
 /* ---- Discovery and deadlines ---- */
 
 static void a_failed_heartbeat_is_logged(void **state)
@@ -254,41 +273,6 @@ static void a_failed_heartbeat_is_logged(void **state)
     node_start((mesh_cluster_options){.discovery = &(mesh_discovery){"gossip", &loopback}, .discovery_count = 1});
     assert_logged("WARN cannot send gossip heartbeat why=\"network is unreachable\"");
     node_stop();
-}
-
-/* As when a pod returns at a new address. Of two attempts that have connected, this node's would win by its name. */
-static void a_hanging_dial_does_not_keep_the_peer_out(void **state)
-{
-    uint16_t port;
-    (void)state;
-    const int listener = link_listen(&port);
-    assert_int_equal(listen(listener, 0), 0);
-    const int queued = connect_socket(open_socket(), port); /* the listener now ignores further connections */
-    node_start((mesh_cluster_options){.dial_port = port});
-    assert_int_equal(mesh_connect(node, "A@127.0.0.1", 0), MESH_OK);
-    peer_connect_as(&peer, "A@127.0.0.1", 0);
-    assert_int_equal(logged_count("WARN *"), 0);
-    link_close(&peer);
-    node_stop();
-    close(queued);
-    close(listener);
-}
-
-static void a_silent_handshake_times_out(void **state)
-{
-    uint16_t port;
-    char first;
-    (void)state;
-    const int listener = link_listen(&port);
-    node_start((mesh_cluster_options){.dial_port = port});
-    assert_int_equal(mesh_connect(node, PEER, 0), MESH_OK);
-    link_accept(&peer, listener);
-    assert_int_equal(recv(peer.fd, &first, 1, 0), 1); /* so the deadline is set */
-    skipped_s += HANDSHAKE_TIMEOUT_MS / 1000;
-    assert_logged("WARN cannot connect to node peer=" PEER " why=\"timed out\"");
-    link_close(&peer);
-    node_stop();
-    close(listener);
 }
 
 static atomic_bool called;
@@ -335,23 +319,39 @@ static void a_pending_call_of_a_tool_is_logged_at_a_stop(void **state)
     link_close(&peer);
 }
 
-static void a_peer_that_does_not_read_is_sent_a_bounded_number_of_events(void **state)
+/* As when a pod returns at a new address. Of two attempts that have connected, this node's would win by its name. */
+static void a_hanging_dial_does_not_keep_the_peer_out(void **state)
 {
+    uint16_t port;
     (void)state;
-    static uint8_t event[1 << 20] = {109, 0, 0x0f, 0xff, 0xfb}; /* a binary */
-    const mesh_pid endpoint = {.number = 1, .creation = 7, .node = PEER};
-    const struct signal info = {.kind = MESSAGE_INFO, .term = {event, sizeof event, NULL}};
-    size_t sent = 0;
-    node_start((mesh_cluster_options){0});
-    peer_connect(&peer, 0);
-    while (sent < 2 * (size_t)OUTBOX_LARGE_BYTES &&
-           signal_link_admits(&node->runtime, mesh_str(PEER), sizeof event, SEND_ACCEPTED) &&
-           signal_push_to_pid(&node->runtime, NULL, &endpoint, &info) == MESH_OK)
-        sent += sizeof event;
-    assert_in_range(sent, OUTBOX_LARGE_BYTES, 2 * OUTBOX_LARGE_BYTES - 1); /* the kernel takes some */
-    assert_int_equal(signal_push_to_pid(&node->runtime, NULL, &endpoint, &info), MESH_OK);
+    const int listener = link_listen(&port);
+    assert_int_equal(listen(listener, 0), 0);
+    const int queued = connect_socket(open_socket(), port); /* the listener now ignores further connections */
+    node_start((mesh_cluster_options){.dial_port = port});
+    assert_int_equal(mesh_connect(node, "A@127.0.0.1", 0), MESH_OK);
+    peer_connect_as(&peer, "A@127.0.0.1", 0);
+    assert_int_equal(logged_count("WARN *"), 0);
     link_close(&peer);
     node_stop();
+    close(queued);
+    close(listener);
+}
+
+static void a_silent_handshake_times_out(void **state)
+{
+    uint16_t port;
+    char first;
+    (void)state;
+    const int listener = link_listen(&port);
+    node_start((mesh_cluster_options){.dial_port = port});
+    assert_int_equal(mesh_connect(node, PEER, 0), MESH_OK);
+    link_accept(&peer, listener);
+    assert_int_equal(recv(peer.fd, &first, 1, 0), 1); /* so the deadline is set */
+    skipped_s += HANDSHAKE_TIMEOUT_MS / 1000;
+    assert_logged("WARN cannot connect to node peer=" PEER " why=\"timed out\"");
+    link_close(&peer);
+    node_stop();
+    close(listener);
 }
 
 /* Returns the socket of a DNS server, and its address. */
@@ -365,6 +365,22 @@ static int open_dns(char server[32])
     assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &len), 0);
     snprintf(server, 32, "127.0.0.1:%u", ntohs(at.sin_port));
     return fd;
+}
+
+static void a_wait_for_discovery_is_logged_and_ends(void **state)
+{
+    (void)state;
+    char server[32];
+    const int silent = open_dns(server);
+    const mesh_dns_poll_options dns = {.query = "nodes.test", .node_basename = "a", .server = server};
+    node_start((mesh_cluster_options){.discovery = &(mesh_discovery){"dns_poll", &dns}, .discovery_count = 1});
+    skipped_s += 5;
+    assert_logged("INFO waiting for discovery before serving *");
+    assert_int_equal(logged_count("*discovery timed out*"), 0);
+    skipped_s += 25;
+    assert_logged("WARN discovery timed out; serving without it");
+    node_stop();
+    close(silent);
 }
 
 /* Answers one query with the address 127.0.0.HOST, or for 0 with "no such name". */
@@ -478,22 +494,6 @@ static void a_listed_node_is_missing_until_it_connects(void **state)
     AWAIT_VITALS("%{missing: []}")
     link_close(&peer);
     node_stop();
-}
-
-static void a_wait_for_discovery_is_logged_and_ends(void **state)
-{
-    (void)state;
-    char server[32];
-    const int silent = open_dns(server);
-    const mesh_dns_poll_options dns = {.query = "nodes.test", .node_basename = "a", .server = server};
-    node_start((mesh_cluster_options){.discovery = &(mesh_discovery){"dns_poll", &dns}, .discovery_count = 1});
-    skipped_s += 5;
-    assert_logged("INFO waiting for discovery before serving *");
-    assert_int_equal(logged_count("*discovery timed out*"), 0);
-    skipped_s += 25;
-    assert_logged("WARN discovery timed out; serving without it");
-    node_stop();
-    close(silent);
 }
 
 static void a_dns_name_without_records_is_reported(void **state)

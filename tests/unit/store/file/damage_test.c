@@ -167,37 +167,17 @@ static void a_bit_in_the_journal_is_found(void **state)
     assert_true(refused > flips / 2);
 }
 
-/* Some end of the journal is missing, as after a crash: so is some end of what was saved, and nothing else. */
-static void a_truncated_journal_opens(void **state)
+/* How much of a file there is before the zeros at its end. */
+static long used_of(const char *path)
 {
-    enum { START_BYTES = 32 + 24 + 4096 }; /* the header, and the frame that is synced before the store is open */
-    (void)state;
-    make_store(0);
-    const uint64_t size = size_of(folder_path("a.db.journal-wal"));
-    assert_int_equal(truncate(folder_path("a.db.journal-wal"), 0), 0); /* no crash does that */
-    assert_int_equal(try_open(&(struct store *){NULL}), MESH_ESYSTEM);
-    for (uint64_t left = START_BYTES; left <= size; left += size / (uint64_t)rounds_of(11, 97) + 1) {
-        bring_back();
-        assert_int_equal(truncate(folder_path("a.db.journal-wal"), (off_t)left), 0);
-        struct store *store;
-        mesh_reason why = {""};
-        if (store_open(folder_path("a.db"), &store, &why) != MESH_OK)
-            fail_msg("%s", why.text);
-        uint64_t counts[IDS], all = 0;
-        for (int i = 0; i < IDS; i++) {
-            char id[16];
-            snprintf(id, sizeof id, "%d", i);
-            const struct store_id of = step_id(id);
-            struct store_version version;
-            struct found found = {""};
-            assert_int_equal(store_load(store, &of, &version, keep_value, &found), MESH_OK);
-            all += counts[i] = version.count;
-        }
-        for (uint64_t i = 0; i < IDS; i++)
-            assert_int_equal(counts[i], (all + IDS - 1 - i) / IDS);
-        assert_true(left < size || all == SAVES);
-        store_close(store, LONG_MS);
-    }
+    FILE *file = fopen(path, "rb");
+    long used = 0;
+    assert_non_null(file);
+    for (long byte, read = 1; (byte = getc_unlocked(file)) != EOF; read++)
+        if (byte != 0)
+            used = read;
+    fclose(file);
+    return used;
 }
 
 /* What is whole can be taken out: all but the one state that a bit belongs to. Returns how many are missing. */
@@ -231,6 +211,58 @@ static int rescue(void)
     return missing;
 }
 
+/* SQLite would begin a journal anew whose head is damaged, and leave a last commit out that does not fit. */
+static void a_bit_at_either_end_of_the_journal_is_found(void **state)
+{
+    enum { HEAD = 32, FRAME = 24 + 4096 };
+    (void)state;
+    make_store(0);
+    const long last = HEAD + (used_of(folder_path("a.db.journal-wal")) - HEAD - 1) / FRAME * FRAME;
+    for (long at = 0; at < last + FRAME; at += at >= last + 24 ? rounds_of(999, 99) : rounds_of(4, 1)) {
+        at = at == HEAD ? last : at;
+        struct store *store;
+        bring_back();
+        flip_bit(folder_path("a.db.journal-wal"), at, (int)(at % 8));
+        if (try_open(&store) == MESH_OK)
+            fail_msg("a wrong bit in byte %ld is not noticed", at);
+        if (at < HEAD)
+            assert_int_equal(rescue(), 0);
+    }
+}
+
+/* Some end of the journal is missing, as after a crash: so is some end of what was saved, and nothing else. */
+static void a_truncated_journal_opens(void **state)
+{
+    enum { START_BYTES = 32 + 24 + 4096 }; /* the header, and the frame that is synced before the store is open */
+    (void)state;
+    make_store(0);
+    const uint64_t size = size_of(folder_path("a.db.journal-wal"));
+    assert_int_equal(truncate(folder_path("a.db.journal-wal"), 0), 0); /* no crash does that */
+    assert_int_equal(try_open(&(struct store *){NULL}), MESH_ESYSTEM);
+    for (uint64_t left = START_BYTES; left <= size; left += size / (uint64_t)rounds_of(11, 97) + 1) {
+        bring_back();
+        assert_int_equal(truncate(folder_path("a.db.journal-wal"), (off_t)left), 0);
+        struct store *store;
+        mesh_reason why = {""};
+        if (store_open(folder_path("a.db"), &store, &why) != MESH_OK)
+            fail_msg("%s", why.text);
+        uint64_t counts[IDS], all = 0;
+        for (int i = 0; i < IDS; i++) {
+            char id[16];
+            snprintf(id, sizeof id, "%d", i);
+            const struct store_id of = step_id(id);
+            struct store_version version;
+            struct found found = {""};
+            assert_int_equal(store_load(store, &of, &version, keep_value, &found), MESH_OK);
+            all += counts[i] = version.count;
+        }
+        for (uint64_t i = 0; i < IDS; i++)
+            assert_int_equal(counts[i], (all + IDS - 1 - i) / IDS);
+        assert_true(left < size || all == SAVES);
+        store_close(store, LONG_MS);
+    }
+}
+
 static void rescue_after_flips(const char *name, int times)
 {
     uint64_t random = 11;
@@ -254,38 +286,6 @@ static void rescue_recovers_intact_rows(void **state)
     (void)state;
     make_store(SAVES);
     rescue_after_flips("a.db", rounds_of(6, 100));
-}
-
-/* How much of a file there is before the zeros at its end. */
-static long used_of(const char *path)
-{
-    FILE *file = fopen(path, "rb");
-    long used = 0;
-    assert_non_null(file);
-    for (long byte, read = 1; (byte = getc_unlocked(file)) != EOF; read++)
-        if (byte != 0)
-            used = read;
-    fclose(file);
-    return used;
-}
-
-/* SQLite would begin a journal anew whose head is damaged, and leave a last commit out that does not fit. */
-static void a_bit_at_either_end_of_the_journal_is_found(void **state)
-{
-    enum { HEAD = 32, FRAME = 24 + 4096 };
-    (void)state;
-    make_store(0);
-    const long last = HEAD + (used_of(folder_path("a.db.journal-wal")) - HEAD - 1) / FRAME * FRAME;
-    for (long at = 0; at < last + FRAME; at += at >= last + 24 ? rounds_of(999, 99) : rounds_of(4, 1)) {
-        at = at == HEAD ? last : at;
-        struct store *store;
-        bring_back();
-        flip_bit(folder_path("a.db.journal-wal"), at, (int)(at % 8));
-        if (try_open(&store) == MESH_OK)
-            fail_msg("a wrong bit in byte %ld is not noticed", at);
-        if (at < HEAD)
-            assert_int_equal(rescue(), 0);
-    }
 }
 
 /* ---- Files that do not belong together ---- */
@@ -405,14 +405,6 @@ static void a_lost_file_is_not_taken_for_an_interrupted_creation(void **state)
     unlink(folder_path("a.db-wal"));
     unlink(folder_path("a.db.journal-wal"));
     assert_refused("a.db.journal-wal is missing");
-}
-
-static void a_newer_format_is_refused(void **state)
-{
-    (void)state;
-    make_store(SAVES);
-    flip_bit(folder_path("a.db"), 63, 2); /* 3 becomes 7 */
-    assert_refused("newer version of Mesh");
 }
 
 /* Changes a database through the store's own VFS, so that the checksums of its pages hold. */
@@ -543,6 +535,14 @@ static void a_side_file_that_cannot_be_read_is_not_taken_for_absent(void **state
     make_store(SAVES);
     assert_int_equal(symlink("a.db-wal", folder_path("a.db-wal")), 0);
     assert_refused("a.db-wal cannot be read");
+}
+
+static void a_newer_format_is_refused(void **state)
+{
+    (void)state;
+    make_store(SAVES);
+    flip_bit(folder_path("a.db"), 63, 2); /* 3 becomes 7 */
+    assert_refused("newer version of Mesh");
 }
 
 /* SQLite reads overflow pages in parts since version 3.45. The test does so itself, to fail with any version. */

@@ -258,18 +258,6 @@ static void a_store_that_has_filled_its_disk_can_free_space(void **state)
     journal_checkpoint_frames = frames;
 }
 
-static void a_stop_saves_into_the_reserve(void **state)
-{
-    (void)state;
-    struct store_step step;
-    struct store *store = open_at("a.db");
-    disk.capacity = 200000; /* the empty store takes over three quarters */
-    begin_nth(store, &step, 0);
-    assert_non_null(strstr(await_failures(store, 1), "mesh forget"));
-    store_close(store, LONG_MS);
-    assert_int_equal(step_await(&step), MESH_OK);
-}
-
 /* An import flushes each batch, and may add processes without a state. */
 static void a_flush_does_not_save_into_the_reserve(void **state)
 {
@@ -286,6 +274,18 @@ static void a_flush_does_not_save_into_the_reserve(void **state)
     store_flush(store, 100);
     assert_int_equal(step_await(&stateless), MESH_ELOST);
     store_close(store, LONG_MS);
+}
+
+static void a_stop_saves_into_the_reserve(void **state)
+{
+    (void)state;
+    struct store_step step;
+    struct store *store = open_at("a.db");
+    disk.capacity = 200000; /* the empty store takes over three quarters */
+    begin_nth(store, &step, 0);
+    assert_non_null(strstr(await_failures(store, 1), "mesh forget"));
+    store_close(store, LONG_MS);
+    assert_int_equal(step_await(&step), MESH_OK);
 }
 
 static int count_scanned(void *context, const struct store_scanned *found)

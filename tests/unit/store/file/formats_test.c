@@ -301,30 +301,11 @@ static void a_store_of_format_3_opens(void **state)
     assert_complete("a.db");
 }
 
-static void a_newly_written_store_opens(void **state)
-{
-    (void)state;
-    write_files(folder_path("a.db"));
-    assert_complete("a.db");
-}
-
 static void rescue_whole(const char *from, const char *to)
 {
     struct store_rescued found;
     assert_int_equal(store_rescue(folder_path(from), folder_path(to), &found, &(mesh_reason){""}), MESH_OK);
     assert_int_equal(found.damaged_rows + found.damaged_commits, 0);
-}
-
-static void copies_have_every_row(void **state)
-{
-    (void)state;
-    write_files(folder_path("a.db"));
-    rescue_whole("a.db", "b.db");
-    struct store *store = open_at(folder_path("a.db"));
-    assert_int_equal(store_copy(store, folder_path("c.db"), &(mesh_reason){""}), MESH_OK);
-    store_close(store, LONG_MS);
-    assert_complete("b.db");
-    assert_complete("c.db");
 }
 
 static void rescue_and_export_read_format_2_without_an_upgrade(void **state)
@@ -418,6 +399,25 @@ static void an_upgrade_is_logged_and_keeps_the_permissions(void **state)
     assert_int_equal(stat(folder_path("a.db"), &file), 0);
     assert_int_equal(file.st_mode & 0777, 0660);
     assert_int_not_equal(access(folder_path("a.db" DATABASE_UPGRADE_SUFFIX), F_OK), 0);
+}
+
+static void a_newly_written_store_opens(void **state)
+{
+    (void)state;
+    write_files(folder_path("a.db"));
+    assert_complete("a.db");
+}
+
+static void copies_have_every_row(void **state)
+{
+    (void)state;
+    write_files(folder_path("a.db"));
+    rescue_whole("a.db", "b.db");
+    struct store *store = open_at(folder_path("a.db"));
+    assert_int_equal(store_copy(store, folder_path("c.db"), &(mesh_reason){""}), MESH_OK);
+    store_close(store, LONG_MS);
+    assert_complete("b.db");
+    assert_complete("c.db");
 }
 
 int main(int argc, char **argv)

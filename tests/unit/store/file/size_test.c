@@ -97,6 +97,12 @@ static struct store *open_store(const char *name)
     return store;
 }
 
+static int set_up(void **state)
+{
+    file_idle_ms = 20;
+    return folder_make(state);
+}
+
 static void an_idle_store_returns_the_memory_of_its_ids(void **state)
 {
     (void)state;
@@ -602,12 +608,6 @@ static void passivated_processes_use_no_memory(void **state)
     await_memory_below(before + (uint64_t)NOTE_BYTES * COUNT / 3);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_int_equal(mesh_store_close(store), MESH_OK);
-}
-
-static int set_up(void **state)
-{
-    file_idle_ms = 20;
-    return folder_make(state);
 }
 
 int main(void)

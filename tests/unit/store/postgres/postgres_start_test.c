@@ -179,29 +179,6 @@ static void nodes_start_together_at_any_isolation_level(void **state)
     assert_works(1);
 }
 
-static void the_lock_timeout_of_the_role_does_not_end_a_start(void **state)
-{
-    (void)state;
-    server_ask("ALTER ROLE app SET lock_timeout='50ms'");
-    start_together("100ms");
-}
-
-/* The lock stands in for a server that freezes after the login. */
-static void a_start_gives_up_on_a_silent_server(void **state)
-{
-    const struct postgres_times usual = postgres_default_times;
-    struct starting_node node = {0};
-    (void)state;
-    assert_works(0);
-    PGconn *holder = begin_transaction("LOCK mesh_store");
-    postgres_default_times.silent_ms = 100;
-    start_node(&node);
-    postgres_default_times = usual;
-    pq.finish(holder);
-    assert_contains(node.why.text, "no response for 100 ms");
-    assert_true(phrase_in(node.why.text, PHRASE_STORE_AWAY));
-}
-
 static void a_direct_connection_has_its_own_isolation_level_and_may_be_idle(void **state)
 {
     (void)state;
@@ -384,6 +361,63 @@ static void the_sources_of_functions_may_be_hidden(void **state)
     assert_string_equal(server_ask("SELECT count(to_regproc('mesh_load_parts'))"), "1");
 }
 
+/* In a commit, this error would be a permanent one. */
+static void a_managed_service_may_not_support_a_view(void **state)
+{
+    struct store_clients clients;
+    (void)state;
+    server_ask("CREATE FUNCTION unsupported() RETURNS bool IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN"
+               " RAISE feature_not_supported; END $$;"
+               "CREATE VIEW public.pg_stat_replication AS SELECT * FROM pg_stat_replication WHERE unsupported();"
+               "CREATE VIEW public.pg_stat_activity AS SELECT * FROM pg_stat_activity WHERE unsupported();"
+               "GRANT SELECT ON ALL TABLES IN SCHEMA public TO app; ALTER ROLE app SET search_path=public, pg_catalog");
+    struct store *store = open_store();
+    assert_contains(store->warning, "is hidden");
+    assert_int_equal(store->engine->count_clients(store->context, &clients, &(store_reason){0}), MESH_OK);
+    assert_true(clients.hidden);
+    store_close(store, LONG_MS);
+}
+
+static void set_hidden(const char *objects, bool hidden)
+{
+    char statement[256];
+    snprintf(statement, sizeof statement, hidden ? "REVOKE ALL ON %s FROM PUBLIC" : "GRANT ALL ON %s TO PUBLIC",
+             objects);
+    server_ask(statement);
+}
+
+/* Without the system's identifier, a restart cannot be told from a move to a restored dump. */
+static void a_managed_service_may_hide_its_internals(void **state)
+{
+    static const struct {
+        const char *objects;
+        uint64_t replacements;
+        bool hides_standbys;
+    } services[] = {
+        {"FUNCTION pg_current_wal_lsn, pg_walfile_name, pg_is_in_recovery, pg_get_replication_slots", 0, false},
+        {"FUNCTION pg_stat_get_activity", 0, true},
+        {"pg_stat_replication, pg_replication_slots, pg_stat_activity, pg_settings, pg_database, pg_roles", 0, true},
+        {"FUNCTION pg_control_system", 1, false},
+    };
+    for (size_t i = 0; i < sizeof services / sizeof *services; i++) {
+        reset(state);
+        set_hidden(services[i].objects, true);
+        struct store *store = open_store();
+        assert_null(store_lacks_tables(store));
+        assert_contains(store->warning, "fsync is off");
+        assert_int_equal(strstr(store->warning, "is hidden") != NULL, services[i].hides_standbys);
+        assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
+        server_restart(false);
+        assert_int_equal(step_do(store, "a", 1, "two"), MESH_OK);
+        assert_int_equal(store_replacements(store), services[i].replacements);
+        store_close(store, LONG_MS);
+        set_hidden(services[i].objects, false);
+    }
+    set_hidden("FUNCTION pg_postmaster_start_time", true);
+    assert_refused("pg_postmaster_start_time: Mesh needs");
+    set_hidden("FUNCTION pg_postmaster_start_time", false);
+}
+
 static void a_ready_store_needs_no_ddl(void **state)
 {
     (void)state;
@@ -485,61 +519,27 @@ static void the_search_for_dated_posts_reads_no_other_rows(void **state)
     assert_in_range(rows_read_while_idle(), 0, 10);
 }
 
-static void set_hidden(const char *objects, bool hidden)
+static void the_lock_timeout_of_the_role_does_not_end_a_start(void **state)
 {
-    char statement[256];
-    snprintf(statement, sizeof statement, hidden ? "REVOKE ALL ON %s FROM PUBLIC" : "GRANT ALL ON %s TO PUBLIC",
-             objects);
-    server_ask(statement);
-}
-
-/* In a commit, this error would be a permanent one. */
-static void a_managed_service_may_not_support_a_view(void **state)
-{
-    struct store_clients clients;
     (void)state;
-    server_ask("CREATE FUNCTION unsupported() RETURNS bool IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN"
-               " RAISE feature_not_supported; END $$;"
-               "CREATE VIEW public.pg_stat_replication AS SELECT * FROM pg_stat_replication WHERE unsupported();"
-               "CREATE VIEW public.pg_stat_activity AS SELECT * FROM pg_stat_activity WHERE unsupported();"
-               "GRANT SELECT ON ALL TABLES IN SCHEMA public TO app; ALTER ROLE app SET search_path=public, pg_catalog");
-    struct store *store = open_store();
-    assert_contains(store->warning, "is hidden");
-    assert_int_equal(store->engine->count_clients(store->context, &clients, &(store_reason){0}), MESH_OK);
-    assert_true(clients.hidden);
-    store_close(store, LONG_MS);
+    server_ask("ALTER ROLE app SET lock_timeout='50ms'");
+    start_together("100ms");
 }
 
-/* Without the system's identifier, a restart cannot be told from a move to a restored dump. */
-static void a_managed_service_may_hide_its_internals(void **state)
+/* The lock stands in for a server that freezes after the login. */
+static void a_start_gives_up_on_a_silent_server(void **state)
 {
-    static const struct {
-        const char *objects;
-        uint64_t replacements;
-        bool hides_standbys;
-    } services[] = {
-        {"FUNCTION pg_current_wal_lsn, pg_walfile_name, pg_is_in_recovery, pg_get_replication_slots", 0, false},
-        {"FUNCTION pg_stat_get_activity", 0, true},
-        {"pg_stat_replication, pg_replication_slots, pg_stat_activity, pg_settings, pg_database, pg_roles", 0, true},
-        {"FUNCTION pg_control_system", 1, false},
-    };
-    for (size_t i = 0; i < sizeof services / sizeof *services; i++) {
-        reset(state);
-        set_hidden(services[i].objects, true);
-        struct store *store = open_store();
-        assert_null(store_lacks_tables(store));
-        assert_contains(store->warning, "fsync is off");
-        assert_int_equal(strstr(store->warning, "is hidden") != NULL, services[i].hides_standbys);
-        assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
-        server_restart(false);
-        assert_int_equal(step_do(store, "a", 1, "two"), MESH_OK);
-        assert_int_equal(store_replacements(store), services[i].replacements);
-        store_close(store, LONG_MS);
-        set_hidden(services[i].objects, false);
-    }
-    set_hidden("FUNCTION pg_postmaster_start_time", true);
-    assert_refused("pg_postmaster_start_time: Mesh needs");
-    set_hidden("FUNCTION pg_postmaster_start_time", false);
+    const struct postgres_times usual = postgres_default_times;
+    struct starting_node node = {0};
+    (void)state;
+    assert_works(0);
+    PGconn *holder = begin_transaction("LOCK mesh_store");
+    postgres_default_times.silent_ms = 100;
+    start_node(&node);
+    postgres_default_times = usual;
+    pq.finish(holder);
+    assert_contains(node.why.text, "no response for 100 ms");
+    assert_true(phrase_in(node.why.text, PHRASE_STORE_AWAY));
 }
 
 int main(void)
