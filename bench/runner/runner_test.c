@@ -19,9 +19,8 @@ static void clear(void)
     memset(&results, 0, sizeof results);
 }
 
-static void median_covers_all_runs(void **state)
+TEST(median_covers_all_runs)
 {
-    (void)state;
     clear();
     add("mesh", "{\"bench\":\"a\",\"who\":\"mesh\",\"value\":3,\"unit\":\"us\"}\n");
     add("mesh", "{\"bench\":\"a\",\"who\":\"mesh\",\"value\":1.5,\"unit\":\"us\"}\n"
@@ -39,7 +38,7 @@ static void median_covers_all_runs(void **state)
     assert_null(results_find(&results, "b", "caf"));
 }
 
-static void malformed_output_is_rejected(void **state)
+TEST(malformed_output_is_rejected)
 {
     static const char *const bad[] = {
         "",
@@ -54,7 +53,6 @@ static void malformed_output_is_rejected(void **state)
         "{\"bench\":\"a_name_of_more_than_the_32_bytes_that_fit\",\"who\":\"mesh\",\"value\":1,\"unit\":\"us\"}\n",
         "{\"bench\":\"a",
     };
-    (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         clear();
         assert_false(results_add(&results, bad[i], "mesh"));
@@ -62,10 +60,9 @@ static void malformed_output_is_rejected(void **state)
     }
 }
 
-static void changed_unit_and_excess_runs_are_rejected(void **state)
+TEST(changed_unit_and_excess_runs_are_rejected)
 {
     static const char line[] = "{\"bench\":\"a\",\"who\":\"mesh\",\"value\":1,\"unit\":\"us\"}";
-    (void)state;
     clear();
     for (int i = 0; i < MAX_RUNS; i++)
         add("mesh", line);
@@ -76,9 +73,8 @@ static void changed_unit_and_excess_runs_are_rejected(void **state)
     assert_int_equal(results_find(&results, "a", "mesh")->runs, 1);
 }
 
-static void results_are_grouped_by_benchmark(void **state)
+TEST(results_are_grouped_by_benchmark)
 {
-    (void)state;
     clear();
     add("mesh", "{\"bench\":\"a\",\"who\":\"mesh\",\"value\":1,\"unit\":\"us\"}\n"
                 "{\"bench\":\"b\",\"who\":\"mesh\",\"value\":2,\"unit\":\"us\"}");
@@ -89,9 +85,8 @@ static void results_are_grouped_by_benchmark(void **state)
     assert_int_equal((int)results.list[2].samples[0], 2);
 }
 
-static void suites_are_named_and_found_by_benchmark(void **state)
+TEST(suites_are_named_and_found_by_benchmark)
 {
-    (void)state;
     assert_string_equal(plan_suite_name(SUITE_LOCAL), "local");
     assert_string_equal(plan_suite_name(SUITE_CLUSTER), "cluster");
     assert_string_equal(plan_suite_name(SUITE_BEAM), "beam");
@@ -102,9 +97,8 @@ static void suites_are_named_and_found_by_benchmark(void **state)
     assert_ptr_equal(plan_find("join_1m_failed", 14), plan_find("join_1m", 7));
 }
 
-static void missed_targets_are_counted(void **state)
+TEST(missed_targets_are_counted)
 {
-    (void)state;
     clear();
     add("mesh", "{\"bench\":\"call_hot\",\"who\":\"mesh\",\"value\":400,\"unit\":\"1/s\"}");
     add("caf", "{\"bench\":\"call_hot\",\"who\":\"caf\",\"value\":100,\"unit\":\"1/s\"}");
@@ -122,9 +116,8 @@ static void missed_targets_are_counted(void **state)
     free(text);
 }
 
-static void every_target_belongs_to_a_job(void **state)
+TEST(every_target_belongs_to_a_job)
 {
-    (void)state;
     for (size_t i = 0; i < plan_targets_count; i++) {
         const char *name = plan_targets[i].bench;
         const struct job *job = plan_find(name, strlen(name));
@@ -141,10 +134,9 @@ static void every_target_belongs_to_a_job(void **state)
     assert_ptr_equal(plan_find("neighbour_max,x", 13), plan_find("neighbour", 9));
 }
 
-static void commands_name_the_benchmark(void **state)
+TEST(commands_name_the_benchmark)
 {
     static struct command c;
-    (void)state;
     const struct job *job = plan_find("call_hot", 8);
     assert_true(plan_command(job, WHO_GENSERVER, "/there", true, &c));
     assert_string_equal(c.argv[0], "elixir");
@@ -183,7 +175,7 @@ static void commands_name_the_benchmark(void **state)
     assert_false(plan_command(job, WHO_MESH, far, false, &c));
 }
 
-static void numbers_are_formatted_for_reading(void **state)
+TEST(numbers_are_formatted_for_reading)
 {
     static const struct {
         double value;
@@ -192,12 +184,11 @@ static void numbers_are_formatted_for_reading(void **state)
                  {0.3, "0.3"}, {0.00123, "0.0012"}, {3.14159, "3.14"},        {157.25, "157.2"}, {1000, "1,000"},
                  {100, "100"}, {0.00001, "0"}};
     char text[NAME_BYTES];
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         assert_string_equal(table_number(cases[i].value, text), cases[i].text);
 }
 
-static void child_exit_status_and_output_are_captured(void **state)
+TEST(child_exit_status_and_output_are_captured)
 {
     char *good[] = {"sh", "-c", "echo out; echo err >&2", NULL};
     char *bad[] = {"sh", "-c", "exit 3", NULL};
@@ -205,7 +196,6 @@ static void child_exit_status_and_output_are_captured(void **state)
     char *killed[] = {"sh", "-c", "kill -9 $$", NULL};
     char *missing[] = {"/nowhere/to/be/found", NULL};
     char *loud[] = {"sh", "-c", "head -c 300000 /dev/zero | tr '\\0' x", NULL};
-    (void)state;
     child_run(good, 60, &outcome);
     assert_true(outcome.ok);
     assert_string_equal(outcome.out, "out\n");
@@ -227,29 +217,10 @@ static void child_exit_status_and_output_are_captured(void **state)
     assert_int_equal(strlen(outcome.out), TEXT_BYTES - 1);
 }
 
-static void child_is_killed_at_its_time_limit(void **state)
+TEST(child_is_killed_at_its_time_limit)
 {
     char *late[] = {"sleep", "600", NULL};
-    (void)state;
     child_run(late, 0, &outcome);
     assert_false(outcome.ok);
     assert_non_null(strstr(outcome.why, "killed"));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(median_covers_all_runs),
-        cmocka_unit_test(malformed_output_is_rejected),
-        cmocka_unit_test(changed_unit_and_excess_runs_are_rejected),
-        cmocka_unit_test(results_are_grouped_by_benchmark),
-        cmocka_unit_test(suites_are_named_and_found_by_benchmark),
-        cmocka_unit_test(missed_targets_are_counted),
-        cmocka_unit_test(every_target_belongs_to_a_job),
-        cmocka_unit_test(commands_name_the_benchmark),
-        cmocka_unit_test(numbers_are_formatted_for_reading),
-        cmocka_unit_test(child_exit_status_and_output_are_captured),
-        cmocka_unit_test(child_is_killed_at_its_time_limit),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

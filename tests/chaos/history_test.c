@@ -51,9 +51,8 @@ static void answered_by(struct call_record *r, uint8_t node, uint64_t count, uin
     r->epoch = epoch;
 }
 
-static void ids_are_read_from_names(void **state)
+TEST(ids_are_read_from_names)
 {
-    (void)state;
     assert_int_equal(history_id("accounts/12/9", 13), 12);
     assert_int_equal(history_id("accounts/3", 10), 3);
     assert_int_equal(history_id("accounts", 8), UINT32_MAX);
@@ -63,10 +62,9 @@ static void ids_are_read_from_names(void **state)
     assert_int_equal(history_id("a/99999999999", 13), UINT32_MAX);
 }
 
-static void sequential_activations_are_accepted(void **state)
+TEST(sequential_activations_are_accepted)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     live(&h, NODE_A, 1, 10, 0, 100);
     live(&h, NODE_B, 1, 11, 100, 0);
@@ -79,10 +77,9 @@ static void sequential_activations_are_accepted(void **state)
     history_fini(&h);
 }
 
-static void overlapping_activations_are_detected_during_the_overlap(void **state)
+TEST(overlapping_activations_are_detected_during_the_overlap)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     live(&h, NODE_B, 1, 11, 90, 0);
     live(&h, NODE_A, 1, 10, 0, 100);
@@ -97,10 +94,9 @@ static void overlapping_activations_are_detected_during_the_overlap(void **state
     history_fini(&h);
 }
 
-static void nested_and_triple_activations_are_detected(void **state)
+TEST(nested_and_triple_activations_are_detected)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     live(&h, NODE_A, 1, 10, 0, 0);
     live(&h, NODE_B, 1, 11, 10, 20);
@@ -110,11 +106,10 @@ static void nested_and_triple_activations_are_detected(void **state)
     history_fini(&h);
 }
 
-static void activations_end_when_their_node_is_killed(void **state)
+TEST(activations_end_when_their_node_is_killed)
 {
     const struct death death = {PID_A, MS(50), MS(52)};
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     live(&h, NODE_A, 1, 10, 0, 0);
     live(&h, NODE_B, 1, 11, 51, 0);
@@ -126,10 +121,9 @@ static void activations_end_when_their_node_is_killed(void **state)
     history_fini(&h);
 }
 
-static void stale_epoch_is_detected(void **state)
+TEST(stale_epoch_is_detected)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     live(&h, NODE_A, 1, 10, 0, 10);
     live(&h, NODE_B, 1, 9, 20, 0);
@@ -139,10 +133,9 @@ static void stale_epoch_is_detected(void **state)
     history_fini(&h);
 }
 
-static void reply_without_an_activation_is_detected(void **state)
+TEST(reply_without_an_activation_is_detected)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     live(&h, NODE_A, 1, 10, 50, 100);
     answered_by(add_call(&h, 10, 20, MESH_OK), NODE_A, 1, 10);   /* before it began */
@@ -157,10 +150,9 @@ static void reply_without_an_activation_is_detected(void **state)
     history_fini(&h);
 }
 
-static void inconsistent_records_are_counted(void **state)
+TEST(inconsistent_records_are_counted)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     write_event(&h, NODE_A, LIFETIME_START, 0, number(PID_A, 1), 10, "accounts/4/0"); /* no such id */
     write_event(&h, NODE_A, 7, 0, number(PID_A, 2), 10, "accounts/0/0");
@@ -172,13 +164,12 @@ static void inconsistent_records_are_counted(void **state)
     history_fini(&h);
 }
 
-static void lost_and_duplicate_updates_are_detected(void **state)
+TEST(lost_and_duplicate_updates_are_detected)
 {
     static const struct {
         int64_t value;
         uint64_t missing, excess;
     } cases[] = {{1, 1, 0}, {2, 0, 0}, {3, 0, 0}, {5, 0, 2}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct history h;
         history_init(&h, IDS, 8);
@@ -196,10 +187,9 @@ static void lost_and_duplicate_updates_are_detected(void **state)
     }
 }
 
-static void unanswered_and_late_calls_are_counted(void **state)
+TEST(unanswered_and_late_calls_are_counted)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 3);
     add_call(&h, 0, 0, MESH_OK);
     add_call(&h, 0, 5100, MESH_ETIMEOUT);
@@ -225,9 +215,8 @@ static bool is_late_with_stall(uint32_t from_ms, uint32_t until_ms)
     return late;
 }
 
-static void only_a_stall_during_a_call_extends_its_deadline(void **state)
+TEST(only_a_stall_during_a_call_extends_its_deadline)
 {
-    (void)state;
     assert_true(is_late_with_stall(0, 0));
     assert_true(is_late_with_stall(500, 1500));
     assert_true(is_late_with_stall(8000, 9000));
@@ -259,9 +248,8 @@ static uint64_t disagreements_with(uint32_t first_until_ms)
     return count;
 }
 
-static void callers_reaching_different_activations_are_detected(void **state)
+TEST(callers_reaching_different_activations_are_detected)
 {
-    (void)state;
     assert_int_equal(disagreements_with(0), 1);
     assert_int_equal(disagreements_with(15), 0);
 }
@@ -275,10 +263,9 @@ static struct call_record *add_answer(struct history *h, uint32_t from_ms, uint3
     return r;
 }
 
-static void stuck_calls_are_detected(void **state)
+TEST(stuck_calls_are_detected)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     add_call(&h, 50, 5050, MESH_ETIMEOUT); /* before the time */
     add_call(&h, 100, 200, MESH_OK);
@@ -294,7 +281,7 @@ static void stuck_calls_are_detected(void **state)
 }
 
 /* After an update from 10 to 20 that gave 3, and beside one from 30 to 60 that gave 4. */
-static void non_linearizable_replies_are_detected(void **state)
+TEST(non_linearizable_replies_are_detected)
 {
     static const struct {
         uint32_t from_ms;
@@ -303,7 +290,6 @@ static void non_linearizable_replies_are_detected(void **state)
         uint64_t wrong;
     } cases[] = {{40, CALL_READ, 3, 0}, {40, CALL_READ, 4, 0}, {40, CALL_READ, 2, 1}, {61, CALL_READ, 3, 1},
                  {40, CALL_ADD, 5, 0},  {40, CALL_ADD, 4, 1},  {61, CALL_ADD, 2, 1}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct history h;
         history_init(&h, IDS, 8);
@@ -316,10 +302,9 @@ static void non_linearizable_replies_are_detected(void **state)
     }
 }
 
-static void a_read_bounds_later_reads(void **state)
+TEST(a_read_bounds_later_reads)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     add_call(&h, 0, 5000, MESH_ETIMEOUT);
     add_answer(&h, 10, 20, CALL_READ, 1);
@@ -328,10 +313,9 @@ static void a_read_bounds_later_reads(void **state)
     history_fini(&h);
 }
 
-static void value_below_a_checkpoint_is_detected(void **state)
+TEST(value_below_a_checkpoint_is_detected)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     add_answer(&h, 10, 20, CALL_ADD_SAVED, 3);
     add_answer(&h, 30, 40, CALL_ADD, 4);
@@ -342,10 +326,9 @@ static void value_below_a_checkpoint_is_detected(void **state)
     history_fini(&h);
 }
 
-static void reply_from_a_superseded_process_is_detected(void **state)
+TEST(reply_from_a_superseded_process_is_detected)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     live(&h, NODE_A, 1, 10, 1, 0);
     live(&h, NODE_B, 1, 11, 50, 0);
@@ -359,7 +342,7 @@ static void reply_from_a_superseded_process_is_detected(void **state)
     history_fini(&h);
 }
 
-static void rejected_update_that_took_effect_is_detected(void **state)
+TEST(rejected_update_that_took_effect_is_detected)
 {
     static const struct {
         int error;
@@ -370,7 +353,6 @@ static void rejected_update_that_took_effect_is_detected(void **state)
                  {MESH_ENOTSAVED, false, 0},
                  {MESH_ELOST, true, 0},
                  {MESH_OK, true, 0}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct history h;
         history_init(&h, IDS, 8);
@@ -389,10 +371,9 @@ static void handle_cast(struct history *h, uint8_t node, uint32_t at_ms, const c
     history_add_lifetimes(h, node, &e, 1);
 }
 
-static void reordered_casts_are_detected_across_nodes(void **state)
+TEST(reordered_casts_are_detected_across_nodes)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     handle_cast(&h, NODE_B, 20, "accounts/0", 7);
     handle_cast(&h, NODE_A, 10, "accounts/0", 3);
@@ -405,12 +386,11 @@ static void reordered_casts_are_detected_across_nodes(void **state)
     history_fini(&h);
 }
 
-static void moves_are_compared_with_the_minimum(void **state)
+TEST(moves_are_compared_with_the_minimum)
 {
     const struct change leave = {MS(50), MS(150), CHANGE_LEAVE, NODE_A}, join = {MS(150), MS(300), CHANGE_JOIN, NODE_A};
     struct moves moves = {0, 0};
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     live(&h, NODE_A, 1, 10, 0, 60);
     live(&h, NODE_B, 1, 11, 61, 70); /* there and */
@@ -427,7 +407,7 @@ static void moves_are_compared_with_the_minimum(void **state)
     history_fini(&h);
 }
 
-static void an_outage_is_the_longest_time_without_an_answer(void **state)
+TEST(an_outage_is_the_longest_time_without_an_answer)
 {
     static const uint32_t watch_ids[] = {0, 1};
     static const uint32_t ends[] = {90, 110, 400, 410, 950}; /* of the first one, whose process was on A */
@@ -435,7 +415,6 @@ static void an_outage_is_the_longest_time_without_an_answer(void **state)
     const struct change split = {MS(100), MS(1000), CHANGE_SPLIT, NODE_A};
     uint64_t outages[2];
     struct history h;
-    (void)state;
     history_init(&h, IDS, 16);
     live(&h, NODE_A, 1, 10, 0, 0);
     write_event(&h, NODE_B, LIFETIME_START, 0, number(PID_B, 9), 10, "accounts/1/0");
@@ -467,10 +446,9 @@ static struct call_record *add_outcome(struct history *h, enum call_kind kind, i
     return r;
 }
 
-static void a_loss_behind_an_unknown_update_is_detected(void **state)
+TEST(a_loss_behind_an_unknown_update_is_detected)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     add_outcome(&h, CALL_ADD, MESH_OK, 1, 0);
     add_outcome(&h, CALL_ADD, MESH_ETIMEOUT, 0, 0);
@@ -485,10 +463,9 @@ static void a_loss_behind_an_unknown_update_is_detected(void **state)
     history_fini(&h);
 }
 
-static void a_repeat_answers_for_its_first_call(void **state)
+TEST(a_repeat_answers_for_its_first_call)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     add_outcome(&h, CALL_ADD_KEYED, MESH_ENOTSAVED, 0, 0);
     add_outcome(&h, CALL_REPEAT, MESH_OK, 1, 0);
@@ -507,10 +484,9 @@ static void a_repeat_answers_for_its_first_call(void **state)
     history_fini(&h);
 }
 
-static void a_key_may_take_effect_once_unless_all_its_calls_were_refused(void **state)
+TEST(a_key_may_take_effect_once_unless_all_its_calls_were_refused)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     add_outcome(&h, CALL_ADD_KEYED, MESH_ENOTSAVED, 0, 0);
     struct call_record *repeat = add_outcome(&h, CALL_REPEAT, MESH_EBUSY, 0, 0);
@@ -526,11 +502,10 @@ static void a_key_may_take_effect_once_unless_all_its_calls_were_refused(void **
     history_fini(&h);
 }
 
-static void wrong_posts_and_reminders_are_detected(void **state)
+TEST(wrong_posts_and_reminders_are_detected)
 {
     const struct tally_record right = {.read = true, .updates = 3, .posts = 3, .reminders = 3, .reminder_sum = 6};
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
     h.tallies[0] = h.tallies[1] = h.tallies[2] = right;
     struct tally_faults faults = history_tally_faults(&h);
@@ -546,36 +521,4 @@ static void wrong_posts_and_reminders_are_detected(void **state)
     assert_int_equal(faults.reminders, 3);
     assert_int_equal(faults.updates_twice, 1);
     history_fini(&h);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ids_are_read_from_names),
-        cmocka_unit_test(sequential_activations_are_accepted),
-        cmocka_unit_test(overlapping_activations_are_detected_during_the_overlap),
-        cmocka_unit_test(nested_and_triple_activations_are_detected),
-        cmocka_unit_test(activations_end_when_their_node_is_killed),
-        cmocka_unit_test(stale_epoch_is_detected),
-        cmocka_unit_test(reply_without_an_activation_is_detected),
-        cmocka_unit_test(inconsistent_records_are_counted),
-        cmocka_unit_test(lost_and_duplicate_updates_are_detected),
-        cmocka_unit_test(unanswered_and_late_calls_are_counted),
-        cmocka_unit_test(only_a_stall_during_a_call_extends_its_deadline),
-        cmocka_unit_test(callers_reaching_different_activations_are_detected),
-        cmocka_unit_test(stuck_calls_are_detected),
-        cmocka_unit_test(non_linearizable_replies_are_detected),
-        cmocka_unit_test(a_read_bounds_later_reads),
-        cmocka_unit_test(value_below_a_checkpoint_is_detected),
-        cmocka_unit_test(reply_from_a_superseded_process_is_detected),
-        cmocka_unit_test(rejected_update_that_took_effect_is_detected),
-        cmocka_unit_test(reordered_casts_are_detected_across_nodes),
-        cmocka_unit_test(moves_are_compared_with_the_minimum),
-        cmocka_unit_test(an_outage_is_the_longest_time_without_an_answer),
-        cmocka_unit_test(a_loss_behind_an_unknown_update_is_detected),
-        cmocka_unit_test(a_repeat_answers_for_its_first_call),
-        cmocka_unit_test(a_key_may_take_effect_once_unless_all_its_calls_were_refused),
-        cmocka_unit_test(wrong_posts_and_reminders_are_detected),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

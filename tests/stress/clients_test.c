@@ -139,7 +139,7 @@ static void *run_client(void *client)
     return NULL;
 }
 
-static void threads_share_an_endpoint(void **state)
+TEST(threads_share_an_endpoint)
 {
     const mesh_node_options options = {.size = sizeof options, .workers = workers_or(3)};
     const mesh_module room = {
@@ -147,7 +147,6 @@ static void threads_share_an_endpoint(void **state)
     const mesh_endpoint_options callbacks = {sizeof callbacks, NULL,     on_joined, on_broadcast,
                                              on_message,       on_ended, on_emptied};
     pthread_t threads[THREADS];
-    (void)state;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     assert_int_equal(mesh_register_module(node, &room), MESH_OK);
     assert_int_equal(mesh_register_capability(node, "rooms", NULL), MESH_OK);
@@ -163,10 +162,4 @@ static void threads_share_an_endpoint(void **state)
     mesh_endpoint_close(endpoint);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_true(gaps == 0 && stalls == 0 && events > 100);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(threads_share_an_endpoint)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -211,9 +211,8 @@ static void run_seed(uint64_t seed)
     memnet_destroy(w.net);
 }
 
-static void no_call_fails_while_nodes_join_and_leave(void **state)
+TEST(no_call_fails_while_nodes_join_and_leave)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= (uint64_t)rounds_scaled(3, 10, 5); seed++)
         run_seed(seed);
 }
@@ -268,9 +267,8 @@ static int leave_a_held_shard(mesh_node *node)
     return calls;
 }
 
-static void state_survives_when_a_shard_returns_to_a_busy_process(void **state)
+TEST(state_survives_when_a_shard_returns_to_a_busy_process)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *node = memnet_node(net, 0, "test", SHARDS);
     int64_t count = 0;
@@ -282,13 +280,4 @@ static void state_survives_when_a_shard_returns_to_a_busy_process(void **state)
     }
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     memnet_destroy(net);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_call_fails_while_nodes_join_and_leave),
-        cmocka_unit_test(state_survives_when_a_shard_returns_to_a_busy_process),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -115,7 +115,7 @@ static uint64_t number_or(const char *variable, uint64_t otherwise)
     return text != NULL ? strtoull(text, NULL, 10) : otherwise;
 }
 
-static void no_ending_loses_anything_silently(void **state)
+TEST(no_ending_loses_anything_silently)
 {
     static const char *const short_form[] = {"/stop//peer////brief/exported", "/drain//peer//memory//brief/backlog",
                                              "/removal//outside////brief/cast", "/join//last//memory//brief/call",
@@ -125,7 +125,6 @@ static void no_ending_loses_anything_silently(void **state)
     const uint64_t until_ms = mesh_now_ms() + duration_s * 1000, seed = number_or("SEED", 1);
     const bool is_short = duration_s == 0 && pattern == NULL;
     unsigned played = 0, failed = 0;
-    (void)state;
     port = free_port();
     threads.groups = is_short ? 150 : 1000;
     threads.drain_ms = is_short ? 30000 : 0;
@@ -139,9 +138,8 @@ static void no_ending_loses_anything_silently(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(no_ending_loses_anything_silently)};
     (void)argc;
     program = argv[0];
     setvbuf(stdout, NULL, _IOLBF, 0);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

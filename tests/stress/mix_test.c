@@ -250,9 +250,8 @@ static void check(struct world *w)
     assert_true(atomic_load(&w->watches) > 0 && atomic_load(&w->exits) > 0);
 }
 
-static void invariants_hold_under_mixed_load(void **state)
+TEST(invariants_hold_under_mixed_load)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= (uint64_t)rounds_scaled(2, 6, 2); seed++) {
         struct world *w = calloc(1, sizeof *w);
         assert_non_null(w);
@@ -266,10 +265,4 @@ static void invariants_hold_under_mixed_load(void **state)
         check(w);
         free(w);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(invariants_hold_under_mixed_load)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

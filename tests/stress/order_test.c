@@ -149,11 +149,10 @@ static int64_t count_sent(void)
     return count;
 }
 
-static void order_holds_while_nodes_join_and_leave(void **state)
+TEST(order_holds_while_nodes_join_and_leave)
 {
     struct memnet *net = memnet_create();
     mesh_node *nodes[MEMNET_NODES];
-    (void)state;
     perturb_seed(1);
     for (int i = 0; i < SENDERS; i++)
         join(net, nodes, i);
@@ -180,10 +179,4 @@ static void order_holds_while_nodes_join_and_leave(void **state)
     assert_int_equal(atomic_load(&misplaced), 0);
     if (atomic_load(&overdue) > count_sent() / EXEMPT_ONE_IN)
         skip_program("too many messages were overdue to judge their order");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(order_holds_while_nodes_join_and_leave)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

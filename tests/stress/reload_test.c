@@ -200,6 +200,8 @@ static void install(const mesh_module *version)
     assert_int_equal(mesh_replace_modules(node, (const mesh_module *[]){&plain, &durable}, 2, NULL), MESH_OK);
 }
 
+FIXTURE(folder_make, folder_remove)
+
 /* ---- The load ---- */
 
 /* Returns the reply, or -1 after an error or with another pid. */
@@ -286,22 +288,14 @@ static void reload_under_load(const mesh_store *store, uint32_t workers)
     assert_int_equal(states, 0);
 }
 
-static void reloads_lose_no_call_update_or_pid(void **state)
+TEST(reloads_lose_no_call_update_or_pid)
 {
     static const uint32_t workers[] = {1, 2, 3, 8, 32};
     mesh_store *store;
-    (void)state;
     assert_int_equal(mesh_store_open(folder_path("store.db"), &store, NULL), MESH_OK);
     reload_under_load(store, workers_or(3));
     for (int i = 0; i < rounds_of(0, 5); i++)
         reload_under_load(store, workers[i]);
     assert_int_equal(mesh_store_close(store), MESH_OK);
     assert_true(refusals >= RELOADS / 10);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(reloads_lose_no_call_update_or_pid, folder_make, folder_remove)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,7 +61,7 @@ static int room_info(mesh_process *self, void *state, mesh_term message)
     return rc != MESH_OK ? rc : room_start_timer(self, room);
 }
 
-static void no_tick_follows_a_cancel(void **state)
+TEST(no_tick_follows_a_cancel)
 {
     static const mesh_module module = {.size = sizeof module,
                                        .name = "Room",
@@ -69,7 +69,6 @@ static void no_tick_follows_a_cancel(void **state)
                                        .init = room_init,
                                        .handle_info = room_info};
     mesh_node *node;
-    (void)state;
     assert_int_equal(sem_init(&finished, 0, 0), 0);
     assert_int_equal(
         mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .workers = WORKERS}, &node), MESH_OK);
@@ -84,10 +83,4 @@ static void no_tick_follows_a_cancel(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_int_equal(wrong_ticks, 0);
     sem_destroy(&finished);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(no_tick_follows_a_cancel)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -107,12 +107,11 @@ static void await_empty_mailbox(uint32_t receiver)
     assert_int_equal(rc, MESH_OK);
 }
 
-static void accepted_casts_are_handled_once_and_in_order(void **state)
+TEST(accepted_casts_are_handled_once_and_in_order)
 {
     const mesh_node_options options = {.size = sizeof options, .workers = WORKERS};
     pthread_t threads[SENDERS];
     uint32_t numbers[SENDERS];
-    (void)state;
     perturb_seed(1);
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     for (int i = 0; i < RECEIVERS; i++) {
@@ -136,10 +135,4 @@ static void accepted_casts_are_handled_once_and_in_order(void **state)
     assert_int_equal(atomic_load(&unexpected), 0);
     assert_int_equal(atomic_load(&misplaced), 0);
     assert_memory_equal(handled, accepted, sizeof accepted);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(accepted_casts_are_handled_once_and_in_order)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

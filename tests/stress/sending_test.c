@@ -59,7 +59,7 @@ static int call_both(mesh_node *node, void *arg)
     return wrong;
 }
 
-static void each_call_is_handled_once_by_its_process(void **state)
+TEST(each_call_is_handled_once_by_its_process)
 {
     const mesh_node_options options = {.size = sizeof options, .workers = workers_or(WORKERS)};
     const mesh_module counter = {.size = sizeof counter,
@@ -70,7 +70,6 @@ static void each_call_is_handled_once_by_its_process(void **state)
     const int64_t each = CALLERS * CALLS / 2;
     mesh_task *tasks[CALLERS];
     mesh_node *node;
-    (void)state;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
     assert_int_equal(mesh_register_capability(node, "a", NULL), MESH_OK);
@@ -138,14 +137,13 @@ static int wait_in_vain(mesh_node *node, void *arg)
     return wrong;
 }
 
-static void call_times_out_neither_early_nor_late(void **state)
+TEST(call_times_out_neither_early_nor_late)
 {
     const mesh_node_options options = {.size = sizeof options, .workers = 1};
     const mesh_module module = {.size = sizeof module, .name = "Moody", .handle_call = moody_call};
     mesh_node *node;
     mesh_task *busy[BUSY], *waiting;
     int wrong = -1;
-    (void)state;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     assert_int_equal(mesh_register_capability(node, "a", NULL), MESH_OK);
@@ -160,11 +158,4 @@ static void call_times_out_neither_early_nor_late(void **state)
         assert_int_equal(wrong, MESH_OK);
     }
     assert_int_equal(mesh_node_stop(node), MESH_OK);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_call_is_handled_once_by_its_process),
-                                       cmocka_unit_test(call_times_out_neither_early_nor_late)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

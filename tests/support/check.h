@@ -11,6 +11,8 @@
 
 #include <cmocka.h>
 
+#include "support/harness/cases.h"
+
 /* cmocka 2 deprecates assert_in_range for an unsigned form that cmocka 1 lacks. Both compare as unsigned. */
 #ifdef assert_uint_in_range
 #undef assert_in_range

@@ -85,12 +85,11 @@ static void assert_every_value_was_played(const struct sample *sample)
         }
 }
 
-static void no_ending_loses_anything_silently(void **state)
+TEST(no_ending_loses_anything_silently)
 {
     const char *pattern = getenv("CASE"), *seed = getenv("SEED");
     const uint64_t size = pattern != NULL && getenv("SEEDS") == NULL ? UINT64_MAX : random_seeds(5);
     struct sample sample = {.seed = seed != NULL ? strtoull(seed, NULL, 10) : 1};
-    (void)state;
     assert_true(function_count <= VALUES_MAX);
     for (size_t f = 0; f < function_count; f++) {
         if (pattern == NULL)
@@ -106,9 +105,8 @@ static void no_ending_loses_anything_silently(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(no_ending_loses_anything_silently)};
     (void)argc;
     program = argv[0];
     setvbuf(stdout, NULL, _IOLBF, 0);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -111,21 +111,18 @@ static uint32_t commits_of_a_handover(uint32_t shards, uint32_t max_suspended)
     return commits;
 }
 
-static void snapshots_of_many_shards_share_commits(void **state)
+TEST(snapshots_of_many_shards_share_commits)
 {
-    (void)state;
     assert_in_range(commits_of_a_handover(1024, 0), 1, COUNTERS / 10);
 }
 
-static void snapshots_of_one_shard_share_commits(void **state)
+TEST(snapshots_of_one_shard_share_commits)
 {
-    (void)state;
     assert_in_range(commits_of_a_handover(2, 0), 1, COUNTERS / 10);
 }
 
-static void a_low_limit_of_suspended_handlers_loses_no_snapshot(void **state)
+TEST(a_low_limit_of_suspended_handlers_loses_no_snapshot)
 {
-    (void)state;
     assert_in_range(commits_of_a_handover(64, 4), 1, COUNTERS);
 }
 
@@ -206,9 +203,8 @@ static void call_both_capabilities(struct fake *f)
     assert_true(stats.handoffs_queued > 0); /* not acknowledged */
 }
 
-static void only_the_moved_processes_wait_for_the_store(void **state)
+TEST(only_the_moved_processes_wait_for_the_store)
 {
-    (void)state;
     hand_over_during(call_both_capabilities, false);
 }
 
@@ -226,9 +222,8 @@ static void move_on(struct fake *f)
     mesh_test_advance(100);
 }
 
-static void a_shard_moves_on_only_after_its_snapshots_are_saved(void **state)
+TEST(a_shard_moves_on_only_after_its_snapshots_are_saved)
 {
-    (void)state;
     hand_over_during(move_on, true);
 }
 
@@ -295,10 +290,9 @@ static void begin_slow_arrival(const mesh_module *module)
 }
 
 /* With all stacks taken it would block its worker, which the save needs. */
-static void a_start_waits_for_its_own_snapshot_and_without_a_stack(void **state)
+TEST(a_start_waits_for_its_own_snapshot_and_without_a_stack)
 {
     const mesh_request request = {.module = "Counter", .capability = "c", .id = mesh_str("x")};
-    (void)state;
     begin_slow_arrival(&counter);
     answered = 0;
     const uint64_t suspended = atomic_load(&new_holder.node->runtime.blocking);
@@ -312,19 +306,17 @@ static void a_start_waits_for_its_own_snapshot_and_without_a_stack(void **state)
     mesh_test_end();
 }
 
-static void a_module_that_only_restores_waits_too(void **state)
+TEST(a_module_that_only_restores_waits_too)
 {
     mesh_module reader = counter;
-    (void)state;
     reader.snapshot = NULL;
     begin_slow_arrival(&reader);
     assert_string_equal(mesh_test_call(new_holder.node, "c", "Counter", "x", ":next"), "2");
     mesh_test_end();
 }
 
-static void a_stopping_node_does_not_acknowledge_what_it_cannot_save(void **state)
+TEST(a_stopping_node_does_not_acknowledge_what_it_cannot_save)
 {
-    (void)state;
     begin_slow_arrival(&counter);
     new_holder.fails = true;
     (void)mesh_node_stop(new_holder.node);
@@ -333,9 +325,8 @@ static void a_stopping_node_does_not_acknowledge_what_it_cannot_save(void **stat
     mesh_test_end();
 }
 
-static void a_stopping_node_saves_what_is_not_acknowledged(void **state)
+TEST(a_stopping_node_saves_what_is_not_acknowledged)
 {
-    (void)state;
     begin_slow_arrival(&counter);
     new_holder.fails = true;
     assert_int_equal(mesh_node_stop(old_holder.node), MESH_OK);
@@ -352,12 +343,11 @@ static int count_slowly(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static void a_process_that_outlasts_the_handover_is_saved(void **state)
+TEST(a_process_that_outlasts_the_handover_is_saved)
 {
     const mesh_capability_options one = {.size = sizeof one, .shards = 1};
     const mesh_request request = {.module = "Counter", .capability = "c", .id = mesh_str("x")};
     mesh_module slow = counter;
-    (void)state;
     slow.handle_cast = count_slowly;
     mesh_test_begin(1);
     stored_count = 0;
@@ -369,21 +359,4 @@ static void a_process_that_outlasts_the_handover_is_saved(void **state)
     assert_int_equal(mesh_node_stop(old_holder.node), MESH_OK);
     assert_int_equal(stored_count, 2);
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(snapshots_of_many_shards_share_commits),
-        cmocka_unit_test(snapshots_of_one_shard_share_commits),
-        cmocka_unit_test(a_low_limit_of_suspended_handlers_loses_no_snapshot),
-        cmocka_unit_test(only_the_moved_processes_wait_for_the_store),
-        cmocka_unit_test(a_shard_moves_on_only_after_its_snapshots_are_saved),
-        cmocka_unit_test(a_start_waits_for_its_own_snapshot_and_without_a_stack),
-        cmocka_unit_test(a_module_that_only_restores_waits_too),
-        cmocka_unit_test(a_stopping_node_does_not_acknowledge_what_it_cannot_save),
-        cmocka_unit_test(a_stopping_node_saves_what_is_not_acknowledged),
-        cmocka_unit_test(a_process_that_outlasts_the_handover_is_saved),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -164,11 +164,12 @@ static int end(void **state)
     return 0;
 }
 
-static void the_manual_has_the_table(void **state)
+FIXTURE(begin, end)
+
+TEST_WITH(the_manual_has_the_table, NULL, NULL)
 {
     static char page[16384];
     FILE *file = fopen(MESH_TESTS "/../docs/reference/callbacks.md", "r");
-    (void)state;
     assert_non_null(file);
     assert_in_range(fread(page, 1, sizeof page, file), 1, sizeof page - 1);
     assert_int_equal(fclose(file), 0);
@@ -184,10 +185,9 @@ static void the_manual_has_the_table(void **state)
     }
 }
 
-static void the_api_follows_the_table(void **state)
+TEST(the_api_follows_the_table)
 {
     mesh_node *node = start(mesh_test_store());
-    (void)state;
     for (enum callback callback = IN_HANDLER; callback < CALLBACK_COUNT; callback++) {
         for (enum operation operation = 0; operation < OPERATION_COUNT; operation++) {
             const struct situation *s = &situations[callback];
@@ -199,34 +199,19 @@ static void the_api_follows_the_table(void **state)
     }
 }
 
-static void clients_do_not_hear_a_state_whose_last_snapshot_has_failed(void **state)
+TEST(clients_do_not_hear_a_state_whose_last_snapshot_has_failed)
 {
     mesh_node *node = start(mesh_test_store());
     mesh_test_client *client = join(node, "a");
-    (void)state;
     snapshot_fails = true;
     assert_int_equal(observe(node, "a", client, &situations[IN_TERMINATE], OPERATION_SEND_EVENT), IGNORE);
 }
 
-static void clients_do_not_hear_a_state_that_the_store_has_refused(void **state)
+TEST(clients_do_not_hear_a_state_that_the_store_has_refused)
 {
     mesh_store *store = mesh_test_store();
     mesh_node *node = start(store), *rival = start(store);
     mesh_test_client *client = join(node, "a");
-    (void)state;
     (void)join(rival, "a");
     assert_int_equal(observe(node, "a", client, &situations[IN_TERMINATE], OPERATION_SEND_EVENT), IGNORE);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_manual_has_the_table),
-        TEST(the_api_follows_the_table),
-        TEST(clients_do_not_hear_a_state_whose_last_snapshot_has_failed),
-        TEST(clients_do_not_hear_a_state_that_the_store_has_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -218,21 +218,19 @@ static void move_after_a_fast_run(int64_t fast_ms)
     mesh_test_end();
 }
 
-static void a_state_replaces_an_ancestor_from_a_fast_clock(void **state)
+TEST(a_state_replaces_an_ancestor_from_a_fast_clock)
 {
     const int64_t fast_ms[] = {30000, HOUR_MS, 30 * YEAR_MS};
-    (void)state;
     for (int round = 0; round < 6; round++) {
         begin(&own_stores[round % 2]);
         move_after_a_fast_run(fast_ms[round / 2]);
     }
 }
 
-static void a_state_replaces_such_an_ancestor_in_a_file(void **state)
+TEST(a_state_replaces_such_an_ancestor_in_a_file)
 {
     char folder[] = "/tmp/mesh-clocks-XXXXXX", path[64], journal[64];
     mesh_store *file;
-    (void)state;
     assert_non_null(mkdtemp(folder));
     snprintf(path, sizeof path, "%s/a.db", folder);
     snprintf(journal, sizeof journal, "%s/a.db.journal", folder);
@@ -245,9 +243,8 @@ static void a_state_replaces_such_an_ancestor_in_a_file(void **state)
 }
 
 /* A node that starts with a fast clock moves the epochs of its side of a partition an hour ahead. */
-static void an_ancestor_does_not_replace_its_descendant(void **state)
+TEST(an_ancestor_does_not_replace_its_descendant)
 {
-    (void)state;
     for (int round = 0; round < 4; round++) {
         begin(&own_stores[round % 2]);
         mesh_node *a = start("a@test", 0), *b = start("b@test", 0);
@@ -269,9 +266,8 @@ static void an_ancestor_does_not_replace_its_descendant(void **state)
 }
 
 /* The store reports a failure for a save that has taken effect. Then the state returns to the one that was loaded. */
-static void a_save_with_an_unknown_outcome_is_overwritten(void **state)
+TEST(a_save_with_an_unknown_outcome_is_overwritten)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof own_stores / sizeof *own_stores; i++) {
         begin(&own_stores[i]);
         mesh_node *node = start("a@test", 0);
@@ -290,9 +286,8 @@ static void a_save_with_an_unknown_outcome_is_overwritten(void **state)
     }
 }
 
-static void the_later_change_wins_whichever_clock_is_wrong(void **state)
+TEST(the_later_change_wins_whichever_clock_is_wrong)
 {
-    (void)state;
     for (int round = 0; round < 4; round++) {
         const int64_t skew_ms = round % 2 == 0 ? YEAR_MS : -YEAR_MS;
         begin(&own_stores[0]);
@@ -314,9 +309,8 @@ static void the_later_change_wins_whichever_clock_is_wrong(void **state)
 }
 
 /* The renewal of tokens at the join must not make the earlier change the later one either. */
-static void a_moved_state_that_loses_is_logged_and_counted(void **state)
+TEST(a_moved_state_that_loses_is_logged_and_counted)
 {
-    (void)state;
     begin(&own_stores[0]);
     mesh_node *a = start("a@test", 0);
     expect_all(a, "5", 5);
@@ -333,9 +327,8 @@ static void a_moved_state_that_loses_is_logged_and_counted(void **state)
 }
 
 /* No handler dates these states, and without epoch_of nor does the store. */
-static void a_state_that_only_its_restore_has_changed_moves_without_a_loss(void **state)
+TEST(a_state_that_only_its_restore_has_changed_moves_without_a_loss)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof own_stores / sizeof *own_stores; i++) {
         uint64_t losses;
         begin(&own_stores[i]);
@@ -369,11 +362,10 @@ static int count_higher(mesh_node *node, const int64_t tokens[IDS])
     return higher;
 }
 
-static void survivors_exceed_the_tokens_of_a_restarted_node(void **state)
+TEST(survivors_exceed_the_tokens_of_a_restarted_node)
 {
     const char *const names[] = {"b@test", "c@test"};
     int64_t fence[IDS];
-    (void)state;
     for (int round = 0; round < 4; round++) {
         begin(NULL);
         mesh_node *a = start("a@test", 0), *b = start("b@test", round < 2 ? 0 : YEAR_MS);
@@ -390,10 +382,9 @@ static void survivors_exceed_the_tokens_of_a_restarted_node(void **state)
 }
 
 /* A killed node is replaced under a new name, after its death or before it, or the cluster shrinks. */
-static void earlier_kills_do_not_prevent_a_renewal(void **state)
+TEST(earlier_kills_do_not_prevent_a_renewal)
 {
     enum { KILLS = 4, REPLACED_AFTER = 0, REPLACED_BEFORE, NOT_REPLACED };
-    (void)state;
     for (int way = REPLACED_AFTER; way <= NOT_REPLACED; way++) {
         mesh_node *pods[KILLS + 1];
         int64_t fence[IDS];
@@ -427,10 +418,9 @@ static void earlier_kills_do_not_prevent_a_renewal(void **state)
 }
 
 /* The newer processes may still run on the lost nodes. */
-static void a_side_without_a_majority_does_not_renew(void **state)
+TEST(a_side_without_a_majority_does_not_renew)
 {
     int64_t before[IDS];
-    (void)state;
     begin(NULL);
     mesh_node *a = start("a@test", 0), *b = start("b@test", 0), *c = start("c@test", 0);
     mesh_test_cut(a, b);
@@ -449,10 +439,9 @@ static void a_side_without_a_majority_does_not_renew(void **state)
     mesh_test_end();
 }
 
-static void a_process_raises_its_token_for_its_successors_too(void **state)
+TEST(a_process_raises_its_token_for_its_successors_too)
 {
     char message[64];
-    (void)state;
     begin(NULL);
     mesh_node *a = start("a@test", 0);
     const int64_t fence = ask(a, 0, ":epoch") + (YEAR_MS << 16) + 999;
@@ -465,22 +454,4 @@ static void a_process_raises_its_token_for_its_successors_too(void **state)
     stop(a);
     assert_true(ask(b, 0, ":epoch") > fence + 1);
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_state_replaces_an_ancestor_from_a_fast_clock),
-        cmocka_unit_test(a_state_replaces_such_an_ancestor_in_a_file),
-        cmocka_unit_test(an_ancestor_does_not_replace_its_descendant),
-        cmocka_unit_test(a_save_with_an_unknown_outcome_is_overwritten),
-        cmocka_unit_test(the_later_change_wins_whichever_clock_is_wrong),
-        cmocka_unit_test(a_moved_state_that_loses_is_logged_and_counted),
-        cmocka_unit_test(a_state_that_only_its_restore_has_changed_moves_without_a_loss),
-        cmocka_unit_test(survivors_exceed_the_tokens_of_a_restarted_node),
-        cmocka_unit_test(earlier_kills_do_not_prevent_a_renewal),
-        cmocka_unit_test(a_side_without_a_majority_does_not_renew),
-        cmocka_unit_test(a_process_raises_its_token_for_its_successors_too),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -98,11 +98,12 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* ---- Settings ---- */
 
-static void different_settings_are_logged_until_they_match(void **state)
+TEST(different_settings_are_logged_until_they_match)
 {
-    (void)state;
     join_three();
     mesh_node *odd = start("d@test", NULL);
     mesh_test_join(odd);
@@ -117,11 +118,10 @@ static void different_settings_are_logged_until_they_match(void **state)
     assert_logged("INFO capability settings match again capability=test number=16");
 }
 
-static void too_many_capabilities_are_logged(void **state)
+TEST(too_many_capabilities_are_logged)
 {
     static char texts[MESH_CLUSTER_CAPABILITIES_MAX][8];
     const char *names[MESH_CLUSTER_CAPABILITIES_MAX];
-    (void)state;
     a = join("a@test", NULL);
     for (int i = 0; i < MESH_CLUSTER_CAPABILITIES_MAX; i++) {
         snprintf(texts[i], sizeof texts[i], "c%d", i);
@@ -145,9 +145,8 @@ static bool reports_partial_partition(mesh_node *node)
     return is_partial;
 }
 
-static void a_partial_partition_is_logged_until_it_heals(void **state)
+TEST(a_partial_partition_is_logged_until_it_heals)
 {
-    (void)state;
     join_three();
     mesh_test_cut(a, b);
     mesh_test_advance(UINT64_C(2) * SETTLE_MS);
@@ -161,9 +160,8 @@ static void a_partial_partition_is_logged_until_it_heals(void **state)
     assert_false(reports_partial_partition(c));
 }
 
-static void the_end_of_a_partition_is_logged(void **state)
+TEST(the_end_of_a_partition_is_logged)
 {
-    (void)state;
     join_three();
     mesh_test_cut(a, b);
     mesh_test_cut(a, c);
@@ -173,9 +171,8 @@ static void the_end_of_a_partition_is_logged(void **state)
     assert_logged("WARN shards held by two nodes; yielding to peer peer=?@test capability=test number=[1-9]*");
 }
 
-static void a_minority_refuses_calls_and_says_why(void **state)
+TEST(a_minority_refuses_calls_and_says_why)
 {
-    (void)state;
     majority_of = 3;
     join_three();
     const char *id = id_on(a);
@@ -190,9 +187,8 @@ static void a_minority_refuses_calls_and_says_why(void **state)
     assert_int_equal(act_call(a, id, act_ok, NULL, NULL), MESH_OK);
 }
 
-static void a_client_makes_no_majority(void **state)
+TEST(a_client_makes_no_majority)
 {
-    (void)state;
     majority_of = 3;
     join_three();
     mesh_node *client = start("client@test", NULL);
@@ -209,9 +205,8 @@ static void a_client_makes_no_majority(void **state)
     assert_error(act_call(client, id, act_ok, NULL, NULL), MESH_ENOQUORUM);
 }
 
-static void a_node_with_the_setting_counts_without_a_capability(void **state)
+TEST(a_node_with_the_setting_counts_without_a_capability)
 {
-    (void)state;
     majority_of = 3;
     c = start("c@test", NULL);
     mesh_test_join(c);
@@ -226,9 +221,8 @@ static void a_node_with_the_setting_counts_without_a_capability(void **state)
 }
 
 /* The node a keeps a majority of links, but its only peer has not yet heard which shards it holds. */
-static void a_lost_lease_is_logged(void **state)
+TEST(a_lost_lease_is_logged)
 {
-    (void)state;
     majority_of = 3;
     join_three();
     mesh_test_cut(a, c);
@@ -242,9 +236,8 @@ static void a_lost_lease_is_logged(void **state)
     assert_logged("WARN shards released: majority lease lost capability=test number=[1-9]*");
 }
 
-static void a_pause_is_logged_until_the_peers_answer(void **state)
+TEST(a_pause_is_logged_until_the_peers_answer)
 {
-    (void)state;
     join_three();
     pause_node(a, true);
     mesh_test_advance(2500);
@@ -254,9 +247,8 @@ static void a_pause_is_logged_until_the_peers_answer(void **state)
     assert_logged("INFO node resumed serving");
 }
 
-static void an_unanswered_claim_is_logged(void **state)
+TEST(an_unanswered_claim_is_logged)
 {
-    (void)state;
     a = join("a@test", NULL);
     b = start("b@test", NULL);
     mesh_test_join(b);
@@ -269,9 +261,8 @@ static void an_unanswered_claim_is_logged(void **state)
                   "number=[1-9]*");
 }
 
-static void states_that_do_not_arrive_are_logged(void **state)
+TEST(states_that_do_not_arrive_are_logged)
 {
-    (void)state;
     a = join("a@test", NULL);
     b = join("b@test", NULL);
     mesh_test_cut(a, b);
@@ -289,9 +280,8 @@ static void states_that_do_not_arrive_are_logged(void **state)
                   "number=[1-9]*");
 }
 
-static void an_unanswered_recall_is_logged(void **state)
+TEST(an_unanswered_recall_is_logged)
 {
-    (void)state;
     a = join("a@test", NULL);
     b = start("b@test", NULL);
     mesh_test_join(b);
@@ -313,10 +303,9 @@ static void an_unanswered_recall_is_logged(void **state)
     assert_logged("WARN recall timed out; messages may be out of order shards=[1-9]*");
 }
 
-static void an_unconfirmed_quarantine_is_logged(void **state)
+TEST(an_unconfirmed_quarantine_is_logged)
 {
     struct class *class;
-    (void)state;
     join_three();
     mesh_test_cut(a, b);
     assert_int_equal(runtime_class_here(&a->runtime, "Agent", "test", &class), MESH_OK);
@@ -324,9 +313,8 @@ static void an_unconfirmed_quarantine_is_logged(void **state)
     assert_logged("WARN quarantine is not yet confirmed by all peers and the store waited_ms=500");
 }
 
-static void a_dropped_cast_is_logged(void **state)
+TEST(a_dropped_cast_is_logged)
 {
-    (void)state;
     join_three();
     const mesh_request to = {.capability = "test", .module = "Nobody", .id = mesh_str(id_on(b))};
     assert_int_equal(mesh_cast(a, &to), MESH_OK);
@@ -334,9 +322,8 @@ static void a_dropped_cast_is_logged(void **state)
     assert_logged("WARN cast dropped capability=test module=Nobody error=MESH_ENOMODULE");
 }
 
-static void an_incomplete_handover_is_logged(void **state)
+TEST(an_incomplete_handover_is_logged)
 {
-    (void)state;
     join_three();
     mesh_test_cut(a, b);
     mesh_test_cut(a, c);
@@ -372,9 +359,8 @@ static int tear_down_stores(void **state)
     return tear_down(state);
 }
 
-static void a_wait_for_the_proof_of_a_store_is_logged(void **state)
+TEST_WITH(a_wait_for_the_proof_of_a_store_is_logged, set_up_stores, tear_down_stores)
 {
-    (void)state;
     a = join("a@test", &stores[0]);
     mesh_test_advance(SETTLE_MS);
     b = start("b@test", &stores[1]);
@@ -443,49 +429,19 @@ static bool meet(const mesh_store *store, const char *versions, const char *entr
     return closed;
 }
 
-static void an_incompatible_peer_is_logged_and_disconnected(void **state)
+TEST(an_incompatible_peer_is_logged_and_disconnected)
 {
-    (void)state;
     assert_true(meet(NULL, "[99]", "[]"));
     assert_logged("ERROR peer has no compatible protocol version peer=old@test *");
     assert_true(meet(NULL, "[1]", "[:unreadable]"));
     assert_logged("WARN link is unusable peer=old@test error=MESH_EBADTERM");
 }
 
-static void a_peer_that_cannot_prove_its_store_is_logged(void **state)
+TEST_WITH(a_peer_that_cannot_prove_its_store_is_logged, set_up_stores, tear_down_stores)
 {
     char entries[128];
-    (void)state;
     snprintf(entries, sizeof entries, "[{\"test\", :capped, %d, 1, :active, %" PRIu64 ", 1}]", SHARDS,
              store_identity(store_of(&stores[0])));
     assert_false(meet(&stores[0], "[1]", entries));
     assert_logged("WARN peer's store is unproven; accepted by its identity peer=old@test capability=test *");
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-#define TEST_WITH_STORES(name) cmocka_unit_test_setup_teardown(name, set_up_stores, tear_down_stores)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(different_settings_are_logged_until_they_match),
-        TEST(too_many_capabilities_are_logged),
-        TEST(a_partial_partition_is_logged_until_it_heals),
-        TEST(the_end_of_a_partition_is_logged),
-        TEST(a_minority_refuses_calls_and_says_why),
-        TEST(a_client_makes_no_majority),
-        TEST(a_node_with_the_setting_counts_without_a_capability),
-        TEST(a_lost_lease_is_logged),
-        TEST(a_pause_is_logged_until_the_peers_answer),
-        TEST(an_unanswered_claim_is_logged),
-        TEST(states_that_do_not_arrive_are_logged),
-        TEST(an_unanswered_recall_is_logged),
-        TEST(an_unconfirmed_quarantine_is_logged),
-        TEST(a_dropped_cast_is_logged),
-        TEST(an_incomplete_handover_is_logged),
-        TEST_WITH_STORES(a_wait_for_the_proof_of_a_store_is_logged),
-        TEST(an_incompatible_peer_is_logged_and_disconnected),
-        TEST_WITH_STORES(a_peer_that_cannot_prove_its_store_is_logged),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -46,6 +46,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* An id whose process is on a node, by the ring. */
 static const char *id_on(const mesh_node *node)
 {
@@ -61,9 +63,8 @@ static const char *id_on(const mesh_node *node)
     }
 }
 
-static void calls_go_to_where_the_process_is(void **state)
+TEST(calls_go_to_where_the_process_is)
 {
-    (void)state;
     for (int i = 0; i < NODES; i++) {
         const char *id = id_on(nodes[i]);
         for (int k = 0; k < NODES; k++)
@@ -71,9 +72,8 @@ static void calls_go_to_where_the_process_is(void **state)
     }
 }
 
-static void a_message_is_delayed_by_its_path(void **state)
+TEST(a_message_is_delayed_by_its_path)
 {
-    (void)state;
     const char *id = id_on(nodes[1]);
     const uint64_t began = mesh_test_now_ms();
     mesh_test_delay(nodes[0], nodes[1], 200);
@@ -84,9 +84,8 @@ static void a_message_is_delayed_by_its_path(void **state)
     assert_string_equal(ask(nodes[2], id, ":hello", 100), ":hello");
 }
 
-static void messages_in_flight_are_lost_with_the_link(void **state)
+TEST(messages_in_flight_are_lost_with_the_link)
 {
-    (void)state;
     const char *id = id_on(nodes[1]);
     mesh_test_delay(nodes[0], nodes[1], 200);
     tell(nodes[0], id, ":lost");
@@ -97,9 +96,8 @@ static void messages_in_flight_are_lost_with_the_link(void **state)
     assert_string_equal(ask(nodes[0], id, ":hello", 0), ":hello"); /* by the next link */
 }
 
-static void a_node_that_stops_hands_its_processes_over(void **state)
+TEST(a_node_that_stops_hands_its_processes_over)
 {
-    (void)state;
     const char *id = id_on(nodes[2]);
     assert_string_equal(ask(nodes[0], id, ":hello", 0), ":hello");
     assert_int_equal(mesh_node_stop(nodes[2]), MESH_OK);
@@ -109,10 +107,9 @@ static void a_node_that_stops_hands_its_processes_over(void **state)
 }
 
 /* A call that came too late for a process that leaves is handled where that goes on, however long it takes there. */
-static void a_stopping_node_waits_for_forwarded_requests(void **state)
+TEST(a_stopping_node_waits_for_forwarded_requests)
 {
     char first[64], late[96];
-    (void)state;
     const char *id = id_on(nodes[2]), *here = id_on(nodes[0]), *silent = id_on(nodes[1]);
     snprintf(first, sizeof first, "{:ask, \"%s\", :silence, 500}", silent);
     snprintf(late, sizeof late, "{:after, 100, {:ask, \"%s\", {:ask, \"%s\", :silence, 1000}}}", id, silent);
@@ -135,9 +132,8 @@ static const char *who_answers(mesh_node *node, const char *id)
     return answered_by()->node;
 }
 
-static void both_sides_of_a_cut_serve_and_one_process_survives(void **state)
+TEST(both_sides_of_a_cut_serve_and_one_process_survives)
 {
-    (void)state;
     const char *id = id_on(nodes[2]);
     assert_string_equal(who_answers(nodes[0], id), "c@test");
     const uint64_t cut_ms = mesh_test_now_ms();
@@ -153,9 +149,8 @@ static void both_sides_of_a_cut_serve_and_one_process_survives(void **state)
     assert_string_equal(who_answers(nodes[2], id), "c@test");
 }
 
-static void a_cut_in_one_direction_ends_the_link_too(void **state)
+TEST(a_cut_in_one_direction_ends_the_link_too)
 {
-    (void)state;
     const char *id = id_on(nodes[1]);
     const uint64_t cut_ms = mesh_test_now_ms();
     mesh_test_cut_one_way(nodes[1], nodes[0]);
@@ -164,9 +159,8 @@ static void a_cut_in_one_direction_ends_the_link_too(void **state)
     assert_non_null(strstr(read_diary(), ":hello"));
 }
 
-static void a_link_dropped_by_one_side_ends_on_the_other(void **state)
+TEST(a_link_dropped_by_one_side_ends_on_the_other)
 {
-    (void)state;
     const char *id = id_on(nodes[1]);
     mesh_test_cut_one_way(nodes[1], nodes[0]);
     mesh_test_advance(2000);
@@ -178,9 +172,8 @@ static void a_link_dropped_by_one_side_ends_on_the_other(void **state)
     assert_string_equal(who_answers(nodes[1], id), "b@test");
 }
 
-static void a_cut_that_is_healed_in_time_only_delays(void **state)
+TEST(a_cut_that_is_healed_in_time_only_delays)
 {
-    (void)state;
     const char *id = id_on(nodes[1]);
     mesh_test_cut(nodes[0], nodes[1]);
     tell(nodes[0], id, ":late");
@@ -191,9 +184,8 @@ static void a_cut_that_is_healed_in_time_only_delays(void **state)
     assert_non_null(strstr(read_diary(), ":late"));
 }
 
-static void a_pid_is_reached_wherever_it_is(void **state)
+TEST(a_pid_is_reached_wherever_it_is)
 {
-    (void)state;
     assert_string_equal(who_answers(nodes[0], id_on(nodes[1])), "b@test");
     const mesh_pid pid = *answered_by();
     read_diary();
@@ -213,10 +205,9 @@ static void a_pid_is_reached_wherever_it_is(void **state)
     assert_non_null(strstr(diary, ":again"));
 }
 
-static void peers_take_over_from_a_crashed_node(void **state)
+TEST(peers_take_over_from_a_crashed_node)
 {
     char watch[64];
-    (void)state;
     const char *id = id_on(nodes[2]), *watcher = id_on(nodes[0]);
     snprintf(watch, sizeof watch, "{:watch, \"%s\"}", id);
     assert_string_equal(ask(nodes[0], watcher, watch, 0), watch);
@@ -252,10 +243,9 @@ static void assert_all_answer(mesh_node *node)
 }
 
 /* Only the bridge gets a link to the client, which leaves before the others have asked for the bridge's list. */
-static void a_bridge_still_forwards_after_a_short_visit(void **state)
+TEST(a_bridge_still_forwards_after_a_short_visit)
 {
     mesh_node *client = start_client(0);
-    (void)state;
     mesh_test_cut(nodes[0], nodes[1]);
     mesh_test_advance(2 * (uint64_t)MOVED_MS);
     assert_all_answer(nodes[0]);
@@ -268,10 +258,9 @@ static void a_bridge_still_forwards_after_a_short_visit(void **state)
     assert_all_answer(nodes[0]);
 }
 
-static void new_links_do_not_prolong_the_wait_for_an_unreachable_node(void **state)
+TEST(new_links_do_not_prolong_the_wait_for_an_unreachable_node)
 {
     mesh_node *client = start_client(0);
-    (void)state;
     mesh_test_join(client);
     mesh_test_cut(nodes[0], client);
     mesh_test_advance(2 * (uint64_t)MOVED_MS);
@@ -328,35 +317,12 @@ static void play(uint64_t seed, char *diary, size_t size)
     read_diary();
 }
 
-static void a_seed_always_gives_the_same_events(void **state)
+TEST_WITH(a_seed_always_gives_the_same_events, NULL, NULL)
 {
     static char first[16384], again[16384];
-    (void)state;
     for (uint64_t seed = 1; seed <= 5; seed++) {
         play(seed, first, sizeof first);
         play(seed, again, sizeof again);
         assert_string_equal(first, again);
     }
-}
-
-int main(void)
-{
-#define WITH_NODES(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        WITH_NODES(calls_go_to_where_the_process_is),
-        WITH_NODES(a_message_is_delayed_by_its_path),
-        WITH_NODES(messages_in_flight_are_lost_with_the_link),
-        WITH_NODES(a_node_that_stops_hands_its_processes_over),
-        WITH_NODES(a_stopping_node_waits_for_forwarded_requests),
-        WITH_NODES(both_sides_of_a_cut_serve_and_one_process_survives),
-        WITH_NODES(a_cut_in_one_direction_ends_the_link_too),
-        WITH_NODES(a_link_dropped_by_one_side_ends_on_the_other),
-        WITH_NODES(a_cut_that_is_healed_in_time_only_delays),
-        WITH_NODES(a_pid_is_reached_wherever_it_is),
-        WITH_NODES(peers_take_over_from_a_crashed_node),
-        WITH_NODES(a_bridge_still_forwards_after_a_short_visit),
-        WITH_NODES(new_links_do_not_prolong_the_wait_for_an_unreachable_node),
-        cmocka_unit_test(a_seed_always_gives_the_same_events),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

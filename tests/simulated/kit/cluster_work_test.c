@@ -77,10 +77,9 @@ static void measure(unsigned capabilities, uint64_t plans[PHASES])
     mesh_test_end();
 }
 
-static void plans_grow_with_the_capabilities(void **state)
+TEST(plans_grow_with_the_capabilities)
 {
     uint64_t few[PHASES], many[PHASES];
-    (void)state;
     measure(FEW, few);
     measure(FEW * FACTOR, many);
     for (int phase = 0; phase < PHASES; phase++)
@@ -88,10 +87,9 @@ static void plans_grow_with_the_capabilities(void **state)
 }
 
 /* A run visits every capability, and a socket delivers a message for each of them at once. */
-static void a_burst_of_messages_shares_a_run(void **state)
+TEST(a_burst_of_messages_shares_a_run)
 {
     const mesh_term again = mesh_constant("{:mesh, 1, :again, %{capability: \"c0\"}}");
-    (void)state;
     mesh_test_begin(1);
     struct membership *m = start(0)->membership;
     register_all(start(1), 1);
@@ -103,13 +101,4 @@ static void a_burst_of_messages_shares_a_run(void **state)
     assert_int_equal(m->stats.malformed, 0);
     assert_in_range(m->runner.runs - before, 1, 2);
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(plans_grow_with_the_capabilities),
-        cmocka_unit_test(a_burst_of_messages_shares_a_run),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -112,6 +112,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(NULL, tear_down)
+
 static uint64_t count_drops(mesh_node *node)
 {
     mesh_stats stats = {.size = sizeof stats};
@@ -150,21 +152,18 @@ static void publish(void)
     assert_int_equal(mesh_publishf(sender, mesh_str("news"), "~b", padding), MESH_OK);
 }
 
-static void a_cast_of_a_peer_arrives_or_is_counted(void **state)
+TEST(a_cast_of_a_peer_arrives_or_is_counted)
 {
-    (void)state;
     fail_each_allocation(cast_by_the_slow_path, 1);
 }
 
-static void an_inline_fan_out_arrives_or_is_counted(void **state)
+TEST(an_inline_fan_out_arrives_or_is_counted)
 {
-    (void)state;
     fail_each_allocation(publish, TOPICS_INLINE_MAX);
 }
 
-static void a_queued_fan_out_arrives_or_is_counted(void **state)
+TEST(a_queued_fan_out_arrives_or_is_counted)
 {
-    (void)state;
     fail_each_allocation(publish, TOPICS_INLINE_MAX + 1);
 }
 
@@ -216,27 +215,18 @@ static void fail_each_allocation_of_step(const char *pattern)
     assert_int_equal(heard, 1);
 }
 
-static void a_durable_publication_arrives_or_is_counted(void **state)
+TEST(a_durable_publication_arrives_or_is_counted)
 {
-    (void)state;
     fail_each_allocation_of_step("~b");
 }
 
-static void a_durable_group_message_arrives_or_is_counted(void **state)
+TEST(a_durable_group_message_arrives_or_is_counted)
 {
-    (void)state;
     fail_each_allocation_of_step("{:group, ~b}");
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(a_cast_of_a_peer_arrives_or_is_counted, tear_down),
-        cmocka_unit_test_teardown(an_inline_fan_out_arrives_or_is_counted, tear_down),
-        cmocka_unit_test_teardown(a_queued_fan_out_arrives_or_is_counted, tear_down),
-        cmocka_unit_test_teardown(a_durable_publication_arrives_or_is_counted, tear_down),
-        cmocka_unit_test_teardown(a_durable_group_message_arrives_or_is_counted, tear_down),
-    };
     refuse_spare_calloc();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -175,6 +175,11 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
+#define PLAIN RUN("", begin, end, NULL)
+#define DURABLE RUN(" (durable)", begin, end, &durable)
+
 static mesh_node *start(const char *name, const mesh_field *fields)
 {
     const mesh_node_options options = {.size = sizeof options, .name = name, .store = store, .log = logged_sink};
@@ -225,10 +230,9 @@ static void expect_of_all(mesh_node *node, const char *message, int reply)
     }
 }
 
-static void callbacks_run_around_the_fields(void **state)
+TEST_RUNS(callbacks_run_around_the_fields, PLAIN, DURABLE)
 {
     mesh_node *node = start("a@h", first_fields);
-    (void)state;
     expect(node, "u", ":about", "{\"anonymous\", false}");
     expect_failure(node, "a long id", ":about", MESH_EINIT, ":MESH_EBADID");
     last_name[0] = '\0';
@@ -237,12 +241,11 @@ static void callbacks_run_around_the_fields(void **state)
     expect(node, "u", ":about", "{\"anonymous\", true}");
 }
 
-static void a_rolling_upgrade_and_back_loses_nothing(void **state)
+TEST_RUNS(a_rolling_upgrade_and_back_loses_nothing, PLAIN, DURABLE)
 {
     static const mesh_field *const versions[] = {second_fields, first_fields, second_fields};
     mesh_node *nodes[] = {start("a@h", first_fields), start("b@h", first_fields)};
     int visits = 0;
-    (void)state;
     expect_of_all(nodes[0], ":visit", ++visits);
     for (size_t step = 0; step < 6; step++) {
         nodes[step % 2] = restart(nodes[step % 2], versions[step / 2]);
@@ -257,10 +260,9 @@ static void a_rolling_upgrade_and_back_loses_nothing(void **state)
     expect_of_all(nodes[1], ":limit", 5);
 }
 
-static void a_refused_state_stays_intact(void **state)
+TEST_RUNS(a_refused_state_stays_intact, PLAIN, DURABLE)
 {
     mesh_node *node = start("a@h", third_fields);
-    (void)state;
     expect(node, "u", ":visit", "1");
     node = restart(node, first_fields);
     expect_failure(node, "u", ":visit", MESH_EINIT, "{:restore, {:MESH_ENOMATCH, \"field spot: unknown field :y\"}}");
@@ -272,10 +274,9 @@ static void a_refused_state_stays_intact(void **state)
     expect(node, "u", ":visit", "2");
 }
 
-static void an_invalid_member_is_never_saved(void **state)
+TEST_RUNS(an_invalid_member_is_never_saved, PLAIN, DURABLE)
 {
     mesh_node *node = start("a@h", first_fields);
-    (void)state;
     expect(node, "u", ":visit", "1");
     if (durable) {
         expect_failure(node, "u", ":nan", MESH_ECRASHED,
@@ -303,15 +304,14 @@ static int fail_to_save(void *context, const mesh_store_key *key, uint64_t epoch
     return MESH_ESYSTEM;
 }
 
-static void a_failed_load_is_named(void **state)
+TEST(a_failed_load_is_named)
 {
     static mesh_store broken = {.size = sizeof broken, .save = fail_to_save, .load = fail_to_load};
-    (void)state;
     store = &broken;
     expect_failure(start("a@h", first_fields), "u", ":visit", MESH_EINIT, "{:load, :MESH_ESYSTEM}");
 }
 
-static void a_retyped_number_is_never_rounded(void **state)
+TEST(a_retyped_number_is_never_rounded)
 {
     static const mesh_field before[] = {MESH_FIELD(struct user, serial), MESH_FIELD(struct user, wide), {0}};
     static const mesh_field after[] = {MESH_FIELD(struct user, scores[0]),
@@ -320,7 +320,6 @@ static void a_retyped_number_is_never_rounded(void **state)
                                        MESH_RENAMED("wide"),
                                        {0}};
     mesh_node *node = start("a@h", before);
-    (void)state;
     expect(node, "exact", "{9007199254740994, 0.5}", "0");
     expect(node, "integer", "{9007199254740993, 0.5}", "0");
     expect(node, "double", "{1, 0.1}", "0");
@@ -332,10 +331,9 @@ static void a_retyped_number_is_never_rounded(void **state)
                    "{:restore, {:MESH_ENOMATCH, \"field narrow: the member would round 0.1\"}}");
 }
 
-static void messages_are_rounded_but_rows_are_not(void **state)
+TEST_RUNS(messages_are_rounded_but_rows_are_not, DURABLE)
 {
     mesh_node *node = start("a@h", first_fields);
-    (void)state;
     expect(node, "u", "{:narrow, %{narrow: 0.5}}", "{true, true, true}");
     expect(node, "v", "{:narrow, %{narrow: 0.1}}", "{true, false, false}");
     mesh_test_advance(3000);
@@ -353,13 +351,12 @@ static int cents_from_euros(void *object, mesh_term value)
     return error;
 }
 
-static void a_conversion_that_would_compound_is_reported(void **state)
+TEST_RUNS(a_conversion_that_would_compound_is_reported, DURABLE)
 {
     static const mesh_field before[] = {MESH_FIELD(struct user, wide), {0}};
     static const mesh_field after[] = {
         MESH_FIELD(struct user, serial), MESH_RENAMED("wide"), MESH_CONVERT("wide", cents_from_euros), {0}};
     mesh_node *node = start("a@h", before);
-    (void)state;
     expect(node, "u", "{0, 2.0}", "0");
     has_restore = false;
     node = restart(node, after);
@@ -382,12 +379,11 @@ static int clamp_serial(void *object, mesh_term value)
     return serial < 0 ? MESH_ENOMATCH : error;
 }
 
-static void a_conversion_may_normalise_and_refuse(void **state)
+TEST(a_conversion_may_normalise_and_refuse)
 {
     static const mesh_field fields[] = {MESH_FIELD(struct user, serial), MESH_CONVERT("serial", clamp_serial), {0}};
     has_restore = false;
     mesh_node *node = start("a@h", fields);
-    (void)state;
     expect(node, "u", "{500, 0.0}", "0");
     expect(node, "v", "{-1, 0.0}", "0");
     node = restart(node, fields);
@@ -397,10 +393,9 @@ static void a_conversion_may_normalise_and_refuse(void **state)
     assert_int_equal(logged_count("WARN value would change *"), 0);
 }
 
-static void a_table_holds_structs(void **state)
+TEST_RUNS(a_table_holds_structs, DURABLE)
 {
     mesh_node *node = start("a@h", first_fields);
-    (void)state;
     expect(node, "u", "{:table, :put}", "0");
     expect(restart(node, first_fields), "u", "{:table, :get}", "{2, \"unknown field :y\"}");
 }
@@ -414,14 +409,13 @@ static int no_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 static const mesh_field twice_fields[] = {
     MESH_FIELD(struct spot, x), MESH_FIELD(struct spot, y), MESH_RENAMED("x"), {0}};
 
-static void registration_checks_the_table(void **state)
+TEST(registration_checks_the_table)
 {
     mesh_node *node = start("a@h", first_fields);
     const mesh_module wrong[] = {{.size = sizeof user, .name = "A", .fields = twice_fields},
                                  {.size = sizeof user, .name = "A", .fields = spot_fields, .state_size = 4},
                                  {.size = sizeof user, .name = "A", .fields = spot_fields, .snapshot = no_snapshot}};
     mesh_module other = user;
-    (void)state;
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
         assert_int_equal(mesh_register_module(node, &wrong[i]), MESH_EINVAL);
     other.fields = second_fields;
@@ -429,32 +423,4 @@ static void registration_checks_the_table(void **state)
     other = wrong[0];
     other.size = offsetof(mesh_module, fields); /* of an earlier release, so the table is not read */
     assert_int_equal(mesh_register_module(node, &other), MESH_OK);
-}
-
-#define PLAIN(test) cmocka_unit_test_setup_teardown(test, begin, end)
-#define DURABLE(test)                                                                                                  \
-    {                                                                                                                  \
-#test " (durable)", test, begin, end, &durable                                                                 \
-    }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        PLAIN(callbacks_run_around_the_fields),
-        DURABLE(callbacks_run_around_the_fields),
-        PLAIN(a_rolling_upgrade_and_back_loses_nothing),
-        DURABLE(a_rolling_upgrade_and_back_loses_nothing),
-        PLAIN(a_refused_state_stays_intact),
-        DURABLE(a_refused_state_stays_intact),
-        PLAIN(an_invalid_member_is_never_saved),
-        DURABLE(an_invalid_member_is_never_saved),
-        PLAIN(a_failed_load_is_named),
-        PLAIN(a_retyped_number_is_never_rounded),
-        DURABLE(messages_are_rounded_but_rows_are_not),
-        DURABLE(a_conversion_that_would_compound_is_reported),
-        PLAIN(a_conversion_may_normalise_and_refuse),
-        DURABLE(a_table_holds_structs),
-        PLAIN(registration_checks_the_table),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -156,6 +156,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 static const char *call(mesh_node *node, const char *id, const char *message)
 {
     return mesh_test_call(node, "iot", "Device", id, message);
@@ -192,14 +194,13 @@ static uint64_t running(mesh_node *node)
 
 /* ---- One node ---- */
 
-static void queries_select_by_value_and_start_nothing(void **state)
+TEST(queries_select_by_value_and_start_nothing)
 {
     static const char *const values[] = {"\"\"",    "-5",      "7",           "300",    "{7, 1}",
                                          "\"off\"", "\"off\"", "\"offline\"", "\"on\"", "<<255, 255>>"};
     const mesh_bytes off = mesh_str("off"), seven = mesh_key_int(7), many = mesh_key_int(300);
     mesh_node *node = start("a@test", &store, false);
     mesh_found page;
-    (void)state;
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++)
         tag(node, (char[]){(char)('a' + i), '\0'}, values[i]);
     assert_string_equal(call(node, "untagged", "nil"), "1");
@@ -228,13 +229,12 @@ static void queries_select_by_value_and_start_nothing(void **state)
     assert_int_equal(running(node), 0);
 }
 
-static void large_matches_end_a_page_early(void **state)
+TEST(large_matches_end_a_page_early)
 {
     static char id[MESH_ID_MAX + 1];
     mesh_node *node = start("a@test", &store, false);
     mesh_found page;
     size_t count = 0, pages = 0;
-    (void)state;
     memset(id, 'x', MESH_ID_MAX);
     for (int i = 0; i < 80; i++) {
         id[0] = (char)('0' + i);
@@ -249,13 +249,12 @@ static void large_matches_end_a_page_early(void **state)
     assert_int_equal(pages, 2);
 }
 
-static void bad_queries_are_refused(void **state)
+TEST(bad_queries_are_refused)
 {
     static const char *const cursors[] = {"x", "61", "61.", "6.61", "61.6g", "61.61.61", "60.61"};
     static const char large[MESH_TABLE_KEY_MAX + 1];
     mesh_node *node = start("a@test", &store, false);
     mesh_found page = {.count = 9};
-    (void)state;
     assert_error(mesh_find(NULL, QUERY(.limit = 0), &page), MESH_EINVAL);
     assert_int_equal(page.count, 0);
     assert_error(mesh_find(node, NULL, &page), MESH_EINVAL);
@@ -280,11 +279,10 @@ static void bad_queries_are_refused(void **state)
     assert_int_equal(snapshot_error, MESH_ECONTEXT);
 }
 
-static void a_failed_page_can_be_repeated(void **state)
+TEST(a_failed_page_can_be_repeated)
 {
     mesh_node *node = start("a@test", &store, false);
     mesh_found page;
-    (void)state;
     tag(node, "a", "1");
     tag(node, "b", "2");
     assert_int_equal(mesh_find(node, QUERY(.limit = 1), &page), MESH_OK);
@@ -330,10 +328,9 @@ static void tag_many(mesh_node *node, int count, const char *before, int64_t fir
 
 /* ---- Handlers ---- */
 
-static void a_query_does_not_end_a_durable_step(void **state)
+TEST(a_query_does_not_end_a_durable_step)
 {
     mesh_node *node = start("a@test", &store, false);
-    (void)state;
     assert_string_equal(call(node, "a", ":find_and_fail"), "MESH_ECRASHED");
     mesh_test_advance(5000);
     assert_int_equal(casts, 0);
@@ -341,11 +338,10 @@ static void a_query_does_not_end_a_durable_step(void **state)
     assert_string_equal(call(node, "a", "nil"), "1");
 }
 
-static void a_step_with_a_query_is_retried(void **state)
+TEST(a_step_with_a_query_is_retried)
 {
     const struct store_id of = {mesh_str("iot"), mesh_str("Device"), mesh_str("a")};
     mesh_node *node = start("a@test", &store, false);
-    (void)state;
     tag(node, "a", "1");
     fake_write(&fake, &of, (struct store_version){50, 1}, (mesh_bytes){"\x61\x09", 2});
     assert_string_equal(call(node, "a", "{:find, 0}"), "1");
@@ -359,11 +355,10 @@ static void wait_a_second(struct fake *f)
         wait_ns(1000000);
 }
 
-static void a_slow_store_suspends_only_the_handler_until_its_deadline(void **state)
+TEST(a_slow_store_suspends_only_the_handler_until_its_deadline)
 {
     mesh_node *node = start("a@test", &store, false);
     char expected[16];
-    (void)state;
     tag(node, "a", "1");
     fake.meanwhile = wait_a_second;
     fake.slow_reads = 2;
@@ -379,10 +374,9 @@ static void a_slow_store_suspends_only_the_handler_until_its_deadline(void **sta
     assert_string_equal(call(node, "a", "{:find, 5000}"), "1");
 }
 
-static void a_handler_asks_another_node_of_its_program(void **state)
+TEST(a_handler_asks_another_node_of_its_program)
 {
     mesh_node *node = start("a@test", &store, false), *other = start("b@test", mesh_test_store(), false);
-    (void)state;
     tag(other, "a", "1");
     tag(other, "b", "1");
     other_node = other;
@@ -391,10 +385,9 @@ static void a_handler_asks_another_node_of_its_program(void **state)
 
 /* ---- Clusters ---- */
 
-static void every_node_sees_each_answered_step(void **state)
+TEST(every_node_sees_each_answered_step)
 {
     mesh_node *client = start("client@test", NULL, true);
-    (void)state;
     assert_string_equal(find(client, QUERY(.limit = 0)), "MESH_ENOCAPABILITY");
     mesh_node *a = start("a@test", &store, true), *b = start("b@test", &store, true);
     assert_string_equal(find(b, QUERY(.limit = 0)), ""); /* before it holds a shard */
@@ -423,12 +416,11 @@ static void every_node_sees_each_answered_step(void **state)
     mesh_found_release(&page);
 }
 
-static void silent_and_older_nodes_are_skipped(void **state)
+TEST(silent_and_older_nodes_are_skipped)
 {
     mesh_node *client = start("client@test", NULL, true);
     mesh_node *a = start("a@test", &store, true), *b = start("b@test", &store, true),
               *c = start("c@test", &store, true);
-    (void)state;
     mesh_test_advance(5000);
     tag(client, "a", "1");
     a->remote->ops.find = NULL; /* it replies like a release without tags */
@@ -467,11 +459,10 @@ static const char *ask(mesh_node *from, const char *to, const char *request)
 
 #define ASK(pairs) ask(client, "relay@test", "{:find, %{capability: :iot, module: Device, " pairs "}}")
 
-static void the_name_mesh_serves_queries_with_the_callers_rights(void **state)
+TEST(the_name_mesh_serves_queries_with_the_callers_rights)
 {
     mesh_node *client = start("client@test", NULL, true), *relay = start("relay@test", NULL, true);
     mesh_node *a = start("a@test", &store, true);
-    (void)state;
     mesh_test_advance(5000);
     tag(client, "a", "{7, :up}");
     tag(client, "b", "{8, :up}");
@@ -504,10 +495,9 @@ static const char *activate(mesh_node *node, const char *module, const char *id)
     return text;
 }
 
-static void activation_saves_the_tags_of_restore(void **state)
+TEST(activation_saves_the_tags_of_restore)
 {
     mesh_node *node = start("a@test", &store, false);
-    (void)state;
     for (const char *id = "abbccc"; *id != '\0'; id++)
         call(node, (char[]){*id, '\0'}, "nil");
     mesh_test_crash(node);
@@ -534,10 +524,9 @@ static void activation_saves_the_tags_of_restore(void **state)
     assert_string_equal(find(start("a@test", &store, false), QUERY(.limit = 0)), "ab|");
 }
 
-static void extreme_values_compare_exactly(void **state)
+TEST(extreme_values_compare_exactly)
 {
     mesh_node *node = start("a@test", &store, false);
-    (void)state;
     tag_four(node, "{-1.0e308, :day}", "-0.0", "{5.0e-324, :nanosecond}", "18446744073709551615");
     assert_string_equal(find(node, QUERY(.limit = 1)), "a|b|c|d|");
     assert_string_equal(find(node, QUERY(.equal = key_of("{0, :hour}"))), "b|");
@@ -550,10 +539,9 @@ static void extreme_values_compare_exactly(void **state)
     assert_int_equal(warnings, 0);
 }
 
-static void values_that_resemble_times_keep_byte_order(void **state)
+TEST(values_that_resemble_times_keep_byte_order)
 {
     mesh_node *node = start("a@test", &store, false);
-    (void)state;
     tag_four(node, "{1, :first}", "{1, :second}", "{2, :first}", "{2, :second}");
     assert_string_equal(find(node, QUERY(.limit = 1)), "a|b|c|d|");
     assert_string_equal(find(node, QUERY(.from = key_of("{1, :second}"))), "bcd|");
@@ -563,10 +551,9 @@ static void values_that_resemble_times_keep_byte_order(void **state)
     assert_string_equal(find(node, QUERY(.from = key_of("<<2, 128>>"), .limit = 1)), "b|c|d|");
 }
 
-static void another_kind_of_value_is_reported_once(void **state)
+TEST(another_kind_of_value_is_reported_once)
 {
     mesh_node *node = start("a@test", &store, false);
-    (void)state;
     tag_four(node, "5", "7.5", ":off", "\"off\"");
     assert_string_equal(find(node, QUERY(.equal = key_of(":off"))), "c|");
     assert_int_equal(warnings, 1);
@@ -581,10 +568,9 @@ static void expect_round_trips(mesh_node *node, const mesh_query *query, const c
     assert_int_equal(fake.reads - before, count);
 }
 
-static void queries_take_few_round_trips(void **state)
+TEST(queries_take_few_round_trips)
 {
     mesh_node *node = start("a@test", &store, false);
-    (void)state;
     tag_many(node, 300, "", 0, "");
     expect_round_trips(node, QUERY(.to = key_of("2")), "01|", 1);
     expect_round_trips(node, QUERY(.to = key_of("1.5")), "01|", 2);
@@ -597,11 +583,10 @@ static void queries_take_few_round_trips(void **state)
     expect_round_trips(node, QUERY(.from = key_of("{1, :hour}")), "hidden|", 5);
 }
 
-static void activation_repairs_a_tag_with_too_many_forms(void **state)
+TEST(activation_repairs_a_tag_with_too_many_forms)
 {
     mesh_node *node = start("a@test", &store, false);
     char id[16];
-    (void)state;
     tag_many(node, 1024, "{1, {1, ", 10, "}}");
     assert_string_equal(find(node, QUERY(.to = key_of("0"))), "MESH_ELIMIT");
     assert_int_equal(times_reached(node, "tag_forms"), 1);
@@ -618,7 +603,7 @@ static void activation_repairs_a_tag_with_too_many_forms(void **state)
 
 /* ---- Values as text ---- */
 
-static void texts_denote_terms_or_strings(void **state)
+TEST_WITH(texts_denote_terms_or_strings, NULL, NULL)
 {
     static const char *const cases[][2] = {{"offline", "\"offline\""},
                                            {"Berlin", "\"Berlin\""},
@@ -640,7 +625,6 @@ static void texts_denote_terms_or_strings(void **state)
     static char large[MESH_TABLE_KEY_MAX + 1];
     char text[64];
     mesh_buf key, term;
-    (void)state;
     mesh_buf_init(&key);
     mesh_buf_init(&term);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -652,29 +636,4 @@ static void texts_denote_terms_or_strings(void **state)
     assert_error(mesh_key_parse((mesh_bytes){memset(large, 'x', sizeof large), sizeof large}, &key), MESH_ETOOBIG);
     mesh_buf_fini(&term);
     mesh_buf_fini(&key);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(queries_select_by_value_and_start_nothing, begin, end),
-        cmocka_unit_test_setup_teardown(large_matches_end_a_page_early, begin, end),
-        cmocka_unit_test_setup_teardown(bad_queries_are_refused, begin, end),
-        cmocka_unit_test_setup_teardown(a_failed_page_can_be_repeated, begin, end),
-        cmocka_unit_test_setup_teardown(a_query_does_not_end_a_durable_step, begin, end),
-        cmocka_unit_test_setup_teardown(a_step_with_a_query_is_retried, begin, end),
-        cmocka_unit_test_setup_teardown(a_slow_store_suspends_only_the_handler_until_its_deadline, begin, end),
-        cmocka_unit_test_setup_teardown(a_handler_asks_another_node_of_its_program, begin, end),
-        cmocka_unit_test_setup_teardown(every_node_sees_each_answered_step, begin, end),
-        cmocka_unit_test_setup_teardown(silent_and_older_nodes_are_skipped, begin, end),
-        cmocka_unit_test_setup_teardown(the_name_mesh_serves_queries_with_the_callers_rights, begin, end),
-        cmocka_unit_test_setup_teardown(activation_saves_the_tags_of_restore, begin, end),
-        cmocka_unit_test_setup_teardown(extreme_values_compare_exactly, begin, end),
-        cmocka_unit_test_setup_teardown(values_that_resemble_times_keep_byte_order, begin, end),
-        cmocka_unit_test_setup_teardown(another_kind_of_value_is_reported_once, begin, end),
-        cmocka_unit_test_setup_teardown(queries_take_few_round_trips, begin, end),
-        cmocka_unit_test_setup_teardown(activation_repairs_a_tag_with_too_many_forms, begin, end),
-        cmocka_unit_test(texts_denote_terms_or_strings),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -105,6 +105,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 static int heard_by_all(void)
 {
     int sum = 0;
@@ -115,10 +117,9 @@ static int heard_by_all(void)
 
 /* ---- Tests ---- */
 
-static void a_published_message_crosses_to_each_node_once(void **state)
+TEST(a_published_message_crosses_to_each_node_once)
 {
     char id[16];
-    (void)state;
     /* Even the short form has more for each node than it notifies in one batch. */
     const int subscribers = NODES * rounds_of(600, 25000);
     for (int i = 0; i < subscribers; i++) {
@@ -143,9 +144,8 @@ static void a_published_message_crosses_to_each_node_once(void **state)
     assert_int_equal(crossed, 10 * (NODES - 1));
 }
 
-static void a_subscription_lasts_as_long_as_its_process(void **state)
+TEST(a_subscription_lasts_as_long_as_its_process)
 {
-    (void)state;
     ask(nodes[0], "x", "{:hear, \"t\"}");
     ask(nodes[0], "x", "{:hear, \"t\"}"); /* once is enough */
     mesh_test_advance(60000);             /* it is not passivated */
@@ -187,10 +187,9 @@ static size_t members(const mesh_node *node, const char *group)
     return count;
 }
 
-static void groups_are_known_on_all_nodes(void **state)
+TEST(groups_are_known_on_all_nodes)
 {
     char id[8];
-    (void)state;
     for (int i = 0; i < 8; i++) {
         snprintf(id, sizeof id, "%d", i);
         ask(nodes[0], id, "{:join, {:room, 1}}");
@@ -217,12 +216,11 @@ static void groups_are_known_on_all_nodes(void **state)
     assert_int_equal(members(nodes[1], "{:room, 1}"), 8 - heard[3]);
 }
 
-static void an_evicted_scope_learns_its_members_again(void **state)
+TEST(an_evicted_scope_learns_its_members_again)
 {
     const mesh_term group = {.data = (const uint8_t *)"w\1g", .len = 3};
     char scope[16];
     size_t count;
-    (void)state;
     assert_int_equal(mesh_unregister_capabilities(nodes[0], (const char *[]){"listeners"}, 1), MESH_OK);
     ask(nodes[0], "a", "{:join, :g}");
     mesh_test_settle();
@@ -242,12 +240,11 @@ static void an_evicted_scope_learns_its_members_again(void **state)
     record_recovery("scopes");
 }
 
-static void invalid_arguments_are_rejected(void **state)
+TEST(invalid_arguments_are_rejected)
 {
     size_t count;
     mesh_buf group;
     char topic[MESH_TOPIC_MAX + 1] = "";
-    (void)state;
     assert_int_equal(mesh_subscribe(NULL, mesh_str("t")), MESH_EINVAL);
     assert_int_equal(mesh_publish(NULL, mesh_str("t"), (mesh_term){0}), MESH_EINVAL);
     assert_int_equal(mesh_publish(nodes[0], (mesh_bytes){topic, sizeof topic}, (mesh_term){0}), MESH_EINVAL);
@@ -259,14 +256,4 @@ static void invalid_arguments_are_rejected(void **state)
     assert_int_equal(mesh_group_members(nodes[0], "", mesh_buf_term(&group), NULL, 0, &count), MESH_EBADNAME);
     assert_int_equal(mesh_group_members(nodes[0], NULL, mesh_buf_term(&group), NULL, 1, &count), MESH_EINVAL);
     mesh_buf_fini(&group);
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        TEST(a_published_message_crosses_to_each_node_once), TEST(a_subscription_lasts_as_long_as_its_process),
-        TEST(groups_are_known_on_all_nodes), TEST(an_evicted_scope_learns_its_members_again),
-        TEST(invalid_arguments_are_rejected)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -147,11 +147,10 @@ static void assert_named(const char *when)
     assert_killed(&end, SIGABRT);
 }
 
-static void each_callback_is_checked(void **state)
+TEST(each_callback_is_checked)
 {
     static const char *const callbacks[] = {"init",     "handle_call", "handle_cast", "handle_info",
                                             "snapshot", "terminate",   "restore"};
-    (void)state;
     for (size_t i = 0; i < sizeof callbacks / sizeof callbacks[0]; i++) {
         char when[64];
         snprintf(when, sizeof when, "during its %s", callbacks[i]);
@@ -162,30 +161,26 @@ static void each_callback_is_checked(void **state)
     assert_int_equal(end.status, 0);
 }
 
-static void an_overwritten_id_is_still_named(void **state)
+TEST(an_overwritten_id_is_still_named)
 {
-    (void)state;
     in_child(far_in_the_kit, "handle_call", &end);
     assert_named("during its handle_call");
 }
 
-static void a_write_between_callbacks_is_not_blamed_on_one(void **state)
+TEST(a_write_between_callbacks_is_not_blamed_on_one)
 {
-    (void)state;
     in_child(in_the_kit, "the test", &end);
     assert_says(&end, "at offset 24 (state_size is 21), by other code before its handle_");
 }
 
-static void a_real_node_checks_on_request(void **state)
+TEST(a_real_node_checks_on_request)
 {
-    (void)state;
     in_child(with_the_option, "handle_call", &end);
     assert_named("during its handle_call");
 }
 
-static void a_separate_state_is_guarded_too(void **state)
+TEST(a_separate_state_is_guarded_too)
 {
-    (void)state;
     in_child(on_a_reloadable_node, "restore", &end);
     assert_named("during its restore");
     in_child(on_a_reloadable_node, "none", &end);
@@ -199,9 +194,8 @@ static void without_the_option(const char *callback)
     run_all_callbacks(&(mesh_node_options){.size = sizeof(mesh_node_options), .workers = 1});
 }
 
-static void the_address_sanitizer_sees_the_first_byte(void **state)
+TEST(the_address_sanitizer_sees_the_first_byte)
 {
-    (void)state;
     in_child(without_the_option, "checked", &end);
     assert_says(&end, "WRITE of size 1");
     assert_says(&end, " in handle_call ");
@@ -210,18 +204,3 @@ static void the_address_sanitizer_sees_the_first_byte(void **state)
     assert_says(&end, " in handle_call ");
 }
 #endif
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_callback_is_checked),
-        cmocka_unit_test(an_overwritten_id_is_still_named),
-        cmocka_unit_test(a_write_between_callbacks_is_not_blamed_on_one),
-        cmocka_unit_test(a_real_node_checks_on_request),
-        cmocka_unit_test(a_separate_state_is_guarded_too),
-#if defined(CONTEXT_ASAN)
-        cmocka_unit_test(the_address_sanitizer_sees_the_first_byte),
-#endif
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

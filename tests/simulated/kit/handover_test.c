@@ -1,14 +1,11 @@
 /* Tests that no wait of a process keeps it from moving, reloading or passivating, and that a stop hands each state over
  * or reports it. The process starts on node a, with a sum of 1. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
 #include <mesh_test.h>
 
 #include "actor/runtime/call/call.h"
@@ -19,6 +16,7 @@
 #include "node/admin/live_process.h"
 #include "node/admin/view.h"
 #include "node/core/node.h"
+#include "support/check.h"
 #include "support/logged.h"
 
 enum { DRAIN_MS = 5000, SLACK_MS = 500, HOUR_MS = 3600000, MAILBOX = 64 };
@@ -259,11 +257,13 @@ static int tear_down(void **state)
     return 0;
 }
 
+#define WITH(of) RUN(" " #of, set_up, tear_down, &(enum kind){of})
+#define ALL_KINDS WITH(MEMORY), WITH(STORED), WITH(DURABLE)
+
 /* ---- Moves, reloads and passivation ---- */
 
-static void overlapping_replies_move_without_a_failed_call(void **state)
+TEST_RUNS(overlapping_replies_move_without_a_failed_call, ALL_KINDS)
 {
-    (void)state;
     keep_polling(1000);
     assert_int_equal(mesh_drain(run.a, 0), MESH_ETIMEOUT);
     keep_polling(2000 + SLACK_MS);
@@ -274,9 +274,8 @@ static void overlapping_replies_move_without_a_failed_call(void **state)
     assert_string_equal(call("0"), "1");
 }
 
-static void a_closed_mailbox_reopens_before_casts_are_dropped(void **state)
+TEST_RUNS(a_closed_mailbox_reopens_before_casts_are_dropped, ALL_KINDS)
 {
-    (void)state;
     begin_call(":forget", MESH_NEVER);
     assert_int_equal(mesh_drain(run.a, 0), MESH_ETIMEOUT);
     keep_polling(1000);
@@ -288,9 +287,8 @@ static void a_closed_mailbox_reopens_before_casts_are_dropped(void **state)
     assert_string_equal(call("0"), "200");
 }
 
-static void a_move_gives_up_a_reply_that_never_comes(void **state)
+TEST_RUNS(a_move_gives_up_a_reply_that_never_comes, ALL_KINDS)
 {
-    (void)state;
     begin_call(":forget", MESH_NEVER);
     begin_call("{:poll, 9000}", MESH_NEVER);
     assert_int_equal(mesh_drain(run.a, 2 * DRAIN_MS + SLACK_MS), MESH_OK);
@@ -299,11 +297,10 @@ static void a_move_gives_up_a_reply_that_never_comes(void **state)
     assert_string_equal(call("0"), "1");
 }
 
-static void a_drain_that_times_out_names_the_busy_process(void **state)
+TEST_RUNS(a_drain_that_times_out_names_the_busy_process, WITH(MEMORY))
 {
     char text[512];
     mesh_buf value;
-    (void)state;
     mesh_buf_init(&value);
     cast(run.b, "{:block, 12000}");
     assert_int_equal(admin_drain(&(struct functions){.node = run.a}, mesh_constant("[500]"), &value), SPAWN_RETURN);
@@ -313,9 +310,8 @@ static void a_drain_that_times_out_names_the_busy_process(void **state)
     assert_logged("WARN stopping before handover is complete * busy=\"rooms Room ?\"r?\"\" awaits=\"states\" count=1");
 }
 
-static void a_drain_interrupts_a_handler_that_never_ends(void **state)
+TEST_RUNS(a_drain_interrupts_a_handler_that_never_ends, ALL_KINDS)
 {
-    (void)state;
     cast(run.b, ":hang");
     cast(run.b, "1");
     assert_int_equal(mesh_drain(run.a, 6 * DRAIN_MS - SLACK_MS), MESH_ETIMEOUT);
@@ -323,9 +319,8 @@ static void a_drain_interrupts_a_handler_that_never_ends(void **state)
     assert_string_equal(call("0"), "2");
 }
 
-static void an_interrupted_handler_that_rolls_back_does_not_crash(void **state)
+TEST_RUNS(an_interrupted_handler_that_rolls_back_does_not_crash, WITH(DURABLE))
 {
-    (void)state;
     begin_call(":roll_back", MESH_NEVER);
     assert_int_equal(mesh_drain(run.a, 6 * DRAIN_MS + SLACK_MS), MESH_OK);
     assert_int_equal(run.outcomes[FAILED], 0);
@@ -335,9 +330,8 @@ static void an_interrupted_handler_that_rolls_back_does_not_crash(void **state)
 }
 
 /* The release waits for the deferred reply, with an open mailbox, which the cast must not enter again. */
-static void an_overdue_process_with_a_deferred_reply_passes_its_requests_on(void **state)
+TEST_RUNS(an_overdue_process_with_a_deferred_reply_passes_its_requests_on, ALL_KINDS)
 {
-    (void)state;
     begin_call(":forget", MESH_NEVER);
     assert_int_equal(mesh_drain(run.a, SLACK_MS), MESH_ETIMEOUT);
     cast(run.a, "{:block, 100}");
@@ -351,18 +345,16 @@ static void an_overdue_process_with_a_deferred_reply_passes_its_requests_on(void
     assert_string_equal(call("0"), "2");
 }
 
-static void a_drain_waits_for_a_mailbox_that_makes_progress(void **state)
+TEST_RUNS(a_drain_waits_for_a_mailbox_that_makes_progress, WITH(MEMORY))
 {
-    (void)state;
     for (int i = 0; i < 40; i++)
         cast(run.b, "{:block, 1000}");
     assert_int_equal(mesh_drain(run.a, 40000 + SLACK_MS), MESH_OK);
     assert_int_equal(logged_count("*overdue*"), 0);
 }
 
-static void a_slow_terminate_delays_only_its_own_id(void **state)
+TEST_RUNS(a_slow_terminate_delays_only_its_own_id, ALL_KINDS)
 {
-    (void)state;
     const uint64_t began_ms = mesh_test_now_ms();
     run.terminate_ms = 8000;
     assert_int_equal(mesh_drain(run.a, 100), MESH_ETIMEOUT);
@@ -374,21 +366,19 @@ static void a_slow_terminate_delays_only_its_own_id(void **state)
     assert_int_equal(run.outcomes[ANSWERED], 1);
 }
 
-static void terminate_may_call_into_its_moving_shard(void **state)
+TEST_RUNS(terminate_may_call_into_its_moving_shard, ALL_KINDS)
 {
-    (void)state;
     run.terminate_ms = 1;
     assert_int_equal(stop_within(2 * SLACK_MS), 0);
     assert_string_equal(call("0"), "1");
     assert_string_equal(mesh_test_call(run.b, "rooms", "Room", "lobby", "0"), "1");
 }
 
-static void commands_reach_a_process_that_has_yet_to_move(void **state)
+TEST_RUNS(commands_reach_a_process_that_has_yet_to_move, ALL_KINDS)
 {
     const struct process_argument p = {{"rooms"}, {"Room"}, mesh_str("r")};
     char home[MESH_NAME_SIZE];
     mesh_buf buf;
-    (void)state;
     begin_call(":forget", MESH_NEVER);
     assert_int_equal(mesh_drain(run.a, SLACK_MS), MESH_ETIMEOUT);
     assert_int_equal(view_home(run.b, &p, home), MESH_OK);
@@ -399,10 +389,9 @@ static void commands_reach_a_process_that_has_yet_to_move(void **state)
     assert_string_equal(call("0"), "0");
 }
 
-static void overlapping_replies_do_not_prevent_a_reload(void **state)
+TEST_RUNS(overlapping_replies_do_not_prevent_a_reload, ALL_KINDS)
 {
     mesh_reload_report report = {.size = sizeof report};
-    (void)state;
     keep_polling(1000);
     run.module.handle_cast = NULL;
     assert_int_equal(mesh_replace_modules(run.a, &(const mesh_module *){&run.module}, 1, NULL), MESH_OK);
@@ -414,9 +403,8 @@ static void overlapping_replies_do_not_prevent_a_reload(void **state)
     assert_string_equal(call("0"), "1");
 }
 
-static void a_forgotten_call_expires_before_an_earlier_one_would(void **state)
+TEST_RUNS(a_forgotten_call_expires_before_an_earlier_one_would, ALL_KINDS)
 {
-    (void)state;
     begin_call("{:poll, 1000}", HOUR_MS);
     begin_call(":forget", 1000);
     mesh_test_advance(10000 + SLACK_MS);
@@ -425,9 +413,8 @@ static void a_forgotten_call_expires_before_an_earlier_one_would(void **state)
 
 /* ---- Stops ---- */
 
-static void a_stop_hands_over_a_process_that_owes_a_reply(void **state)
+TEST_RUNS(a_stop_hands_over_a_process_that_owes_a_reply, ALL_KINDS)
 {
-    (void)state;
     begin_call("{:poll, 25000}", HOUR_MS);
     assert_int_equal(stop_within(DRAIN_MS), 1);
     assert_logged("ERROR stopping with undelivered messages casts=0 replies=1 *");
@@ -435,9 +422,8 @@ static void a_stop_hands_over_a_process_that_owes_a_reply(void **state)
     assert_string_equal(call("0"), "1");
 }
 
-static void a_stop_hands_over_a_process_that_awaits_a_task(void **state)
+TEST_RUNS(a_stop_hands_over_a_process_that_awaits_a_task, ALL_KINDS)
 {
-    (void)state;
     cast(run.b, ":await");
     begin_call("1", HOUR_MS);
     assert_int_equal(stop_within(DRAIN_MS), run.module.durable);
@@ -445,9 +431,8 @@ static void a_stop_hands_over_a_process_that_awaits_a_task(void **state)
     assert_int_equal(run.outcomes[ANSWERED], 1);
 }
 
-static void a_stop_hands_over_a_process_that_is_starting(void **state)
+TEST_RUNS(a_stop_hands_over_a_process_that_is_starting, ALL_KINDS)
 {
-    (void)state;
     assert_true(passivate());
     run.restore_hangs = true;
     begin_call("1", HOUR_MS);
@@ -456,17 +441,15 @@ static void a_stop_hands_over_a_process_that_is_starting(void **state)
     assert_int_equal(run.outcomes[ANSWERED], 1);
 }
 
-static void a_stop_hands_over_the_caller_of_an_interrupted_step(void **state)
+TEST_RUNS(a_stop_hands_over_the_caller_of_an_interrupted_step, ALL_KINDS)
 {
-    (void)state;
     cast(run.b, ":relay");
     assert_int_equal(stop_within(DRAIN_MS), run.module.durable);
     assert_string_equal(call("0"), "1");
 }
 
-static void a_stop_passes_a_long_mailbox_on(void **state)
+TEST_RUNS(a_stop_passes_a_long_mailbox_on, ALL_KINDS)
 {
-    (void)state;
     begin_call(":forget", MESH_NEVER);
     for (int i = 2; i <= 30; i++) {
         char text[32];
@@ -480,9 +463,8 @@ static void a_stop_passes_a_long_mailbox_on(void **state)
     assert_string_equal(call("0"), "30");
 }
 
-static void a_stop_waits_for_a_blocked_process(void **state)
+TEST_RUNS(a_stop_waits_for_a_blocked_process, ALL_KINDS)
 {
-    (void)state;
     cast(run.b, "{:block, 8000}");
     assert_int_equal(stop_within(8000 + SLACK_MS), 0);
     assert_string_equal(call("0"), "1");
@@ -494,83 +476,38 @@ static void assert_one_loss(uint64_t unsaved)
     assert_logged("ERROR state is not handed over module=Room capability=rooms id=\"r\"");
 }
 
-static void a_stop_reports_a_process_that_ends_too_late(void **state)
+TEST_RUNS(a_stop_reports_a_process_that_ends_too_late, WITH(MEMORY))
 {
-    (void)state;
     cast(run.b, "{:block, 12000}");
     assert_one_loss(stop_within(3 * DRAIN_MS));
 }
 
-static void a_stop_reports_a_process_that_is_stuck(void **state)
+TEST_RUNS(a_stop_reports_a_process_that_is_stuck, WITH(MEMORY))
 {
     uint64_t unsaved;
-    (void)state;
     cast(run.b, "{:block, 17000}");
     assert_int_equal(mesh_node_finish_stop(run.a, &unsaved), MESH_ESTUCK);
     assert_one_loss(unsaved);
     assert_one_loss(stop_within(DRAIN_MS));
 }
 
-static void a_stop_reports_the_states_for_a_silent_peer(void **state)
+TEST_RUNS(a_stop_reports_the_states_for_a_silent_peer, WITH(MEMORY))
 {
-    (void)state;
     mesh_test_cut(run.a, run.b);
     assert_one_loss(stop_within(DRAIN_MS));
 }
 
 /* Without a taker, the end of the membership fails the task's call just as its waiter is interrupted. */
-static void a_task_may_end_while_its_waiter_is_interrupted(void **state)
+TEST_RUNS(a_task_may_end_while_its_waiter_is_interrupted, ALL_KINDS)
 {
-    (void)state;
     assert_int_equal(mesh_unregister_capabilities(run.b, &(const char *){"rooms"}, 1), MESH_OK);
     cast(run.a, ":await");
     assert_int_equal(stop_within(DRAIN_MS + SLACK_MS), run.module.durable);
 }
 
-static void the_last_node_reports_no_loss(void **state)
+TEST_RUNS(the_last_node_reports_no_loss, WITH(MEMORY))
 {
-    (void)state;
     assert_int_equal(mesh_node_stop(run.b), MESH_OK);
     cast(run.a, "{:block, 8000}");
     assert_int_equal(stop_within(8000 + SLACK_MS), 0);
-}
-
-#define TEST(name, of)                                                                                                 \
-    {                                                                                                                  \
-#name " " #of, name, set_up, tear_down, &(enum kind)                                                           \
-        {                                                                                                              \
-            of                                                                                                         \
-        }                                                                                                              \
-    }
-#define TESTS(name) TEST(name, MEMORY), TEST(name, STORED), TEST(name, DURABLE)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TESTS(overlapping_replies_move_without_a_failed_call),
-        TESTS(a_closed_mailbox_reopens_before_casts_are_dropped),
-        TESTS(a_move_gives_up_a_reply_that_never_comes),
-        TEST(a_drain_that_times_out_names_the_busy_process, MEMORY),
-        TESTS(a_drain_interrupts_a_handler_that_never_ends),
-        TEST(an_interrupted_handler_that_rolls_back_does_not_crash, DURABLE),
-        TESTS(an_overdue_process_with_a_deferred_reply_passes_its_requests_on),
-        TEST(a_drain_waits_for_a_mailbox_that_makes_progress, MEMORY),
-        TESTS(a_slow_terminate_delays_only_its_own_id),
-        TESTS(terminate_may_call_into_its_moving_shard),
-        TESTS(commands_reach_a_process_that_has_yet_to_move),
-        TESTS(overlapping_replies_do_not_prevent_a_reload),
-        TESTS(a_forgotten_call_expires_before_an_earlier_one_would),
-        TESTS(a_stop_hands_over_a_process_that_owes_a_reply),
-        TESTS(a_stop_hands_over_a_process_that_awaits_a_task),
-        TESTS(a_stop_hands_over_a_process_that_is_starting),
-        TESTS(a_stop_hands_over_the_caller_of_an_interrupted_step),
-        TESTS(a_stop_passes_a_long_mailbox_on),
-        TESTS(a_stop_waits_for_a_blocked_process),
-        TEST(a_stop_reports_a_process_that_ends_too_late, MEMORY),
-        TEST(a_stop_reports_a_process_that_is_stuck, MEMORY),
-        TEST(a_stop_reports_the_states_for_a_silent_peer, MEMORY),
-        TESTS(a_task_may_end_while_its_waiter_is_interrupted),
-        TEST(the_last_node_reports_no_loss, MEMORY),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

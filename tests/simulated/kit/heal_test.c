@@ -138,9 +138,8 @@ static void heal(void)
 }
 
 /* Ids of both nodes are counted to 5 on one side. It does not matter whose they are. */
-static void a_change_on_one_side_survives(void **state)
+TEST(a_change_on_one_side_survives)
 {
-    (void)state;
     for (int side = 0; side < 2; side++) {
         begin(&counter);
         cut();
@@ -156,9 +155,8 @@ static void a_change_on_one_side_survives(void **state)
 }
 
 /* A process that sleeps is as good as one that lives; and a look is no change, neither at a fresh process … */
-static void a_read_is_not_a_change(void **state)
+TEST(a_read_is_not_a_change)
 {
-    (void)state;
     for (int side = 0; side < 2; side++) {
         begin(&counter);
         cut();
@@ -177,9 +175,8 @@ static void a_read_is_not_a_change(void **state)
 }
 
 /* Two nodes that share a third are not apart: it forwards their calls, without retries, and no state forks. */
-static void a_third_node_bridges_a_cut(void **state)
+TEST(a_third_node_bridges_a_cut)
 {
-    (void)state;
     begin(&counter);
     mesh_node *const all[] = {nodes[0], nodes[1], start("c@test", &counter)};
     mesh_test_advance(MOVED_MS);
@@ -199,11 +196,10 @@ static void a_third_node_bridges_a_cut(void **state)
 }
 
 /* The client counts as an older cluster, which outdates the states, but does not make their processes idle. */
-static void an_older_client_ends_no_active_process(void **state)
+TEST(an_older_client_ends_no_active_process)
 {
     enum { IDLE_MS = 60000, LONGER_MS = 2 * IDLE_MS };
     mesh_module module = counter;
-    (void)state;
     module.snapshot = NULL;
     module.restore = NULL;
     module.idle_timeout_ms = IDLE_MS;
@@ -229,9 +225,8 @@ static void an_older_client_ends_no_active_process(void **state)
 
 /* Both sides have changed it, and both sleep. The later change is there, also where the other side's process is the
  * newer one: it began when its node took the shard over, after the cut. */
-static void the_later_of_two_passivated_states_wins(void **state)
+TEST(the_later_of_two_passivated_states_wins)
 {
-    (void)state;
     for (int side = 0; side < 2; side++) {
         begin(&counter);
         cut();
@@ -250,9 +245,8 @@ static void the_later_of_two_passivated_states_wins(void **state)
 }
 
 /* … nor at one from before the cut. Its state and the later one have nothing in common, and the log says so. */
-static void an_old_state_does_not_replace_a_later_one(void **state)
+TEST(an_old_state_does_not_replace_a_later_one)
 {
-    (void)state;
     begin(&counter);
     for (int id = 0; id < IDS; id++)
         assert_int_equal(add(nodes[0], id, 100), 100);
@@ -273,10 +267,9 @@ static void an_old_state_does_not_replace_a_later_one(void **state)
 }
 
 /* Links are slow: what is called while the other state is on its way waits for it, also where a process lives. */
-static void a_call_waits_for_the_conflicting_state(void **state)
+TEST(a_call_waits_for_the_conflicting_state)
 {
     int waited = 0;
-    (void)state;
     begin(&counter);
     for (int id = 0; id < IDS; id++)
         assert_int_equal(add(nodes[0], id, 100), 100);
@@ -351,10 +344,9 @@ static void expect_states_despite_backlog(bool (*waits)(const struct cluster_cap
     mesh_test_end();
 }
 
-static void a_backlog_does_not_time_out_a_heal(void **state)
+TEST(a_backlog_does_not_time_out_a_heal)
 {
     mesh_module module = counter;
-    (void)state;
     module.handle_cast = increment;
     begin(&module);
     cut();
@@ -364,10 +356,9 @@ static void a_backlog_does_not_time_out_a_heal(void **state)
     expect_states_despite_backlog(heal_is_pending);
 }
 
-static void a_backlog_does_not_time_out_a_claim(void **state)
+TEST(a_backlog_does_not_time_out_a_claim)
 {
     mesh_module module = counter;
-    (void)state;
     module.handle_cast = increment;
     mesh_test_begin(0);
     nodes[1] = start("b@test", &module);
@@ -409,10 +400,9 @@ static int crash_later(mesh_process *self, void *state, mesh_term message)
 }
 
 /* The other side's state waits in the mailbox of a process, whose handler then fails. */
-static void a_crash_does_not_lose_the_conflicting_state(void **state)
+TEST(a_crash_does_not_lose_the_conflicting_state)
 {
     mesh_module fragile = counter;
-    (void)state;
     fragile.handle_cast = crash_later;
     begin(&fragile);
     offer_sink(nodes[0]);
@@ -476,18 +466,16 @@ static void checkpoint_beside_a_conflicting_state(bool merges, bool leaves)
     mesh_test_end();
 }
 
-static void a_checkpoint_does_not_lose_the_conflicting_state(void **state)
+TEST(a_checkpoint_does_not_lose_the_conflicting_state)
 {
-    (void)state;
     for (int i = 0; i < 4; i++)
         checkpoint_beside_a_conflicting_state(i % 2 == 0, i >= 2);
 }
 
 /* The link ends before the giver has heard that its states have arrived, and it sends them again. */
-static void a_duplicate_snapshot_is_not_a_conflict(void **state)
+TEST(a_duplicate_snapshot_is_not_a_conflict)
 {
     mesh_module merging = counter;
-    (void)state;
     merging.conflict = conflict;
     begin(&merging);
     for (int id = 0; id < IDS; id++)
@@ -575,9 +563,8 @@ static const mesh_store now = {.size = sizeof now, .save = shelf_save, .load = s
 static const mesh_store first = {.size = offsetof(mesh_store, forget), .save = shelf_save, .load = shelf_load};
 
 /* With the memory of the nodes, and with a store: there the one that lives finds what the other has saved. */
-static void a_module_can_merge_both(void **state)
+TEST(a_module_can_merge_both)
 {
-    (void)state;
     const mesh_store *const stores[] = {NULL, &now, &first};
     mesh_module merging = counter;
     merging.conflict = conflict;
@@ -600,9 +587,8 @@ static void a_module_can_merge_both(void **state)
     store = NULL;
 }
 
-static void the_later_change_wins_in_a_store(void **state)
+TEST(the_later_change_wins_in_a_store)
 {
-    (void)state;
     for (int later = 0; later < 2; later++)
         for (int sleeping = rounds_of(later, 0); sleeping < 4; sleeping += rounds_of(2, 1)) {
             change_on_both_sides(&now, later, sleeping, false);
@@ -628,12 +614,11 @@ static int end_pause(mesh_node *node, void *shard)
 }
 
 /* The pause of a merge ends after the process has passed its first message to the cluster. */
-static void queued_casts_keep_their_order_in_a_pause(void **state)
+TEST(queued_casts_keep_their_order_in_a_pause)
 {
     enum { BURST = 10 };
     const mesh_request request = {.module = "Counter", .capability = "math", .id = mesh_str("id0")};
     mesh_module ordered = counter;
-    (void)state;
     ordered.handle_cast = count_in_order;
     mesh_test_begin(0);
     nodes[0] = start("a@test", &ordered);
@@ -652,9 +637,8 @@ static void queued_casts_keep_their_order_in_a_pause(void **state)
 
 static const uint32_t shard_counts[][2] = {{16, 64}, {64, 16}, {7, 10}};
 
-static void a_heal_merges_states_across_shard_counts(void **state)
+TEST(a_heal_merges_states_across_shard_counts)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof shard_counts / sizeof *shard_counts; i++) {
         mesh_test_begin(i);
         mesh_node *a = join("a@test", &counter), *b = join("b@test", &counter);
@@ -677,9 +661,8 @@ static void a_heal_merges_states_across_shard_counts(void **state)
 }
 
 /* While b hands shards to c, one of them meets the senior node long before the other. */
-static void a_handover_survives_a_change_of_the_shard_count(void **state)
+TEST(a_handover_survives_a_change_of_the_shard_count)
 {
-    (void)state;
     for (size_t i = 0; i < 4; i++) {
         mesh_test_begin(i);
         mesh_node *a = join("a@test", &counter), *b = join("b@test", &counter), *c = join("c@test", &counter);
@@ -722,40 +705,12 @@ static void leave_to_another_shard_count(bool stops)
     }
 }
 
-static void an_unregistration_moves_states_across_shard_counts(void **state)
+TEST(an_unregistration_moves_states_across_shard_counts)
 {
-    (void)state;
     leave_to_another_shard_count(false);
 }
 
-static void a_stop_moves_states_across_shard_counts(void **state)
+TEST(a_stop_moves_states_across_shard_counts)
 {
-    (void)state;
     leave_to_another_shard_count(true);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_change_on_one_side_survives),
-        cmocka_unit_test(a_read_is_not_a_change),
-        cmocka_unit_test(a_third_node_bridges_a_cut),
-        cmocka_unit_test(an_older_client_ends_no_active_process),
-        cmocka_unit_test(the_later_of_two_passivated_states_wins),
-        cmocka_unit_test(an_old_state_does_not_replace_a_later_one),
-        cmocka_unit_test(a_call_waits_for_the_conflicting_state),
-        cmocka_unit_test(a_backlog_does_not_time_out_a_heal),
-        cmocka_unit_test(a_backlog_does_not_time_out_a_claim),
-        cmocka_unit_test(a_crash_does_not_lose_the_conflicting_state),
-        cmocka_unit_test(a_checkpoint_does_not_lose_the_conflicting_state),
-        cmocka_unit_test(a_duplicate_snapshot_is_not_a_conflict),
-        cmocka_unit_test(a_module_can_merge_both),
-        cmocka_unit_test(the_later_change_wins_in_a_store),
-        cmocka_unit_test(queued_casts_keep_their_order_in_a_pause),
-        cmocka_unit_test(a_heal_merges_states_across_shard_counts),
-        cmocka_unit_test(a_handover_survives_a_change_of_the_shard_count),
-        cmocka_unit_test(an_unregistration_moves_states_across_shard_counts),
-        cmocka_unit_test(a_stop_moves_states_across_shard_counts),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

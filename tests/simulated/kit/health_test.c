@@ -97,11 +97,10 @@ static void expect(const struct member *m, const char *state, const char *why)
     signal_record("health", state);
 }
 
-static void arguments_are_checked(void **state)
+TEST(arguments_are_checked)
 {
     struct member a;
     mesh_health health = {.size = sizeof health};
-    (void)state;
     mesh_test_begin(0);
     start(&a, "a@test", NULL, 16);
     assert_int_equal(mesh_health_read(NULL, &health), MESH_EINVAL);
@@ -112,10 +111,9 @@ static void arguments_are_checked(void **state)
     assert_null(mesh_health_name((enum mesh_health_state)1000));
 }
 
-static void a_paused_node_has_no_lease(void **state)
+TEST(a_paused_node_has_no_lease)
 {
     struct member m[2];
-    (void)state;
     mesh_test_begin(0);
     start(&m[0], "a@test", NULL, 16);
     start(&m[1], "b@test", &m[0], 16);
@@ -135,10 +133,9 @@ static void a_paused_node_has_no_lease(void **state)
     end(m, 2);
 }
 
-static void a_drain_and_a_stop_are_reported(void **state)
+TEST(a_drain_and_a_stop_are_reported)
 {
     struct member m[2];
-    (void)state;
     mesh_test_begin(0);
     start(&m[0], "a@test", NULL, 16);
     start(&m[1], "b@test", &m[0], 16);
@@ -153,10 +150,9 @@ static void a_drain_and_a_stop_are_reported(void **state)
     end(m, 2);
 }
 
-static void a_node_with_another_store_is_excluded(void **state)
+TEST(a_node_with_another_store_is_excluded)
 {
     struct member m[2];
-    (void)state;
     mesh_test_begin(0);
     start(&m[0], "a@test", NULL, 16);
     start(&m[1], "b@test", NULL, 16);
@@ -167,10 +163,9 @@ static void a_node_with_another_store_is_excluded(void **state)
     end(m, 2);
 }
 
-static void a_node_with_another_shard_count_is_excluded(void **state)
+TEST(a_node_with_another_shard_count_is_excluded)
 {
     struct member m[2];
-    (void)state;
     mesh_test_begin(0);
     start(&m[0], "a@test", NULL, 16);
     start(&m[1], "b@test", &m[0], 32);
@@ -182,10 +177,9 @@ static void a_node_with_another_shard_count_is_excluded(void **state)
     end(m, 2);
 }
 
-static void a_database_is_unproven_while_no_peer_answers(void **state)
+TEST(a_database_is_unproven_while_no_peer_answers)
 {
     struct member m[2];
-    (void)state;
     mesh_test_begin(0);
     start(&m[0], "a@test", NULL, 16);
     join(&m[1], "b@test", &m[0]);
@@ -199,10 +193,9 @@ static void a_database_is_unproven_while_no_peer_answers(void **state)
     end(m, 2);
 }
 
-static void an_idle_database_is_probed_once_a_second(void **state)
+TEST(an_idle_database_is_probed_once_a_second)
 {
     struct member a;
-    (void)state;
     mesh_test_begin(0);
     start(&a, "a@test", NULL, 16);
     const uint32_t loads = a.fake.loads;
@@ -216,18 +209,4 @@ static void an_idle_database_is_probed_once_a_second(void **state)
     assert_string_equal(mesh_test_call(a.node, "lab", "Echo", "x", "1"), "1"); /* any load ends the state */
     expect(&a, "serving", "");
     end(&a, 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(arguments_are_checked),
-        cmocka_unit_test(a_paused_node_has_no_lease),
-        cmocka_unit_test(a_drain_and_a_stop_are_reported),
-        cmocka_unit_test(a_node_with_another_store_is_excluded),
-        cmocka_unit_test(a_node_with_another_shard_count_is_excluded),
-        cmocka_unit_test(a_database_is_unproven_while_no_peer_answers),
-        cmocka_unit_test(an_idle_database_is_probed_once_a_second),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -172,19 +172,19 @@ static int end(void **state)
     return folder_remove(state);
 }
 
+FIXTURE(begin, end)
+
 /* ---- One node ---- */
 
-static void the_limit_has_a_maximum(void **state)
+TEST(the_limit_has_a_maximum)
 {
-    (void)state;
     const mesh_node_options options = {.size = sizeof options, .max_state = MESH_SNAPSHOT_MAX_BYTES + 1};
     mesh_node *node;
     assert_int_equal(mesh_node_start(&options, &node), MESH_EINVAL);
 }
 
-static void a_durable_step_over_the_limit_fails_and_changes_nothing(void **state)
+TEST(a_durable_step_over_the_limit_fails_and_changes_nothing)
 {
-    (void)state;
     mesh_node *node = start((struct setup){.durable = true, .max_state = BYTES_OF(2000)});
     expect(node, "x", "set", 998);
     assert_int_equal(logged_count("*max_state*"), 0);
@@ -208,9 +208,8 @@ static void a_durable_step_over_the_limit_fails_and_changes_nothing(void **state
     assert_int_equal(stop(node), 0);
 }
 
-static void a_durable_state_over_a_lowered_limit_opens_and_may_shrink(void **state)
+TEST(a_durable_state_over_a_lowered_limit_opens_and_may_shrink)
 {
-    (void)state;
     mesh_node *node = start((struct setup){.durable = true});
     expect(node, "x", "set", 9000);
     assert_int_equal(stop(node), 0);
@@ -240,16 +239,14 @@ static void stays_until_it_can_be_saved(bool stored)
     assert_int_equal(stop(node), 0);
 }
 
-static void a_process_that_cannot_be_saved_is_not_passivated(void **state)
+TEST(a_process_that_cannot_be_saved_is_not_passivated)
 {
-    (void)state;
     stays_until_it_can_be_saved(false);
     stays_until_it_can_be_saved(true);
 }
 
-static void a_failed_passivation_is_repeated_once_a_minute(void **state)
+TEST(a_failed_passivation_is_repeated_once_a_minute)
 {
-    (void)state;
     mesh_node *node = start((struct setup){.max_state = LIMIT, .idle_timeout_ms = 1000});
     expect(node, "x", "set", 3000);
     snapshots = 0;
@@ -259,9 +256,8 @@ static void a_failed_passivation_is_repeated_once_a_minute(void **state)
     assert_int_equal(stop(node), 0);
 }
 
-static void a_process_that_must_end_is_saved_over_the_limit(void **state)
+TEST(a_process_that_must_end_is_saved_over_the_limit)
 {
-    (void)state;
     const struct setup setup = {.stored = true, .max_state = LIMIT};
     mesh_node *node = start(setup);
     expect(node, "stopped with its node", "set", 3000);
@@ -273,9 +269,8 @@ static void a_process_that_must_end_is_saved_over_the_limit(void **state)
     assert_int_equal(stop(node), 0);
 }
 
-static void a_stop_counts_and_names_a_state_that_it_loses(void **state)
+TEST(a_stop_counts_and_names_a_state_that_it_loses)
 {
-    (void)state;
     mesh_node *node = start((struct setup){.stored = true});
     expect(node, "x", "set", 1);
     snapshot_fails = true;
@@ -283,9 +278,8 @@ static void a_stop_counts_and_names_a_state_that_it_loses(void **state)
     assert_logged("ERROR cannot save snapshot module=List capability=c id=\"x\" reason=\":MESH_ENOMEM\"");
 }
 
-static void a_failed_last_checkpoint_leaves_the_previous_snapshot(void **state)
+TEST(a_failed_last_checkpoint_leaves_the_previous_snapshot)
 {
-    (void)state;
     mesh_node *node = start((struct setup){0});
     expect(node, "x", "set", 1);
     assert_int_equal(passivate(node), 1);
@@ -297,9 +291,8 @@ static void a_failed_last_checkpoint_leaves_the_previous_snapshot(void **state)
 }
 
 /* The first attempt stands for one that has stalled the store, and was committed after its caller gave up. */
-static void a_retry_does_not_write_a_stored_snapshot_again(void **state)
+TEST_WITH(a_retry_does_not_write_a_stored_snapshot_again, NULL, NULL)
 {
-    (void)state;
     const mesh_store_key key = {"c", "List", mesh_str("x")};
     const struct store_id of = {mesh_str("c"), mesh_str("List"), mesh_str("x")};
     const mesh_term one = {(const uint8_t *)"a\1", 2, NULL}, two = {(const uint8_t *)"a\2", 2, NULL};
@@ -325,9 +318,8 @@ static uint32_t many_items(void)
     return (uint32_t)rounds_of(MESH_TERM_MAX_ELEMENTS + 1, 20 << 20);
 }
 
-static void the_limits_of_a_message_do_not_apply(void **state)
+TEST(the_limits_of_a_message_do_not_apply)
 {
-    (void)state;
     mesh_node *node = start((struct setup){.durable = true});
     expect(node, "x", "set", many_items());
     assert_int_equal(stop(node), 0);
@@ -362,9 +354,8 @@ static void hand_over(struct setup from, struct setup to, uint32_t items)
     assert_int_equal(stop(b), 0);
 }
 
-static void a_state_moves_whatever_the_limits_of_the_nodes(void **state)
+TEST(a_state_moves_whatever_the_limits_of_the_nodes)
 {
-    (void)state;
     const struct setup usual = {0}, small = {.max_message = SMALL_MESSAGE, .max_state = LIMIT};
     hand_over(usual, small, 50000);
     hand_over(small, usual, 50000);
@@ -373,9 +364,8 @@ static void a_state_moves_whatever_the_limits_of_the_nodes(void **state)
     hand_over(usual, usual, many_items());
 }
 
-static void many_small_states_move_to_a_node_with_small_messages(void **state)
+TEST(many_small_states_move_to_a_node_with_small_messages)
 {
-    (void)state;
     mesh_node *a = start((struct setup){.name = "a@test"});
     mesh_node *b = start((struct setup){.name = "b@test", .max_message = SMALL_MESSAGE});
     char id[2] = "";
@@ -393,9 +383,8 @@ static void forget_room(mesh_node *node)
     node->membership->cluster->members[1].room = 0;
 }
 
-static void a_state_that_an_earlier_release_cannot_take_fails_the_drain(void **state)
+TEST(a_state_that_an_earlier_release_cannot_take_fails_the_drain)
 {
-    (void)state;
     mesh_node *a = start((struct setup){.name = "a@test", .max_message = SMALL_MESSAGE, .stored = true});
     mesh_node *b = start((struct setup){.name = "b@test", .stored = true});
     const char *id = id_on(a);
@@ -412,9 +401,8 @@ static void a_state_that_an_earlier_release_cannot_take_fails_the_drain(void **s
     assert_int_equal(stop(a), 0);
 }
 
-static void a_stop_counts_the_states_that_it_cannot_hand_over(void **state)
+TEST(a_stop_counts_the_states_that_it_cannot_hand_over)
 {
-    (void)state;
     mesh_node *a = start((struct setup){.name = "a@test"}), *b = start((struct setup){.name = "b@test"});
     forget_room(a);
     expect(a, id_on(a), "set", MESH_TERM_MAX_ELEMENTS);
@@ -427,9 +415,8 @@ static void a_stop_counts_the_states_that_it_cannot_hand_over(void **state)
     assert_int_equal(stop(b), 0);
 }
 
-static void a_state_that_was_left_behind_earlier_fails_the_drain_and_the_stop(void **state)
+TEST(a_state_that_was_left_behind_earlier_fails_the_drain_and_the_stop)
 {
-    (void)state;
     mesh_node *a = start((struct setup){.name = "a@test", .max_message = SMALL_MESSAGE});
     mesh_node *b = start((struct setup){.name = "b@test"});
     const char *const capability = "c";
@@ -441,28 +428,4 @@ static void a_state_that_was_left_behind_earlier_fails_the_drain_and_the_stop(vo
     assert_error(mesh_drain(a, SETTLE_MS), MESH_ENOTSAVED);
     assert_int_equal(stop(a), 1);
     assert_int_equal(stop(b), 0);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(the_limit_has_a_maximum),
-        TEST(a_durable_step_over_the_limit_fails_and_changes_nothing),
-        TEST(a_durable_state_over_a_lowered_limit_opens_and_may_shrink),
-        TEST(a_process_that_cannot_be_saved_is_not_passivated),
-        TEST(a_failed_passivation_is_repeated_once_a_minute),
-        TEST(a_process_that_must_end_is_saved_over_the_limit),
-        TEST(a_stop_counts_and_names_a_state_that_it_loses),
-        TEST(a_failed_last_checkpoint_leaves_the_previous_snapshot),
-        cmocka_unit_test(a_retry_does_not_write_a_stored_snapshot_again),
-        TEST(the_limits_of_a_message_do_not_apply),
-        TEST(a_state_moves_whatever_the_limits_of_the_nodes),
-        TEST(many_small_states_move_to_a_node_with_small_messages),
-        TEST(a_state_that_an_earlier_release_cannot_take_fails_the_drain),
-        TEST(a_stop_counts_the_states_that_it_cannot_hand_over),
-        TEST(a_state_that_was_left_behind_earlier_fails_the_drain_and_the_stop),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,6 +45,8 @@ static int tear_down(void **state)
     return folder_remove(state);
 }
 
+FIXTURE(set_up, tear_down)
+
 /* Calls a function of mesh_admin, which must succeed. */
 static void admin(const char *function, const char *text)
 {
@@ -60,11 +62,8 @@ static void admin(const char *function, const char *text)
 
 /* ---- Processes ---- */
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-static void failed_tasks_of_another_node_use_up_no_rate_limit(void **state)
+TEST(failed_tasks_of_another_node_use_up_no_rate_limit)
 {
-    (void)state;
     for (int i = 0; i < 100; i++)
         mesh_cpp_task_failed(node, "first");
     assert_int_equal(mesh_node_stop(node), MESH_OK);
@@ -73,9 +72,8 @@ static void failed_tasks_of_another_node_use_up_no_rate_limit(void **state)
     assert_logged("ERROR task failed with an exception reason=\"second\"");
 }
 
-static void a_crash_and_a_failed_start_are_logged(void **state)
+TEST(a_crash_and_a_failed_start_are_logged)
 {
-    (void)state;
     assert_error(act_call(node, "a", act_crash, NULL, NULL), MESH_ECRASHED);
     assert_logged("WARN process crashed module=Agent capability=test id=\"a\" reason=*MESH_EINVAL*");
     script.on_init = act_crash;
@@ -83,10 +81,9 @@ static void a_crash_and_a_failed_start_are_logged(void **state)
     assert_logged("WARN process failed to start module=Agent capability=test id=\"b\" reason=*MESH_EINVAL*");
 }
 
-static void crashes_and_failed_starts_are_rate_limited(void **state)
+TEST(crashes_and_failed_starts_are_rate_limited)
 {
     enum { IDS = 25, PER_SECOND = 20 };
-    (void)state;
     for (char id[] = "a"; id[0] < 'a' + IDS; id[0]++)
         assert_int_equal(act_cast(node, id, act_crash, NULL), MESH_OK);
     mesh_test_advance(2000);
@@ -99,9 +96,8 @@ static void crashes_and_failed_starts_are_rate_limited(void **state)
     assert_int_equal(logged_count("WARN process failed to start *"), PER_SECOND);
 }
 
-static void dropped_casts_are_logged(void **state)
+TEST(dropped_casts_are_logged)
 {
-    (void)state;
     script.on_init = act_crash;
     assert_int_equal(act_cast(node, "a", act_ok, NULL), MESH_OK);
     assert_int_equal(act_cast(node, "b", act_ok, NULL), MESH_OK);
@@ -133,9 +129,8 @@ static int hold_then_call(struct scene *s)
     return MESH_OK;
 }
 
-static void a_timeout_in_a_handler_and_a_deadlock_are_logged(void **state)
+TEST(a_timeout_in_a_handler_and_a_deadlock_are_logged)
 {
-    (void)state;
     assert_int_equal(act_cast(node, "a", hold_then_call, "b"), MESH_OK);
     assert_int_equal(act_cast(node, "b", hold_then_call, "a"), MESH_OK);
     mesh_test_advance(1000);
@@ -143,20 +138,18 @@ static void a_timeout_in_a_handler_and_a_deadlock_are_logged(void **state)
     assert_logged("WARN deadlock detected calls=2 ring=*Agent*Agent*");
 }
 
-static void a_rejected_term_is_logged(void **state)
+TEST(a_rejected_term_is_logged)
 {
     static const uint8_t tuple[] = {104, 1, 255};
     const mesh_request request = {
         .capability = "test", .module = "Agent", .id = mesh_str("a"), .payload = {.data = tuple, .len = sizeof tuple}};
-    (void)state;
     assert_error(mesh_cast(node, &request), MESH_EBADTERM);
     assert_logged("DEBUG term rejected function=mesh_cast *error=MESH_EBADTERM offset=2");
 }
 
-static void suppressed_messages_are_counted(void **state)
+TEST(suppressed_messages_are_counted)
 {
     enum { CALLERS = 25, PER_SECOND = 10 };
-    (void)state;
     for (char id[] = "a"; id[0] < 'a' + CALLERS; id[0]++)
         assert_int_equal(act_cast(node, id, call_in_vain, NULL), MESH_OK);
     mesh_test_advance(1000);
@@ -166,12 +159,11 @@ static void suppressed_messages_are_counted(void **state)
                   CALLERS - PER_SECOND);
 }
 
-static void failures_of_a_supervisor_are_logged(void **state)
+TEST(failures_of_a_supervisor_are_logged)
 {
     mesh_child child = {.id = "worker", .module = "Unknown", .name = "worker"};
     const mesh_supervisor supervisor = {.size = sizeof supervisor, .no_restarts = true, .children = &child, .count = 1};
     mesh_pid pid;
-    (void)state;
     assert_int_equal(mesh_supervisor_start(node, &supervisor, &pid), MESH_EINIT);
     assert_logged("WARN supervised child failed to start child=\"worker\" error=MESH_ENOMODULE");
     child.module = "Agent";
@@ -185,10 +177,9 @@ static void failures_of_a_supervisor_are_logged(void **state)
 
 /* ---- Operators ---- */
 
-static void an_operator_that_ends_a_process_is_logged(void **state)
+TEST(an_operator_that_ends_a_process_is_logged)
 {
     static const char *const ways[] = {"stop", "sleep", "forget"};
-    (void)state;
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(act_call(node, "a", act_add, NULL, NULL), MESH_OK);
         admin(ways[i], i < 2 ? "[\"test\", \"Agent\", \"a\"]" : "[\"test\", \"Agent\", \"a\", 5000]");
@@ -203,12 +194,11 @@ static int post_nowhere(struct scene *s)
     return rc == MESH_OK ? act_ok(s) : rc;
 }
 
-static void an_operator_that_changes_stored_data_is_logged(void **state)
+TEST(an_operator_that_changes_stored_data_is_logged)
 {
     mesh_module saver = agent_module(true);
     mesh_buf message;
     mesh_result result;
-    (void)state;
     saver.name = "Saver";
     saver.durable = true;
     assert_int_equal(mesh_register_module(node, &saver), MESH_OK);
@@ -236,9 +226,8 @@ static void blame(uint32_t wait_ms)
     quarantine_blame(&node->runtime, class, mesh_str("a"), 0, "SIGSEGV", wait_ms);
 }
 
-static void a_quarantine_is_logged_from_start_to_end(void **state)
+TEST(a_quarantine_is_logged_from_start_to_end)
 {
-    (void)state;
     blame(1000);
     assert_logged("ERROR id quarantined capability=\"test\" module=\"Agent\" id=\"a\" signal=SIGSEGV signals=1 "
                   "remaining_ms=30000*");
@@ -256,11 +245,10 @@ static void ignore_row(void *context, const struct store_row *row)
     (void)context, (void)row;
 }
 
-static void invalid_quarantine_records_are_logged_and_deleted(void **state)
+TEST(invalid_quarantine_records_are_logged_and_deleted)
 {
     const struct store_row row = {.part = STORE_QUARANTINE, .name = mesh_str("records"), .value = mesh_str("damaged")};
     struct store_version version;
-    (void)state;
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_int_equal(system_rows_load(store_of(store), &version, ignore_row, NULL), MESH_OK);
     assert_int_equal(system_rows_save(store_of(store), version, &row, 1, UINT64_MAX), MESH_OK);
@@ -274,9 +262,8 @@ static void invalid_quarantine_records_are_logged_and_deleted(void **state)
 
 /* ---- Snapshots ---- */
 
-static void a_clock_behind_the_store_is_logged(void **state)
+TEST(a_clock_behind_the_store_is_logged)
 {
-    (void)state;
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     world_set_skew(world_here(__func__), NULL, 60000);
     start();
@@ -288,12 +275,11 @@ static void a_clock_behind_the_store_is_logged(void **state)
     assert_logged("WARN clock is behind the store; continuing from the stored epoch ahead_ms=[56]????");
 }
 
-static void a_store_refuses_an_older_snapshot(void **state)
+TEST(a_store_refuses_an_older_snapshot)
 {
     static const uint8_t empty_list[] = {106};
     const mesh_term snapshot = {.data = empty_list, .len = sizeof empty_list};
     const mesh_store_key key = {.capability = "test", .module = "Agent", .id = mesh_str("a")};
-    (void)state;
     assert_int_equal(store->save(store->context, &key, 2, snapshot), MESH_OK);
     assert_error(store->save(store->context, &key, 1, snapshot), MESH_EMOVED);
 }
@@ -306,19 +292,17 @@ static int wait_for_a_reply(struct scene *s)
     return MESH_OK;
 }
 
-static void a_hanging_terminate_ends_the_passivation(void **state)
+TEST(a_hanging_terminate_ends_the_passivation)
 {
-    (void)state;
     script.on_terminate = wait_for_a_reply;
     assert_int_equal(act_number(node, "a", act_add, NULL), 1);
     assert_error(mesh_passivate(node, "test", 0, NULL), MESH_ETIMEOUT);
     assert_logged("WARN passivation timed out capability=test asleep=0 left=2 drain_ms=1000");
 }
 
-static void the_end_of_a_test_with_a_cluster_logs_no_error(void **state)
+TEST_WITH(the_end_of_a_test_with_a_cluster_logs_no_error, NULL, NULL)
 {
     const mesh_module agent = agent_module(true);
-    (void)state;
     logged_clear();
     script_reset();
     mesh_test_begin(0);
@@ -334,27 +318,4 @@ static void the_end_of_a_test_with_a_cluster_logs_no_error(void **state)
         assert_int_equal(act_number(node, id, act_add, NULL), 1);
     mesh_test_end();
     assert_int_equal(logged_count("ERROR *"), 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(failed_tasks_of_another_node_use_up_no_rate_limit),
-        TEST(a_crash_and_a_failed_start_are_logged),
-        TEST(crashes_and_failed_starts_are_rate_limited),
-        TEST(dropped_casts_are_logged),
-        TEST(a_timeout_in_a_handler_and_a_deadlock_are_logged),
-        TEST(a_rejected_term_is_logged),
-        TEST(suppressed_messages_are_counted),
-        TEST(failures_of_a_supervisor_are_logged),
-        TEST(an_operator_that_ends_a_process_is_logged),
-        TEST(an_operator_that_changes_stored_data_is_logged),
-        TEST(a_quarantine_is_logged_from_start_to_end),
-        TEST(invalid_quarantine_records_are_logged_and_deleted),
-        TEST(a_clock_behind_the_store_is_logged),
-        TEST(a_store_refuses_an_older_snapshot),
-        TEST(a_hanging_terminate_ends_the_passivation),
-        cmocka_unit_test(the_end_of_a_test_with_a_cluster_logs_no_error),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -76,9 +76,8 @@ static void expect_end(void (*fn)(const char *arg), const char *said)
     assert_says(&end, said);
 }
 
-static void each_misuse_is_reported(void **state)
+TEST(each_misuse_is_reported)
 {
-    (void)state;
     expect_end(wait_for_ever, "no event is pending");
     expect_end(wait_for_ever, "1500 ms after mesh_test_begin(7)");
     expect_end(wait_for_ever, "on nonode@nohost: Diary a waits in call Diary b");
@@ -87,10 +86,4 @@ static void each_misuse_is_reported(void **state)
     expect_end(call_with_nonsense, "mesh_test_call: expected a term in Elixir syntax");
     expect_end(join_with_one_name, "a name of its own");
     expect_end(advance_without_beginning, "mesh_test_advance: this thread has not called mesh_test_begin");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_misuse_is_reported)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -43,6 +43,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 static int call(mesh_node *node, const char *capability, const char *module)
 {
     const mesh_request request = {.capability = capability, .module = module, .id = mesh_str("x")};
@@ -71,17 +73,15 @@ static int call_unknown_names(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-static void unknown_names_do_not_lock_out_a_local_module(void **state)
+TEST(unknown_names_do_not_lock_out_a_local_module)
 {
-    (void)state;
     assert_int_equal(call_unknown_names(server, NULL), MESH_OK);
     assert_int_equal(call(server, "diary", "Diary"), MESH_OK);
     assert_int_equal(calls_timed(server, "name_1"), UINT64_MAX);
 }
 
-static void unknown_names_do_not_lock_out_a_remote_module(void **state)
+TEST(unknown_names_do_not_lock_out_a_remote_module)
 {
-    (void)state;
     mesh_task *task;
     int rc = -1;
     assert_int_equal(mesh_spawn(client, call_unknown_names, NULL, &task), MESH_OK);
@@ -92,10 +92,9 @@ static void unknown_names_do_not_lock_out_a_remote_module(void **state)
     assert_int_equal(calls_timed(client, "diary"), NAMES + 1);
 }
 
-static void capabilities_that_have_gone_pass_on_their_statistics(void **state)
+TEST(capabilities_that_have_gone_pass_on_their_statistics)
 {
     enum { PASSING = 100 };
-    (void)state;
     const mesh_capability_options options = {.size = sizeof options, .shards = 1};
     char name[16];
     assert_int_equal(call(client, "diary", "Diary"), MESH_OK);
@@ -133,10 +132,9 @@ static int call_passing(mesh_node *node, void *name)
 }
 
 /* A worker's cache keeps a class alive, and with it the index. Every reference must be back once it is emptied. */
-static void a_worker_releases_the_classes_that_it_has_called(void **state)
+TEST(a_worker_releases_the_classes_that_it_has_called)
 {
     enum { PASSING = 100 };
-    (void)state;
     const mesh_capability_options options = {.size = sizeof options, .shards = 1};
     char name[16];
     for (int i = 0; i < PASSING; i++) {
@@ -169,10 +167,9 @@ static uint32_t index_at_client(int module, int capability)
     return index;
 }
 
-static void remote_classes_beyond_the_limit_share_an_index(void **state)
+TEST(remote_classes_beyond_the_limit_share_an_index)
 {
     enum { EACH = 64 };
-    (void)state;
     const mesh_capability_options options = {.size = sizeof options, .shards = 1};
     char name[16];
     for (int i = 0; i < EACH; i++) {
@@ -191,16 +188,4 @@ static void remote_classes_beyond_the_limit_share_an_index(void **state)
     for (int tries = 0; index_at_client(EACH - 1, EACH - 1) == CLASS_UNLISTED; tries++)
         assert_true(tries < EACH); /* each examines a few slots */
     record_recovery("remote_classes");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(unknown_names_do_not_lock_out_a_local_module, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(unknown_names_do_not_lock_out_a_remote_module, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(capabilities_that_have_gone_pass_on_their_statistics, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_worker_releases_the_classes_that_it_has_called, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(remote_classes_beyond_the_limit_share_an_index, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -52,6 +52,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 #define assert_call(id, script, reply) assert_string_equal(scripted_call(run.node, "Durable", id, script), reply)
 
 static void begin_outage(void)
@@ -62,13 +64,12 @@ static void begin_outage(void)
 /* ---- Split steps ---- */
 
 /* The call must not overtake the cast, so it saves the step so far. */
-static void an_undone_step_keeps_what_it_has_saved(void **state)
+TEST(an_undone_step_keeps_what_it_has_saved)
 {
     mesh_test_client *client = mesh_test_connect(run.node, "ada", NULL);
     const char *script = "[{:put, \"saved\"}, {:post, {\"Durable\", \"b\"}, {:add, 1}}, "
                          "{:cast, {\"Plain\", \"p\"}, nil}, {:call, {\"Plain\", \"p\"}, nil}, "
                          "{:delete, \"saved\"}, {:post, {\"Durable\", \"b\"}, {:add, 10}}, :grow]";
-    (void)state;
     assert_call("a", "{:add, 1}", "1");
     assert_string_equal(mesh_test_client_join(client, "Durable", "Durable", "a", NULL), "{:ok, 1}");
     (void)mesh_test_client_push(client, "run", script);
@@ -81,10 +82,9 @@ static void an_undone_step_keeps_what_it_has_saved(void **state)
 /* ---- Pending saves ---- */
 
 /* The second step's save begins while the third waits in a call, which then times out. */
-static void a_row_is_saved_although_a_running_step_has_deleted_it(void **state)
+TEST(a_row_is_saved_although_a_running_step_has_deleted_it)
 {
     const mesh_request to = scripted_at("Durable", "a");
-    (void)state;
     assert_call("a", "nil", "0");
     begin_outage();
     assert_int_equal(mesh_castf(run.node, &to, "{:add, 1}"), MESH_OK);
@@ -96,10 +96,9 @@ static void a_row_is_saved_although_a_running_step_has_deleted_it(void **state)
 }
 
 /* The wake-up for the saved reminder finds its unsaved replacement due. */
-static void a_reminder_fires_only_after_its_save(void **state)
+TEST(a_reminder_fires_only_after_its_save)
 {
     const mesh_request to = scripted_at("Durable", "a");
-    (void)state;
     assert_call("a", "{:remind, \"r\", 100, nil}", "0");
     mesh_test_advance(50);
     begin_outage();
@@ -110,9 +109,8 @@ static void a_reminder_fires_only_after_its_save(void **state)
 
 /* ---- Reminders that change during their delivery ---- */
 
-static void setting_or_cancelling_a_reminder_overrides_its_retry(void **state)
+TEST(setting_or_cancelling_a_reminder_overrides_its_retry)
 {
-    (void)state;
     assert_call("a", "{:remind, \"r\", 100, [{:add, 1}, {:retry_after, 5000}, {:cancel_reminder, \"r\"}]}", "0");
     assert_call("b", "{:remind, \"r\", 100, [{:add, 1}, {:remind, \"r\", 100, {:add, 100}}, {:retry_after, 5000}]}",
                 "0");
@@ -122,9 +120,8 @@ static void setting_or_cancelling_a_reminder_overrides_its_retry(void **state)
 }
 
 /* The first delivery asks for a retry, so the reminder is overdue when `restore` sets it again. */
-static void a_reminder_that_is_given_up_leaves_its_successor(void **state)
+TEST(a_reminder_that_is_given_up_leaves_its_successor)
 {
-    (void)state;
     assert_call("a", "[{:put, \"row\"}, {:remind, \"r\", 100, [{:get, \"row\"}, {:retry_after, 5000}, :stop]}]", "0");
     mesh_test_advance(1000);
     run.next_restore = "{:remind, \"r\", 30000, {:add, 1}}";
@@ -132,18 +129,4 @@ static void a_reminder_that_is_given_up_leaves_its_successor(void **state)
     mesh_test_advance(SETTLE_MS);
     assert_int_equal(fake_count_due(&scripted.fake, STORE_DEAD_LETTER, UINT64_MAX), 1);
     assert_call("a", "nil", "1");
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(an_undone_step_keeps_what_it_has_saved),
-        TEST(a_row_is_saved_although_a_running_step_has_deleted_it),
-        TEST(a_reminder_fires_only_after_its_save),
-        TEST(setting_or_cancelling_a_reminder_overrides_its_retry),
-        TEST(a_reminder_that_is_given_up_leaves_its_successor),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

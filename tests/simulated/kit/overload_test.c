@@ -160,6 +160,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(NULL, end)
+
 /* ---- Callers ---- */
 
 static void count_outcome(void *context, int error, const mesh_result *result)
@@ -224,7 +226,7 @@ static void expect_goodput(uint32_t capacity, uint32_t times, uint32_t work_ms, 
 
 /* ---- Overload ---- */
 
-static void every_kind_of_slow_handler_keeps_answering(void **state)
+TEST_WITH(every_kind_of_slow_handler_keeps_answering, NULL, NULL)
 {
     const char *const works[] = {"compute", "block", "wait", "ask"};
     for (size_t i = 0; i < sizeof works / sizeof *works; i++) {
@@ -234,29 +236,26 @@ static void every_kind_of_slow_handler_keeps_answering(void **state)
     }
 }
 
-static void ten_times_the_capacity_is_no_worse(void **state)
+TEST(ten_times_the_capacity_is_no_worse)
 {
-    (void)state;
     begin("Memory", "wait", 0);
     expect_goodput(1000 / WORK_MS, 10, WORK_MS, RUN_MS);
 }
 
-static void handler_times_may_vary(void **state)
+TEST(handler_times_may_vary)
 {
-    (void)state;
     begin("Memory", "wait", 0);
     s.varies = true;
     expect_goodput(1000 / WORK_MS, 2, WORK_MS, RUN_MS);
 }
 
-static void a_handler_may_take_half_of_the_timeout(void **state)
+TEST(a_handler_may_take_half_of_the_timeout)
 {
-    (void)state;
     begin("Memory", "wait", 0);
     expect_goodput(2, 2, TIMEOUT_MS / 2, RUN_MS);
 }
 
-static void the_margin_covers_a_distant_commit(void **state)
+TEST_WITH(the_margin_covers_a_distant_commit, NULL, NULL)
 {
     for (enum caller kind = ASYNC; kind <= KEYED; kind++) {
         begin("Durable", "wait", 150);
@@ -266,9 +265,8 @@ static void the_margin_covers_a_distant_commit(void **state)
     }
 }
 
-static void the_margin_covers_the_way_to_a_peer(void **state)
+TEST(the_margin_covers_the_way_to_a_peer)
 {
-    (void)state;
     begin("Memory", "wait", 0);
     s.caller = start_node("front@test", NULL);
     mesh_test_join(s.caller);
@@ -299,10 +297,9 @@ static void on_emptied(void *context, void *room)
     (void)context, (void)room;
 }
 
-static void a_room_keeps_answering_pushes(void **state)
+TEST(a_room_keeps_answering_pushes)
 {
     const mesh_endpoint_options options = {sizeof options, NULL, on_joined, on_event, on_event, on_ended, on_emptied};
-    (void)state;
     begin("Memory", "wait", 0);
     assert_int_equal(mesh_endpoint_open(s.node, &options, &s.gateway), MESH_OK);
     assert_int_equal(mesh_endpoint_join(s.gateway, &s.to, &(mesh_identity){0}, NULL, &s.join), MESH_OK);
@@ -353,7 +350,7 @@ static void begin_cold(void)
     s.to.id.len = 0;
 }
 
-static void a_flood_of_cold_ids_keeps_answering(void **state)
+TEST_WITH(a_flood_of_cold_ids_keeps_answering, NULL, NULL)
 {
     for (uint32_t times = 2; times <= 10; times += 8) {
         begin_cold();
@@ -374,9 +371,8 @@ static void expect_burst_answered(int count, uint32_t work_ms)
     assert_int_equal(times_reached(s.node, "overload"), refusals);
 }
 
-static void a_burst_that_just_fits_is_answered_before_and_after_an_overload(void **state)
+TEST(a_burst_that_just_fits_is_answered_before_and_after_an_overload)
 {
-    (void)state;
     begin("Memory", "wait", 0);
     expect_burst_answered(37, 27);
     offer(2000 / WORK_MS, WORK_MS, 10000);
@@ -386,17 +382,15 @@ static void a_burst_that_just_fits_is_answered_before_and_after_an_overload(void
     record_recovery("overload");
 }
 
-static void a_burst_of_cold_ids_that_just_fits_is_answered(void **state)
+TEST(a_burst_of_cold_ids_that_just_fits_is_answered)
 {
-    (void)state;
     begin_cold();
     expect_burst_answered(TIMEOUT_MS / LOAD_MS - 1, 0);
 }
 
 /* A call with a short timeout expires just before the slow one begins. */
-static void quick_calls_behind_a_slow_one_are_answered(void **state)
+TEST(quick_calls_behind_a_slow_one_are_answered)
 {
-    (void)state;
     begin("Memory", "wait", 0);
     send_call(20);
     s.to.timeout_ms = 10;
@@ -417,10 +411,9 @@ static void send_impatient_call(uint32_t timeout_ms)
 }
 
 /* The burst's last calls just fit, and have later ones behind them. */
-static void an_impatient_caller_costs_patient_ones_nothing(void **state)
+TEST(an_impatient_caller_costs_patient_ones_nothing)
 {
     enum { BURST = 37, ROUNDS = 30, ROUND_MS = 40 };
-    (void)state;
     begin("Memory", "wait", 0);
     for (int i = 0; i < BURST; i++) {
         send_call(27);
@@ -435,9 +428,8 @@ static void an_impatient_caller_costs_patient_ones_nothing(void **state)
     assert_int_equal(s.answered, BURST + ROUNDS);
 }
 
-static void one_stalled_load_costs_a_burst_of_cold_ids_nothing(void **state)
+TEST(one_stalled_load_costs_a_burst_of_cold_ids_nothing)
 {
-    (void)state;
     begin_cold();
     s.loads_overlap = true;
     s.stall_ms = TIMEOUT_MS;
@@ -447,9 +439,8 @@ static void one_stalled_load_costs_a_burst_of_cold_ids_nothing(void **state)
 }
 
 /* While a store keeps up, the rate of its loads is that of the calls, and says nothing about its capacity. */
-static void an_impatient_caller_costs_a_burst_of_cold_ids_nothing(void **state)
+TEST(an_impatient_caller_costs_a_burst_of_cold_ids_nothing)
 {
-    (void)state;
     begin_cold();
     s.loads_overlap = true;
     for (int i = 0; i < 20; i++) {
@@ -464,9 +455,8 @@ static void an_impatient_caller_costs_a_burst_of_cold_ids_nothing(void **state)
 }
 
 /* Each quick call has 40 ms left when its turn comes, and a slow call behind it. Only the first expires. */
-static void quick_calls_are_not_judged_by_the_handlers_of_patient_ones(void **state)
+TEST(quick_calls_are_not_judged_by_the_handlers_of_patient_ones)
 {
-    (void)state;
     begin("Memory", "wait", 0);
     send_call(400);
     send_impatient_call(300);
@@ -482,9 +472,8 @@ static void quick_calls_are_not_judged_by_the_handlers_of_patient_ones(void **st
     assert_int_equal(s.answered, s.sent - 1);
 }
 
-static void patient_callers_are_shed_beside_an_impatient_one(void **state)
+TEST(patient_callers_are_shed_beside_an_impatient_one)
 {
-    (void)state;
     begin("Memory", "wait", 0);
     for (int i = 0; i < RUN_MS / 200; i++) {
         send_impatient_call(50);
@@ -494,9 +483,8 @@ static void patient_callers_are_shed_beside_an_impatient_one(void **state)
 }
 
 /* The calls of the stall's first two seconds expire. Of the others, hardly any may be lost. */
-static void a_process_catches_up_after_a_stall(void **state)
+TEST(a_process_catches_up_after_a_stall)
 {
-    (void)state;
     begin("Memory", "wait", 0);
     send_call(3000);
     offer(100, 2, 6000);
@@ -505,9 +493,8 @@ static void a_process_catches_up_after_a_stall(void **state)
     assert_in_range(s.refused, 0, 2);
 }
 
-static void casts_and_posts_are_handled_in_an_overload(void **state)
+TEST(casts_and_posts_are_handled_in_an_overload)
 {
-    (void)state;
     begin("Durable", "wait", 5);
     offer(2000 / WORK_MS, WORK_MS, 5000);
     const mesh_request sender = {.capability = "shop", .module = "Durable", .id = mesh_str("sender")};
@@ -556,9 +543,8 @@ static int narrow_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     return mesh_replyf(from, "~i", rc);
 }
 
-static void a_retrying_handler_lets_a_full_mailbox_drain(void **state)
+TEST_WITH(a_retrying_handler_lets_a_full_mailbox_drain, NULL, NULL)
 {
-    (void)state;
     const mesh_module narrow = {.size = sizeof narrow,
                                 .name = "Narrow",
                                 .max_mailbox = 1,
@@ -571,30 +557,4 @@ static void a_retrying_handler_lets_a_full_mailbox_drain(void **state)
     assert_string_equal(mesh_test_call(s.node, "shop", "Narrow", "caller", ":retry"), "0");
     assert_int_equal(mesh_node_stop(s.node), MESH_OK);
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_kind_of_slow_handler_keeps_answering),
-        cmocka_unit_test_teardown(ten_times_the_capacity_is_no_worse, end),
-        cmocka_unit_test_teardown(handler_times_may_vary, end),
-        cmocka_unit_test_teardown(a_handler_may_take_half_of_the_timeout, end),
-        cmocka_unit_test(the_margin_covers_a_distant_commit),
-        cmocka_unit_test_teardown(the_margin_covers_the_way_to_a_peer, end),
-        cmocka_unit_test_teardown(a_room_keeps_answering_pushes, end),
-        cmocka_unit_test(a_flood_of_cold_ids_keeps_answering),
-        cmocka_unit_test_teardown(a_burst_that_just_fits_is_answered_before_and_after_an_overload, end),
-        cmocka_unit_test_teardown(a_burst_of_cold_ids_that_just_fits_is_answered, end),
-        cmocka_unit_test_teardown(quick_calls_behind_a_slow_one_are_answered, end),
-        cmocka_unit_test_teardown(an_impatient_caller_costs_patient_ones_nothing, end),
-        cmocka_unit_test_teardown(one_stalled_load_costs_a_burst_of_cold_ids_nothing, end),
-        cmocka_unit_test_teardown(an_impatient_caller_costs_a_burst_of_cold_ids_nothing, end),
-        cmocka_unit_test_teardown(quick_calls_are_not_judged_by_the_handlers_of_patient_ones, end),
-        cmocka_unit_test_teardown(patient_callers_are_shed_beside_an_impatient_one, end),
-        cmocka_unit_test_teardown(a_process_catches_up_after_a_stall, end),
-        cmocka_unit_test_teardown(casts_and_posts_are_handled_in_an_overload, end),
-        cmocka_unit_test(a_retrying_handler_lets_a_full_mailbox_drain),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

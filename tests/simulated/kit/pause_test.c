@@ -138,9 +138,8 @@ static void resume(void)
     mesh_test_delay(nodes[2], nodes[0], 200); /* one peer is met later than the other */
 }
 
-static void a_direct_call_waits_for_the_peers(void **state)
+TEST(a_direct_call_waits_for_the_peers)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < (uint64_t)rounds_of(3, 200); seed++) {
         int64_t sums[IDS];
         begin(seed, "0");
@@ -190,9 +189,8 @@ static void await_callers(mesh_task *tasks[IDS])
     }
 }
 
-static void a_call_that_a_stale_process_passes_on_keeps_its_init_arg(void **state)
+TEST(a_call_that_a_stale_process_passes_on_keeps_its_init_arg)
 {
-    (void)state;
     int64_t sums[IDS];
     mesh_task *tasks[IDS];
     begin(1, "0");
@@ -223,15 +221,13 @@ static void expect_no_replacement(const char *message)
     }
 }
 
-static void an_overdue_timer_does_not_replace_the_later_state(void **state)
+TEST(an_overdue_timer_does_not_replace_the_later_state)
 {
-    (void)state;
     expect_no_replacement("{:after, 1000, 1}");
 }
 
-static void an_interrupted_handler_does_not_replace_the_later_state(void **state)
+TEST(an_interrupted_handler_does_not_replace_the_later_state)
 {
-    (void)state;
     expect_no_replacement("{:slowly, 1000, 1}");
 }
 
@@ -243,9 +239,8 @@ static void ignore_outcome(void *context, int error, const mesh_result *result)
 }
 
 /* The processes owe a reply, and so stay behind when node 0 gives their shards away. Then it is paused. */
-static void a_stale_process_does_not_replace_the_later_state(void **state)
+TEST(a_stale_process_does_not_replace_the_later_state)
 {
-    (void)state;
     int64_t sums[IDS];
     mesh_buf no_reply;
     mesh_buf_init(&no_reply);
@@ -272,9 +267,8 @@ static void a_stale_process_does_not_replace_the_later_state(void **state)
 }
 
 /* The links survive, so the processes go on with every message, in order. */
-static void a_brief_pause_loses_and_reorders_nothing(void **state)
+TEST(a_brief_pause_loses_and_reorders_nothing)
 {
-    (void)state;
     begin(1, "{:after, 100, 0}");
     world_pause(world_here(__func__), nodes[0], true);
     mesh_test_advance(BRIEF_PAUSE_MS);
@@ -293,9 +287,8 @@ static void a_brief_pause_loses_and_reorders_nothing(void **state)
 }
 
 /* Stalled processes do not keep a node from stopping. */
-static void a_node_stops_while_it_is_unconfirmed(void **state)
+TEST(a_node_stops_while_it_is_unconfirmed)
 {
-    (void)state;
     int64_t sums[IDS];
     begin(1, "{:after, 1000, 1}");
     assert_true(take_over(sums) > 0);
@@ -303,18 +296,4 @@ static void a_node_stops_while_it_is_unconfirmed(void **state)
     mesh_test_advance(100);
     assert_int_equal(mesh_node_stop(nodes[0]), MESH_OK);
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_direct_call_waits_for_the_peers),
-        cmocka_unit_test(a_call_that_a_stale_process_passes_on_keeps_its_init_arg),
-        cmocka_unit_test(an_overdue_timer_does_not_replace_the_later_state),
-        cmocka_unit_test(an_interrupted_handler_does_not_replace_the_later_state),
-        cmocka_unit_test(a_stale_process_does_not_replace_the_later_state),
-        cmocka_unit_test(a_brief_pause_loses_and_reorders_nothing),
-        cmocka_unit_test(a_node_stops_while_it_is_unconfirmed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -172,6 +172,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 /* ---- One node ---- */
 
 static int call_from_task(mesh_node *node, void *arg)
@@ -186,13 +188,12 @@ static void on_refusal(void *context, int error, const mesh_result *result)
     ++*(int *)context;
 }
 
-static void every_kind_of_caller_is_refused_and_the_state_is_kept(void **state)
+TEST(every_kind_of_caller_is_refused_and_the_state_is_kept)
 {
     mesh_node *node = start("a@host", NULL, false);
     const mesh_request request = request_to("bad");
     mesh_task *task;
     int refusals = 0;
-    (void)state;
     assert_string_equal(call(node, "bad"), "1");
     assert_int_equal(mesh_passivate(node, "c", 0, NULL), MESH_OK);
     blame(node, "bad", 0);
@@ -217,12 +218,11 @@ static void every_kind_of_caller_is_refused_and_the_state_is_kept(void **state)
     assert_int_equal(stats_of(node).quarantined, 0);
 }
 
-static void a_call_that_waited_for_the_next_activation_is_refused(void **state)
+TEST(a_call_that_waited_for_the_next_activation_is_refused)
 {
     mesh_node *node = start("a@host", NULL, false);
     const mesh_request request = request_to("bad");
     int refusals = 0;
-    (void)state;
     assert_string_equal(call(node, "bad"), "1");
     blame(node, "bad", 0);
     assert_int_equal(mesh_castf(node, &request, ":stop"), MESH_OK);
@@ -232,11 +232,10 @@ static void a_call_that_waited_for_the_next_activation_is_refused(void **state)
     assert_true(refusals == 1 && entries == 1);
 }
 
-static void a_quarantined_id_can_be_forgotten(void **state)
+TEST(a_quarantined_id_can_be_forgotten)
 {
     mesh_node *node = start("a@host", NULL, false);
     const mesh_request request = request_to("bad");
-    (void)state;
     assert_string_equal(call(node, "bad"), "1");
     assert_int_equal(mesh_passivate(node, "c", 0, NULL), MESH_OK);
     blame(node, "bad", 0);
@@ -247,11 +246,10 @@ static void a_quarantined_id_can_be_forgotten(void **state)
     assert_string_equal(call(node, "bad"), "1");
 }
 
-static void ids_are_listed_and_lifted(void **state)
+TEST(ids_are_listed_and_lifted)
 {
     mesh_node *node = start("a@host", NULL, false);
     mesh_quarantined_ids *ids;
-    (void)state;
     blame(node, "ended", 0);
     mesh_test_advance(FIRST_MS);
     blame(node, "two", 7);
@@ -278,11 +276,10 @@ static void ids_are_listed_and_lifted(void **state)
     assert_int_equal(status_at(node, "two", 0).remaining_ms, FIRST_MS);
 }
 
-static void a_full_table_releases_the_oldest_id_and_counts_it(void **state)
+TEST(a_full_table_releases_the_oldest_id_and_counts_it)
 {
     mesh_node *node = start("a@host", NULL, false);
     char id[8];
-    (void)state;
     for (int i = 0; i <= QUARANTINE_RECORDS_MAX; i++) {
         snprintf(id, sizeof id, "%d", i);
         blame(node, id, 0);
@@ -299,22 +296,20 @@ static void a_full_table_releases_the_oldest_id_and_counts_it(void **state)
     record_recovery("quarantine");
 }
 
-static void a_supervised_process_is_not_quarantined(void **state)
+TEST(a_supervised_process_is_not_quarantined)
 {
     mesh_node *node = start("a@host", NULL, false);
-    (void)state;
     class_at(node)->capability->supervised = true;
     blame(node, "child", 0);
     class_at(node)->capability->supervised = false;
     assert_int_equal(stats_of(node).quarantines, 0);
 }
 
-static void the_option_sets_the_length_and_older_programs_get_the_default(void **state)
+TEST(the_option_sets_the_length_and_older_programs_get_the_default)
 {
     mesh_node_options options = {.size = sizeof options, .quarantine_ms = 7, .log = count_line};
     const size_t sizes[] = {sizeof options, offsetof(mesh_node_options, quarantine_ms)};
     mesh_node *node;
-    (void)state;
     for (size_t i = 0; i < 2; i++) {
         options.size = sizes[i];
         assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
@@ -329,11 +324,10 @@ static void the_option_sets_the_length_and_older_programs_get_the_default(void *
 
 /* ---- Clusters ---- */
 
-static void peers_know_before_they_get_the_shard(void **state)
+TEST(peers_know_before_they_get_the_shard)
 {
     mesh_node *a = join("a@host", NULL), *b = join("b@host", NULL), *c = join("c@host", NULL);
     char id[IDS][4];
-    (void)state;
     mesh_test_delay(a, b, 40);
     for (int i = 0; i < IDS; i++) {
         snprintf(id[i], sizeof id[i], "%d", i);
@@ -347,10 +341,9 @@ static void peers_know_before_they_get_the_shard(void **state)
     assert_int_equal(learned, 2 * IDS);
 }
 
-static void a_report_waits_until_the_peers_have_it(void **state)
+TEST(a_report_waits_until_the_peers_have_it)
 {
     mesh_node *a = join("a@host", NULL), *b = join("b@host", NULL);
-    (void)state;
     mesh_test_delay(a, b, 200);
     blame(a, "bad", 9);
     mesh_test_crash(a);
@@ -361,10 +354,9 @@ static void a_report_waits_until_the_peers_have_it(void **state)
     assert_int_equal(status_at(b, "bad", 9).remaining_ms, 2 * FIRST_MS);
 }
 
-static void a_silent_peer_delays_a_report_only_until_its_deadline(void **state)
+TEST(a_silent_peer_delays_a_report_only_until_its_deadline)
 {
     mesh_node *a = join("a@host", NULL), *b = join("b@host", NULL), *c = join("c@host", NULL);
-    (void)state;
     mesh_test_cut(a, b);
     const uint64_t before_ms = mesh_test_now_ms();
     quarantine_blame(&a->runtime, class_at(a), mesh_str("bad"), 0, "SIGSEGV", 500);
@@ -373,10 +365,9 @@ static void a_silent_peer_delays_a_report_only_until_its_deadline(void **state)
     assert_true(status_at(b, "bad", 0).remaining_ms > 0); /* by way of c */
 }
 
-static void a_joining_node_is_told_whatever_its_clock_says(void **state)
+TEST(a_joining_node_is_told_whatever_its_clock_says)
 {
     mesh_node *a = join("a@host", NULL);
-    (void)state;
     blame(a, "bad", 0);
     world_set_skew(world_here("test"), NULL, INT64_C(100) * HOUR_MS);
     mesh_node *b = join("b@host", NULL);
@@ -386,10 +377,9 @@ static void a_joining_node_is_told_whatever_its_clock_says(void **state)
     assert_in_range(status_at(b, "bad", 0).remaining_ms, 1, FIRST_MS - SETTLE_MS);
 }
 
-static void a_lift_reaches_a_node_that_was_cut_off(void **state)
+TEST(a_lift_reaches_a_node_that_was_cut_off)
 {
     mesh_node *a = join("a@host", NULL), *b = join("b@host", NULL), *c = join("c@host", NULL);
-    (void)state;
     blame(c, "bad", 0);
     mesh_test_cut(a, c);
     mesh_test_cut(b, c);
@@ -404,10 +394,9 @@ static void a_lift_reaches_a_node_that_was_cut_off(void **state)
     assert_string_equal(call(c, "bad"), "1");
 }
 
-static void another_build_is_not_bound_but_passes_it_on(void **state)
+TEST(another_build_is_not_bound_but_passes_it_on)
 {
     mesh_node *a = join("a@host", NULL), *fixed = join("fixed@host", NULL);
-    (void)state;
     ((struct module *)class_at(fixed)->module)->build.hash++;
     blame(a, "bad", 0);
     assert_int_equal(mesh_node_stop(a), MESH_OK);
@@ -415,11 +404,10 @@ static void another_build_is_not_bound_but_passes_it_on(void **state)
     assert_true(status_at(join("a@host", NULL), "bad", 0).remaining_ms > 0);
 }
 
-static void only_a_vanished_holder_is_unclean(void **state)
+TEST(only_a_vanished_holder_is_unclean)
 {
     mesh_node *a = join("a@host", NULL), *b = join("b@host", NULL), *c = join("c@host", NULL);
     char id[4];
-    (void)state;
     assert_int_equal(mesh_node_stop(a), MESH_OK);
     a = join("a@host", NULL);
     assert_int_equal(mesh_node_stop(b), MESH_OK);
@@ -437,10 +425,9 @@ static void only_a_vanished_holder_is_unclean(void **state)
     assert_in_range(quarantine_since_unclean_ms(&c->runtime), HOUR_MS, 2 * HOUR_MS);
 }
 
-static void a_node_that_serves_again_notices_a_vanished_holder(void **state)
+TEST(a_node_that_serves_again_notices_a_vanished_holder)
 {
     mesh_node *a = join("a@host", NULL), *b = join("b@host", NULL);
-    (void)state;
     assert_int_equal(mesh_set_capabilities(b, NULL, 0), MESH_OK);
     mesh_test_advance(SETTLE_MS);
     mesh_test_crash(a);
@@ -451,9 +438,8 @@ static void a_node_that_serves_again_notices_a_vanished_holder(void **state)
     assert_in_range(unclean_at_start, 0, 2 * SETTLE_MS);
 }
 
-static void a_node_that_serves_again_notices_a_vanished_peer_without_shards(void **state)
+TEST(a_node_that_serves_again_notices_a_vanished_peer_without_shards)
 {
-    (void)state;
     join("a@host", NULL);
     mesh_node *b = join("b@host", NULL);
     assert_int_equal(mesh_set_capabilities(b, NULL, 0), MESH_OK);
@@ -519,9 +505,8 @@ static mesh_node *restart(mesh_node *node, uint64_t after_ms)
     return start("a@host", &shelf, false);
 }
 
-static void a_store_keeps_it_across_restarts_and_then_forgets_it(void **state)
+TEST_WITH(a_store_keeps_it_across_restarts_and_then_forgets_it, begin, end_with_store)
 {
-    (void)state;
     open_store(false);
     mesh_node *node = start("a@host", &shelf, false);
     blame(node, "bad", 5);
@@ -539,9 +524,8 @@ static void a_store_keeps_it_across_restarts_and_then_forgets_it(void **state)
     assert_false(is_unclean(node));
 }
 
-static void a_clock_that_stepped_back_repeats_it_only_once(void **state)
+TEST_WITH(a_clock_that_stepped_back_repeats_it_only_once, begin, end_with_store)
 {
-    (void)state;
     open_store(false);
     mesh_node *node = start("a@host", &shelf, false);
     blame(node, "bad", 0);
@@ -552,9 +536,8 @@ static void a_clock_that_stepped_back_repeats_it_only_once(void **state)
     assert_string_equal(call(restart(node, FIRST_MS), "bad"), "1");
 }
 
-static void a_bare_store_is_listed_and_lifted(void **state)
+TEST_WITH(a_bare_store_is_listed_and_lifted, begin, end_with_store)
 {
-    (void)state;
     open_store(false);
     mesh_node *node = start("a@host", &shelf, false);
     blame(node, "bad", 0);
@@ -573,11 +556,10 @@ static void a_bare_store_is_listed_and_lifted(void **state)
     assert_int_equal(stored_count(), 0);
 }
 
-static void a_retired_capability_leaves_no_holder_row(void **state)
+TEST_WITH(a_retired_capability_leaves_no_holder_row, begin, end_with_store)
 {
     char name[8];
     const char *const names[] = {name};
-    (void)state;
     open_store(true);
     mesh_node *node = start("a@host", &shelf, false);
     for (int i = 0; i < 3 * CAPABILITIES_REMOVED_KEPT; i++) {
@@ -602,11 +584,10 @@ static int timer_call(mesh_process *self, void *state, mesh_from from, mesh_term
     return rc == MESH_OK ? mesh_reply(from, message) : rc;
 }
 
-static void a_reminder_waits_and_a_lift_delivers_it_at_once(void **state)
+TEST_WITH(a_reminder_waits_and_a_lift_delivers_it_at_once, begin, end_with_store)
 {
     mesh_module timer = counter;
     struct class *class;
-    (void)state;
     timer.name = "Timer";
     timer.handle_call = timer_call;
     timer.handle_info = counter_cast;
@@ -627,9 +608,8 @@ static void a_reminder_waits_and_a_lift_delivers_it_at_once(void **state)
     assert_int_equal(entries, 2); /* restore and handle_info */
 }
 
-static void nodes_that_report_at_once_lose_no_record(void **state)
+TEST_WITH(nodes_that_report_at_once_lose_no_record, begin, end_with_store)
 {
-    (void)state;
     open_store(true);
     mesh_node *a = start("a@host", &shelf, false), *b = start("b@host", &shelf, false);
     quarantine_blame(&a->runtime, class_at(a), mesh_str("one"), 0, "SIGSEGV", 0);
@@ -638,9 +618,8 @@ static void nodes_that_report_at_once_lose_no_record(void **state)
     assert_int_equal(stored_count(), 2);
 }
 
-static void a_database_tells_the_first_node_of_an_unclean_end(void **state)
+TEST_WITH(a_database_tells_the_first_node_of_an_unclean_end, begin, end_with_store)
 {
-    (void)state;
     open_store(true);
     mesh_node *a = start("a@host", &shelf, true), *b = join("b@host", &shelf);
     assert_int_equal(mesh_node_stop(a), MESH_OK);
@@ -666,9 +645,8 @@ static void a_database_tells_the_first_node_of_an_unclean_end(void **state)
     assert_int_equal(since_unclean_ms(restart(a, 1000)), 1000);
 }
 
-static void a_joining_node_learns_of_an_unclean_end(void **state)
+TEST_WITH(a_joining_node_learns_of_an_unclean_end, begin, end_with_store)
 {
-    (void)state;
     open_store(true);
     mesh_node *a = join("a@host", &shelf);
     mesh_test_crash(join("b@host", &shelf));
@@ -678,9 +656,8 @@ static void a_joining_node_learns_of_an_unclean_end(void **state)
     assert_int_equal(since_unclean_ms(c), since_unclean_ms(a));
 }
 
-static void a_peer_that_vanishes_before_its_hello_is_unclean(void **state)
+TEST_WITH(a_peer_that_vanishes_before_its_hello_is_unclean, begin, end_with_store)
 {
-    (void)state;
     open_store(true);
     const mesh_node_options options = {.size = sizeof options, .name = "b@host", .log = count_line, .store = &shelf};
     mesh_node *a = join("a@host", &shelf), *b;
@@ -696,9 +673,8 @@ static void a_peer_that_vanishes_before_its_hello_is_unclean(void **state)
 }
 
 /* Such a peer may still run a busy process of a shard that it has granted. */
-static void a_vanished_peer_without_shards_is_unclean(void **state)
+TEST_WITH(a_vanished_peer_without_shards_is_unclean, begin, end_with_store)
 {
-    (void)state;
     open_store(true);
     mesh_node *a = join("a@host", &shelf);
     mesh_node *b = start("b@host", &shelf, true);
@@ -710,9 +686,8 @@ static void a_vanished_peer_without_shards_is_unclean(void **state)
     assert_int_equal(since_unclean_ms(later), since_unclean_ms(a));
 }
 
-static void an_unclean_end_in_the_future_counts_only_once(void **state)
+TEST_WITH(an_unclean_end_in_the_future_counts_only_once, begin, end_with_store)
 {
-    (void)state;
     open_store(true);
     world_set_skew(world_here("test"), NULL, HOUR_MS);
     mesh_test_crash(join("a@host", &shelf));
@@ -732,10 +707,9 @@ static bool visit(const mesh_store *store)
     return unclean;
 }
 
-static void a_file_store_tells_whether_it_was_closed(void **state)
+TEST_WITH(a_file_store_tells_whether_it_was_closed, folder_make, folder_remove)
 {
     mesh_store *store;
-    (void)state;
     assert_int_equal(mesh_store_open(folder_path("a"), &store, NULL), MESH_OK);
     assert_false(visit(store));
     folder_copy(folder_path("a"), folder_path("killed"));
@@ -754,9 +728,8 @@ static void a_file_store_tells_whether_it_was_closed(void **state)
 }
 
 /* With real threads, because the test kit neither polls nor retries. */
-static void running_nodes_retry_the_store_and_notice_a_lift_in_it(void **state)
+TEST_WITH(running_nodes_retry_the_store_and_notice_a_lift_in_it, NULL, NULL)
 {
-    (void)state;
     open_store(true);
     mesh_node *node = start("a@host", &shelf, false);
     fake_set(&fake, &fake.fail, 2);
@@ -771,43 +744,4 @@ static void running_nodes_retry_the_store_and_notice_a_lift_in_it(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     store_close(store_of(&shelf), 0);
     fake_fini(&fake);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-#define STORE_TEST(name) cmocka_unit_test_setup_teardown(name, begin, end_with_store)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(every_kind_of_caller_is_refused_and_the_state_is_kept),
-        TEST(a_call_that_waited_for_the_next_activation_is_refused),
-        TEST(a_quarantined_id_can_be_forgotten),
-        TEST(ids_are_listed_and_lifted),
-        TEST(a_full_table_releases_the_oldest_id_and_counts_it),
-        TEST(a_supervised_process_is_not_quarantined),
-        TEST(the_option_sets_the_length_and_older_programs_get_the_default),
-        TEST(peers_know_before_they_get_the_shard),
-        TEST(a_report_waits_until_the_peers_have_it),
-        TEST(a_silent_peer_delays_a_report_only_until_its_deadline),
-        TEST(a_joining_node_is_told_whatever_its_clock_says),
-        TEST(a_lift_reaches_a_node_that_was_cut_off),
-        TEST(another_build_is_not_bound_but_passes_it_on),
-        TEST(only_a_vanished_holder_is_unclean),
-        TEST(a_node_that_serves_again_notices_a_vanished_holder),
-        TEST(a_node_that_serves_again_notices_a_vanished_peer_without_shards),
-        STORE_TEST(a_store_keeps_it_across_restarts_and_then_forgets_it),
-        STORE_TEST(a_clock_that_stepped_back_repeats_it_only_once),
-        STORE_TEST(a_bare_store_is_listed_and_lifted),
-        STORE_TEST(a_retired_capability_leaves_no_holder_row),
-        STORE_TEST(a_reminder_waits_and_a_lift_delivers_it_at_once),
-        STORE_TEST(nodes_that_report_at_once_lose_no_record),
-        STORE_TEST(a_database_tells_the_first_node_of_an_unclean_end),
-        STORE_TEST(a_joining_node_learns_of_an_unclean_end),
-        STORE_TEST(a_peer_that_vanishes_before_its_hello_is_unclean),
-        STORE_TEST(a_vanished_peer_without_shards_is_unclean),
-        STORE_TEST(an_unclean_end_in_the_future_counts_only_once),
-        cmocka_unit_test_setup_teardown(a_file_store_tells_whether_it_was_closed, folder_make, folder_remove),
-        cmocka_unit_test(running_nodes_retry_the_store_and_notice_a_lift_in_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -128,9 +128,10 @@ static int end(void **state)
     return folder_remove(state);
 }
 
-static void the_claim_covers_one_handler(void **state)
+FIXTURE(begin, end)
+
+TEST(the_claim_covers_one_handler)
 {
-    (void)state;
     start(true, false);
     assert_int_equal(mesh_read_only(NULL), MESH_EINVAL);
     assert_int_equal(step("\"+\"", "11"), 1);
@@ -140,9 +141,8 @@ static void the_claim_covers_one_handler(void **state)
     assert_int_equal(step("\"rr\"", "12"), 0);
 }
 
-static void what_init_and_restore_have_made_is_saved(void **state)
+TEST(what_init_and_restore_have_made_is_saved)
 {
-    (void)state;
     start(true, false);
     assert_int_equal(step("\"r\"", "10"), 1);
     added_by_restore = 5;
@@ -154,9 +154,8 @@ static void what_init_and_restore_have_made_is_saved(void **state)
     assert_int_equal(step("\"r\"", "15"), 1);
 }
 
-static void a_handler_may_suspend(void **state)
+TEST(a_handler_may_suspend)
 {
-    (void)state;
     start(true, false);
     assert_int_equal(step("\"+\"", "11"), 1);
     assert_int_equal(step("\"rs\"", "11"), 0);
@@ -166,9 +165,8 @@ static void a_handler_may_suspend(void **state)
     assert_int_equal(step("\"r\"", "12"), 1);
 }
 
-static void keys_and_reminders_are_still_saved(void **state)
+TEST(keys_and_reminders_are_still_saved)
 {
-    (void)state;
     static const uint8_t read[] = {109, 0, 0, 0, 1, 'r'};
     const mesh_request r = {
         .module = "Cell", .capability = "c", .id = mesh_str("x"), .payload = {read, sizeof read, NULL}};
@@ -191,9 +189,8 @@ static void keys_and_reminders_are_still_saved(void **state)
     assert_int_equal(reminded, 1);
 }
 
-static void the_kit_reports_a_false_claim(void **state)
+TEST(the_kit_reports_a_false_claim)
 {
-    (void)state;
     start(true, true);
     assert_int_equal(step("\"+\"", "11"), 1);
     assert_int_equal(step("\"r\"", "11"), 1);
@@ -202,25 +199,12 @@ static void the_kit_reports_a_false_claim(void **state)
     assert_int_equal(step("\"r\"", "11"), 1);
 }
 
-static void it_has_no_effect_on_a_module_that_is_not_durable(void **state)
+TEST(it_has_no_effect_on_a_module_that_is_not_durable)
 {
-    (void)state;
     uint64_t passivated = 0;
     start(false, true);
     assert_int_equal(step("\"r+\"", "11"), 0);
     assert_int_equal(mesh_passivate(node, "c", 0, &passivated), MESH_OK);
     assert_int_equal(passivated, 1);
     assert_int_equal(step("\"r\"", "11"), 0);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(the_claim_covers_one_handler),  TEST(what_init_and_restore_have_made_is_saved),
-        TEST(a_handler_may_suspend),         TEST(keys_and_reminders_are_still_saved),
-        TEST(the_kit_reports_a_false_claim), TEST(it_has_no_effect_on_a_module_that_is_not_durable),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -295,6 +295,12 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin_plain, end)
+
+#define PLAIN RUN("", begin_plain, end, NULL)
+#define DURABLE RUN(" (durable)", begin_durable, end, NULL)
+#define BOTH PLAIN, DURABLE
+
 static int replace(mesh_module module, mesh_reason *why)
 {
     return mesh_replace_modules(node, (const mesh_module *[]){&module}, 1, why);
@@ -359,10 +365,9 @@ static void passivate(void)
 
 /* ---- Switching ---- */
 
-static void a_process_switches_before_its_next_message(void **state)
+TEST_RUNS(a_process_switches_before_its_next_message, BOTH)
 {
     char replies[256] = "";
-    (void)state;
     start(cell(1));
     assert_string_equal(call("a", "++"), "{1, 2}");
     const mesh_pid pid = pid_of("a");
@@ -381,11 +386,10 @@ static void a_process_switches_before_its_next_message(void **state)
     assert_int_equal(report.reloads, 2);
 }
 
-static void idle_processes_switch_and_stay_idle(void **state)
+TEST_RUNS(idle_processes_switch_and_stay_idle, BOTH)
 {
     char id[16];
     mesh_module module = cell(1);
-    (void)state;
     module.idle_timeout_ms = 60000;
     start(module);
     assert_string_equal(call("asleep", "+"), "{1, 1}");
@@ -406,10 +410,9 @@ static void idle_processes_switch_and_stay_idle(void **state)
     assert_seen(seen.events, "restore2 restore2 ");
 }
 
-static void an_owed_reply_delays_the_switch(void **state)
+TEST_RUNS(an_owed_reply_delays_the_switch, BOTH)
 {
     char replies[256] = "";
-    (void)state;
     start(cell(1));
     call_later("a", "d+", replies);
     mesh_test_settle();
@@ -423,10 +426,9 @@ static void an_owed_reply_delays_the_switch(void **state)
     assert_seen(replies, ":late/0 ");
 }
 
-static void a_suspended_handler_finishes_on_the_old_code(void **state)
+TEST_RUNS(a_suspended_handler_finishes_on_the_old_code, BOTH)
 {
     char replies[256] = "";
-    (void)state;
     start(cell(1));
     call_later("a", "+z+", replies);
     mesh_test_settle();
@@ -441,10 +443,9 @@ static void a_suspended_handler_finishes_on_the_old_code(void **state)
     assert_string_equal(call("a", ""), "{3, 3}");
 }
 
-static void a_process_keeps_its_relations_whatever_terminate_does(void **state)
+TEST_RUNS(a_process_keeps_its_relations_whatever_terminate_does, BOTH)
 {
     mesh_pid named;
-    (void)state;
     start(cell(1));
     mesh_test_client *client = mesh_test_connect(node, "ada", NULL);
     assert_string_equal(call("a", is_durable ? "sno+m" : "sno+"), "{1, 1}");
@@ -465,9 +466,8 @@ static void a_process_keeps_its_relations_whatever_terminate_does(void **state)
     assert_int_equal(strlen(seen.infos), strlen(is_durable ? ":news@2 :other@2 1@2 " : ":news@2 :other@2 "));
 }
 
-static void a_timer_of_restore_replaces_those_with_its_message(void **state)
+TEST_RUNS(a_timer_of_restore_replaces_those_with_its_message, BOTH)
 {
-    (void)state;
     start(cell(1));
     assert_string_equal(call("a", "to"), "{1, 0}");
     seen.restore[1] = seen.restore[2] = "t";
@@ -484,10 +484,9 @@ static void a_timer_of_restore_replaces_those_with_its_message(void **state)
     assert_seen(seen.infos, ":tick@2 ");
 }
 
-static void a_module_without_snapshots_switches_at_its_next_start(void **state)
+TEST(a_module_without_snapshots_switches_at_its_next_start)
 {
     mesh_module first = cell(1), second = cell(2);
-    (void)state;
     first.snapshot = second.snapshot = NULL;
     first.restore = second.restore = NULL;
     start(first);
@@ -500,12 +499,11 @@ static void a_module_without_snapshots_switches_at_its_next_start(void **state)
     assert_string_equal(await(), "0 0 0 0");
 }
 
-static void a_supervised_process_switches(void **state)
+TEST(a_supervised_process_switches)
 {
     const mesh_child child = {.id = "cell", .module = "Cell", .name = "cell"};
     const mesh_supervisor spec = {.size = sizeof spec, .children = &child, .count = 1};
     mesh_pid supervisor, before, after;
-    (void)state;
     start(cell(1));
     assert_int_equal(mesh_supervisor_start(node, &spec, &supervisor), MESH_OK);
     assert_int_equal(mesh_whereis(node, "cell", &before), MESH_OK);
@@ -518,9 +516,8 @@ static void a_supervised_process_switches(void **state)
 
 /* ---- Refusals ---- */
 
-static void a_refusal_leaves_the_process_on_the_old_code(void **state)
+TEST_RUNS(a_refusal_leaves_the_process_on_the_old_code, BOTH)
 {
-    (void)state;
     start(cell(1));
     assert_string_equal(call("small", "+"), "{1, 1}");
     assert_string_equal(call("large", "++"), "{1, 2}");
@@ -548,9 +545,8 @@ static void a_refusal_leaves_the_process_on_the_old_code(void **state)
     assert_int_equal(pid_of("large").number, pid.number);
 }
 
-static void a_version_that_refuses_everything_leaves_all_ids_usable(void **state)
+TEST_RUNS(a_version_that_refuses_everything_leaves_all_ids_usable, BOTH)
 {
-    (void)state;
     start(cell(1));
     assert_string_equal(call("asleep", "++"), "{1, 2}");
     passivate();
@@ -573,9 +569,8 @@ static void a_version_that_refuses_everything_leaves_all_ids_usable(void **state
     assert_string_equal(call("asleep", ""), "{2, 3}");
 }
 
-static void a_snapshot_that_no_version_reads_rejects_none(void **state)
+TEST_RUNS(a_snapshot_that_no_version_reads_rejects_none, BOTH)
 {
-    (void)state;
     start(cell(1));
     assert_string_equal(call("a", "++"), "{1, 2}");
     passivate();
@@ -588,10 +583,9 @@ static void a_snapshot_that_no_version_reads_rejects_none(void **state)
     assert_string_equal(call("b", ""), "{2, 0}");
 }
 
-static void a_transient_error_of_restore_selects_no_old_code(void **state)
+TEST_RUNS(a_transient_error_of_restore_selects_no_old_code, BOTH)
 {
     static const int errors[] = {MESH_ETIMEOUT, MESH_ECRASHED, MESH_EBUSY, MESH_ENOMEM, MESH_ESYSTEM, MESH_EINIT};
-    (void)state;
     start(cell(1));
     assert_string_equal(call("a", "+"), "{1, 1}");
     assert_string_equal(reload(2), "1 0 0 0");
@@ -615,10 +609,9 @@ static int refuse_snapshot(mesh_process *self, const void *state, mesh_buf *out)
     return MESH_ETOOBIG;
 }
 
-static void a_failing_snapshot_is_no_fault_of_the_new_version(void **state)
+TEST(a_failing_snapshot_is_no_fault_of_the_new_version)
 {
     mesh_module broken = cell(1);
-    (void)state;
     broken.snapshot = refuse_snapshot;
     start(broken);
     assert_string_equal(call("a", "+"), "{1, 1}");
@@ -628,10 +621,9 @@ static void a_failing_snapshot_is_no_fault_of_the_new_version(void **state)
     assert_string_equal(call("b", ""), "{2, 0}");
 }
 
-static void a_version_that_cannot_save_is_refused(void **state)
+TEST_RUNS(a_version_that_cannot_save_is_refused, BOTH)
 {
     mesh_module broken = cell(2);
-    (void)state;
     broken.snapshot = refuse_snapshot;
     start(cell(1));
     assert_string_equal(call("a", "+"), "{1, 1}");
@@ -643,10 +635,9 @@ static void a_version_that_cannot_save_is_refused(void **state)
     assert_string_equal(reload(3), "1 0 0 0");
 }
 
-static void another_build_ends_a_quarantine(void **state)
+TEST(another_build_ends_a_quarantine)
 {
     struct class *class;
-    (void)state;
     start(cell(1));
     assert_int_equal(runtime_class_here(&node->runtime, "Cell", "c", &class), MESH_OK);
     quarantine_blame(&node->runtime, class, mesh_str("a"), 0, "SIGSEGV", 60000);
@@ -668,9 +659,8 @@ static size_t tagged(void)
     return count;
 }
 
-static void a_durable_switch_is_saved_as_a_step(void **state)
+TEST_RUNS(a_durable_switch_is_saved_as_a_step, DURABLE)
 {
-    (void)state;
     start(cell(1));
     assert_string_equal(call("a", "w+w"), "{1, 1}");
     seen.restore[2] = "+wgpz";
@@ -687,10 +677,9 @@ static void a_durable_switch_is_saved_as_a_step(void **state)
     assert_string_equal(call("a", "#"), "{2, 3}");
 }
 
-static void a_refused_step_is_discarded(void **state)
+TEST_RUNS(a_refused_step_is_discarded, DURABLE)
 {
     char replies[256] = "";
-    (void)state;
     start(cell(1));
     const mesh_pid pid = pid_of("a");
     call_later("a", "+w+wmp", replies);
@@ -712,9 +701,8 @@ static void a_refused_step_is_discarded(void **state)
     assert_seen(seen.infos, "4@0 ");
 }
 
-static void clients_do_not_hear_a_refused_restore(void **state)
+TEST_RUNS(clients_do_not_hear_a_refused_restore, DURABLE)
 {
-    (void)state;
     start(cell(1));
     mesh_test_client *client = mesh_test_connect(node, "ada", NULL);
     assert_string_equal(mesh_test_client_join(client, "c", "Cell", "a", NULL), "{:ok, nil}");
@@ -728,9 +716,8 @@ static void clients_do_not_hear_a_refused_restore(void **state)
     assert_string_equal(mesh_test_client_join(client, "c", "Cell", "a", NULL), "{:ok, nil}");
 }
 
-static void a_reminder_wakes_an_id_whose_snapshot_is_refused(void **state)
+TEST_RUNS(a_reminder_wakes_an_id_whose_snapshot_is_refused, DURABLE)
 {
-    (void)state;
     start(cell(1));
     assert_string_equal(call("a", "+m"), "{1, 1}");
     passivate();
@@ -770,11 +757,10 @@ static int after_call(mesh_process *self, void *state, mesh_from from, mesh_term
     return mesh_replyf(from, "{~i, ~s}", ++s->added, (const char *)s->name);
 }
 
-static void unknown_fields_survive_switches(void **state)
+TEST(unknown_fields_survive_switches)
 {
     mesh_module before = {.size = sizeof before, .name = "Cell", .fields = before_fields, .handle_call = before_call};
     mesh_module after = {.size = sizeof after, .name = "Cell", .fields = after_fields, .handle_call = after_call};
-    (void)state;
     start(before);
     assert_string_equal(call("a", ""), "{\"ada\", 1}");
     assert_int_equal(replace(after, NULL), MESH_OK);
@@ -788,11 +774,10 @@ static void unknown_fields_survive_switches(void **state)
 
 /* ---- Clusters ---- */
 
-static void a_snapshot_moves_to_a_node_that_refuses_it(void **state)
+TEST_RUNS(a_snapshot_moves_to_a_node_that_refuses_it, BOTH)
 {
     const mesh_module first = cell(1);
     char id[16];
-    (void)state;
     mesh_node *other = node = start_node("a@host", &first);
     for (int i = 0; i < 8; i++) {
         snprintf(id, sizeof id, "%d", i);
@@ -821,10 +806,9 @@ static void assert_refused(mesh_module module, int error, const char *text)
     assert_string_equal(mesh_test_call(node, "c", "Added", "a", "nil"), "MESH_ENOMODULE");
 }
 
-static void a_replacement_is_all_or_none(void **state)
+TEST(a_replacement_is_all_or_none)
 {
     mesh_module module = cell(2);
-    (void)state;
     start(cell(1));
     module.durable = true;
     assert_refused(module, MESH_EINVAL, "module Cell: only a restart can change whether it is durable");
@@ -848,10 +832,9 @@ static void a_replacement_is_all_or_none(void **state)
     assert_int_equal(mesh_register_module(node, &version1), MESH_EEXISTS);
 }
 
-static void reloads_need_the_option_and_are_limited(void **state)
+TEST(reloads_need_the_option_and_are_limited)
 {
     mesh_reason why;
-    (void)state;
     assert_int_equal(mesh_node_start(NULL, &node), MESH_OK);
     assert_int_equal(replace(cell(1), &why), MESH_EINVAL);
     assert_string_equal(why.text, "the node is not reloadable");
@@ -992,10 +975,9 @@ static void assert_state_outlives(enum parting parting, bool reloadable)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void a_state_outlives_the_tasks_and_completions_of_its_process(void **state)
+TEST_RUNS(a_state_outlives_the_tasks_and_completions_of_its_process, BOTH)
 {
     int (*const starts[])(void *) = {bonus_by_task, bonus_by_completion, bonus_by_chain};
-    (void)state;
     for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
         start_bonus = starts[i];
         for (enum parting parting = 0; parting < PARTINGS; parting++) {
@@ -1004,42 +986,4 @@ static void a_state_outlives_the_tasks_and_completions_of_its_process(void **sta
                 assert_state_outlives(parting, false);
         }
     }
-}
-
-#define PLAIN(name) cmocka_unit_test_setup_teardown(name, begin_plain, end)
-#define DURABLE(name)                                                                                                  \
-    {                                                                                                                  \
-#name " (durable)", name, begin_durable, end, NULL                                                             \
-    }
-#define BOTH(name) PLAIN(name), DURABLE(name)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        BOTH(a_process_switches_before_its_next_message),
-        BOTH(idle_processes_switch_and_stay_idle),
-        BOTH(an_owed_reply_delays_the_switch),
-        BOTH(a_suspended_handler_finishes_on_the_old_code),
-        BOTH(a_process_keeps_its_relations_whatever_terminate_does),
-        BOTH(a_timer_of_restore_replaces_those_with_its_message),
-        PLAIN(a_module_without_snapshots_switches_at_its_next_start),
-        PLAIN(a_supervised_process_switches),
-        BOTH(a_refusal_leaves_the_process_on_the_old_code),
-        BOTH(a_version_that_refuses_everything_leaves_all_ids_usable),
-        BOTH(a_snapshot_that_no_version_reads_rejects_none),
-        BOTH(a_transient_error_of_restore_selects_no_old_code),
-        PLAIN(a_failing_snapshot_is_no_fault_of_the_new_version),
-        BOTH(a_version_that_cannot_save_is_refused),
-        PLAIN(another_build_ends_a_quarantine),
-        DURABLE(a_durable_switch_is_saved_as_a_step),
-        DURABLE(a_refused_step_is_discarded),
-        DURABLE(clients_do_not_hear_a_refused_restore),
-        DURABLE(a_reminder_wakes_an_id_whose_snapshot_is_refused),
-        PLAIN(unknown_fields_survive_switches),
-        BOTH(a_snapshot_moves_to_a_node_that_refuses_it),
-        PLAIN(a_replacement_is_all_or_none),
-        PLAIN(reloads_need_the_option_and_are_limited),
-        BOTH(a_state_outlives_the_tasks_and_completions_of_its_process),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

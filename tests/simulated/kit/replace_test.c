@@ -153,6 +153,8 @@ static int end(void **state)
     return 0;
 }
 
+#define BOTH RUN("", begin, end, NULL), RUN(" (reloadable)", begin, end, &script)
+
 static void call_all(mesh_node *node, const char *reply)
 {
     for (char id[] = "a"; id[0] < 'a' + ROOMS; id[0]++)
@@ -179,9 +181,8 @@ static void heal(void)
     mesh_test_advance(10000);
 }
 
-static void a_merge_does_not_double_a_timer(void **state)
+TEST_RUNS(a_merge_does_not_double_a_timer, BOTH)
 {
-    (void)state;
     mesh_node *node = diverge();
     heal();
     call_all(node, "{:ok, 3}");
@@ -191,30 +192,28 @@ static void a_merge_does_not_double_a_timer(void **state)
     assert_int_equal(script.ticks, ROOMS);
 }
 
-static void a_merge_keeps_a_name(void **state)
+TEST_RUNS(a_merge_keeps_a_name, BOTH)
 {
     script.has_name = true;
     a_merge_does_not_double_a_timer(state);
 }
 
-static void a_merge_may_release_and_acquire_again(void **state)
+TEST_RUNS(a_merge_may_release_and_acquire_again, BOTH)
 {
     script.releases = true;
     a_merge_keeps_a_name(state);
 }
 
-static void a_failed_merge_terminates_each_state_once(void **state)
+TEST_RUNS(a_failed_merge_terminates_each_state_once, BOTH)
 {
-    (void)state;
     (void)diverge();
     script.start_error = MESH_EREPLIED; /* which is no crash in a handler */
     heal();
     assert_logged("WARN process crashed *restore*MESH_EREPLIED*");
 }
 
-static void a_failed_merge_keeps_the_winner(void **state)
+TEST_RUNS(a_failed_merge_keeps_the_winner, BOTH)
 {
-    (void)state;
     mesh_node *node = diverge();
     script.fails_in_merge = true;
     heal();
@@ -223,21 +222,20 @@ static void a_failed_merge_keeps_the_winner(void **state)
     call_all(node, script.adds_losers ? "{:ok, 4}" : "{:ok, 3}");
 }
 
-static void a_failed_merge_passes_the_loser_to_the_next_activation(void **state)
+TEST_RUNS(a_failed_merge_passes_the_loser_to_the_next_activation, BOTH)
 {
     script.adds_losers = true;
     a_failed_merge_keeps_the_winner(state);
 }
 
-static void a_failed_merge_keeps_both_states_with_a_store(void **state)
+TEST_RUNS(a_failed_merge_keeps_both_states_with_a_store, BOTH)
 {
     script.store = mesh_test_store();
     a_failed_merge_passes_the_loser_to_the_next_activation(state);
 }
 
-static void both_states_outlast_many_failed_starts(void **state)
+TEST_RUNS(both_states_outlast_many_failed_starts, BOTH)
 {
-    (void)state;
     script.adds_losers = true;
     mesh_node *node = diverge();
     script.start_error = MESH_ETIMEOUT;
@@ -261,9 +259,8 @@ static void undo_a_step(mesh_test_client *client)
 }
 
 /* In the second half, each tick is queued behind a step that is then undone. */
-static void undone_steps_keep_the_phase_of_a_repeating_timer(void **state)
+TEST_RUNS(undone_steps_keep_the_phase_of_a_repeating_timer, BOTH)
 {
-    (void)state;
     mesh_test_client *client = join_durable_room();
     mesh_test_advance(100);
     for (int second = 1; second <= 40; second++) {
@@ -274,27 +271,26 @@ static void undone_steps_keep_the_phase_of_a_repeating_timer(void **state)
     }
 }
 
-static void undone_steps_do_not_delay_a_single_timer(void **state)
+TEST_RUNS(undone_steps_do_not_delay_a_single_timer, BOTH)
 {
     script.rearms = true;
     undone_steps_keep_the_phase_of_a_repeating_timer(state);
 }
 
-static void undone_steps_keep_names(void **state)
+TEST_RUNS(undone_steps_keep_names, BOTH)
 {
     script.has_name = true;
     undone_steps_keep_the_phase_of_a_repeating_timer(state);
 }
 
-static void undone_steps_keep_what_terminate_releases(void **state)
+TEST_RUNS(undone_steps_keep_what_terminate_releases, BOTH)
 {
     script.releases = true;
     undone_steps_keep_names(state);
 }
 
-static void a_timer_with_another_interval_counts_from_the_restore(void **state)
+TEST_RUNS(a_timer_with_another_interval_counts_from_the_restore, BOTH)
 {
-    (void)state;
     mesh_test_client *client = join_durable_room();
     undo_a_step(client);
     mesh_test_advance(1000);
@@ -306,37 +302,9 @@ static void a_timer_with_another_interval_counts_from_the_restore(void **state)
     assert_int_equal(script.ticks, 1);
 }
 
-static void timers_that_are_due_together_tick_once(void **state)
+TEST_RUNS(timers_that_are_due_together_tick_once, BOTH)
 {
-    (void)state;
     undo_a_step(join_durable_room());
     mesh_test_advance(TICK_MS + 100);
     assert_int_equal(script.ticks, 1);
-}
-
-#define BOTH(test)                                                                                                     \
-    {#test, test, begin, end, NULL},                                                                                   \
-    {                                                                                                                  \
-#test " (reloadable)", test, begin, end, &script                                                               \
-    }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        BOTH(a_merge_does_not_double_a_timer),
-        BOTH(a_merge_keeps_a_name),
-        BOTH(a_merge_may_release_and_acquire_again),
-        BOTH(a_failed_merge_terminates_each_state_once),
-        BOTH(a_failed_merge_keeps_the_winner),
-        BOTH(a_failed_merge_passes_the_loser_to_the_next_activation),
-        BOTH(a_failed_merge_keeps_both_states_with_a_store),
-        BOTH(both_states_outlast_many_failed_starts),
-        BOTH(undone_steps_keep_the_phase_of_a_repeating_timer),
-        BOTH(undone_steps_do_not_delay_a_single_timer),
-        BOTH(undone_steps_keep_names),
-        BOTH(undone_steps_keep_what_terminate_releases),
-        BOTH(a_timer_with_another_interval_counts_from_the_restore),
-        BOTH(timers_that_are_due_together_tick_once),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

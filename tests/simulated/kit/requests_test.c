@@ -68,56 +68,41 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 #define assert_call(id, script, reply)                                                                                 \
     assert_string_equal(mesh_test_call(node, "c", "Purse", id, "\"" script "\""), reply)
 
-static void a_reader_survives_a_bad_id_after_another_process_has_written(void **state)
+TEST(a_reader_survives_a_bad_id_after_another_process_has_written)
 {
-    (void)state;
     assert_call("a", "+", "1");
     assert_call("other", "+", "1");
     assert_call("a", "r!", "MESH_ECRASHED");
     assert_call("a", "", "1");
 }
 
-static void a_writer_crashes_over_a_bad_id_after_another_process_has_read(void **state)
+TEST(a_writer_crashes_over_a_bad_id_after_another_process_has_read)
 {
-    (void)state;
     assert_call("a", "r", "0");
     assert_call("other", "r", "0");
     assert_call("a", "+!", "MESH_ECRASHED");
     assert_call("a", "", "0");
 }
 
-static void an_unused_reason_is_not_that_of_the_next_crash(void **state)
+TEST(an_unused_reason_is_not_that_of_the_next_crash)
 {
-    (void)state;
     assert_call("other", "c", "0");
     assert_call("a", "!", "MESH_ECRASHED");
     assert_logged("WARN process crashed *MESH_EBADID*");
 }
 
-static void a_supervised_process_can_stop_in_init(void **state)
+TEST(a_supervised_process_can_stop_in_init)
 {
     const mesh_child child = {
         .id = "a", .module = "Purse", .name = "a", .init_arg = mesh_constant("\"x\""), .restart = MESH_TEMPORARY};
     const mesh_supervisor spec = {.size = sizeof spec, .children = &child, .count = 1};
     mesh_pid pid;
-    (void)state;
     assert_int_equal(mesh_supervisor_start(node, &spec, &pid), MESH_OK);
     mesh_test_settle();
     assert_int_equal(mesh_whereis(node, "a", &pid), MESH_ENOPROCESS);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_reader_survives_a_bad_id_after_another_process_has_written),
-        TEST(a_writer_crashes_over_a_bad_id_after_another_process_has_read),
-        TEST(an_unused_reason_is_not_that_of_the_next_crash),
-        TEST(a_supervised_process_can_stop_in_init),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -174,6 +174,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(NULL, end)
+
 static mesh_node *begin_alone(void)
 {
     begin();
@@ -234,9 +236,8 @@ static bool survive(struct shortage shortage)
     return occurred;
 }
 
-static void all_services_resume_after_any_shortage(void **state)
+TEST(all_services_resume_after_any_shortage)
 {
-    (void)state;
     for (enum shortage_kind kind = 0; kind < SHORTAGE_DESCRIPTOR; kind++) {
         uint32_t n = 0;
         for (; survive((struct shortage){.kind = kind, .first = n, .count = 1}); n++)
@@ -245,11 +246,10 @@ static void all_services_resume_after_any_shortage(void **state)
     }
 }
 
-static void a_stall_shows_in_the_health(void **state)
+TEST(a_stall_shows_in_the_health)
 {
     static const char *const causes[] = {"refuses a thread", "due reminders"};
     mesh_node *node = begin_alone();
-    (void)state;
     for (int fails = 0; fails < 2; fails++) {
         struct shortage shortage = {.kind = SHORTAGE_THREAD, .count = fails ? 0 : SHORTAGE_LASTING};
         lab.fake.poll_fails = fails ? UINT32_MAX : 0;
@@ -277,10 +277,9 @@ static int wait_on_the_only_stack(mesh_node *node, void *arg)
     return task_blocking_as(HELPER_BACKGROUND, do_nothing, arg);
 }
 
-static void a_worker_without_a_stack_shows_in_the_health(void **state)
+TEST(a_worker_without_a_stack_shows_in_the_health)
 {
     mesh_node *node = begin_alone();
-    (void)state;
     shortage_set_hook(refuse_everything_but_tasks, NULL);
     assert_int_equal(mesh_spawn(node, wait_on_the_only_stack, NULL, NULL), MESH_OK);
     mesh_test_advance(1000);
@@ -302,12 +301,11 @@ static size_t count_saved_quarantines(void)
     return count;
 }
 
-static void a_quarantine_is_saved_after_a_shortage_or_by_the_stop(void **state)
+TEST(a_quarantine_is_saved_after_a_shortage_or_by_the_stop)
 {
     struct shortage shortage = {.kind = SHORTAGE_THREAD, .count = SHORTAGE_LASTING};
     mesh_node *node = begin_alone();
     struct class *class;
-    (void)state;
     mesh_test_advance(1000);
     assert_int_equal(runtime_class_here(&node->runtime, "Account", "lab", &class), MESH_OK);
     shortage_begin(&shortage);
@@ -332,10 +330,9 @@ static void occupy_thread(mesh_node *node, bool is_busy)
     node->runtime.helpers.shares[HELPER_USER].active = is_busy;
 }
 
-static void blocking_waits_for_a_thread_with_a_bound(void **state)
+TEST(blocking_waits_for_a_thread_with_a_bound)
 {
     mesh_node *node = begin_alone();
-    (void)state;
     assert_true(order(node, "ada"));
     occupy_thread(node, true);
     assert_int_equal(mesh_spawn(node, block, NULL, NULL), MESH_OK);
@@ -360,12 +357,11 @@ static int load_by_blocking(void *context, const mesh_store_key *key, mesh_buf *
     return block(*(mesh_node **)context, NULL) == MESH_OK ? MESH_ENOPROCESS : MESH_ESYSTEM;
 }
 
-static void the_callbacks_of_a_store_have_their_own_threads(void **state)
+TEST(the_callbacks_of_a_store_have_their_own_threads)
 {
     mesh_node *node = begin_alone();
     const mesh_request to = address_of("Saved", "x");
     const mesh_store own = node->state.store;
-    (void)state;
     occupy_thread(node, true);
     node->state.store = (mesh_store){.size = sizeof own, .context = &node, .load = load_by_blocking};
     assert_int_equal(mesh_castf(node, &to, "nil"), MESH_OK);
@@ -374,11 +370,10 @@ static void the_callbacks_of_a_store_have_their_own_threads(void **state)
     assert_int_equal(lab.blocked, 1);
 }
 
-static void user_code_cannot_take_the_reserve_of_tasks_and_stacks(void **state)
+TEST(user_code_cannot_take_the_reserve_of_tasks_and_stacks)
 {
     mesh_node *node = begin_alone();
     const struct runtime *rt = &node->runtime;
-    (void)state;
     assert_true(order(node, "ada"));
     while (mesh_spawn(node, wait_long, NULL, NULL) == MESH_OK)
         mesh_test_settle();
@@ -423,11 +418,10 @@ static int join_task(mesh_process *self, void *state, mesh_from from, mesh_term 
 }
 
 /* The destructor of a C++ task cannot give up, and would spin if its wait were refused. */
-static void the_limit_refuses_a_task_but_never_the_wait_for_one(void **state)
+TEST(the_limit_refuses_a_task_but_never_the_wait_for_one)
 {
     static const mesh_module module = {.size = sizeof module, .name = "Joiner", .handle_call = join_task};
     mesh_node *node = begin_alone();
-    (void)state;
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     assert_int_equal(mesh_spawn(node, wait_long, NULL, &lab.task), MESH_OK);
     exhaust_stacks(node);
@@ -459,7 +453,7 @@ static int child_crash(mesh_process *self, void *state, mesh_term message)
     return mesh_crash(self, message);
 }
 
-static void a_supervisor_restarts_a_child_at_the_limit(void **state)
+TEST(a_supervisor_restarts_a_child_at_the_limit)
 {
     static const mesh_module module = {
         .size = sizeof module, .name = "Child", .init = child_connect, .handle_info = child_crash};
@@ -469,7 +463,6 @@ static void a_supervisor_restarts_a_child_at_the_limit(void **state)
     const mesh_supervisor tree = {.size = sizeof tree, .children = &branch, .count = 1};
     mesh_node *node = begin_alone();
     mesh_pid pid;
-    (void)state;
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     assert_int_equal(mesh_supervisor_start(node, &tree, &pid), MESH_OK);
     exhaust_stacks(node);
@@ -481,11 +474,10 @@ static void a_supervisor_restarts_a_child_at_the_limit(void **state)
     assert_true(node->runtime.coroutines_live <= node->runtime.coroutine_max);
 }
 
-static void service_tasks_have_a_limit(void **state)
+TEST(service_tasks_have_a_limit)
 {
     mesh_node *node = begin_alone();
     int count = 0;
-    (void)state;
     assert_int_equal(mesh_spawn_service(NULL, block, NULL, NULL), MESH_EINVAL);
     assert_int_equal(mesh_spawn_service(node, NULL, NULL, NULL), MESH_EINVAL);
     while (mesh_spawn_service(node, block, NULL, NULL) == MESH_OK)
@@ -495,21 +487,4 @@ static void service_tasks_have_a_limit(void **state)
     mesh_test_settle();
     assert_int_equal(lab.blocked, count);
     assert_int_equal(run_service(node, block), MESH_OK);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(all_services_resume_after_any_shortage, end),
-        cmocka_unit_test_teardown(a_stall_shows_in_the_health, end),
-        cmocka_unit_test_teardown(a_worker_without_a_stack_shows_in_the_health, end),
-        cmocka_unit_test_teardown(a_quarantine_is_saved_after_a_shortage_or_by_the_stop, end),
-        cmocka_unit_test_teardown(blocking_waits_for_a_thread_with_a_bound, end),
-        cmocka_unit_test_teardown(the_callbacks_of_a_store_have_their_own_threads, end),
-        cmocka_unit_test_teardown(user_code_cannot_take_the_reserve_of_tasks_and_stacks, end),
-        cmocka_unit_test_teardown(the_limit_refuses_a_task_but_never_the_wait_for_one, end),
-        cmocka_unit_test_teardown(a_supervisor_restarts_a_child_at_the_limit, end),
-        cmocka_unit_test_teardown(service_tasks_have_a_limit, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -160,6 +160,8 @@ static int end(void **state)
     return 0;
 }
 
+#define PLAIN_AND_DURABLE RUN("", begin_plain, end, NULL), RUN("", begin_durable, end, NULL)
+
 static void cast(const char *capability, const char *id, const char *script)
 {
     const mesh_request to = request_to(capability, id);
@@ -170,10 +172,9 @@ static void cast(const char *capability, const char *id, const char *script)
 #define assert_call(id, script, reply)                                                                                 \
     assert_string_equal(mesh_test_call(node, "c", "Tally", id, "\"" script "\""), reply)
 
-static void a_passivated_link_interrupts_no_handler(void **state)
+TEST_RUNS(a_passivated_link_interrupts_no_handler, PLAIN_AND_DURABLE)
 {
     uint64_t count;
-    (void)state;
     assert_call("partner", "p", "0");
     cast("c", "a", "l+w+");
     cast("c", "a", "+w+");
@@ -182,27 +183,24 @@ static void a_passivated_link_interrupts_no_handler(void **state)
     assert_call("a", "", "4");
 }
 
-static void a_crash_after_an_unlink_interrupts_no_handler(void **state)
+TEST_RUNS(a_crash_after_an_unlink_interrupts_no_handler, PLAIN_AND_DURABLE)
 {
-    (void)state;
     assert_call("partner", "p", "0");
     assert_call("a", "l", "0");
     cast("c", "partner", "w!");
     assert_call("a", "u+w+", "2");
 }
 
-static void a_trapped_exit_names_its_sender(void **state)
+TEST_RUNS(a_trapped_exit_names_its_sender, PLAIN_AND_DURABLE)
 {
-    (void)state;
     assert_call("partner", "pt", "0");
     assert_call("a", "ep", "0");
     mesh_test_settle();
     assert_int_equal(exit_sender.number, partner.number);
 }
 
-static void terminate_can_call_after_an_exit_signal(void **state)
+TEST_RUNS(terminate_can_call_after_an_exit_signal, PLAIN_AND_DURABLE)
 {
-    (void)state;
     assert_call("a", "p", "0");
     const mesh_pid ending = partner;
     assert_call("partner", "p", "0");
@@ -225,15 +223,13 @@ static void expect_kill_to_interrupt(const char *script)
     assert_int_equal(outcome, MESH_ESTOPPING);
 }
 
-static void a_queued_kill_interrupts_terminate(void **state)
+TEST_RUNS(a_queued_kill_interrupts_terminate, PLAIN_AND_DURABLE)
 {
-    (void)state;
     expect_kill_to_interrupt("p");
 }
 
-static void a_queued_kill_interrupts_the_handler_of_a_trapped_exit(void **state)
+TEST_RUNS(a_queued_kill_interrupts_the_handler_of_a_trapped_exit, PLAIN_AND_DURABLE)
 {
-    (void)state;
     expect_kill_to_interrupt("pt");
 }
 
@@ -246,9 +242,8 @@ static void start_successor(void)
     assert_string_equal(partner.node, "b@test");
 }
 
-static void a_call_by_pid_behind_a_move_finds_no_process(void **state)
+TEST_RUNS(a_call_by_pid_behind_a_move_finds_no_process, PLAIN_AND_DURABLE)
 {
-    (void)state;
     start_successor();
     cast("c", "partner", "wwwwwwww");
     cast("fixed", "a", "wwwwwwg");
@@ -292,9 +287,8 @@ static void remove_and_add_capability(void)
     assert_int_equal(mesh_register_capability(node, "c", &one_shard), MESH_OK);
 }
 
-static void a_request_to_end_runs_no_init(void **state)
+TEST_RUNS(a_request_to_end_runs_no_init, PLAIN_AND_DURABLE)
 {
-    (void)state;
     expect_no_init(remove_and_add_capability);
 }
 
@@ -307,28 +301,8 @@ static void inspect(void)
     outcome = live_send_query(&node->runtime, number, mesh_constant(":mesh_look"), SETTLE_MS, &answer);
 }
 
-static void an_inspection_runs_no_init(void **state)
+TEST_RUNS(an_inspection_runs_no_init, PLAIN_AND_DURABLE)
 {
-    (void)state;
     expect_no_init(inspect);
     assert_int_equal(outcome, MESH_ENOPROCESS);
-}
-
-#define TEST(name)                                                                                                     \
-    cmocka_unit_test_setup_teardown(name, begin_plain, end), cmocka_unit_test_setup_teardown(name, begin_durable, end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_passivated_link_interrupts_no_handler),
-        TEST(a_crash_after_an_unlink_interrupts_no_handler),
-        TEST(a_trapped_exit_names_its_sender),
-        TEST(terminate_can_call_after_an_exit_signal),
-        TEST(a_queued_kill_interrupts_terminate),
-        TEST(a_queued_kill_interrupts_the_handler_of_a_trapped_exit),
-        TEST(a_call_by_pid_behind_a_move_finds_no_process),
-        TEST(a_request_to_end_runs_no_init),
-        TEST(an_inspection_runs_no_init),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,10 @@
 /* Tests that a leaving node finishes the work that it has accepted, or reports it. Every handler returns the errors of
  * its API calls. Each of the rooms starts with a sum of 1. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 
-#include <cmocka.h>
 #include <mesh_test.h>
 
 #include "actor/runtime/scheduler/task.h"
@@ -19,6 +16,7 @@
 #include "node/core/node.h"
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
+#include "support/check.h"
 #include "support/logged.h"
 
 enum { DRAIN_MS = 5000, QUICK_MS = 500, ROOMS = 40, STEP_MS = 10, LEDGER = ROOMS };
@@ -250,20 +248,21 @@ static int tear_down(void **state)
     return 0;
 }
 
+#define WITH(traits) RUN(" " #traits, set_up, tear_down, &(unsigned){traits})
+#define ALONE_AND_MEMBER(traits) WITH(ALONE | (traits)), WITH(MEMBER | (traits))
+
 /* ---- The last node ---- */
 
-static void accepted_casts_finish_with_their_consequences(void **state)
+TEST_RUNS(accepted_casts_finish_with_their_consequences, ALONE_AND_MEMBER(0), ALONE_AND_MEMBER(DURABLE))
 {
-    (void)state;
     cast_all(run.node, "step", 5);
     assert_int_equal(stop_within(run.node, QUICK_MS), 0);
     assert_int_equal(run.steps, 5 * ROOMS);
     assert_all_steps_are_whole(start("b@test"));
 }
 
-static void a_backlog_may_outlast_the_deadline(void **state)
+TEST_RUNS(a_backlog_may_outlast_the_deadline, ALONE_AND_MEMBER(0))
 {
-    (void)state;
     for (int i = 0; i < 2 * DRAIN_MS / STEP_MS; i++)
         assert_int_equal(cast_room(run.node, 0, "step", 1), MESH_OK);
     assert_int_equal(stop_within(run.node, 2 * DRAIN_MS + QUICK_MS), 0);
@@ -272,28 +271,25 @@ static void a_backlog_may_outlast_the_deadline(void **state)
 }
 
 /* Each cast queues another, until the stop refuses that. */
-static void a_backlog_may_begin_to_shrink_at_the_deadline(void **state)
+TEST_RUNS(a_backlog_may_begin_to_shrink_at_the_deadline, ALONE_AND_MEMBER(0))
 {
-    (void)state;
     for (int i = 0; i < 4 * DRAIN_MS / QUICK_MS; i++)
         assert_int_equal(cast_room(run.node, 0, "block", 0), MESH_OK);
     assert_int_equal(stop_within(run.node, 6 * DRAIN_MS), 0);
     assert_no_state_is_lost(start("b@test"));
 }
 
-static void a_delayed_timer_can_be_cancelled(void **state)
+TEST_RUNS(a_delayed_timer_can_be_cancelled, ALONE_AND_MEMBER(0))
 {
-    (void)state;
     assert_int_equal(cast_room(run.node, 0, "tick", STEP_MS), MESH_OK);
     assert_int_equal(cast_room(run.node, 0, "cancel", QUICK_MS / 4), MESH_OK);
     assert_int_equal(stop_within(run.node, QUICK_MS), 0);
     assert_no_state_is_lost(start("b@test"));
 }
 
-static void a_cast_by_pid_is_refused_or_reported(void **state)
+TEST_RUNS(a_cast_by_pid_is_refused_or_reported, WITH(MEMBER))
 {
     mesh_pid pid;
-    (void)state;
     assert_int_equal(call_room(run.node, 0, 0, &(int64_t){0}, &pid), MESH_OK);
     const mesh_server room = mesh_server_pid(&pid);
     assert_int_equal(cast_room(run.node, 0, "tick", INT32_MAX), MESH_OK);
@@ -305,9 +301,8 @@ static void a_cast_by_pid_is_refused_or_reported(void **state)
     assert_int_equal(mesh_drain(run.node, DRAIN_MS), MESH_ENOTSAVED);
 }
 
-static void timers_do_not_delay_a_stop(void **state)
+TEST_RUNS(timers_do_not_delay_a_stop, ALONE_AND_MEMBER(0), ALONE_AND_MEMBER(DURABLE))
 {
-    (void)state;
     cast_all(run.node, "every", 1);
     cast_all(run.node, "tick", 1);
     mesh_test_advance(5 * (uint64_t)STEP_MS);
@@ -336,9 +331,8 @@ static void assert_a_stop_ends_the_casts_of(mesh_node *sender)
     assert_all_steps_are_whole(start("b@test"));
 }
 
-static void interrupted_fetches_finish_with_their_consequences(void **state)
+TEST_RUNS(interrupted_fetches_finish_with_their_consequences, ALONE_AND_MEMBER(0))
 {
-    (void)state;
     cast_all(run.node, "fetch", 0);
     assert_non_null(mesh_test_next_fetch());
     assert_int_equal(stop_within(run.node, DRAIN_MS / 2), 0);
@@ -346,33 +340,29 @@ static void interrupted_fetches_finish_with_their_consequences(void **state)
     assert_all_steps_are_whole(start("b@test"));
 }
 
-static void new_casts_are_refused(void **state)
+TEST_RUNS(new_casts_are_refused, ALONE_AND_MEMBER(0))
 {
-    (void)state;
     assert_a_stop_ends_the_casts_of(run.node);
 }
 
-static void casts_in_flight_are_handled(void **state)
+TEST_RUNS(casts_in_flight_are_handled, WITH(MEMBER))
 {
     mesh_node *caller = start_caller("caller@test");
-    (void)state;
     mesh_test_advance(DRAIN_MS);
     mesh_test_delay(caller, run.node, 5 * STEP_MS);
     assert_a_stop_ends_the_casts_of(caller);
 }
 
-static void endless_work_ends_with_its_state(void **state)
+TEST_RUNS(endless_work_ends_with_its_state, ALONE_AND_MEMBER(0))
 {
-    (void)state;
     assert_int_equal(cast_room(run.node, 0, "step", INT64_MAX), MESH_OK);
     assert_int_equal(stop_within(run.node, DRAIN_MS), 0);
     assert_logged("WARN handler interrupted; its state is kept module=Room *");
     assert_no_state_is_lost(start("b@test"));
 }
 
-static void the_caller_of_a_refused_handler_keeps_its_state(void **state)
+TEST_RUNS(the_caller_of_a_refused_handler_keeps_its_state, ALONE_AND_MEMBER(0))
 {
-    (void)state;
     assert_int_equal(cast_room(run.node, 0, "ask", 1), MESH_OK);
     assert_int_equal(stop_within(run.node, DRAIN_MS), 0);
     assert_logged("WARN handler interrupted; its state is kept module=Room *MESH_ENOREPLY*");
@@ -380,10 +370,9 @@ static void the_caller_of_a_refused_handler_keeps_its_state(void **state)
 }
 
 /* The slow link delays its claims. */
-static void the_last_node_first_claims_the_shards_of_a_departed_peer(void **state)
+TEST_RUNS(the_last_node_first_claims_the_shards_of_a_departed_peer, WITH(MEMBER))
 {
     mesh_node *caller = start_caller("caller@test"), *other = start("b@test");
-    (void)state;
     mesh_test_advance(DRAIN_MS);
     mesh_test_delay(caller, run.node, 20);
     mesh_test_crash(other);
@@ -392,17 +381,15 @@ static void the_last_node_first_claims_the_shards_of_a_departed_peer(void **stat
     assert_int_equal(stop_within(run.node, DRAIN_MS), 0);
 }
 
-static void an_interrupted_durable_cast_is_reported(void **state)
+TEST_RUNS(an_interrupted_durable_cast_is_reported, ALONE_AND_MEMBER(DURABLE))
 {
-    (void)state;
     assert_int_equal(cast_room(run.node, 0, "step", INT64_MAX), MESH_OK);
     assert_int_equal(stop_within(run.node, DRAIN_MS), 1);
     assert_logged("ERROR stopping with undelivered messages casts=1 replies=0 bytes=0 *");
 }
 
-static void linked_processes_keep_their_states(void **state)
+TEST_RUNS(linked_processes_keep_their_states, ALONE_AND_MEMBER(0), WITH(MEMBER | IN_MEMORY))
 {
-    (void)state;
     cast_all(run.node, "link", LEDGER);
     mesh_test_settle();
     mesh_node *next = run.traits & IN_MEMORY ? start("b@test") : NULL;
@@ -410,9 +397,8 @@ static void linked_processes_keep_their_states(void **state)
     assert_no_state_is_lost(next != NULL ? next : start("b@test"));
 }
 
-static void removing_the_capability_crashes_no_sender(void **state)
+TEST_RUNS(removing_the_capability_crashes_no_sender, ALONE_AND_MEMBER(0))
 {
-    (void)state;
     cast_all(run.node, "step", 1);
     mesh_test_settle();
     assert_int_equal(mesh_unregister_capabilities(run.node, &(const char *){"rooms"}, 1), MESH_OK);
@@ -421,10 +407,9 @@ static void removing_the_capability_crashes_no_sender(void **state)
     assert_no_state_is_lost(run.node);
 }
 
-static void all_nodes_stop_together(void **state)
+TEST_RUNS(all_nodes_stop_together, WITH(MEMBER))
 {
     mesh_node *other = start("b@test");
-    (void)state;
     cast_all(run.node, "step", 5);
     assert_int_equal(mesh_node_begin_stop(other), MESH_OK);
     membership_drain(other->membership);
@@ -434,9 +419,8 @@ static void all_nodes_stop_together(void **state)
 
 /* ---- Drains ---- */
 
-static void a_drain_of_the_last_node_finishes_its_work(void **state)
+TEST_RUNS(a_drain_of_the_last_node_finishes_its_work, WITH(MEMBER | IN_MEMORY))
 {
-    (void)state;
     cast_all(run.node, "step", 5);
     assert_int_equal(mesh_drain(run.node, QUICK_MS), MESH_OK);
     assert_int_equal(run.steps, 5 * ROOMS);
@@ -444,9 +428,8 @@ static void a_drain_of_the_last_node_finishes_its_work(void **state)
     assert_all_steps_are_whole(run.node);
 }
 
-static void timers_continue_when_a_drain_is_undone(void **state)
+TEST_RUNS(timers_continue_when_a_drain_is_undone, WITH(MEMBER))
 {
-    (void)state;
     assert_int_equal(cast_room(run.node, 0, "tick", STEP_MS), MESH_OK);
     assert_int_equal(cast_room(run.node, 1, "step", 100), MESH_OK);
     assert_int_equal(mesh_drain(run.node, QUICK_MS), MESH_ETIMEOUT);
@@ -465,21 +448,19 @@ static int undo_drain_soon(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-static void the_drain_of_a_stop_cannot_be_undone(void **state)
+TEST_RUNS(the_drain_of_a_stop_cannot_be_undone, WITH(MEMBER | IN_MEMORY))
 {
     mesh_node *other = start("b@test");
-    (void)state;
     mesh_test_delay(run.node, other, 2 * STEP_MS);
     assert_int_equal(mesh_spawn(other, undo_drain_soon, NULL, NULL), MESH_OK);
     assert_int_equal(stop_within(run.node, 3 * DRAIN_MS), 0);
     assert_no_state_is_lost(other);
 }
 
-static void undoing_a_drain_restores_no_removed_capability(void **state)
+TEST_RUNS(undoing_a_drain_restores_no_removed_capability, WITH(MEMBER))
 {
     mesh_node *other = start("b@test");
     mesh_names *nodes;
-    (void)state;
     assert_int_equal(mesh_drain(run.node, DRAIN_MS), MESH_OK);
     assert_int_equal(mesh_unregister_capabilities(run.node, &(const char *){"rooms"}, 1), MESH_OK);
     membership_undrain(run.node->membership);
@@ -490,11 +471,10 @@ static void undoing_a_drain_restores_no_removed_capability(void **state)
 }
 
 /* The second node lacks the store, so it must leave the rooms alone once it has a module with a state. */
-static void a_module_that_is_added_during_a_drain_needs_the_store(void **state)
+TEST_RUNS(a_module_that_is_added_during_a_drain_needs_the_store, WITH(MEMBER))
 {
     const mesh_node_options options = {.size = sizeof options, .name = "b@test", .log = logged_sink};
     mesh_node *other;
-    (void)state;
     assert_int_equal(stop_within(run.node, QUICK_MS), 0);
     mesh_node *first = start("a@test");
     assert_int_equal(mesh_node_start(&options, &other), MESH_OK);
@@ -507,10 +487,9 @@ static void a_module_that_is_added_during_a_drain_needs_the_store(void **state)
     assert_no_state_is_lost(first);
 }
 
-static void a_drain_fails_until_its_receiver_returns(void **state)
+TEST_RUNS(a_drain_fails_until_its_receiver_returns, WITH(MEMBER), WITH(MEMBER | IN_MEMORY))
 {
     mesh_node *other = start("b@test");
-    (void)state;
     mesh_test_cut(other, run.node);
     assert_non_null(strstr(drain_by_command(mesh_constant("[100]")), "waiting for states: "));
     assert_non_null(strstr(drain_by_command(mesh_constant("[12000]")),
@@ -524,10 +503,9 @@ static void a_drain_fails_until_its_receiver_returns(void **state)
     assert_no_state_is_lost(other);
 }
 
-static void a_drain_names_the_peer_that_has_yet_to_confirm(void **state)
+TEST_RUNS(a_drain_names_the_peer_that_has_yet_to_confirm, WITH(MEMBER))
 {
     mesh_node *server = run.node;
-    (void)state;
     run.node = start_caller("caller@test");
     mesh_test_advance(DRAIN_MS);
     mesh_test_delay(run.node, server, 1000);
@@ -537,9 +515,8 @@ static void a_drain_names_the_peer_that_has_yet_to_confirm(void **state)
     assert_int_equal(run.steps, ROOMS);
 }
 
-static void a_stop_fails_if_casts_may_still_be_on_their_way(void **state)
+TEST_RUNS(a_stop_fails_if_casts_may_still_be_on_their_way, WITH(MEMBER))
 {
-    (void)state;
     mesh_node *other = start("b@test");
     mesh_test_delay(other, run.node, 4 * DRAIN_MS);
     cast_all(other, "step", 1);
@@ -561,23 +538,20 @@ static uint64_t stop_late_before_casts(uint32_t delay_ms)
     return lost;
 }
 
-static void a_late_stop_succeeds_if_its_peers_confirm(void **state)
+TEST_RUNS(a_late_stop_succeeds_if_its_peers_confirm, WITH(MEMBER))
 {
-    (void)state;
     assert_int_equal(stop_late_before_casts(STEP_MS), 0);
     assert_int_equal(run.steps, ROOMS);
 }
 
-static void a_late_stop_counts_the_casts_that_arrive_too_late(void **state)
+TEST_RUNS(a_late_stop_counts_the_casts_that_arrive_too_late, WITH(MEMBER))
 {
-    (void)state;
     const uint64_t lost = stop_late_before_casts(DRAIN_MS + 2 * QUICK_MS);
     assert_int_equal(lost, ROOMS - run.steps);
 }
 
-static void a_late_stop_fails_if_casts_are_still_on_their_way(void **state)
+TEST_RUNS(a_late_stop_fails_if_casts_are_still_on_their_way, WITH(MEMBER))
 {
-    (void)state;
     assert_int_equal(stop_late_before_casts(4 * DRAIN_MS), 1);
 }
 
@@ -592,11 +566,10 @@ static int call_patiently(mesh_node *node, void *room)
 }
 
 /* The calls arrive after their shards have moved, and their origin is gone before it can recall them. */
-static void a_stop_awaits_no_recall_from_a_departed_caller(void **state)
+TEST_RUNS(a_stop_awaits_no_recall_from_a_departed_caller, WITH(MEMBER))
 {
     static int64_t rooms[ROOMS];
     mesh_node *caller = start_caller("caller@test"), *other = start("b@test");
-    (void)state;
     mesh_test_delay(caller, run.node, QUICK_MS);
     for (int room = 0; room < ROOMS; room++) {
         rooms[room] = room;
@@ -610,12 +583,11 @@ static void a_stop_awaits_no_recall_from_a_departed_caller(void **state)
 }
 
 /* As after a restart, the caller has a link to the holder, but does not know its features yet. */
-static void a_keyed_call_waits_for_the_hello_of_its_holder(void **state)
+TEST_RUNS(a_keyed_call_waits_for_the_hello_of_its_holder, WITH(MEMBER | DURABLE))
 {
     mesh_node *holder = start("b@test");
     struct wires *wires = world_wires(world_here(__func__));
     mesh_result result;
-    (void)state;
     run.traits = DURABLE; /* mesh_test_join would deliver the hello */
     mesh_node *caller = start_caller("caller@test");
     assert_true(wires_join(wires, caller));
@@ -628,54 +600,9 @@ static void a_keyed_call_waits_for_the_hello_of_its_holder(void **state)
     }
 }
 
-static void an_idle_node_waits_for_no_fixed_time(void **state)
+TEST_RUNS(an_idle_node_waits_for_no_fixed_time, WITH(MEMBER))
 {
-    (void)state;
     mesh_node *other = start("b@test");
     assert_int_equal(stop_within(run.node, 25), 0);
     assert_int_equal(stop_within(other, 5), 0);
-}
-
-#define TEST(name, traits) ((struct CMUnitTest){#name " " #traits, name, set_up, tear_down, &(unsigned){traits}})
-#define TESTS(name, traits) TEST(name, ALONE | (traits)), TEST(name, MEMBER | (traits))
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TESTS(accepted_casts_finish_with_their_consequences, 0),
-        TESTS(accepted_casts_finish_with_their_consequences, DURABLE),
-        TESTS(a_backlog_may_outlast_the_deadline, 0),
-        TESTS(a_backlog_may_begin_to_shrink_at_the_deadline, 0),
-        TESTS(a_delayed_timer_can_be_cancelled, 0),
-        TEST(a_cast_by_pid_is_refused_or_reported, MEMBER),
-        TESTS(timers_do_not_delay_a_stop, 0),
-        TESTS(timers_do_not_delay_a_stop, DURABLE),
-        TESTS(interrupted_fetches_finish_with_their_consequences, 0),
-        TESTS(new_casts_are_refused, 0),
-        TEST(casts_in_flight_are_handled, MEMBER),
-        TESTS(endless_work_ends_with_its_state, 0),
-        TESTS(the_caller_of_a_refused_handler_keeps_its_state, 0),
-        TEST(the_last_node_first_claims_the_shards_of_a_departed_peer, MEMBER),
-        TESTS(an_interrupted_durable_cast_is_reported, DURABLE),
-        TESTS(linked_processes_keep_their_states, 0),
-        TEST(linked_processes_keep_their_states, MEMBER | IN_MEMORY),
-        TESTS(removing_the_capability_crashes_no_sender, 0),
-        TEST(all_nodes_stop_together, MEMBER),
-        TEST(a_drain_of_the_last_node_finishes_its_work, MEMBER | IN_MEMORY),
-        TEST(timers_continue_when_a_drain_is_undone, MEMBER),
-        TEST(the_drain_of_a_stop_cannot_be_undone, MEMBER | IN_MEMORY),
-        TEST(undoing_a_drain_restores_no_removed_capability, MEMBER),
-        TEST(a_module_that_is_added_during_a_drain_needs_the_store, MEMBER),
-        TEST(a_drain_fails_until_its_receiver_returns, MEMBER),
-        TEST(a_drain_fails_until_its_receiver_returns, MEMBER | IN_MEMORY),
-        TEST(a_drain_names_the_peer_that_has_yet_to_confirm, MEMBER),
-        TEST(a_stop_fails_if_casts_may_still_be_on_their_way, MEMBER),
-        TEST(a_late_stop_succeeds_if_its_peers_confirm, MEMBER),
-        TEST(a_late_stop_counts_the_casts_that_arrive_too_late, MEMBER),
-        TEST(a_late_stop_fails_if_casts_are_still_on_their_way, MEMBER),
-        TEST(a_stop_awaits_no_recall_from_a_departed_caller, MEMBER),
-        TEST(a_keyed_call_waits_for_the_hello_of_its_holder, MEMBER | DURABLE),
-        TEST(an_idle_node_waits_for_no_fixed_time, MEMBER),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

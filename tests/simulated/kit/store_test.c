@@ -101,9 +101,8 @@ static void kill_and_restart(const mesh_store *store)
     mesh_test_crash(node);
 }
 
-static void the_store_in_memory_survives_a_kill(void **state)
+TEST(the_store_in_memory_survives_a_kill)
 {
-    (void)state;
     mesh_test_begin(0);
     mesh_store *store = mesh_test_store();
     kill_and_restart(store);
@@ -114,9 +113,8 @@ static void the_store_in_memory_survives_a_kill(void **state)
 }
 
 /* The killed nodes stop at the end of the test, when their store may be closed, or open and not to be changed. */
-static void a_file_store_survives_a_kill(void **state)
+TEST_WITH(a_file_store_survives_a_kill, folder_make, folder_remove)
 {
-    (void)state;
     for (int closes_early = 0; closes_early < 2; closes_early++) {
         const char *path = folder_path(closes_early ? "early" : "late");
         mesh_store *store = NULL;
@@ -137,9 +135,8 @@ static void a_file_store_survives_a_kill(void **state)
     }
 }
 
-static void a_kill_loses_only_its_own_saves_in_a_shared_store(void **state)
+TEST(a_kill_loses_only_its_own_saves_in_a_shared_store)
 {
-    (void)state;
     mesh_test_begin(0);
     const mesh_store *store = mesh_test_store();
     mesh_node *a = start("a@test", store, "one", true), *b = start("b@test", store, "two", true);
@@ -199,9 +196,8 @@ static const char *health_of(mesh_node *node)
     return mesh_health_name(health.state);
 }
 
-static void a_node_without_the_store_gets_no_saved_process(void **state)
+TEST(a_node_without_the_store_gets_no_saved_process)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 4; seed++) {
         mesh_test_begin(seed);
         mesh_node *a = serve(join("a@test", mesh_test_store()), true);
@@ -216,9 +212,8 @@ static void a_node_without_the_store_gets_no_saved_process(void **state)
     }
 }
 
-static void states_from_another_store_replace_no_saved_one(void **state)
+TEST(states_from_another_store_replace_no_saved_one)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 4; seed++) {
         mesh_test_begin(seed);
         mesh_node *a = serve(join("a@test", mesh_test_store()), true);
@@ -237,9 +232,8 @@ static void states_from_another_store_replace_no_saved_one(void **state)
     }
 }
 
-static void the_first_node_with_a_store_takes_over_the_states_in_memory(void **state)
+TEST(the_first_node_with_a_store_takes_over_the_states_in_memory)
 {
-    (void)state;
     mesh_test_begin(0);
     mesh_node *a = serve(join("a@test", NULL), true);
     add_to_all(a, "100", "100");
@@ -253,26 +247,11 @@ static void the_first_node_with_a_store_takes_over_the_states_in_memory(void **s
     mesh_test_end();
 }
 
-static void nodes_that_save_nothing_may_have_any_stores(void **state)
+TEST(nodes_that_save_nothing_may_have_any_stores)
 {
-    (void)state;
     mesh_test_begin(0);
     serve(join("a@test", mesh_test_store()), false);
     assert_string_equal(health_of(serve(join("b@test", mesh_test_store()), false)), "serving");
     assert_string_equal(health_of(serve(join("c@test", NULL), false)), "serving");
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_store_in_memory_survives_a_kill),
-        cmocka_unit_test_setup_teardown(a_file_store_survives_a_kill, folder_make, folder_remove),
-        cmocka_unit_test(a_kill_loses_only_its_own_saves_in_a_shared_store),
-        cmocka_unit_test(a_node_without_the_store_gets_no_saved_process),
-        cmocka_unit_test(states_from_another_store_replace_no_saved_one),
-        cmocka_unit_test(the_first_node_with_a_store_takes_over_the_states_in_memory),
-        cmocka_unit_test(nodes_that_save_nothing_may_have_any_stores),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -68,6 +68,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 static int start_tree(mesh_term init_arg)
 {
     const mesh_child child = {.id = "a", .module = "Slow", .name = "child", .init_arg = init_arg};
@@ -75,10 +77,9 @@ static int start_tree(mesh_term init_arg)
     return mesh_supervisor_start(node, &spec, &supervisor);
 }
 
-static void a_stop_that_times_out_during_a_restart_continues(void **state)
+TEST(a_stop_that_times_out_during_a_restart_continues)
 {
     mesh_pid child;
-    (void)state;
     assert_int_equal(start_tree((mesh_term){0}), MESH_OK);
     assert_int_equal(mesh_whereis(node, "child", &child), MESH_OK);
     assert_int_equal(mesh_exit(node, &child, mesh_constant(":kill")), MESH_OK);
@@ -89,32 +90,18 @@ static void a_stop_that_times_out_during_a_restart_continues(void **state)
     assert_int_equal(mesh_supervisor_stop(node, &supervisor, 0), MESH_ENOPROCESS);
 }
 
-static void a_second_stop_waits_too(void **state)
+TEST(a_second_stop_waits_too)
 {
-    (void)state;
     assert_int_equal(start_tree((mesh_term){0}), MESH_OK);
     assert_int_equal(mesh_supervisor_stop(node, &supervisor, WAIT_MS / 4), MESH_ETIMEOUT);
     assert_int_equal(mesh_supervisor_stop(node, &supervisor, 0), MESH_OK);
     assert_int_equal(running, 0);
 }
 
-static void a_name_that_is_taken_during_init_fails_the_start(void **state)
+TEST(a_name_that_is_taken_during_init_fails_the_start)
 {
-    (void)state;
     assert_int_equal(start_tree(mesh_constant(":take_name")), MESH_EINIT);
     assert_logged("WARN supervised child failed to start *MESH_EEXISTS*");
     mesh_test_advance(SETTLE_MS);
     assert_int_equal(running, 0);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_stop_that_times_out_during_a_restart_continues),
-        TEST(a_second_stop_waits_too),
-        TEST(a_name_that_is_taken_during_init_fails_the_start),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

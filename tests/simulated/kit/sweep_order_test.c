@@ -28,10 +28,9 @@ static int do_nothing(mesh_node *node, void *arg)
 }
 
 /* Otherwise each batch of a handover would overtake the unfinished shards of the previous one. */
-static void urgent_jobs_run_first_and_in_order(void **state)
+TEST(urgent_jobs_run_first_and_in_order)
 {
     mesh_node *node;
-    (void)state;
     mesh_test_begin(0);
     assert_int_equal(mesh_node_start(NULL, &node), MESH_OK);
     for (int i = 0; i < TASKS; i++)
@@ -44,10 +43,4 @@ static void urgent_jobs_run_first_and_in_order(void **state)
     mesh_test_advance(100);
     assert_string_equal(order, "13024");
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(urgent_jobs_run_first_and_in_order)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

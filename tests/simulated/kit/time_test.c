@@ -26,11 +26,12 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* More than a 32-bit number of milliseconds holds. */
-static void a_timer_of_60_days_takes_60_days(void **state)
+TEST(a_timer_of_60_days_takes_60_days)
 {
     const uint64_t day_ms = 86400000;
-    (void)state;
     assert_string_equal(ask(node, "a", "1", 0), "1");
     const mesh_pid pid = *answered_by();
     assert_int_equal(mesh_send_after(node, 60 * day_ms, &pid, (mesh_term){0}, NULL), MESH_OK);
@@ -42,20 +43,18 @@ static void a_timer_of_60_days_takes_60_days(void **state)
     expect_diary("a@5184000000 nil");
 }
 
-static void a_call_is_answered_without_advancing_the_clock(void **state)
+TEST(a_call_is_answered_without_advancing_the_clock)
 {
-    (void)state;
     assert_string_equal(ask(node, "a", "{:hello, 1}", 0), "{:hello, 1}");
     assert_string_equal(ask(node, "a", "{:ask, \"b\", 7}", 0), "{:ask, \"b\", 7}");
     assert_int_equal(mesh_test_now_ms(), 0);
     expect_diary("a@0 {:hello, 1}, a@0 {:ask, \"b\", 7}, b@0 7, a@0 7");
 }
 
-static void nothing_happens_before_a_step(void **state)
+TEST(nothing_happens_before_a_step)
 {
     mesh_test_message m[3];
     char text[32];
-    (void)state;
     tell(node, "a", "1");
     tell(node, "a", "2");
     tell(node, "b", "3");
@@ -78,9 +77,8 @@ static void nothing_happens_before_a_step(void **state)
     assert_int_equal(mesh_test_mailbox(node, "diary", "Diary", "nobody", NULL, 0), 0);
 }
 
-static void timers_fire_to_the_millisecond_and_in_order(void **state)
+TEST(timers_fire_to_the_millisecond_and_in_order)
 {
-    (void)state;
     tell(node, "a", "{:after, 30000, :late}");
     tell(node, "a", "{:after, 25, :third}");
     tell(node, "a", "{:after, 20, {:after, 4, :second}}");
@@ -98,9 +96,8 @@ static void timers_fire_to_the_millisecond_and_in_order(void **state)
     assert_int_equal(mesh_test_now_ms(), 30000);
 }
 
-static void an_unanswered_call_times_out(void **state)
+TEST(an_unanswered_call_times_out)
 {
-    (void)state;
     assert_string_equal(ask(node, "a", ":silence", 0), "MESH_ETIMEOUT");
     assert_int_equal(mesh_test_now_ms(), 5000);
     /* The deadline of a call holds for what its handler asks. */
@@ -110,9 +107,8 @@ static void an_unanswered_call_times_out(void **state)
     expect_diary("a@0 :silence, b@5000 {:ask, \"a\", :silence}, a@5000 :silence, b@5100 MESH_ETIMEOUT");
 }
 
-static void an_idle_process_is_passivated(void **state)
+TEST(an_idle_process_is_passivated)
 {
-    (void)state;
     mesh_test_end();
     mesh_test_begin(0);
     node = diary_node(&(mesh_node_options){.idle_timeout_ms = 60000});
@@ -127,10 +123,9 @@ static void an_idle_process_is_passivated(void **state)
     expect_diary("a@0 1, a@59000 2, a@118000 3, a@180000 restored 1, a@180000 4");
 }
 
-static void repeated_crashes_cause_back_off(void **state)
+TEST(repeated_crashes_cause_back_off)
 {
     int crashes = 0;
-    (void)state;
     while (strcmp(ask(node, "a", ":crash", 0), "MESH_ECRASHED") == 0)
         crashes++;
     assert_in_range(crashes, 2, 100);
@@ -140,9 +135,8 @@ static void repeated_crashes_cause_back_off(void **state)
 }
 
 /* In a test it is that of the clock, which stands until it is moved; in production that of the machine. */
-static void the_wall_clock_follows_the_simulated_clock(void **state)
+TEST(the_wall_clock_follows_the_simulated_clock)
 {
-    (void)state;
     const uint64_t begin_ms = mesh_now_ms();
     assert_int_equal(mesh_now_ms(), begin_ms);
     mesh_test_advance(90000);
@@ -177,10 +171,9 @@ static int64_t skew_ms_of(mesh_node *of)
     return strtoll(mesh_test_call(of, "clocks", "Clock", "a", "nil"), NULL, 10) - (int64_t)mesh_now_ms();
 }
 
-static void each_node_has_its_own_wall_clock(void **state)
+TEST(each_node_has_its_own_wall_clock)
 {
     struct world *world = world_here(__func__);
-    (void)state;
     mesh_node *a = start_clock_node("a@test");
     world_set_skew(world, NULL, -3600000);
     mesh_node *b = start_clock_node("b@test");
@@ -193,10 +186,9 @@ static void each_node_has_its_own_wall_clock(void **state)
     assert_int_equal(mesh_test_now_ms(), 0);
 }
 
-static void monitors_deliver_down_messages(void **state)
+TEST(monitors_deliver_down_messages)
 {
     mesh_test_message m;
-    (void)state;
     assert_string_equal(ask(node, "a", "{:watch, \"b\"}", 0), "{:watch, \"b\"}");
     mesh_test_settle();
     read_diary();
@@ -209,9 +201,8 @@ static void monitors_deliver_down_messages(void **state)
     expect_diary("b@0 :crash, a@0 DOWN :crash");
 }
 
-static void blocking_functions_run_in_the_test_thread(void **state)
+TEST(blocking_functions_run_in_the_test_thread)
 {
-    (void)state;
     assert_string_equal(ask(node, "a", ":block", 0), ":block"); /* the process looks */
 }
 
@@ -224,11 +215,10 @@ static int ten_calls(mesh_node *of, void *arg)
     return good;
 }
 
-static void tasks_are_awaited(void **state)
+TEST(tasks_are_awaited)
 {
     mesh_task *task;
     int value = 0;
-    (void)state;
     assert_int_equal(mesh_spawn(node, ten_calls, NULL, &task), MESH_OK);
     assert_int_equal(mesh_await(task, 0, &value), MESH_OK);
     assert_int_equal(value, 10);
@@ -257,11 +247,10 @@ static const char *talk(uint64_t seed)
     return order;
 }
 
-static void a_seed_always_gives_the_same_order(void **state)
+TEST_WITH(a_seed_always_gives_the_same_order, NULL, NULL)
 {
     char first[8192], again[8192];
     int others = 0;
-    (void)state;
     snprintf(first, sizeof first, "%s", talk(0));
     for (uint64_t seed = 1; seed <= 20; seed++) {
         snprintf(again, sizeof again, "%s", talk(seed));
@@ -278,25 +267,4 @@ static void a_seed_always_gives_the_same_order(void **state)
         }
     }
     assert_true(others > 10);
-}
-
-int main(void)
-{
-#define WITH_A_NODE(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_timer_of_60_days_takes_60_days, set_up, tear_down),
-        WITH_A_NODE(a_call_is_answered_without_advancing_the_clock),
-        WITH_A_NODE(nothing_happens_before_a_step),
-        WITH_A_NODE(timers_fire_to_the_millisecond_and_in_order),
-        WITH_A_NODE(an_unanswered_call_times_out),
-        WITH_A_NODE(an_idle_process_is_passivated),
-        WITH_A_NODE(repeated_crashes_cause_back_off),
-        WITH_A_NODE(the_wall_clock_follows_the_simulated_clock),
-        WITH_A_NODE(each_node_has_its_own_wall_clock),
-        WITH_A_NODE(monitors_deliver_down_messages),
-        WITH_A_NODE(blocking_functions_run_in_the_test_thread),
-        WITH_A_NODE(tasks_are_awaited),
-        cmocka_unit_test(a_seed_always_gives_the_same_order),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -64,23 +64,20 @@ static void check_work(const char *work, uint32_t attempts)
             check_trouble(work, attempts, troubles[i], variant & 1, variant & 2);
 }
 
-static void a_due_reminder_waits_between_starts(void **state)
+TEST(a_due_reminder_waits_between_starts)
 {
-    (void)state;
     check_work("[{:remind, \"r\", 100, {:add, 1}}, {:after, 10, :crash}]", 10);
 }
 
-static void an_unsent_fetch_waits_and_uses_no_attempt(void **state)
+TEST(an_unsent_fetch_waits_and_uses_no_attempt)
 {
-    (void)state;
     check_work("[{:fetch, \"f\", {:add, 1}}, :stop]", 1);
 }
 
-static void an_awake_process_restarts_although_the_scheduler_was_full(void **state)
+TEST(an_awake_process_restarts_although_the_scheduler_was_full)
 {
     const uint32_t usual_max = due_items_max;
     mesh_module module = scripted_module("M");
-    (void)state;
     module.durable = module.awake = true;
     scripted_begin(1, false);
     mesh_node *node = scripted_node((mesh_node_options){.log = logged_sink});
@@ -106,12 +103,11 @@ static int count_attempts(const struct scripted_frame *frame)
     return MESH_OK;
 }
 
-static void a_post_gets_all_its_attempts_if_its_snapshot_fails(void **state)
+TEST(a_post_gets_all_its_attempts_if_its_snapshot_fails)
 {
     static const char *const posts[] = {"{:post, {\"M\", \"b\"}, [:attempt, :crash]}",
                                         "{:post, {\"M\", \"b\"}, [:attempt, :grow]}"};
     mesh_module module = scripted_module("M");
-    (void)state;
     module.durable = true;
     module.post_attempts = 12;
     module.post_retry_ms = 1;
@@ -128,15 +124,4 @@ static void a_post_gets_all_its_attempts_if_its_snapshot_fails(void **state)
     }
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     scripted_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_due_reminder_waits_between_starts),
-        cmocka_unit_test(an_unsent_fetch_waits_and_uses_no_attempt),
-        cmocka_unit_test(an_awake_process_restarts_although_the_scheduler_was_full),
-        cmocka_unit_test(a_post_gets_all_its_attempts_if_its_snapshot_fails),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -459,25 +459,22 @@ static void play_until_merged(uint64_t seeds, struct kind kind)
 }
 
 /* A process may meet its own past, though seldom: docs/reference/guarantees.md. */
-static void no_update_is_lost_without_faults(void **state)
+TEST(no_update_is_lost_without_faults)
 {
     const uint64_t seeds = random_seeds(5);
-    (void)state;
     assert_in_range(play_seeds(seeds, (struct kind){.changes = PEACE}), 0, seeds / 200);
     assert_in_range(play_seeds(seeds, (struct kind){.changes = PEACE, .store = &shelves}), 0, seeds / 200);
 }
 
-static void conflict_callback_receives_every_losing_version(void **state)
+TEST(conflict_callback_receives_every_losing_version)
 {
-    (void)state;
     play_until_merged(random_seeds(10), (struct kind){.changes = BREAKS, .unites = true});
     play_until_merged(random_seeds(5), (struct kind){.changes = CUTS, .unites = true});
     play_until_merged(random_seeds(3), (struct kind){.changes = CUTS, .unites = true, .clocks = true});
 }
 
-static void later_change_wins_without_a_conflict_callback(void **state)
+TEST(later_change_wins_without_a_conflict_callback)
 {
-    (void)state;
     (void)play(904, (struct kind){.changes = BREAKS}); /* the losing side sends a deferred reply last */
     play_until_merged(random_seeds(10), (struct kind){.changes = BREAKS});
     play_until_merged(random_seeds(5), (struct kind){.changes = CUTS});
@@ -485,41 +482,25 @@ static void later_change_wins_without_a_conflict_callback(void **state)
 }
 
 /* Migrated snapshots are then saved in the background, and later messages overtake their acknowledgements. */
-static void a_slow_store_loses_no_update(void **state)
+TEST(a_slow_store_loses_no_update)
 {
     const uint64_t seeds = random_seeds(3);
-    (void)state;
     (void)play_seeds(seeds, (struct kind){.changes = PEACE, .store = &slow_shelves});
     (void)play_seeds(seeds, (struct kind){.changes = BREAKS, .store = &slow_shelves});
 }
 
-static void clock_skew_loses_no_update(void **state)
+TEST(clock_skew_loses_no_update)
 {
     const mesh_store *const stores[] = {NULL, &shelves, &shelves_without_epochs};
     const uint64_t seeds = random_seeds(3);
-    (void)state;
     for (size_t i = 0; i < sizeof stores / sizeof stores[0]; i++)
         assert_in_range(play_seeds(seeds, (struct kind){.changes = PEACE, .clocks = true, .store = stores[i]}), 0,
                         seeds / 200);
 }
 
-static void clock_skew_does_not_decide_which_change_wins(void **state)
+TEST(clock_skew_does_not_decide_which_change_wins)
 {
     const mesh_store *const stores[] = {NULL, &shelves};
-    (void)state;
     for (size_t i = 0; i < sizeof stores / sizeof stores[0]; i++)
         play_until_merged(random_seeds(3), (struct kind){.changes = CUTS, .clocks = true, .store = stores[i]});
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_update_is_lost_without_faults),
-        cmocka_unit_test(conflict_callback_receives_every_losing_version),
-        cmocka_unit_test(later_change_wins_without_a_conflict_callback),
-        cmocka_unit_test(a_slow_store_loses_no_update),
-        cmocka_unit_test(clock_skew_loses_no_update),
-        cmocka_unit_test(clock_skew_does_not_decide_which_change_wins),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

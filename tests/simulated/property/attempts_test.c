@@ -58,16 +58,14 @@ static void play_failing_handler(uint64_t seed)
     fail_msg("the message was never given up");
 }
 
-static void only_failed_handlers_count_and_the_delay_doubles(void **state)
+TEST(only_failed_handlers_count_and_the_delay_doubles)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 10 * random_seeds(100); seed++)
         play_failing_handler(seed);
 }
 
-static void a_clock_step_at_most_doubles_a_delay(void **state)
+TEST(a_clock_step_at_most_doubles_a_delay)
 {
-    (void)state;
     for (uint64_t round = 0, seed = 1; round < 100 * random_seeds(100); round++) {
         struct attempts a = {0};
         const uint32_t delay_ms = (uint32_t)random_below(&seed, 10000);
@@ -158,9 +156,8 @@ static void backlog_expect_innocents_handled(const struct backlog *b)
         assert_true(b->finished[i] && !b->given_up[i]);
 }
 
-static void poison_ends_two_nodes_or_three_without_reports(void **state)
+TEST(poison_ends_two_nodes_or_three_without_reports)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < random_seeds(100); seed++) {
         struct backlog b = {.seed = seed, .now_ms = START_MS, .has_poison = true, .reports = seed % 2 == 0};
         backlog_run(&b, UINT64_MAX);
@@ -171,9 +168,8 @@ static void poison_ends_two_nodes_or_three_without_reports(void **state)
     }
 }
 
-static void a_series_of_kills_gives_up_no_message(void **state)
+TEST(a_series_of_kills_gives_up_no_message)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < random_seeds(20); seed++) {
         struct backlog b = {.seed = seed, .now_ms = START_MS, .unclean_ms = START_MS};
         for (int kill = 0; kill < 200; kill++) {
@@ -187,9 +183,8 @@ static void a_series_of_kills_gives_up_no_message(void **state)
     }
 }
 
-static void notes_are_written_only_after_an_unclean_end(void **state)
+TEST(notes_are_written_only_after_an_unclean_end)
 {
-    (void)state;
     struct attempts a = {0};
     struct attempts_situation s = quiet_at(START_MS);
     s.since_unclean_ms = (uint64_t)ATTEMPTS_MARKER_PERIODS * SUSPECT_MS;
@@ -201,12 +196,11 @@ static void notes_are_written_only_after_an_unclean_end(void **state)
     assert_int_equal(a.signals, 1);
 }
 
-static void a_note_counts_after_unanswered_probes_however_long_they_take(void **state)
+TEST(a_note_counts_after_unanswered_probes_however_long_they_take)
 {
     const struct attempts_policy policy = {1, 1, SUSPECT_MS, SUSPECT_MS / ATTEMPTS_PROBES};
     struct attempts a = {0};
     struct attempts_situation s = {.now_ms = START_MS};
-    (void)state;
     assert_int_equal(attempts_decide(&a, &policy, &s).verdict, ATTEMPTS_RUN_MARKED);
     const struct attempts marked = a;
     for (int i = 0; i < 2 * ATTEMPTS_PROBES; i++) {
@@ -222,17 +216,4 @@ static void a_note_counts_after_unanswered_probes_however_long_they_take(void **
     assert_true(attempts_withdraw(&a, &marked));
     assert_false(attempts_withdraw(&a, &marked));
     assert_int_equal(a.signals, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_failed_handlers_count_and_the_delay_doubles),
-        cmocka_unit_test(a_clock_step_at_most_doubles_a_delay),
-        cmocka_unit_test(poison_ends_two_nodes_or_three_without_reports),
-        cmocka_unit_test(a_series_of_kills_gives_up_no_message),
-        cmocka_unit_test(notes_are_written_only_after_an_unclean_end),
-        cmocka_unit_test(a_note_counts_after_unanswered_probes_however_long_they_take),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -193,14 +193,7 @@ static void play(uint64_t seed)
     testbed_stop(&testbed);
 }
 
-static void due_work_resumes_within_two_seconds(void **state)
+TEST(due_work_resumes_within_two_seconds)
 {
-    (void)state;
     (void)testbed_run_seeds(SEEDS, play);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(due_work_resumes_within_two_seconds)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

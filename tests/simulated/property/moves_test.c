@@ -186,9 +186,8 @@ static void print_table(const char *which, const struct tally *tallies)
     print_row(1, 64, up_to(tallies, 64));
 }
 
-static void few_shards_move_when_a_node_joins_or_leaves(void **state)
+TEST(few_shards_move_when_a_node_joins_or_leaves)
 {
-    (void)state;
     struct tally tallies[BANDS] = {{0}};
     draw_all((unsigned)rounds_of(1, 10), 1, tallies);
     print_table("equal weights", tallies);
@@ -199,22 +198,12 @@ static void few_shards_move_when_a_node_joins_or_leaves(void **state)
     assert_true(to64.worst <= 1.4);
 }
 
-static void few_shards_move_among_weighted_nodes(void **state)
+TEST(few_shards_move_among_weighted_nodes)
 {
-    (void)state;
     struct tally tallies[BANDS] = {{0}};
     draw_all((unsigned)rounds_of(1, 3), 3, tallies);
     print_table("weights 1 to 3", tallies);
     const struct tally to16 = up_to(tallies, 16), to64 = up_to(tallies, 64);
     assert_true(to16.sum <= 1.05 * (double)to16.draws);
     assert_true(to64.sum <= 1.12 * (double)to64.draws);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(few_shards_move_when_a_node_joins_or_leaves),
-        cmocka_unit_test(few_shards_move_among_weighted_nodes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -364,21 +364,18 @@ static void play_seeds(enum variant variant)
     assert_in_range(without_moves, 0, seeds / 100);
 }
 
-static void order_holds_while_idle_receivers_move(void **state)
+TEST(order_holds_while_idle_receivers_move)
 {
-    (void)state;
     play_seeds(IDLE);
 }
 
-static void order_holds_while_busy_receivers_move(void **state)
+TEST(order_holds_while_busy_receivers_move)
 {
-    (void)state;
     play_seeds(BUSY);
 }
 
-static void order_and_states_hold_with_a_slow_store(void **state)
+TEST(order_and_states_hold_with_a_slow_store)
 {
-    (void)state;
     play_seeds(BUSY_WITH_STORE);
 }
 
@@ -397,10 +394,9 @@ static uint32_t send_to_another_node(mesh_node **holder)
 }
 
 /* Casts wait CAST_WAIT_MS for a holder, but as long as it takes for a busy process. */
-static void casts_outlast_a_long_handler_that_moves(void **state)
+TEST(casts_outlast_a_long_handler_that_moves)
 {
     mesh_node *holder;
-    (void)state;
     begin(1, IDLE);
     const uint32_t id = send_to_another_node(&holder);
     run.stay_ms = 3 * CAST_WAIT_MS;
@@ -446,9 +442,8 @@ static void cast_for_a_while(uint32_t sender, uint32_t id)
 
 /* The mailbox gets a release, the message that sends a deferred reply, and a second release. The first release reopens
  * it, so requests enter behind the second. */
-static void a_second_release_waits_for_admitted_requests(void **state)
+TEST(a_second_release_waits_for_admitted_requests)
 {
-    (void)state;
     begin(1, IDLE);
     move_all_to(run.nodes[0]);
     run.defer_ms = PHASE_MS;
@@ -465,9 +460,8 @@ static void a_second_release_waits_for_admitted_requests(void **state)
     assert_true(end() && run.moves > 0);
 }
 
-static void a_request_that_arrives_during_a_passivation_keeps_its_place(void **state)
+TEST(a_request_that_arrives_during_a_passivation_keeps_its_place)
 {
-    (void)state;
     begin(1, IDLE_WITH_STORE);
     move_all_to(run.nodes[0]);
     send_as(3, 0, false);
@@ -482,10 +476,9 @@ static void a_request_that_arrives_during_a_passivation_keeps_its_place(void **s
     assert_true(end() && run.moves > 0);
 }
 
-static void a_recall_has_a_deadline(void **state)
+TEST(a_recall_has_a_deadline)
 {
     mesh_node *holder;
-    (void)state;
     begin(1, IDLE);
     assert_int_equal(mesh_unregister_capabilities(run.nodes[0], game, 1), MESH_OK); /* a new holder recalls at once */
     mesh_test_advance(2000);
@@ -501,18 +494,4 @@ static void a_recall_has_a_deadline(void **state)
     assert_int_equal(run.unanswered, 1);
     mesh_test_heal();
     assert_true(end() && run.moves > 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(order_holds_while_idle_receivers_move),
-        cmocka_unit_test(order_holds_while_busy_receivers_move),
-        cmocka_unit_test(order_and_states_hold_with_a_slow_store),
-        cmocka_unit_test(casts_outlast_a_long_handler_that_moves),
-        cmocka_unit_test(a_second_release_waits_for_admitted_requests),
-        cmocka_unit_test(a_request_that_arrives_during_a_passivation_keeps_its_place),
-        cmocka_unit_test(a_recall_has_a_deadline),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

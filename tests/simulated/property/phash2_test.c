@@ -83,9 +83,8 @@ static void run_erl(void)
     assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 0);
 }
 
-static void phash2_matches_erlang(void **state)
+TEST(phash2_matches_erlang)
 {
-    (void)state;
     char folder[] = "/tmp/mesh-phash2-XXXXXX";
     assert_non_null(mkdtemp(folder));
     assert_int_equal(chdir(folder), 0);
@@ -124,6 +123,5 @@ int main(void)
 {
     if (system("command -v erl >/dev/null 2>&1") != 0)
         skip_program("erl is not installed");
-    const struct CMUnitTest tests[] = {cmocka_unit_test(phash2_matches_erlang)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -481,9 +481,8 @@ static void play(uint64_t seed)
     testbed_stop(&testbed);
 }
 
-static void no_payment_is_lost_or_duplicated(void **state)
+TEST(no_payment_is_lost_or_duplicated)
 {
-    (void)state;
     const uint64_t seeds = testbed_run_seeds(SEEDS, play);
     print_message("%d paid, %d refused, %d unknown, %d came back, %d dead letters\n", (int)fates[FATE_DONE],
                   (int)fates[FATE_REFUSED], (int)fates[FATE_UNKNOWN], returned, dead_letters);
@@ -496,10 +495,4 @@ static void no_payment_is_lost_or_duplicated(void **state)
     for (int phase = POSTS_RESERVING; phase <= POSTS_RELEASING; phase++)
         assert_true(seeds < SEEDS || reserved_copies[phase] > 0);
     assert_true(seeds < SEEDS || (returned > 0 && dead_letters > 0));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(no_payment_is_lost_or_duplicated)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -83,9 +83,8 @@ static void join_with_a_copy(struct model *w)
     EXPECT(w, w->answers[COPY] == 0 && w->nodes[last].notes[CLUSTER_NOTE_PROVEN] == 1);
 }
 
-static void a_node_with_a_copy_gets_nothing_until_it_has_the_original(void **state)
+TEST(a_node_with_a_copy_gets_nothing_until_it_has_the_original)
 {
-    (void)state;
     play(join_with_a_copy);
 }
 
@@ -104,9 +103,8 @@ static void meet_after_serving_a_copy(struct model *w)
     EXPECT(w, w->answers[COPY] == 0);
 }
 
-static void a_node_that_started_alone_with_a_copy_gives_way(void **state)
+TEST(a_node_that_started_alone_with_a_copy_gives_way)
 {
-    (void)state;
     play(meet_after_serving_a_copy);
 }
 
@@ -126,9 +124,8 @@ static void reconnect_to_a_copy(struct model *w)
     EXPECT(w, w->answers[COPY] == 0);
 }
 
-static void a_node_that_stays_wins_over_all_that_reconnect_to_a_copy(void **state)
+TEST(a_node_that_stays_wins_over_all_that_reconnect_to_a_copy)
 {
-    (void)state;
     play(reconnect_to_a_copy);
 }
 
@@ -148,9 +145,8 @@ static void reconnect_to_a_copy_during_a_partition(struct model *w)
     EXPECT(w, w->answers[COPY] == 0);
 }
 
-static void a_reconnect_during_a_partition_is_proven_afterwards(void **state)
+TEST(a_reconnect_during_a_partition_is_proven_afterwards)
 {
-    (void)state;
     play(reconnect_to_a_copy_during_a_partition);
 }
 
@@ -166,9 +162,8 @@ static void meet_again_without_a_reconnect(struct model *w)
     expect_served_from(w, model_trust(w, 0) == CLUSTER_TRUSTED ? ORIGINAL : COPY);
 }
 
-static void nodes_that_meet_again_repeat_the_proof(void **state)
+TEST(nodes_that_meet_again_repeat_the_proof)
 {
-    (void)state;
     play(meet_again_without_a_reconnect);
 }
 
@@ -187,9 +182,8 @@ static void restart_the_original(struct model *w)
     EXPECT(w, w->answers[COPY] == 0);
 }
 
-static void an_outdated_copy_does_not_win_while_the_original_is_down(void **state)
+TEST(an_outdated_copy_does_not_win_while_the_original_is_down)
 {
-    (void)state;
     play(restart_the_original);
 }
 
@@ -211,9 +205,8 @@ static void fail_over(struct model *w)
     expect_no_shard_moved(w);
 }
 
-static void a_failover_ends_with_all_nodes_proven(void **state)
+TEST(a_failover_ends_with_all_nodes_proven)
 {
-    (void)state;
     play(fail_over);
 }
 
@@ -234,9 +227,8 @@ static void fail_over_without_one_node(struct model *w)
     EXPECT(w, w->answers[w->count > 2 ? ORIGINAL : COPY] == 0);
 }
 
-static void only_a_majority_goes_on_without_a_stalled_node(void **state)
+TEST(only_a_majority_goes_on_without_a_stalled_node)
 {
-    (void)state;
     play(fail_over_without_one_node);
 }
 
@@ -280,9 +272,8 @@ static void reconnect_among_disabled_peers(struct model *w)
     expect_no_shard_moved(w);
 }
 
-static void disabled_peers_do_not_stop_a_node_that_finds_its_database_again(void **state)
+TEST(disabled_peers_do_not_stop_a_node_that_finds_its_database_again)
 {
-    (void)state;
     play(reconnect_among_disabled_peers);
 }
 
@@ -302,9 +293,8 @@ static void find_a_copy_among_disabled_peers(struct model *w)
     EXPECT(w, w->answers[COPY] == 0 && w->nodes[0].notes[CLUSTER_NOTE_PROVING] == 1);
 }
 
-static void a_node_that_may_have_found_a_copy_waits_for_disabled_peers(void **state)
+TEST(a_node_that_may_have_found_a_copy_waits_for_disabled_peers)
 {
-    (void)state;
     play(find_a_copy_among_disabled_peers);
 }
 
@@ -326,9 +316,8 @@ static void recover_after_being_outvoted(struct model *w)
     EXPECT(w, w->answers[ORIGINAL] == 0);
 }
 
-static void an_outvoted_node_does_not_go_on_alone(void **state)
+TEST(an_outvoted_node_does_not_go_on_alone)
 {
-    (void)state;
     play(recover_after_being_outvoted);
 }
 
@@ -346,9 +335,8 @@ static void split_evenly(struct model *w)
     expect_served_from(w, ORIGINAL);
 }
 
-static void a_tie_waits_until_one_side_stops(void **state)
+TEST(a_tie_waits_until_one_side_stops)
 {
-    (void)state;
     play(split_evenly);
 }
 
@@ -405,15 +393,13 @@ static void recover_from_random_faults(struct model *w)
         EXPECT(w, model_trust(w, i) == CLUSTER_TRUSTED);
 }
 
-static void random_faults_end_with_one_database(void **state)
+TEST(random_faults_end_with_one_database)
 {
-    (void)state;
     play(recover_from_random_faults);
 }
 
-static void an_older_node_is_accepted_and_logged(void **state)
+TEST(an_older_node_is_accepted_and_logged)
 {
-    (void)state;
     struct model *w = model_create(1, 3);
     w->nodes[0].is_old = true;
     start_and_copy(w, 3);
@@ -425,9 +411,8 @@ static void an_older_node_is_accepted_and_logged(void **state)
     model_destroy(w);
 }
 
-static void the_cost_is_linear(void **state)
+TEST(the_cost_is_linear)
 {
-    (void)state;
     struct model *w = model_create(1, (uint32_t)rounds_of(24, MODEL_NODES));
     for (uint32_t i = 0; i < w->count; i++) {
         model_start(w, i, ORIGINAL, true);
@@ -460,26 +445,4 @@ static void the_cost_is_linear(void **state)
     model_wait(w, SETTLE_MS);
     assert_int_equal(w->accesses, 0);
     model_destroy(w);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_node_with_a_copy_gets_nothing_until_it_has_the_original),
-        cmocka_unit_test(a_node_that_started_alone_with_a_copy_gives_way),
-        cmocka_unit_test(a_node_that_stays_wins_over_all_that_reconnect_to_a_copy),
-        cmocka_unit_test(a_reconnect_during_a_partition_is_proven_afterwards),
-        cmocka_unit_test(nodes_that_meet_again_repeat_the_proof),
-        cmocka_unit_test(an_outdated_copy_does_not_win_while_the_original_is_down),
-        cmocka_unit_test(a_failover_ends_with_all_nodes_proven),
-        cmocka_unit_test(only_a_majority_goes_on_without_a_stalled_node),
-        cmocka_unit_test(disabled_peers_do_not_stop_a_node_that_finds_its_database_again),
-        cmocka_unit_test(a_node_that_may_have_found_a_copy_waits_for_disabled_peers),
-        cmocka_unit_test(an_outvoted_node_does_not_go_on_alone),
-        cmocka_unit_test(a_tie_waits_until_one_side_stops),
-        cmocka_unit_test(random_faults_end_with_one_database),
-        cmocka_unit_test(an_older_node_is_accepted_and_logged),
-        cmocka_unit_test(the_cost_is_linear),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

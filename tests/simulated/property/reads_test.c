@@ -127,15 +127,8 @@ static void play(uint64_t seed)
     mesh_test_end();
 }
 
-static void reads_replace_no_state(void **state)
+TEST(reads_replace_no_state)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= random_seeds(100); seed++)
         play(seed);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(reads_replace_no_state)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -340,9 +340,8 @@ static void play(uint64_t seed)
     testbed_stop(&testbed);
 }
 
-static void tables_and_tags_agree_with_an_ordered_map(void **state)
+TEST(tables_and_tags_agree_with_an_ordered_map)
 {
-    (void)state;
     model_init();
     testbed.module = &book;
     testbed.other = &echo;
@@ -350,10 +349,4 @@ static void tables_and_tags_agree_with_an_ordered_map(void **state)
     print_message("%d done, %d refused, %d unknown; %d void steps, %d calls after a forget\n", (int)fates[FATE_DONE],
                   (int)fates[FATE_REFUSED], (int)fates[FATE_UNKNOWN], (int)void_steps, (int)forgotten_lineages);
     assert_true(seeds < SEEDS || (fates[FATE_DONE] > fates[FATE_UNKNOWN] && void_steps > 0 && forgotten_lineages > 0));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(tables_and_tags_agree_with_an_ordered_map)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,9 +5,8 @@
 #include "support/check.h"
 #include "support/rounds.h"
 
-static void a_large_cluster_agrees(void **state)
+TEST(a_large_cluster_agrees)
 {
-    (void)state;
     struct sim_options options = sim_defaults(7);
     options.nodes = (uint16_t)rounds_of(200, 1000);
     options.shards = 4096;
@@ -22,12 +21,4 @@ static void a_large_cluster_agrees(void **state)
     assert_int_equal(sim->result.faults, 20);
     assert_in_range(sim->result.rings_built, 10, 60); /* shared by all nodes, not built by each */
     sim_destroy(sim);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_large_cluster_agrees),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -71,17 +71,15 @@ static uint64_t join_twice(uint32_t rules_off, struct sim **out)
     return sim->result.doubled_holds;
 }
 
-static void two_joins_at_once(void **state)
+TEST(two_joins_at_once)
 {
-    (void)state;
     struct sim *sim;
     assert_int_equal(join_twice(0, &sim), 0);
     end_well(sim);
 }
 
-static void a_capability_that_is_announced_late(void **state)
+TEST(a_capability_that_is_announced_late)
 {
-    (void)state;
     struct sim *sim = scene(4, 2, 0, 0);
     node_start(sim, 2, 1);
     node_start(sim, 3, 0);
@@ -94,9 +92,8 @@ static void a_capability_that_is_announced_late(void **state)
 }
 
 /* The link between a joining node and each holder, and between two holders, breaks while shards move. */
-static void a_link_flaps_during_a_claim(void **state)
+TEST(a_link_flaps_during_a_claim)
 {
-    (void)state;
     for (uint32_t ms = 60; ms < 400; ms += 20) {
         struct sim *sim = scene(4, 3, 0, 0);
         node_start(sim, 3, 3);
@@ -109,9 +106,8 @@ static void a_link_flaps_during_a_claim(void **state)
 }
 
 /* Peers keep sending requests to the node for a while. Each is forwarded a bounded number of times. */
-static void a_capability_is_unregistered_while_views_lag(void **state)
+TEST(a_capability_is_unregistered_while_views_lag)
 {
-    (void)state;
     struct sim *sim = scene(4, 4, 0, 0);
     for (int round = 0; round < 6; round++) {
         set_capability(sim, (uint16_t)(round % 4), 0, false);
@@ -124,9 +120,8 @@ static void a_capability_is_unregistered_while_views_lag(void **state)
     end_well(sim);
 }
 
-static void a_join_while_another_leaves(void **state)
+TEST(a_join_while_another_leaves)
 {
-    (void)state;
     for (uint32_t ms = 0; ms < 200; ms += 25) {
         struct sim *sim = scene(4, 3, 0, 0);
         set_capability(sim, 0, 0, false);
@@ -137,9 +132,8 @@ static void a_join_while_another_leaves(void **state)
     }
 }
 
-static void a_restart_under_the_same_name(void **state)
+TEST(a_restart_under_the_same_name)
 {
-    (void)state;
     struct sim *sim = scene(3, 3, 0, 0);
     uint32_t creation = sim->nodes[1].creation;
     node_crash(sim, 1, false);
@@ -150,9 +144,8 @@ static void a_restart_under_the_same_name(void **state)
 }
 
 /* Both are linked to a third node, which grants each shard only once. */
-static void two_nodes_cut_off_that_share_a_third(void **state)
+TEST(two_nodes_cut_off_that_share_a_third)
 {
-    (void)state;
     struct sim *sim = scene(3, 3, 0, 0);
     uint64_t holds = sim->result.holds;
     cut_off(sim, 0, 1);
@@ -180,9 +173,8 @@ static struct sim *change_cuts(uint32_t rules_off)
     return sim;
 }
 
-static void grants_collected_across_changing_cuts(void **state)
+TEST(grants_collected_across_changing_cuts)
 {
-    (void)state;
     struct sim *sim = change_cuts(0);
     assert_int_equal(sim->result.doubled_holds, 0);
     assert_true(sim->result.steady_replies > 0);
@@ -194,9 +186,8 @@ static void grants_collected_across_changing_cuts(void **state)
 
 /* Two nodes were cut off from each other, and one has since linked to a third. Their views differ, so each yields, and
  * their snapshots of a process cross. The node that then crashes has both states in its memory. */
-static void a_crash_while_two_snapshots_cross(void **state)
+TEST(a_crash_while_two_snapshots_cross)
 {
-    (void)state;
     for (uint32_t ms = 0; ms < 30; ms += (uint32_t)rounds_of(10, 1)) {
         struct sim *sim = scene(3, 2, 0, 0);
         cut_off(sim, 0, 1);
@@ -233,9 +224,8 @@ static uint64_t start_cut_off(uint16_t newcomer, uint32_t rules_off, struct sim 
     return sim->result.replaced;
 }
 
-static void a_node_that_has_served_alone_replaces_nothing(void **state)
+TEST(a_node_that_has_served_alone_replaces_nothing)
 {
-    (void)state;
     struct sim *sim;
     for (uint16_t newcomer = 0; newcomer < 3; newcomer++) {
         assert_int_equal(start_cut_off(newcomer, 0, &sim), 0);
@@ -244,9 +234,8 @@ static void a_node_that_has_served_alone_replaces_nothing(void **state)
 }
 
 /* Policy `available`: a claim waits at most claim_ms for a silent node. */
-static void a_silent_node_is_not_waited_for(void **state)
+TEST(a_silent_node_is_not_waited_for)
 {
-    (void)state;
     struct sim *sim = scene(4, 3, 0, 0);
     faults_pause(sim, 1, 950);
     node_start(sim, 3, 3);
@@ -263,9 +252,8 @@ static void a_silent_node_is_not_waited_for(void **state)
 }
 
 /* Both peers have taken shards of a node that was paused. It reconnects to one well before the other. */
-static void a_resumed_node_waits_for_all_peers(void **state)
+TEST(a_resumed_node_waits_for_all_peers)
 {
-    (void)state;
     struct sim *sim = scene(3, 3, 0, 0);
     const struct node *paused = &sim->nodes[0];
     faults_pause(sim, 0, 3000);
@@ -281,9 +269,8 @@ static void a_resumed_node_waits_for_all_peers(void **state)
 }
 
 /* Policy `majority`: the isolated node refuses requests, while the others keep serving and their updates survive. */
-static void a_minority_refuses(void **state)
+TEST(a_minority_refuses)
 {
-    (void)state;
     struct sim *sim = scene(3, 3, 0, 3);
     for (uint16_t i = 0; i < 2; i++)
         cut_off(sim, 2, i);
@@ -300,9 +287,8 @@ static void a_minority_refuses(void **state)
 }
 
 /* A node that crashes and restarts repeatedly waits longer for its shards each time. */
-static void a_flapping_node_is_damped(void **state)
+TEST(a_flapping_node_is_damped)
 {
-    (void)state;
     struct sim *sim = scene(4, 4, 0, 0);
     uint64_t holds[6];
     for (size_t round = 0; round < 6; round++) {
@@ -338,48 +324,42 @@ static void run_seed(uint64_t seed, uint32_t more_faults)
 }
 
 /* Three nodes hold the shard of a process that is busy on a fourth. Each must wait for it. */
-static void several_nodes_await_a_busy_process(void **state)
+TEST(several_nodes_await_a_busy_process)
 {
-    (void)state;
     run_seed(133493, 0);
 }
 
 /* Two nodes that held the same shard are cut off again before one has reported its busy processes. */
-static void a_cut_during_a_heal(void **state)
+TEST(a_cut_during_a_heal)
 {
-    (void)state;
     run_seed(212017, SIM_BUSY);
 }
 
 /* A shard keeps moving while one of its processes is busy. Its node and the intermediate nodes all send its
  * snapshot. */
-static void a_duplicate_snapshot_is_dropped(void **state)
+TEST(a_duplicate_snapshot_is_dropped)
 {
-    (void)state;
     run_seed(9271, 0);  /* the duplicate arrives while the process runs */
     run_seed(773, 0);   /* while the snapshot is in transit to a third node */
     run_seed(25934, 0); /* at a node that forwarded the first at once, and sends no second */
 }
 
 /* A process resumed from a state of a later epoch, and a copy of that state also reached a third node. */
-static void a_resumed_process_beats_copies_of_its_snapshot(void **state)
+TEST(a_resumed_process_beats_copies_of_its_snapshot)
 {
-    (void)state;
     run_seed(60908, 0);
 }
 
 /* Two nodes connect while a process is busy on one of them, and the other runs a process with the same id. */
-static void a_second_activation_waits_for_the_first(void **state)
+TEST(a_second_activation_waits_for_the_first)
 {
-    (void)state;
     run_seed(69361, 0);
     run_seed(2558, 0); /* and is busy too when the shard moves to a third node */
 }
 
 /* A link broke while shards moved, and a node that never held them has their snapshots. */
-static void a_holder_waits_for_orphaned_snapshots(void **state)
+TEST(a_holder_waits_for_orphaned_snapshots)
 {
-    (void)state;
     run_seed(5075, 0);  /* that node claims the shards */
     run_seed(6011, 0);  /* so does another, and both link to the holder later */
     run_seed(10999, 0); /* it sends the snapshots to a third node */
@@ -387,25 +367,22 @@ static void a_holder_waits_for_orphaned_snapshots(void **state)
 }
 
 /* The first messages of a link waited at a paused node, so the changes in them are older than they appear. */
-static void a_paused_node_orders_changes_correctly(void **state)
+TEST(a_paused_node_orders_changes_correctly)
 {
-    (void)state;
     run_seed(12194, 0);
     run_seed(250, 0); /* but later messages are not, even if a clock is behind */
 }
 
 /* A snapshot is in transit to an unreachable node. After the timeout its sender reclaims the shard, and restarts the
  * process from that snapshot. */
-static void snapshots_for_a_silent_node_are_taken_back(void **state)
+TEST(snapshots_for_a_silent_node_are_taken_back)
 {
-    (void)state;
     run_seed(23565, 0);
 }
 
 /* Snapshots sent to a drained node that is about to stop remain with their sender. */
-static void late_snapshots_reach_a_drained_node(void **state)
+TEST(late_snapshots_reach_a_drained_node)
 {
-    (void)state;
     run_seed(11847, 0);
     run_seed(19890, 0);
     run_seed(15158, 0); /* it had states of a capability that no node had until now */
@@ -413,9 +390,8 @@ static void late_snapshots_reach_a_drained_node(void **state)
 
 /* Three clusters of different ages merge. A snapshot sent from the youngest to the second also reaches the oldest,
  * where it must not appear newer than its descendants in the second. */
-static void snapshots_in_flight_keep_their_origin(void **state)
+TEST(snapshots_in_flight_keep_their_origin)
 {
-    (void)state;
     run_seed(89905, 0);
 }
 
@@ -427,9 +403,8 @@ static void run_rushed(uint64_t seed)
 }
 
 /* The next node claims a shard while its snapshots are still in transit to the previous claimer. */
-static void a_claimer_finds_snapshots_in_flight(void **state)
+TEST(a_claimer_finds_snapshots_in_flight)
 {
-    (void)state;
     run_rushed(163); /* the previous claimer had claimed twice */
     run_rushed(21);  /* two nodes have claimed from each other */
     run_rushed(330); /* for a moment no node had the capability */
@@ -437,9 +412,8 @@ static void a_claimer_finds_snapshots_in_flight(void **state)
 }
 
 /* A process stays busy while its shard passes through several nodes. */
-static void a_busy_process_follows_its_shard_in_a_circle(void **state)
+TEST(a_busy_process_follows_its_shard_in_a_circle)
 {
-    (void)state;
     run_rushed(372);  /* the shard is released without a successor, and then claimed */
     run_rushed(456);  /* an announced copy never arrives */
     run_rushed(924);  /* it is announced again after its state has arrived */
@@ -447,9 +421,8 @@ static void a_busy_process_follows_its_shard_in_a_circle(void **state)
 }
 
 /* Two nodes with different views yield to each other, and a third claims the shard. */
-static void a_claimer_finds_unsolicited_snapshots(void **state)
+TEST(a_claimer_finds_unsolicited_snapshots)
 {
-    (void)state;
     const struct sim_result r = sim_play(sim_stormy(476));
     if (sim_broken(&r))
         fail_msg("%s", r.first);
@@ -457,9 +430,8 @@ static void a_claimer_finds_unsolicited_snapshots(void **state)
 
 /* A cast is parked while its node claims the shard. The claim is refused, and the peer's list of links then opens a
  * route to the holder without waking it. The client's next cast must not take that route first. */
-static void a_cast_waits_behind_a_parked_one(void **state)
+TEST(a_cast_waits_behind_a_parked_one)
 {
-    (void)state;
     const struct sim_result r = sim_play(sim_stormy(1153));
     if (sim_broken(&r))
         fail_msg("%s", r.first);
@@ -482,81 +454,36 @@ static uint32_t doubled(uint32_t rules_off, uint32_t faults)
     return found;
 }
 
-static void without_rules_3_and_5_processes_are_doubled(void **state)
+TEST(without_rules_3_and_5_processes_are_doubled)
 {
-    (void)state;
     struct sim *sim;
     assert_true(join_twice(1U << 3 | 1U << 5, &sim) > 0);
     assert_non_null(strstr(sim->result.first, "holds"));
     sim_destroy(sim);
 }
 
-static void without_rules_3_and_6_processes_are_doubled(void **state)
+TEST(without_rules_3_and_6_processes_are_doubled)
 {
-    (void)state;
     assert_true(doubled(1U << 3 | 1U << 6, SIM_CRASH) > 0);
     assert_int_equal(doubled(0, SIM_CRASH), 0);
 }
 
-static void without_rule_6_partitions_double_processes(void **state)
+TEST(without_rule_6_partitions_double_processes)
 {
-    (void)state;
     assert_true(doubled(1U << 6, SIM_PARTITION) > 0);
     assert_int_equal(doubled(0, SIM_PARTITION), 0);
 }
 
-static void without_rule_10_a_new_node_overwrites_older_state(void **state)
+TEST(without_rule_10_a_new_node_overwrites_older_state)
 {
-    (void)state;
     struct sim *sim;
     assert_true(start_cut_off(2, 1U << 10, &sim) > 0);
     sim_destroy(sim);
 }
 
-static void without_rule_11_two_majorities_hold_one_shard(void **state)
+TEST(without_rule_11_two_majorities_hold_one_shard)
 {
-    (void)state;
     struct sim *sim = change_cuts(1U << 11);
     assert_true(sim->result.doubled_holds > 0);
     sim_destroy(sim);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(two_joins_at_once),
-        cmocka_unit_test(a_capability_that_is_announced_late),
-        cmocka_unit_test(a_link_flaps_during_a_claim),
-        cmocka_unit_test(a_capability_is_unregistered_while_views_lag),
-        cmocka_unit_test(a_join_while_another_leaves),
-        cmocka_unit_test(a_restart_under_the_same_name),
-        cmocka_unit_test(two_nodes_cut_off_that_share_a_third),
-        cmocka_unit_test(grants_collected_across_changing_cuts),
-        cmocka_unit_test(a_crash_while_two_snapshots_cross),
-        cmocka_unit_test(a_node_that_has_served_alone_replaces_nothing),
-        cmocka_unit_test(a_silent_node_is_not_waited_for),
-        cmocka_unit_test(a_resumed_node_waits_for_all_peers),
-        cmocka_unit_test(a_minority_refuses),
-        cmocka_unit_test(a_flapping_node_is_damped),
-        cmocka_unit_test(several_nodes_await_a_busy_process),
-        cmocka_unit_test(a_cut_during_a_heal),
-        cmocka_unit_test(a_duplicate_snapshot_is_dropped),
-        cmocka_unit_test(a_resumed_process_beats_copies_of_its_snapshot),
-        cmocka_unit_test(a_second_activation_waits_for_the_first),
-        cmocka_unit_test(a_holder_waits_for_orphaned_snapshots),
-        cmocka_unit_test(a_paused_node_orders_changes_correctly),
-        cmocka_unit_test(snapshots_for_a_silent_node_are_taken_back),
-        cmocka_unit_test(late_snapshots_reach_a_drained_node),
-        cmocka_unit_test(snapshots_in_flight_keep_their_origin),
-        cmocka_unit_test(a_claimer_finds_snapshots_in_flight),
-        cmocka_unit_test(a_busy_process_follows_its_shard_in_a_circle),
-        cmocka_unit_test(a_claimer_finds_unsolicited_snapshots),
-        cmocka_unit_test(a_cast_waits_behind_a_parked_one),
-        cmocka_unit_test(without_rules_3_and_5_processes_are_doubled),
-        cmocka_unit_test(without_rules_3_and_6_processes_are_doubled),
-        cmocka_unit_test(without_rule_6_partitions_double_processes),
-        cmocka_unit_test(without_rule_10_a_new_node_overwrites_older_state),
-        cmocka_unit_test(without_rule_11_two_majorities_hold_one_shard),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -30,9 +30,8 @@ static void add(struct sim_result *sum, const struct sim_result *r)
         sum->most_hops = r->most_hops;
 }
 
-static void every_seed_passes_all_checks(void **state)
+TEST(every_seed_passes_all_checks)
 {
-    (void)state;
     struct sim_result sum = {.events = 0};
     const uint64_t seeds = seed_count(220, 2000); /* with seed 220, a dead peer delays orphans during a heal */
     uint32_t broken = 0;
@@ -60,9 +59,8 @@ static void every_seed_passes_all_checks(void **state)
 }
 
 /* Nodes that only join and drain fail no call and lose no update. */
-static void joins_and_drains_fail_no_call(void **state)
+TEST(joins_and_drains_fail_no_call)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= seed_count(20, 100); seed++) {
         struct sim_options options = sim_varied(seed);
         options.faults = SIM_JOIN | SIM_DRAIN;
@@ -82,9 +80,8 @@ static void joins_and_drains_fail_no_call(void **state)
 }
 
 /* Nor is an update lost, or a claim forced, where changes come faster than shards move. */
-static void rapid_changes_lose_nothing(void **state)
+TEST(rapid_changes_lose_nothing)
 {
-    (void)state;
     const uint64_t seeds = seed_count(40, 10000);
     uint64_t doubled = 0; /* runs in which a state came to a shard that was served */
     for (uint64_t seed = 1; seed <= seeds; seed++) {
@@ -97,9 +94,8 @@ static void rapid_changes_lose_nothing(void **state)
 }
 
 /* The state of a busy process may arrive twice at this pace, which the guarantees allow. */
-static void rapid_changes_cost_no_majority(void **state)
+TEST(rapid_changes_cost_no_majority)
 {
-    (void)state;
     for (uint64_t seed = 41; seed <= 40 + seed_count(20, 1000); seed++) { /* 42, 56 and 57 claim a given shard back */
         struct sim_options options = sim_rushed(seed);
         options.majority_of = options.nodes + (options.faults & SIM_JOIN ? 2 : 0);
@@ -109,9 +105,8 @@ static void rapid_changes_cost_no_majority(void **state)
     }
 }
 
-static void rapid_faults_lose_nothing(void **state)
+TEST(rapid_faults_lose_nothing)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= seed_count(20, 2000); seed++) {
         const struct sim_result r = sim_play(sim_stormy(seed));
         if (sim_broken(&r))
@@ -119,9 +114,8 @@ static void rapid_faults_lose_nothing(void **state)
     }
 }
 
-static void stalled_links_lose_nothing(void **state)
+TEST(stalled_links_lose_nothing)
 {
-    (void)state;
     uint64_t forced = 0;
     for (uint64_t seed = 1; seed <= seed_count(20, 1000) || (forced == 0 && seed <= 40); seed++) {
         const struct sim_result r = sim_play(sim_with_stalls(seed));
@@ -132,9 +126,8 @@ static void stalled_links_lose_nothing(void **state)
     assert_true(forced > 0);
 }
 
-static void killed_names_need_not_return(void **state)
+TEST(killed_names_need_not_return)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= seed_count(10, 1000); seed++) {
         const struct sim_result r = sim_play(sim_with_pods(seed));
         if (sim_broken(&r))
@@ -144,9 +137,8 @@ static void killed_names_need_not_return(void **state)
 
 /* No call times out, and with the policy `majority` no shard has two holders: cuts.c checks both. Without that policy
  * nearly all calls are served. */
-static void partial_partitions_serve_or_refuse(void **state)
+TEST(partial_partitions_serve_or_refuse)
 {
-    (void)state;
     uint64_t replies = 0, refusals = 0;
     for (uint64_t seed = 1; seed <= seed_count(24, 2000); seed++) {
         const struct sim_options o = sim_with_cuts(seed);
@@ -162,9 +154,8 @@ static void partial_partitions_serve_or_refuse(void **state)
 }
 
 /* With this seed, a call uses up its hops just after the last change of a heal. */
-static void a_call_without_hops_needs_no_further_change(void **state)
+TEST(a_call_without_hops_needs_no_further_change)
 {
-    (void)state;
     const struct sim_result r = sim_play(sim_with_cuts(1906));
     if (sim_broken(&r))
         fail_msg("%s", r.first);
@@ -172,9 +163,8 @@ static void a_call_without_hops_needs_no_further_change(void **state)
 
 /* After a minute of all faults some nodes have flapped so much that they are left to calm down. Then they too have what
  * is theirs. */
-static void nodes_that_flapped_get_their_shards_back(void **state)
+TEST(nodes_that_flapped_get_their_shards_back)
 {
-    (void)state;
     uint32_t flapped = 0;
     for (uint64_t seed = 1; seed <= seed_count(3, 21); seed++) {
         const struct sim_options options = sim_defaults(seed);
@@ -190,10 +180,9 @@ static void nodes_that_flapped_get_their_shards_back(void **state)
 }
 
 /* Two seconds after the last change every id answers from every node, also after a registration has failed. */
-static void beside_elixir_nodes_every_id_is_served(void **state)
+TEST(beside_elixir_nodes_every_id_is_served)
 {
     uint64_t failed_registrations = 0;
-    (void)state;
     for (uint64_t seed = 1; seed <= seed_count(8, 100); seed++) {
         const struct sim_result result = sim_play(sim_with_elixir(seed, false));
         if (sim_broken(&result))
@@ -205,9 +194,8 @@ static void beside_elixir_nodes_every_id_is_served(void **state)
     assert_true(failed_registrations > 0);
 }
 
-static void the_same_seed_is_the_same_run(void **state)
+TEST(the_same_seed_is_the_same_run)
 {
-    (void)state;
     struct sim_result results[2];
     for (int i = 0; i < 2; i++) {
         const struct sim_options options = sim_varied(5);
@@ -217,23 +205,4 @@ static void the_same_seed_is_the_same_run(void **state)
         sim_destroy(sim);
     }
     assert_memory_equal(&results[0], &results[1], sizeof results[0]);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_seed_passes_all_checks),
-        cmocka_unit_test(joins_and_drains_fail_no_call),
-        cmocka_unit_test(rapid_changes_lose_nothing),
-        cmocka_unit_test(rapid_changes_cost_no_majority),
-        cmocka_unit_test(rapid_faults_lose_nothing),
-        cmocka_unit_test(stalled_links_lose_nothing),
-        cmocka_unit_test(killed_names_need_not_return),
-        cmocka_unit_test(partial_partitions_serve_or_refuse),
-        cmocka_unit_test(a_call_without_hops_needs_no_further_change),
-        cmocka_unit_test(nodes_that_flapped_get_their_shards_back),
-        cmocka_unit_test(beside_elixir_nodes_every_id_is_served),
-        cmocka_unit_test(the_same_seed_is_the_same_run),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

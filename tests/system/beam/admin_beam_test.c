@@ -7,10 +7,9 @@
 
 #define CALL(kind, function, args) kind ":call('a@127.0.0.1', mesh_admin, " function ", " args ")"
 
-static void beam_calls_the_admin_functions(void **state)
+TEST(beam_calls_the_admin_functions)
 {
     struct beam beam;
-    (void)state;
     const uint16_t port = free_port();
     const pid_t epmd = beam_start_epmd(port);
     nodes_use_epmd(port);
@@ -49,7 +48,6 @@ static void beam_calls_the_admin_functions(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(beam_calls_the_admin_functions)};
     beam_require();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -121,12 +121,11 @@ static void call_other(struct cluster *c, int i, int other)
 
 /* If all nodes allow overlapping partitions, a lost connection closes no other. The BEAM node disconnects from a; by
  * default a would notify m, which would disconnect too. */
-static void overlapping_partitions_keep_other_connections(void **state)
+TEST(overlapping_partitions_keep_other_connections)
 {
     static const char *const a = "a@127.0.0.1", *const m = "m@127.0.0.1";
     const mesh_cluster_options options = {.size = sizeof options, .overlapping_partitions = true};
     static struct cluster c;
-    (void)state;
     c.epmd_port = free_port();
     c.epmd = beam_start_epmd(c.epmd_port);
     nodes_use_epmd(c.epmd_port);
@@ -228,10 +227,9 @@ static void leave_and_come_back(struct cluster *c)
     settle(c);
 }
 
-static void nodes_join_and_leave_in_any_order(void **state)
+TEST(nodes_join_and_leave_in_any_order)
 {
     static struct cluster c;
-    (void)state;
     c.random = 7;
     c.epmd_port = free_port();
     c.epmd = beam_start_epmd(c.epmd_port);
@@ -263,8 +261,6 @@ static void nodes_join_and_leave_in_any_order(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(overlapping_partitions_keep_other_connections),
-                                       cmocka_unit_test(nodes_join_and_leave_in_any_order)};
     beam_require();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

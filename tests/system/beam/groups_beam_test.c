@@ -85,7 +85,7 @@ static int start(void **state)
     return 0;
 }
 
-static void c_and_beam_processes_share_a_group(void **state)
+TEST(c_and_beam_processes_share_a_group)
 {
     struct pair *p = *state;
     expect(p,
@@ -105,7 +105,7 @@ static void c_and_beam_processes_share_a_group(void **state)
 }
 
 /* The scope begins in C first; then one of a BEAM ends, and its members with it, and begins again. */
-static void scopes_have_separate_members(void **state)
+TEST(scopes_have_separate_members)
 {
     struct pair *p = *state;
     size_t count = 0;
@@ -137,7 +137,7 @@ static size_t count_members(struct pair *p, const char *scope)
 }
 
 /* Each first query is a round trip to the BEAM, so its earlier signals have arrived when the query returns. */
-static void an_evicted_scope_leaves_no_monitors_on_the_beam(void **state)
+TEST(an_evicted_scope_leaves_no_monitors_on_the_beam)
 {
     static const char monitors[] =
         "sys:get_state(brief), [{_, Out}, {_, In}] = process_info(whereis(brief), "
@@ -156,7 +156,7 @@ static void an_evicted_scope_leaves_no_monitors_on_the_beam(void **state)
     assert_int_equal(count_members(p, "brief"), 1);
 }
 
-static void topics_interoperate_with_phoenix_pubsub(void **state)
+TEST(topics_interoperate_with_phoenix_pubsub)
 {
     struct pair *p = *state;
     expect(p,
@@ -180,7 +180,7 @@ static void topics_interoperate_with_phoenix_pubsub(void **state)
 }
 
 /* Nobody says goodbye. */
-static void members_of_a_killed_node_are_removed(void **state)
+TEST(members_of_a_killed_node_are_removed)
 {
     struct pair *p = *state;
     size_t count = 1;
@@ -199,11 +199,6 @@ static void members_of_a_killed_node_are_removed(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(c_and_beam_processes_share_a_group),
-                                       cmocka_unit_test(scopes_have_separate_members),
-                                       cmocka_unit_test(an_evicted_scope_leaves_no_monitors_on_the_beam),
-                                       cmocka_unit_test(topics_interoperate_with_phoenix_pubsub),
-                                       cmocka_unit_test(members_of_a_killed_node_are_removed)};
     beam_require();
-    return cmocka_run_group_tests(tests, start, pair_stop);
+    return cases_run(start, pair_stop);
 }

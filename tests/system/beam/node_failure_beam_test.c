@@ -199,6 +199,8 @@ static int stop(void **state)
     return 0;
 }
 
+FIXTURE(start_for_kills, stop)
+
 /* What the C node says that it has. */
 struct counts {
     unsigned calls, relations, proxies, waiting, downs, descriptors;
@@ -316,7 +318,7 @@ static void assert_nothing_leaks(const struct growth *g)
         fail_msg("every round leaves at least %.0f bytes", g->least);
 }
 
-static void calls_and_monitors_end_when_a_c_node_is_killed(void **state)
+TEST(calls_and_monitors_end_when_a_c_node_is_killed)
 {
     struct pair *p = *state;
     char before[200], after[200];
@@ -340,7 +342,7 @@ static void calls_and_monitors_end_when_a_c_node_is_killed(void **state)
     await_counts(p, 0, 0, 0);
 }
 
-static void calls_and_monitors_end_when_a_c_node_is_paused(void **state)
+TEST_WITH(calls_and_monitors_end_when_a_c_node_is_paused, start_for_pauses, stop)
 {
     struct pair *p = *state;
     char line[200];
@@ -376,7 +378,7 @@ static void expect_left_alone(const struct pair *p, const struct counts *before)
     await_counts(p, 0, 0, 0);
 }
 
-static void c_node_cleans_up_when_a_beam_is_killed(void **state)
+TEST(c_node_cleans_up_when_a_beam_is_killed)
 {
     struct pair *p = *state;
     const struct counts before = await_counts(p, 0, 0, 0);
@@ -394,7 +396,7 @@ static void c_node_cleans_up_when_a_beam_is_killed(void **state)
     assert_nothing_leaks(&growth);
 }
 
-static void c_node_cleans_up_when_a_beam_is_paused(void **state)
+TEST_WITH(c_node_cleans_up_when_a_beam_is_paused, start_for_pauses, stop)
 {
     struct pair *p = *state;
     struct counts before = await_counts(p, 0, 0, 0);
@@ -410,13 +412,8 @@ static void c_node_cleans_up_when_a_beam_is_paused(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(calls_and_monitors_end_when_a_c_node_is_killed, start_for_kills, stop),
-        cmocka_unit_test_setup_teardown(calls_and_monitors_end_when_a_c_node_is_paused, start_for_pauses, stop),
-        cmocka_unit_test_setup_teardown(c_node_cleans_up_when_a_beam_is_killed, start_for_kills, stop),
-        cmocka_unit_test_setup_teardown(c_node_cleans_up_when_a_beam_is_paused, start_for_pauses, stop)};
     if (argc > 2)
         return run_node(argv[1], argv[2]);
     beam_require();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -150,7 +150,7 @@ static const struct beam *beam_of(void **state)
 
 /* ---- sys ---- */
 
-static void sys_shows_the_snapshot(void **state)
+TEST(sys_shows_the_snapshot)
 {
     const struct beam *beam = beam_of(state);
     beam_expect(beam, "A = " THING("a") ", gen_server:cast(A, {add, 41}), {sys:get_state(A), sys:get_state(A, 60000)}",
@@ -164,7 +164,7 @@ static void sys_shows_the_snapshot(void **state)
 }
 
 /* The handler runs, a cast waits: the answer comes after both, and before the cast that follows. */
-static void sys_request_keeps_mailbox_order(void **state)
+TEST(sys_request_keeps_mailbox_order)
 {
     const struct beam *beam = beam_of(state);
     char line[100];
@@ -177,7 +177,7 @@ static void sys_request_keeps_mailbox_order(void **state)
     assert_string_equal(line, "{#{n => 4},{reply,4}}");
 }
 
-static void sys_requests_that_modify_are_rejected(void **state)
+TEST(sys_requests_that_modify_are_rejected)
 {
     const struct beam *beam = beam_of(state);
     beam_expect(beam,
@@ -194,7 +194,7 @@ static void sys_requests_that_modify_are_rejected(void **state)
 
 /* ---- Replies ---- */
 
-static void late_replies_are_dropped(void **state)
+TEST(late_replies_are_dropped)
 {
     const struct beam *beam = beam_of(state);
     beam_expect(beam,
@@ -210,7 +210,7 @@ static void late_replies_are_dropped(void **state)
                 "{4,{messages,[]}}");
 }
 
-static void requests_are_sent_and_awaited(void **state)
+TEST(requests_are_sent_and_awaited)
 {
     const struct beam *beam = beam_of(state);
     beam_expect(beam,
@@ -241,7 +241,7 @@ static void requests_are_sent_and_awaited(void **state)
                 "true");
 }
 
-static void multi_call_reaches_a_c_node(void **state)
+TEST(multi_call_reaches_a_c_node)
 {
     const struct beam *beam = beam_of(state);
     beam_expect(beam,
@@ -286,7 +286,7 @@ static void multi_call_reaches_a_c_node(void **state)
     "Same = fun(L, F) -> Mixed = [E || {_, E} <- lists:sort([{rand:uniform(), E} || E <- L])], "                       \
     "gen_server:call(S, {sort, Mixed}) =:= lists:sort(F, Mixed) end, Less = fun(A, B) -> A =< B end, "
 
-static void pids_refs_and_ports_sort_as_on_the_beam(void **state)
+TEST(pids_refs_and_ports_sort_as_on_the_beam)
 {
     const struct beam *beam = beam_of(state);
     beam_expect(beam, RANDOM "Same(Pids, Less)", "true");
@@ -311,15 +311,6 @@ static void pids_refs_and_ports_sort_as_on_the_beam(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(sys_shows_the_snapshot),
-        cmocka_unit_test(sys_request_keeps_mailbox_order),
-        cmocka_unit_test(sys_requests_that_modify_are_rejected),
-        cmocka_unit_test(late_replies_are_dropped),
-        cmocka_unit_test(requests_are_sent_and_awaited),
-        cmocka_unit_test(multi_call_reaches_a_c_node),
-        cmocka_unit_test(pids_refs_and_ports_sort_as_on_the_beam),
-    };
     beam_require();
-    return cmocka_run_group_tests(tests, start, pair_stop);
+    return cases_run(start, pair_stop);
 }

@@ -147,7 +147,7 @@ static int stop(void **state)
 #define CAST(id, payload) "Mesh.cast(" REQUEST(id, payload, "") ")"
 #define OWNER(function, args) ":rpc.call(:\"" C_NODE "\", Mesh.Actors.ActorOwner, " function ", " args ")"
 
-static void an_unmodified_call_runs_in_c(void **state)
+TEST(an_unmodified_call_runs_in_c)
 {
     struct stage *s = *state;
     beam_expect(&s->beam, "{:ok, pid, reply} = " CALL("sku_1", "%{qty: 3}") "; {node(pid), reply}",
@@ -171,7 +171,7 @@ static void an_unmodified_call_runs_in_c(void **state)
 }
 
 /* In the shapes of 0.1.4. */
-static void errors_have_the_same_form_as_on_a_beam(void **state)
+TEST(errors_have_the_same_form_as_on_a_beam)
 {
     struct stage *s = *state;
     beam_expect(&s->beam,
@@ -201,7 +201,7 @@ static void errors_have_the_same_form_as_on_a_beam(void **state)
                 "{:badrpc, {:EXIT, {:undef, [{Mesh.Actors.ActorOwner, :call, [1, 2], []}]}}}");
 }
 
-static void casts_reach_c_processes(void **state)
+TEST(casts_reach_c_processes)
 {
     struct stage *s = *state;
     const int before = gate_count(&parked);
@@ -219,7 +219,7 @@ static void casts_reach_c_processes(void **state)
 }
 
 /* By the older form of rpc, which goes by the services. */
-static void call_through_rex_is_served(void **state)
+TEST(call_through_rex_is_served)
 {
     struct stage *s = *state;
     beam_expect(&s->beam,
@@ -233,7 +233,7 @@ static void call_through_rex_is_served(void **state)
 }
 
 /* The caller has given up before: the answer that this node gives is for callers that wait longer. */
-static void unanswered_call_times_out_after_five_seconds(void **state)
+TEST(unanswered_call_times_out_after_five_seconds)
 {
     struct stage *s = *state;
     const int before = gate_count(&parked);
@@ -262,7 +262,7 @@ static void await_nodes_for(mesh_node *node, size_t count)
 }
 
 /* Another C node owns half of the ids; the BEAM knows of one only. */
-static void non_owner_forwards_the_call(void **state)
+TEST(non_owner_forwards_the_call)
 {
     struct stage *s = *state;
     s->d = start_node(D_NODE);
@@ -287,7 +287,7 @@ static void non_owner_forwards_the_call(void **state)
         "[boom: 1]");
 }
 
-static void five_hundred_concurrent_callers_are_served(void **state)
+TEST(five_hundred_concurrent_callers_are_served)
 {
     struct stage *s = *state;
     beam_expect(&s->beam,
@@ -299,13 +299,6 @@ static void five_hundred_concurrent_callers_are_served(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(an_unmodified_call_runs_in_c),
-                                       cmocka_unit_test(errors_have_the_same_form_as_on_a_beam),
-                                       cmocka_unit_test(casts_reach_c_processes),
-                                       cmocka_unit_test(call_through_rex_is_served),
-                                       cmocka_unit_test(unanswered_call_times_out_after_five_seconds),
-                                       cmocka_unit_test(non_owner_forwards_the_call),
-                                       cmocka_unit_test(five_hundred_concurrent_callers_are_served)};
     beam_require_elixir();
-    return cmocka_run_group_tests(tests, start, stop);
+    return cases_run(start, stop);
 }

@@ -157,7 +157,7 @@ static int stop(void **state)
 /* An Erlang expression for the pid of the process with this id. */
 #define THING(id) "(element(2, gen_server:call({mesh, '" C_NODE "'}, {call, test, 'Thing', <<\"" id "\">>, inc})))"
 
-static void beam_calls_a_process_by_id_and_by_pid(void **state)
+TEST(beam_calls_a_process_by_id_and_by_pid)
 {
     struct pair *p = *state;
     expect(p, "element(3, gen_server:call({mesh, '" C_NODE "'}, {call, test, 'Thing', <<\"a\">>, inc}))", "1");
@@ -174,7 +174,7 @@ static void beam_calls_a_process_by_id_and_by_pid(void **state)
 }
 
 /* The name works for calls, casts, plain messages and monitors. */
-static void process_is_reachable_by_registered_name(void **state)
+TEST(process_is_reachable_by_registered_name)
 {
     struct pair *p = *state;
     mesh_request r = {.module = "Thing", .id = mesh_str("named"), .capability = "test"};
@@ -199,7 +199,7 @@ static void process_is_reachable_by_registered_name(void **state)
 }
 
 /* The late reply is addressed to an alias, which the timeout has deactivated. */
-static void reply_after_a_timeout_is_dropped(void **state)
+TEST(reply_after_a_timeout_is_dropped)
 {
     struct pair *p = *state;
     expect(p,
@@ -212,7 +212,7 @@ static void reply_after_a_timeout_is_dropped(void **state)
            "{reply,-1}");
 }
 
-static void monitors_and_links_report_exits(void **state)
+TEST(monitors_and_links_report_exits)
 {
     struct pair *p = *state;
     expect(p,
@@ -251,7 +251,7 @@ static void monitors_and_links_report_exits(void **state)
 
 /* The process replies and stops. The reply waits for the store, and the exit signal for the reply. The next activation
  * continues from the saved state. */
-static void durable_reply_precedes_the_exit_signal(void **state)
+TEST(durable_reply_precedes_the_exit_signal)
 {
     struct pair *p = *state;
     expect(p,
@@ -267,7 +267,7 @@ static void durable_reply_precedes_the_exit_signal(void **state)
 }
 
 /* Monitoring and monitored processes survive. Both ends of a link get an exit signal, which ends the C process. */
-static void disconnect_fires_monitors_and_links(void **state)
+TEST(disconnect_fires_monitors_and_links)
 {
     struct pair *p = *state;
     expect(p,
@@ -281,12 +281,6 @@ static void disconnect_fires_monitors_and_links(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(beam_calls_a_process_by_id_and_by_pid),
-                                       cmocka_unit_test(process_is_reachable_by_registered_name),
-                                       cmocka_unit_test(reply_after_a_timeout_is_dropped),
-                                       cmocka_unit_test(monitors_and_links_report_exits),
-                                       cmocka_unit_test(durable_reply_precedes_the_exit_signal),
-                                       cmocka_unit_test(disconnect_fires_monitors_and_links)};
     beam_require();
-    return cmocka_run_group_tests(tests, start, stop);
+    return cases_run(start, stop);
 }

@@ -169,7 +169,7 @@ static int stop(void **state)
 #define RPC(function, args) "rpc:call('" C_NODE "', " PRICING ", " function ", " args ")"
 #define ERPC(function, args) "erpc:call('" C_NODE "', " PRICING ", " function ", " args ")"
 
-static void exported_functions_return_values(void **state)
+TEST(exported_functions_return_values)
 {
     struct stage *s = *state;
     beam_expect(&s->beam, RPC("quote", "[<<\"s\">>, 3]"), "{ok,<<115>>,21}");
@@ -182,7 +182,7 @@ static void exported_functions_return_values(void **state)
     beam_expect(&s->beam, "B = binary:copy(<<\"0123456789abcdef\">>, 65536), " ERPC("echo", "[B]") " =:= B", "true");
 }
 
-static void errors_become_badrpc_or_exceptions(void **state)
+TEST(errors_become_badrpc_or_exceptions)
 {
     struct stage *s = *state;
     beam_expect(&s->beam, RPC("quote", "[1, 2]"), "{badrpc,{'EXIT',{inval,[{'Elixir.MyApp.Pricing',quote,2,[]}]}}}");
@@ -198,7 +198,7 @@ static void errors_become_badrpc_or_exceptions(void **state)
                 "{badrpc,{'EXIT',{inval,[{'Elixir.MyApp.Pricing',quote,2,[]}]}}}");
 }
 
-static void casts_and_spawns_run_exported_functions(void **state)
+TEST(casts_and_spawns_run_exported_functions)
 {
     struct stage *s = *state;
     const int before = gate_count(&noted);
@@ -214,7 +214,7 @@ static void casts_and_spawns_run_exported_functions(void **state)
     gate_await(&noted, before + 3 + 2000);
 }
 
-static void async_calls_and_multicall_are_served(void **state)
+TEST(async_calls_and_multicall_are_served)
 {
     struct stage *s = *state;
     beam_expect(&s->beam,
@@ -243,7 +243,7 @@ static void async_calls_and_multicall_are_served(void **state)
 }
 
 /* The caller times out; the late reply is dropped and leaves nothing behind. */
-static void reply_after_a_timeout_is_dropped(void **state)
+TEST(reply_after_a_timeout_is_dropped)
 {
     struct stage *s = *state;
     const int before = gate_count(&noted);
@@ -282,7 +282,7 @@ static void ask_beam(const struct stage *s, const char *module, const char *func
     mesh_buf_fini(&value);
 }
 
-static void c_calls_a_beam(void **state)
+TEST(c_calls_a_beam)
 {
     const struct stage *s = *state;
     ask_beam(s, "erlang", "node", "[]", PATIENCE_MS, MESH_OK, ":\"" BEAM "\"");
@@ -294,7 +294,7 @@ static void c_calls_a_beam(void **state)
 }
 
 /* OTP's logger drops the events of a process whose group leader is on another node. */
-static void a_called_function_has_a_local_group_leader(void **state)
+TEST(a_called_function_has_a_local_group_leader)
 {
     const struct stage *s = *state;
     mesh_buf value;
@@ -306,7 +306,7 @@ static void a_called_function_has_a_local_group_leader(void **state)
 }
 
 /* An oversized request or reply fails with an error, in both directions. */
-static void oversized_message_is_rejected_without_disconnecting(void **state)
+TEST(oversized_message_is_rejected_without_disconnecting)
 {
     struct stage *s = *state;
     beam_expect(&s->beam, "put(b, binary:copy(<<0>>, 3000000)), erlang:monitor_node('" C_NODE "', true)", "true");
@@ -320,7 +320,7 @@ static void oversized_message_is_rejected_without_disconnecting(void **state)
     beam_expect(&s->beam, "receive X -> X after 0 -> connected end", "connected");
 }
 
-static void unexported_function_is_undef(void **state)
+TEST(unexported_function_is_undef)
 {
     struct stage *s = *state;
     assert_int_equal(mesh_unexport(s->c, "Elixir.MyApp.Pricing", "sum", 2, PATIENCE_MS), MESH_OK);
@@ -332,7 +332,7 @@ static void unexported_function_is_undef(void **state)
 #define ASK(module, function, args) "rpc:call('" C_NODE "', " module ", " function ", " args ")"
 
 /* The functions that monitoring tools call on every node, by their Erlang and Elixir names. */
-static void standard_monitoring_calls_are_served(void **state)
+TEST(standard_monitoring_calls_are_served)
 {
     struct stage *s = *state;
     beam_expect(&s->beam,
@@ -390,7 +390,7 @@ static void standard_monitoring_calls_are_served(void **state)
 #define DASHBOARD "'Elixir.Phoenix.LiveDashboard.SystemInfo'"
 
 /* LiveDashboard 0.7 and 0.8 load their own module on the node, and then call it. */
-static void live_dashboard_calls_are_served(void **state)
+TEST(live_dashboard_calls_are_served)
 {
     struct stage *s = *state;
     beam_expect(&s->beam,
@@ -422,7 +422,7 @@ static void live_dashboard_calls_are_served(void **state)
 }
 
 /* observer and etop spawn functions on the node, which send their results back. */
-static void observer_and_etop_calls_are_served(void **state)
+TEST(observer_and_etop_calls_are_served)
 {
     struct stage *s = *state;
     beam_expect(&s->beam, "process_flag(trap_exit, true), {ok, _} = " ASK("observer_backend", "vsn", "[]") ", ok",
@@ -455,7 +455,7 @@ static void observer_and_etop_calls_are_served(void **state)
 }
 
 /* Unanswered calls fail when the node stops. */
-static void pending_calls_end_when_the_node_stops(void **state)
+TEST(pending_calls_end_when_the_node_stops)
 {
     struct stage *s = *state;
     const int before = gate_count(&noted);
@@ -475,19 +475,6 @@ static void pending_calls_end_when_the_node_stops(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(exported_functions_return_values),
-                                       cmocka_unit_test(errors_become_badrpc_or_exceptions),
-                                       cmocka_unit_test(casts_and_spawns_run_exported_functions),
-                                       cmocka_unit_test(async_calls_and_multicall_are_served),
-                                       cmocka_unit_test(reply_after_a_timeout_is_dropped),
-                                       cmocka_unit_test(c_calls_a_beam),
-                                       cmocka_unit_test(a_called_function_has_a_local_group_leader),
-                                       cmocka_unit_test(oversized_message_is_rejected_without_disconnecting),
-                                       cmocka_unit_test(unexported_function_is_undef),
-                                       cmocka_unit_test(standard_monitoring_calls_are_served),
-                                       cmocka_unit_test(live_dashboard_calls_are_served),
-                                       cmocka_unit_test(observer_and_etop_calls_are_served),
-                                       cmocka_unit_test(pending_calls_end_when_the_node_stops)};
     beam_require();
-    return cmocka_run_group_tests(tests, start, stop);
+    return cases_run(start, stop);
 }

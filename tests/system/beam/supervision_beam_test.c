@@ -105,7 +105,7 @@ static void clock_await(const struct pair *p, const char *where)
 }
 
 /* Both have a process with the same name before they meet. */
-static void lower_node_wins_a_global_name_conflict(void **state)
+TEST(lower_node_wins_a_global_name_conflict)
 {
     struct pair *p = *state;
     const mesh_pid supervisor = start_clock(p, "lost", MESH_TEMPORARY);
@@ -122,7 +122,7 @@ static void lower_node_wins_a_global_name_conflict(void **state)
     expect(p, "gen_server:stop({global, clock})", "ok");
 }
 
-static void a_name_follows_restarts(void **state)
+TEST(a_name_follows_restarts)
 {
     struct pair *p = *state;
     mesh_pid found;
@@ -148,7 +148,7 @@ static void a_name_follows_restarts(void **state)
 
 /* ---- A supervisor on the BEAM ---- */
 
-static void otp_supervises_a_process_in_c(void **state)
+TEST(otp_supervises_a_process_in_c)
 {
     struct pair *p = *state;
     expect(p,
@@ -185,7 +185,7 @@ static void otp_supervises_a_process_in_c(void **state)
            "killed");
 }
 
-static void failed_start_in_c_is_reported_to_otp(void **state)
+TEST(failed_start_in_c_is_reported_to_otp)
 {
     struct pair *p = *state;
     expect(p,
@@ -233,7 +233,7 @@ static mesh_pid start_mixed(const struct pair *p, const char *args, uint32_t shu
     "sup:until(fun() -> W = whereis(g), is_pid(W) andalso W =/= G andalso is_integer(gen_server:call(g, tick)) "       \
     "andalso is_integer(gen_server:call({here, '" C_NODE "'}, tick)) end)"
 
-static void c_supervises_a_gen_server(void **state)
+TEST(c_supervises_a_gen_server)
 {
     struct pair *p = *state;
     const mesh_pid supervisor = start_mixed(p, "[{:local, :g}, :sup, false, []]", 0, MESH_OK);
@@ -245,7 +245,7 @@ static void c_supervises_a_gen_server(void **state)
     expect(p, "whereis(g)", "undefined");
 }
 
-static void c_kills_a_child_that_ignores_shutdown(void **state)
+TEST(c_kills_a_child_that_ignores_shutdown)
 {
     struct pair *p = *state;
     const mesh_pid supervisor = start_mixed(p, "[{:local, :g}, :sup, true, []]", 1, MESH_OK);
@@ -254,7 +254,7 @@ static void c_kills_a_child_that_ignores_shutdown(void **state)
     expect(p, "M = get(m), receive {'DOWN', M, _, _, R} -> R end", "killed");
 }
 
-static void failed_start_on_a_beam_is_reported_to_c(void **state)
+TEST(failed_start_on_a_beam_is_reported_to_c)
 {
     struct pair *p = *state;
     const int before = atomic_load(&starts);
@@ -265,15 +265,6 @@ static void failed_start_on_a_beam_is_reported_to_c(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(lower_node_wins_a_global_name_conflict),
-        cmocka_unit_test(a_name_follows_restarts),
-        cmocka_unit_test(otp_supervises_a_process_in_c),
-        cmocka_unit_test(failed_start_in_c_is_reported_to_otp),
-        cmocka_unit_test(c_supervises_a_gen_server),
-        cmocka_unit_test(c_kills_a_child_that_ignores_shutdown),
-        cmocka_unit_test(failed_start_on_a_beam_is_reported_to_c),
-    };
     beam_require();
-    return cmocka_run_group_tests(tests, start, pair_stop);
+    return cases_run(start, pair_stop);
 }

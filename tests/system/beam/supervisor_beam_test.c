@@ -175,7 +175,7 @@ static int stop(void **state)
     return 0;
 }
 
-static void restart_decisions_match_otp(void **state)
+TEST(restart_decisions_match_otp)
 {
     beam_module(*state, "orc", forms, sizeof forms / sizeof *forms);
     seed = 20261125;
@@ -183,15 +183,13 @@ static void restart_decisions_match_otp(void **state)
         round_of(*state);
 }
 
-static void supervision_trees_match_otp(void **state)
+TEST(supervision_trees_match_otp)
 {
     trees_compare(*state);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(restart_decisions_match_otp),
-                                       cmocka_unit_test(supervision_trees_match_otp)};
     beam_require();
-    return cmocka_run_group_tests(tests, start, stop);
+    return cases_run(start, stop);
 }

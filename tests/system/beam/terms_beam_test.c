@@ -106,12 +106,11 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     return mesh_reply(from, message);
 }
 
-static void terms_round_trip_and_print_as_in_elixir(void **state)
+TEST(terms_round_trip_and_print_as_in_elixir)
 {
     static const mesh_module mirror = {.size = sizeof mirror, .name = "Mirror", .handle_call = handle_call};
     const char *const names[] = {"va@127.0.0.1"};
     struct beam beam;
-    (void)state;
     const uint16_t port = free_port();
     const pid_t epmd = beam_start_epmd(port);
     beam_start_elixir(&beam, names, 1, COOKIE, port);
@@ -137,7 +136,6 @@ static void terms_round_trip_and_print_as_in_elixir(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(terms_round_trip_and_print_as_in_elixir)};
     beam_require_elixir();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -101,9 +101,8 @@ static int echo(void *context, mesh_node *node, mesh_from from, mesh_term args)
     return mesh_reply(from, term);
 }
 
-static void c_nodes_and_a_beam_form_a_tls_cluster(void **state)
+TEST(c_nodes_and_a_beam_form_a_tls_cluster)
 {
-    (void)state;
     assert_int_equal(mesh_export(c, "c", "echo", 1, echo, NULL), MESH_OK);
     beam_await(&beam, "net_adm:ping('" C_NODE "')", "pong");            /* the BEAM dials … */
     assert_int_equal(mesh_connect(d, BEAM, BEAM_DEADLINE_MS), MESH_OK); /* … and is dialled */
@@ -114,12 +113,11 @@ static void c_nodes_and_a_beam_form_a_tls_cluster(void **state)
     beam_expect(&beam, "[I || I <- lists:seq(1, 300), {I} =/= rpc:call('" C_NODE "', c, echo, [{I}])]", "[]");
 }
 
-static void unauthorized_peer_cannot_call(void **state)
+TEST(unauthorized_peer_cannot_call)
 {
     static const char *const ways[] = {
         "rpc:call('" C_NODE "', 'Elixir.Mesh.Actors.ActorOwner', call, [<<\"a\">>, hi, 'Elixir.Agent', test])",
         "gen_server:call({mesh, '" C_NODE "'}, {call, test, 'Elixir.Agent', <<\"a\">>, hi})"};
-    (void)state;
     assert_int_equal(mesh_register_capability(c, "test", NULL), MESH_OK);
     for (size_t i = 0; i < sizeof ways / sizeof *ways; i++)
         beam_expect(&beam, ways[i], "{error,denied}");
@@ -127,11 +125,10 @@ static void unauthorized_peer_cannot_call(void **state)
 }
 
 /* A process that lives, and that the BEAM may not call: it cannot see it either. */
-static void unauthorized_peer_cannot_inspect_processes(void **state)
+TEST(unauthorized_peer_cannot_inspect_processes)
 {
     mesh_result result;
     mesh_buf args, value;
-    (void)state;
     assert_int_equal(act_call(c, "secret", act_add, NULL, &result), MESH_OK);
     mesh_buf_init(&args);
     mesh_buf_init(&value);
@@ -150,9 +147,8 @@ static void unauthorized_peer_cannot_inspect_processes(void **state)
         "[[],false,undefined,{[],0,#{}},noproc]");
 }
 
-static void peer_without_tls_is_rejected(void **state)
+TEST(peer_without_tls_is_rejected)
 {
-    (void)state;
     beam_expect(&plain, "net_adm:ping('" C_NODE "')", "pang");
     assert_int_equal(mesh_connect(c, PLAIN, BEAM_DEADLINE_MS), MESH_ELOST);
     beam_expect(&plain, "nodes()", "[]");
@@ -160,12 +156,9 @@ static void peer_without_tls_is_rejected(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(c_nodes_and_a_beam_form_a_tls_cluster), cmocka_unit_test(unauthorized_peer_cannot_call),
-        cmocka_unit_test(unauthorized_peer_cannot_inspect_processes), cmocka_unit_test(peer_without_tls_is_rejected)};
     beam_require();
     certificates_begin();
     certificates_authority("ca");
     certificates_host("node", "127.0.0.1", "ca", -1, 1);
-    return cmocka_run_group_tests(tests, start, stop);
+    return cases_run(start, stop);
 }

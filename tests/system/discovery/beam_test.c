@@ -145,23 +145,20 @@ static void gossip_both_ways(const mesh_gossip_options *given, const char *minor
     stage_close(&s);
 }
 
-static void beam_is_discovered_by_plain_gossip(void **state)
+TEST(beam_is_discovered_by_plain_gossip)
 {
-    (void)state;
     gossip_both_ways(&(mesh_gossip_options){.multicast_if = "127.0.0.1"}, "1");
     gossip_both_ways(&(mesh_gossip_options){.multicast_if = "127.0.0.1"}, "2");
 }
 
-static void beam_is_discovered_by_encrypted_gossip(void **state)
+TEST(beam_is_discovered_by_encrypted_gossip)
 {
-    (void)state;
     gossip_both_ways(&(mesh_gossip_options){.multicast_if = "127.0.0.1", .secret = "a secret"}, "1");
     gossip_both_ways(&(mesh_gossip_options){.multicast_if = "127.0.0.1", .secret = "a secret"}, "2");
 }
 
-static void beam_is_discovered_by_broadcast_gossip(void **state)
+TEST(beam_is_discovered_by_broadcast_gossip)
 {
-    (void)state;
     gossip_both_ways(&(mesh_gossip_options){.broadcast_only = true, .multicast_addr = "127.255.255.255"}, "1");
 }
 
@@ -193,9 +190,8 @@ static void follow_a_node(const struct discovery_strategy *strategy, struct stag
     discovery_stop(d, NULL, NULL);
 }
 
-static void node_at_a_real_epmd_is_rediscovered_after_a_restart(void **state)
+TEST(node_at_a_real_epmd_is_rediscovered_after_a_restart)
 {
-    (void)state;
     struct stage s;
     struct child epmd;
     char port[16], path[64];
@@ -244,9 +240,8 @@ static void read_hosts(const char *text, char *out, size_t size)
 }
 
 /* One erl reads them all, each from a folder of its own, and prints a line for each. */
-static void hosts_files_are_read_as_erlang_reads_them(void **state)
+TEST(hosts_files_are_read_as_erlang_reads_them)
 {
-    (void)state;
     char folder[] = "/tmp/mesh-hosts-XXXXXX", path[128], command[512], theirs[1024], ours[1024];
     assert_non_null(mkdtemp(folder));
     for (int i = 0; i < HOSTS_FILES; i++) {
@@ -283,14 +278,7 @@ static void hosts_files_are_read_as_erlang_reads_them(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(beam_is_discovered_by_plain_gossip),
-        cmocka_unit_test(beam_is_discovered_by_encrypted_gossip),
-        cmocka_unit_test(beam_is_discovered_by_broadcast_gossip),
-        cmocka_unit_test(node_at_a_real_epmd_is_rediscovered_after_a_restart),
-        cmocka_unit_test(hosts_files_are_read_as_erlang_reads_them),
-    };
     if (system("command -v erl escript epmd >/dev/null 2>&1") != 0)
         skip_program("erl is not installed");
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -128,9 +128,8 @@ static void await_gone(struct scene *c, int place)
         stage_step(&c->stage);
 }
 
-static void added_and_removed_records_are_followed(void **state)
+TEST(added_and_removed_records_are_followed)
 {
-    (void)state;
     struct scene c;
     open_scene(&c);
     dnsmasq_hosts(&c.dns, FIRST_LINE "127.0.0.9 game.test\n127.0.0.4 other.test\n");
@@ -148,9 +147,8 @@ static void added_and_removed_records_are_followed(void **state)
     close_scene(&c);
 }
 
-static void connected_node_without_a_record_stays_connected(void **state)
+TEST(connected_node_without_a_record_stays_connected)
 {
-    (void)state;
     struct scene c;
     open_scene(&c);
     dnsmasq_hosts(&c.dns, FIRST_LINE SECOND_LINE);
@@ -190,9 +188,8 @@ static void begin_search(struct scene *c, const char *own)
 
 static const char *const searched[] = {"--local=/test/", "--local=/game/", NULL};
 
-static void the_first_domain_with_records_decides(void **state)
+TEST(the_first_domain_with_records_decides)
 {
-    (void)state;
     struct scene c;
     open_scene(&c);
     dnsmasq_hosts(&c.dns, "127.0.0.2 game.b.test\n127.0.0.3 game.c.test\n");
@@ -207,9 +204,8 @@ static void the_first_domain_with_records_decides(void **state)
 }
 
 /* A query of Elixir's dns_cluster relies on the search list. A name that exists as given keeps its answer. */
-static void dns_poll_searches_after_the_name_as_given(void **state)
+TEST(dns_poll_searches_after_the_name_as_given)
 {
-    (void)state;
     struct scene c;
     open_scene(&c);
     world_watch(&c.stage.world, 3, "game@fd00::3");
@@ -232,9 +228,8 @@ static void dns_poll_searches_after_the_name_as_given(void **state)
 }
 
 /* A headless service has no name while none of its pods is ready. */
-static void nxdomain_for_a_search_domain_name_removes_nothing(void **state)
+TEST(nxdomain_for_a_search_domain_name_removes_nothing)
 {
-    (void)state;
     struct scene c;
     open_scene(&c);
     dnsmasq_hosts(&c.dns, "127.0.0.2 game.b.test\n");
@@ -255,10 +250,9 @@ static void nxdomain_for_a_search_domain_name_removes_nothing(void **state)
     close_scene(&c);
 }
 
-static void a_failing_domain_removes_nothing_and_hides_nothing(void **state)
+TEST(a_failing_domain_removes_nothing_and_hides_nothing)
 {
     static const char *const refusing[] = {"--local=/b.test/", "--local=/c.test/", "--local=/game/", NULL};
-    (void)state;
     struct scene c;
     open_scene(&c);
     dnsmasq_hosts(&c.dns, "127.0.0.2 game.a.test\n");
@@ -280,14 +274,13 @@ static void a_failing_domain_removes_nothing_and_hides_nothing(void **state)
 }
 
 /* dnsmasq refuses what is not local to it. With an alias, the reply for the missing family is not empty. */
-static void a_missing_address_family_is_no_failure(void **state)
+TEST(a_missing_address_family_is_no_failure)
 {
     static const char *const first[] = {"--local=/a.test/", NULL};
     static const char *const alias[] = {"--local=/test/", "--cname=game.a.test,target.test", NULL};
     static const char *const *const options[] = {searched, local, first, alias};
     static const char *const hosts[] = {"127.0.0.2 game.c.test\n", "fd00::2 game.c.test\n", "127.0.0.2 game.a.test\n",
                                         "127.0.0.2 target.test\n"};
-    (void)state;
     for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++) {
         struct scene c;
         open_scene(&c);
@@ -325,10 +318,9 @@ static void on_closed(void *context)
     ((struct outcome *)context)->closed = true;
 }
 
-static void a_silent_first_server_does_not_use_up_the_time(void **state)
+TEST(a_silent_first_server_does_not_use_up_the_time)
 {
     static const struct dns_query_fns fns = {.answered = on_answered, .closed = on_closed};
-    (void)state;
     struct scene c;
     uv_udp_t silent;
     struct outcome outcome = {.closed = false};
@@ -379,9 +371,8 @@ static uint16_t listen_and_fail(struct stage *s, uv_udp_t *udp)
     return port;
 }
 
-static void servfail_removes_nothing(void **state)
+TEST(servfail_removes_nothing)
 {
-    (void)state;
     struct scene c;
     uv_udp_t upstream;
     char forward[48];
@@ -405,9 +396,8 @@ static void servfail_removes_nothing(void **state)
     close_scene(&c);
 }
 
-static void a_silent_server_removes_nothing(void **state)
+TEST(a_silent_server_removes_nothing)
 {
-    (void)state;
     struct scene c;
     open_scene(&c);
     dnsmasq_hosts(&c.dns, FIRST_LINE);
@@ -426,9 +416,8 @@ static void a_silent_server_removes_nothing(void **state)
     close_scene(&c);
 }
 
-static void a_shortage_of_descriptors_removes_nothing(void **state)
+TEST(a_shortage_of_descriptors_removes_nothing)
 {
-    (void)state;
     struct scene c;
     open_scene(&c);
     dnsmasq_hosts(&c.dns, FIRST_LINE);
@@ -444,9 +433,8 @@ static void a_shortage_of_descriptors_removes_nothing(void **state)
     close_scene(&c);
 }
 
-static void unanswered_query_can_be_cancelled(void **state)
+TEST(unanswered_query_can_be_cancelled)
 {
-    (void)state;
     struct scene c;
     open_scene(&c);
     dnsmasq_start(&c.dns, local);
@@ -460,9 +448,8 @@ static void unanswered_query_can_be_cancelled(void **state)
     close_scene(&c);
 }
 
-static void server_that_starts_later_is_used(void **state)
+TEST(server_that_starts_later_is_used)
 {
-    (void)state;
     struct scene c;
     open_scene(&c);
     begin_poll(&c, "game.test");
@@ -475,9 +462,8 @@ static void server_that_starts_later_is_used(void **state)
 
 /* ---- Other records ---- */
 
-static void srv_records_name_pods(void **state)
+TEST(srv_records_name_pods)
 {
-    (void)state;
     static const char *const records[] = {
         "--local=/local/", "--srv-host=game.prod.svc.cluster.local,game-0.game.prod.svc.cluster.local,4370",
         "--srv-host=game.prod.svc.cluster.local,game-1.game.prod.svc.cluster.local,4370",
@@ -502,9 +488,8 @@ static void srv_records_name_pods(void **state)
     close_scene(&c);
 }
 
-static void address_family_follows_the_local_node(void **state)
+TEST(address_family_follows_the_local_node)
 {
-    (void)state;
     static const char *const owns[] = {"game@fd00::9", OWN, "game@somewhere.test"};
     static const bool ipv4[] = {false, true, true}, ipv6[] = {true, false, true};
     for (int i = 0; i < 3; i++) {
@@ -529,9 +514,8 @@ static void address_family_follows_the_local_node(void **state)
     }
 }
 
-static void an_alias_is_followed(void **state)
+TEST(an_alias_is_followed)
 {
-    (void)state;
     static const char *const alias[] = {"--local=/test/", "--cname=alias.test,game.test", NULL};
     struct scene c;
     open_scene(&c);
@@ -557,9 +541,8 @@ static char *many_lines(unsigned addresses)
     return lines;
 }
 
-static void a_thousand_records_come_by_tcp(void **state)
+TEST(a_thousand_records_come_by_tcp)
 {
-    (void)state;
     struct scene c;
     char *lines = many_lines(1000);
     open_scene(&c);
@@ -612,9 +595,8 @@ static size_t survive_truncation(struct truncating_dns_answer truncated, const c
     return records;
 }
 
-static void a_truncated_answer_adds_its_records_and_removes_nothing(void **state)
+TEST(a_truncated_answer_adds_its_records_and_removes_nothing)
 {
-    (void)state;
     const struct truncating_dns_answer full = {
         .first = 0x7F010000, .records = TRUNCATING_DNS_MAX_RECORDS, .truncated = true};
     assert_int_equal(survive_truncation(full, "DNS reply truncated"), TRUNCATING_DNS_MAX_RECORDS);
@@ -622,46 +604,22 @@ static void a_truncated_answer_adds_its_records_and_removes_nothing(void **state
     assert_logged_once("INFO DNS recovered");
 }
 
-static void a_truncated_answer_without_records_removes_nothing(void **state)
+TEST(a_truncated_answer_without_records_removes_nothing)
 {
-    (void)state;
     survive_truncation((struct truncating_dns_answer){.truncated = true}, "DNS query failed");
     survive_truncation((struct truncating_dns_answer){.truncated = true, .no_such_name = true}, "DNS query failed");
 }
 
-static void a_referral_removes_nothing(void **state)
+TEST(a_referral_removes_nothing)
 {
-    (void)state;
     survive_truncation((struct truncating_dns_answer){.referral = true}, "DNS query failed");
     assert_logged_once("The server refers to others instead of answering");
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(added_and_removed_records_are_followed),
-        cmocka_unit_test(connected_node_without_a_record_stays_connected),
-        cmocka_unit_test(the_first_domain_with_records_decides),
-        cmocka_unit_test(dns_poll_searches_after_the_name_as_given),
-        cmocka_unit_test(nxdomain_for_a_search_domain_name_removes_nothing),
-        cmocka_unit_test(a_failing_domain_removes_nothing_and_hides_nothing),
-        cmocka_unit_test(a_missing_address_family_is_no_failure),
-        cmocka_unit_test(a_silent_first_server_does_not_use_up_the_time),
-        cmocka_unit_test(servfail_removes_nothing),
-        cmocka_unit_test(a_silent_server_removes_nothing),
-        cmocka_unit_test(a_shortage_of_descriptors_removes_nothing),
-        cmocka_unit_test(unanswered_query_can_be_cancelled),
-        cmocka_unit_test(server_that_starts_later_is_used),
-        cmocka_unit_test(srv_records_name_pods),
-        cmocka_unit_test(address_family_follows_the_local_node),
-        cmocka_unit_test(an_alias_is_followed),
-        cmocka_unit_test(a_thousand_records_come_by_tcp),
-        cmocka_unit_test(a_truncated_answer_adds_its_records_and_removes_nothing),
-        cmocka_unit_test(a_truncated_answer_without_records_removes_nothing),
-        cmocka_unit_test(a_referral_removes_nothing),
-    };
     log_init(&logger, MESH_LOG_INFO, on_log, NULL);
     setenv("LOCALDOMAIN", "a.test b.test c.test", 1);
     setenv("RES_OPTIONS", "ndots:5", 1);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

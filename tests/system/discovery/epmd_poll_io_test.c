@@ -82,9 +82,8 @@ static void expect_outcome(enum fake_epmd_mode mode, const char *answer, enum ou
     assert_true(epmd.sent <= epmd.requests * MOST_SENT_BYTES);
 }
 
-static void epmd_replies_are_validated(void **state)
+TEST(epmd_replies_are_validated)
 {
-    (void)state;
     expect_outcome(FAKE_ANSWERS, "name a at port 1\n", VALID, 1);
     expect_outcome(FAKE_ANSWERS, "", VALID, 0);
     expect_outcome(FAKE_ANSWERS, "name a at po", INVALID, 0);
@@ -93,9 +92,8 @@ static void epmd_replies_are_validated(void **state)
 }
 
 /* The failure is logged once, however many polls fail. */
-static void absent_epmd_is_retried(void **state)
+TEST(absent_epmd_is_retried)
 {
-    (void)state;
     struct stage s;
     struct logger logger;
     unsigned messages[2] = {0, 0};
@@ -114,9 +112,8 @@ static void absent_epmd_is_retried(void **state)
     stage_close(&s);
 }
 
-static void query_to_a_silent_epmd_times_out_and_can_be_cancelled(void **state)
+TEST(query_to_a_silent_epmd_times_out_and_can_be_cancelled)
 {
-    (void)state;
     struct stage s;
     struct fake_epmd epmd;
     stage_open(&s);
@@ -195,9 +192,8 @@ static void expect_node(const char *node)
     stage_close(&s);
 }
 
-static void hosts_file_is_read_from_the_working_directory_then_home(void **state)
+TEST(hosts_file_is_read_from_the_working_directory_then_home)
 {
-    (void)state;
     struct folder f;
     struct stage s;
     char home_file[128], expected[256];
@@ -221,9 +217,8 @@ static void hosts_file_is_read_from_the_working_directory_then_home(void **state
     leave(&f);
 }
 
-static void epmd_port_defaults_to_the_environment(void **state)
+TEST(epmd_port_defaults_to_the_environment)
 {
-    (void)state;
     static const char *const bad[] = {"0", "65536", "-1", "4369x", " 4369", "port", "99999999999999999999"};
     struct stage s;
     struct fake_epmd epmd;
@@ -251,13 +246,6 @@ static void epmd_port_defaults_to_the_environment(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(epmd_replies_are_validated),
-        cmocka_unit_test(absent_epmd_is_retried),
-        cmocka_unit_test(query_to_a_silent_epmd_times_out_and_can_be_cancelled),
-        cmocka_unit_test(hosts_file_is_read_from_the_working_directory_then_home),
-        cmocka_unit_test(epmd_port_defaults_to_the_environment),
-    };
     unsetenv("ERL_EPMD_PORT");
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

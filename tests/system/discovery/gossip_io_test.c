@@ -51,38 +51,33 @@ static void find_each_other(const mesh_gossip_options *options)
     stage_close(&s);
 }
 
-static void two_nodes_find_each_other_by_multicast(void **state)
+TEST(two_nodes_find_each_other_by_multicast)
 {
-    (void)state;
     find_each_other(&(mesh_gossip_options){.port = port_of_this_process(), .multicast_if = "127.0.0.1"});
 }
 
-static void two_nodes_find_each_other_with_a_secret(void **state)
+TEST(two_nodes_find_each_other_with_a_secret)
 {
-    (void)state;
     find_each_other(
         &(mesh_gossip_options){.port = port_of_this_process(), .multicast_if = "127.0.0.1", .secret = "s3cret"});
 }
 
-static void two_nodes_find_each_other_bound_to_the_group(void **state)
+TEST(two_nodes_find_each_other_bound_to_the_group)
 {
-    (void)state;
     find_each_other(&(mesh_gossip_options){.port = port_of_this_process(),
                                            .if_addr = "239.7.7.7",
                                            .multicast_addr = "239.7.7.7",
                                            .multicast_if = "127.0.0.1"});
 }
 
-static void two_nodes_find_each_other_by_broadcast(void **state)
+TEST(two_nodes_find_each_other_by_broadcast)
 {
-    (void)state;
     find_each_other(&(mesh_gossip_options){
         .port = port_of_this_process(), .broadcast_only = true, .multicast_addr = "127.255.255.255"});
 }
 
-static void nodes_with_different_secrets_do_not_see_each_other(void **state)
+TEST(nodes_with_different_secrets_do_not_see_each_other)
 {
-    (void)state;
     static const char *const secrets[] = {NULL, "s3cret", "another"};
     static const char *const names[] = {"a@h", "b@h", "c@h", "a2@h", "b2@h", "c2@h"};
     struct stage s;
@@ -109,9 +104,8 @@ static void nodes_with_different_secrets_do_not_see_each_other(void **state)
 }
 
 /* On one machine too, where the kernel has both groups. */
-static void nodes_of_different_groups_do_not_see_each_other(void **state)
+TEST(nodes_of_different_groups_do_not_see_each_other)
 {
-    (void)state;
     struct stage s;
     struct world others = {.random = 5};
     const mesh_gossip_options options = {
@@ -148,9 +142,8 @@ static void send_one(int fd, const struct sockaddr_in *group, const void *data, 
     assert_int_equal(sendto(fd, data, len, 0, (const struct sockaddr *)group, sizeof *group), (ssize_t)len);
 }
 
-static void invalid_packet_is_skipped(void **state)
+TEST(invalid_packet_is_skipped)
 {
-    (void)state;
     static uint8_t largest[65507];
     static const char compressed[] = "heartbeat::\x83\x50\xFF\xFF\xFF\xFF\x78\x9C\x2B\x61";
     struct stage s;
@@ -181,9 +174,8 @@ static void invalid_packet_is_skipped(void **state)
     stage_close(&s);
 }
 
-static void failed_start_cleans_up_and_reports_the_reason(void **state)
+TEST(failed_start_cleans_up_and_reports_the_reason)
 {
-    (void)state;
     struct stage s;
     mesh_reason reason = {""};
     struct discovery *d = NULL;
@@ -199,19 +191,4 @@ static void failed_start_cleans_up_and_reports_the_reason(void **state)
     assert_non_null(strstr(reason.text, ": address not available"));
     assert_null(d);
     stage_close(&s);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(two_nodes_find_each_other_by_multicast),
-        cmocka_unit_test(two_nodes_find_each_other_with_a_secret),
-        cmocka_unit_test(two_nodes_find_each_other_bound_to_the_group),
-        cmocka_unit_test(two_nodes_find_each_other_by_broadcast),
-        cmocka_unit_test(nodes_with_different_secrets_do_not_see_each_other),
-        cmocka_unit_test(nodes_of_different_groups_do_not_see_each_other),
-        cmocka_unit_test(invalid_packet_is_skipped),
-        cmocka_unit_test(failed_start_cleans_up_and_reports_the_reason),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -545,6 +545,8 @@ static int finish(void **state)
     return rc;
 }
 
+FIXTURE(NULL, finish)
+
 /* The short form alternates between 1 and 32 workers, and the long one gives each case both. */
 static uint32_t workers_for(size_t index, int round)
 {
@@ -570,7 +572,7 @@ static void crash_in_call(const char *id, const char *message, int expected, int
     assert_int_equal(value_of(waiter), 1);
 }
 
-static void every_kind_of_crash_costs_one_process(void **state)
+TEST(every_kind_of_crash_costs_one_process)
 {
     static const struct {
         const char *trap, *how;
@@ -612,18 +614,16 @@ static void every_kind_of_crash_costs_one_process(void **state)
         }
 }
 
-static void a_crash_in_init_costs_one_process(void **state)
+TEST(a_crash_in_init_costs_one_process)
 {
     char id[ID_SIZE];
-    (void)state;
     begin(&(struct setup){.workers = 1});
     crash_in_call(on_victim("init", id), "0", MESH_ECRASHED, SIGSEGV);
     assert_quarantined(id);
 }
 
-static void a_crash_in_restore_costs_one_process(void **state)
+TEST(a_crash_in_restore_costs_one_process)
 {
-    (void)state;
     begin(&(struct setup){.workers = 32});
     assert_int_equal(call(bad, "{:trap, :restore}", NULL), MESH_OK);
     assert_int_equal(call(bad, "{:crash, :restart}", NULL), MESH_OK);
@@ -633,9 +633,8 @@ static void a_crash_in_restore_costs_one_process(void **state)
 
 /* The second process crashes when the drain of the first takes its snapshot. The first signal ends the program, even if
  * its thread is preempted while the drain starts. */
-static void a_second_crash_is_blamed_and_the_drain_continues(void **state)
+TEST(a_second_crash_is_blamed_and_the_drain_continues)
 {
-    (void)state;
     begin(&(struct setup){.workers = 1});
     assert_int_equal(call(second, "{:trap, :snapshot}", NULL), MESH_OK);
     crash_in_call(bad, "{:crash, :preempted_abort}", MESH_ECRASHED, SIGABRT);
@@ -644,9 +643,8 @@ static void a_second_crash_is_blamed_and_the_drain_continues(void **state)
     assert_quarantined(second);
 }
 
-static void a_terminate_that_always_crashes_loses_no_state(void **state)
+TEST(a_terminate_that_always_crashes_loses_no_state)
 {
-    (void)state;
     begin(&(struct setup){.workers = 2});
     for (int i = 0; i < 2 * CRASH_MAX + 200; i++) { /* half of them are on the victim */
         char id[ID_SIZE];
@@ -681,7 +679,7 @@ static bool hand_over_despite_a_wait(void)
     return value_of(waiter) == 1 && value_of(second) == 1;
 }
 
-static void processes_that_would_wait_for_ever_are_handed_over_too(void **state)
+TEST(processes_that_would_wait_for_ever_are_handed_over_too)
 {
     repeat(hand_over_despite_a_wait, state);
 }
@@ -697,7 +695,7 @@ static bool report_a_blocked_process(void)
     return line != NULL && strstr(line + 1, loss) == NULL;
 }
 
-static void a_state_that_cannot_leave_is_logged(void **state)
+TEST(a_state_that_cannot_leave_is_logged)
 {
     repeat(report_a_blocked_process, state);
 }
@@ -722,22 +720,7 @@ static bool save_despite_the_peer(void)
     return saved;
 }
 
-static void what_no_peer_takes_is_saved(void **state)
+TEST(what_no_peer_takes_is_saved)
 {
     repeat(save_despite_the_peer, state);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(every_kind_of_crash_costs_one_process, finish),
-        cmocka_unit_test_teardown(a_crash_in_init_costs_one_process, finish),
-        cmocka_unit_test_teardown(a_crash_in_restore_costs_one_process, finish),
-        cmocka_unit_test_teardown(a_second_crash_is_blamed_and_the_drain_continues, finish),
-        cmocka_unit_test_teardown(a_terminate_that_always_crashes_loses_no_state, finish),
-        cmocka_unit_test_teardown(processes_that_would_wait_for_ever_are_handed_over_too, finish),
-        cmocka_unit_test_teardown(a_state_that_cannot_leave_is_logged, finish),
-        cmocka_unit_test_teardown(what_no_peer_takes_is_saved, finish),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -234,6 +234,8 @@ static int tear_down(void **state)
     return folder_remove(state);
 }
 
+FIXTURE(set_up, tear_down)
+
 static void tell(const struct reader *r, mesh_term message)
 {
     const mesh_request request = {
@@ -272,9 +274,8 @@ static void assert_streamed(const struct reader *r, unsigned lines)
 
 /* ---- Tests ---- */
 
-static void concurrent_streams_arrive_in_order(void **state)
+TEST(concurrent_streams_arrive_in_order)
 {
-    (void)state;
     for (int i = 0; i < READERS; i++)
         start(&world.readers[i]);
     gate_await(&world.ended, READERS);
@@ -284,9 +285,8 @@ static void concurrent_streams_arrive_in_order(void **state)
 }
 
 /* A third cancel in a handler. The others are cancelled by a call, while they wait, flow or end. */
-static void nothing_follows_a_cancellation(void **state)
+TEST(nothing_follows_a_cancellation)
 {
-    (void)state;
     for (unsigned i = 0; i < READERS; i++) {
         world.readers[i].url = i % 3 == 2 ? "/lines" : "/unfinished";
         world.readers[i].cancel_at = i % 3 == 0 ? i + 1 : 0;
@@ -303,10 +303,9 @@ static void nothing_follows_a_cancellation(void **state)
         assert_int_equal(world.readers[i].lines, i + 1);
 }
 
-static void a_busy_process_pauses_only_its_own_stream(void **state)
+TEST(a_busy_process_pauses_only_its_own_stream)
 {
     struct reader *busy = &world.readers[0], *other = &world.readers[1];
-    (void)state;
     busy->url = other->url = "/long";
     busy->blocks = true;
     start(busy);
@@ -320,10 +319,9 @@ static void a_busy_process_pauses_only_its_own_stream(void **state)
     assert_streamed(other, 10 * LINES);
 }
 
-static void gzip_is_decoded_whole_and_across_a_pause(void **state)
+TEST(gzip_is_decoded_whole_and_across_a_pause)
 {
     struct reader *streamed = &world.readers[0], *whole = &world.readers[1];
-    (void)state;
     streamed->url = whole->url = "/packed";
     streamed->blocks = true;
     whole->stream = MESH_FETCH_WHOLE;
@@ -338,9 +336,8 @@ static void gzip_is_decoded_whole_and_across_a_pause(void **state)
 
 /* Some transfers are open and some wait. A durable process continues after the restart, and any other is interrupted.
  */
-static void a_node_stops_with_open_transfers(void **state)
+TEST(a_node_stops_with_open_transfers)
 {
-    (void)state;
     assert_int_equal(mesh_node_stop(world.node), MESH_OK);
     start_node(STOP_DRAIN_MS);
     for (int i = 0; i < READERS; i++) {
@@ -362,10 +359,9 @@ static void a_node_stops_with_open_transfers(void **state)
             assert_string_equal(world.readers[i].error, "interrupted");
 }
 
-static void an_absolute_url_reaches_loopback_only_if_allowed(void **state)
+TEST(an_absolute_url_reaches_loopback_only_if_allowed)
 {
     struct reader *refused = &world.readers[0], *allowed = &world.readers[1];
-    (void)state;
     refused->service = allowed->service = NULL;
     refused->url = allowed->url = web_server_url(world.server);
     fetch_to_the_end(refused);
@@ -377,12 +373,11 @@ static void an_absolute_url_reaches_loopback_only_if_allowed(void **state)
     assert_null(strstr(web_server_await(world.server, 0)->head, "Bearer"));
 }
 
-static void a_bearer_secret_is_read_again(void **state)
+TEST(a_bearer_secret_is_read_again)
 {
     struct reader *r = &world.readers[0];
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
     unsigned last = 0;
-    (void)state;
     r->url = "/slow";
     fetch_to_the_end(r);
     write_secret("second\n");
@@ -395,17 +390,10 @@ static void a_bearer_secret_is_read_again(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(concurrent_streams_arrive_in_order, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(nothing_follows_a_cancellation, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_busy_process_pauses_only_its_own_stream, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(gzip_is_decoded_whole_and_across_a_pause, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_node_stops_with_open_transfers, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_absolute_url_reaches_loopback_only_if_allowed, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_bearer_secret_is_read_again, set_up, tear_down),
-    };
     (void)setenv("no_proxy", "*", 1);
-    const int failed = cmocka_run_group_tests_name("not durable", tests, NULL, NULL);
+    print_message("not durable:\n");
+    const int failed = cases_run(NULL, NULL);
     world.is_durable = true;
-    return failed + cmocka_run_group_tests_name("durable", tests, NULL, NULL);
+    print_message("durable:\n");
+    return failed + cases_run(NULL, NULL);
 }

@@ -112,6 +112,8 @@ static int tear_down(void **state)
     return mesh_store_close(store);
 }
 
+FIXTURE(set_up, tear_down)
+
 static void load(const char *path)
 {
     mesh_reason why;
@@ -174,9 +176,8 @@ static int64_t count_in(const char *module)
 
 /* ---- Private copies ---- */
 
-static void a_loaded_file_may_be_overwritten(void **state)
+TEST(a_loaded_file_may_be_overwritten)
 {
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
     assert_int_equal(count_in("Tally"), 1);
@@ -196,10 +197,9 @@ static void a_loaded_file_may_be_overwritten(void **state)
     assert_int_equal(logged_count("WARN module file *"), 0);
 }
 
-static void a_copy_has_the_name_of_its_file(void **state)
+TEST(a_copy_has_the_name_of_its_file)
 {
     Dl_info info;
-    (void)state;
     install(layouts[0], NULL, NULL, "named.so");
     load("named.so");
     void *object = dlopen("./named.so", RTLD_NOW | RTLD_NOLOAD);
@@ -209,9 +209,8 @@ static void a_copy_has_the_name_of_its_file(void **state)
     assert_string_equal(info.dli_sname, "reloaded_count");
 }
 
-static void only_the_current_copy_stays_open(void **state)
+TEST(only_the_current_copy_stays_open)
 {
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
     const struct plugin_image *first = node->plugins->first->image;
@@ -223,9 +222,8 @@ static void only_the_current_copy_stays_open(void **state)
 }
 
 /* As during the report of a stuck handler. */
-static void a_reload_leaves_a_borrowed_copy_open(void **state)
+TEST(a_reload_leaves_a_borrowed_copy_open)
 {
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
     const struct plugin_image *first = node->plugins->first->image;
@@ -236,9 +234,8 @@ static void a_reload_leaves_a_borrowed_copy_open(void **state)
     assert_int_not_equal(fcntl(fd, F_GETFD), -1);
 }
 
-static void without_memfd_the_copy_is_a_temporary_file(void **state)
+TEST(without_memfd_the_copy_is_a_temporary_file)
 {
-    (void)state;
     refuses_memfd = true;
     assert_int_equal(system("mkdir tmp"), 0);
     setenv("TMPDIR", "tmp", 1);
@@ -265,9 +262,8 @@ static void assert_loads_in_place(const char *path, const char *why)
     assert_adds("Tally", 2, 1);
 }
 
-static void without_any_copy_a_file_is_loaded_in_place(void **state)
+TEST(without_any_copy_a_file_is_loaded_in_place)
 {
-    (void)state;
     refuses_memfd = true;
     setenv("TMPDIR", "none", 1);
     install(layouts[0], NULL, NULL, "uncopied.so");
@@ -275,9 +271,8 @@ static void without_any_copy_a_file_is_loaded_in_place(void **state)
     setenv("TMPDIR", ".", 1);
 }
 
-static void a_file_with_origin_is_loaded_in_place(void **state)
+TEST(a_file_with_origin_is_loaded_in_place)
 {
-    (void)state;
     install(layouts[0], "behaviour", "$ORIGIN/x", "origin.so");
     replace("Ledger", "\xffzzzzz");
     put("origin.so");
@@ -286,17 +281,15 @@ static void a_file_with_origin_is_loaded_in_place(void **state)
     assert_loads_in_place("origin.so", "it uses $ORIGIN");
 }
 
-static void a_library_of_the_program_stays_in_place(void **state)
+TEST(a_library_of_the_program_stays_in_place)
 {
-    (void)state;
     install(layouts[0], NULL, NULL, "library.so");
     assert_non_null(dlopen("./library.so", RTLD_NOW));
     assert_loads_in_place("library.so", "already loaded it as a library");
 }
 
-static void linked_plugins_share_one_instance(void **state)
+TEST(linked_plugins_share_one_instance)
 {
-    (void)state;
     const char *name = strrchr(RELOADED_1_SO, '/') + 1;
     install(layouts[0], NULL, NULL, name);
     load(name);
@@ -327,10 +320,9 @@ static const struct {
     {"behaviour", "$ORIGIN/x", MESH_EINVAL, "it uses $ORIGIN"},
 };
 
-static void a_bad_file_leaves_the_old_code_serving(void **state)
+TEST(a_bad_file_leaves_the_old_code_serving)
 {
     int64_t total = 0;
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
     for (size_t i = 0; i < sizeof bad_files / sizeof *bad_files; i++) {
@@ -359,9 +351,8 @@ static void a_bad_file_leaves_the_old_code_serving(void **state)
     assert_adds("Tally", ++total, 2);
 }
 
-static void a_canary_needs_no_exit_status(void **state)
+TEST(a_canary_needs_no_exit_status)
 {
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
     signal(SIGCHLD, SIG_IGN);
@@ -379,9 +370,8 @@ static void see_fork(void)
     forks_seen++;
 }
 
-static void a_canary_runs_no_fork_handlers(void **state)
+TEST(a_canary_runs_no_fork_handlers)
 {
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
     assert_int_equal(pthread_atfork(see_fork, see_fork, NULL), 0);
@@ -404,12 +394,11 @@ static void *reload_in_thread(void *rc)
     return NULL;
 }
 
-static void a_child_that_inherits_a_held_lock_is_replaced(void **state)
+TEST(a_child_that_inherits_a_held_lock_is_replaced)
 {
     const struct timespec deadline = {.tv_sec = time(NULL) + PATIENCE_MS / 1000};
     pthread_t thread;
     int rc, children = 0;
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
     install(layouts[1], "behaviour:-", "behaviour:l", "m.so");
@@ -426,9 +415,8 @@ static void a_child_that_inherits_a_held_lock_is_replaced(void **state)
     assert_adds("Tally", 1, 2);
 }
 
-static void a_reload_succeeds_after_a_shortage_of_descriptors(void **state)
+TEST(a_reload_succeeds_after_a_shortage_of_descriptors)
 {
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     load("./m.so");
     install(layouts[1], NULL, NULL, "m.so");
@@ -445,9 +433,8 @@ static void a_reload_succeeds_after_a_shortage_of_descriptors(void **state)
     assert_adds("Tally", total + 1, 2);
 }
 
-static void a_stop_ends_a_canary(void **state)
+TEST(a_stop_ends_a_canary)
 {
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
     install(layouts[1], "behaviour:-", "behaviour:h", "m.so");
@@ -456,9 +443,8 @@ static void a_stop_ends_a_canary(void **state)
     node->runtime.stopping = false;
 }
 
-static void refused_snapshots_leave_the_old_code_serving(void **state)
+TEST(refused_snapshots_leave_the_old_code_serving)
 {
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
     assert_adds("Tally", 1, 1);
@@ -483,9 +469,8 @@ static void install_other(const char *from, const char *behaviour)
     put("other.so");
 }
 
-static void several_files_are_reloaded_together_or_not_at_all(void **state)
+TEST(several_files_are_reloaded_together_or_not_at_all)
 {
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     install_other(layouts[0], "behaviour:.");
     load("m.so");
@@ -505,10 +490,9 @@ static void several_files_are_reloaded_together_or_not_at_all(void **state)
     assert_int_equal(reload(0).reloads, 1);
 }
 
-static void a_file_cannot_replace_a_module_of_the_program(void **state)
+TEST(a_file_cannot_replace_a_module_of_the_program)
 {
     const mesh_module own = {.size = sizeof own, .name = "Extra"};
-    (void)state;
     assert_int_equal(mesh_register_module(node, &own), MESH_OK);
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
@@ -516,9 +500,8 @@ static void a_file_cannot_replace_a_module_of_the_program(void **state)
     assert_refused(MESH_EPLUGIN, "module Extra: already registered");
 }
 
-static void shared_statics_are_reported(void **state)
+TEST(shared_statics_are_reported)
 {
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
     mesh_plugin_info info = {.size = sizeof info};
@@ -529,9 +512,8 @@ static void shared_statics_are_reported(void **state)
     assert_logged("WARN module file shares C++ statics between versions file=*m.so\" symbol=_ZN5sharedE");
 }
 
-static void shared_visitors_are_reported(void **state)
+TEST(shared_visitors_are_reported)
 {
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
     install(layouts[1], "9_S_digitsE", "9_S_vtableE", "m.so");
@@ -539,9 +521,8 @@ static void shared_visitors_are_reported(void **state)
     assert_logged("WARN module file shares C++ statics between versions file=*m.so\" symbol=_ZNSt*9_S_vtableE");
 }
 
-static void reloads_are_limited_and_exclusive(void **state)
+TEST(reloads_are_limited_and_exclusive)
 {
-    (void)state;
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
     node->plugins->reloading = true;
@@ -619,16 +600,14 @@ static void reload_under_load(const char *const files[2], bool typed, int rounds
     assert_int_equal(logged_count("WARN module file *"), 0);
 }
 
-static void c_modules_are_reloaded_under_load(void **state)
+TEST(c_modules_are_reloaded_under_load)
 {
-    (void)state;
     reload_under_load(layouts, false, rounds_of(10, 100));
 }
 
-static void typed_actors_are_reloaded_under_load(void **state)
+TEST(typed_actors_are_reloaded_under_load)
 {
     static const char *const files[] = {"1.so", "2.so"};
-    (void)state;
     if (rounds_of(0, 1) == 0)
         return; /* compiling takes too long for the short form */
     assert_int_equal(system("for n in 1 2; do c++ -std=c++17 -shared -fPIC -fvisibility=hidden -DLAYOUT=$n -o $n.so "
@@ -652,34 +631,7 @@ static int remove_dir(void **state)
     return chdir("/") != 0 || system(command) != 0;
 }
 
-#define TEST(function) cmocka_unit_test_setup_teardown(function, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(a_loaded_file_may_be_overwritten),
-        TEST(a_copy_has_the_name_of_its_file),
-        TEST(only_the_current_copy_stays_open),
-        TEST(a_reload_leaves_a_borrowed_copy_open),
-        TEST(without_memfd_the_copy_is_a_temporary_file),
-        TEST(without_any_copy_a_file_is_loaded_in_place),
-        TEST(a_file_with_origin_is_loaded_in_place),
-        TEST(a_library_of_the_program_stays_in_place),
-        TEST(linked_plugins_share_one_instance),
-        TEST(a_bad_file_leaves_the_old_code_serving),
-        TEST(a_canary_needs_no_exit_status),
-        TEST(a_canary_runs_no_fork_handlers),
-        TEST(a_child_that_inherits_a_held_lock_is_replaced),
-        TEST(a_reload_succeeds_after_a_shortage_of_descriptors),
-        TEST(a_stop_ends_a_canary),
-        TEST(refused_snapshots_leave_the_old_code_serving),
-        TEST(several_files_are_reloaded_together_or_not_at_all),
-        TEST(a_file_cannot_replace_a_module_of_the_program),
-        TEST(shared_statics_are_reported),
-        TEST(shared_visitors_are_reported),
-        TEST(reloads_are_limited_and_exclusive),
-        TEST(c_modules_are_reloaded_under_load),
-        TEST(typed_actors_are_reloaded_under_load),
-    };
-    return cmocka_run_group_tests(tests, make_dir, remove_dir);
+    return cases_run(make_dir, remove_dir);
 }

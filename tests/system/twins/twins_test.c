@@ -75,6 +75,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* ---- Equal answers ---- */
 
 /* Each is tried as every argument and every field. They are those that JSON has, followed by others. */
@@ -127,9 +129,8 @@ __attribute__((format(printf, 1, 2))) static const char *call_both(const char *f
     return answers[IN_C];
 }
 
-static void methods_reply_alike(void **state)
+TEST(methods_reply_alike)
 {
-    (void)state;
     start_both();
     assert_string_equal(call_both("{:add, %%{sku: \"tea\", qty: 2}}"), "1");
     assert_string_equal(call_both("[\"add\", %%{\"sku\" => \"jam\"}]"), "2");
@@ -145,7 +146,7 @@ static void methods_reply_alike(void **state)
     assert_int_equal(differences, 0);
 }
 
-static void any_message_is_answered_alike(void **state)
+TEST(any_message_is_answered_alike)
 {
     // clang-format off
     static const char *const messages[] = {
@@ -155,7 +156,6 @@ static void any_message_is_answered_alike(void **state)
     static const char *const methods[] = {"look", "echo", "reverse", "add", "move", "left", "unknown"};
     static const char *const fields[] = {"label", "is_fragile", "weight", "serial", "size", "route", "contents"};
     // clang-format on
-    (void)state;
     start_both();
     for (size_t i = 0; i < COUNT(messages); i++)
         call_both("%s", messages[i]);
@@ -184,9 +184,8 @@ static void assert_reply_has(enum twin twin, const char *message, const char *pa
 }
 
 /* Only C rounds an integer to fit a double, and only C++ takes a NUL in every string. Both refuse a repeated field. */
-static void the_differences_are_known(void **state)
+TEST(the_differences_are_known)
 {
-    (void)state;
     start_both();
     assert_reply_has(IN_C, "{:echo, %{weight: 9007199254740993}}", "weight: 9007199254740992.0");
     assert_reply_has(IN_CPP, "{:echo, %{weight: 9007199254740993}}", "would be rounded");
@@ -234,10 +233,9 @@ static const char *hear_both(struct clients *c)
     return c->answers[IN_C];
 }
 
-static void clients_are_served_alike(void **state)
+TEST(clients_are_served_alike)
 {
     static struct clients ada, bob, nobody;
-    (void)state;
     start_both();
     assert_string_equal(join_both(&nobody, NULL), "{:error, 401, \"Sign in first.\"}");
     assert_string_equal(join_both(&ada, "ada"), "{:ok, %{city: \"\", floor: 1}}");
@@ -256,12 +254,11 @@ static void clients_are_served_alike(void **state)
     assert_int_equal(differences, 0);
 }
 
-static void any_payload_is_answered_alike(void **state)
+TEST(any_payload_is_answered_alike)
 {
     static const char *const names[] = {"say", "restack", "order", "sum", "join", "left", "look", "unknown"};
     static struct clients ada;
     char wrapped[TEXT_BYTES];
-    (void)state;
     start_both();
     join_both(&ada, "ada");
     for (size_t v = 0; v < COUNT(values); v++) {
@@ -379,15 +376,13 @@ static void reload_and_return(enum twin first, const char *path)
     assert_delivered(node, "a");
 }
 
-static void a_reload_replaces_c(void **state)
+TEST(a_reload_replaces_c)
 {
-    (void)state;
     reload_and_return(IN_C, folder_path("first_c.so"));
 }
 
-static void a_reload_replaces_cpp(void **state)
+TEST(a_reload_replaces_cpp)
 {
-    (void)state;
     reload_and_return(IN_CPP, folder_path("first_cpp.so"));
 }
 
@@ -410,15 +405,13 @@ static void restart_and_return(enum twin first)
     assert_delivered(node, "a");
 }
 
-static void a_restart_replaces_c(void **state)
+TEST(a_restart_replaces_c)
 {
-    (void)state;
     restart_and_return(IN_C);
 }
 
-static void a_restart_replaces_cpp(void **state)
+TEST(a_restart_replaces_cpp)
 {
-    (void)state;
     restart_and_return(IN_CPP);
 }
 
@@ -459,24 +452,21 @@ static void move_shards(enum twin first)
     }
 }
 
-static void shards_move_from_c(void **state)
+TEST(shards_move_from_c)
 {
-    (void)state;
     move_shards(IN_C);
 }
 
-static void shards_move_from_cpp(void **state)
+TEST(shards_move_from_cpp)
 {
-    (void)state;
     move_shards(IN_CPP);
 }
 
 /* ---- Plugins with several actors ---- */
 
-static void a_plugin_exports_every_actor(void **state)
+TEST(a_plugin_exports_every_actor)
 {
     static const char *const plugins[TWINS] = {LAMP_WITH_C_SO, LAMP_WITH_CPP_SO};
-    (void)state;
     for (enum twin t = 0; t < TWINS; t++) {
         mesh_node *node = start(node_names[t], plugins[t], mesh_test_store());
         assert_int_equal(who_serves(node, "a"), t);
@@ -486,14 +476,7 @@ static void a_plugin_exports_every_actor(void **state)
     assert_string_equal(mesh_test_call(node, "home", "Lamp", "a", ":toggle"), "true");
 }
 
-#define TEST(function) cmocka_unit_test_setup_teardown(function, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(methods_reply_alike),      TEST(any_message_is_answered_alike), TEST(the_differences_are_known),
-        TEST(clients_are_served_alike), TEST(any_payload_is_answered_alike), TEST(a_reload_replaces_c),
-        TEST(a_reload_replaces_cpp),    TEST(a_restart_replaces_c),          TEST(a_restart_replaces_cpp),
-        TEST(shards_move_from_c),       TEST(shards_move_from_cpp),          TEST(a_plugin_exports_every_actor)};
-    return cmocka_run_group_tests(tests, folder_make, folder_remove);
+    return cases_run(folder_make, folder_remove);
 }

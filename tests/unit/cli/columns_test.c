@@ -35,9 +35,8 @@ static void expect(const struct columns *t, enum syntax syntax, const char *want
     free(text);
 }
 
-static void columns_align_by_display_width(void **state)
+TEST(columns_align_by_display_width)
 {
-    (void)state;
     struct columns *t = columns_create(headings, 3);
     add(t, "a@h", 7, "now");
     add(t, "gr\303\274n@h", 12345, "1 s"); /* an accent: two bytes, one place */
@@ -58,9 +57,8 @@ static void columns_align_by_display_width(void **state)
     columns_destroy(t);
 }
 
-static void invisible_characters_are_escaped(void **state)
+TEST(invisible_characters_are_escaped)
 {
-    (void)state;
     struct columns *t = columns_create(headings, 1);
     columns_text(t, mesh_str("a\342\200\256\342\200\254")); /* U+202E, U+202C */
     columns_text(t, mesh_str("b\342\200\213"));             /* U+200B */
@@ -71,9 +69,8 @@ static void invisible_characters_are_escaped(void **state)
     columns_destroy(t);
 }
 
-static void a_table_without_rows_has_headings(void **state)
+TEST(a_table_without_rows_has_headings)
 {
-    (void)state;
     struct columns *t = columns_create(headings, 3);
     expect(t, PLAIN, "NODE  CALLS  LAST SEEN\n");
     expect(t, COLOUR, "\033[1mNODE  CALLS  LAST SEEN\033[0m\n");
@@ -82,7 +79,7 @@ static void a_table_without_rows_has_headings(void **state)
     columns_destroy(NULL);
 }
 
-static void a_wide_table_is_split(void **state)
+TEST(a_wide_table_is_split)
 {
     static const char *const wide[] = {"node", "calls", "casts", "last_seen"};
     static const struct {
@@ -96,7 +93,6 @@ static void a_wide_table_is_split(void **state)
                                                                                                          wider */
     };
     struct columns *t = columns_create(wide, 4);
-    (void)state;
     columns_text(t, mesh_str("a@h"));
     columns_number(t, 1);
     columns_number(t, 2);
@@ -115,13 +111,12 @@ static void a_wide_table_is_split(void **state)
 }
 
 /* Ids may be long. */
-static void an_oversized_column_is_printed_whole(void **state)
+TEST(an_oversized_column_is_printed_whole)
 {
     static const char *const two[] = {"node", "id", "calls"};
     struct columns *t = columns_create(two, 3);
     char *text = NULL;
     size_t len = 0;
-    (void)state;
     columns_text(t, mesh_str("a@h"));
     columns_text(t, mesh_str("0123456789012345678901234567890123456789"));
     columns_number(t, 1);
@@ -134,9 +129,8 @@ static void an_oversized_column_is_printed_whole(void **state)
     columns_destroy(t);
 }
 
-static void decimals_and_nulls_are_right_aligned(void **state)
+TEST(decimals_and_nulls_are_right_aligned)
 {
-    (void)state;
     static const char *const two[] = {"id", "percent"};
     static const int64_t tenths[] = {336, 5, -5, -125, 0};
     struct columns *t = columns_create(two, 2);
@@ -157,9 +151,8 @@ static void decimals_and_nulls_are_right_aligned(void **state)
     columns_destroy(t);
 }
 
-static void string_lists_are_json_arrays(void **state)
+TEST(string_lists_are_json_arrays)
 {
-    (void)state;
     static const char *const two[] = {"node", "has"};
     const mesh_bytes texts[] = {mesh_str("a b"), mesh_str("\""), mesh_str("")};
     struct columns *t = columns_create(two, 2);
@@ -172,9 +165,8 @@ static void string_lists_are_json_arrays(void **state)
     columns_destroy(t);
 }
 
-static void invalid_bytes_are_escaped(void **state)
+TEST(invalid_bytes_are_escaped)
 {
-    (void)state;
     static const char *const one[] = {"id"};
     struct columns *t = columns_create(one, 1);
     columns_text(t, (mesh_bytes){"a\0\377\"\\", 5});
@@ -185,9 +177,8 @@ static void invalid_bytes_are_escaped(void **state)
     columns_destroy(t);
 }
 
-static void progress_is_not_written_to_files(void **state)
+TEST(progress_is_not_written_to_files)
 {
-    (void)state;
     char *text = NULL;
     size_t len = 0;
     FILE *file = tmpfile();
@@ -215,9 +206,8 @@ static void progress_is_not_written_to_files(void **state)
 }
 
 /* A scan of the column for each cell would take minutes. */
-static void unknown_values_take_linear_time(void **state)
+TEST(unknown_values_take_linear_time)
 {
-    (void)state;
     const size_t rows = 200000;
     struct columns *t = columns_create(headings, 1);
     char *text = NULL;
@@ -236,12 +226,5 @@ static void unknown_values_take_linear_time(void **state)
 int main(void)
 {
     text_use_utf8();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(columns_align_by_display_width),       cmocka_unit_test(invisible_characters_are_escaped),
-        cmocka_unit_test(a_table_without_rows_has_headings),    cmocka_unit_test(a_wide_table_is_split),
-        cmocka_unit_test(an_oversized_column_is_printed_whole), cmocka_unit_test(decimals_and_nulls_are_right_aligned),
-        cmocka_unit_test(string_lists_are_json_arrays),         cmocka_unit_test(invalid_bytes_are_escaped),
-        cmocka_unit_test(progress_is_not_written_to_files),     cmocka_unit_test(unknown_values_take_linear_time),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -69,9 +69,8 @@ static void check_sound(const struct settings *s)
     assert_int_equal(s->values[SETTING_DRAIN_MS].origin, FROM_DEFAULT);
 }
 
-static void every_kind_of_value_is_read(void **state)
+TEST(every_kind_of_value_is_read)
 {
-    (void)state;
     struct settings s;
     mesh_reason reason;
     assert_true(parse(&s, sound, strlen(sound), &reason));
@@ -79,9 +78,8 @@ static void every_kind_of_value_is_read(void **state)
     settings_fini(&s);
 }
 
-static void foreign_line_endings_are_accepted(void **state)
+TEST(foreign_line_endings_are_accepted)
 {
-    (void)state;
     char text[2 * sizeof sound];
     size_t len = 0;
     struct settings s;
@@ -97,9 +95,8 @@ static void foreign_line_endings_are_accepted(void **state)
 }
 
 /* The same settings as people, templates and editors write them. */
-static void other_spellings_are_read(void **state)
+TEST(other_spellings_are_read)
 {
-    (void)state;
     static const char text[] = "\xef\xbb\xbfname: 'game@127.0.0.1'\r\n"
                                "PORT: \"9100\"\n"
                                "no_epmd: Yes\n"
@@ -144,9 +141,8 @@ static void other_spellings_are_read(void **state)
 }
 
 /* As Notepad saves what it calls Unicode. */
-static void utf_16_with_a_bom_is_accepted(void **state)
+TEST(utf_16_with_a_bom_is_accepted)
 {
-    (void)state;
     for (int big = 0; big < 2; big++) {
         char text[2 * sizeof sound];
         size_t len = 0;
@@ -164,9 +160,8 @@ static void utf_16_with_a_bom_is_accepted(void **state)
     }
 }
 
-static void an_empty_file_sets_nothing(void **state)
+TEST(an_empty_file_sets_nothing)
 {
-    (void)state;
     static const char *const texts[] = {"", "\n", "# a comment\n", "---\n", "---\n...\n", "~\n", "{}\n"};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         struct settings s;
@@ -274,9 +269,8 @@ static const struct fault faults[] = {
     {"port: 1\nname: \xff\n", 0, "f.yml:2: invalid YAML: invalid leading UTF-8 octet"},
 };
 
-static void errors_have_a_line_and_a_message(void **state)
+TEST(errors_have_a_line_and_a_message)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
         struct settings s;
         mesh_reason reason;
@@ -302,9 +296,8 @@ static void try(const char *text, size_t len)
     settings_fini(&s);
 }
 
-static void truncated_and_mutated_files_are_safe(void **state)
+TEST(truncated_and_mutated_files_are_safe)
 {
-    (void)state;
     static const char bytes[] = "\0\n\r\t :-[]{}\"'#&*!|>%@`\xff\xc3,?~0";
     char text[sizeof sound];
     for (size_t len = 0; len < sizeof sound; len++)
@@ -317,9 +310,8 @@ static void truncated_and_mutated_files_are_safe(void **state)
         }
 }
 
-static void size_and_depth_are_bounded(void **state)
+TEST(size_and_depth_are_bounded)
 {
-    (void)state;
     struct settings s;
     mesh_reason reason;
     char *text = malloc(CONFIG_MAX_BYTES + 1);
@@ -339,9 +331,8 @@ static void size_and_depth_are_bounded(void **state)
     free(text);
 }
 
-static void unreadable_files_are_reported(void **state)
+TEST(unreadable_files_are_reported)
 {
-    (void)state;
     struct settings s;
     mesh_reason reason;
     settings_init(&s);
@@ -360,9 +351,8 @@ static void unreadable_files_are_reported(void **state)
     settings_fini(&s);
 }
 
-static void a_variable_switches_a_strategy(void **state)
+TEST(a_variable_switches_a_strategy)
 {
-    (void)state;
     static const char text[] = "gossip: ${MESH_NO_SUCH:-true}\nlocal-epmd: ${MESH_NO_SUCH:-false}\n";
     struct settings s;
     mesh_reason reason;
@@ -372,9 +362,8 @@ static void a_variable_switches_a_strategy(void **state)
     settings_fini(&s);
 }
 
-static void a_listed_capability_has_the_options_of_the_flag(void **state)
+TEST(a_listed_capability_has_the_options_of_the_flag)
 {
-    (void)state;
     static const char text[] = "capabilities:\n - game,weight=2\n - name: a,b\n - eu,west\n - eu,tier=1\n";
     struct settings s;
     mesh_reason reason;
@@ -391,18 +380,5 @@ static void a_listed_capability_has_the_options_of_the_flag(void **state)
 int main(void)
 {
     text_use_utf8();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_kind_of_value_is_read),
-        cmocka_unit_test(foreign_line_endings_are_accepted),
-        cmocka_unit_test(other_spellings_are_read),
-        cmocka_unit_test(utf_16_with_a_bom_is_accepted),
-        cmocka_unit_test(an_empty_file_sets_nothing),
-        cmocka_unit_test(errors_have_a_line_and_a_message),
-        cmocka_unit_test(truncated_and_mutated_files_are_safe),
-        cmocka_unit_test(size_and_depth_are_bounded),
-        cmocka_unit_test(unreadable_files_are_reported),
-        cmocka_unit_test(a_variable_switches_a_strategy),
-        cmocka_unit_test(a_listed_capability_has_the_options_of_the_flag),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -21,9 +21,10 @@ static int unset_all(void **state)
     return 0;
 }
 
-static void every_kind_is_read(void **state)
+FIXTURE(unset_all, unset_all)
+
+TEST(every_kind_is_read)
 {
-    (void)state;
     struct settings s;
     mesh_reason reason;
     set("MESH_NAME", "a@b");
@@ -55,9 +56,8 @@ static void every_kind_is_read(void **state)
     settings_fini(&s);
 }
 
-static void a_bad_value_names_its_variable(void **state)
+TEST(a_bad_value_names_its_variable)
 {
-    (void)state;
     struct settings s;
     mesh_reason reason;
     set("MESH_PORT", "many");
@@ -67,9 +67,8 @@ static void a_bad_value_names_its_variable(void **state)
     settings_fini(&s);
 }
 
-static void misspelled_variables_are_reported(void **state)
+TEST(misspelled_variables_are_reported)
 {
-    (void)state;
     static const char *const others[] = {"MESH_COOKEI", "MESH_TESTS", "MESH_HOME", "MESH_PORT_4369_TCP",
                                          "MESH_SERVICE_HOST"};
     char said[256] = "";
@@ -84,9 +83,8 @@ static void misspelled_variables_are_reported(void **state)
     assert_string_equal(said, "mesh run: ignoring unknown variable MESH_COOKEI; did you mean MESH_COOKIE?\n");
 }
 
-static void variables_are_expanded(void **state)
+TEST(variables_are_expanded)
 {
-    (void)state;
     static const char *const all[][2] = {
         {"", ""},
         {"plain $NAME", "plain $NAME"},
@@ -109,9 +107,8 @@ static void variables_are_expanded(void **state)
     }
 }
 
-static void expansion_errors_are_reported(void **state)
+TEST(expansion_errors_are_reported)
 {
-    (void)state;
     static const char *const all[][2] = {
         {"a${MESH_COOKIE}", "${MESH_COOKIE} is not set in the environment"},
         {"${", "expected } after ${; write $${ for a literal ${"},
@@ -129,12 +126,5 @@ static void expansion_errors_are_reported(void **state)
 int main(void)
 {
     text_use_utf8();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(every_kind_is_read, unset_all, unset_all),
-        cmocka_unit_test_setup_teardown(a_bad_value_names_its_variable, unset_all, unset_all),
-        cmocka_unit_test_setup_teardown(misspelled_variables_are_reported, unset_all, unset_all),
-        cmocka_unit_test_setup_teardown(variables_are_expanded, unset_all, unset_all),
-        cmocka_unit_test_setup_teardown(expansion_errors_are_reported, unset_all, unset_all),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

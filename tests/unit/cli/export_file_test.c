@@ -40,9 +40,8 @@ static void refuses(const char *text, bool edited, const char *error)
         fail_msg("%s: %s", text, why.text);
 }
 
-static void ordinary_spellings_are_read(void **state)
+TEST(ordinary_spellings_are_read)
 {
-    (void)state;
     reads(HEADER "\n" RECORD "\n" END "\n", false, 1);
     reads("\xef\xbb\xbf" HEADER "\r\n\r\n \t\n " RECORD " \r\n" END, false, 1);
     reads("{ \"version\": 1, \"format\": \"mesh-export\", \"kind\": \"header\" }\n" RECORD "\n" END "\n\n", false, 1);
@@ -50,9 +49,8 @@ static void ordinary_spellings_are_read(void **state)
     reads(HEADER "\n{\"kind\":\"end\",\"records\":0}\n", false, 0);
 }
 
-static void a_file_that_is_cut_anywhere_is_refused(void **state)
+TEST(a_file_that_is_cut_anywhere_is_refused)
 {
-    (void)state;
     static const char whole[] = HEADER "\n" RECORD "\n" END;
     mesh_reason why;
     for (size_t len = 0; len < strlen(whole); len++) {
@@ -63,9 +61,8 @@ static void a_file_that_is_cut_anywhere_is_refused(void **state)
     refuses(RECORD "\n{\"kind\":", true, "line 2, column");
 }
 
-static void a_filtered_file_needs_its_flag(void **state)
+TEST(a_filtered_file_needs_its_flag)
 {
-    (void)state;
     refuses(RECORD "\n", false, "line 1: expected the header of an export; if you have filtered");
     refuses(HEADER "\n" RECORD "\n" RECORD "\n" END, false, "line 4: the export had 1 records, but the input has 2");
     refuses(HEADER "\n" RECORD "\n" END "\n" RECORD, false, "line 4: expected the header");
@@ -74,9 +71,8 @@ static void a_filtered_file_needs_its_flag(void **state)
     refuses("\n", true, "the input is empty");
 }
 
-static void other_input_is_refused_with_its_cause(void **state)
+TEST(other_input_is_refused_with_its_cause)
 {
-    (void)state;
     refuses("{\"kind\":\"header\",\"format\":\"mesh-export\",\"version\":2,\"new\":1}\n", true,
             "line 1: the export has version 2");
     refuses("{\"kind\":\"header\",\"format\":\"mesh-export\",\"version\":1,\"new\":1}\n", true,
@@ -90,15 +86,4 @@ static void other_input_is_refused_with_its_cause(void **state)
     refuses("\x1f\x8b\x08", true, "it is compressed with gzip");
     refuses("\xff\xfe{", true, "it is in UTF-16");
     refuses("SQLite format 3", false, "it is a store or a backup");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ordinary_spellings_are_read),
-        cmocka_unit_test(a_file_that_is_cut_anywhere_is_refused),
-        cmocka_unit_test(a_filtered_file_needs_its_flag),
-        cmocka_unit_test(other_input_is_refused_with_its_cause),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -58,10 +58,9 @@ static void add(const char *line)
         fail_msg("%s", reason.text);
 }
 
-static void the_path_follows_xdg(void **state)
+TEST(the_path_follows_xdg)
 {
     char found[64];
-    (void)state;
     setenv("HOME", "/home/ada", 1);
     setenv("XDG_STATE_HOME", "/state", 1);
     assert_true(history_path(found, sizeof found));
@@ -74,10 +73,9 @@ static void the_path_follows_xdg(void **state)
     assert_false(history_path(found, sizeof found));
 }
 
-static void history_persists_across_sessions(void **state)
+TEST_WITH(history_persists_across_sessions, begin, end)
 {
     struct stat found;
-    (void)state;
     assert_int_equal(load().count, 0);
     add("Node.list()");
     add("x = \"größe\"");
@@ -93,12 +91,11 @@ static void history_persists_across_sessions(void **state)
     assert_int_equal(found.st_mode & 0777, 0600);
 }
 
-static void the_newest_lines_are_kept(void **state)
+TEST_WITH(the_newest_lines_are_kept, begin, end)
 {
     char line[1024];
     struct stat found;
     const int count = 2 * HISTORY_MAX_BYTES / (int)sizeof line;
-    (void)state;
     for (int i = 0; i < count; i++) {
         memset(line, 'x', sizeof line);
         line[snprintf(line, sizeof line, "%d", i)] = ' ';
@@ -142,13 +139,12 @@ static void check_form(void *context, const char *line)
     ++*(int *)context;
 }
 
-static void concurrent_shells_lose_no_lines(void **state)
+TEST_WITH(concurrent_shells_lose_no_lines, begin, end)
 {
     static char names[SHELLS][2] = {"a", "b", "c", "d"};
     pthread_t threads[SHELLS];
     mesh_reason reason;
     int count = 0;
-    (void)state;
     for (int i = 0; i < SHELLS; i++)
         assert_int_equal(pthread_create(&threads[i], NULL, type, names[i]), 0);
     for (int i = 0; i < SHELLS; i++) {
@@ -160,18 +156,17 @@ static void concurrent_shells_lose_no_lines(void **state)
     assert_int_equal(count, SHELLS * EACH);
 }
 
-static void non_regular_files_are_empty(void **state)
+TEST(non_regular_files_are_empty)
 {
     struct loaded l = {0, "", ""};
     mesh_reason reason = {""};
-    (void)state;
     assert_true(history_load("/dev/null", take, &l, &reason));
     assert_true(history_add("/dev/null", "1", &reason));
     assert_false(history_add("/proc/mesh/shell_history", "1", &reason));
     assert_string_equal(reason.text, "/proc/mesh/shell_history: No such file or directory");
 }
 
-static void an_expression_becomes_one_line(void **state)
+TEST(an_expression_becomes_one_line)
 {
     static const char *const folds[][2] = {
         {"Node.list()\n", "Node.list()"},
@@ -185,22 +180,8 @@ static void an_expression_becomes_one_line(void **state)
         {"\n", ""},
     };
     char out[256];
-    (void)state;
     for (size_t i = 0; i < sizeof folds / sizeof folds[0]; i++) {
         assert_int_equal(history_join_lines(folds[i][0], strlen(folds[i][0]), out), strlen(folds[i][1]));
         assert_string_equal(out, folds[i][1]);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_path_follows_xdg),
-        cmocka_unit_test_setup_teardown(history_persists_across_sessions, begin, end),
-        cmocka_unit_test_setup_teardown(the_newest_lines_are_kept, begin, end),
-        cmocka_unit_test_setup_teardown(concurrent_shells_lose_no_lines, begin, end),
-        cmocka_unit_test(non_regular_files_are_empty),
-        cmocka_unit_test(an_expression_becomes_one_line),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

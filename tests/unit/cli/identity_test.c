@@ -28,9 +28,8 @@ static const char *name_of(enum setting which, const char *text, const struct ho
     return ok ? name : NULL;
 }
 
-static void node_names_get_a_host(void **state)
+TEST(node_names_get_a_host)
 {
-    (void)state;
     mesh_reason reason;
     assert_string_equal(name_of(SETTING_SNAME, "game", &with_domain, &reason), "game@box");
     assert_string_equal(name_of(SETTING_SNAME, "game", &bare, &reason), "game@box");
@@ -55,18 +54,16 @@ static void node_names_get_a_host(void **state)
     assert_string_equal(name, "");
 }
 
-static void the_host_name_is_read(void **state)
+TEST(the_host_name_is_read)
 {
-    (void)state;
     struct host host;
     host_read(&host, false);
     assert_null(strchr(host.short_name, '.'));
     assert_true(host.full[0] == '\0' || strncmp(host.full, host.short_name, strlen(host.short_name)) == 0);
 }
 
-static void every_address_is_listed_once(void **state)
+TEST(every_address_is_listed_once)
 {
-    (void)state;
     char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE];
     const size_t count = hosts_list_local(hosts);
     unsigned loopback = 0;
@@ -90,9 +87,8 @@ static void cookie(const char *text, size_t len, const char *wanted)
         assert_string_equal(out, wanted);
 }
 
-static void cookies_are_read_as_erl_does(void **state)
+TEST(cookies_are_read_as_erl_does)
 {
-    (void)state;
     char text[300];
     cookie("mesh", 4, "mesh");
     cookie("mesh\n", 5, "mesh");
@@ -114,9 +110,8 @@ static void cookies_are_read_as_erl_does(void **state)
     cookie(text, 256, longest);
 }
 
-static void a_cookie_file_must_be_private(void **state)
+TEST(a_cookie_file_must_be_private)
 {
-    (void)state;
     char path[] = "/tmp/mesh-cookie-XXXXXX", out[COOKIE_SIZE], wanted[256];
     mesh_reason reason;
     int fd = mkstemp(path);
@@ -147,9 +142,8 @@ static void a_cookie_file_must_be_private(void **state)
     assert_string_equal(reason.text, "/tmp: expected a regular file");
 }
 
-static void the_cookie_has_one_source(void **state)
+TEST(the_cookie_has_one_source)
 {
-    (void)state;
     struct settings s;
     char path[64];
     mesh_reason reason;
@@ -178,9 +172,8 @@ static void put_cookie(const char *path)
     assert_int_equal(fclose(f), 0);
 }
 
-static void the_cookie_is_found_in_the_xdg_directory(void **state)
+TEST(the_cookie_is_found_in_the_xdg_directory)
 {
-    (void)state;
     char home[] = "/tmp/mesh-home-XXXXXX", config[64], cookie[96], path[96], at_home[64];
     struct settings s;
     mesh_reason reason;
@@ -208,14 +201,5 @@ static void the_cookie_is_found_in_the_xdg_directory(void **state)
 int main(void)
 {
     text_use_utf8();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(node_names_get_a_host),
-        cmocka_unit_test(the_host_name_is_read),
-        cmocka_unit_test(every_address_is_listed_once),
-        cmocka_unit_test(cookies_are_read_as_erl_does),
-        cmocka_unit_test(a_cookie_file_must_be_private),
-        cmocka_unit_test(the_cookie_has_one_source),
-        cmocka_unit_test(the_cookie_is_found_in_the_xdg_directory),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

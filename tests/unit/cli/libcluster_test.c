@@ -61,7 +61,7 @@ static void check_file(const char *file, const char *expected)
     settings_fini(&s);
 }
 
-static void each_strategy_is_read_as_written(void **state)
+TEST(each_strategy_is_read_as_written)
 {
     static const char *const cases[][2] = {
         {"epmd: [timeout: 30_000, hosts: [\"a@10.0.0.1\", \"b@10.0.0.2\"]]", "epmd a@10.0.0.1 b@10.0.0.2 30000"},
@@ -94,12 +94,11 @@ static void each_strategy_is_read_as_written(void **state)
         {"gossip:\n  secret: :word\n", "gossip 45892 - - - 1 0 :word"},
         {"dns_poll: {query: nil, node_basename: b, server: '::1'}", "dns_poll nil b 5000 ::1"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         check_file(cases[i][0], cases[i][1]);
 }
 
-static void the_rest_is_refused_with_its_cause(void **state)
+TEST(the_rest_is_refused_with_its_cause)
 {
     static const char *const cases[][2] = {
         {"dns_poll: [resolver: &Shop.lookup/1]",
@@ -122,7 +121,6 @@ static void the_rest_is_refused_with_its_cause(void **state)
                                                    "milliseconds from 10 to 3600000, got \"infinity\""},
     };
     static const char *const tuples[] = {"{}", "{1, 2, 3}", "{1, 2, 3, 4, 5}", "{1, 2, 3, 256}", "{1: 2, 2, 3, 4}"};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         check_file(cases[i][0], cases[i][1]);
     for (size_t i = 0; i < sizeof tuples / sizeof *tuples; i++) {
@@ -132,14 +130,13 @@ static void the_rest_is_refused_with_its_cause(void **state)
     }
 }
 
-static void an_alias_is_also_a_flag(void **state)
+TEST(an_alias_is_also_a_flag)
 {
     char *words[] = {"--dns-poll-polling-interval=2_000", "--dns-poll-poll-interval=10"};
     struct settings s;
     struct args args;
     struct arg arg;
     mesh_reason reason;
-    (void)state;
     settings_init(&s);
     args_init(&args, 2, words);
     for (int i = 0; args_next(&args, &arg); i++) {
@@ -151,11 +148,10 @@ static void an_alias_is_also_a_flag(void **state)
     settings_fini(&s);
 }
 
-static void an_alias_is_also_a_variable(void **state)
+TEST(an_alias_is_also_a_variable)
 {
     struct settings s;
     mesh_reason reason;
-    (void)state;
     env_unset_settings();
     settings_init(&s);
     assert_int_equal(setenv("MESH_DNS_POLL_POLLING_INTERVAL", "2_000", 1), 0);
@@ -168,15 +164,4 @@ static void an_alias_is_also_a_variable(void **state)
     settings_fini(&s);
     env_unset_settings();
     assert_null(getenv("MESH_DNS_POLL_POLLING_INTERVAL"));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_strategy_is_read_as_written),
-        cmocka_unit_test(the_rest_is_refused_with_its_cause),
-        cmocka_unit_test(an_alias_is_also_a_flag),
-        cmocka_unit_test(an_alias_is_also_a_variable),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -60,7 +60,7 @@ static void view_of(struct view *view, const struct given *given, size_t count)
     "%{name: \"x\", creation: 1, version: \"1.2.3\", uptime_ms: 61999, workers: 2, processes: 12, draining: " draining \
     ", drained: " drained ", capabilities: " capabilities ", links: " links ", later: :added}"
 
-static void nodes_have_a_row_each(void **state)
+TEST(nodes_have_a_row_each)
 {
     static const struct given given[] = {
         {"a@h", false, INFO("false", "false", "[\"game\", \"chat\"]", "[%{name: \"b@h\", creation: 1, kind: :c}]")},
@@ -70,7 +70,6 @@ static void nodes_have_a_row_each(void **state)
         {"e@h", false, NULL},
     };
     struct view view;
-    (void)state;
     view_of(&view, given, 5);
     expect(table_nodes(&view, &(struct view){0}, &(struct view){0}, (mesh_term){0}), false,
            "NODE  KIND  STATE      VERSION  UPTIME S  PROCESSES  LINKS  CAPABILITIES\n"
@@ -89,12 +88,11 @@ static void nodes_have_a_row_each(void **state)
     view_fini(&view);
 }
 
-static void beam_nodes_show_what_they_have_registered(void **state)
+TEST(beam_nodes_show_what_they_have_registered)
 {
     static const struct given given[] = {{"b@h", true, NULL}, {"e@h", true, NULL}};
     struct view view;
     mesh_buf current, older;
-    (void)state;
     view_of(&view, given, 2);
     parse(&current,
           "[%{name: \"chat\", registered_by: [\"a@h\", \"b@h\"]}, %{name: \"game\", registered_by: [\"a@h\"]}, "
@@ -118,7 +116,7 @@ static void beam_nodes_show_what_they_have_registered(void **state)
     "%{version: \"0.1.0\", uptime_ms: 0, processes: 0, draining: false, drained: false, capabilities: [], "            \
     "links: []" more "}"
 
-static void unnumbered_releases_are_told_apart(void **state)
+TEST(unnumbered_releases_are_told_apart)
 {
     static const struct given infos[] = {
         {"a@h", false, UNNUMBERED("")},
@@ -129,7 +127,6 @@ static void unnumbered_releases_are_told_apart(void **state)
     static const struct given probes[] = {
         {"a@h", false, "{:EXIT, {:undef, []}}"}, {"b@h", false, "[]"}, {"c@h", false, NULL}, {"d@h", false, NULL}};
     struct view view, probe;
-    (void)state;
     view_of(&view, infos, 4);
     view_of(&probe, probes, 4);
     probe.nodes[0].answered = false;
@@ -143,11 +140,10 @@ static void unnumbered_releases_are_told_apart(void **state)
     view_fini(&view);
 }
 
-static void the_view_lists_the_target_and_its_peers(void **state)
+TEST(the_view_lists_the_target_and_its_peers)
 {
     struct view view;
     mesh_buf info;
-    (void)state;
     parse(&info, "%{name: \"b@h\", links: [%{name: \"c@h\", kind: :beam}, %{name: \"a@h\", kind: :c}]}");
     assert_true(view_read(&view, mesh_buf_term(&info)));
     assert_int_equal(view.count, 3);
@@ -165,10 +161,9 @@ static void the_view_lists_the_target_and_its_peers(void **state)
     mesh_buf_fini(&info);
 }
 
-static void capabilities_have_a_state(void **state)
+TEST(capabilities_have_a_state)
 {
     mesh_buf answer;
-    (void)state;
     parse(&answer, "[%{name: \"chat\", shards: 4096, strategy: :modulo, nodes: 3, held: 5, disagree: true},"
                    " %{name: \"game\", shards: 64, strategy: :capped, nodes: 12, held: 0, disagree: false},"
                    " %{name: \"pay\", shards: 1, strategy: :capped, nodes: 0, held: 0, disagree: false}]");
@@ -187,11 +182,10 @@ static void capabilities_have_a_state(void **state)
     "%{shards: 64, strategy: :capped, disagree: false, owners: \"\", nodes: [%{name: \"a@h\", weight: 1, owned: 21}, " \
     "%{name: \"b@h\", weight: 2, owned: 43}]}"
 
-static void a_ring_shows_shares_and_moves(void **state)
+TEST(a_ring_shows_shares_and_moves)
 {
     static const int64_t moved[] = {23, -1};
     mesh_buf answer;
-    (void)state;
     parse(&answer, RING);
     expect(table_ring(mesh_buf_term(&answer), moved, 2), false,
            "NODE  WEIGHT  SHARDS  PERCENT  MOVED IF IT LEFT\n"
@@ -210,7 +204,7 @@ static void a_ring_shows_shares_and_moves(void **state)
     mesh_buf_fini(&answer);
 }
 
-static void text_output_scales_units(void **state)
+TEST(text_output_scales_units)
 {
     static const struct given given[] = {
         {"a@h", false, "%{calls: 7, processes: 3, handler_p99_ns: 12999, call_p50_ns: 999, cluster: %{held: 5}}"},
@@ -219,7 +213,6 @@ static void text_output_scales_units(void **state)
         {"d@h", false, "{:error, %{error: :MESH_ENOCAPABILITY, text: \"\", reason: nil}}"},
     };
     struct view view;
-    (void)state;
     view_of(&view, given, 4);
     expect(table_stats(&view, false), false,
            "NODE  HELD  PROCESSES  SUSPENDED  CALLS  CASTS  CRASHES  TIMEOUTS  BUSY  REFUSED  DROPPED  STUCK  "
@@ -244,7 +237,7 @@ static void text_output_scales_units(void **state)
     view_fini(&view);
 }
 
-static void waits_of_all_nodes_are_merged(void **state)
+TEST(waits_of_all_nodes_are_merged)
 {
     static const struct given given[] = {
         {"a@h", false,
@@ -258,7 +251,6 @@ static void waits_of_all_nodes_are_merged(void **state)
     };
     struct view view;
     uint64_t left_out = 0;
-    (void)state;
     view_of(&view, given, 3);
     expect(table_waits(&view, 0, &left_out), false,
            "NODE  MODULE  ID  SINCE MS  WAITS FOR  OF MODULE  OF ID\n"
@@ -275,14 +267,13 @@ static void waits_of_all_nodes_are_merged(void **state)
 #define SIXTY_ONE "1234567890123456789012345678901234567890123456789012345678901"
 
 /* Ids of whom one waits for are cut after 64 bytes: no part of a character is left. */
-static void truncated_ids_end_on_a_character_boundary(void **state)
+TEST(truncated_ids_end_on_a_character_boundary)
 {
     static const char *const ends[][2] = {
         {"\347\214\253", "\347\214\253"},    {"a\347\214", "a"},   {"ab\347", "ab"},
         {"a\303\274", "a\303\274"},          {"\360\237\220", ""}, {"abc", "abc"},
         {"\214\214\214", "\\x8c\\x8c\\x8c"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof ends / sizeof ends[0]; i++) {
         struct view view;
         char answer[256], wanted[256];
@@ -307,7 +298,7 @@ static void truncated_ids_end_on_a_character_boundary(void **state)
 }
 
 /* Answers of another version, or of somebody else. */
-static void malformed_replies_give_no_table(void **state)
+TEST(malformed_replies_give_no_table)
 {
     static const char *const bad[] = {":ok",
                                       "%{}",
@@ -321,7 +312,6 @@ static void malformed_replies_give_no_table(void **state)
     struct view view;
     uint64_t left_out;
     mesh_buf answer;
-    (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         parse(&answer, bad[i]);
         assert_null(table_capabilities(mesh_buf_term(&answer)));
@@ -339,17 +329,5 @@ static void malformed_replies_give_no_table(void **state)
 int main(void)
 {
     text_use_utf8();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nodes_have_a_row_each),
-        cmocka_unit_test(beam_nodes_show_what_they_have_registered),
-        cmocka_unit_test(unnumbered_releases_are_told_apart),
-        cmocka_unit_test(the_view_lists_the_target_and_its_peers),
-        cmocka_unit_test(capabilities_have_a_state),
-        cmocka_unit_test(a_ring_shows_shares_and_moves),
-        cmocka_unit_test(text_output_scales_units),
-        cmocka_unit_test(waits_of_all_nodes_are_merged),
-        cmocka_unit_test(truncated_ids_end_on_a_character_boundary),
-        cmocka_unit_test(malformed_replies_give_no_table),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -11,9 +11,8 @@ struct spelled {
     uint64_t number;
 };
 
-static void numbers_are_read(void **state)
+TEST(numbers_are_read)
 {
-    (void)state;
     static const struct spelled all[] = {{"0", SCALAR_PLAIN, 0},
                                          {"0080", SCALAR_PLAIN, 80},
                                          {"1_000_000", SCALAR_PLAIN, 1000000},
@@ -46,9 +45,8 @@ static void numbers_are_read(void **state)
     }
 }
 
-static void non_integers_are_rejected(void **state)
+TEST(non_integers_are_rejected)
 {
-    (void)state;
     static const struct spelled all[] = {{"", SCALAR_PLAIN, 0},
                                          {"-1", SCALAR_PLAIN, 0},
                                          {"1.5", SCALAR_PLAIN, 0},
@@ -89,9 +87,8 @@ static void non_integers_are_rejected(void **state)
     }
 }
 
-static void booleans_are_read(void **state)
+TEST(booleans_are_read)
 {
-    (void)state;
     static const char *const words[][2] = {{"false", "true"}, {"False", "TRUE"}, {"no", "Yes"},
                                            {"OFF", "on"},     {"n", "Y"},        {"0", "1"}};
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
@@ -104,14 +101,4 @@ static void booleans_are_read(void **state)
     assert_false(scalar_parse_bool("2", 1, &on));
     assert_false(scalar_parse_bool("01", 2, &on));
     assert_false(scalar_parse_bool("tru", 3, &on));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(numbers_are_read),
-        cmocka_unit_test(non_integers_are_rejected),
-        cmocka_unit_test(booleans_are_read),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

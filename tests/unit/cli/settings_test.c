@@ -44,11 +44,10 @@ static void put_setting(struct settings *s, enum setting which, const char *text
     assert_true(settings_begin(s, which, FROM_FLAG, 0, &reason) && settings_put(s, which, text, strlen(text), &reason));
 }
 
-static void the_report_of_shared_settings_has_no_secret(void **state)
+TEST(the_report_of_shared_settings_has_no_secret)
 {
     struct settings s;
     char text[4096];
-    (void)state;
     LOCAL_BUF(report);
     settings_init(&s);
     put_setting(&s, SETTING_PUBLIC, "127.0.0.1:4000");
@@ -75,17 +74,15 @@ static bool reports_majority(char *flag)
     return memmem(report.data, report.len, "majority-of", strlen("majority-of")) != NULL;
 }
 
-static void only_a_client_may_omit_majority_of(void **state)
+TEST(only_a_client_may_omit_majority_of)
 {
-    (void)state;
     assert_true(reports_majority((char[]){"--capability=game"}));
     assert_true(reports_majority((char[]){"--majority-of=3"}));
     assert_false(reports_majority((char[]){"--name=client@host"}));
 }
 
-static void the_definitions_are_consistent(void **state)
+TEST(the_definitions_are_consistent)
 {
-    (void)state;
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
         const struct setting_def *def = &setting_defs[i];
         assert_non_null(def->flag);
@@ -104,9 +101,8 @@ static void the_definitions_are_consistent(void **state)
     assert_int_equal(setting_by_key("port", "port"), SETTING_COUNT);
 }
 
-static void each_destination_fits_its_setting(void **state)
+TEST(each_destination_fits_its_setting)
 {
-    (void)state;
     for (const struct setting_def *def = setting_defs; def < setting_defs + SETTING_COUNT; def++) {
         if (def->to.size == 0)
             continue;
@@ -120,11 +116,10 @@ static void each_destination_fits_its_setting(void **state)
     }
 }
 
-static void settings_become_options(void **state)
+TEST(settings_become_options)
 {
     struct settings s;
     struct settings_options o;
-    (void)state;
     settings_init(&s);
     assert_null(TAKE(&s, "--epmd-port=65535", "--max-processes=5000000000", "--spin-us=0", "--check-handlers",
                      "--connect=a@h", "--gossip-old-secret=old", "--jwt-key-file=keys", "--otlp-one-in=0"));
@@ -140,12 +135,11 @@ static void settings_become_options(void **state)
     settings_fini(&s);
 }
 
-static void the_help_begins_with_the_common_settings(void **state)
+TEST(the_help_begins_with_the_common_settings)
 {
     char *text = NULL;
     size_t len = 0, common = 0, all = 0;
     FILE *to = open_memstream(&text, &len);
-    (void)state;
     flags_help(to, true);
     fclose(to);
     const char *heading = strstr(text, "\n\nCluster:\n");
@@ -157,9 +151,8 @@ static void the_help_begins_with_the_common_settings(void **state)
     free(text);
 }
 
-static void unset_settings_have_defaults(void **state)
+TEST(unset_settings_have_defaults)
 {
-    (void)state;
     struct settings s;
     enum setting which;
     mesh_reason reason;
@@ -172,9 +165,8 @@ static void unset_settings_have_defaults(void **state)
     settings_fini(&s);
 }
 
-static void flags_are_parsed(void **state)
+TEST(flags_are_parsed)
 {
-    (void)state;
     struct settings s;
     settings_init(&s);
     assert_null(TAKE(&s, "--name", "game@127.0.0.1", "--cookie=a=b", "--module", "a.so", "--module", "b.so", "--gossip",
@@ -200,13 +192,12 @@ static void flags_are_parsed(void **state)
     settings_fini(&s);
 }
 
-static void the_collector_url_is_validated(void **state)
+TEST(the_collector_url_is_validated)
 {
     static const char *const good[] = {"http://127.0.0.1:4318", "https://otel.example/v1/traces?a=b", "http://[::1]",
                                        "http://[::1]:4318/"};
     static const char *const bad[] = {"http://",  "http://:1",          "http://a:",     "http://a:65536",
                                       "http://[", "http://me:secret@a", "grpc://a:4317", "http://a/b c"};
-    (void)state;
     for (size_t i = 0; i < sizeof good / sizeof *good; i++)
         assert_true(syntax_is_valid(SYNTAX_URL, good[i], strlen(good[i])));
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
@@ -216,9 +207,8 @@ static void the_collector_url_is_validated(void **state)
     assert_false(syntax_is_valid(SYNTAX_HEADER, "key=value", 9));
 }
 
-static void an_option_enables_its_section(void **state)
+TEST(an_option_enables_its_section)
 {
-    (void)state;
     struct settings s;
     settings_init(&s);
     assert_null(TAKE(&s, "--gossip-secret", "x", "--local-epmd-timeout", "10", "--local-epmd=false"));
@@ -228,9 +218,8 @@ static void an_option_enables_its_section(void **state)
     settings_fini(&s);
 }
 
-static void legacy_descriptions_select_the_default(void **state)
+TEST(legacy_descriptions_select_the_default)
 {
-    (void)state;
     struct settings s;
     settings_init(&s);
     assert_null(TAKE(&s, "--workers", "one a usable core", "--gossip-multicast-if", "the system's choice",
@@ -245,9 +234,8 @@ static void legacy_descriptions_select_the_default(void **state)
     settings_fini(&s);
 }
 
-static void bad_values_are_refused(void **state)
+TEST(bad_values_are_refused)
 {
-    (void)state;
     REFUSED("--port: expected a number from 1 to 65535, got \"-1\"", "--port", "-1");
     REFUSED("--port: expected a number from 1 to 65535, got \"\"", "--port=");
     REFUSED("--port: expected a number from 1 to 65535, got \"1 \"", "--port", "1 ");
@@ -269,9 +257,8 @@ static void bad_values_are_refused(void **state)
     REFUSED("--cookie: expected 1 to 255 printable ASCII characters", "--cookie", "gr\303\274n"); /* not shown */
 }
 
-static void bad_names_are_refused(void **state)
+TEST(bad_names_are_refused)
 {
-    (void)state;
     static char *const names[] = {"",     "@h",   "a b",   "a@",     "a@b@c", "a.b@h",      "gr\303\274n@h",
                                   "a@\n", "a@ b", "a/b@c", "\377@h", "a@b c", "a@b\302\233"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
@@ -295,9 +282,8 @@ static void bad_names_are_refused(void **state)
     settings_fini(&s);
 }
 
-static void bad_capabilities_are_refused(void **state)
+TEST(bad_capabilities_are_refused)
 {
-    (void)state;
     REFUSED("--capability: name: expected 1 to 255 bytes without control characters, got \"\"", "--capability", "");
     REFUSED("--capability: strategy: expected capped or modulo, got \"best\"", "--capability", "a,strategy=best");
     REFUSED("--capability: shards: expected a number from 1 to 65536, got \"65537\"", "--capability", "a,shards=65537");
@@ -319,9 +305,8 @@ static void put(struct settings *s, enum setting which, const char *text, unsign
     assert_true(settings_put(s, which, text, strlen(text), &reason));
 }
 
-static void flags_override_the_file(void **state)
+TEST(flags_override_the_file)
 {
-    (void)state;
     struct settings flags, file;
     mesh_reason reason;
     settings_init(&flags);
@@ -353,9 +338,8 @@ static void flags_override_the_file(void **state)
     settings_fini(&file); /* empty, and may be freed again */
 }
 
-static void dependencies_are_checked(void **state)
+TEST(dependencies_are_checked)
 {
-    (void)state;
     struct settings s;
     enum setting which;
     mesh_reason reason;
@@ -374,9 +358,8 @@ static void dependencies_are_checked(void **state)
     settings_fini(&s);
 }
 
-static void cluster_only_settings_are_found(void **state)
+TEST(cluster_only_settings_are_found)
 {
-    (void)state;
     static char *const flags[][2] = {{"--connect", "a@b"},    {"--wait-for", "1"},     {"--gossip", NULL},
                                      {"--gossip-port", "99"}, {"--majority-of", "3"},  {"--local-epmd", NULL},
                                      {"--dns-poll", NULL},    {"--erlang-hosts", NULL}};
@@ -395,9 +378,8 @@ static void cluster_only_settings_are_found(void **state)
 }
 
 /* Off loopback clients have to show a token. */
-static void http_needs_a_token_except_on_loopback(void **state)
+TEST(http_needs_a_token_except_on_loopback)
 {
-    (void)state;
     static char *const near[] = {"127.0.0.1:8080", "[::1]:8080"}, *const far[] = {"0.0.0.0:8080", "[::]:8080"};
     struct settings s;
     enum setting which;
@@ -422,9 +404,8 @@ static void http_needs_a_token_except_on_loopback(void **state)
     settings_fini(&s);
 }
 
-static void tls_needs_three_files(void **state)
+TEST(tls_needs_three_files)
 {
-    (void)state;
     struct settings s;
     enum setting which;
     mesh_reason reason;
@@ -438,9 +419,8 @@ static void tls_needs_three_files(void **state)
     settings_fini(&s);
 }
 
-static void dns_discovery_needs_its_options(void **state)
+TEST(dns_discovery_needs_its_options)
 {
-    (void)state;
     struct settings s;
     enum setting which;
     mesh_reason reason;
@@ -460,9 +440,8 @@ static void dns_discovery_needs_its_options(void **state)
     settings_fini(&s);
 }
 
-static void lists_are_bounded(void **state)
+TEST(lists_are_bounded)
 {
-    (void)state;
     struct settings s;
     mesh_reason reason = {""};
     char name[32];
@@ -480,28 +459,5 @@ static void lists_are_bounded(void **state)
 int main(void)
 {
     text_use_utf8();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_report_of_shared_settings_has_no_secret),
-        cmocka_unit_test(only_a_client_may_omit_majority_of),
-        cmocka_unit_test(the_definitions_are_consistent),
-        cmocka_unit_test(each_destination_fits_its_setting),
-        cmocka_unit_test(settings_become_options),
-        cmocka_unit_test(the_help_begins_with_the_common_settings),
-        cmocka_unit_test(unset_settings_have_defaults),
-        cmocka_unit_test(flags_are_parsed),
-        cmocka_unit_test(the_collector_url_is_validated),
-        cmocka_unit_test(an_option_enables_its_section),
-        cmocka_unit_test(legacy_descriptions_select_the_default),
-        cmocka_unit_test(bad_values_are_refused),
-        cmocka_unit_test(bad_names_are_refused),
-        cmocka_unit_test(bad_capabilities_are_refused),
-        cmocka_unit_test(flags_override_the_file),
-        cmocka_unit_test(dependencies_are_checked),
-        cmocka_unit_test(cluster_only_settings_are_found),
-        cmocka_unit_test(http_needs_a_token_except_on_loopback),
-        cmocka_unit_test(tls_needs_three_files),
-        cmocka_unit_test(dns_discovery_needs_its_options),
-        cmocka_unit_test(lists_are_bounded),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -8,7 +8,7 @@
 #include "cli/text/args.h"
 #include "cli/text/text.h"
 
-static void help_wraps_on_a_narrow_screen(void **state)
+TEST(help_wraps_on_a_narrow_screen)
 {
     static const char help[] = "usage: mesh x\n\nSome words that go on for\na while.\n\n"
                                "  --flag     what it means, and more than\n"
@@ -29,7 +29,6 @@ static void help_wraps_on_a_narrow_screen(void **state)
              "  --flag\n      what it means, and\n      more than fits\n"
              "  --a-long-one\n      of others\n"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char *text = NULL;
         size_t len = 0;
@@ -48,9 +47,8 @@ static void quotes(const char *text, size_t len, const char *wanted)
     assert_string_equal(text_quote(text, len, out, sizeof out), wanted);
 }
 
-static void quoting_escapes_unsafe_bytes(void **state)
+TEST(quoting_escapes_unsafe_bytes)
 {
-    (void)state;
     quotes("", 0, "\"\"");
     quotes("plain", 5, "\"plain\"");
     quotes("a\"b\\c", 5, "\"a\\\"b\\\\c\"");
@@ -62,9 +60,8 @@ static void quoting_escapes_unsafe_bytes(void **state)
     quotes("\303", 1, "\"\\xc3\"");            /* cut */
 }
 
-static void quoting_truncates_to_any_size(void **state)
+TEST(quoting_truncates_to_any_size)
 {
-    (void)state;
     char text[300], out[QUOTE_SIZE];
     for (int c = 0; c < 3; c++) {
         memset(text, "a\x01\""[c], sizeof text);
@@ -87,9 +84,8 @@ static const char *suggestion(const char *word)
     return g.best;
 }
 
-static void only_close_matches_are_suggested(void **state)
+TEST(only_close_matches_are_suggested)
 {
-    (void)state;
     assert_string_equal(suggestion("epdm"), "epmd");
     assert_string_equal(suggestion("empd"), "epmd");
     assert_string_equal(suggestion("node"), "nodes");
@@ -103,9 +99,8 @@ static void only_close_matches_are_suggested(void **state)
     assert_null(suggestion(text));
 }
 
-static void command_lines_are_tokenized(void **state)
+TEST(command_lines_are_tokenized)
 {
-    (void)state;
     char *words[] = {"--port", "1", "file", "--json=yes", "-", "--x", "--", "--y"};
     struct args args;
     struct arg arg;
@@ -131,9 +126,8 @@ static void command_lines_are_tokenized(void **state)
     assert_null(args_value(&args, &(struct arg){.word = "--z"}));
 }
 
-static void long_flags_are_truncated(void **state)
+TEST(long_flags_are_truncated)
 {
-    (void)state;
     char word[200];
     memset(word, 'a', sizeof word - 1);
     memcpy(word, "--", 2);
@@ -149,10 +143,5 @@ static void long_flags_are_truncated(void **state)
 int main(void)
 {
     text_use_utf8();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(help_wraps_on_a_narrow_screen), cmocka_unit_test(quoting_escapes_unsafe_bytes),
-        cmocka_unit_test(quoting_truncates_to_any_size), cmocka_unit_test(only_close_matches_are_suggested),
-        cmocka_unit_test(command_lines_are_tokenized),   cmocka_unit_test(long_flags_are_truncated),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -11,9 +11,8 @@
 
 #define SECOND ((uint64_t)1000000000)
 
-static void rates_are_differences(void **state)
+TEST(rates_are_differences)
 {
-    (void)state;
     assert_int_equal(render_rate(10, SECOND, 30, 3 * SECOND), 100); /* 10.0 a second */
     assert_int_equal(render_rate(0, 0, 1, 3 * SECOND), 3);          /* 0.33 */
     assert_int_equal(render_rate(0, 0, 2, 3 * SECOND), 7);          /* 0.67 */
@@ -45,9 +44,8 @@ static void check_latency(const char *before, const char *now, unsigned percent,
     mesh_buf_fini(&was);
 }
 
-static void latencies_cover_only_new_calls(void **state)
+TEST(latencies_cover_only_new_calls)
 {
-    (void)state;
     check_latency("[]", "[{10, 50}, {20, 50}]", 50, 10);
     check_latency("[]", "[{10, 50}, {20, 50}]", 51, 20);
     check_latency("[{10, 50}]", "[{10, 50}, {20, 98}, {3000, 2}]", 50, 20);
@@ -179,10 +177,9 @@ static void expect(struct size size, bool colour, bool json, const char *wanted)
     "CAPABILITY  NODES  SHARDS  STRATEGY  STATE\n"                                                                     \
     "game            2    4096  capped    ok\n"
 
-static void the_findings_follow_the_nodes(void **state)
+TEST(the_findings_follow_the_nodes)
 {
     struct top_sample before, now;
-    (void)state;
     rounds(&before, &now);
     char *text = print(&before, &now, (struct size){80, 24}, false, false);
     assert_non_null(strstr(text, "... 2 more\n\nFINDING      WHO         WHAT\nsilent node  c@h  "));
@@ -192,9 +189,8 @@ static void the_findings_follow_the_nodes(void **state)
     top_sample_fini(&now);
 }
 
-static void a_wide_window_has_every_column(void **state)
+TEST(a_wide_window_has_every_column)
 {
-    (void)state;
     expect((struct size){200, 50}, false, false,
            "NODE  STATE      CALLS/S  P50 US  P99 US  ERRORS/S  PROCS  WAITING  HELD  PARKED  CASTS/S  TIMEOUTS/S  "
            "BUSY/S  REFUSED/S  CRASHES/S  CLAIMING  LEAVING\n"
@@ -212,18 +208,16 @@ static void a_wide_window_has_every_column(void **state)
     "NODE  STATE      CALLS/S  P50 US  P99 US  ERRORS/S  PROCS  WAITING  HELD  PARKED\n"                               \
     "a@h   draining      20.0      15      99       0.0     12        1  2048       2\n"
 
-static void a_narrow_window_has_the_first_columns(void **state)
+TEST(a_narrow_window_has_the_first_columns)
 {
-    (void)state;
     expect((struct size){80, 24}, false, false,
            NODES "b@h   draining         -       -       -         -     12        1  2048       2\n"
                  "c@h   no answer        -       -       -         -      -        -     -       -\n"
                  "d@h   connected        -       -       -         -      -        -     -       -\n" REST);
 }
 
-static void a_short_window_has_the_first_tables(void **state)
+TEST(a_short_window_has_the_first_tables)
 {
-    (void)state;
     expect((struct size){80, 12}, false, false,
            NODES "b@h   draining         -       -       -         -     12        1  2048       2\n"
                  "... 2 more\n"
@@ -238,10 +232,9 @@ static void a_short_window_has_the_first_tables(void **state)
     expect((struct size){80, 3}, false, false, NODES "... 3 more\n");
 }
 
-static void empty_tables_are_omitted(void **state)
+TEST(empty_tables_are_omitted)
 {
     struct top_sample before, now;
-    (void)state;
     begin(&before, 1);
     begin(&now, 1);
     add_node(&now, "a@h", 0, SECOND, NO_WAITS, "[]", "[]");
@@ -258,10 +251,9 @@ static void empty_tables_are_omitted(void **state)
 }
 
 /* Long texts are cut, never numbers, so that every column is on the screen. */
-static void long_ids_are_truncated(void **state)
+TEST(long_ids_are_truncated)
 {
     struct top_sample before, now;
-    (void)state;
     begin(&before, 1);
     begin(&now, 1);
     add_node(&now, "a@h", 0, SECOND, NO_WAITS,
@@ -278,12 +270,11 @@ static void long_ids_are_truncated(void **state)
 }
 
 /* A node of an older version reports no total. */
-static void errors_are_the_total_that_a_node_reports(void **state)
+TEST(errors_are_the_total_that_a_node_reports)
 {
     static const char *const changes[][2] = {{"timeouts: 1, errors: 1", "timeouts: 3, errors: 15"},
                                              {"timeouts: 1", "timeouts: 3"}};
     static const char *const rates[] = {"\"errors_per_s\": 7.0,", "\"errors_per_s\": 1.0,"};
-    (void)state;
     for (size_t i = 0; i < 2; i++) {
         struct top_sample samples[2];
         for (size_t s = 0; s < 2; s++) {
@@ -307,10 +298,9 @@ static void errors_are_the_total_that_a_node_reports(void **state)
     }
 }
 
-static void json_has_all_fields(void **state)
+TEST(json_has_all_fields)
 {
     struct top_sample before, now;
-    (void)state;
     rounds(&before, &now);
     char *text = print(&before, &now, (struct size){0, 0}, false, true);
     static const char *const parts[] = {
@@ -355,12 +345,11 @@ static void json_has_all_fields(void **state)
     top_sample_fini(&now);
 }
 
-static void the_summary_totals_all_nodes(void **state)
+TEST(the_summary_totals_all_nodes)
 {
     struct top_sample before, now;
     char *text = NULL;
     size_t len = 0;
-    (void)state;
     rounds(&before, &now);
     FILE *to = open_memstream(&text, &len);
     assert_non_null(to);
@@ -389,11 +378,10 @@ static void settle(struct busy_rows *rows, const struct busy_rows *before, struc
     assert_string_equal(order, wanted);
 }
 
-static void the_row_order_is_stable(void **state)
+TEST(the_row_order_is_stable)
 {
     struct busy_rows rows[5] = {{.row = NULL}};
     struct view views[5];
-    (void)state;
     settle(&rows[1], &rows[0], &views[1],
            "[" BUSY("a", 500, 0, 0, false) ", " BUSY("b", 450, 0, 0, false) ", " BUSY("c", 300, 0, 0, false) "]",
            "abc");
@@ -414,10 +402,9 @@ static void the_row_order_is_stable(void **state)
     }
 }
 
-static void malformed_replies_are_omitted(void **state)
+TEST(malformed_replies_are_omitted)
 {
     static const char *const bad[] = {":ok", "[1]", "[%{id: \"x\"}]", "[%{} | :x]"};
-    (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct top_sample before, now;
         begin(&before, 1);
@@ -435,10 +422,9 @@ static void malformed_replies_are_omitted(void **state)
 }
 
 /* Whatever the window: no more lines than it has, none wider; colours take no place and are ended. */
-static void output_fits_every_window(void **state)
+TEST(output_fits_every_window)
 {
     struct top_sample before, now;
-    (void)state;
     rounds(&before, &now);
     for (size_t width = 1; width <= 90; width++)
         for (size_t height = 1; height <= 20; height += height / 3 + 1) {
@@ -468,10 +454,9 @@ static void output_fits_every_window(void **state)
     ", mean_ns: " #mean_ns ", max_ns: 9000000}"
 #define HOT_IDS(most_called, slowest) "%{window_ms: 5000, most_called: [" most_called "], slowest: [" slowest "]}"
 
-static void hot_ids_of_all_nodes_are_ranked_together(void **state)
+TEST(hot_ids_of_all_nodes_are_ranked_together)
 {
     struct top_sample before, now;
-    (void)state;
     rounds(&before, &now);
     now.survey.hot_ids.nodes = calloc(3, sizeof *now.survey.hot_ids.nodes);
     assert_non_null(now.survey.hot_ids.nodes);
@@ -501,22 +486,5 @@ static void hot_ids_of_all_nodes_are_ranked_together(void **state)
 int main(void)
 {
     text_use_utf8();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(rates_are_differences),
-        cmocka_unit_test(latencies_cover_only_new_calls),
-        cmocka_unit_test(the_findings_follow_the_nodes),
-        cmocka_unit_test(a_wide_window_has_every_column),
-        cmocka_unit_test(a_narrow_window_has_the_first_columns),
-        cmocka_unit_test(a_short_window_has_the_first_tables),
-        cmocka_unit_test(empty_tables_are_omitted),
-        cmocka_unit_test(long_ids_are_truncated),
-        cmocka_unit_test(errors_are_the_total_that_a_node_reports),
-        cmocka_unit_test(json_has_all_fields),
-        cmocka_unit_test(the_summary_totals_all_nodes),
-        cmocka_unit_test(the_row_order_is_stable),
-        cmocka_unit_test(malformed_replies_are_omitted),
-        cmocka_unit_test(output_fits_every_window),
-        cmocka_unit_test(hot_ids_of_all_nodes_are_ranked_together),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

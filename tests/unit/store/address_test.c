@@ -24,6 +24,8 @@ static int enter_folder(void **state)
     return folder_make(state) == 0 ? chdir(folder_path("")) : -1;
 }
 
+FIXTURE(enter_folder, folder_remove)
+
 static void assert_kind(const char *const *addresses, enum address_kind kind)
 {
     for (; *addresses != NULL; addresses++)
@@ -31,7 +33,7 @@ static void assert_kind(const char *const *addresses, enum address_kind kind)
             fail_msg("\"%s\" is not of kind %d", *addresses, (int)kind);
 }
 
-static void keywords_select_postgresql(void **state)
+TEST(keywords_select_postgresql)
 {
     static const char *const addresses[] = {"host=db dbname=bank",
                                             "dbname=bank",
@@ -43,7 +45,6 @@ static void keywords_select_postgresql(void **state)
                                             "Host=db;Database=bank",
                                             "sslcert=/a/b host=db2",
                                             NULL};
-    (void)state;
     assert_kind(addresses, ADDRESS_KEYWORDS);
 }
 
@@ -61,7 +62,7 @@ static const struct postgres_hosts *assert_option(const char *where, const char 
     return &hosts;
 }
 
-static void the_environment_and_a_service_replace_the_defaults(void **state)
+TEST(the_environment_and_a_service_replace_the_defaults)
 {
     static const char *const defaults[][2] = {{"connect_timeout", "5"},
                                               {"keepalives_idle", "3"},
@@ -71,7 +72,6 @@ static void the_environment_and_a_service_replace_the_defaults(void **state)
                                               {"application_name", ""},
                                               {"fallback_application_name", "mesh"}};
     static const char plain[] = "host=127.0.0.1 port=0", served[] = "host=127.0.0.1 port=0 service=bank";
-    (void)state;
     if (pq_load(&(store_reason){0}) != MESH_OK)
         skip();
     setenv("PGSERVICEFILE", "services", 1);
@@ -105,7 +105,7 @@ static const char *check(const char *where, int *error)
     return text.text;
 }
 
-static void an_unknown_option_is_named(void **state)
+TEST_WITH(an_unknown_option_is_named, NULL, NULL)
 {
     static const char *const cases[][2] = {
         {"postgresql://me@db/bank?colour=red", "\"colour\""},
@@ -118,7 +118,6 @@ static void an_unknown_option_is_named(void **state)
         {"colour=red user=me@db password=hunter2", "\"colour\""},
         {"host=db password='hunter2' colour=red", "\"colour\""},
         {"host=db pasword=hunter2", "\"pasword\""}};
-    (void)state;
     if (pq_load(&(store_reason){0}) != MESH_OK)
         skip();
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -129,17 +128,16 @@ static void an_unknown_option_is_named(void **state)
     }
 }
 
-static void other_names_are_files(void **state)
+TEST(other_names_are_files)
 {
     static const char *const addresses[] = {
         "bank.db",   "postgres",    "postgres.db",   "postgresql/bank.db", "env=prod.db",
         "./host=db", "/a/b host=c", "bank-12:30.db", "me@example.db",      "./postgres:x",
         "",          NULL};
-    (void)state;
     assert_kind(addresses, ADDRESS_FILE);
 }
 
-static void a_misspelt_address_creates_no_file(void **state)
+TEST(a_misspelt_address_creates_no_file)
 {
     static const char *const addresses[] = {"postgres:/x",
                                             "postgresql:host",
@@ -155,7 +153,6 @@ static void a_misspelt_address_creates_no_file(void **state)
                                             " postgresql:bank",
                                             "me:hunter2@db",
                                             "me:hunter2@db://bank"};
-    (void)state;
     for (size_t i = 0; i < sizeof addresses / sizeof *addresses; i++) {
         struct store *store = NULL;
         mesh_reason why = {""};
@@ -170,10 +167,9 @@ static void a_misspelt_address_creates_no_file(void **state)
     closedir(folder);
 }
 
-static void an_existing_file_may_have_any_name(void **state)
+TEST(an_existing_file_may_have_any_name)
 {
     static const char *const paths[] = {"./host=db dbname=bank", "./postgresql:bank", "./user=7/bank.db"};
-    (void)state;
     assert_int_equal(mkdir("user=7", 0700), 0);
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
         struct store *store = NULL;
@@ -210,10 +206,9 @@ static const char *warning_of(const char *where)
     return text;
 }
 
-static void a_new_store_at_a_relative_path_is_reported(void **state)
+TEST(a_new_store_at_a_relative_path_is_reported)
 {
     char path[PATH_MAX];
-    (void)state;
     const char *warning = warning_of("new.db");
     assert_non_null(realpath("new.db", path));
     assert_string_equal(warning, path);
@@ -221,7 +216,7 @@ static void a_new_store_at_a_relative_path_is_reported(void **state)
     assert_string_equal(warning_of(folder_path("absolute.db")), "");
 }
 
-static void only_secrets_are_hidden(void **state)
+TEST(only_secrets_are_hidden)
 {
     static const char *const cases[][2] = {
         {"a b/bank.db", "a b/bank.db"},
@@ -231,7 +226,6 @@ static void only_secrets_are_hidden(void **state)
          "postgresql://db?sslpassword=(not shown)&password=(not shown)&port=1"},
         {"host=db password=x\\ y user=me@db", "host=db password=(not shown) user=me@db"},
         {"password = 'x \\' y' dbname='a b' ", "password = (not shown) dbname='a b' "}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         int error;
         assert_string_equal(check(cases[i][0], &error), cases[i][1]);
@@ -239,7 +233,7 @@ static void only_secrets_are_hidden(void **state)
     }
 }
 
-static void no_mistake_reveals_a_password(void **state)
+TEST(no_mistake_reveals_a_password)
 {
     static const char *const addresses[] = {"host=db password=hun ter2",
                                             "host=db password='hun ter2",
@@ -267,7 +261,6 @@ static void no_mistake_reveals_a_password(void **state)
                                             "host=db password='hun'ter2=x",
                                             "host=db user= password=hun ter2=x",
                                             "postgresql://db/bank?password=hun&ter2"};
-    (void)state;
     if (pq_load(&(store_reason){0}) != MESH_OK)
         skip();
     for (size_t i = 0; i < sizeof addresses / sizeof *addresses; i++) {
@@ -282,10 +275,9 @@ static void no_mistake_reveals_a_password(void **state)
 }
 
 /* Without a password, OpenSSL would prompt for one. libpq's hook for that belongs to the host program. */
-static void each_connection_has_a_key_password(void **state)
+TEST(each_connection_has_a_key_password)
 {
     void *(*get_hook)(void);
-    (void)state;
     if (pq_load(&(store_reason){0}) != MESH_OK)
         skip();
     void *library = dlopen("libpq.so.5", RTLD_NOW);
@@ -306,22 +298,4 @@ static void each_connection_has_a_key_password(void **state)
     assert_option("host=127.0.0.1 port=0 sslpassword=given", "sslpassword", "given");
     assert_option("host=127.0.0.1 port=0 service=bank", "sslpassword", "filed");
     unsetenv("PGSERVICEFILE");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(keywords_select_postgresql, enter_folder, folder_remove),
-        cmocka_unit_test_setup_teardown(the_environment_and_a_service_replace_the_defaults, enter_folder,
-                                        folder_remove),
-        cmocka_unit_test(an_unknown_option_is_named),
-        cmocka_unit_test_setup_teardown(other_names_are_files, enter_folder, folder_remove),
-        cmocka_unit_test_setup_teardown(a_misspelt_address_creates_no_file, enter_folder, folder_remove),
-        cmocka_unit_test_setup_teardown(an_existing_file_may_have_any_name, enter_folder, folder_remove),
-        cmocka_unit_test_setup_teardown(a_new_store_at_a_relative_path_is_reported, enter_folder, folder_remove),
-        cmocka_unit_test_setup_teardown(only_secrets_are_hidden, enter_folder, folder_remove),
-        cmocka_unit_test_setup_teardown(no_mistake_reveals_a_password, enter_folder, folder_remove),
-        cmocka_unit_test_setup_teardown(each_connection_has_a_key_password, enter_folder, folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -30,9 +30,8 @@ static void assert_names(const char *violated, const char *words)
         assert_null(check);                                                                                            \
     } while (0)
 
-static void a_save_lost_from_the_queue_is_caught(void **state)
+TEST(a_save_lost_from_the_queue_is_caught)
 {
-    (void)state;
     struct fake f;
     struct store_step steps[3];
     fake_init(&f);
@@ -93,9 +92,8 @@ static void await_merges(void)
     pthread_mutex_unlock(&file->lock);
 }
 
-static void the_invariants_hold_across_merges_and_deletions(void **state)
+TEST_WITH(the_invariants_hold_across_merges_and_deletions, folder_make, folder_remove)
 {
-    (void)state;
     struct store *store = open_file(100);
     const uint64_t merged_at_open = file->merged;
     for (int i = 0; i < 12; i++) {
@@ -112,9 +110,8 @@ static void the_invariants_hold_across_merges_and_deletions(void **state)
     store_close(store, LONG_MS);
 }
 
-static void wrong_bookkeeping_of_a_file_store_is_caught(void **state)
+TEST_WITH(wrong_bookkeeping_of_a_file_store_is_caught, folder_make, folder_remove)
 {
-    (void)state;
     struct store *store = open_file(1 << 20);
     assert_int_equal(step_do(store, "a", 0, "state"), MESH_OK);
     save_reminder(store, "b", 0, 1000);
@@ -138,23 +135,11 @@ static void wrong_bookkeeping_of_a_file_store_is_caught(void **state)
 
 /* ---- PostgreSQL, whose check needs no server ---- */
 
-static void wrong_bookkeeping_of_a_postgres_store_is_caught(void **state)
+TEST(wrong_bookkeeping_of_a_postgres_store_is_caught)
 {
-    (void)state;
     struct postgres p = {.lock = PTHREAD_MUTEX_INITIALIZER, .pool.idle_count = 1};
     p.writers[0].done = true;
     ASSERT_CAUGHT(postgres_engine.check(&p, true), p.writers[1].fence, 1, "ends with its connection");
     ASSERT_CAUGHT(postgres_engine.check(&p, true), p.writers[0].in_doubt, true, "in doubt");
     ASSERT_CAUGHT(postgres_engine.check(&p, true), p.pool.used_count, POSTGRES_POOL_MAX, "fit the pool");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_save_lost_from_the_queue_is_caught),
-        cmocka_unit_test_setup_teardown(the_invariants_hold_across_merges_and_deletions, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(wrong_bookkeeping_of_a_file_store_is_caught, folder_make, folder_remove),
-        cmocka_unit_test(wrong_bookkeeping_of_a_postgres_store_is_caught),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

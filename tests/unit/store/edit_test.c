@@ -24,9 +24,8 @@ static int increment(void *context, const struct store_try *loaded)
     return system_rows_save(loaded->store, loaded->save.expected, &row, 1, loaded->until_ns);
 }
 
-static void conflicts_are_repeated_up_to_a_count_or_a_deadline(void **state)
+TEST(conflicts_are_repeated_up_to_a_count_or_a_deadline)
 {
-    (void)state;
     mesh_test_begin(0);
     struct store *store = store_open_in_memory();
     struct rival r = {.conflicts = 3};
@@ -48,10 +47,4 @@ static void conflicts_are_repeated_up_to_a_count_or_a_deadline(void **state)
     assert_int_equal(system_rows_edit(store, increment, &r, edit.until_ns), MESH_ETIMEOUT);
     store_close(store, 1000);
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(conflicts_are_repeated_up_to_a_count_or_a_deadline)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -191,11 +191,12 @@ static int set_up(void **state)
     return error;
 }
 
+FIXTURE(set_up, folder_remove)
+
 /* ---- Visibility ---- */
 
-static void a_hanging_commit_is_reported_until_it_returns(void **state)
+TEST(a_hanging_commit_is_reported_until_it_returns)
 {
-    (void)state;
     start(LONG_MS);
     disk.journal_hangs = true;
     cast("Durable", "x", 1);
@@ -224,9 +225,8 @@ static void a_hanging_commit_is_reported_until_it_returns(void **state)
     stop_cleanly();
 }
 
-static void a_hanging_load_is_reported_until_it_returns(void **state)
+TEST(a_hanging_load_is_reported_until_it_returns)
 {
-    (void)state;
     struct fake f;
     fake_init(&f);
     const mesh_store database = store_adapter_of(fake_open(&f, true));
@@ -294,9 +294,8 @@ static void expect_stacks_during_starts_of(const char *module, bool as_due)
 /* ---- Snapshots ---- */
 
 /* The first snapshot is in the commit that hangs, and the second is queued behind it. */
-static void snapshots_are_kept_through_a_stall(void **state)
+TEST(snapshots_are_kept_through_a_stall)
 {
-    (void)state;
     start(LONG_MS);
     assert_int_equal(add("Plain", "x", 1), 1);
     assert_int_equal(add("Plain", "y", 2), 2);
@@ -315,9 +314,8 @@ static void snapshots_are_kept_through_a_stall(void **state)
     stop_cleanly();
 }
 
-static void a_save_that_times_out_leaves_the_queue(void **state)
+TEST(a_save_that_times_out_leaves_the_queue)
 {
-    (void)state;
     struct fake f;
     struct store_step first;
     mesh_buf one;
@@ -380,9 +378,8 @@ static void stop_with_standby(struct fake *f, mesh_store *database)
     fake_fini(f);
 }
 
-static void show_returns_only_a_confirmed_or_kept_state(void **state)
+TEST(show_returns_only_a_confirmed_or_kept_state)
 {
-    (void)state;
     struct fake f;
     mesh_store database;
     start_without_standby(&f, &database);
@@ -394,9 +391,8 @@ static void show_returns_only_a_confirmed_or_kept_state(void **state)
     stop_with_standby(&f, &database);
 }
 
-static void forget_does_not_succeed_while_the_deletion_is_kept(void **state)
+TEST(forget_does_not_succeed_while_the_deletion_is_kept)
 {
-    (void)state;
     struct fake f;
     mesh_store database;
     start_without_standby(&f, &database);
@@ -408,9 +404,8 @@ static void forget_does_not_succeed_while_the_deletion_is_kept(void **state)
 }
 
 /* The snapshot has come from a node that has the module. */
-static void forget_of_an_unknown_module_outlasts_a_kept_snapshot(void **state)
+TEST(forget_of_an_unknown_module_outlasts_a_kept_snapshot)
 {
-    (void)state;
     struct fake f;
     mesh_store database;
     start_without_standby(&f, &database);
@@ -427,9 +422,8 @@ static void forget_of_an_unknown_module_outlasts_a_kept_snapshot(void **state)
 
 /* ---- Stops ---- */
 
-static void a_stop_abandons_a_hanging_commit(void **state)
+TEST(a_stop_abandons_a_hanging_commit)
 {
-    (void)state;
     start(SHORT_MS);
     assert_int_equal(add("Durable", "stuck", 1), 1);
     assert_int_equal(add("Durable", "queued", 1), 1);
@@ -455,9 +449,8 @@ static void a_stop_abandons_a_hanging_commit(void **state)
     stop_cleanly();
 }
 
-static void a_store_serves_the_next_node_after_an_abandoned_commit(void **state)
+TEST(a_store_serves_the_next_node_after_an_abandoned_commit)
 {
-    (void)state;
     start(SHORT_MS);
     disk.journal_hangs = true;
     cast("Durable", "x", 1);
@@ -477,9 +470,8 @@ static void a_store_serves_the_next_node_after_an_abandoned_commit(void **state)
 }
 
 /* Commits go to the journal, so a merge that hangs delays none. */
-static void a_close_abandons_a_hanging_merge(void **state)
+TEST(a_close_abandons_a_hanging_merge)
 {
-    (void)state;
     file_merge_bytes = 1;
     start(LONG_MS);
     disk.table_hangs = true;
@@ -496,9 +488,8 @@ static void a_close_abandons_a_hanging_merge(void **state)
     stop_cleanly();
 }
 
-static void a_large_save_gets_time_beyond_the_patience_of_a_stop(void **state)
+TEST(a_large_save_gets_time_beyond_the_patience_of_a_stop)
 {
-    (void)state;
     static char value[8 << 20];
     const struct store_row row = {.part = STORE_STATE, .value = {value, sizeof value}};
     struct store_step step = {.save = {.of = step_id("x"), .version = step_version(1), .rows = &row, .row_count = 1}};
@@ -518,9 +509,8 @@ static void a_large_save_gets_time_beyond_the_patience_of_a_stop(void **state)
     fake_fini(&f);
 }
 
-static void commits_wait_for_a_hanging_merge_at_the_memory_limit(void **state)
+TEST(commits_wait_for_a_hanging_merge_at_the_memory_limit)
 {
-    (void)state;
     mesh_store_stats stats = {.size = sizeof stats};
     start(LONG_MS);
     store_limit_memory(store_of(store), 1000); /* less than any index */
@@ -565,9 +555,8 @@ static void expect_the_end_of_hanging_loads(bool while_serving)
     fake_fini(&f);
 }
 
-static void a_stop_ends_hanging_loads(void **state)
+TEST(a_stop_ends_hanging_loads)
 {
-    (void)state;
     expect_the_end_of_hanging_loads(true);
     clear_log();
     expect_the_end_of_hanging_loads(false);
@@ -580,9 +569,8 @@ static void load_in_background(void *database)
 }
 
 /* The node waits for such a job last, after its processes have ended. */
-static void a_stop_ends_the_load_of_a_background_job(void **state)
+TEST(a_stop_ends_the_load_of_a_background_job)
 {
-    (void)state;
     struct fake f;
     fake_init(&f);
     mesh_store database = store_adapter_of(fake_open(&f, false));
@@ -596,9 +584,8 @@ static void a_stop_ends_the_load_of_a_background_job(void **state)
 }
 
 /* No process needs the store while the program waits for a handover or for pending calls. */
-static void the_deadline_of_a_hanging_database_starts_with_the_stop(void **state)
+TEST(the_deadline_of_a_hanging_database_starts_with_the_stop)
 {
-    (void)state;
     struct fake f;
     fake_init(&f);
     f.is_database = true;
@@ -633,9 +620,8 @@ static void expect_the_stop_to_notice(struct fake *f, uint32_t *fault)
     fake_fini(f);
 }
 
-static void the_deadline_of_a_failing_database_starts_with_the_stop(void **state)
+TEST(the_deadline_of_a_failing_database_starts_with_the_stop)
 {
-    (void)state;
     struct fake f;
     fake_init(&f);
     expect_the_stop_to_notice(&f, &f.fail);
@@ -652,9 +638,8 @@ static uint64_t remaining_patience_ns(struct store *of)
 }
 
 /* Callers keep asking for a damaged process while the node hands the others over. */
-static void the_time_between_loads_of_a_damaged_process_is_no_outage(void **state)
+TEST(the_time_between_loads_of_a_damaged_process_is_no_outage)
 {
-    (void)state;
     struct fake f;
     fake_init(&f);
     const struct store_id of = {mesh_str("math"), mesh_str("Plain"), mesh_str("x")};
@@ -674,43 +659,19 @@ static void the_time_between_loads_of_a_damaged_process_is_no_outage(void **stat
     fake_fini(&f);
 }
 
-static void casts_that_wait_for_a_load_leave_stacks_for_others(void **state)
+TEST(casts_that_wait_for_a_load_leave_stacks_for_others)
 {
-    (void)state;
     expect_stacks_during_starts_of("Durable", false);
     expect_stacks_during_starts_of("Plain", false);
 }
 
-static void overdue_reminders_leave_stacks_for_others(void **state)
+TEST(overdue_reminders_leave_stacks_for_others)
 {
-    (void)state;
     expect_stacks_during_starts_of("Durable", true);
 }
 
 int main(void)
 {
     disk_install();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_hanging_commit_is_reported_until_it_returns, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_hanging_load_is_reported_until_it_returns, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(snapshots_are_kept_through_a_stall, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_save_that_times_out_leaves_the_queue, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(show_returns_only_a_confirmed_or_kept_state, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(forget_does_not_succeed_while_the_deletion_is_kept, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(forget_of_an_unknown_module_outlasts_a_kept_snapshot, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_stop_abandons_a_hanging_commit, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_store_serves_the_next_node_after_an_abandoned_commit, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_close_abandons_a_hanging_merge, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_large_save_gets_time_beyond_the_patience_of_a_stop, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(commits_wait_for_a_hanging_merge_at_the_memory_limit, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_stop_ends_hanging_loads, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_stop_ends_the_load_of_a_background_job, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(the_deadline_of_a_hanging_database_starts_with_the_stop, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(the_deadline_of_a_failing_database_starts_with_the_stop, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(the_time_between_loads_of_a_damaged_process_is_no_outage, set_up,
-                                        folder_remove),
-        cmocka_unit_test_setup_teardown(casts_that_wait_for_a_load_leave_stacks_for_others, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(overdue_reminders_leave_stacks_for_others, set_up, folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -135,6 +135,8 @@ static void change(bool may_write)
         assert_int_equal(database_sweep(&file->database, 100, &(store_reason){0}), MESH_OK);
 }
 
+FIXTURE(folder_make, folder_remove)
+
 /* ---- Queries ---- */
 
 /* The expected results, as pairs of bytes. */
@@ -271,9 +273,8 @@ static void check_leftovers(void)
     assert_int_equal(count_in("SELECT count(*) FROM tables"), count_in("SELECT count(*) FROM states WHERE part=12"));
 }
 
-static void layers_follow_a_model(void **state)
+TEST(layers_follow_a_model)
 {
-    (void)state;
     void *opened = NULL;
     seed = 1;
     assert_int_equal(file_engine.open(folder_path("a.db"), &opened, &(store_reason){0}), MESH_OK);
@@ -296,10 +297,7 @@ static void layers_follow_a_model(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(layers_follow_a_model, folder_make, folder_remove),
-    };
     database_sweep_bytes = 4 << 20;
     journal_preallocate_bytes = 0;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

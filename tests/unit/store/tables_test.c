@@ -30,6 +30,8 @@ static int set_up(void **state)
     return folder_make(state);
 }
 
+FIXTURE(set_up, folder_remove)
+
 static void open_store(const char *name)
 {
     mesh_reason why = {""};
@@ -160,9 +162,8 @@ static void count_id(void *context, const struct store_id *of)
     ++*(uint64_t *)context;
 }
 
-static void a_query_reads_no_large_neighbour(void **state)
+TEST(a_query_reads_no_large_neighbour)
 {
-    (void)state;
     const mesh_bytes large = {filler, LARGE_BYTES}, small = {filler, 10};
     const struct store_id of = step_id("b"), any = step_id("");
     uint64_t ids = 0;
@@ -187,10 +188,9 @@ static void a_query_reads_no_large_neighbour(void **state)
     store_close(store, LONG_MS);
 }
 
-static void reads_and_merges_do_not_pass_a_large_deleted_range(void **state)
+TEST(reads_and_merges_do_not_pass_a_large_deleted_range)
 {
     enum { ROWS = 10000, ROW_BYTES = 100 };
-    (void)state;
     open_store("a.db");
     save_many("a", STORE_TABLE_ROW, 0, ROWS, (mesh_bytes){filler, ROW_BYTES});
     database_sweep_bytes = 0;
@@ -208,9 +208,8 @@ static void reads_and_merges_do_not_pass_a_large_deleted_range(void **state)
 }
 
 /* A queue deletes its rows one by one, and each read would pass all unmerged deletions. */
-static void a_read_past_many_deleted_rows_starts_a_merge(void **state)
+TEST(a_read_past_many_deleted_rows_starts_a_merge)
 {
-    (void)state;
     open_store("a.db");
     struct file *f = store->context;
     save_many("a", STORE_TABLE_ROW, 0, 2001, (mesh_bytes){filler, 1});
@@ -241,9 +240,8 @@ static void assert_shrinks(void)
     assert_in_range(size_of("a.db"), 0, EMPTY_BYTES);
 }
 
-static void an_upgraded_store_returns_space_while_it_is_open(void **state)
+TEST(an_upgraded_store_returns_space_while_it_is_open)
 {
-    (void)state;
     folder_copy_vector("2.db", "a.db");
     database_sweep_bytes = 50000;
     open_store("a.db");
@@ -268,9 +266,8 @@ static void an_upgraded_store_returns_space_while_it_is_open(void **state)
     store_close(store, LONG_MS);
 }
 
-static void a_backup_and_a_restart_finish_the_deletion(void **state)
+TEST(a_backup_and_a_restart_finish_the_deletion)
 {
-    (void)state;
     database_sweep_bytes = 0;
     open_store("a.db");
     save_many("a", STORE_TABLE_ROW, 0, 10, (mesh_bytes){filler, LARGE_BYTES});
@@ -347,7 +344,7 @@ static uint64_t rescue(void)
 }
 
 /* As if a record had been damaged in memory, before its page was written. */
-static void a_damaged_record_is_not_served(void **state)
+TEST(a_damaged_record_is_not_served)
 {
     static const struct {
         const char *edit;
@@ -361,7 +358,6 @@ static void a_damaged_record_is_not_served(void **state)
         {"UPDATE states SET value=x'0900000000000000' WHERE part=11", LIVE_ROWS},
         {"UPDATE states SET value=x'0900000000000000' WHERE part=12", LIVE_ROWS},
     };
-    (void)state;
     make_table();
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         restore_table();
@@ -379,9 +375,8 @@ static void a_damaged_record_is_not_served(void **state)
     }
 }
 
-static void a_lost_page_costs_a_table_only_the_rows_on_it(void **state)
+TEST(a_lost_page_costs_a_table_only_the_rows_on_it)
 {
-    (void)state;
     make_table();
     for (uint32_t page = 1; page <= size_of("kept.db") / VFS_PAGE_BYTES; page++) {
         restore_table();
@@ -413,9 +408,8 @@ static mesh_node *start_damaged(const char *statement, uint64_t sweep_bytes, mes
     return node;
 }
 
-static void a_failed_sweep_is_logged_and_stops_no_merge(void **state)
+TEST(a_failed_sweep_is_logged_and_stops_no_merge)
 {
-    (void)state;
     mesh_store *opened = NULL;
     mesh_node *node = start_damaged("UPDATE holes SET sum=0", 1, &opened);
     save_state("b", filler, 1);
@@ -425,9 +419,8 @@ static void a_failed_sweep_is_logged_and_stops_no_merge(void **state)
     assert_int_equal(mesh_store_close(opened), MESH_OK);
 }
 
-static void a_failed_merge_is_logged_and_loses_nothing(void **state)
+TEST(a_failed_merge_is_logged_and_loses_nothing)
 {
-    (void)state;
     mesh_store *opened = NULL;
     mesh_node *node = start_damaged("UPDATE tables SET sum=~sum", 0, &opened);
     save_many("a", STORE_TABLE_ROW, 500, 1, (mesh_bytes){filler, 1});
@@ -440,20 +433,4 @@ static void a_failed_merge_is_logged_and_loses_nothing(void **state)
     settle();
     assert_int_equal(count_rows("a"), LIVE_ROWS + 1);
     store_close(store, LONG_MS);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_query_reads_no_large_neighbour, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(reads_and_merges_do_not_pass_a_large_deleted_range, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_read_past_many_deleted_rows_starts_a_merge, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(an_upgraded_store_returns_space_while_it_is_open, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_backup_and_a_restart_finish_the_deletion, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_damaged_record_is_not_served, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_lost_page_costs_a_table_only_the_rows_on_it, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_failed_sweep_is_logged_and_stops_no_merge, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_failed_merge_is_logged_and_loses_nothing, set_up, folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

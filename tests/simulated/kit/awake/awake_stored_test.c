@@ -118,9 +118,10 @@ static int tear_down(void **state)
     return folder_remove(state);
 }
 
-static void the_last_node_restarts_them_after_each_stop(void **state)
+#define WITH(kind) RUN(" (" #kind ")", set_up, tear_down, &(kind))
+
+TEST_RUNS(the_last_node_restarts_them_after_each_stop, WITH(durable), WITH(not_durable))
 {
-    (void)state;
     mesh_node *node = start_with_listeners("a@test");
     for (int i = 0; i < 2 * AWAKE_FREE_RESTARTS; i++) {
         assert_int_equal(mesh_node_stop(node), MESH_OK);
@@ -129,9 +130,8 @@ static void the_last_node_restarts_them_after_each_stop(void **state)
     }
 }
 
-static void a_peer_restarts_them_after_a_kill(void **state)
+TEST_RUNS(a_peer_restarts_them_after_a_kill, WITH(durable), WITH(not_durable))
 {
-    (void)state;
     mesh_node *a = start_with_listeners("a@test"), *b = start("b@test");
     assert_int_equal(count_listeners(b), LISTENERS);
     mesh_test_crash(a);
@@ -139,9 +139,8 @@ static void a_peer_restarts_them_after_a_kill(void **state)
     assert_int_equal(count_listeners(b), LISTENERS);
 }
 
-static void those_that_have_ended_stay_away(void **state)
+TEST_RUNS(those_that_have_ended_stay_away, WITH(durable), WITH(not_durable))
 {
-    (void)state;
     uint64_t passivated;
     mesh_node *node = start_with_listeners("a@test");
     tell(node, 0, ":stop");
@@ -157,9 +156,8 @@ static void those_that_have_ended_stay_away(void **state)
     assert_int_equal(count_listeners(node), LISTENERS - 3);
 }
 
-static void a_node_that_keeps_dying_restarts_them_ever_later(void **state)
+TEST_RUNS(a_node_that_keeps_dying_restarts_them_ever_later, WITH(durable), WITH(not_durable))
 {
-    (void)state;
     mesh_node *node = start("a@test");
     int kills = 0;
     tell(node, 0, ":hello");
@@ -172,9 +170,8 @@ static void a_node_that_keeps_dying_restarts_them_ever_later(void **state)
     assert_int_equal(count_listeners(node), 1);
 }
 
-static void a_durable_process_restarts_after_each_crash(void **state)
+TEST_RUNS(a_durable_process_restarts_after_each_crash, WITH(durable))
 {
-    (void)state;
     mesh_node *node = start("a@test");
     tell(node, 0, ":hello");
     for (int i = 0; i < 3 * AWAKE_FREE_RESTARTS; i++) { /* they count as no deaths of the node */
@@ -185,9 +182,8 @@ static void a_durable_process_restarts_after_each_crash(void **state)
     }
 }
 
-static void a_crashed_process_restarts_unless_it_never_ran(void **state)
+TEST_RUNS(a_crashed_process_restarts_unless_it_never_ran, WITH(durable), WITH(not_durable))
 {
-    (void)state;
     mesh_node *node = start("a@test");
     failing_starts = 1;
     assert_string_equal(mesh_test_call(node, "radio", "Listener", "0", ":hello"), "MESH_EINIT");
@@ -203,9 +199,8 @@ static void a_crashed_process_restarts_unless_it_never_ran(void **state)
     }
 }
 
-static void a_durable_start_that_fails_is_repeated(void **state)
+TEST_RUNS(a_durable_start_that_fails_is_repeated, WITH(durable))
 {
-    (void)state;
     mesh_node *node = start("a@test");
     tell(node, 0, ":hello");
     assert_int_equal(mesh_node_stop(node), MESH_OK);
@@ -213,9 +208,8 @@ static void a_durable_start_that_fails_is_repeated(void **state)
     assert_int_equal(count_listeners(start("a@test")), 1);
 }
 
-static void a_start_that_fails_after_a_move_is_repeated(void **state)
+TEST_RUNS(a_start_that_fails_after_a_move_is_repeated, WITH(durable), WITH(not_durable))
 {
-    (void)state;
     start_with_listeners("a@test");
     failing_starts = 2;
     mesh_node *b = start("b@test");
@@ -224,9 +218,8 @@ static void a_start_that_fails_after_a_move_is_repeated(void **state)
     assert_int_equal(count_listeners(b), LISTENERS);
 }
 
-static void a_failed_start_by_a_call_does_not_cancel_the_restart(void **state)
+TEST_RUNS(a_failed_start_by_a_call_does_not_cancel_the_restart, WITH(durable), WITH(not_durable))
 {
-    (void)state;
     mesh_node *node = start("a@test");
     tell(node, 0, ":hello");
     assert_string_equal(mesh_test_call(node, "radio", "Listener", "0", ":crash"), "MESH_ECRASHED");
@@ -243,9 +236,8 @@ static uint64_t count_processes(mesh_node *node)
     return stats.processes;
 }
 
-static void the_idle_time_counts_from_a_restart(void **state)
+TEST_RUNS(the_idle_time_counts_from_a_restart, WITH(durable), WITH(not_durable))
 {
-    (void)state;
     enum { IDLE_MS = 4 * SETTLE_MS };
     uint64_t passivated;
     subscribes = false;
@@ -266,9 +258,8 @@ static void forget_at_the_end(mesh_process *self, void *state, mesh_term reason)
     assert_int_equal(mesh_forget(self), MESH_OK);
 }
 
-static void a_forget_in_terminate_affects_no_process(void **state)
+TEST_RUNS(a_forget_in_terminate_affects_no_process, WITH(durable))
 {
-    (void)state;
     module.terminate = forget_at_the_end;
     mesh_node *node = start_with_listeners("a@test");
     tell(node, 0, ":stop");
@@ -285,9 +276,8 @@ static int stop_if_even(mesh_process *self, void *state, mesh_term snapshot)
     return is_even ? mesh_stop(self, (mesh_term){0}) : listener_start(self, state, snapshot);
 }
 
-static void a_stop_in_restore_ends_only_its_process(void **state)
+TEST_RUNS(a_stop_in_restore_ends_only_its_process, WITH(durable), WITH(not_durable))
 {
-    (void)state;
     module.restore = stop_if_even;
     mesh_node *a = start_with_listeners("a@test"), *b = start("b@test");
     if (module.durable) /* then the rest restart from the store */
@@ -298,37 +288,4 @@ static void a_stop_in_restore_ends_only_its_process(void **state)
     assert_int_equal(count_processes(b), LISTENERS / 2);
     assert_int_equal(count_listeners(b), LISTENERS / 2);
     assert_int_equal(count_processes(b), LISTENERS / 2);
-}
-
-#define WITH(test, kind)                                                                                               \
-    {                                                                                                                  \
-#test " (" #kind ")", test, set_up, tear_down, &(kind)                                                         \
-    }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        WITH(the_last_node_restarts_them_after_each_stop, durable),
-        WITH(the_last_node_restarts_them_after_each_stop, not_durable),
-        WITH(a_peer_restarts_them_after_a_kill, durable),
-        WITH(a_peer_restarts_them_after_a_kill, not_durable),
-        WITH(those_that_have_ended_stay_away, durable),
-        WITH(those_that_have_ended_stay_away, not_durable),
-        WITH(a_node_that_keeps_dying_restarts_them_ever_later, durable),
-        WITH(a_node_that_keeps_dying_restarts_them_ever_later, not_durable),
-        WITH(a_durable_process_restarts_after_each_crash, durable),
-        WITH(a_crashed_process_restarts_unless_it_never_ran, durable),
-        WITH(a_crashed_process_restarts_unless_it_never_ran, not_durable),
-        WITH(a_durable_start_that_fails_is_repeated, durable),
-        WITH(a_start_that_fails_after_a_move_is_repeated, durable),
-        WITH(a_start_that_fails_after_a_move_is_repeated, not_durable),
-        WITH(a_failed_start_by_a_call_does_not_cancel_the_restart, durable),
-        WITH(a_failed_start_by_a_call_does_not_cancel_the_restart, not_durable),
-        WITH(the_idle_time_counts_from_a_restart, durable),
-        WITH(the_idle_time_counts_from_a_restart, not_durable),
-        WITH(a_forget_in_terminate_affects_no_process, durable),
-        WITH(a_stop_in_restore_ends_only_its_process, durable),
-        WITH(a_stop_in_restore_ends_only_its_process, not_durable),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -176,25 +176,22 @@ static void play(const mesh_module *module, const mesh_store *store)
     mesh_test_end();
 }
 
-static void awake_processes_restart_from_snapshots(void **state)
+TEST(awake_processes_restart_from_snapshots)
 {
-    (void)state;
     const mesh_module module = room_module(true, true);
     play(&module, NULL);
     for (int i = 0; i < ROOMS; i++)
         assert_int_equal(lives[i], 1);
 }
 
-static void awake_processes_restart_without_snapshots(void **state)
+TEST(awake_processes_restart_without_snapshots)
 {
-    (void)state;
     const mesh_module module = room_module(true, false);
     play(&module, NULL);
 }
 
-static void awake_processes_restart_from_a_store(void **state)
+TEST(awake_processes_restart_from_a_store)
 {
-    (void)state;
     const mesh_module module = room_module(true, true);
     const mesh_store store = {.size = sizeof store, .save = shelf_save, .load = shelf_load};
     for (int i = 0; i < ROOMS; i++)
@@ -207,9 +204,8 @@ static void awake_processes_restart_from_a_store(void **state)
 }
 
 /* A move wakes neither a process that passivated itself, nor one whose module lacks .awake. */
-static void other_processes_stay_passivated(void **state)
+TEST(other_processes_stay_passivated)
 {
-    (void)state;
     const mesh_module module = room_module(false, true);
     mesh_test_begin(1);
     mesh_node *a = start("a@test", &module, NULL);
@@ -235,15 +231,4 @@ static void other_processes_stay_passivated(void **state)
     assert_int_equal(stats.processes, 0);
     assert_true(stats.snapshots > 0);
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(awake_processes_restart_from_snapshots),
-        cmocka_unit_test(awake_processes_restart_without_snapshots),
-        cmocka_unit_test(awake_processes_restart_from_a_store),
-        cmocka_unit_test(other_processes_stay_passivated),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

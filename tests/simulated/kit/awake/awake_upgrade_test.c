@@ -200,9 +200,8 @@ static void upgrade_and_roll_back(enum version first, enum version next, unsigne
     mesh_test_end();
 }
 
-static void states_survive_each_pair_of_versions(void **state)
+TEST(states_survive_each_pair_of_versions)
 {
-    (void)state;
     for (enum version first = STATELESS; first < ABSENT; first++)
         for (enum version next = STATELESS; next <= ABSENT; next++)
             for (unsigned variant = 0; variant < VARIANTS; variant++)
@@ -210,9 +209,8 @@ static void states_survive_each_pair_of_versions(void **state)
                     upgrade_and_roll_back(first, next, variant);
 }
 
-static void a_full_node_revives_no_state(void **state)
+TEST(a_full_node_revives_no_state)
 {
-    (void)state;
     for (enum version version = FIELDS; version <= DURABLE; version++) {
         const mesh_module module = counter_module(version, true);
         begin(true);
@@ -229,9 +227,8 @@ static void a_full_node_revives_no_state(void **state)
 }
 
 /* The snapshot has arrived while the store was failing, and is kept for a retry. */
-static void a_durable_start_waits_for_its_moved_snapshot(void **state)
+TEST(a_durable_start_waits_for_its_moved_snapshot)
 {
-    (void)state;
     begin(true);
     mesh_node *node = serve(join("a@test", counter_module(DURABLE, false)));
     mesh_buf snapshot;
@@ -247,9 +244,8 @@ static void a_durable_start_waits_for_its_moved_snapshot(void **state)
 
 /* ---- The nil of release 0.4 ---- */
 
-static void a_beacon_cannot_replace_a_durable_state(void **state)
+TEST(a_beacon_cannot_replace_a_durable_state)
 {
-    (void)state;
     begin(true);
     call_all(serve(join("a@test", counter_module(DURABLE, true))), "100", "100");
     save_beacons(MESH_EMOVED);
@@ -272,9 +268,8 @@ static void start_over_beacons(mesh_module module, bool reloadable)
     mesh_test_end();
 }
 
-static void ids_with_a_saved_beacon_start_with_init(void **state)
+TEST(ids_with_a_saved_beacon_start_with_init)
 {
-    (void)state;
     for (enum version version = FIELDS; version <= DURABLE; version++)
         for (int reloadable = 0; reloadable < 2; reloadable++) {
             start_over_beacons(counter_module(version, true), reloadable);
@@ -296,25 +291,11 @@ static void move_real_nil(enum version version, bool has_store, bool as_earlier)
     mesh_test_end();
 }
 
-static void a_real_nil_is_a_snapshot(void **state)
+TEST(a_real_nil_is_a_snapshot)
 {
-    (void)state;
     for (int as_earlier = 0; as_earlier < 2; as_earlier++) {
         move_real_nil(FIELDS, false, as_earlier);
         move_real_nil(FIELDS, true, as_earlier);
         move_real_nil(DURABLE, true, as_earlier);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(states_survive_each_pair_of_versions),
-        cmocka_unit_test(a_full_node_revives_no_state),
-        cmocka_unit_test(a_durable_start_waits_for_its_moved_snapshot),
-        cmocka_unit_test(a_beacon_cannot_replace_a_durable_state),
-        cmocka_unit_test(ids_with_a_saved_beacon_start_with_init),
-        cmocka_unit_test(a_real_nil_is_a_snapshot),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

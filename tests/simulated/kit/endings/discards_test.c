@@ -7,13 +7,14 @@
 #include "subject.h"
 #include "support/logged.h"
 
-static void the_manual_lists_every_cause(void **state)
+FIXTURE(NULL, subject_end)
+
+TEST(the_manual_lists_every_cause)
 {
     static char page[16384];
     FILE *file = fopen(MESH_TESTS "/../docs/reference/stopping.md", "r");
     mesh_discard d;
     size_t i = 0;
-    (void)state;
     assert_non_null(file);
     assert_in_range(fread(page, 1, sizeof page, file), 1, sizeof page - 1);
     assert_int_equal(fclose(file), 0);
@@ -34,11 +35,10 @@ static void the_manual_lists_every_cause(void **state)
     assert_int_equal(mesh_discard_read(NULL, 0, &d), MESH_EINVAL);
 }
 
-static void exempt_discards_are_counted(void **state)
+TEST(exempt_discards_are_counted)
 {
     const mesh_request gate = {.capability = "c", .module = "Gate", .id = mesh_str("g")};
     mesh_result result;
-    (void)state;
     subject_begin(0);
     mesh_node *node = subject_node("a@test", true);
     assert_int_equal(mesh_node_begin_stop(node), MESH_OK);
@@ -62,9 +62,8 @@ static void exempt_discards_are_counted(void **state)
     assert_int_equal(subject_stop(node), 0);
 }
 
-static void a_state_without_snapshots_is_counted(void **state)
+TEST(a_state_without_snapshots_is_counted)
 {
-    (void)state;
     for (unsigned traits = 0; traits <= RELOADABLE; traits += RELOADABLE) {
         subject_begin(traits | NO_SNAPSHOTS);
         mesh_node *node = subject_node("a@test", true);
@@ -74,9 +73,8 @@ static void a_state_without_snapshots_is_counted(void **state)
     }
 }
 
-static void a_reloadable_node_counts_and_reports_the_same_states(void **state)
+TEST(a_reloadable_node_counts_and_reports_the_same_states)
 {
-    (void)state;
     for (unsigned traits = 0; traits <= RELOADABLE; traits += RELOADABLE) {
         int error;
         subject_begin(traits);
@@ -107,18 +105,16 @@ static mesh_node *queue_casts_behind_a_wait(unsigned traits)
     return node;
 }
 
-static void a_stop_reports_the_queued_casts_that_it_spoils(void **state)
+TEST(a_stop_reports_the_queued_casts_that_it_spoils)
 {
-    (void)state;
     for (unsigned traits = 0; traits <= (MEMBER | DURABLE); traits++)
         if ((traits & AWAKE) == 0)
             assert_int_equal(subject_stop(queue_casts_behind_a_wait(traits)), QUEUED + (traits & DURABLE));
     assert_logged("ERROR stopping with undelivered messages casts=11 *");
 }
 
-static void a_removal_counts_the_queued_casts_that_it_spoils(void **state)
+TEST(a_removal_counts_the_queued_casts_that_it_spoils)
 {
-    (void)state;
     for (unsigned traits = 0; traits <= MEMBER; traits += MEMBER) {
         mesh_node *node = queue_casts_behind_a_wait(traits);
         assert_int_equal(mesh_unregister_capabilities(node, (const char *[]){"c"}, 1), MESH_OK);
@@ -135,9 +131,8 @@ static int wait_in_start(mesh_process *self)
     return subject_run(self, "{:wait, 0}");
 }
 
-static void a_cast_is_lost_if_the_ending_begins_during_the_start_that_it_causes(void **state)
+TEST(a_cast_is_lost_if_the_ending_begins_during_the_start_that_it_causes)
 {
-    (void)state;
     subject_begin(0);
     mesh_node *node = subject_node("a@test", true);
     subject_serve(node, "gate");
@@ -147,9 +142,8 @@ static void a_cast_is_lost_if_the_ending_begins_during_the_start_that_it_causes(
     assert_int_equal(subject_stop(node), 1);
 }
 
-static void the_crash_of_a_marked_process_without_snapshots_loses_its_cast(void **state)
+TEST(the_crash_of_a_marked_process_without_snapshots_loses_its_cast)
 {
-    (void)state;
     subject_begin(NO_SNAPSHOTS);
     mesh_node *node = subject_node("a@test", true);
     subject_serve(node, "gate");
@@ -158,11 +152,10 @@ static void the_crash_of_a_marked_process_without_snapshots_loses_its_cast(void 
     assert_int_equal(subject_stop(node), 1);
 }
 
-static void a_cast_to_a_pid_that_has_stopped_fails_no_drain(void **state)
+TEST(a_cast_to_a_pid_that_has_stopped_fails_no_drain)
 {
     const mesh_request to = {.capability = "c", .module = "Subject", .id = mesh_str("s")};
     mesh_result result;
-    (void)state;
     subject_begin(MEMBER);
     mesh_node *a = subject_node("a@test", true);
     subject_serve(a, "gate");
@@ -181,9 +174,8 @@ static void a_cast_to_a_pid_that_has_stopped_fails_no_drain(void **state)
     assert_int_equal(subject_discards(a, "cast", "no_process"), 1);
 }
 
-static void the_last_node_is_expected_to_lose_the_states_in_its_memory(void **state)
+TEST(the_last_node_is_expected_to_lose_the_states_in_its_memory)
 {
-    (void)state;
     subject_begin(IN_MEMORY);
     mesh_node *node = subject_node("a@test", true);
     subject_serve(node, "gate");
@@ -191,23 +183,4 @@ static void the_last_node_is_expected_to_lose_the_states_in_its_memory(void **st
     mesh_test_advance(10);
     assert_int_equal(subject_stop(node), 0);
     assert_string_equal(subject.reason, ":bug");
-}
-
-#define TEST(name) cmocka_unit_test_teardown(name, subject_end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(the_manual_lists_every_cause),
-        TEST(exempt_discards_are_counted),
-        TEST(a_state_without_snapshots_is_counted),
-        TEST(a_reloadable_node_counts_and_reports_the_same_states),
-        TEST(a_stop_reports_the_queued_casts_that_it_spoils),
-        TEST(a_removal_counts_the_queued_casts_that_it_spoils),
-        TEST(a_cast_is_lost_if_the_ending_begins_during_the_start_that_it_causes),
-        TEST(the_crash_of_a_marked_process_without_snapshots_loses_its_cast),
-        TEST(a_cast_to_a_pid_that_has_stopped_fails_no_drain),
-        TEST(the_last_node_is_expected_to_lose_the_states_in_its_memory),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,9 +10,8 @@ static int count_run(const struct scripted_frame *frame)
     return MESH_OK;
 }
 
-static void the_end_of_the_test_only_terminates_a_killed_node(void **state)
+TEST(the_end_of_the_test_only_terminates_a_killed_node)
 {
-    (void)state;
     for (int is_durable = 0; is_durable < 2; is_durable++) {
         mesh_module module = scripted_module("Order");
         const mesh_request running = scripted_at("Order", "a"), fresh = scripted_at("Order", "b");
@@ -45,9 +44,8 @@ static mesh_node *join(const char *name, mesh_store *store)
     return node;
 }
 
-static void the_last_node_of_a_store_reads_what_the_other_has_saved(void **state)
+TEST(the_last_node_of_a_store_reads_what_the_other_has_saved)
 {
-    (void)state;
     scripted_begin(0, false);
     mesh_store *store = mesh_test_store();
     mesh_node *a = join("a@host", store), *b = join("b@host", store);
@@ -60,13 +58,4 @@ static void the_last_node_of_a_store_reads_what_the_other_has_saved(void **state
     mesh_test_advance(1000);
     assert_string_equal(scripted_call(a, "Counter", "x", "[]"), "2");
     scripted_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_end_of_the_test_only_terminates_a_killed_node),
-        cmocka_unit_test(the_last_node_of_a_store_reads_what_the_other_has_saved),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

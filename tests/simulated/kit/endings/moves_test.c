@@ -116,9 +116,10 @@ static struct move begin_move(struct move move)
     return move;
 }
 
-static void casts_that_have_waited_do_not_overflow_a_mailbox(void **state)
+FIXTURE(NULL, subject_end)
+
+TEST(casts_that_have_waited_do_not_overflow_a_mailbox)
 {
-    (void)state;
     enum { LOCAL, WAIT_AT_HOLDER, WAIT_AT_ORIGIN, WAYS };
     for (int way = LOCAL; way < WAYS; way++) {
         begin(IN_MEMORY, (mesh_node_options){.max_mailbox = MAILBOX});
@@ -139,10 +140,9 @@ static void casts_that_have_waited_do_not_overflow_a_mailbox(void **state)
 }
 
 /* A retry routes all waiting casts again, so their number must not grow with the ratio of casts to places. */
-static void a_small_mailbox_takes_many_waiting_casts_in_few_retries(void **state)
+TEST(a_small_mailbox_takes_many_waiting_casts_in_few_retries)
 {
     enum { MANY = 20000 };
-    (void)state;
     begin(IN_MEMORY, (mesh_node_options){.max_mailbox = MAILBOX});
     const struct move move = begin_move(start_nodes());
     for (int64_t sent = 1; sent <= MANY; sent++)
@@ -153,11 +153,10 @@ static void a_small_mailbox_takes_many_waiting_casts_in_few_retries(void **state
     assert_int_equal(handled, MANY);
 }
 
-static void a_sender_is_refused_while_casts_wait_for_the_mailbox(void **state)
+TEST(a_sender_is_refused_while_casts_wait_for_the_mailbox)
 {
     const mesh_request x = to_tally("x");
     int64_t sent = 0, refusals = 0;
-    (void)state;
     begin(IN_MEMORY, (mesh_node_options){.max_mailbox = MAILBOX});
     const struct move move = begin_move(start_nodes());
     while (sent < CASTS)
@@ -177,9 +176,8 @@ static void a_sender_is_refused_while_casts_wait_for_the_mailbox(void **state)
     assert_int_equal(handled, sent);
 }
 
-static void casts_that_have_waited_find_room_below_max_processes(void **state)
+TEST(casts_that_have_waited_find_room_below_max_processes)
 {
-    (void)state;
     begin(IN_MEMORY, (mesh_node_options){.max_processes = MAILBOX});
     const struct move move = begin_move(start_nodes());
     cast_to_many(move.to);
@@ -188,9 +186,8 @@ static void casts_that_have_waited_find_room_below_max_processes(void **state)
     assert_int_equal(handled, CASTS);
 }
 
-static void a_cast_that_finds_no_room_in_time_is_a_loss(void **state)
+TEST(a_cast_that_finds_no_room_in_time_is_a_loss)
 {
-    (void)state;
     begin(IN_MEMORY, (mesh_node_options){.max_shard = 1});
     const struct move move = begin_move(start_nodes());
     cast(move.to, "x", 1);
@@ -200,12 +197,11 @@ static void a_cast_that_finds_no_room_in_time_is_a_loss(void **state)
     assert_int_equal(subject_discards(move.to, "cast", "limit"), 1);
 }
 
-static void casts_for_a_busy_process_rarely_return_to_their_origin(void **state)
+TEST(casts_for_a_busy_process_rarely_return_to_their_origin)
 {
     enum { BLOCK_MS = 12000, RETURNS_MAX = 3 };
     const mesh_request x = to_tally("x");
     struct membership_stats busy;
-    (void)state;
     begin(IN_MEMORY, (mesh_node_options){0});
     const struct move move = start_nodes();
     assert_int_equal(mesh_castf(move.client, &x, "{:block, ~i}", (int64_t)BLOCK_MS), MESH_OK);
@@ -220,12 +216,11 @@ static void casts_for_a_busy_process_rarely_return_to_their_origin(void **state)
 
 /* ---- A stop that hangs ---- */
 
-static void a_stuck_stop_blocks_no_claims(void **state)
+TEST(a_stuck_stop_blocks_no_claims)
 {
     enum { BLOCK_MS = 90000 };
     const mesh_request x = to_tally("x"), y = to_tally("y");
     uint64_t lost;
-    (void)state;
     for (unsigned i = 0; i < 4; i++) {
         const unsigned traits = i % 2 != 0 ? IN_MEMORY : 0;
         const bool one_ends_late = i >= 2; /* its state stays, so the peers go on waiting for that process */
@@ -252,9 +247,8 @@ static void a_stuck_stop_blocks_no_claims(void **state)
 
 /* ---- A drain without a taker ---- */
 
-static void a_drain_fails_if_its_only_taker_has_died(void **state)
+TEST(a_drain_fails_if_its_only_taker_has_died)
 {
-    (void)state;
     for (int has_died = 0; has_died <= 1; has_died++) {
         begin(IN_MEMORY, (mesh_node_options){0});
         const struct move move = start_nodes();
@@ -270,10 +264,9 @@ static void a_drain_fails_if_its_only_taker_has_died(void **state)
 
 /* ---- A receiver at max_snapshot_bytes ---- */
 
-static void evicted_states_are_losses_at_both_nodes(void **state)
+TEST(evicted_states_are_losses_at_both_nodes)
 {
     mesh_stats stats = {.size = sizeof stats};
-    (void)state;
     begin(IN_MEMORY, (mesh_node_options){.max_snapshot_bytes = 1000});
     const struct move move = start_nodes();
     cast_to_many(move.from);
@@ -285,29 +278,11 @@ static void evicted_states_are_losses_at_both_nodes(void **state)
     assert_int_equal(subject_discards(move.from, "state", "not_handed_over"), CASTS - stats.snapshots);
 }
 
-static void evictions_in_the_stop_of_the_last_node_are_no_losses(void **state)
+TEST(evictions_in_the_stop_of_the_last_node_are_no_losses)
 {
-    (void)state;
     begin(IN_MEMORY, (mesh_node_options){.max_snapshot_bytes = 1000});
     mesh_node *node = serve(start("a@test"));
     mesh_test_advance(SUBJECT_SETTLE_MS);
     cast_to_many(node);
     assert_int_equal(subject_stop(node), 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(casts_that_have_waited_do_not_overflow_a_mailbox, subject_end),
-        cmocka_unit_test_teardown(a_small_mailbox_takes_many_waiting_casts_in_few_retries, subject_end),
-        cmocka_unit_test_teardown(a_sender_is_refused_while_casts_wait_for_the_mailbox, subject_end),
-        cmocka_unit_test_teardown(casts_that_have_waited_find_room_below_max_processes, subject_end),
-        cmocka_unit_test_teardown(a_cast_that_finds_no_room_in_time_is_a_loss, subject_end),
-        cmocka_unit_test_teardown(casts_for_a_busy_process_rarely_return_to_their_origin, subject_end),
-        cmocka_unit_test_teardown(a_stuck_stop_blocks_no_claims, subject_end),
-        cmocka_unit_test_teardown(a_drain_fails_if_its_only_taker_has_died, subject_end),
-        cmocka_unit_test_teardown(evicted_states_are_losses_at_both_nodes, subject_end),
-        cmocka_unit_test_teardown(evictions_in_the_stop_of_the_last_node_are_no_losses, subject_end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

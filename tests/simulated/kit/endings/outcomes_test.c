@@ -8,6 +8,8 @@
 #include "subject.h"
 #include "support/logged.h"
 
+FIXTURE(NULL, subject_end)
+
 /* ---- The manual ---- */
 
 static const char *queued_calls_get(int error)
@@ -17,7 +19,7 @@ static const char *queued_calls_get(int error)
     return error == MESH_OK ? "the next process" : error == MESH_EMOVED ? "the next holder" : text;
 }
 
-static void the_manual_has_the_table(void **state)
+TEST_WITH(the_manual_has_the_table, NULL, NULL)
 {
     static const char *const rows[ENDING_CAUSES] = {
         [ENDING_STOP] = "`mesh_stop`",
@@ -45,7 +47,6 @@ static void the_manual_has_the_table(void **state)
                                            [RESTART_AFTER_CRASH] = "as after a crash"};
     static char page[16384];
     FILE *file = fopen(MESH_TESTS "/../docs/lifecycle.md", "r");
-    (void)state;
     assert_non_null(file);
     assert_in_range(fread(page, 1, sizeof page, file), 1, sizeof page - 1);
     assert_int_equal(fclose(file), 0);
@@ -82,9 +83,8 @@ static bool blames_the_program(int error)
            strcmp(name, "MESH_EUNKNOWN") == 0;
 }
 
-static void a_stop_excuses_every_error_but_those_of_the_program(void **state)
+TEST(a_stop_excuses_every_error_but_those_of_the_program)
 {
-    (void)state;
     for (int result = -2, error; result < MESH_ERROR_SLOTS; result++) {
         if (result == MESH_OK || result == MESH_EREPLIED)
             continue;
@@ -102,9 +102,8 @@ static void a_stop_excuses_every_error_but_those_of_the_program(void **state)
     }
 }
 
-static void a_process_that_is_not_marked_crashes_and_fails_no_drain(void **state)
+TEST(a_process_that_is_not_marked_crashes_and_fails_no_drain)
 {
-    (void)state;
     subject_begin(MEMBER);
     mesh_node *a = subject_node("a@test", true);
     assert_string_equal(subject_call(a, "s", "{:add, 10}"), "10");
@@ -118,10 +117,9 @@ static void a_process_that_is_not_marked_crashes_and_fails_no_drain(void **state
 }
 
 /* A program may rely on that crash to return to its checkpoint. */
-static void a_timeout_crashes_a_moving_process_and_fails_the_drain(void **state)
+TEST(a_timeout_crashes_a_moving_process_and_fails_the_drain)
 {
     int error;
-    (void)state;
     subject_begin(MEMBER);
     mesh_node *a = subject_node("a@test", true);
     assert_string_equal(subject_call(a, "s", "{:add, 10}"), "10");
@@ -133,10 +131,9 @@ static void a_timeout_crashes_a_moving_process_and_fails_the_drain(void **state)
     assert_int_equal(subject_discards(a, "state", "crash_in_ending"), 1);
 }
 
-static void the_removal_of_a_capability_marks_its_processes_first(void **state)
+TEST(the_removal_of_a_capability_marks_its_processes_first)
 {
     int error;
-    (void)state;
     subject_begin(0);
     mesh_node *node = subject_node("a@test", true);
     subject_serve(node, "gate");
@@ -151,9 +148,8 @@ static void the_removal_of_a_capability_marks_its_processes_first(void **state)
 }
 
 /* Otherwise the caller would crash on that error before it is marked. */
-static void an_orderly_end_reaches_links_before_deferred_callers(void **state)
+TEST(an_orderly_end_reaches_links_before_deferred_callers)
 {
-    (void)state;
     for (int stops = 0; stops < 2; stops++) {
         subject_begin(MEMBER);
         mesh_node *a = subject_node("a@test", false), *b = subject_node("b@test", true);
@@ -181,9 +177,8 @@ static int link_and_wait(mesh_process *self)
     return rc != MESH_OK ? rc : subject_run(self, "{:wait, 21}"); /* MESH_ESTOPPING */
 }
 
-static void an_interrupted_start_does_not_end_its_links_as_a_failure(void **state)
+TEST(an_interrupted_start_does_not_end_its_links_as_a_failure)
 {
-    (void)state;
     subject_begin(MEMBER);
     mesh_node *a = subject_node("a@test", true), *b = subject_node("b@test", false);
     int error;
@@ -199,11 +194,10 @@ static void an_interrupted_start_does_not_end_its_links_as_a_failure(void **stat
     assert_string_equal(subject_call(b, "s", "{:add, 0}"), "1");
 }
 
-static void an_interrupted_step_is_no_crash(void **state)
+TEST(an_interrupted_step_is_no_crash)
 {
     int error, queued;
     mesh_stats stats = {.size = sizeof stats};
-    (void)state;
     subject_begin(MEMBER | DURABLE);
     mesh_node *a = subject_node("a@test", true), *b = subject_node("b@test", false);
     subject_serve(b, "gate");
@@ -221,12 +215,11 @@ static void an_interrupted_step_is_no_crash(void **state)
     assert_int_equal(stats.crashes, 0);
 }
 
-static void an_exit_signal_is_the_cause_of_the_step_that_it_interrupts(void **state)
+TEST(an_exit_signal_is_the_cause_of_the_step_that_it_interrupts)
 {
     int error;
     mesh_result result;
     const mesh_request to = {.capability = "c", .module = "Subject", .id = mesh_str("s")};
-    (void)state;
     subject_begin(DURABLE | AWAKE);
     mesh_node *node = subject_node("a@test", true);
     subject_serve(node, "gate");
@@ -245,9 +238,8 @@ static void an_exit_signal_is_the_cause_of_the_step_that_it_interrupts(void **st
 
 static const unsigned kinds[] = {AWAKE, AWAKE | DURABLE, AWAKE | IN_MEMORY, AWAKE | IN_MEMORY | NO_SNAPSHOTS};
 
-static void an_awake_process_restarts_at_once_after_an_orderly_end_of_its_link(void **state)
+TEST(an_awake_process_restarts_at_once_after_an_orderly_end_of_its_link)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         subject_begin(kinds[i]);
         mesh_node *node = subject_node("a@test", true);
@@ -263,9 +255,8 @@ static void an_awake_process_restarts_at_once_after_an_orderly_end_of_its_link(v
 
 /* The exit signal of the first to move reaches the other before its own release. */
 /* Such a signal interrupts no call, so the handler runs on, and finds that the linked pid has ended. */
-static void the_orderly_end_of_a_link_marks_a_busy_process(void **state)
+TEST(the_orderly_end_of_a_link_marks_a_busy_process)
 {
-    (void)state;
     for (unsigned traits = AWAKE; traits <= (AWAKE | DURABLE); traits++)
         for (int crashes = 0; crashes <= 1; crashes++) {
             const bool is_durable = (traits & DURABLE) != 0;
@@ -300,9 +291,8 @@ static int link_to_a_process_that_ends(mesh_process *self)
     return rc;
 }
 
-static void a_link_that_ends_every_start_causes_no_busy_loop(void **state)
+TEST(a_link_that_ends_every_start_causes_no_busy_loop)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         subject_begin(kinds[i]);
         mesh_node *node = subject_node("a@test", true);
@@ -313,9 +303,8 @@ static void a_link_that_ends_every_start_causes_no_busy_loop(void **state)
     }
 }
 
-static void linked_awake_processes_restart_where_their_shard_goes(void **state)
+TEST(linked_awake_processes_restart_where_their_shard_goes)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         subject_begin(kinds[i] | MEMBER);
         mesh_node *a = subject_node("a@test", true);
@@ -328,9 +317,8 @@ static void linked_awake_processes_restart_where_their_shard_goes(void **state)
     }
 }
 
-static void an_awake_process_restarts_after_the_failure_of_its_link(void **state)
+TEST(an_awake_process_restarts_after_the_failure_of_its_link)
 {
-    (void)state;
     for (unsigned traits = AWAKE; traits <= (AWAKE | DURABLE); traits++) {
         subject_begin(traits);
         mesh_node *node = subject_node("a@test", true);
@@ -357,10 +345,9 @@ static int stop_all_rooms(mesh_process *self)
 }
 
 /* The casts overtake most wake-ups, which follow a restart of the node or a handover. */
-static void a_wake_up_does_not_start_a_process_that_has_stopped(void **state)
+TEST(a_wake_up_does_not_start_a_process_that_has_stopped)
 {
     static const unsigned cases[] = {AWAKE, AWAKE | MEMBER, AWAKE | MEMBER | IN_MEMORY, AWAKE | MEMBER | DURABLE};
-    (void)state;
     for (size_t k = 0; k < sizeof cases / sizeof *cases; k++) {
         subject_begin(cases[k]);
         mesh_node *a = subject_node("a@test", true);
@@ -379,28 +366,4 @@ static void a_wake_up_does_not_start_a_process_that_has_stopped(void **state)
         assert_null(subject.on_start);
         assert_int_equal(subject.starts - subject.ends, 0);
     }
-}
-
-#define TEST(name) cmocka_unit_test_teardown(name, subject_end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_manual_has_the_table),
-        TEST(a_stop_excuses_every_error_but_those_of_the_program),
-        TEST(a_process_that_is_not_marked_crashes_and_fails_no_drain),
-        TEST(a_timeout_crashes_a_moving_process_and_fails_the_drain),
-        TEST(the_removal_of_a_capability_marks_its_processes_first),
-        TEST(an_orderly_end_reaches_links_before_deferred_callers),
-        TEST(an_interrupted_start_does_not_end_its_links_as_a_failure),
-        TEST(an_interrupted_step_is_no_crash),
-        TEST(an_exit_signal_is_the_cause_of_the_step_that_it_interrupts),
-        TEST(an_awake_process_restarts_at_once_after_an_orderly_end_of_its_link),
-        TEST(the_orderly_end_of_a_link_marks_a_busy_process),
-        TEST(a_link_that_ends_every_start_causes_no_busy_loop),
-        TEST(linked_awake_processes_restart_where_their_shard_goes),
-        TEST(an_awake_process_restarts_after_the_failure_of_its_link),
-        TEST(a_wake_up_does_not_start_a_process_that_has_stopped),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

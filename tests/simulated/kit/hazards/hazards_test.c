@@ -48,10 +48,9 @@ static void check_members(const mesh_field *fields, const char *message, const c
     till_end();
 }
 
-static void an_unlisted_member_is_reported(void **state)
+TEST(an_unlisted_member_is_reported)
 {
     mesh_field of_release_0_4[sizeof without_last / sizeof *without_last] = {{0}};
-    (void)state;
     check_members(whole, "nil", NULL);
     check_members(without_first, "nil", "the first member");
     check_members(without_middle, "nil", "the member after price");
@@ -65,7 +64,7 @@ static void an_unlisted_member_is_reported(void **state)
 
 /* ---- Steps ---- */
 
-static void a_refusal_with_its_own_changes_is_reported(void **state)
+TEST(a_refusal_with_its_own_changes_is_reported)
 {
     static const char *const calls[] = {
         "{:refuse, {:add, 1}}",
@@ -74,7 +73,6 @@ static void a_refusal_with_its_own_changes_is_reported(void **state)
         "{:refuse, {:remind, \"r\", 5000, []}}",
         "{:refuse, {:fetch, \"f\", []}}",
         "{:refuse, [{:add, 1}, {:broadcast, \"e\"}, {:call, {\"Other\", \"o\"}, {:reply, []}}]}"};
-    (void)state;
     for (size_t i = 0; i < 2 * (sizeof calls / sizeof *calls); i++) {
         till_begin(till_module(true));
         if (i % 2 == 1)
@@ -87,10 +85,9 @@ static void a_refusal_with_its_own_changes_is_reported(void **state)
     }
 }
 
-static void the_changes_of_a_start_are_not_those_of_a_refusal(void **state)
+TEST(the_changes_of_a_start_are_not_those_of_a_refusal)
 {
     mesh_module module = till_module(true);
-    (void)state;
     module.restore = till_restore;
     till_begin(module);
     till_scripts.init = till_scripts.restore = "[{:add, 1}, {:put, \"k\"}, {:remind, \"r\", 5000, []}]";
@@ -102,9 +99,8 @@ static void the_changes_of_a_start_are_not_those_of_a_refusal(void **state)
     till_end();
 }
 
-static void a_failure_after_a_partial_save_is_reported(void **state)
+TEST(a_failure_after_a_partial_save_is_reported)
 {
-    (void)state;
     till_begin(till_module(true));
     (void)till_call("{:reply, [{:add, 1}, {:broadcast, \"e\"}, {:call, {\"Other\", \"o\"}, {:reply, []}}]}");
     (void)till_call("{:roll_back, [{:add, 1}, {:call, {\"Other\", \"o\"}, {:reply, []}}, {:broadcast, \"e\"}]}");
@@ -116,9 +112,8 @@ static void a_failure_after_a_partial_save_is_reported(void **state)
     till_end();
 }
 
-static void a_crash_that_is_not_returned_is_reported(void **state)
+TEST(a_crash_that_is_not_returned_is_reported)
 {
-    (void)state;
     till_begin(till_module(true));
     assert_string_equal(till_call("{:no_return, {:add, 1}}"), "1");
     assert_logged(
@@ -126,9 +121,8 @@ static void a_crash_that_is_not_returned_is_reported(void **state)
     till_end();
 }
 
-static void a_fetch_that_its_own_handler_ends_is_reported(void **state)
+TEST(a_fetch_that_its_own_handler_ends_is_reported)
 {
-    (void)state;
     till_begin(till_module(true));
     (void)till_call("{:reply, [{:fetch, \"f\", []}, :stop]}");
     (void)till_call("{:reply, [{:fetch, \"g\", []}, {:cancel_fetch, \"g\"}, :forget]}");
@@ -143,10 +137,9 @@ static void a_fetch_that_its_own_handler_ends_is_reported(void **state)
 
 /* ---- The life of a process ---- */
 
-static void a_timer_or_name_that_only_init_sets_is_reported(void **state)
+TEST(a_timer_or_name_that_only_init_sets_is_reported)
 {
     static const char *const scripts[] = {"{:every, 100, []}", "{:after, 100, []}", "{:register, \"till\"}"};
-    (void)state;
     for (size_t i = 0; i < 2 * (sizeof scripts / sizeof *scripts); i++) {
         mesh_module module = till_module(false);
         module.restore = i % 2 == 1 ? till_restore : NULL;
@@ -162,9 +155,8 @@ static void a_timer_or_name_that_only_init_sets_is_reported(void **state)
     }
 }
 
-static void a_timer_or_subscription_that_ends_with_its_process_is_reported(void **state)
+TEST(a_timer_or_subscription_that_ends_with_its_process_is_reported)
 {
-    (void)state;
     till_begin(till_module(true));
     for (int i = 0; i < 9; i++)
         (void)till_call("{:reply, {:after, 100, []}}");
@@ -179,9 +171,8 @@ static void a_timer_or_subscription_that_ends_with_its_process_is_reported(void 
     assert_logged("WARN * detail=\"a topic or a group\" * hazard=not_renewed *");
 }
 
-static void a_long_timer_beside_a_saved_change_is_reported(void **state)
+TEST(a_long_timer_beside_a_saved_change_is_reported)
 {
-    (void)state;
     till_begin(till_module(true));
     (void)till_call("{:reply, {:after, 3000, []}}");
     (void)till_call("{:reply, [{:add, 1}, {:after, 50, []}]}");
@@ -199,9 +190,8 @@ static int leave_unanswered(mesh_process *self, void *state, mesh_from from, mes
     return MESH_OK;
 }
 
-static void a_forgotten_reply_is_reported(void **state)
+TEST(a_forgotten_reply_is_reported)
 {
-    (void)state;
     till_begin((mesh_module){
         .size = sizeof(mesh_module), .name = "Till", .state_size = sizeof(mesh_from), .handle_call = leave_unanswered});
     assert_string_equal(till_call(":buy"), "MESH_ETIMEOUT");
@@ -217,7 +207,7 @@ static int write_nil(mesh_process *self, const void *state, mesh_buf *out)
     return mesh_build(out, "nil");
 }
 
-static void a_repeat_that_waits_for_a_deferred_reply_is_not_reported(void **state)
+TEST(a_repeat_that_waits_for_a_deferred_reply_is_not_reported)
 {
     struct poller {
         mesh_from from;
@@ -230,7 +220,6 @@ static void a_repeat_that_waits_for_a_deferred_reply_is_not_reported(void **stat
                                .payload = mesh_constant(":poll"),
                                .timeout_ms = 100};
     mesh_result result;
-    (void)state;
     till_begin((mesh_module){.size = sizeof(mesh_module),
                              .name = "Till",
                              .fields = fields,
@@ -242,10 +231,9 @@ static void a_repeat_that_waits_for_a_deferred_reply_is_not_reported(void **stat
     till_end();
 }
 
-static void a_discarded_state_is_reported_unless_it_is_on_purpose(void **state)
+TEST(a_discarded_state_is_reported_unless_it_is_on_purpose)
 {
     static const char *const lists[] = {NULL, "discarded, discarded_states", "split_step, discarded_state"};
-    (void)state;
     for (size_t i = 0; i < 3; i++) {
         mesh_module module = till_module(false);
         module.fields = NULL;
@@ -262,11 +250,10 @@ static void a_discarded_state_is_reported_unless_it_is_on_purpose(void **state)
     }
 }
 
-static void a_state_that_a_move_discards_is_reported(void **state)
+TEST(a_state_that_a_move_discards_is_reported)
 {
     mesh_module module = till_module(false);
     mesh_node *nodes[2];
-    (void)state;
     module.fields = NULL;
     logged_clear();
     mesh_test_begin(1);
@@ -286,9 +273,8 @@ static void a_state_that_a_move_discards_is_reported(void **state)
     mesh_test_end();
 }
 
-static void a_link_to_a_passivated_process_loses_no_state(void **state)
+TEST(a_link_to_a_passivated_process_loses_no_state)
 {
-    (void)state;
     till_begin(till_module(false));
     assert_string_equal(till_call("{:link, {:add, 77}}"), "77");
     mesh_test_settle();
@@ -313,10 +299,9 @@ static int remind_hourly(mesh_process *self, void *state, mesh_term argument)
                        : mesh_remindf(self, "r", mesh_now_ms() + 3600000, 3600000, "[]");
 }
 
-static void reminders_with_a_wrong_time_are_reported(void **state)
+TEST(reminders_with_a_wrong_time_are_reported)
 {
     mesh_module module = till_module(true);
-    (void)state;
     module.init = module.restore = remind_hourly;
     till_begin(module);
     for (int i = 0; i < 3; i++) {
@@ -332,10 +317,9 @@ static void reminders_with_a_wrong_time_are_reported(void **state)
     till_end();
 }
 
-static void a_message_without_a_handler_is_reported(void **state)
+TEST(a_message_without_a_handler_is_reported)
 {
     mesh_module module = till_module(true);
-    (void)state;
     module.handle_cast = module.handle_info = NULL;
     for (int reloadable = 0; reloadable < 2; reloadable++) {
         till_begin_with(module, (mesh_node_options){.reloadable = reloadable});
@@ -350,9 +334,8 @@ static void a_message_without_a_handler_is_reported(void **state)
     }
 }
 
-static void each_returned_post_is_logged(void **state)
+TEST(each_returned_post_is_logged)
 {
-    (void)state;
     till_begin(till_module(true));
     for (int i = 0; i < 2; i++) {
         (void)till_call("{:reply, {:post, {\"Other\", \"o\"}, []}}");
@@ -378,9 +361,8 @@ static const struct {
                        {"{:tag, \"t\"}", "mesh_tag"},
                        {":forget", "mesh_forget"}};
 
-static void a_function_without_an_effect_is_reported(void **state)
+TEST(a_function_without_an_effect_is_reported)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof durable_actions / sizeof *durable_actions; i++) {
         const char *function = durable_actions[i].function;
         char call[64];
@@ -400,10 +382,9 @@ static void a_function_without_an_effect_is_reported(void **state)
     }
 }
 
-static void a_crash_names_its_method_function_and_cause(void **state)
+TEST(a_crash_names_its_method_function_and_cause)
 {
     mesh_module module = till_module(false);
-    (void)state;
     module.on_purpose = "not_durable";
     till_begin(module);
     (void)till_call("{:pay, {:post, {\"Till\", \"b\"}, []}}");
@@ -422,9 +403,8 @@ static void a_crash_names_its_method_function_and_cause(void **state)
     till_end();
 }
 
-static void a_cast_that_should_be_a_post_is_reported(void **state)
+TEST(a_cast_that_should_be_a_post_is_reported)
 {
-    (void)state;
     till_begin(till_module(true));
     (void)till_call("{:reply, {:cast, {\"Till\", \"b\"}, {:add, 1}}}");
     (void)till_call("{:reply, [{:add, 1}, {:cast, {\"Other\", \"o\"}, []}, {:post, {\"Till\", \"b\"}, []}]}");
@@ -449,42 +429,13 @@ static int name_guest(mesh_process *self, void *state, mesh_from from, mesh_term
     return mesh_replyf(from, ":ok");
 }
 
-static void a_string_that_cannot_be_freed_is_reported(void **state)
+TEST(a_string_that_cannot_be_freed_is_reported)
 {
     static const mesh_field fields[] = {MESH_FIELD(struct guest, name), MESH_FIELD(struct guest, note), {0}};
-    (void)state;
     till_begin((mesh_module){
         .size = sizeof(mesh_module), .name = "Till", .fields = fields, .durable = true, .handle_call = name_guest});
     (void)till_call(":vip");
     (void)till_call(":plain");
     assert_logged("WARN string of the state is not allocated, * member=note * hazard=static_string *");
     till_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_unlisted_member_is_reported),
-        cmocka_unit_test(a_refusal_with_its_own_changes_is_reported),
-        cmocka_unit_test(the_changes_of_a_start_are_not_those_of_a_refusal),
-        cmocka_unit_test(a_failure_after_a_partial_save_is_reported),
-        cmocka_unit_test(a_crash_that_is_not_returned_is_reported),
-        cmocka_unit_test(a_fetch_that_its_own_handler_ends_is_reported),
-        cmocka_unit_test(a_timer_or_name_that_only_init_sets_is_reported),
-        cmocka_unit_test(a_timer_or_subscription_that_ends_with_its_process_is_reported),
-        cmocka_unit_test(a_long_timer_beside_a_saved_change_is_reported),
-        cmocka_unit_test(a_forgotten_reply_is_reported),
-        cmocka_unit_test(a_repeat_that_waits_for_a_deferred_reply_is_not_reported),
-        cmocka_unit_test(a_discarded_state_is_reported_unless_it_is_on_purpose),
-        cmocka_unit_test(a_state_that_a_move_discards_is_reported),
-        cmocka_unit_test(a_link_to_a_passivated_process_loses_no_state),
-        cmocka_unit_test(reminders_with_a_wrong_time_are_reported),
-        cmocka_unit_test(a_message_without_a_handler_is_reported),
-        cmocka_unit_test(each_returned_post_is_logged),
-        cmocka_unit_test(a_function_without_an_effect_is_reported),
-        cmocka_unit_test(a_crash_names_its_method_function_and_cause),
-        cmocka_unit_test(a_cast_that_should_be_a_post_is_reported),
-        cmocka_unit_test(a_string_that_cannot_be_freed_is_reported),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -207,7 +207,7 @@ static void check(const struct trial *trials, size_t count)
     }
 }
 
-static void a_logged_mistake_fails_the_test(void **state)
+TEST(a_logged_mistake_fails_the_test)
 {
     static const struct trial trials[] = {{DURABLE, CALL, ":pattern", "invalid_argument", "in: Account pattern\n"},
                                           {PLAIN, CALL, ":hole", "invalid_argument", "pattern=\"{:credit, ~f}\""},
@@ -221,21 +221,19 @@ static void a_logged_mistake_fails_the_test(void **state)
                                           {FAILING_RESTORE, CALL, ":read", "failed_start", "method=restore"},
                                           {PLAIN, REGISTER, "", "invalid_argument", "name=Unsized why=\"set .size"},
                                           {NO_FIELDS, CALL, ":read", "discarded_state", "hazard=discarded_state"}};
-    (void)state;
     check(trials, sizeof trials / sizeof *trials);
 }
 
-static void a_fatal_signal_names_the_process(void **state)
+TEST(a_fatal_signal_names_the_process)
 {
     char printed[4096];
-    (void)state;
     assert_false(passes(&(struct trial){.setup = PLAIN, .action = CAST, .message = ":abort"}, NULL, printed));
     assert_non_null(strstr(printed, "crashed by SIGABRT in process module=\"Account\""));
     assert_false(passes(&(struct trial){.setup = PLAIN, .action = CAST, .message = ":crash"}, NULL, printed));
     assert_null(strstr(printed, "crashed by"));
 }
 
-static void a_refused_request_fails_the_test(void **state)
+TEST(a_refused_request_fails_the_test)
 {
     static const struct trial trials[] = {
         {DURABLE, CALL, "{:cast, :module}", "unknown_module", "to_module=account module=Account"},
@@ -257,11 +255,10 @@ static void a_refused_request_fails_the_test(void **state)
         {PLAIN, CALL, "{:call, :self}", "ignored_error", "function=mesh_call"},
         {DURABLE, CALL, ":interval", "ignored_error", "function=mesh_remind_every"},
         {DURABLE, CALL, ":prefix", "text_as_bytes", "member=prefix"}};
-    (void)state;
     check(trials, sizeof trials / sizeof *trials);
 }
 
-static void a_mishandled_reply_fails_the_test(void **state)
+TEST(a_mishandled_reply_fails_the_test)
 {
     static const struct trial trials[] = {
         {PLAIN, CALL, ":twice", "second_reply", "method=twice module=Account"},
@@ -271,11 +268,10 @@ static void a_mishandled_reply_fails_the_test(void **state)
         {NO_HANDLER, CALL, ":read", "no_handler", "method=handle_call"},
         {PLAIN, KEEP_RESULT, ":read", "unreleased_result", "module=Account"},
         {PLAIN, KEEP_COMPLETION, ":read", "unreleased_result", "mesh_result_release"}};
-    (void)state;
     check(trials, sizeof trials / sizeof *trials);
 }
 
-static void correct_code_and_faults_pass(void **state)
+TEST(correct_code_and_faults_pass)
 {
     static const struct trial trials[] = {{DURABLE, CALL, .message = "{:post, :correct}"},
                                           {PLAIN, CALL, .message = "{:cast, :correct}"},
@@ -285,24 +281,22 @@ static void correct_code_and_faults_pass(void **state)
                                           {DURABLE, CALL, .message = ":no_prefix"},
                                           {PLAIN, CALL, .message = ":log"},
                                           {AFTER_KILL, CAST, .message = ":busy"}};
-    (void)state;
     check(trials, sizeof trials / sizeof *trials);
 }
 
 /* The child of the first trial inherits the record that this process has logged the pattern. */
-static void a_pattern_that_an_earlier_test_has_logged_still_fails(void **state)
+TEST(a_pattern_that_an_earlier_test_has_logged_still_fails)
 {
     const struct trial trial = {PLAIN, CALL, ":hole", "invalid_argument", "pattern="};
     const mesh_module module = {
         .size = sizeof module, .name = "Account", .fields = account_fields, .handle_call = handle_call};
-    (void)state;
     mesh_test_begin(1);
     act(start("a@host", &module, NULL, false), &trial);
     mesh_test_end();
     check(&trial, 1);
 }
 
-static void a_plain_test_only_logs_the_hazards(void **state)
+TEST(a_plain_test_only_logs_the_hazards)
 {
     static const struct trial trials[] = {{DURABLE, CALL, ":twice", .report = "second_reply"},
                                           {DURABLE, CALL, "{:post, :literal}", .report = "invalid_request"},
@@ -313,7 +307,6 @@ static void a_plain_test_only_logs_the_hazards(void **state)
                                 .fields = account_fields,
                                 .handle_call = handle_call,
                                 .durable = true};
-    (void)state;
     log_level = MESH_LOG_WARN;
     for (size_t i = 0; i < sizeof trials / sizeof *trials; i++) {
         mesh_test_begin(1);
@@ -324,18 +317,4 @@ static void a_plain_test_only_logs_the_hazards(void **state)
         assert_logged("WARN * module=Account * hazard=%s*", trials[i].report);
     }
     log_level = MESH_LOG_ERROR;
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_logged_mistake_fails_the_test),
-        cmocka_unit_test(a_fatal_signal_names_the_process),
-        cmocka_unit_test(a_refused_request_fails_the_test),
-        cmocka_unit_test(a_mishandled_reply_fails_the_test),
-        cmocka_unit_test(correct_code_and_faults_pass),
-        cmocka_unit_test(a_pattern_that_an_earlier_test_has_logged_still_fails),
-        cmocka_unit_test(a_plain_test_only_logs_the_hazards),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,12 +25,11 @@ static void assert_unchanged(const char *count)
     assert_string_equal(scripted_call(till_node, "Till", "b", "{:reply, []}"), "0");
 }
 
-static void a_call_is_refused_without_an_effect(void **state)
+TEST(a_call_is_refused_without_an_effect)
 {
     static const char *const calls[] = {"{:roll_back, [" CHANGES "]}", "{:roll_back_late, [" CHANGES "]}",
                                         "{:roll_back, [" CHANGES ", :forget]}",
                                         "{:roll_back, [" CHANGES ", {:after, 10, {:add, 100}}]}"};
-    (void)state;
     for (size_t i = 0; i < 2 * (sizeof calls / sizeof *calls); i++) {
         till_begin_with(till_module(true), (mesh_node_options){.reloadable = i % 2 == 1});
         assert_string_equal(till_call(calls[i / 2]), "{:error, :no}");
@@ -45,9 +44,8 @@ static void a_call_is_refused_without_an_effect(void **state)
     }
 }
 
-static void the_timers_of_earlier_steps_go_on(void **state)
+TEST(the_timers_of_earlier_steps_go_on)
 {
-    (void)state;
     till_begin(till_module(true));
     (void)till_call("{:reply, {:after, 100, {:add, 1}}}");
     (void)till_call("{:roll_back, [{:add, 5}, {:call, {\"Other\", \"o\"}, {:reply, []}}]}");
@@ -64,10 +62,9 @@ static int count_runs(const struct scripted_frame *frame)
     return MESH_OK;
 }
 
-static void a_repeat_with_the_same_key_gets_the_refusal(void **state)
+TEST(a_repeat_with_the_same_key_gets_the_refusal)
 {
     const mesh_request to = scripted_at("Till", "a");
-    (void)state;
     till_begin(till_module(true));
     scripted.hook = count_runs;
     for (int is_running = 0; is_running < 2; is_running++) {
@@ -86,9 +83,8 @@ static void a_repeat_with_the_same_key_gets_the_refusal(void **state)
     till_end();
 }
 
-static void a_cast_is_logged_and_a_post_has_a_failed_attempt(void **state)
+TEST(a_cast_is_logged_and_a_post_has_a_failed_attempt)
 {
-    (void)state;
     till_begin(till_module(true));
     (void)till_call("{:reply, {:cast, {\"Till\", \"a\"}, {:roll_back, [" CHANGES "]}}}");
     assert_unchanged("0");
@@ -115,10 +111,9 @@ static void ignore_reply(void *context, int error, const mesh_result *result)
 }
 
 /* A module in C that owes a reply cannot roll back in place. */
-static void an_activation_that_ends_has_not_crashed_and_stays_awake(void **state)
+TEST(an_activation_that_ends_has_not_crashed_and_stays_awake)
 {
     mesh_module module = scripted_module("Till");
-    (void)state;
     module.durable = module.awake = true;
     till_begin(module);
     scripted.hook = roll_back_or_note_end;
@@ -131,9 +126,8 @@ static void an_activation_that_ends_has_not_crashed_and_stays_awake(void **state
     till_end();
 }
 
-static void a_process_that_is_not_durable_crashes(void **state)
+TEST(a_process_that_is_not_durable_crashes)
 {
-    (void)state;
     till_begin(till_module(false));
     assert_string_equal(till_call("{:roll_back, {:add, 5}}"), "MESH_ECRASHED");
     assert_logged("WARN process crashed * reason=\"{:refused, :no}\" method=roll_back function=mesh_roll_back "
@@ -143,10 +137,9 @@ static void a_process_that_is_not_durable_crashes(void **state)
     till_end();
 }
 
-static void a_process_that_cannot_continue_restarts_and_spares_its_links(void **state)
+TEST(a_process_that_cannot_continue_restarts_and_spares_its_links)
 {
     const mesh_request to = scripted_at("Till", "a");
-    (void)state;
     for (int restores = 0; restores < 2; restores++) {
         mesh_module module = till_module(true);
         module.restore = restores ? till_restore : NULL;
@@ -162,18 +155,4 @@ static void a_process_that_cannot_continue_restarts_and_spares_its_links(void **
             assert_logged("WARN * detail=\"roll_back\" * hazard=not_renewed *");
         till_end();
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_call_is_refused_without_an_effect),
-        cmocka_unit_test(the_timers_of_earlier_steps_go_on),
-        cmocka_unit_test(a_repeat_with_the_same_key_gets_the_refusal),
-        cmocka_unit_test(a_cast_is_logged_and_a_post_has_a_failed_attempt),
-        cmocka_unit_test(an_activation_that_ends_has_not_crashed_and_stays_awake),
-        cmocka_unit_test(a_process_that_is_not_durable_crashes),
-        cmocka_unit_test(a_process_that_cannot_continue_restarts_and_spares_its_links),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,9 +5,8 @@
 
 #include "till.h"
 
-static void an_idle_process_keeps_only_its_saved_members(void **state)
+TEST(an_idle_process_keeps_only_its_saved_members)
 {
-    (void)state;
     for (int i = 0; i < 4; i++) {
         till_begin_with(till_module(i % 2 == 1), (mesh_node_options){.reloadable = i >= 2});
         mesh_test_strict();
@@ -18,10 +17,9 @@ static void an_idle_process_keeps_only_its_saved_members(void **state)
     }
 }
 
-static void saved_messages_reach_a_restored_process(void **state)
+TEST(saved_messages_reach_a_restored_process)
 {
     mesh_module module = till_module(true);
-    (void)state;
     module.restore = till_restore;
     till_begin(module);
     mesh_test_strict();
@@ -34,12 +32,11 @@ static void saved_messages_reach_a_restored_process(void **state)
     till_end();
 }
 
-static void a_process_that_a_passivation_would_disturb_is_spared(void **state)
+TEST(a_process_that_a_passivation_would_disturb_is_spared)
 {
     static const char *const calls[] = {"{:reply, {:after, 100, []}}", "{:link, []}", "{:subscribe, []}",
                                         "{:reply, {:fetch, \"f\", []}}"};
     mesh_module module = till_module(false);
-    (void)state;
     module.restore = till_restore;
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
         till_begin(module);
@@ -53,10 +50,9 @@ static void a_process_that_a_passivation_would_disturb_is_spared(void **state)
     }
 }
 
-static void a_kill_or_a_crash_loses_the_changes_since_the_checkpoint(void **state)
+TEST(a_kill_or_a_crash_loses_the_changes_since_the_checkpoint)
 {
     mesh_module module = till_module(false);
-    (void)state;
     module.on_purpose = "crash";
     for (int i = 0; i < 4; i++) {
         till_begin_with(module, (mesh_node_options){.reloadable = i >= 2});
@@ -76,9 +72,8 @@ static void a_kill_or_a_crash_loses_the_changes_since_the_checkpoint(void **stat
     }
 }
 
-static void a_stop_keeps_only_a_checkpoint(void **state)
+TEST(a_stop_keeps_only_a_checkpoint)
 {
-    (void)state;
     for (int has_checkpoint = 0; has_checkpoint < 2; has_checkpoint++) {
         till_begin(till_module(false));
         mesh_test_strict();
@@ -90,11 +85,10 @@ static void a_stop_keeps_only_a_checkpoint(void **state)
 }
 
 /* The stop begins while terminate waits for its call, so the restore is refused. */
-static void a_passivation_that_a_stop_overtakes_saves_the_state(void **state)
+TEST(a_passivation_that_a_stop_overtakes_saves_the_state)
 {
     const mesh_module module = till_module(false);
     const mesh_request to = scripted_at("Till", "a");
-    (void)state;
     for (int steps = 0; steps < 4; steps++) {
         till_begin(module);
         mesh_test_strict();
@@ -137,27 +131,12 @@ static int run_hazard(const char *on_purpose, char *printed, size_t size)
     return status;
 }
 
-static void a_hazard_fails_the_test_unless_it_is_on_purpose(void **state)
+TEST(a_hazard_fails_the_test_unless_it_is_on_purpose)
 {
     char printed[4096];
-    (void)state;
     const int status = run_hazard(NULL, printed, sizeof printed);
     assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
     assert_non_null(strstr(printed, "hazard=committed_refusal"));
     assert_non_null(strstr(printed, "mesh_test_begin(1)"));
     assert_int_equal(run_hazard("committed_refusal", printed, sizeof printed), 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_idle_process_keeps_only_its_saved_members),
-        cmocka_unit_test(saved_messages_reach_a_restored_process),
-        cmocka_unit_test(a_process_that_a_passivation_would_disturb_is_spared),
-        cmocka_unit_test(a_kill_or_a_crash_loses_the_changes_since_the_checkpoint),
-        cmocka_unit_test(a_stop_keeps_only_a_checkpoint),
-        cmocka_unit_test(a_passivation_that_a_stop_overtakes_saves_the_state),
-        cmocka_unit_test(a_hazard_fails_the_test_unless_it_is_on_purpose),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -219,9 +219,8 @@ static void play_refused_burst(enum way way, uint32_t bytes, bool in_handler)
     mesh_test_end();
 }
 
-static void a_burst_is_refused_at_the_limit(void **state)
+TEST(a_burst_is_refused_at_the_limit)
 {
-    (void)state;
     for (enum way way = 0; way < WAYS; way++) {
         play_refused_burst(way, SMALL, false);
         play_refused_burst(way, SMALL, true);
@@ -230,9 +229,8 @@ static void a_burst_is_refused_at_the_limit(void **state)
     }
 }
 
-static void a_durable_step_is_refused_while_the_link_is_full(void **state)
+TEST(a_durable_step_is_refused_while_the_link_is_full)
 {
-    (void)state;
     for (enum way way = 0; way < CAST_BY_ID; way++) {
         begin(way, SMALL);
         ask_to_send("Durable", 3 * LIMIT_BYTES / SMALL);
@@ -245,9 +243,8 @@ static void a_durable_step_is_refused_while_the_link_is_full(void **state)
     }
 }
 
-static void a_burst_of_casts_does_not_keep_handlers_from_publishing(void **state)
+TEST(a_burst_of_casts_does_not_keep_handlers_from_publishing)
 {
-    (void)state;
     begin(CAST_BY_ID, SMALL);
     send_some(3 * LIMIT_BYTES / SMALL);
     assert_string_equal(mesh_test_call(run.sender, "near", "Durable", "s", ":post"), "{:ok, nil}");
@@ -256,9 +253,8 @@ static void a_burst_of_casts_does_not_keep_handlers_from_publishing(void **state
     mesh_test_end();
 }
 
-static void a_full_link_uses_up_no_attempts_of_a_post(void **state)
+TEST(a_full_link_uses_up_no_attempts_of_a_post)
 {
-    (void)state;
     begin(SEND, SMALL);
     ask_to_send("Durable", 6 * LIMIT_BYTES / SMALL);
     assert_string_equal(mesh_test_call(run.sender, "near", "Durable", "s", ":post"), "{:ok, nil}");
@@ -267,9 +263,8 @@ static void a_full_link_uses_up_no_attempts_of_a_post(void **state)
     mesh_test_end();
 }
 
-static void the_output_of_a_huge_step_is_bounded_and_counted(void **state)
+TEST(the_output_of_a_huge_step_is_bounded_and_counted)
 {
-    (void)state;
     for (enum way way = 0; way < CAST_BY_ID; way++) {
         begin(way, SMALL);
         ask_to_send("Durable", BURST_BYTES / SMALL);
@@ -283,12 +278,11 @@ static void the_output_of_a_huge_step_is_bounded_and_counted(void **state)
     }
 }
 
-static void a_client_that_misses_a_broadcast_is_told(void **state)
+TEST(a_client_that_misses_a_broadcast_is_told)
 {
     const mesh_request room = {.capability = "near", .module = "Plain", .id = mesh_str("room")};
     mesh_result result;
     uint32_t events = 0;
-    (void)state;
     begin(SEND, SMALL);
     mesh_test_client *client = mesh_test_connect(run.receiver, "ada", NULL);
     assert_string_equal(mesh_test_client_join(client, "near", "Plain", "room", "nil"), "{:ok, nil}");
@@ -303,12 +297,11 @@ static void a_client_that_misses_a_broadcast_is_told(void **state)
 }
 
 /* A call that times out stays in the queue. */
-static void calls_by_pid_have_a_bound_of_their_own(void **state)
+TEST(calls_by_pid_have_a_bound_of_their_own)
 {
     const mesh_bytes body = {zeros, SMALL};
     mesh_result result;
     uint32_t sent = 0;
-    (void)state;
     begin(SEND, SMALL);
     const mesh_server server = mesh_server_pid(&run.pid);
     mesh_test_cut_one_way(run.sender, run.receiver);
@@ -320,18 +313,4 @@ static void calls_by_pid_have_a_bound_of_their_own(void **state)
     mesh_test_advance(SETTLE_MS);
     expect_calls_and_signals_to_pass();
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_burst_is_refused_at_the_limit),
-        cmocka_unit_test(a_durable_step_is_refused_while_the_link_is_full),
-        cmocka_unit_test(a_burst_of_casts_does_not_keep_handlers_from_publishing),
-        cmocka_unit_test(a_full_link_uses_up_no_attempts_of_a_post),
-        cmocka_unit_test(the_output_of_a_huge_step_is_bounded_and_counted),
-        cmocka_unit_test(a_client_that_misses_a_broadcast_is_told),
-        cmocka_unit_test(calls_by_pid_have_a_bound_of_their_own),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

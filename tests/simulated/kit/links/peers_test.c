@@ -169,15 +169,15 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void the_last_state_of_an_authorized_peer_is_adopted(void **state)
+FIXTURE(set_up, tear_down)
+
+TEST(the_last_state_of_an_authorized_peer_is_adopted)
 {
-    (void)state;
     assert_int_equal(hand_over_and_disconnect(true), 7);
 }
 
-static void the_last_state_of_an_unauthorized_peer_is_refused(void **state)
+TEST(the_last_state_of_an_unauthorized_peer_is_refused)
 {
-    (void)state;
     assert_int_equal(hand_over_and_disconnect(false), 0);
     assert_logged("ERROR peer is not authorized to serve its capability; disconnecting peer=%s", PEER);
 }
@@ -203,9 +203,8 @@ static int call_failing_peer(int error)
     return outcome;
 }
 
-static void only_an_unknown_error_becomes_an_unknown_outcome(void **state)
+TEST(only_an_unknown_error_becomes_an_unknown_outcome)
 {
-    (void)state;
     peer_connect(true);
     assert_int_equal(call_failing_peer(1000), MESH_ELOST);
     assert_int_equal(call_failing_peer(MESH_ENOCLIENTS), MESH_ENOCLIENTS);
@@ -218,12 +217,11 @@ static size_t place_on_first(void *context, uint32_t shard, const mesh_bytes *no
     return 0;
 }
 
-static void a_deadlock_is_found_without_the_placement_function(void **state)
+TEST(a_deadlock_is_found_without_the_placement_function)
 {
     const mesh_capability_options custom = {.size = sizeof custom, .strategy = MESH_CUSTOM, .place = place_on_first};
     const mesh_request bank = request_to("bank"), shop = request_to("shop");
     mesh_node *a = start("a@test"), *b = start("b@test");
-    (void)state;
     mesh_test_join(a);
     mesh_test_join(b);
     assert_int_equal(mesh_register_capability(a, "bank", &custom), MESH_OK);
@@ -234,17 +232,4 @@ static void a_deadlock_is_found_without_the_placement_function(void **state)
     assert_int_equal(mesh_castf(b, &shop, ":bank"), MESH_OK);
     mesh_test_advance(SETTLED_MS);
     assert_int_equal(cycles, 1);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(the_last_state_of_an_authorized_peer_is_adopted),
-        TEST(the_last_state_of_an_unauthorized_peer_is_refused),
-        TEST(only_an_unknown_error_becomes_an_unknown_outcome),
-        TEST(a_deadlock_is_found_without_the_placement_function),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

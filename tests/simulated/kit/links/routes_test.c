@@ -57,9 +57,8 @@ static int count_steady_answers(mesh_node *client, const char *name)
     return count;
 }
 
-static void routes_follow_a_move_a_death_and_a_reconnect(void **state)
+TEST(routes_follow_a_move_a_death_and_a_reconnect)
 {
-    (void)state;
     mesh_test_begin(1);
     mesh_node *a = start("a@test", true), *client = start("client@test", false);
     assert_int_equal(count_steady_answers(client, "a@test"), IDS);
@@ -82,10 +81,4 @@ static void routes_follow_a_move_a_death_and_a_reconnect(void **state)
     assert_int_equal(mesh_drain(a, SETTLE_MS), MESH_OK);
     assert_int_equal(count_steady_answers(client, "c@test"), IDS);
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(routes_follow_a_move_a_death_and_a_reconnect)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

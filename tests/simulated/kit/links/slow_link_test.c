@@ -190,36 +190,34 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 /* ---- Tests ---- */
 
-static void a_draining_node_serves_the_shards_that_wait(void **state)
+TEST(a_draining_node_serves_the_shards_that_wait)
 {
-    (void)state;
     start((struct setup){.servers = 2, .callers = 1, .shards = 256, .ids = 64, .bytes = 100000});
     begin_drain(1);
     expect_no_loss_until(0, 256);
 }
 
-static void few_shards_move_one_at_a_time_in_a_join(void **state)
+TEST(few_shards_move_one_at_a_time_in_a_join)
 {
-    (void)state;
     start((struct setup){.servers = 1, .callers = 1, .shards = 16, .ids = 64, .bytes = 100000});
     serve(1, "c");
     expect_no_loss_until(1, 8);
 }
 
-static void a_claimer_leaves_too(void **state)
+TEST(a_claimer_leaves_too)
 {
-    (void)state;
     start((struct setup){.servers = 3, .shards = 64, .ids = 96, .bytes = 100000});
     begin_drain(1);
     begin_drain(2);
     expect_no_loss_until(0, 64);
 }
 
-static void unregistering_waits_for_the_last_batch(void **state)
+TEST(unregistering_waits_for_the_last_batch)
 {
-    (void)state;
     start((struct setup){.servers = 2, .shards = 64, .ids = 64, .bytes = 100000});
     assert_int_equal(mesh_unregister_capabilities(run.nodes[1], (const char *[]){"c"}, 1), MESH_OK);
     assert_int_equal(stats_of(1).held, 0);
@@ -227,9 +225,8 @@ static void unregistering_waits_for_the_last_batch(void **state)
 }
 
 /* Casts, recalls, and the claims of another capability. */
-static void waits_outlast_a_large_state(void **state)
+TEST(waits_outlast_a_large_state)
 {
-    (void)state;
     start((struct setup){.servers = 2, .callers = 1, .shards = 1, .ids = 1, .bytes = STATE_MAX, .timeout_ms = 20000});
     serve(0, "other");
     serve(1, "other");
@@ -238,18 +235,16 @@ static void waits_outlast_a_large_state(void **state)
     expect_no_loss_until(1, 2);
 }
 
-static void a_claim_waits_behind_the_claimers_own_state(void **state)
+TEST(a_claim_waits_behind_the_claimers_own_state)
 {
-    (void)state;
     start((struct setup){.servers = 2, .shards = 1, .ids = 1, .bytes = STATE_MAX, .timeout_ms = 20000});
     assert_int_equal(mesh_unregister_capabilities(run.nodes[0], (const char *[]){"c"}, 1), MESH_OK);
     serve(0, "other");
     expect_no_loss_until(0, 1);
 }
 
-static void callers_need_no_link_to_each_other(void **state)
+TEST(callers_need_no_link_to_each_other)
 {
-    (void)state;
     start((struct setup){.servers = 2, .callers = 2, .shards = 4, .ids = 8, .bytes = BYTES_PER_S, .timeout_ms = 20000});
     mesh_test_cut(run.nodes[2], run.nodes[3]);
     mesh_test_advance(UINT64_C(3) * SETTLE_MS);
@@ -258,10 +253,9 @@ static void callers_need_no_link_to_each_other(void **state)
     expect_no_loss_until(0, 4);
 }
 
-static void empty_shards_take_no_round_trips_of_their_own(void **state)
+TEST(empty_shards_take_no_round_trips_of_their_own)
 {
     enum { DELAY_MS = 100, SHARDS = 1024 };
-    (void)state;
     start((struct setup){.servers = 2, .shards = SHARDS});
     mesh_test_delay(run.nodes[0], run.nodes[1], DELAY_MS);
     mesh_test_delay(run.nodes[1], run.nodes[0], DELAY_MS);
@@ -279,9 +273,8 @@ static void queue_backlog(uint32_t id, uint32_t seconds)
         assert_int_equal(mesh_castf(run.nodes[node], box_at(id), "{~u, ~u, ~b}", node, ++run.rounds, ballast), MESH_OK);
 }
 
-static void casts_in_a_backlog_follow_their_shard_in_order(void **state)
+TEST(casts_in_a_backlog_follow_their_shard_in_order)
 {
-    (void)state;
     for (uint32_t callers = 0; callers < 2; callers++) {
         start((struct setup){.servers = 2, .callers = callers, .shards = 1, .ids = 1, .timeout_ms = 40000});
         queue_backlog(0, 8);
@@ -294,9 +287,8 @@ static void casts_in_a_backlog_follow_their_shard_in_order(void **state)
     }
 }
 
-static void a_backlog_does_not_delay_the_calls_of_other_shards(void **state)
+TEST(a_backlog_does_not_delay_the_calls_of_other_shards)
 {
-    (void)state;
     start((struct setup){.servers = 1, .callers = 2, .shards = 4096, .ids = 20, .timeout_ms = 1000});
     while (run.rounds < run.is.ids)
         load_once();
@@ -311,9 +303,8 @@ static void a_backlog_does_not_delay_the_calls_of_other_shards(void **state)
     expect_no_loss_until(1, 4096);
 }
 
-static void a_stop_returns_the_backlog_that_its_handover_has_overtaken(void **state)
+TEST(a_stop_returns_the_backlog_that_its_handover_has_overtaken)
 {
-    (void)state;
     start((struct setup){.servers = 2, .shards = 1, .ids = 1});
     queue_backlog(0, 8);
     assert_int_equal(mesh_node_stop(run.nodes[0]), MESH_OK);
@@ -321,33 +312,13 @@ static void a_stop_returns_the_backlog_that_its_handover_has_overtaken(void **st
     expect_no_loss_until(1, 1);
 }
 
-static void a_stop_waits_for_a_cast_that_is_still_arriving(void **state)
+TEST(a_stop_waits_for_a_cast_that_is_still_arriving)
 {
     const mesh_bytes ballast = {zeros, sizeof zeros};
-    (void)state;
     start((struct setup){.servers = 2, .shards = 1, .ids = 1});
     assert_int_equal(mesh_castf(run.nodes[1], box_at(0), "{1, 0, ~b}", ballast), MESH_OK);
     run.casts++;
     assert_int_equal(mesh_node_stop(run.nodes[0]), MESH_OK);
     run.nodes[0] = run.nodes[1];
     expect_no_loss_until(1, 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_draining_node_serves_the_shards_that_wait, begin, end),
-        cmocka_unit_test_setup_teardown(few_shards_move_one_at_a_time_in_a_join, begin, end),
-        cmocka_unit_test_setup_teardown(a_claimer_leaves_too, begin, end),
-        cmocka_unit_test_setup_teardown(unregistering_waits_for_the_last_batch, begin, end),
-        cmocka_unit_test_setup_teardown(waits_outlast_a_large_state, begin, end),
-        cmocka_unit_test_setup_teardown(a_claim_waits_behind_the_claimers_own_state, begin, end),
-        cmocka_unit_test_setup_teardown(callers_need_no_link_to_each_other, begin, end),
-        cmocka_unit_test_setup_teardown(empty_shards_take_no_round_trips_of_their_own, begin, end),
-        cmocka_unit_test_setup_teardown(casts_in_a_backlog_follow_their_shard_in_order, begin, end),
-        cmocka_unit_test_setup_teardown(a_backlog_does_not_delay_the_calls_of_other_shards, begin, end),
-        cmocka_unit_test_setup_teardown(a_stop_returns_the_backlog_that_its_handover_has_overtaken, begin, end),
-        cmocka_unit_test_setup_teardown(a_stop_waits_for_a_cast_that_is_still_arriving, begin, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

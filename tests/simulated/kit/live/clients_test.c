@@ -240,6 +240,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 static mesh_test_client *joined(mesh_node *node, const char *subject, const char *module)
 {
     mesh_test_client *client = mesh_test_connect(node, subject, NULL);
@@ -358,9 +360,8 @@ static void never_done(void *context, int error, const mesh_result *result)
 
 /* ---- Joins and events ---- */
 
-static void clients_join_hear_and_leave(void **state)
+TEST(clients_join_hear_and_leave)
 {
-    (void)state;
     mesh_test_client *ada = mesh_test_connect(k.node, "ada", "%{\"role\" => \"admin\"}");
     assert_string_equal(mesh_test_client_push(ada, "x", ":say"), "MESH_ENOPROCESS");
     assert_string_equal(mesh_test_client_join(ada, "rooms", "Room", "r", ":who"),
@@ -382,7 +383,7 @@ static void clients_join_hear_and_leave(void **state)
     assert_string_equal(tell("Room", ":list"), "{2, \" ada \"}");
 }
 
-static void replies_follow_the_table(void **state)
+TEST(replies_follow_the_table)
 {
     static const char *const cases[][3] = {
         /* the reply; the outcome of a join; of an event or a request */
@@ -394,7 +395,6 @@ static void replies_follow_the_table(void **state)
         {"{:error, 403, :no}", "{:error, 403, :no}", "{:error, 403, :no}"},
         {"{:error, 200, :no}", "{:error, :no}", "{:error, :no}"},
     };
-    (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Room"), *bob = mesh_test_connect(k.front, "bob", NULL);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char order[64];
@@ -411,9 +411,8 @@ static void replies_follow_the_table(void **state)
     assert_string_equal(mesh_test_client_join(bob, "rooms", "Nobody", "r", NULL), "MESH_ENOMODULE");
 }
 
-static void a_client_hears_what_follows_its_reply(void **state)
+TEST(a_client_hears_what_follows_its_reply)
 {
-    (void)state;
     for (int durable = 0; durable < 2; durable++) {
         mesh_test_client *ada = mesh_test_connect(k.front, "ada", NULL);
         assert_string_equal(mesh_test_client_join(ada, "rooms", durable ? "Saved" : "Room", "r", ":greet"), "{:ok, 1}");
@@ -423,9 +422,8 @@ static void a_client_hears_what_follows_its_reply(void **state)
     }
 }
 
-static void a_deferred_reply_has_a_place_among_the_events(void **state)
+TEST(a_deferred_reply_has_a_place_among_the_events)
 {
-    (void)state;
     for (int i = 0; i < 4; i++) {
         const char *module = i % 2 == 0 ? "Room" : "Saved";
         open_gateway(k.front);
@@ -445,9 +443,8 @@ static void a_deferred_reply_has_a_place_among_the_events(void **state)
 }
 
 /* The reply from outside waits in the mailbox, behind the message that stops the process. */
-static void an_acceptance_that_comes_too_late_fails_at_once(void **state)
+TEST(an_acceptance_that_comes_too_late_fails_at_once)
 {
-    (void)state;
     open_gateway(k.front);
     settle_join("Room", mesh_constant(":defer"));
     OK(mesh_exitf(k.node, &k.pid, ":kill"));
@@ -457,9 +454,8 @@ static void an_acceptance_that_comes_too_late_fails_at_once(void **state)
     mesh_endpoint_close(g.endpoint);
 }
 
-static void an_ejected_client_first_hears_the_rest(void **state)
+TEST(an_ejected_client_first_hears_the_rest)
 {
-    (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Saved");
     assert_string_equal(tell("Saved", ":eject"), ":MESH_OK");
     HEARS(ada, "{\"said\", 1}");
@@ -482,9 +478,8 @@ static void save_slowly(struct fake *f)
 }
 
 /* The endpoint's check of a new stream, or of a late acceptance, arrives while the eject is being saved. */
-static void an_eject_right_after_the_join_is_no_loss(void **state)
+TEST(an_eject_right_after_the_join_is_no_loss)
 {
-    (void)state;
     k.fake.meanwhile = save_slowly;
     mesh_test_delay(k.front, k.node, 50);
     for (int is_late = 0; is_late < 2; is_late++) {
@@ -502,9 +497,8 @@ static void an_eject_right_after_the_join_is_no_loss(void **state)
     }
 }
 
-static void bad_events_are_refused(void **state)
+TEST(bad_events_are_refused)
 {
-    (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Room");
     mesh_client client;
     assert_string_equal(tell("Room", "{:name, \"phx_close\"}"), ":MESH_EBADNAME");
@@ -523,9 +517,8 @@ static void bad_events_are_refused(void **state)
     HEARS(ada, "{\"blob\", {:binary, <<0, 0>>}}");
 }
 
-static void a_process_with_clients_does_not_sleep(void **state)
+TEST(a_process_with_clients_does_not_sleep)
 {
-    (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Room");
     uint64_t count = 1;
     mesh_test_advance(15000);
@@ -538,9 +531,8 @@ static void a_process_with_clients_does_not_sleep(void **state)
     assert_int_equal(sizeof(struct relations), 128); /* as without live clients, like struct actor */
 }
 
-static void a_join_that_times_out_is_left(void **state)
+TEST(a_join_that_times_out_is_left)
 {
-    (void)state;
     mesh_test_client *ada = joined(k.node, "ada", "Room"), *bob = mesh_test_connect(k.front, "bob", NULL);
     assert_string_equal(mesh_test_client_join(bob, "rooms", "Room", "r", ":defer"), "MESH_ETIMEOUT");
     mesh_test_advance(500);
@@ -580,7 +572,7 @@ static void times_out(void *context, int error, const mesh_result *result)
     assert_int_equal(error, MESH_ETIMEOUT);
 }
 
-static void nested_calls_do_not_inherit_the_deadline_of_a_client(void **state)
+TEST(nested_calls_do_not_inherit_the_deadline_of_a_client)
 {
     static const mesh_module patient = {.size = sizeof patient,
                                         .name = "Patient",
@@ -590,7 +582,6 @@ static void nested_calls_do_not_inherit_the_deadline_of_a_client(void **state)
                                         .durable = true};
     const mesh_identity who = {.subject = mesh_str("eve")};
     mesh_request to = {.capability = "rooms", .module = "Patient", .id = mesh_str("r"), .timeout_ms = 30};
-    (void)state;
     OK(mesh_register_module(k.node, &patient));
     OK(mesh_public_request(k.front, &to, &who, mesh_str("x"), mesh_str(""), times_out, NULL));
     to.id = mesh_str("keyed");
@@ -607,11 +598,10 @@ static void nested_calls_do_not_inherit_the_deadline_of_a_client(void **state)
 }
 
 /* The room's mailbox takes 8 messages, so some of the leaves must be repeated. */
-static void a_large_room_gets_one_callback_for_each_broadcast(void **state)
+TEST(a_large_room_gets_one_callback_for_each_broadcast)
 {
     enum { JOINS = 1500 };
     static mesh_join *joins[JOINS];
-    (void)state;
     open_gateway(k.front);
     for (size_t i = 0; i < JOINS; i++)
         joins[i] = settle_join("Room", (mesh_term){0});
@@ -631,9 +621,8 @@ static void a_large_room_gets_one_callback_for_each_broadcast(void **state)
 
 /* ---- Lost joins ---- */
 
-static void the_end_of_a_life_is_told(void **state)
+TEST(the_end_of_a_life_is_told)
 {
-    (void)state;
     mesh_test_client *ada = joined(k.node, "ada", "Saved"), *bob = joined(k.front, "bob", "Saved");
     tell("Saved", ":stop");
     assert_string_equal(mesh_test_client_push(bob, "x", ":say"), "MESH_ENOPROCESS");
@@ -654,9 +643,8 @@ static void the_end_of_a_life_is_told(void **state)
     HEARS(ada, ":lost");
 }
 
-static void an_event_never_reaches_another_life(void **state)
+TEST(an_event_never_reaches_another_life)
 {
-    (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Room");
     mesh_test_delay(k.node, k.front, 1000);
     tell("Room", ":stop");
@@ -666,9 +654,8 @@ static void an_event_never_reaches_another_life(void **state)
     HEARS(ada, ":lost");
 }
 
-static void a_lost_link_or_gateway_is_told_to_both_sides(void **state)
+TEST(a_lost_link_or_gateway_is_told_to_both_sides)
 {
-    (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Room");
     mesh_test_break(k.node, k.front);
     mesh_test_advance(3000);
@@ -691,9 +678,8 @@ static void hold_endpoint(bool holds)
     class->max_mailbox = holds ? 0 : 1000;
 }
 
-static void a_dropped_last_message_is_told(void **state)
+TEST(a_dropped_last_message_is_told)
 {
-    (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Room");
     for (int count = 1; count <= 2000; count += 1999) {
         hold_endpoint(true);
@@ -727,9 +713,8 @@ static void lose_next_send(int result)
     send_result = result;
 }
 
-static void a_failed_send_or_a_missing_number_is_told(void **state)
+TEST(a_failed_send_or_a_missing_number_is_told)
 {
-    (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Saved");
     lose_next_send(MESH_EBUSY);
     tell("Saved", ":say");
@@ -746,11 +731,10 @@ static void a_failed_send_or_a_missing_number_is_told(void **state)
     assert_string_equal(tell("Saved", ":list"), "{0, \"\"}");
 }
 
-static void a_join_without_a_timeout_ends_if_its_acceptance_is_lost(void **state)
+TEST(a_join_without_a_timeout_ends_if_its_acceptance_is_lost)
 {
     const mesh_request to = {.capability = "rooms", .module = "Room", .id = mesh_str("r"), .timeout_ms = MESH_NEVER};
     mesh_join *join;
-    (void)state;
     open_gateway(k.front);
     lose_next_send(MESH_OK);
     OK(mesh_endpoint_join(g.endpoint, &to, &(mesh_identity){.subject = mesh_str("g")}, NULL, &join));
@@ -766,9 +750,8 @@ static bool admit_only_calls(void *context, mesh_bytes peer, size_t bytes, enum 
     return rank == SEND_CALL;
 }
 
-static void a_full_link_takes_only_the_notice(void **state)
+TEST(a_full_link_takes_only_the_notice)
 {
-    (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Room"), *bob = joined(k.front, "bob", "Saved");
     mesh_test_client *near = joined(k.node, "near", "Room");
     k.node->remote->ops.admit = admit_only_calls;
@@ -782,9 +765,8 @@ static void a_full_link_takes_only_the_notice(void **state)
 }
 
 /* The process sees the link end while the acceptance is on its way, and before the endpoint has a monitor. */
-static void a_stream_that_has_closed_before_its_monitor_is_told(void **state)
+TEST(a_stream_that_has_closed_before_its_monitor_is_told)
 {
-    (void)state;
     open_gateway(k.front);
     mesh_test_delay(k.node, k.front, 100);
     settle_join("Room", (mesh_term){0});
@@ -797,9 +779,8 @@ static void a_stream_that_has_closed_before_its_monitor_is_told(void **state)
 }
 
 /* A cast, since the retry of a call would end the stale process anyway. */
-static void a_refused_save_is_told_and_not_heard(void **state)
+TEST(a_refused_save_is_told_and_not_heard)
 {
-    (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Saved");
     const mesh_term other = mesh_constant("%{said: 7}");
     HEARS(ada, "");
@@ -810,9 +791,8 @@ static void a_refused_save_is_told_and_not_heard(void **state)
     assert_string_equal(mesh_test_client_join(ada, "rooms", "Saved", "r", NULL), "{:ok, 7}");
 }
 
-static void a_healed_partition_is_told(void **state)
+TEST(a_healed_partition_is_told)
 {
-    (void)state;
     mesh_node *b = start("b@test", true);
     mesh_test_advance(3000);
     mesh_test_cut(k.node, b);
@@ -841,7 +821,7 @@ static void assert_an_unknown_save_is_told(void)
     assert_string_equal(mesh_test_client_join(ada, "rooms", "Saved", "r", NULL), "{:ok, 7}");
 }
 
-static void an_idle_client_is_told_of_a_save_beyond_a_partition(void **state)
+TEST(an_idle_client_is_told_of_a_save_beyond_a_partition)
 {
     mesh_node *b = start("b@test", true);
     mesh_test_advance(3000);
@@ -851,9 +831,8 @@ static void an_idle_client_is_told_of_a_save_beyond_a_partition(void **state)
     assert_an_unknown_save_is_told();
 }
 
-static void an_idle_client_is_told_of_a_save_by_an_unknown_node(void **state)
+TEST(an_idle_client_is_told_of_a_save_by_an_unknown_node)
 {
-    (void)state;
     assert_an_unknown_save_is_told();
 }
 
@@ -909,10 +888,9 @@ static void begin_apart(struct side *sides, unsigned count, unsigned seed)
 }
 
 /* The heal ends the joins, and a {:left, client} before the merge would count as the later change. */
-static void clients_do_not_decide_which_state_wins(void **state)
+TEST(clients_do_not_decide_which_state_wins)
 {
     struct side sides[2];
-    (void)state;
     for (unsigned seed = 0; seed < 4; seed++) {
         begin_apart(sides, 2, seed);
         mesh_test_heal();
@@ -924,10 +902,9 @@ static void clients_do_not_decide_which_state_wins(void **state)
     }
 }
 
-static void no_client_hears_a_state_that_it_has_not_joined(void **state)
+TEST(no_client_hears_a_state_that_it_has_not_joined)
 {
     struct side sides[3];
-    (void)state;
     for (unsigned seed = 0; seed < 12; seed++) {
         begin_apart(sides, 3, seed);
         OK(mesh_castf(sides[seed / 4 % 3].node, &merged_r, "{:suspend, 1000}")); /* its state arrives late */
@@ -948,10 +925,9 @@ static void no_client_hears_a_state_that_it_has_not_joined(void **state)
 }
 
 /* The cast is in the mailbox when the merge begins. */
-static void a_merge_ends_the_joins_before_the_next_message(void **state)
+TEST(a_merge_ends_the_joins_before_the_next_message)
 {
     const mesh_store_key key = {.capability = "rooms", .module = "Room", .id = mesh_str("r")};
-    (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Room");
     mesh_test_advance(2000);
     const struct saved_state other = {.version.changed = tick_now(), .snapshot = mesh_constant("%{said: 7}")};
@@ -962,9 +938,8 @@ static void a_merge_ends_the_joins_before_the_next_message(void **state)
     assert_string_equal(mesh_test_client_join(ada, "rooms", "Room", "r", NULL), "{:ok, 8}");
 }
 
-static void a_node_without_clients_is_named(void **state)
+TEST(a_node_without_clients_is_named)
 {
-    (void)state;
     struct cluster *cluster = k.front->membership->cluster;
     for (uint16_t i = 0; i < cluster->member_count; i++)
         cluster->members[i].features &= ~(uint64_t)CLUSTER_CLIENTS;
@@ -978,9 +953,8 @@ static void a_node_without_clients_is_named(void **state)
 
 /* ---- Strangers ---- */
 
-static void a_refusal_of_a_stranger_leaves_nothing(void **state)
+TEST(a_refusal_of_a_stranger_leaves_nothing)
 {
-    (void)state;
     mesh_test_client *eve = mesh_test_connect(k.front, "eve", NULL);
     for (int i = 0; i < 2; i++) {
         const char *module = i == 0 ? "Room" : "Saved";
@@ -997,9 +971,8 @@ static void a_refusal_of_a_stranger_leaves_nothing(void **state)
     assert_true(stats_of(k.node, NULL).snapshots == 0 && stats_of(k.node, NULL).dropped == 0 && k.starts == 8);
 }
 
-static void a_refusal_deletes_nothing_that_was_answered(void **state)
+TEST(a_refusal_deletes_nothing_that_was_answered)
 {
-    (void)state;
     mesh_test_client *eve = mesh_test_connect(k.front, "eve", NULL);
     open_gateway(k.front);
     for (int i = 0; i < 2; i++) {
@@ -1054,7 +1027,7 @@ static int order_call(mesh_process *self, void *state, mesh_from from, mesh_term
     return mesh_match(plan, "{_, :drop}") == MESH_OK ? mesh_from_drop(from) : MESH_OK;
 }
 
-static void an_unanswered_stranger_erases_no_state_that_has_had_an_effect(void **state)
+TEST(an_unanswered_stranger_erases_no_state_that_has_had_an_effect)
 {
     static const char *const cases[][3] = {
         /* the module; the payload; the state afterwards */
@@ -1065,7 +1038,6 @@ static void an_unanswered_stranger_erases_no_state_that_has_had_an_effect(void *
     };
     mesh_module module = {
         .size = sizeof module, .name = "Cart", .fields = room_fields, .init = order_init, .handle_call = order_call};
-    (void)state;
     OK(mesh_register_module(k.node, &module));
     module.name = "Order";
     module.durable = true;
@@ -1091,7 +1063,7 @@ static int reloading_order_call(mesh_process *self, void *state, mesh_from from,
     return order_call(self, state, from, message);
 }
 
-static void a_reload_that_ends_a_first_request_erases_no_state(void **state)
+TEST(a_reload_that_ends_a_first_request_erases_no_state)
 {
     const mesh_module module = {.size = sizeof module,
                                 .name = "Order",
@@ -1100,7 +1072,6 @@ static void a_reload_that_ends_a_first_request_erases_no_state(void **state)
                                 .durable = true};
     const mesh_node_options options = {
         .size = sizeof options, .name = "shop@test", .log = no_log, .reloadable = true, .drain_ms = 1000};
-    (void)state;
     OK(mesh_node_start(&options, &k.node));
     k.node->durable.store = k.store;
     mesh_test_join(k.node);
@@ -1114,9 +1085,8 @@ static void a_reload_that_ends_a_first_request_erases_no_state(void **state)
     assert_string_equal(mesh_test_call(k.node, "shop", "Order", "a", ":get"), "1");
 }
 
-static void public_keys_belong_to_a_subject(void **state)
+TEST(public_keys_belong_to_a_subject)
 {
-    (void)state;
     mesh_test_client *ada = mesh_test_connect(k.front, "ada", "%{\"exp\" => 1}");
     char long_key[MESH_PUBLIC_KEY_MAX] = {0};
     assert_string_equal(request(ada, "Saved", ":say", "key"), "{:ok, 1}");
@@ -1134,9 +1104,8 @@ static void public_keys_belong_to_a_subject(void **state)
 
 /* ---- Limits ---- */
 
-static void limits_are_counted(void **state)
+TEST(limits_are_counted)
 {
-    (void)state;
     k.node->clients.max_clients = 2;
     k.front->clients.max_unanswered = 1;
     mesh_test_client *ada = joined(k.node, "ada", "Room");
@@ -1163,47 +1132,4 @@ static void limits_are_counted(void **state)
     record_recovery("clients");
     record_recovery("held_events");
     mesh_endpoint_close(g.endpoint);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(clients_join_hear_and_leave),
-        TEST(replies_follow_the_table),
-        TEST(a_client_hears_what_follows_its_reply),
-        TEST(a_deferred_reply_has_a_place_among_the_events),
-        TEST(an_acceptance_that_comes_too_late_fails_at_once),
-        TEST(an_ejected_client_first_hears_the_rest),
-        TEST(an_eject_right_after_the_join_is_no_loss),
-        TEST(bad_events_are_refused),
-        TEST(a_process_with_clients_does_not_sleep),
-        TEST(a_join_that_times_out_is_left),
-        TEST(nested_calls_do_not_inherit_the_deadline_of_a_client),
-        TEST(a_large_room_gets_one_callback_for_each_broadcast),
-        TEST(the_end_of_a_life_is_told),
-        TEST(an_event_never_reaches_another_life),
-        TEST(a_lost_link_or_gateway_is_told_to_both_sides),
-        TEST(a_dropped_last_message_is_told),
-        TEST(a_failed_send_or_a_missing_number_is_told),
-        TEST(a_join_without_a_timeout_ends_if_its_acceptance_is_lost),
-        TEST(a_full_link_takes_only_the_notice),
-        TEST(a_stream_that_has_closed_before_its_monitor_is_told),
-        TEST(a_refused_save_is_told_and_not_heard),
-        TEST(a_healed_partition_is_told),
-        TEST(an_idle_client_is_told_of_a_save_beyond_a_partition),
-        TEST(an_idle_client_is_told_of_a_save_by_an_unknown_node),
-        TEST(clients_do_not_decide_which_state_wins),
-        TEST(no_client_hears_a_state_that_it_has_not_joined),
-        TEST(a_merge_ends_the_joins_before_the_next_message),
-        TEST(a_node_without_clients_is_named),
-        TEST(a_refusal_of_a_stranger_leaves_nothing),
-        TEST(a_refusal_deletes_nothing_that_was_answered),
-        TEST(an_unanswered_stranger_erases_no_state_that_has_had_an_effect),
-        TEST(a_reload_that_ends_a_first_request_erases_no_state),
-        TEST(public_keys_belong_to_a_subject),
-        TEST(limits_are_counted),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

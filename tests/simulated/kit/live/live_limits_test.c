@@ -74,7 +74,7 @@ static mesh_join *enter(mesh_endpoint *endpoint, unsigned count)
     return join;
 }
 
-static void presence_refuses_one_client_too_many(void **state)
+TEST(presence_refuses_one_client_too_many)
 {
     const mesh_endpoint_options options = {.size = sizeof options,
                                            .joined = on_joined,
@@ -84,7 +84,6 @@ static void presence_refuses_one_client_too_many(void **state)
                                            .emptied = on_emptied};
     mesh_node *node = start((mesh_node_options){0});
     mesh_endpoint *endpoint;
-    (void)state;
     assert_int_equal(mesh_endpoint_open(node, &options, &endpoint), MESH_OK);
     mesh_join *last = enter(endpoint, MAX_PRESENT);
     enter(endpoint, 1);
@@ -110,12 +109,11 @@ static void count_warning(void *context, const mesh_log_event *event)
     farewells += hint.len >= farewell.len && memcmp(hint.data, farewell.data, farewell.len) == 0;
 }
 
-static void the_last_warning_says_that_it_is_the_last(void **state)
+TEST(the_last_warning_says_that_it_is_the_last)
 {
     mesh_node *node = start(
         (mesh_node_options){.reloadable = true, .guard_states = true, .check_read_only = true, .log = count_warning});
     mesh_test_client *ada = mesh_test_connect(node, "ada", NULL);
-    (void)state;
     assert_string_equal(mesh_test_client_join(ada, "app", "Room", "hall", NULL), "{:ok, nil}");
     for (unsigned i = 1; i <= MAX_WARNINGS + 2; i++) {
         char name[16];
@@ -126,13 +124,4 @@ static void the_last_warning_says_that_it_is_the_last(void **state)
         assert_int_equal(farewells, i >= MAX_WARNINGS);
     }
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(presence_refuses_one_client_too_many),
-        cmocka_unit_test(the_last_warning_says_that_it_is_the_last),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 /* A room that has fallen behind serves its subjects in turns, and so do the queues for threads and loads. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include <mesh/endpoint.h>
 #include <mesh_test.h>
@@ -12,6 +8,7 @@
 #include "actor/state/stored/store_adapter.h"
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
+#include "support/check.h"
 #include "support/kit/fibers.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
@@ -182,6 +179,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(set_up, end)
+
 /* Returns how many of the requests are admitted. Without an id, each goes to a new process. */
 static int request(mesh_node *node, const char *subject, int count, const char *id, const char *name)
 {
@@ -216,10 +215,9 @@ static void expect_others_served(mesh_node *node, int count, const char *id, con
     assert_int_equal(answered, USERS);
 }
 
-static void a_flood_keeps_its_order_and_lets_others_pass(void **state)
+TEST(a_flood_keeps_its_order_and_lets_others_pass)
 {
     mesh_node *node = begin((mesh_node_options){0});
-    (void)state;
     flood_room(node, gateway);
     for (int i = 0; i < USERS; i++) {
         char subject[16];
@@ -239,15 +237,13 @@ static void a_flood_keeps_its_order_and_lets_others_pass(void **state)
 }
 
 /* The limits have the proportion of the defaults. */
-static void a_flood_leaves_threads_and_stacks_to_others(void **state)
+TEST(a_flood_leaves_threads_and_stacks_to_others)
 {
-    (void)state;
     expect_others_served(begin((mesh_node_options){.max_threads = 16, .max_suspended = 512}), 32, NULL, "block");
 }
 
-static void a_flood_from_many_gateways_leaves_room_in_a_mailbox(void **state)
+TEST(a_flood_from_many_gateways_leaves_room_in_a_mailbox)
 {
-    (void)state;
     mesh_node *node = begin((mesh_node_options){.max_mailbox = 512});
     expect_others_served(node, 512, "main", "work");
     mesh_test_advance(PATIENCE_MS);
@@ -262,10 +258,9 @@ static bool reach_slowly(struct fake *f)
     return true;
 }
 
-static void a_flood_of_new_ids_leaves_loads_to_others(void **state)
+TEST(a_flood_of_new_ids_leaves_loads_to_others)
 {
     static mesh_store store;
-    (void)state;
     fake_init(&database);
     front = fake_open(&database, true);
     store = store_adapter_of(front);
@@ -276,19 +271,17 @@ static void a_flood_of_new_ids_leaves_loads_to_others(void **state)
     database.reach = NULL;
 }
 
-static void anonymous_clients_alone_get_a_whole_mailbox(void **state)
+TEST(anonymous_clients_alone_get_a_whole_mailbox)
 {
-    (void)state;
     assert_int_equal(request(begin((mesh_node_options){.max_mailbox = 512}), "", 600, "main", "hello"), 512);
 }
 
 /* The first join is still in the mailbox at the time of the leave. */
-static void a_new_join_stays_behind_the_leave_of_its_subject(void **state)
+TEST(a_new_join_stays_behind_the_leave_of_its_subject)
 {
     const mesh_request to = {.capability = "town", .module = "Room", .id = mesh_str("main")};
     mesh_node *node = begin((mesh_node_options){0});
     mesh_join *join = NULL;
-    (void)state;
     request(node, "ada", 200, "main", "work");
     for (int i = 0; i < 2; i++) {
         mesh_endpoint_leave(join);
@@ -298,17 +291,4 @@ static void a_new_join_stays_behind_the_leave_of_its_subject(void **state)
     }
     mesh_test_advance(1000);
     assert_int_equal(bobs, 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_flood_keeps_its_order_and_lets_others_pass, set_up, end),
-        cmocka_unit_test_setup_teardown(a_flood_leaves_threads_and_stacks_to_others, set_up, end),
-        cmocka_unit_test_setup_teardown(a_flood_from_many_gateways_leaves_room_in_a_mailbox, set_up, end),
-        cmocka_unit_test_setup_teardown(a_flood_of_new_ids_leaves_loads_to_others, set_up, end),
-        cmocka_unit_test_setup_teardown(anonymous_clients_alone_get_a_whole_mailbox, set_up, end),
-        cmocka_unit_test_setup_teardown(a_new_join_stays_behind_the_leave_of_its_subject, set_up, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

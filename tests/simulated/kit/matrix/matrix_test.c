@@ -391,9 +391,8 @@ static void record_table(const char *actual)
     assert_int_equal(fclose(file), 0);
 }
 
-static void every_case_has_its_recorded_outcome(void **state)
+TEST(every_case_has_its_recorded_outcome)
 {
-    (void)state;
     pattern = getenv("CASE");
     char *actual = play_all();
     if (pattern == NULL && getenv("RECORD") != NULL)
@@ -418,10 +417,9 @@ static void name_unfinished_case(int signal_number)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_case_has_its_recorded_outcome)};
     setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGABRT, name_unfinished_case);
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cases_run(NULL, NULL);
     name_unfinished_case(0);
     return failed;
 }

@@ -27,9 +27,9 @@ static bool failing_servers_match(const char *pattern)
     return mesh_match(mesh_buf_term(&reply), pattern) == MESH_OK;
 }
 
-static void refused_credentials_are_reported_without_a_retry(void **module)
+TEST_RUNS(refused_credentials_are_reported_without_a_retry, RUN("", NULL, NULL, "Saved"), RUN("", NULL, NULL, "Plain"))
 {
-    scene_begin(*module);
+    scene_begin(*state);
     answer(401);
     assert_logged("WARN fetch failed * fetch=\"a\" server=\"api\" attempts=1 why=\"status 401\"");
     answer(403);
@@ -42,9 +42,9 @@ static void refused_credentials_are_reported_without_a_retry(void **module)
     scene_end();
 }
 
-static void other_answers_and_absolute_urls_are_not_reported(void **module)
+TEST_RUNS(other_answers_and_absolute_urls_are_not_reported, RUN("", NULL, NULL, "Saved"))
 {
-    scene_begin(*module);
+    scene_begin(*state);
     answer(400);
     answer(402);
     answer(404);
@@ -55,14 +55,4 @@ static void other_answers_and_absolute_urls_are_not_reported(void **module)
     assert_true(failing_servers_match("[]"));
     assert_int_equal(scene_stats().fetch_errors, 0);
     scene_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_prestate(refused_credentials_are_reported_without_a_retry, "Saved"),
-        cmocka_unit_test_prestate(refused_credentials_are_reported_without_a_retry, "Plain"),
-        cmocka_unit_test_prestate(other_answers_and_absolute_urls_are_not_reported, "Saved"),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -131,6 +131,8 @@ static int end(void **state)
     return folder_remove(state);
 }
 
+FIXTURE(begin, end)
+
 static void call(const char *message)
 {
     assert_string_equal(mesh_test_call(t.node, "c", "Subject", "x", message), ":MESH_OK");
@@ -229,9 +231,8 @@ static int stored_rows(struct store_version *version)
 
 /* ---- Tests ---- */
 
-static void it_fires_across_passivation_and_kills(void **state)
+TEST(it_fires_across_passivation_and_kills)
 {
-    (void)state;
     call("{\"0 3,4 * * *\", \"Z\"}");
     assert_int_equal(mesh_passivate(t.node, "c", 0, &(uint64_t){0}), MESH_OK);
     mesh_test_advance(HOUR_MS - 1000);
@@ -248,9 +249,8 @@ static void it_fires_across_passivation_and_kills(void **state)
     assert_false(letters_may_call(store_of(t.store), "Subject", mesh_str("nil")));
 }
 
-static void it_follows_its_process_to_another_node(void **state)
+TEST(it_follows_its_process_to_another_node)
 {
-    (void)state;
     mesh_test_crash(t.node);
     t.node = start("a@test");
     mesh_test_advance(5000);
@@ -266,9 +266,8 @@ static void it_follows_its_process_to_another_node(void **state)
     expect_last(3, 3 * MINUTE_MS, 0, ":bill");
 }
 
-static void downtime_and_clock_steps_repeat_no_time(void **state)
+TEST(downtime_and_clock_steps_repeat_no_time)
 {
-    (void)state;
     call("{\"*/10 * * * *\", \"Z\"}");
     restart(HOUR_MS);
     mesh_test_advance(MINUTE_MS);
@@ -283,9 +282,8 @@ static void downtime_and_clock_steps_repeat_no_time(void **state)
     expect_last(4, 3650 * DAY_MS + 20 * MINUTE_MS, 0, ":bill");
 }
 
-static void a_start_keeps_a_due_occurrence(void **state)
+TEST(a_start_keeps_a_due_occurrence)
 {
-    (void)state;
     call("{\"@hourly\", \"Z\"}");
     t.restore_cron = "@hourly";
     t.restore_message = "bill";
@@ -301,9 +299,8 @@ static void a_start_keeps_a_due_occurrence(void **state)
     expect_last(3, 2 * HOUR_MS + 5 * MINUTE_MS, 0, ":new");
 }
 
-static void a_successor_counts_no_period_twice(void **state)
+TEST(a_successor_counts_no_period_twice)
 {
-    (void)state;
     call("{\"* * * * *\", \"Z\"}");
     t.restore_cron = "* * * * *";
     t.restore_message = "new";
@@ -315,18 +312,16 @@ static void a_successor_counts_no_period_twice(void **state)
     expect_last(22, 4 * MINUTE_MS, 0, ":new");
 }
 
-static void refusals_do_not_flood_the_log(void **state)
+TEST(refusals_do_not_flood_the_log)
 {
-    (void)state;
     for (int i = 0; i < 30; i++)
         assert_string_equal(mesh_test_call(t.node, "c", "Subject", "x", "{\"@daily\", \"Y\"}"), ":MESH_ENOZONE");
     assert_in_range(logged_count("WARN cron reminder refused *"), 1, 20);
 }
 
-static void it_shares_its_name_with_other_reminders(void **state)
+TEST(it_shares_its_name_with_other_reminders)
 {
     struct store_version version;
-    (void)state;
     call(":every");
     call("{\"@daily\", \"Z\"}");
     assert_int_equal(stored_rows(&version), 2);
@@ -343,9 +338,8 @@ static void it_shares_its_name_with_other_reminders(void **state)
     }
 }
 
-static void failures_are_retried_and_become_dead_letters(void **state)
+TEST(failures_are_retried_and_become_dead_letters)
 {
-    (void)state;
     call("{\"*/5 * * * *\", \"Z\"}");
     t.failures = 2;
     mesh_test_advance(6 * MINUTE_MS);
@@ -361,9 +355,8 @@ static void failures_are_retried_and_become_dead_letters(void **state)
     assert_string_equal(t.runs[3].key, t.runs[4].key);
 }
 
-static void one_that_has_ended_nodes_resumes_with_its_dead_letter(void **state)
+TEST(one_that_has_ended_nodes_resumes_with_its_dead_letter)
 {
-    (void)state;
     call("{\"1,50 * * * *\", \"Z\"}");
     t.signals = 2;
     mesh_test_advance(HOUR_MS);
@@ -374,10 +367,9 @@ static void one_that_has_ended_nodes_resumes_with_its_dead_letter(void **state)
     expect_last(4, 61 * MINUTE_MS, 0, ":bill");
 }
 
-static void it_waits_for_a_missing_zone(void **state)
+TEST(it_waits_for_a_missing_zone)
 {
     struct store_version before, after;
-    (void)state;
     call("{\"*/5 * * * *\", \"Z\"}");
     assert_int_equal(unlink(folder_path("Z")), 0);
     t.restore_cron = "*/5 * * * *";
@@ -404,9 +396,8 @@ static void it_waits_for_a_missing_zone(void **state)
     assert_int_equal(stored_rows(&after), 0);
 }
 
-static void it_fires_when_its_zone_has_become_a_link(void **state)
+TEST(it_fires_when_its_zone_has_become_a_link)
 {
-    (void)state;
     call("{\"*/5 * * * *\", \"Z\"}");
     assert_int_equal(unlink(folder_path("Z")), 0);
     zone_file_write("New", ZONE_CENTRAL_EUROPE);
@@ -417,9 +408,8 @@ static void it_fires_when_its_zone_has_become_a_link(void **state)
 }
 
 /* The saved time is 8:00 UTC. The zone's new rule is an hour behind the old one, and then an hour ahead. */
-static void an_occurrence_that_new_rules_move_fires_once(void **state)
+TEST(an_occurrence_that_new_rules_move_fires_once)
 {
-    (void)state;
     call("{\"0 9,12 * * *\", \"Z\"}");
     zone_file_write("Z", "GMT0");
     mesh_test_advance(2 * MINUTE_MS); /* until the node reads the file again */
@@ -442,12 +432,11 @@ static void on_saved(struct store_save *save, int outcome)
     assert_int_equal(outcome, MESH_OK);
 }
 
-static void one_that_an_earlier_release_has_forgotten_is_dropped(void **state)
+TEST(one_that_an_earlier_release_has_forgotten_is_dropped)
 {
     const struct store_row forgotten[] = {{.part = STORE_STATE}, {.part = STORE_REMINDER, .name = rows_anchor.name}};
     struct store_save save = {
         .of = {mesh_str("c"), mesh_str("Subject"), mesh_str("x")}, .rows = forgotten, .row_count = 2, .done = on_saved};
-    (void)state;
     call("{\"* * * * *\", \"Z\"}");
     assert_int_equal(stored_rows(&save.expected), 2);
     save.version = (struct store_version){save.expected.count + 1, 1};
@@ -460,24 +449,4 @@ static void one_that_an_earlier_release_has_forgotten_is_dropped(void **state)
     assert_logged("INFO dropping the fetches and cron reminders of a forgotten process * id=\"x\" count=1");
     assert_int_equal(t.count, 0);
     assert_int_equal(stored_rows(&save.expected), 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(it_fires_across_passivation_and_kills, begin, end),
-        cmocka_unit_test_setup_teardown(it_follows_its_process_to_another_node, begin, end),
-        cmocka_unit_test_setup_teardown(downtime_and_clock_steps_repeat_no_time, begin, end),
-        cmocka_unit_test_setup_teardown(a_start_keeps_a_due_occurrence, begin, end),
-        cmocka_unit_test_setup_teardown(a_successor_counts_no_period_twice, begin, end),
-        cmocka_unit_test_setup_teardown(refusals_do_not_flood_the_log, begin, end),
-        cmocka_unit_test_setup_teardown(it_shares_its_name_with_other_reminders, begin, end),
-        cmocka_unit_test_setup_teardown(failures_are_retried_and_become_dead_letters, begin, end),
-        cmocka_unit_test_setup_teardown(one_that_has_ended_nodes_resumes_with_its_dead_letter, begin, end),
-        cmocka_unit_test_setup_teardown(it_waits_for_a_missing_zone, begin, end),
-        cmocka_unit_test_setup_teardown(it_fires_when_its_zone_has_become_a_link, begin, end),
-        cmocka_unit_test_setup_teardown(an_occurrence_that_new_rules_move_fires_once, begin, end),
-        cmocka_unit_test_setup_teardown(one_that_an_earlier_release_has_forgotten_is_dropped, begin, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -105,9 +105,8 @@ static void end(void)
     scene_end();
 }
 
-static void each_attempt_is_signed_anew_and_no_header_is_saved(void **state)
+TEST(each_attempt_is_signed_anew_and_no_header_is_saved)
 {
-    (void)state;
     begin(0);
     scene.request.retry_ms = 100000;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
@@ -121,9 +120,8 @@ static void each_attempt_is_signed_anew_and_no_header_is_saved(void **state)
 }
 
 /* Release 0.4 reads only the shorter form, and holds any other. */
-static void only_a_request_that_needs_the_handler_has_the_longer_record(void **state)
+TEST(only_a_request_that_needs_the_handler_has_the_longer_record)
 {
-    (void)state;
     begin(0);
     scene.failing = "done";
     scene.failures = 1;
@@ -141,9 +139,8 @@ static void only_a_request_that_needs_the_handler_has_the_longer_record(void **s
     end();
 }
 
-static void a_fetch_is_signed_only_once_it_has_a_place(void **state)
+TEST(a_fetch_is_signed_only_once_it_has_a_place)
 {
-    (void)state;
     begin(1);
     assert_string_equal(ask("{:many, 5}"), ":ok");
     mesh_test_fetch *first = await_request(10);
@@ -173,9 +170,8 @@ static void fetch_twice(mesh_process *self)
     assert_int_equal(mesh_fetch(self, "y", &other, NULL), MESH_OK);
 }
 
-static void a_restore_does_not_take_the_place_of_the_fetch_that_it_runs_for(void **state)
+TEST(a_restore_does_not_take_the_place_of_the_fetch_that_it_runs_for)
 {
-    (void)state;
     begin(1);
     scene.database.on_save = count_claims;
     scene.on_restore = fetch_twice;
@@ -187,9 +183,8 @@ static void a_restore_does_not_take_the_place_of_the_fetch_that_it_runs_for(void
     end();
 }
 
-static void headers_that_have_waited_for_long_are_set_again(void **state)
+TEST(headers_that_have_waited_for_long_are_set_again)
 {
-    (void)state;
     begin(1);
     scene.request.attempts = 1;
     scene.request.timeout_ms = 3600000;
@@ -202,9 +197,8 @@ static void headers_that_have_waited_for_long_are_set_again(void **state)
     end();
 }
 
-static void the_handler_may_call_another_process(void **state)
+TEST(the_handler_may_call_another_process)
 {
-    (void)state;
     begin(0);
     signer.then = "call";
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
@@ -212,9 +206,8 @@ static void the_handler_may_call_another_process(void **state)
     end();
 }
 
-static void a_failed_handler_sends_nothing_and_uses_up_no_attempt(void **state)
+TEST(a_failed_handler_sends_nothing_and_uses_up_no_attempt)
 {
-    (void)state;
     begin(0);
     scene.request.attempts = 1;
     signer.failures = 2;
@@ -225,9 +218,8 @@ static void a_failed_handler_sends_nothing_and_uses_up_no_attempt(void **state)
     end();
 }
 
-static void a_handler_that_keeps_failing_makes_the_fetch_unavailable(void **state)
+TEST(a_handler_that_keeps_failing_makes_the_fetch_unavailable)
 {
-    (void)state;
     begin(0);
     signer.failures = 100;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
@@ -238,9 +230,8 @@ static void a_handler_that_keeps_failing_makes_the_fetch_unavailable(void **stat
     end();
 }
 
-static void the_handler_may_postpone_its_attempt(void **state)
+TEST(the_handler_may_postpone_its_attempt)
 {
-    (void)state;
     begin(0);
     signer.then = "retry";
     const uint64_t began_ms = mesh_test_now_ms();
@@ -250,9 +241,8 @@ static void the_handler_may_postpone_its_attempt(void **state)
     end();
 }
 
-static void the_handler_may_end_its_fetch(void **state)
+TEST(the_handler_may_end_its_fetch)
 {
-    (void)state;
     const char *const actions[] = {"cancel", "forget", "replace"};
     for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
         begin(0);
@@ -281,9 +271,8 @@ static int stop_instead_of_signing(mesh_process *self, mesh_term info)
     return MESH_OK;
 }
 
-static void a_process_that_keeps_stopping_only_delays_its_fetch(void **state)
+TEST(a_process_that_keeps_stopping_only_delays_its_fetch)
 {
-    (void)state;
     for (int in_restore = 0; in_restore < 2; in_restore++) {
         begin(0);
         scene.on_attempt = in_restore ? sign : stop_instead_of_signing;
@@ -316,9 +305,8 @@ static void set_header_in_restore(mesh_process *self)
     assert_int_equal(mesh_attempt_header(self, "X-Token", "a"), MESH_ECONTEXT);
 }
 
-static void bad_uses_get_named_errors(void **state)
+TEST(bad_uses_get_named_errors)
 {
-    (void)state;
     begin(0);
     scene.on_attempt = set_bad_headers;
     scene.on_restore = set_header_in_restore;
@@ -330,23 +318,4 @@ static void bad_uses_get_named_errors(void **state)
     scene.module = "Plain";
     assert_string_equal(ask("{:fetch, \"a\"}"), ":MESH_ENOTDURABLE");
     scene_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_attempt_is_signed_anew_and_no_header_is_saved),
-        cmocka_unit_test(only_a_request_that_needs_the_handler_has_the_longer_record),
-        cmocka_unit_test(a_fetch_is_signed_only_once_it_has_a_place),
-        cmocka_unit_test(a_restore_does_not_take_the_place_of_the_fetch_that_it_runs_for),
-        cmocka_unit_test(headers_that_have_waited_for_long_are_set_again),
-        cmocka_unit_test(the_handler_may_call_another_process),
-        cmocka_unit_test(a_failed_handler_sends_nothing_and_uses_up_no_attempt),
-        cmocka_unit_test(a_handler_that_keeps_failing_makes_the_fetch_unavailable),
-        cmocka_unit_test(the_handler_may_postpone_its_attempt),
-        cmocka_unit_test(the_handler_may_end_its_fetch),
-        cmocka_unit_test(a_process_that_keeps_stopping_only_delays_its_fetch),
-        cmocka_unit_test(bad_uses_get_named_errors),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

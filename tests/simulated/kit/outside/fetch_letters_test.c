@@ -60,9 +60,8 @@ static bool may_call(const char *method)
     return letters_may_call(store_of(scene.options.store), "Saved", mesh_str(method));
 }
 
-static void an_open_stream_is_shown_but_is_no_letter(void **state)
+TEST(an_open_stream_is_shown_but_is_no_letter)
 {
-    (void)state;
     scene_begin("Saved");
     scene.request.stream = MESH_FETCH_LINES;
     scene.request.attempts = 1;
@@ -81,9 +80,8 @@ static void an_open_stream_is_shown_but_is_no_letter(void **state)
     scene_end();
 }
 
-static void a_retry_ends_the_delay_and_keeps_the_key(void **state)
+TEST(a_retry_ends_the_delay_and_keeps_the_key)
 {
-    (void)state;
     char key[64];
     scene_begin("Saved");
     scene.request.retry_ms = 600000;
@@ -100,9 +98,8 @@ static void a_retry_ends_the_delay_and_keeps_the_key(void **state)
     scene_end();
 }
 
-static void a_drop_ends_open_and_unsent_transfers_at_once(void **state)
+TEST(a_drop_ends_open_and_unsent_transfers_at_once)
 {
-    (void)state;
     scene_begin(NULL);
     scene.module = "Saved";
     scene.max_transfers = 1;
@@ -123,9 +120,8 @@ static void a_drop_ends_open_and_unsent_transfers_at_once(void **state)
     scene_end();
 }
 
-static void a_drop_spares_a_later_fetch_of_the_same_name(void **state)
+TEST(a_drop_spares_a_later_fetch_of_the_same_name)
 {
-    (void)state;
     scene_begin("Saved");
     scene.request.replace = true;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
@@ -137,9 +133,8 @@ static void a_drop_spares_a_later_fetch_of_the_same_name(void **state)
     scene_end();
 }
 
-static void a_delayed_outcome_is_listed_and_retried(void **state)
+TEST(a_delayed_outcome_is_listed_and_retried)
 {
-    (void)state;
     scene_begin("Saved");
     scene.retry_ms = 600000;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
@@ -156,9 +151,8 @@ static void a_delayed_outcome_is_listed_and_retried(void **state)
     scene_end();
 }
 
-static void a_dead_outcome_is_delivered_again_without_a_request(void **state)
+TEST(a_dead_outcome_is_delivered_again_without_a_request)
 {
-    (void)state;
     scene_begin("Saved");
     scene.failing = "done";
     scene.failures = 3;
@@ -178,9 +172,8 @@ static void a_dead_outcome_is_delivered_again_without_a_request(void **state)
     scene_end();
 }
 
-static void a_fetch_may_call_the_methods_of_its_messages(void **state)
+TEST(a_fetch_may_call_the_methods_of_its_messages)
 {
-    (void)state;
     scene_begin("Saved");
     scene.request.stream = MESH_FETCH_LINES;
     scene.request.start_message = mesh_constant(":reset");
@@ -193,18 +186,4 @@ static void a_fetch_may_call_the_methods_of_its_messages(void **state)
     assert_true(may_call("tag"));
     assert_false(may_call("reset") || may_call("token"));
     scene_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_open_stream_is_shown_but_is_no_letter),
-        cmocka_unit_test(a_retry_ends_the_delay_and_keeps_the_key),
-        cmocka_unit_test(a_drop_ends_open_and_unsent_transfers_at_once),
-        cmocka_unit_test(a_drop_spares_a_later_fetch_of_the_same_name),
-        cmocka_unit_test(a_delayed_outcome_is_listed_and_retried),
-        cmocka_unit_test(a_dead_outcome_is_delivered_again_without_a_request),
-        cmocka_unit_test(a_fetch_may_call_the_methods_of_its_messages),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -79,9 +79,8 @@ static void end(void)
     scene_end();
 }
 
-static void overlapping_calls_succeed_and_do_not_prevent_the_move(void **state)
+TEST(overlapping_calls_succeed_and_do_not_prevent_the_move)
 {
-    (void)state;
     for (int is_stream = 0; is_stream < 2; is_stream++) {
         respond(begin(), 200, "");
         scene.request.stream = is_stream ? MESH_FETCH_LINES : MESH_FETCH_WHOLE;
@@ -93,9 +92,8 @@ static void overlapping_calls_succeed_and_do_not_prevent_the_move(void **state)
     }
 }
 
-static void calls_succeed_while_a_long_request_holds_the_move(void **state)
+TEST(calls_succeed_while_a_long_request_holds_the_move)
 {
-    (void)state;
     for (int is_stream = 0; is_stream < 2; is_stream++) {
         mesh_test_fetch *charge = begin();
         scene.request.stream = is_stream ? MESH_FETCH_LINES : MESH_FETCH_WHOLE;
@@ -110,9 +108,8 @@ static void calls_succeed_while_a_long_request_holds_the_move(void **state)
     }
 }
 
-static void calls_succeed_beyond_the_deadline_of_a_long_request(void **state)
+TEST(calls_succeed_beyond_the_deadline_of_a_long_request)
 {
-    (void)state;
     const mesh_test_fetch *charge = begin();
     begin_move();
     call_for(30000);
@@ -120,9 +117,8 @@ static void calls_succeed_beyond_the_deadline_of_a_long_request(void **state)
     end();
 }
 
-static void a_reply_may_depend_on_a_fetch_that_the_move_has_withheld(void **state)
+TEST(a_reply_may_depend_on_a_fetch_that_the_move_has_withheld)
 {
-    (void)state;
     mesh_test_fetch *charge = begin();
     begin_move();
     assert_string_equal(ask("{:fetch, \"later\"}"), ":ok");
@@ -137,9 +133,8 @@ static void a_reply_may_depend_on_a_fetch_that_the_move_has_withheld(void **stat
     end();
 }
 
-static void a_stream_gets_half_of_the_drain_time(void **state)
+TEST(a_stream_gets_half_of_the_drain_time)
 {
-    (void)state;
     mesh_test_fetch *charge = begin();
     scene.request.stream = MESH_FETCH_LINES;
     assert_string_equal(ask("{:fetch, \"stream\"}"), ":ok");
@@ -154,9 +149,8 @@ static void a_stream_gets_half_of_the_drain_time(void **state)
     end();
 }
 
-static void a_stop_shortens_the_wait_of_a_move(void **state)
+TEST(a_stop_shortens_the_wait_of_a_move)
 {
-    (void)state;
     const mesh_test_fetch *charge = begin();
     begin_move();
     mesh_test_advance(10000);
@@ -184,10 +178,9 @@ static void find_wakeup_of_ada(mesh_process *self)
 }
 
 /* A handler may start the process again before the stop ends, and that activation knows of no withheld fetch. */
-static void a_fetch_that_a_stop_has_withheld_is_scheduled_after_a_passivation(void **state)
+TEST(a_fetch_that_a_stop_has_withheld_is_scheduled_after_a_passivation)
 {
     const mesh_request bob = {.capability = "shop", .module = "Saved", .id = mesh_str("bob")};
-    (void)state;
     scene_begin(NULL);
     scene.module = "Saved";
     scene.options.idle_timeout_ms = 100;
@@ -237,9 +230,8 @@ static void begin_alone(uint32_t attempts, uint32_t timeout_ms)
     mesh_test_serve(answer_from_the_second, NULL);
 }
 
-static void the_last_node_sends_a_waiting_fetch_that_a_reply_needs(void **state)
+TEST(the_last_node_sends_a_waiting_fetch_that_a_reply_needs)
 {
-    (void)state;
     begin_alone(1, 300);
     for (char id[] = "1"; id[0] <= '5'; id[0]++)
         assert_string_equal(mesh_test_call(scene.node, "shop", "Saved", id, "{:fetch, \"a\"}"), ":ok");
@@ -250,9 +242,8 @@ static void the_last_node_sends_a_waiting_fetch_that_a_reply_needs(void **state)
     scene_end();
 }
 
-static void the_last_node_retries_a_fetch_that_a_reply_needs(void **state)
+TEST(the_last_node_retries_a_fetch_that_a_reply_needs)
 {
-    (void)state;
     begin_alone(2, 300);
     await("charge");
     mesh_test_settle();
@@ -261,10 +252,9 @@ static void the_last_node_retries_a_fetch_that_a_reply_needs(void **state)
     scene_end();
 }
 
-static void the_last_node_leaves_the_first_fetch_of_a_process_to_the_next_start(void **state)
+TEST(the_last_node_leaves_the_first_fetch_of_a_process_to_the_next_start)
 {
     const mesh_request ada = {.capability = "shop", .module = "Saved", .id = mesh_str("ada")};
-    (void)state;
     begin_alone(1, 0);
     mesh_test_serve(NULL, NULL);
     assert_int_equal(mesh_castf(scene.node, &ada, "{:block, 3000}"), MESH_OK);
@@ -277,10 +267,9 @@ static void the_last_node_leaves_the_first_fetch_of_a_process_to_the_next_start(
     scene_end();
 }
 
-static void the_last_node_sends_the_fetch_of_a_queued_call(void **state)
+TEST(the_last_node_sends_the_fetch_of_a_queued_call)
 {
     const mesh_request ada = {.capability = "shop", .module = "Saved", .id = mesh_str("ada")};
-    (void)state;
     begin_alone(2, 300);
     assert_int_equal(mesh_castf(scene.node, &ada, "{:block, 500}"), MESH_OK);
     await("charge");
@@ -296,11 +285,10 @@ static void await_charge_later(mesh_process *self)
     await("charge");
 }
 
-static void the_last_node_sends_a_withheld_fetch_once_a_reply_needs_it(void **state)
+TEST(the_last_node_sends_a_withheld_fetch_once_a_reply_needs_it)
 {
     const mesh_request ada = {.capability = "shop", .module = "Saved", .id = mesh_str("ada")};
     const mesh_request bob = {.capability = "shop", .module = "Saved", .id = mesh_str("bob")};
-    (void)state;
     begin_alone(2, 300);
     assert_string_equal(mesh_test_call(scene.node, "shop", "Saved", "bob", ":stop"), ":ok");
     scene.on_restore = await_charge_later;
@@ -312,10 +300,9 @@ static void the_last_node_sends_a_withheld_fetch_once_a_reply_needs_it(void **st
     scene_end();
 }
 
-static void a_plain_process_fetches_while_its_move_waits_for_a_reply(void **state)
+TEST(a_plain_process_fetches_while_its_move_waits_for_a_reply)
 {
     const mesh_request ada = {.capability = "shop", .module = "Plain", .id = mesh_str("ada"), .timeout_ms = 60000};
-    (void)state;
     scene_begin("Plain");
     old = scene.node;
     asked = 1;
@@ -330,24 +317,4 @@ static void a_plain_process_fetches_while_its_move_waits_for_a_reply(void **stat
     respond(await_request(0), 200, "");
     mesh_test_advance(500);
     end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(overlapping_calls_succeed_and_do_not_prevent_the_move),
-        cmocka_unit_test(calls_succeed_while_a_long_request_holds_the_move),
-        cmocka_unit_test(calls_succeed_beyond_the_deadline_of_a_long_request),
-        cmocka_unit_test(a_reply_may_depend_on_a_fetch_that_the_move_has_withheld),
-        cmocka_unit_test(a_stream_gets_half_of_the_drain_time),
-        cmocka_unit_test(a_stop_shortens_the_wait_of_a_move),
-        cmocka_unit_test(a_fetch_that_a_stop_has_withheld_is_scheduled_after_a_passivation),
-        cmocka_unit_test(the_last_node_sends_a_waiting_fetch_that_a_reply_needs),
-        cmocka_unit_test(the_last_node_retries_a_fetch_that_a_reply_needs),
-        cmocka_unit_test(the_last_node_leaves_the_first_fetch_of_a_process_to_the_next_start),
-        cmocka_unit_test(the_last_node_sends_the_fetch_of_a_queued_call),
-        cmocka_unit_test(the_last_node_sends_a_withheld_fetch_once_a_reply_needs_it),
-        cmocka_unit_test(a_plain_process_fetches_while_its_move_waits_for_a_reply),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

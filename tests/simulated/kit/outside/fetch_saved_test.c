@@ -19,9 +19,8 @@ static void assert_saved(mesh_test_fetch *request, void *context)
     assert_int_equal(fake_count_due(&scene.database, STORE_FETCH, INT64_MAX), 1);
 }
 
-static void a_request_is_sent_only_after_its_commit(void **state)
+TEST(a_request_is_sent_only_after_its_commit)
 {
-    (void)state;
     const mesh_request to = {.capability = "shop", .module = "Saved", .id = mesh_str("ada")};
     scene_begin("Saved");
     assert_string_equal(ask(":outcomes"), "0");
@@ -33,9 +32,8 @@ static void a_request_is_sent_only_after_its_commit(void **state)
     scene_end();
 }
 
-static void a_step_that_the_store_refuses_sends_nothing(void **state)
+TEST(a_step_that_the_store_refuses_sends_nothing)
 {
-    (void)state;
     const struct store_id of = {mesh_str("shop"), mesh_str("Saved"), mesh_str("ada")};
     const mesh_request to = {.capability = "shop", .module = "Saved", .id = of.id};
     scene_begin("Saved");
@@ -55,9 +53,8 @@ static bool has_changed_state(struct fake *database, const struct store_save *sa
     return bytes_equal_text(save->of.id, "ada") && save->row_count > 0 && save->rows[0].part == STORE_STATE;
 }
 
-static void an_outcome_whose_step_cannot_be_saved_becomes_a_dead_letter(void **state)
+TEST(an_outcome_whose_step_cannot_be_saved_becomes_a_dead_letter)
 {
-    (void)state;
     scene_begin("Saved");
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     scene.database.is_poison = has_changed_state;
@@ -87,9 +84,8 @@ static bool has_any_change(struct fake *database, const struct store_save *save)
     return save->row_count > 0;
 }
 
-static void a_response_outlasts_an_error_that_fails_all_saves_for_a_while(void **state)
+TEST(a_response_outlasts_an_error_that_fails_all_saves_for_a_while)
 {
-    (void)state;
     scene_begin("Saved");
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_fetch *request = await_request(0);
@@ -103,9 +99,8 @@ static void a_response_outlasts_an_error_that_fails_all_saves_for_a_while(void *
     scene_end();
 }
 
-static void a_response_that_cannot_be_saved_counts_as_lost(void **state)
+TEST(a_response_that_cannot_be_saved_counts_as_lost)
 {
-    (void)state;
     scene_begin("Saved");
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     scene.database.is_poison = has_bad_response;
@@ -122,9 +117,8 @@ static void a_response_that_cannot_be_saved_counts_as_lost(void **state)
     scene_end();
 }
 
-static void a_kill_starts_the_fetch_again_unprompted(void **state)
+TEST(a_kill_starts_the_fetch_again_unprompted)
 {
-    (void)state;
     char key[64];
     scene_begin("Saved");
     scene.request.stream = MESH_FETCH_LINES;
@@ -165,9 +159,8 @@ static void kill_node(mesh_process *self)
     atomic_store(&mesh_process_node(self)->runtime.stopping, true);
 }
 
-static void a_start_that_kills_its_node_is_given_up(void **state)
+TEST(a_start_that_kills_its_node_is_given_up)
 {
-    (void)state;
     unsigned deaths = 0;
     scene_begin("Saved");
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
@@ -189,9 +182,8 @@ static void a_start_that_kills_its_node_is_given_up(void **state)
     scene_end();
 }
 
-static void a_start_for_a_retry_is_saved_with_its_output(void **state)
+TEST(a_start_for_a_retry_is_saved_with_its_output)
 {
-    (void)state;
     scene_begin("Saved");
     scene.request.retry_ms = 60000;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
@@ -207,9 +199,8 @@ static void a_start_for_a_retry_is_saved_with_its_output(void **state)
     scene_end();
 }
 
-static void one_attempt_is_sent_at_most_once(void **state)
+TEST(one_attempt_is_sent_at_most_once)
 {
-    (void)state;
     scene_begin("Saved");
     scene.request.attempts = 1;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
@@ -222,9 +213,8 @@ static void one_attempt_is_sent_at_most_once(void **state)
     scene_end();
 }
 
-static void the_repeat_after_a_kill_outlasts_a_conflict(void **state)
+TEST(the_repeat_after_a_kill_outlasts_a_conflict)
 {
-    (void)state;
     scene_begin("Saved");
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     (void)await_request(0);
@@ -237,9 +227,8 @@ static void the_repeat_after_a_kill_outlasts_a_conflict(void **state)
     scene_end();
 }
 
-static void a_crash_uses_up_no_attempt(void **state)
+TEST(a_crash_uses_up_no_attempt)
 {
-    (void)state;
     scene_begin(NULL);
     scene.module = "Saved";
     scene.max_transfers = 1;
@@ -276,9 +265,8 @@ static void end_with_response(void)
     scene_end();
 }
 
-static void an_open_request_outlives_its_activation(void **state)
+TEST(an_open_request_outlives_its_activation)
 {
-    (void)state;
     const char *const endings[] = {":crash", ":stop", "{:fetch, \"b\", :crash}", "{:cancel, \"a\", :crash}"};
     for (size_t i = 0; i < 2 * sizeof endings / sizeof *endings; i++) {
         mesh_test_fetch *request = begin_with_open_request();
@@ -291,9 +279,8 @@ static void an_open_request_outlives_its_activation(void **state)
     }
 }
 
-static void a_response_waits_for_a_process_that_cannot_load(void **state)
+TEST(a_response_waits_for_a_process_that_cannot_load)
 {
-    (void)state;
     mesh_test_fetch *request = begin_with_open_request();
     scene.database.load_fails = UINT32_MAX;
     assert_string_equal(ask(":crash"), "MESH_ECRASHED");
@@ -305,9 +292,8 @@ static void a_response_waits_for_a_process_that_cannot_load(void **state)
 }
 
 /* Another writer, such as an operator's command, makes the save of the outcome fail. */
-static void a_response_outlives_its_refused_save(void **state)
+TEST(a_response_outlives_its_refused_save)
 {
-    (void)state;
     const struct store_id of = {mesh_str("shop"), mesh_str("Saved"), mesh_str("ada")};
     const mesh_term zero = mesh_constant("0");
     for (int refetches = 0; refetches < 2; refetches++) {
@@ -324,9 +310,8 @@ static void a_response_outlives_its_refused_save(void **state)
     }
 }
 
-static void a_request_ends_when_its_crashed_process_has_left(void **state)
+TEST(a_request_ends_when_its_crashed_process_has_left)
 {
-    (void)state;
     mesh_test_fetch *request = begin_with_open_request();
     mesh_node *old = scene.node;
     scene.database.load_fails = UINT32_MAX;
@@ -340,9 +325,8 @@ static void a_request_ends_when_its_crashed_process_has_left(void **state)
     scene_end();
 }
 
-static void a_fetch_outlives_a_stop_of_its_process(void **state)
+TEST(a_fetch_outlives_a_stop_of_its_process)
 {
-    (void)state;
     scene_begin("Saved");
     scene.request.attempts = 1;
     assert_string_equal(ask("{:fetch, \"a\", :stop}"), ":ok");
@@ -351,9 +335,8 @@ static void a_fetch_outlives_a_stop_of_its_process(void **state)
     scene_end();
 }
 
-static void a_forgotten_fetch_delivers_nothing(void **state)
+TEST(a_forgotten_fetch_delivers_nothing)
 {
-    (void)state;
     scene_begin("Saved");
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_fetch *request = await_request(0);
@@ -366,9 +349,8 @@ static void a_forgotten_fetch_delivers_nothing(void **state)
     scene_end();
 }
 
-static void only_the_delivery_of_a_failed_outcome_is_retried(void **state)
+TEST(only_the_delivery_of_a_failed_outcome_is_retried)
 {
-    (void)state;
     scene_begin("Saved");
     scene.failing = "done";
     scene.failures = 2;
@@ -387,9 +369,8 @@ static void only_the_delivery_of_a_failed_outcome_is_retried(void **state)
     scene_end();
 }
 
-static void an_outcome_may_ask_for_a_retry(void **state)
+TEST(an_outcome_may_ask_for_a_retry)
 {
-    (void)state;
     scene_begin("Saved");
     scene.retry_ms = 5000;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
@@ -403,9 +384,8 @@ static void an_outcome_may_ask_for_a_retry(void **state)
     scene_end();
 }
 
-static void an_outcome_that_keeps_failing_becomes_a_dead_letter(void **state)
+TEST(an_outcome_that_keeps_failing_becomes_a_dead_letter)
 {
-    (void)state;
     scene_begin("Saved");
     scene.failing = "done";
     scene.failures = 3;
@@ -420,9 +400,8 @@ static void an_outcome_that_keeps_failing_becomes_a_dead_letter(void **state)
     scene_end();
 }
 
-static void a_request_of_max_message_bytes_has_an_outcome(void **state)
+TEST(a_request_of_max_message_bytes_has_an_outcome)
 {
-    (void)state;
     void *body = calloc(1, MESH_TERM_MAX_BYTES);
     assert_non_null(body);
     scene_begin("Saved");
@@ -434,9 +413,8 @@ static void a_request_of_max_message_bytes_has_an_outcome(void **state)
     free(body);
 }
 
-static void a_failed_event_uses_up_an_attempt(void **state)
+TEST(a_failed_event_uses_up_an_attempt)
 {
-    (void)state;
     scene_begin("Saved");
     scene.request.stream = MESH_FETCH_LINES;
     scene.request.attempts = 2;
@@ -452,9 +430,8 @@ static void a_failed_event_uses_up_an_attempt(void **state)
     scene_end();
 }
 
-static void a_node_without_the_service_keeps_the_fetch(void **state)
+TEST(a_node_without_the_service_keeps_the_fetch)
 {
-    (void)state;
     scene_begin("Saved");
     scene.request.attempts = 2;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
@@ -470,9 +447,8 @@ static void a_node_without_the_service_keeps_the_fetch(void **state)
     scene_end();
 }
 
-static void a_process_that_cannot_start_sends_nothing(void **state)
+TEST(a_process_that_cannot_start_sends_nothing)
 {
-    (void)state;
     scene_begin("Saved");
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     respond(await_request(0), 503, "");
@@ -487,9 +463,8 @@ static void a_process_that_cannot_start_sends_nothing(void **state)
     scene_end();
 }
 
-static void a_start_leaves_its_pending_fetch_alone(void **state)
+TEST(a_start_leaves_its_pending_fetch_alone)
 {
-    (void)state;
     char key[64];
     scene_begin("Saved");
     scene.fetches_at_start = true;
@@ -501,9 +476,8 @@ static void a_start_leaves_its_pending_fetch_alone(void **state)
     scene_end();
 }
 
-static void a_moving_process_serves_calls_and_saves_their_fetches(void **state)
+TEST(a_moving_process_serves_calls_and_saves_their_fetches)
 {
-    (void)state;
     scene_begin("Saved");
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_fetch *request = await_request(0);
@@ -527,9 +501,8 @@ static void answer(mesh_test_fetch *request, void *context)
     respond(request, 200, "later");
 }
 
-static void both_sides_of_a_partition_commit_one_outcome(void **state)
+TEST(both_sides_of_a_partition_commit_one_outcome)
 {
-    (void)state;
     scene_begin("Saved");
     mesh_node *other = scene_add_node("b@test");
     mesh_test_advance(3000);
@@ -548,9 +521,8 @@ static void both_sides_of_a_partition_commit_one_outcome(void **state)
     scene_end();
 }
 
-static void the_other_side_of_a_partition_lets_a_claim_finish(void **state)
+TEST(the_other_side_of_a_partition_lets_a_claim_finish)
 {
-    (void)state;
     scene_begin("Saved");
     mesh_node *other = scene_add_node("b@test");
     mesh_test_advance(3000);
@@ -568,9 +540,8 @@ static void the_other_side_of_a_partition_lets_a_claim_finish(void **state)
     scene_end();
 }
 
-static void all_fetches_of_a_process_resume(void **state)
+TEST(all_fetches_of_a_process_resume)
 {
-    (void)state;
     scene_begin("Saved");
     scene.request.retry_ms = 1;
     assert_string_equal(ask("{:many, 200}"), ":ok");
@@ -580,40 +551,4 @@ static void all_fetches_of_a_process_resume(void **state)
     assert_int_equal(scene_stats().open_transfers, 200);
     assert_int_equal(scene_stats().fetch_errors, 200);
     scene_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_request_is_sent_only_after_its_commit),
-        cmocka_unit_test(a_step_that_the_store_refuses_sends_nothing),
-        cmocka_unit_test(an_outcome_whose_step_cannot_be_saved_becomes_a_dead_letter),
-        cmocka_unit_test(a_response_outlasts_an_error_that_fails_all_saves_for_a_while),
-        cmocka_unit_test(a_response_that_cannot_be_saved_counts_as_lost),
-        cmocka_unit_test(a_kill_starts_the_fetch_again_unprompted),
-        cmocka_unit_test(a_start_that_kills_its_node_is_given_up),
-        cmocka_unit_test(a_start_for_a_retry_is_saved_with_its_output),
-        cmocka_unit_test(one_attempt_is_sent_at_most_once),
-        cmocka_unit_test(the_repeat_after_a_kill_outlasts_a_conflict),
-        cmocka_unit_test(a_crash_uses_up_no_attempt),
-        cmocka_unit_test(an_open_request_outlives_its_activation),
-        cmocka_unit_test(a_response_waits_for_a_process_that_cannot_load),
-        cmocka_unit_test(a_response_outlives_its_refused_save),
-        cmocka_unit_test(a_request_ends_when_its_crashed_process_has_left),
-        cmocka_unit_test(a_fetch_outlives_a_stop_of_its_process),
-        cmocka_unit_test(a_forgotten_fetch_delivers_nothing),
-        cmocka_unit_test(only_the_delivery_of_a_failed_outcome_is_retried),
-        cmocka_unit_test(an_outcome_may_ask_for_a_retry),
-        cmocka_unit_test(an_outcome_that_keeps_failing_becomes_a_dead_letter),
-        cmocka_unit_test(a_request_of_max_message_bytes_has_an_outcome),
-        cmocka_unit_test(a_failed_event_uses_up_an_attempt),
-        cmocka_unit_test(a_node_without_the_service_keeps_the_fetch),
-        cmocka_unit_test(a_process_that_cannot_start_sends_nothing),
-        cmocka_unit_test(a_start_leaves_its_pending_fetch_alone),
-        cmocka_unit_test(a_moving_process_serves_calls_and_saves_their_fetches),
-        cmocka_unit_test(both_sides_of_a_partition_commit_one_outcome),
-        cmocka_unit_test(the_other_side_of_a_partition_lets_a_claim_finish),
-        cmocka_unit_test(all_fetches_of_a_process_resume),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

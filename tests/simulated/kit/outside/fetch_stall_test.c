@@ -30,9 +30,8 @@ static void stall_worker(void)
     mesh_test_advance(50);
 }
 
-static void a_process_that_loses_its_shard_during_a_stall_drops_its_fetches(void **state)
+TEST(a_process_that_loses_its_shard_during_a_stall_drops_its_fetches)
 {
-    (void)state;
     scene_begin(NULL);
     fibers_model_threads();
     scene.node = scene_add_node("a@test");
@@ -53,12 +52,4 @@ static void a_process_that_loses_its_shard_during_a_stall_drops_its_fetches(void
     assert_string_equal(heard(), "");
     assert_string_equal(ask("{:pending, \"a\"}"), "false");
     scene_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_process_that_loses_its_shard_during_a_stall_drops_its_fetches),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

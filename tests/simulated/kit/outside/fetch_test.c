@@ -14,9 +14,11 @@ static bool is_durable(void)
     return strcmp(scene.module, "Saved") == 0;
 }
 
-static void a_request_gets_its_service_and_one_outcome(void **module)
+#define BOTH RUN(" (durable)", NULL, NULL, "Saved"), RUN(" (plain)", NULL, NULL, "Plain")
+
+TEST_RUNS(a_request_gets_its_service_and_one_outcome, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     scene.request.body = mesh_str("{}");
     scene.request.content_type = "application/json";
     scene.request.headers = (mesh_fetch_header[]){{"X-Order", "7"}, {0}};
@@ -42,9 +44,9 @@ static void a_request_gets_its_service_and_one_outcome(void **module)
     scene_end();
 }
 
-static void a_request_keeps_its_own_idempotency_key(void **module)
+TEST_RUNS(a_request_keeps_its_own_idempotency_key, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     scene.request.headers = (mesh_fetch_header[]){{"idempotency-key", "mine"}, {0}};
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     const mesh_test_fetch *request = await_request(0);
@@ -53,10 +55,10 @@ static void a_request_keeps_its_own_idempotency_key(void **module)
     scene_end();
 }
 
-static void failures_are_retried_with_one_key_and_growing_delays(void **module)
+TEST_RUNS(failures_are_retried_with_one_key_and_growing_delays, BOTH)
 {
     char key[64];
-    scene_begin(*module);
+    scene_begin(*state);
     scene.request.attempts = 7;
     scene.request.timeout_ms = 500;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
@@ -85,9 +87,9 @@ static void failures_are_retried_with_one_key_and_growing_delays(void **module)
     scene_end();
 }
 
-static void retry_after_is_obeyed(void **module)
+TEST_RUNS(retry_after_is_obeyed, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_respond(await_request(0), 429, (mesh_fetch_header[]){{"Retry-After", "90"}, {0}}, mesh_str(""));
     mesh_test_advance(89999);
@@ -97,9 +99,9 @@ static void retry_after_is_obeyed(void **module)
     scene_end();
 }
 
-static void retry_after_is_obeyed_if_the_body_is_too_big(void **module)
+TEST_RUNS(retry_after_is_obeyed_if_the_body_is_too_big, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     scene.request.max_body = 4;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_respond(await_request(0), 429, (mesh_fetch_header[]){{"Retry-After", "90"}, {0}}, mesh_str("slow down"));
@@ -110,9 +112,9 @@ static void retry_after_is_obeyed_if_the_body_is_too_big(void **module)
     scene_end();
 }
 
-static void a_conflict_is_retried_only_after_an_unknown_result(void **module)
+TEST_RUNS(a_conflict_is_retried_only_after_an_unknown_result, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     respond(await_request(0), 503, "");
     respond(await_request(1100), 409, "taken");
@@ -127,9 +129,9 @@ static void a_conflict_is_retried_only_after_an_unknown_result(void **module)
     scene_end();
 }
 
-static void a_conflict_is_retried_for_the_timeout(void **module)
+TEST_RUNS(a_conflict_is_retried_for_the_timeout, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     scene.request.timeout_ms = 10000;
     scene.request.attempts = 30;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
@@ -143,9 +145,9 @@ static void a_conflict_is_retried_for_the_timeout(void **module)
     scene_end();
 }
 
-static void each_attempt_of_a_stream_begins_with_a_start(void **module)
+TEST_RUNS(each_attempt_of_a_stream_begins_with_a_start, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     scene.request.stream = MESH_FETCH_EVENTS;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_fetch *request = await_request(0);
@@ -165,9 +167,9 @@ static void each_attempt_of_a_stream_begins_with_a_start(void **module)
     scene_end();
 }
 
-static void lines_and_chunks_arrive_in_order(void **module)
+TEST_RUNS(lines_and_chunks_arrive_in_order, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     scene.request.stream = MESH_FETCH_LINES;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     respond(await_request(0), 200, "a\r\nb");
@@ -182,12 +184,12 @@ static void lines_and_chunks_arrive_in_order(void **module)
 }
 
 /* The process takes far longer than silence_ms, and serves calls between its events. */
-static void a_slow_process_pauses_its_transfer(void **module)
+TEST_RUNS(a_slow_process_pauses_its_transfer, BOTH)
 {
     enum { LINES = 200, LINE = 1000 };
     static char text[LINES * LINE];
     scene_begin(NULL);
-    scene.module = *module;
+    scene.module = *state;
     scene.options.max_mailbox = 2;
     scene.node = scene_add_node("a@test");
     scene.request.stream = MESH_FETCH_LINES;
@@ -208,9 +210,9 @@ static void a_slow_process_pauses_its_transfer(void **module)
     scene_end();
 }
 
-static void an_oversized_response_or_event_is_an_outcome(void **module)
+TEST_RUNS(an_oversized_response_or_event_is_an_outcome, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     scene.request.max_body = 4;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     respond(await_request(0), 200, "1234");
@@ -229,9 +231,9 @@ static void an_oversized_response_or_event_is_an_outcome(void **module)
     scene_end();
 }
 
-static void a_cancelled_or_replaced_fetch_delivers_nothing_more(void **module)
+TEST_RUNS(a_cancelled_or_replaced_fetch_delivers_nothing_more, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     assert_string_equal(ask("{:fetch, \"a\", :cancel}"), ":ok");
     assert_null(mesh_test_next_fetch());
     scene.request.stream = MESH_FETCH_LINES;
@@ -255,10 +257,10 @@ static void a_cancelled_or_replaced_fetch_delivers_nothing_more(void **module)
     scene_end();
 }
 
-static void the_outcome_may_reuse_its_name(void **module)
+TEST_RUNS(the_outcome_may_reuse_its_name, BOTH)
 {
     char key[64];
-    scene_begin(*module);
+    scene_begin(*state);
     scene.refetches = true;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_fetch *request = await_request(0);
@@ -268,9 +270,9 @@ static void the_outcome_may_reuse_its_name(void **module)
     scene_end();
 }
 
-static void a_failed_handler_sends_nothing(void **module)
+TEST_RUNS(a_failed_handler_sends_nothing, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     assert_string_equal(ask("{:fetch, \"a\", :crash}"), "MESH_ECRASHED");
     mesh_test_advance(600000);
     assert_null(mesh_test_next_fetch());
@@ -278,9 +280,9 @@ static void a_failed_handler_sends_nothing(void **module)
     scene_end();
 }
 
-static void bad_requests_get_named_errors(void **module)
+TEST_RUNS(bad_requests_get_named_errors, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     const mesh_fetch_request good = scene.request;
     scene.request.service = "nowhere";
     assert_string_equal(ask("{:fetch, \"a\"}"), ":MESH_ENOSERVICE");
@@ -308,10 +310,10 @@ static void bad_requests_get_named_errors(void **module)
     scene_end();
 }
 
-static void an_open_transfer_prevents_passivation(void **module)
+TEST_RUNS(an_open_transfer_prevents_passivation, BOTH)
 {
     scene_begin(NULL);
-    scene.module = *module;
+    scene.module = *state;
     scene.options.idle_timeout_ms = 1000;
     scene.node = scene_add_node("a@test");
     scene.request.retry_ms = 100000;
@@ -330,10 +332,10 @@ static void an_open_transfer_prevents_passivation(void **module)
 
 /* ---- Limits ---- */
 
-static void excess_transfers_wait_and_delay_no_other_service(void **module)
+TEST_RUNS(excess_transfers_wait_and_delay_no_other_service, BOTH)
 {
     scene_begin(NULL);
-    scene.module = *module;
+    scene.module = *state;
     scene.max_transfers = 2;
     scene.node = scene_add_node("a@test");
     assert_string_equal(ask("{:many, 5}"), ":ok");
@@ -354,9 +356,9 @@ static void excess_transfers_wait_and_delay_no_other_service(void **module)
     scene_end();
 }
 
-static void each_origin_of_absolute_urls_has_its_own_limit(void **module)
+TEST_RUNS(each_origin_of_absolute_urls_has_its_own_limit, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     scene.request.service = NULL;
     scene.request.url = "https://slow.test/hook";
     assert_string_equal(ask("{:many, 40}"), ":ok");
@@ -375,10 +377,10 @@ static void answer_at_once(mesh_test_fetch *request, void *count)
     respond(request, 200, "");
 }
 
-static void a_process_has_at_most_1000_fetches(void **module)
+TEST_RUNS(a_process_has_at_most_1000_fetches, BOTH)
 {
     unsigned served = 0;
-    scene_begin(*module);
+    scene_begin(*state);
     mesh_test_serve(answer_at_once, &served);
     assert_string_equal(ask("{:many, 1001}"), ":MESH_ELIMIT");
     assert_int_equal(times_reached(scene.node, "fetches"), 1);
@@ -391,9 +393,9 @@ static void a_process_has_at_most_1000_fetches(void **module)
     scene_end();
 }
 
-static void a_full_lane_refuses_plain_fetches_and_holds_saved_ones(void **module)
+TEST_RUNS(a_full_lane_refuses_plain_fetches_and_holds_saved_ones, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     scene.node->runtime.fetches.context->lane_bytes = 1;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     assert_string_equal(ask("{:fetch, \"b\"}"), is_durable() ? ":ok" : ":MESH_ELIMIT");
@@ -411,12 +413,12 @@ static void a_full_lane_refuses_plain_fetches_and_holds_saved_ones(void **module
     scene_end();
 }
 
-static void unhandled_responses_hold_back_only_their_own_process(void **module)
+TEST_RUNS(unhandled_responses_hold_back_only_their_own_process, BOTH)
 {
-    const mesh_request to = {.capability = "shop", .module = *module, .id = mesh_str("ada")};
+    const mesh_request to = {.capability = "shop", .module = *state, .id = mesh_str("ada")};
     unsigned served = 0;
     scene_begin(NULL);
-    scene.module = *module;
+    scene.module = *state;
     scene.max_transfers = 2;
     scene.node = scene_add_node("a@test");
     scene.node->runtime.fetches.context->response_max = 1;
@@ -454,9 +456,9 @@ static mesh_node *begin_move(void)
     return old;
 }
 
-static void a_move_waits_for_an_open_transfer(void **module)
+TEST_RUNS(a_move_waits_for_an_open_transfer, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_fetch *request = await_request(0);
     mesh_node *old = begin_move();
@@ -469,9 +471,9 @@ static void a_move_waits_for_an_open_transfer(void **module)
     scene_end();
 }
 
-static void a_move_interrupts_a_transfer_that_takes_too_long(void **module)
+TEST_RUNS(a_move_interrupts_a_transfer_that_takes_too_long, BOTH)
 {
-    scene_begin(*module);
+    scene_begin(*state);
     scene.refetches = true;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_fetch *request = await_request(0);
@@ -492,10 +494,10 @@ static void a_move_interrupts_a_transfer_that_takes_too_long(void **module)
     scene_end();
 }
 
-static void an_overdue_process_moves_with_its_outcomes(void **module)
+TEST_RUNS(an_overdue_process_moves_with_its_outcomes, BOTH)
 {
-    const mesh_request to = {.capability = "shop", .module = *module, .id = mesh_str("ada")};
-    scene_begin(*module);
+    const mesh_request to = {.capability = "shop", .module = *state, .id = mesh_str("ada")};
+    scene_begin(*state);
     scene.request.attempts = 1;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     (void)await_request(0);
@@ -509,10 +511,10 @@ static void an_overdue_process_moves_with_its_outcomes(void **module)
     scene_end();
 }
 
-static void a_stop_starts_no_transfer_and_uses_up_no_attempt(void **module)
+TEST_RUNS(a_stop_starts_no_transfer_and_uses_up_no_attempt, BOTH)
 {
     scene_begin(NULL);
-    scene.module = *module;
+    scene.module = *state;
     scene.max_transfers = 1;
     scene.node = scene_add_node("a@test");
     scene.request.attempts = 1;
@@ -532,10 +534,10 @@ static void a_stop_starts_no_transfer_and_uses_up_no_attempt(void **module)
     scene_end();
 }
 
-static void a_process_that_ends_with_a_linked_one_loses_no_fetch_silently(void **module)
+TEST_RUNS(a_process_that_ends_with_a_linked_one_loses_no_fetch_silently, BOTH)
 {
-    const mesh_request to = {.capability = "shop", .module = *module, .id = mesh_str("ada")};
-    scene_begin(*module);
+    const mesh_request to = {.capability = "shop", .module = *state, .id = mesh_str("ada")};
+    scene_begin(*state);
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_fetch *request = await_request(0);
     scene.id = "bob";
@@ -549,11 +551,11 @@ static void a_process_that_ends_with_a_linked_one_loses_no_fetch_silently(void *
     scene_end();
 }
 
-static void a_trace_continues_at_the_service(void **module)
+TEST_RUNS(a_trace_continues_at_the_service, BOTH)
 {
     static const char parent[] = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
     mesh_trace trace;
-    scene_begin(*module);
+    scene_begin(*state);
     assert_int_equal(mesh_trace_parse(mesh_str(parent), &trace), MESH_OK);
     mesh_trace_set(&trace);
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
@@ -575,9 +577,9 @@ static void begin_reloadable(const char *module)
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
 }
 
-static void a_process_switches_before_a_queued_outcome(void **module)
+TEST_RUNS(a_process_switches_before_a_queued_outcome, BOTH)
 {
-    begin_reloadable(*module);
+    begin_reloadable(*state);
     scene.counts_restores = true;
     mesh_test_fetch *request = await_request(0);
     const mesh_request to = {.capability = "shop", .module = scene.module, .id = mesh_str(scene.id)};
@@ -591,9 +593,9 @@ static void a_process_switches_before_a_queued_outcome(void **module)
     scene_end();
 }
 
-static void a_refused_restore_sends_nothing_and_keeps_earlier_fetches(void **module)
+TEST_RUNS(a_refused_restore_sends_nothing_and_keeps_earlier_fetches, BOTH)
 {
-    begin_reloadable(*module);
+    begin_reloadable(*state);
     mesh_test_fetch *request = await_request(0);
     scene.fetches_at_start = scene.fails_to_restore = true;
     scene_reload();
@@ -603,46 +605,4 @@ static void a_refused_restore_sends_nothing_and_keeps_earlier_fetches(void **mod
     respond(request, 200, "");
     assert_string_equal(heard(), "done 200  after 1");
     scene_end();
-}
-
-#define BOTH(test)                                                                                                     \
-    {#test " (durable)", test, NULL, NULL, "Saved"},                                                                   \
-    {                                                                                                                  \
-#test " (plain)", test, NULL, NULL, "Plain"                                                                    \
-    }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        BOTH(a_request_gets_its_service_and_one_outcome),
-        BOTH(a_request_keeps_its_own_idempotency_key),
-        BOTH(failures_are_retried_with_one_key_and_growing_delays),
-        BOTH(retry_after_is_obeyed),
-        BOTH(retry_after_is_obeyed_if_the_body_is_too_big),
-        BOTH(a_conflict_is_retried_only_after_an_unknown_result),
-        BOTH(a_conflict_is_retried_for_the_timeout),
-        BOTH(each_attempt_of_a_stream_begins_with_a_start),
-        BOTH(lines_and_chunks_arrive_in_order),
-        BOTH(a_slow_process_pauses_its_transfer),
-        BOTH(an_oversized_response_or_event_is_an_outcome),
-        BOTH(a_cancelled_or_replaced_fetch_delivers_nothing_more),
-        BOTH(the_outcome_may_reuse_its_name),
-        BOTH(a_failed_handler_sends_nothing),
-        BOTH(bad_requests_get_named_errors),
-        BOTH(an_open_transfer_prevents_passivation),
-        BOTH(excess_transfers_wait_and_delay_no_other_service),
-        BOTH(each_origin_of_absolute_urls_has_its_own_limit),
-        BOTH(a_process_has_at_most_1000_fetches),
-        BOTH(a_full_lane_refuses_plain_fetches_and_holds_saved_ones),
-        BOTH(unhandled_responses_hold_back_only_their_own_process),
-        BOTH(a_move_waits_for_an_open_transfer),
-        BOTH(a_move_interrupts_a_transfer_that_takes_too_long),
-        BOTH(an_overdue_process_moves_with_its_outcomes),
-        BOTH(a_stop_starts_no_transfer_and_uses_up_no_attempt),
-        BOTH(a_process_that_ends_with_a_linked_one_loses_no_fetch_silently),
-        BOTH(a_trace_continues_at_the_service),
-        BOTH(a_process_switches_before_a_queued_outcome),
-        BOTH(a_refused_restore_sends_nothing_and_keeps_earlier_fetches),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

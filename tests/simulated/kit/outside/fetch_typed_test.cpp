@@ -201,7 +201,7 @@ mesh::actor<first> prepare(mesh::test &test, bool is_durable)
     return test.get<first>("c", "ada");
 }
 
-void an_outcome_invokes_its_method_with_the_further_arguments(void **)
+TEST(an_outcome_invokes_its_method_with_the_further_arguments)
 {
     for (const bool is_durable : {false, true}) {
         mesh::test test(options());
@@ -221,7 +221,7 @@ void an_outcome_invokes_its_method_with_the_further_arguments(void **)
     }
 }
 
-void an_event_has_the_form_of_its_parameter(void **)
+TEST(an_event_has_the_form_of_its_parameter)
 {
     const std::pair<const char *, const char *> cases[] = {
         {"json", "start;j1;j2;200;"},
@@ -237,7 +237,7 @@ void an_event_has_the_form_of_its_parameter(void **)
     }
 }
 
-void an_event_that_does_not_fit_is_logged_and_skipped(void **)
+TEST(an_event_that_does_not_fit_is_logged_and_skipped)
 {
     mesh::test test(options());
     const auto ada = prepare(test, true);
@@ -248,7 +248,7 @@ void an_event_that_does_not_fit_is_logged_and_skipped(void **)
     assert_int_equal(logged_count("WARN typed actor refused a message *"), 1);
 }
 
-void a_stream_says_whether_it_is_complete(void **)
+TEST(a_stream_says_whether_it_is_complete)
 {
     const std::string one = "data: {\"n\":1}\n\n", error = "event: error\ndata: {\"n\":0}\n\n";
     const std::pair<std::string, const char *> cases[] = {
@@ -267,7 +267,7 @@ void a_stream_says_whether_it_is_complete(void **)
     }
 }
 
-void a_retry_of_a_stream_forgets_a_skipped_event(void **)
+TEST(a_retry_of_a_stream_forgets_a_skipped_event)
 {
     mesh::test test(options());
     const auto ada = prepare(test, true);
@@ -279,7 +279,7 @@ void a_retry_of_a_stream_forgets_a_skipped_event(void **)
     assert_string_equal(ada.call(&first::take).c_str(), "start;start;j1;200;");
 }
 
-void a_second_method_for_events_is_refused(void **)
+TEST(a_second_method_for_events_is_refused)
 {
     mesh::test test(options());
     prepare(test, true);
@@ -289,7 +289,7 @@ void a_second_method_for_events_is_refused(void **)
     assert_true(!test.next_fetch());
 }
 
-void a_reload_leaves_a_stream_open(void **)
+TEST(a_reload_leaves_a_stream_open)
 {
     for (const bool is_durable : {false, true}) {
         mesh::test test(options());
@@ -304,7 +304,7 @@ void a_reload_leaves_a_stream_open(void **)
     }
 }
 
-void each_attempt_invokes_its_method_in_the_current_version(void **)
+TEST(each_attempt_invokes_its_method_in_the_current_version)
 {
     mesh::test test(options());
     const auto durable = [](mesh_module &module) { module.durable = true; };
@@ -327,7 +327,7 @@ void each_attempt_invokes_its_method_in_the_current_version(void **)
     assert_non_null(std::strstr(why.text, "methods.sign"));
 }
 
-void a_request_is_not_sent_without_its_method(void **)
+TEST(a_request_is_not_sent_without_its_method)
 {
     mesh::test test(options());
     prepare(test, true).call(&first::hook);
@@ -344,7 +344,7 @@ void a_request_is_not_sent_without_its_method(void **)
     assert_true(test.next_fetch(5min).header("x-signature") == "v1 2POST/hook7");
 }
 
-void a_strict_reload_keeps_the_method_of_a_saved_stream(void **)
+TEST(a_strict_reload_keeps_the_method_of_a_saved_stream)
 {
     mesh::test test(options());
     const auto durable = [](mesh_module &module) { module.durable = true; };
@@ -376,7 +376,7 @@ bool is_readable(const std::string &message)
     }
 }
 
-void a_check_reads_the_arguments_beside_a_result(void **)
+TEST(a_check_reads_the_arguments_beside_a_result)
 {
     assert_true(is_readable(R"({:fetched, nil, "/x", 42})") && !is_readable(R"({:fetched, nil, "/x", "y"})"));
     assert_true(is_readable(R"({:sign, nil, "v"})") && !is_readable("{:sign, nil, 5}"));
@@ -386,7 +386,7 @@ void a_check_reads_the_arguments_beside_a_result(void **)
     assert_true(!is_readable("{:fetch_event, nil, nil, {:removed, nil}}"));
 }
 
-void a_stream_waits_for_a_build_that_reads_its_arguments(void **)
+TEST(a_stream_waits_for_a_build_that_reads_its_arguments)
 {
     for (const bool at_start : {false, true}) {
         mesh::test test(options());
@@ -407,7 +407,7 @@ void a_stream_waits_for_a_build_that_reads_its_arguments(void **)
     }
 }
 
-void a_dead_outcome_reaches_its_method_again(void **)
+TEST(a_dead_outcome_reaches_its_method_again)
 {
     mesh::test test(options());
     const auto ada = prepare(test, true);
@@ -430,7 +430,7 @@ void a_dead_outcome_reaches_its_method_again(void **)
     assert_true(!test.next_fetch());
 }
 
-void an_undone_step_neither_sends_nor_cancels(void **)
+TEST(an_undone_step_neither_sends_nor_cancels)
 {
     mesh::test test(options());
     const auto ada = prepare(test, true);
@@ -447,7 +447,7 @@ void an_undone_step_neither_sends_nor_cancels(void **)
 }
 
 // The undone cancel gives a claim back, and the next one has the same key and number.
-void an_undone_cancel_of_an_unsent_request_keeps_its_claim(void **)
+TEST(an_undone_cancel_of_an_unsent_request_keeps_its_claim)
 {
     mesh::test test(options());
     mesh_service_options narrow = {};
@@ -470,7 +470,7 @@ void an_undone_cancel_of_an_unsent_request_keeps_its_claim(void **)
     assert_true(!test.next_fetch(1min));
 }
 
-void a_refused_fetch_of_any_caller_leaves_the_open_one_alone(void **)
+TEST(a_refused_fetch_of_any_caller_leaves_the_open_one_alone)
 {
     mesh::test test(options());
     const auto ada = prepare(test, true);
@@ -481,7 +481,7 @@ void a_refused_fetch_of_any_caller_leaves_the_open_one_alone(void **)
     assert_string_equal(ada.call(&first::take).c_str(), "/pay 42 1;");
 }
 
-void an_event_without_its_method_fails_the_attempt(void **)
+TEST(an_event_without_its_method_fails_the_attempt)
 {
     mesh::test test(options());
     prepare(test, false).call(&first::stream, "json");
@@ -492,7 +492,7 @@ void an_event_without_its_method_fails_the_attempt(void **)
     assert_false(request.is_open());
 }
 
-void a_nul_is_refused(void **)
+TEST(a_nul_is_refused)
 {
     mesh::test test(options());
     assert_true(!prepare(test, false).try_call(&first::whole, std::string("/a\0/b", 5)));
@@ -500,7 +500,7 @@ void a_nul_is_refused(void **)
     assert_true(!test.next_fetch());
 }
 
-void an_untyped_class_gets_the_message(void **)
+TEST(an_untyped_class_gets_the_message)
 {
     mesh::test test(options());
     test.add(mesh::module<untyped>("Untyped"));
@@ -513,29 +513,3 @@ void an_untyped_class_gets_the_message(void **)
 }
 
 } // namespace
-
-int main()
-{
-    const CMUnitTest tests[] = {
-        cmocka_unit_test(an_outcome_invokes_its_method_with_the_further_arguments),
-        cmocka_unit_test(an_event_has_the_form_of_its_parameter),
-        cmocka_unit_test(an_event_that_does_not_fit_is_logged_and_skipped),
-        cmocka_unit_test(a_stream_says_whether_it_is_complete),
-        cmocka_unit_test(a_retry_of_a_stream_forgets_a_skipped_event),
-        cmocka_unit_test(a_second_method_for_events_is_refused),
-        cmocka_unit_test(a_reload_leaves_a_stream_open),
-        cmocka_unit_test(each_attempt_invokes_its_method_in_the_current_version),
-        cmocka_unit_test(a_request_is_not_sent_without_its_method),
-        cmocka_unit_test(a_strict_reload_keeps_the_method_of_a_saved_stream),
-        cmocka_unit_test(a_check_reads_the_arguments_beside_a_result),
-        cmocka_unit_test(a_stream_waits_for_a_build_that_reads_its_arguments),
-        cmocka_unit_test(a_dead_outcome_reaches_its_method_again),
-        cmocka_unit_test(an_undone_step_neither_sends_nor_cancels),
-        cmocka_unit_test(an_undone_cancel_of_an_unsent_request_keeps_its_claim),
-        cmocka_unit_test(a_refused_fetch_of_any_caller_leaves_the_open_one_alone),
-        cmocka_unit_test(an_event_without_its_method_fails_the_attempt),
-        cmocka_unit_test(a_nul_is_refused),
-        cmocka_unit_test(an_untyped_class_gets_the_message),
-    };
-    return cmocka_run_group_tests(tests, nullptr, nullptr);
-}

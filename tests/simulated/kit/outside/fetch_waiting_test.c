@@ -63,9 +63,8 @@ static void assert_is_check_of_claim(struct fake *database, const struct store_s
     assert_true(save->of.id.len == 1 && *(const char *)save->of.id.data <= '0' + CLAIMS);
 }
 
-static void waiting_takes_no_saves_loads_or_processes(void **state)
+TEST(waiting_takes_no_saves_loads_or_processes)
 {
-    (void)state;
     begin(1000, 20);
     ask_each(1, 200, "{:fetch, \"a\"}");
     mesh_test_advance(60000);
@@ -82,9 +81,8 @@ static void waiting_takes_no_saves_loads_or_processes(void **state)
     scene_end();
 }
 
-static void a_kill_costs_only_the_claims(void **state)
+TEST(a_kill_costs_only_the_claims)
 {
-    (void)state;
     begin(0, 0);
     ask_each(1, 10, "{:many, 10}");
     assert_true(mesh_test_next_fetch() != NULL && mesh_test_next_fetch() != NULL);
@@ -97,9 +95,8 @@ static void a_kill_costs_only_the_claims(void **state)
     scene_end();
 }
 
-static void a_kill_costs_only_the_claims_of_all_origins(void **state)
+TEST(a_kill_costs_only_the_claims_of_all_origins)
 {
-    (void)state;
     enum { ORIGINS = 2 * TRANSFER_UNTRUSTED_MAX + 30 };
     char url[32];
     begin(0, 0);
@@ -119,9 +116,8 @@ static void a_kill_costs_only_the_claims_of_all_origins(void **state)
 }
 
 /* A poll sees only the earliest row of a process, which is its fetch. */
-static void reminders_fire_on_time_behind_a_waiting_fetch(void **state)
+TEST(reminders_fire_on_time_behind_a_waiting_fetch)
 {
-    (void)state;
     for (int restarts = 0; restarts < 2; restarts++) {
         begin(1000, 0);
         ask_each(1, 30, "{:fetch, \"a\"}");
@@ -137,9 +133,8 @@ static void reminders_fire_on_time_behind_a_waiting_fetch(void **state)
 }
 
 /* The processes are listed by the times of their fetches, which say nothing about those of their reminders. */
-static void a_full_scheduler_delays_no_reminder_of_a_waiter(void **state)
+TEST(a_full_scheduler_delays_no_reminder_of_a_waiter)
 {
-    (void)state;
     const uint32_t usual = due_items_max;
     begin(1000, 0);
     ask_each(1, CLAIMS, "{:fetch, \"a\"}");
@@ -156,9 +151,8 @@ static void a_full_scheduler_delays_no_reminder_of_a_waiter(void **state)
     scene_end();
 }
 
-static void a_call_that_loads_a_waiter_loses_neither_its_fetch_nor_its_reminder(void **state)
+TEST(a_call_that_loads_a_waiter_loses_neither_its_fetch_nor_its_reminder)
 {
-    (void)state;
     begin(1000, 0);
     ask_each(1, 6, "{:many, 3}");
     mesh_test_advance(10000);
@@ -183,9 +177,8 @@ static unsigned count_before(const char *path)
     }
 }
 
-static void the_fetch_of_a_call_passes_a_backlog_of_due_work(void **state)
+TEST(the_fetch_of_a_call_passes_a_backlog_of_due_work)
 {
-    (void)state;
     begin(0, 0);
     scene.reminder_fetches = true;
     ask_each(1, 100, "{:remind, 100}");
@@ -196,9 +189,8 @@ static void the_fetch_of_a_call_passes_a_backlog_of_due_work(void **state)
     scene_end();
 }
 
-static void processes_take_turns(void **state)
+TEST(processes_take_turns)
 {
-    (void)state;
     begin(0, 0);
     ask_each(1, 1, "{:many, 100}");
     scene.request.url = "/second";
@@ -207,9 +199,8 @@ static void processes_take_turns(void **state)
     scene_end();
 }
 
-static void a_full_lane_delays_no_other_fetch_of_the_process(void **state)
+TEST(a_full_lane_delays_no_other_fetch_of_the_process)
 {
-    (void)state;
     begin(0, 0);
     ask_each(1, 1, "{:many, 10}");
     assert_true(mesh_test_next_fetch() != NULL && mesh_test_next_fetch() != NULL);
@@ -222,9 +213,8 @@ static void a_full_lane_delays_no_other_fetch_of_the_process(void **state)
     scene_end();
 }
 
-static void blocked_processes_pass_their_offers_on(void **state)
+TEST(blocked_processes_pass_their_offers_on)
 {
-    (void)state;
     begin(0, 0);
     ask_each(1, 3 * CLAIMS, "{:fetch, \"a\"}");
     for (unsigned i = CLAIMS + 1; i <= 2 * CLAIMS; i++) {
@@ -241,9 +231,8 @@ static void blocked_processes_pass_their_offers_on(void **state)
     scene_end();
 }
 
-static void a_refused_save_hides_no_stored_reminder(void **state)
+TEST(a_refused_save_hides_no_stored_reminder)
 {
-    (void)state;
     const struct store_id of = {mesh_str("shop"), mesh_str("Saved"), mesh_str("5")};
     const mesh_request to = {.capability = "shop", .module = "Saved", .id = of.id};
     const mesh_term zero = mesh_constant("0");
@@ -259,9 +248,8 @@ static void a_refused_save_hides_no_stored_reminder(void **state)
     scene_end();
 }
 
-static void a_reminder_from_the_other_side_of_a_partition_fires(void **state)
+TEST(a_reminder_from_the_other_side_of_a_partition_fires)
 {
-    (void)state;
     begin(1000, 0);
     mesh_node *first = scene.node, *second = scene_add_node("b@test");
     mesh_test_advance(3000);
@@ -277,9 +265,8 @@ static void a_reminder_from_the_other_side_of_a_partition_fires(void **state)
     scene_end();
 }
 
-static void cancelled_fetches_hold_up_nothing(void **state)
+TEST(cancelled_fetches_hold_up_nothing)
 {
-    (void)state;
     begin(0, 0);
     ask_each(1, 40, "{:fetch, \"a\"}");
     ask_each(5, 20, "{:cancel, \"a\"}");
@@ -290,9 +277,8 @@ static void cancelled_fetches_hold_up_nothing(void **state)
     scene_end();
 }
 
-static void waiting_fetches_follow_their_shards(void **state)
+TEST(waiting_fetches_follow_their_shards)
 {
-    (void)state;
     begin(1000, 0);
     ask_each(1, 60, "{:fetch, \"a\"}");
     mesh_test_advance(5000);
@@ -305,9 +291,8 @@ static void waiting_fetches_follow_their_shards(void **state)
     scene_end();
 }
 
-static void beyond_the_limit_of_waiters_a_fetch_is_postponed(void **state)
+TEST(beyond_the_limit_of_waiters_a_fetch_is_postponed)
 {
-    (void)state;
     begin(0, 0);
     scene.node->runtime.fetches.context->waiters_max = 3;
     ask_each(1, 10, "{:fetch, \"a\"}");
@@ -320,9 +305,8 @@ static void beyond_the_limit_of_waiters_a_fetch_is_postponed(void **state)
 }
 
 /* A reload of the rows, or a pass over them in steps, would make the cost of each fetch grow with their number. */
-static void many_fetches_of_one_process_take_a_few_commits_each(void **state)
+TEST(many_fetches_of_one_process_take_a_few_commits_each)
 {
-    (void)state;
     begin(1000, 0);
     ask_each(1, 1, "{:many, 300}");
     const uint32_t commits = scene.database.commits, loads = scene.database.loads;
@@ -331,27 +315,4 @@ static void many_fetches_of_one_process_take_a_few_commits_each(void **state)
     assert_in_range(scene.database.commits - commits, 1, 3 * 300);
     assert_int_equal(scene.database.loads, loads);
     scene_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(waiting_takes_no_saves_loads_or_processes),
-        cmocka_unit_test(a_kill_costs_only_the_claims),
-        cmocka_unit_test(a_kill_costs_only_the_claims_of_all_origins),
-        cmocka_unit_test(reminders_fire_on_time_behind_a_waiting_fetch),
-        cmocka_unit_test(a_full_scheduler_delays_no_reminder_of_a_waiter),
-        cmocka_unit_test(a_call_that_loads_a_waiter_loses_neither_its_fetch_nor_its_reminder),
-        cmocka_unit_test(the_fetch_of_a_call_passes_a_backlog_of_due_work),
-        cmocka_unit_test(processes_take_turns),
-        cmocka_unit_test(a_full_lane_delays_no_other_fetch_of_the_process),
-        cmocka_unit_test(blocked_processes_pass_their_offers_on),
-        cmocka_unit_test(a_refused_save_hides_no_stored_reminder),
-        cmocka_unit_test(a_reminder_from_the_other_side_of_a_partition_fires),
-        cmocka_unit_test(cancelled_fetches_hold_up_nothing),
-        cmocka_unit_test(waiting_fetches_follow_their_shards),
-        cmocka_unit_test(beyond_the_limit_of_waiters_a_fetch_is_postponed),
-        cmocka_unit_test(many_fetches_of_one_process_take_a_few_commits_each),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

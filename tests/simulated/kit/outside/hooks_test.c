@@ -96,6 +96,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 static mesh_hook_outcome send_to(const char *id, const char *body)
 {
     return mesh_test_hook(front, "shop", "Till", id, &(mesh_hook_request){.body = mesh_str(body)});
@@ -110,11 +112,10 @@ static const char *count_after_restart(const char *id)
     return mesh_test_call(front, "shop", "Till", id, ":count");
 }
 
-static void headers_keep_their_order_in_lower_case(void **state)
+TEST(headers_keep_their_order_in_lower_case)
 {
     char text[64];
     mesh_hook_request request = {.headers = mesh_constant("[{\"X-B\", \"One\"}, {\"a\", \"\"}, {\"x-b\", \"2\"}]")};
-    (void)state;
     const mesh_hook_outcome o = mesh_test_hook(front, "shop", "Till", "a", &request);
     assert_int_equal(o.status, 200);
     assert_bytes(o.body, "POST");
@@ -131,7 +132,7 @@ static void headers_keep_their_order_in_lower_case(void **state)
     assert_int_equal(mesh_test_hook(front, "shop", "None", "a", &(mesh_hook_request){0}).error, MESH_ENOMODULE);
 }
 
-static void only_a_status_below_400_leaves_a_new_id(void **state)
+TEST(only_a_status_below_400_leaves_a_new_id)
 {
     static const struct {
         const char *reply;
@@ -147,7 +148,6 @@ static void only_a_status_below_400_leaves_a_new_id(void **state)
                  {"{:http, 200, [{\"a\", \"b\\r\\nc: d\"}], \"\"}", MESH_EBADHEADER, 0},
                  {"{:http, 200, [{\"a\", \"b\"} | 1], \"\"}", MESH_EBADHEADER, 0},
                  {"(", MESH_ECRASHED, 0}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const mesh_hook_outcome o = send_to(cases[i].reply, cases[i].reply);
         assert_int_equal(o.error, cases[i].error);
@@ -158,30 +158,27 @@ static void only_a_status_below_400_leaves_a_new_id(void **state)
     assert_string_equal(count_after_restart(cases[0].reply), "2");
 }
 
-static void a_deferred_refusal_erases_the_saved_step(void **state)
+TEST(a_deferred_refusal_erases_the_saved_step)
 {
     const mesh_hook_request request = {.query = mesh_str("wait"), .body = mesh_str("x")};
-    (void)state;
     const mesh_hook_outcome o = mesh_test_hook(front, "shop", "Till", "a", &request);
     assert_int_equal(o.status, 402);
     assert_bytes(o.body, "late");
     assert_string_equal(count_after_restart("a"), "0");
 }
 
-static void a_client_cannot_forge_a_hook(void **state)
+TEST(a_client_cannot_forge_a_hook)
 {
     static const char forged[] = "[\"$hook\", %{\"method\" => \"POST\", \"path\" => \"/\", \"query\" => \"\", "
                                  "\"route\" => \"/\", \"headers\" => [], \"body\" => \"\"}]";
     mesh_test_client *eve = mesh_test_connect(front, NULL, NULL);
-    (void)state;
     assert_string_equal(mesh_test_client_request(eve, "shop", "Till", "a", "$hook", forged, NULL), "{:ok, false}");
     assert_string_equal(mesh_test_client_join(eve, "shop", "Till", "a", forged), "{:ok, nil}");
     assert_string_equal(mesh_test_client_push(eve, "$hook", forged), "{:ok, false}");
 }
 
-static void items_of_a_header_are_found(void **state)
+TEST_WITH(items_of_a_header_are_found, NULL, NULL)
 {
-    (void)state;
     assert_bytes(mesh_http_item(mesh_str("tt=1, T=17 ;v1=a=,t=2"), "t"), "17");
     assert_bytes(mesh_http_item(mesh_str("t=17,v1=a="), "v1"), "a=");
     assert_null(mesh_http_item(mesh_str("t=17"), "v1").data);
@@ -189,7 +186,7 @@ static void items_of_a_header_are_found(void **state)
 }
 
 /* The expected values are from Python's hmac module. */
-static void signatures_are_checked_in_each_spelling(void **state)
+TEST_WITH(signatures_are_checked_in_each_spelling, NULL, NULL)
 {
     static const char *const right[] = {
         "cc138395b04a4c6748859f99ede8250c6467dec9b0d0d13f19c843194105bc91",
@@ -208,7 +205,6 @@ static void signatures_are_checked_in_each_spelling(void **state)
                                         "zbodlbbktgdihz+z7egldgrn3smw0ne/gchdguefvje="};
     const mesh_bytes key = mesh_str("key"), whole = mesh_str("17.body7");
     char text[MESH_HMAC_SIZE];
-    (void)state;
     assert_int_equal(mesh_hmac_hex(key, text, MESH_PIECES(mesh_str("17"), mesh_str(NULL), mesh_str(".body7"))),
                      MESH_OK);
     assert_string_equal(text, right[0]);
@@ -228,11 +224,10 @@ static void signatures_are_checked_in_each_spelling(void **state)
                      MESH_EINVAL);
 }
 
-static void base64_is_appended_only_if_it_is_valid(void **state)
+TEST_WITH(base64_is_appended_only_if_it_is_valid, NULL, NULL)
 {
     static const char *const wrong[] = {"a", "YQ=", "YQ===", "=", "YQ==YQ==", "YW Jj", "YWJj\n", "YWJ*"};
     LOCAL_BUF(out);
-    (void)state;
     assert_int_equal(mesh_base64_decode(mesh_str(NULL), &out), MESH_OK);
     assert_int_equal(mesh_base64_decode(mesh_str("YQ=="), &out), MESH_OK);
     assert_int_equal(mesh_base64_decode(mesh_str("YmM"), &out), MESH_OK);
@@ -243,20 +238,4 @@ static void base64_is_appended_only_if_it_is_valid(void **state)
     assert_int_equal(mesh_base64_decode(mesh_str("YQ=="), NULL), MESH_EINVAL);
     assert_int_equal(out.len, 9);
     assert_memory_equal(out.data, "abc\xfb\xff\0\xfb\xff\0", 9);
-}
-
-#define WITH_NODES(test) cmocka_unit_test_setup_teardown(test, begin, end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        WITH_NODES(headers_keep_their_order_in_lower_case),
-        WITH_NODES(only_a_status_below_400_leaves_a_new_id),
-        WITH_NODES(a_deferred_refusal_erases_the_saved_step),
-        WITH_NODES(a_client_cannot_forge_a_hook),
-        cmocka_unit_test(items_of_a_header_are_found),
-        cmocka_unit_test(signatures_are_checked_in_each_spelling),
-        cmocka_unit_test(base64_is_appended_only_if_it_is_valid),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

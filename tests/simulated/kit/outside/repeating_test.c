@@ -146,6 +146,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+#define PLAIN_AND_DURABLE RUN("", NULL, tear_down, NULL), RUN(" (durable)", NULL, tear_down, &room)
+
 /* Advances the clock, and checks the ticks that were handled since the last check. */
 static void expect_within(uint64_t ms, const char *heard)
 {
@@ -167,7 +169,7 @@ static void reload(void)
     call(":hello", ":ok");
 }
 
-static void ticks_come_at_multiples_of_the_interval(void **state)
+TEST_RUNS(ticks_come_at_multiples_of_the_interval, PLAIN_AND_DURABLE)
 {
     start(*state != NULL, false);
     mesh_test_advance(7);
@@ -184,7 +186,7 @@ static void ticks_come_at_multiples_of_the_interval(void **state)
     expect_within(9000, "");
 }
 
-static void a_late_worker_sends_one_tick_and_keeps_the_phase(void **state)
+TEST_RUNS(a_late_worker_sends_one_tick_and_keeps_the_phase, PLAIN_AND_DURABLE)
 {
     start(*state != NULL, false);
     call("{:every, 50}", ":ok");
@@ -193,7 +195,7 @@ static void a_late_worker_sends_one_tick_and_keeps_the_phase(void **state)
     expect_within(70, ":t@230 :t@250 :t@300");
 }
 
-static void ticks_are_skipped_while_one_is_handled(void **state)
+TEST_RUNS(ticks_are_skipped_while_one_is_handled, PLAIN_AND_DURABLE)
 {
     start(*state != NULL, false);
     script.tick_takes_ms = 120;
@@ -204,7 +206,7 @@ static void ticks_are_skipped_while_one_is_handled(void **state)
     expect_within(90, ":t@200 :t@250");
 }
 
-static void one_tick_waits_behind_a_slow_handler(void **state)
+TEST_RUNS(one_tick_waits_behind_a_slow_handler, PLAIN_AND_DURABLE)
 {
     start(*state != NULL, false);
     call("{:every, 50}", ":ok");
@@ -214,7 +216,7 @@ static void one_tick_waits_behind_a_slow_handler(void **state)
     expect_within(90, ":t@420 :t@450 :t@500");
 }
 
-static void a_full_mailbox_does_not_end_the_timer(void **state)
+TEST_RUNS(a_full_mailbox_does_not_end_the_timer, PLAIN_AND_DURABLE)
 {
     start(*state != NULL, false);
     call("{:every, 50}", ":ok");
@@ -226,7 +228,7 @@ static void a_full_mailbox_does_not_end_the_timer(void **state)
     assert_int_equal(times_reached(node, "max_mailbox"), 3);
 }
 
-static void a_cancel_discards_the_queued_tick(void **state)
+TEST_RUNS(a_cancel_discards_the_queued_tick, PLAIN_AND_DURABLE)
 {
     start(*state != NULL, false);
     call("{:every, 50}", ":ok");
@@ -239,7 +241,7 @@ static void a_cancel_discards_the_queued_tick(void **state)
     assert_int_equal(queued(), 0);
 }
 
-static void a_tick_cancels_its_own_timer(void **state)
+TEST_RUNS(a_tick_cancels_its_own_timer, PLAIN_AND_DURABLE)
 {
     start(*state != NULL, false);
     script.cancels_at = 2;
@@ -250,7 +252,7 @@ static void a_tick_cancels_its_own_timer(void **state)
     assert_int_equal(timers_count(&node->runtime), 0);
 }
 
-static void a_timer_ends_with_its_process(void **state)
+TEST_RUNS(a_timer_ends_with_its_process, PLAIN_AND_DURABLE)
 {
     start(*state != NULL, false);
     call("{:every, 50}", ":ok");
@@ -268,7 +270,7 @@ static void a_timer_ends_with_its_process(void **state)
     assert_int_equal(mesh_cancel_timer(node, script.timer), MESH_ENOPROCESS);
 }
 
-static void only_ticks_within_the_idle_timeout_prevent_passivation(void **state)
+TEST_RUNS(only_ticks_within_the_idle_timeout_prevent_passivation, PLAIN_AND_DURABLE)
 {
     start(*state != NULL, false);
     call("{:every, 8000}", ":ok");
@@ -279,7 +281,7 @@ static void only_ticks_within_the_idle_timeout_prevent_passivation(void **state)
     assert_int_equal(timers_count(&node->runtime), 0);
 }
 
-static void reloads_replace_the_timer_of_restore_and_keep_that_of_a_handler(void **state)
+TEST_RUNS(reloads_replace_the_timer_of_restore_and_keep_that_of_a_handler, PLAIN_AND_DURABLE)
 {
     start(*state != NULL, true);
     call("{:every, 70}", ":ok");
@@ -294,7 +296,7 @@ static void reloads_replace_the_timer_of_restore_and_keep_that_of_a_handler(void
     expect_within(100, ":t@350 :t@420");
 }
 
-static void a_refused_reload_keeps_the_old_timer_alone(void **state)
+TEST_RUNS(a_refused_reload_keeps_the_old_timer_alone, PLAIN_AND_DURABLE)
 {
     start(*state != NULL, true);
     expect_within(110, ":r@100");
@@ -305,7 +307,7 @@ static void a_refused_reload_keeps_the_old_timer_alone(void **state)
     assert_int_equal(timers_count(&node->runtime), 1);
 }
 
-static void bad_arguments_are_refused(void **state)
+TEST_RUNS(bad_arguments_are_refused, PLAIN_AND_DURABLE)
 {
     start(*state != NULL, false);
     assert_int_equal(mesh_send_everyf(node, 0, &script.pid, NULL, ":t"), MESH_EINVAL);
@@ -316,29 +318,4 @@ static void bad_arguments_are_refused(void **state)
     assert_int_equal(timers_count(&node->runtime), 0);
     assert_int_equal(mesh_send_every(node, 1, &script.pid, (mesh_term){0}, NULL), MESH_OK);
     expect_within(3, "nil@1 nil@2 nil@3");
-}
-
-#define PLAIN_AND_DURABLE(test)                                                                                        \
-    {#test, test, NULL, tear_down, NULL},                                                                              \
-    {                                                                                                                  \
-#test " (durable)", test, NULL, tear_down, &room                                                               \
-    }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        PLAIN_AND_DURABLE(ticks_come_at_multiples_of_the_interval),
-        PLAIN_AND_DURABLE(a_late_worker_sends_one_tick_and_keeps_the_phase),
-        PLAIN_AND_DURABLE(ticks_are_skipped_while_one_is_handled),
-        PLAIN_AND_DURABLE(one_tick_waits_behind_a_slow_handler),
-        PLAIN_AND_DURABLE(a_full_mailbox_does_not_end_the_timer),
-        PLAIN_AND_DURABLE(a_cancel_discards_the_queued_tick),
-        PLAIN_AND_DURABLE(a_tick_cancels_its_own_timer),
-        PLAIN_AND_DURABLE(a_timer_ends_with_its_process),
-        PLAIN_AND_DURABLE(only_ticks_within_the_idle_timeout_prevent_passivation),
-        PLAIN_AND_DURABLE(reloads_replace_the_timer_of_restore_and_keep_that_of_a_handler),
-        PLAIN_AND_DURABLE(a_refused_reload_keeps_the_old_timer_alone),
-        PLAIN_AND_DURABLE(bad_arguments_are_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,9 +45,8 @@ static void expect_all_to_arrive(void)
 
 /* ---- Room in a mailbox ---- */
 
-static void each_kind_of_sender_waits_and_is_no_refusal(void **state)
+TEST(each_kind_of_sender_waits_and_is_no_refusal)
 {
-    (void)state;
     for (enum sender_kind kind = 0; kind < SENDER_KINDS; kind++) {
         begin_full(kind);
         const uint64_t began_ms = mesh_test_now_ms();
@@ -59,9 +58,8 @@ static void each_kind_of_sender_waits_and_is_no_refusal(void **state)
     }
 }
 
-static void senders_get_room_in_order_and_in_batches(void **state)
+TEST(senders_get_room_in_order_and_in_batches)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         uint32_t batches = 0;
         begin_full(seed);
@@ -81,10 +79,9 @@ static void senders_get_room_in_order_and_in_batches(void **state)
     }
 }
 
-static void many_senders_keep_their_order_in_any_mailbox(void **state)
+TEST(many_senders_keep_their_order_in_any_mailbox)
 {
     static const uint32_t sizes[] = {1, 2, 7, 40};
-    (void)state;
     for (size_t i = 0; i < 2 * sizeof sizes / sizeof *sizes; i++) {
         sink_begin(i, sizes[i / 2]);
         sink.module.durable = i % 2 == 1;
@@ -96,11 +93,10 @@ static void many_senders_keep_their_order_in_any_mailbox(void **state)
     }
 }
 
-static void a_cast_keeps_its_term_trace_and_init_arg(void **state)
+TEST(a_cast_keeps_its_term_trace_and_init_arg)
 {
     static const uint32_t sizes[] = {0, 50, 51, 52, 53, 54, 100000};
     const mesh_trace trace = {{7}, {9}, 0};
-    (void)state;
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
         sink_begin(i, MAILBOX);
         a = sink_node("a@h", NULL);
@@ -118,9 +114,8 @@ static void a_cast_keeps_its_term_trace_and_init_arg(void **state)
     }
 }
 
-static void senders_that_outrun_a_receiver_do_not_sleep(void **state)
+TEST(senders_that_outrun_a_receiver_do_not_sleep)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < UINT64_C(4) * SEEDS; seed++) {
         sink_begin(seed, 1 + (uint32_t)seed % MAILBOX);
         a = sink_node("a@h", NULL);
@@ -139,9 +134,8 @@ static void senders_that_outrun_a_receiver_do_not_sleep(void **state)
 
 /* ---- Errors ---- */
 
-static void after_a_timeout_nothing_was_sent(void **state)
+TEST(after_a_timeout_nothing_was_sent)
 {
-    (void)state;
     for (enum sender_kind kind = 0; kind < SENDER_KINDS; kind++) {
         begin_full(kind);
         const uint64_t began_ms = mesh_test_now_ms();
@@ -157,11 +151,10 @@ static void after_a_timeout_nothing_was_sent(void **state)
     }
 }
 
-static void a_handler_waits_until_the_deadline_of_its_call(void **state)
+TEST(a_handler_waits_until_the_deadline_of_its_call)
 {
     const mesh_request to = {.capability = "a", .module = "Roomy", .id = {"r", 1}, .timeout_ms = 100};
     mesh_result result;
-    (void)state;
     begin_full(1);
     const uint64_t began_ms = mesh_test_now_ms();
     const struct sender *s = sender_add(a, "a1", 1);
@@ -173,7 +166,7 @@ static void a_handler_waits_until_the_deadline_of_its_call(void **state)
     sink_expect_senders();
 }
 
-static void a_deadlock_ends_one_wait(void **state)
+TEST(a_deadlock_ends_one_wait)
 {
     static const struct {
         const char *of_a1, *of_a2, *target;
@@ -184,7 +177,6 @@ static void a_deadlock_ends_one_wait(void **state)
         {"{:run, 0}", "{:call, \"a1\", nil}", "a2"},
         {"{:call, \"b1\", {:call, \"a2\", {:run, 0}}}", NULL, "a1"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         sink_begin(i, MAILBOX);
         a = sink_node("a@h", NULL);
@@ -209,11 +201,10 @@ static void cast_in_callback(void *rc, int error, const mesh_result *result)
     *(int *)rc = mesh_cast_wait(a, &to);
 }
 
-static void a_sender_that_cannot_wait_fails_even_if_there_is_room(void **state)
+TEST(a_sender_that_cannot_wait_fails_even_if_there_is_room)
 {
     const mesh_request to = sink_at("a2");
     int rc = MESH_OK;
-    (void)state;
     sink_begin(1, MAILBOX);
     sink.module.durable = true;
     a = sink_node("a@h", NULL);
@@ -227,11 +218,10 @@ static void a_sender_that_cannot_wait_fails_even_if_there_is_room(void **state)
     assert_int_equal(mesh_cast_wait(NULL, &to), MESH_EINVAL);
 }
 
-static void waits_and_withdrawn_casts_are_bounded(void **state)
+TEST(waits_and_withdrawn_casts_are_bounded)
 {
     enum { SUSPENDED = 4 };
     struct process_info info;
-    (void)state;
     sink_begin(1, MAILBOX);
     sink.options.max_suspended = SUSPENDED;
     sink.options.max_threads = 1;
@@ -259,9 +249,8 @@ static void waits_and_withdrawn_casts_are_bounded(void **state)
 
 /* ---- Endings ---- */
 
-static void waiting_casts_go_to_the_next_activation(void **state)
+TEST(waiting_casts_go_to_the_next_activation)
 {
-    (void)state;
     for (uint32_t place = 0; place < 2 * MAILBOX; place++) {
         const bool crashes = place >= MAILBOX;
         sink_begin(place, MAILBOX);
@@ -281,9 +270,8 @@ static void waiting_casts_go_to_the_next_activation(void **state)
 
 enum change { PASSIVATE, RELOAD, DRAIN, UNREGISTER, CHANGES };
 
-static void senders_outlast_a_change_of_the_receiver(void **state)
+TEST(senders_outlast_a_change_of_the_receiver)
 {
-    (void)state;
     for (uint32_t i = 0; i < CHANGES * SEEDS; i++) {
         const enum change change = (enum change)(i % CHANGES);
         sink_begin(i, MAILBOX);
@@ -313,9 +301,8 @@ static int unregister(mesh_node *node, void *arg)
 }
 
 /* The cast follows the process, so the mailbox is no obstacle. */
-static void a_full_mailbox_that_is_closed_for_a_move_delays_no_sender(void **state)
+TEST(a_full_mailbox_that_is_closed_for_a_move_delays_no_sender)
 {
-    (void)state;
     sink_begin(1, MAILBOX);
     a = sink_node("a@h", "c");
     b = sink_node("b@h", NULL);
@@ -329,9 +316,8 @@ static void a_full_mailbox_that_is_closed_for_a_move_delays_no_sender(void **sta
     expect_all_to_arrive();
 }
 
-static void a_stop_of_the_node_ends_every_wait(void **state)
+TEST(a_stop_of_the_node_ends_every_wait)
 {
-    (void)state;
     for (uint32_t i = 0; i < SEEDS; i++) {
         sink_begin(i, MAILBOX);
         a = sink_node("a@h", NULL);
@@ -368,9 +354,8 @@ static void start_bulk_sender(enum sender_kind kind, uint32_t timeout_ms)
 }
 
 /* The whole transfer takes six seconds, and no cast may wait for two. */
-static void senders_take_turns_at_a_full_link(void **state)
+TEST(senders_take_turns_at_a_full_link)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         begin_slow_link(seed);
         for (int i = 0; i < 7; i++)
@@ -382,9 +367,8 @@ static void senders_take_turns_at_a_full_link(void **state)
 }
 
 /* Neither a timeout of the first sender nor one in the middle leaves the others asleep. */
-static void the_queue_for_a_link_survives_timeouts(void **state)
+TEST(the_queue_for_a_link_survives_timeouts)
 {
-    (void)state;
     begin_slow_link(1);
     mesh_test_cut_one_way(a, b);
     for (uint32_t i = 0; i < 6; i++)
@@ -397,9 +381,8 @@ static void the_queue_for_a_link_survives_timeouts(void **state)
     sink_expect_senders();
 }
 
-static void senders_leave_the_queue_when_either_node_ends(void **state)
+TEST(senders_leave_the_queue_when_either_node_ends)
 {
-    (void)state;
     for (int own = 0; own < 2; own++) {
         begin_slow_link(1);
         for (uint32_t i = 0; i < 6; i++)
@@ -414,9 +397,8 @@ static void senders_leave_the_queue_when_either_node_ends(void **state)
     }
 }
 
-static void another_node_drops_and_counts_at_a_full_mailbox(void **state)
+TEST(another_node_drops_and_counts_at_a_full_mailbox)
 {
-    (void)state;
     sink_begin(1, MAILBOX);
     a = sink_node("a@h", NULL);
     b = sink_node("b@h", NULL);
@@ -431,25 +413,5 @@ static void another_node_drops_and_counts_at_a_full_mailbox(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_kind_of_sender_waits_and_is_no_refusal),
-        cmocka_unit_test(senders_get_room_in_order_and_in_batches),
-        cmocka_unit_test(many_senders_keep_their_order_in_any_mailbox),
-        cmocka_unit_test(a_cast_keeps_its_term_trace_and_init_arg),
-        cmocka_unit_test(senders_that_outrun_a_receiver_do_not_sleep),
-        cmocka_unit_test(after_a_timeout_nothing_was_sent),
-        cmocka_unit_test(a_handler_waits_until_the_deadline_of_its_call),
-        cmocka_unit_test(a_deadlock_ends_one_wait),
-        cmocka_unit_test(a_sender_that_cannot_wait_fails_even_if_there_is_room),
-        cmocka_unit_test(waits_and_withdrawn_casts_are_bounded),
-        cmocka_unit_test(waiting_casts_go_to_the_next_activation),
-        cmocka_unit_test(senders_outlast_a_change_of_the_receiver),
-        cmocka_unit_test(a_full_mailbox_that_is_closed_for_a_move_delays_no_sender),
-        cmocka_unit_test(a_stop_of_the_node_ends_every_wait),
-        cmocka_unit_test(senders_take_turns_at_a_full_link),
-        cmocka_unit_test(the_queue_for_a_link_survives_timeouts),
-        cmocka_unit_test(senders_leave_the_queue_when_either_node_ends),
-        cmocka_unit_test(another_node_drops_and_counts_at_a_full_mailbox),
-    };
-    return cmocka_run_group_tests(tests, NULL, sink_end);
+    return cases_run(NULL, sink_end);
 }

@@ -39,11 +39,10 @@ static int send_mixture(mesh_node *node, void *kinds)
     return MESH_OK;
 }
 
-static void a_mixture_is_listed_and_handled_in_order(void **state)
+TEST(a_mixture_is_listed_and_handled_in_order)
 {
     static mesh_test_kind kinds[BURST];
     static mesh_test_message listed[BURST];
-    (void)state;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         begin(seed, 0);
         OK(seed % 2 == 0 ? send_mixture(a, kinds) : mesh_spawn(a, send_mixture, kinds, NULL));
@@ -82,10 +81,9 @@ static uint32_t fill_from_task(void)
     return count;
 }
 
-static void the_limit_of_a_mailbox_is_exact(void **state)
+TEST(the_limit_of_a_mailbox_is_exact)
 {
     static const uint32_t limits[] = {1, 15, 16, 17, 18, 143, 1000};
-    (void)state;
     for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
         begin(i, limits[i]);
         assert_int_equal(fill_from_task(), limits[i]);
@@ -95,20 +93,18 @@ static void the_limit_of_a_mailbox_is_exact(void **state)
     }
 }
 
-static void a_packed_cast_takes_a_few_bytes(void **state)
+TEST(a_packed_cast_takes_a_few_bytes)
 {
     enum { CASTS = 8000 };
-    (void)state;
     begin(1, CASTS);
     const uint64_t before = atomic_load(&a->runtime.messages.taken);
     assert_int_equal(fill_from_task(), CASTS);
     assert_in_range((atomic_load(&a->runtime.messages.taken) - before) * sizeof(struct message), 1, 24 * CASTS);
 }
 
-static void an_ending_in_a_pack_keeps_or_counts_the_rest(void **state)
+TEST(an_ending_in_a_pack_keeps_or_counts_the_rest)
 {
     const mesh_request to = sink_at("c1");
-    (void)state;
     for (int crashes = 0; crashes < 2; crashes++) {
         begin(1, 0);
         for (uint32_t n = 1; n <= BURST; n++) {
@@ -125,9 +121,8 @@ static void an_ending_in_a_pack_keeps_or_counts_the_rest(void **state)
 
 enum change { RELOAD, DRAIN, INTERRUPTED_DRAIN, STOP, PARTITION, CHANGES };
 
-static void a_packed_backlog_outlasts_a_change(void **state)
+TEST(a_packed_backlog_outlasts_a_change)
 {
-    (void)state;
     for (enum change change = 0; change < CHANGES; change++) {
         begin(change, BURST);
         sink.delay_ms = change == INTERRUPTED_DRAIN || change == PARTITION ? 100 : 0;
@@ -164,9 +159,8 @@ static int start_others(mesh_node *node, void *message)
     return MESH_OK;
 }
 
-static void a_cast_does_not_reach_the_next_process_in_the_same_memory(void **state)
+TEST(a_cast_does_not_reach_the_next_process_in_the_same_memory)
 {
-    (void)state;
     for (int is_busy = 0; is_busy < 2; is_busy++) {
         begin(1, 0);
         for (int i = 0; i < 2; i++) /* the second cast leaves a hint */
@@ -186,13 +180,5 @@ static void a_cast_does_not_reach_the_next_process_in_the_same_memory(void **sta
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_mixture_is_listed_and_handled_in_order),
-        cmocka_unit_test(the_limit_of_a_mailbox_is_exact),
-        cmocka_unit_test(a_packed_cast_takes_a_few_bytes),
-        cmocka_unit_test(an_ending_in_a_pack_keeps_or_counts_the_rest),
-        cmocka_unit_test(a_packed_backlog_outlasts_a_change),
-        cmocka_unit_test(a_cast_does_not_reach_the_next_process_in_the_same_memory),
-    };
-    return cmocka_run_group_tests(tests, NULL, sink_end);
+    return cases_run(NULL, sink_end);
 }

@@ -274,13 +274,15 @@ static int end(void **store)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 #define assert_cart(message, reply) assert_string_equal(mesh_test_call(node, "shop", "Cart", "ada", message), reply)
 #define assert_meter(message, reply) assert_string_equal(mesh_test_call(node, "shop", "Meter", "m", message), reply)
 
 /* ---- Messages ---- */
 
 /* The first node checks its handlers, which rules out the fast path. */
-static void both_paths_give_the_same_replies(void **store)
+TEST(both_paths_give_the_same_replies)
 {
     for (int round = 0; round < 2; round++) {
         assert_meter(":reset", ":ok");
@@ -308,13 +310,12 @@ static void both_paths_give_the_same_replies(void **store)
         assert_meter("{:add, 0, 0}", "257");
         assert_logged("WARN typed actor refused a message module=Meter*negative*");
         mesh_test_crash(node);
-        start(*store, &cart_module, false);
+        start(*state, &cart_module, false);
     }
 }
 
-static void arguments_are_read_like_fields(void **store)
+TEST(arguments_are_read_like_fields)
 {
-    (void)store;
     assert_cart("{:add, %{sku: \"jam\", qty: 2, colour: :red}}", "1");
     assert_cart("{:add, [sku: \"oil\"]}", "2");
     assert_cart("{:add, []}", "3");
@@ -329,9 +330,8 @@ static void arguments_are_read_like_fields(void **store)
                          "%{qty: 1, sku: \"\"}], name: \"nobody\", note: {:gift, 1}, starts: 1, total: 0}");
 }
 
-static void every_kind_of_message_invokes_a_method(void **store)
+TEST(every_kind_of_message_invokes_a_method)
 {
-    (void)store;
     assert_int_equal(mesh_invoke(node, &ada, NULL, cart_arm), MESH_OK);
     assert_int_equal(mesh_castf(node, &ada, mesh_message(cart_count, 1000)), MESH_OK);
     mesh_test_advance(1000);
@@ -346,14 +346,13 @@ static void every_kind_of_message_invokes_a_method(void **store)
 
 /* ---- Callers ---- */
 
-static void a_caller_gets_results_and_refusals(void **store)
+TEST(a_caller_gets_results_and_refusals)
 {
     const mesh_request meter = {.capability = "shop", .id = mesh_str("m")};
     const mesh_request other_module = {.capability = "shop", .module = "Meter", .id = mesh_str("m")};
     mesh_result reply;
     uint64_t sum = 5;
     size_t count = 9;
-    (void)store;
     assert_error(mesh_invoke(node, &meter, &reply, meter_add, -4, 0, &sum), MESH_EREFUSED);
     assert_int_equal(mesh_match(reply.value, "{:negative, -4}"), MESH_OK);
     mesh_result_release(&reply);
@@ -385,12 +384,11 @@ static int greet_in_task(mesh_node *here, void *unused)
     return MESH_OK;
 }
 
-static void the_strings_of_a_result_last_as_stated(void **store)
+TEST(the_strings_of_a_result_last_as_stated)
 {
     mesh_result reply;
     mesh_task *task;
     struct cart copy;
-    (void)store;
     assert_cart("{:add, %{sku: \"jam\"}}", "1");
     assert_int_equal(mesh_invoke(node, &ada, NULL, cart_read, &copy), MESH_EINVAL);
     assert_logged("WARN typed call needs a reply to keep its result module=Cart method=read*");
@@ -408,13 +406,13 @@ static void the_strings_of_a_result_last_as_stated(void **store)
 
 /* ---- States ---- */
 
-static void a_state_survives_a_kill(void **store)
+TEST(a_state_survives_a_kill)
 {
     assert_cart("{:add, %{sku: \"jam\"}}", "1");
     assert_cart("{:name, \"ada\", [1, 2]}", ":ok");
     assert_cart("{:err, \"roll back\"}", "{:error, :undone}");
     mesh_test_crash(node);
-    start(*store, &cart_module, false);
+    start(*state, &cart_module, false);
     assert_cart("{:name, \"bob\", {:gift, 1}}", ":ok");
     assert_cart(":read", "%{board: [0, 1, 0], items: [%{qty: 1, sku: \"jam\"}], name: \"bob after ada after nobody\", "
                          "note: {:gift, 1}, starts: 3, total: 0}");
@@ -448,7 +446,7 @@ static int shelf_handle_call(mesh_process *self, void *state, mesh_from from, me
 
 #define assert_shelf(message, reply) assert_string_equal(mesh_test_call(node, "shop", "Shelf", "a", message), reply)
 
-static void an_untyped_module_has_the_same_members(void **store)
+TEST(an_untyped_module_has_the_same_members)
 {
     const mesh_module shelf = {.size = sizeof shelf,
                                .name = "Shelf",
@@ -462,7 +460,7 @@ static void an_untyped_module_has_the_same_members(void **store)
     assert_shelf(":constant", "%{corners: [1, 2], keys: [\"a\"], label: \"top\", owned: {:a, \"constant\"}}");
     (void)mesh_test_call(node, "shop", "Shelf", "a", "{:key, \"b\"}");
     mesh_test_crash(node);
-    start(*store, &shelf, true);
+    start(*state, &shelf, true);
     assert_shelf(":read", "%{corners: [1, 2], keys: [\"a\", \"b\"], label: \"top\", owned: {:a, \"constant\"}}");
     assert_int_equal(logged_count("WARN*hazard=*"), 0);
     (void)mesh_test_call(node, "shop", "Shelf", "b", "{:view, \"of the message\"}");
@@ -483,9 +481,8 @@ static void assert_crash(const char *how, const char *reason)
     assert_cart("{:count, 0}", "5");
 }
 
-static void a_method_that_would_lose_data_crashes(void **store)
+TEST(a_method_that_would_lose_data_crashes)
 {
-    (void)store;
     assert_cart("{:count, 5}", "5");
     assert_crash("local", "{:points_to_local_variable, :owner}");
     assert_crash("unreturned", "{:refusal_not_returned, :no}");
@@ -500,13 +497,13 @@ static void a_method_that_would_lose_data_crashes(void **store)
 }
 
 /* Short ones have a shortcut on both sides, unless the node checks its handlers. */
-static void strings_of_every_length_arrive(void **store)
+TEST(strings_of_every_length_arrive)
 {
     char text[300] = "";
     mesh_result reply;
     struct cart copy;
     mesh_test_crash(node);
-    start(*store, &cart_module, false);
+    start(*state, &cart_module, false);
     for (size_t len = 0; len < sizeof text - 1; text[len++] = 'a') {
         assert_int_equal(mesh_invoke(node, &ada, NULL, cart_own, text, mesh_str(text), text), MESH_OK);
         assert_int_equal(mesh_invoke(node, &ada, &reply, cart_read, &copy), MESH_OK);
@@ -517,10 +514,9 @@ static void strings_of_every_length_arrive(void **store)
                 "{:error, {:bad_argument, :own, \"argument 1: the string contains a NUL\"}}");
 }
 
-static void a_zeroed_buffer_takes_a_message(void **store)
+TEST(a_zeroed_buffer_takes_a_message)
 {
     mesh_buf typed = {0}, untyped = {0};
-    (void)store;
     assert_int_equal(mesh_build(&typed, mesh_message(cart_count, 1)), MESH_OK);
     assert_int_equal(mesh_build(&untyped, "{:count, ~i}", 1), MESH_OK);
     assert_true(mesh_term_equal(mesh_buf_term(&typed), mesh_buf_term(&untyped)));
@@ -541,7 +537,7 @@ static int fill_in_task(mesh_node *here, void *shelf)
     return mesh_match(mesh_constant("%{label: \"of a task\"}"), "~m", mesh_struct(shelf_fields, (struct shelf *)shelf));
 }
 
-static void a_struct_that_nothing_copies_owns_its_strings(void **store)
+TEST(a_struct_that_nothing_copies_owns_its_strings)
 {
     const mesh_module module = {.size = sizeof module,
                                 .name = "Shelf",
@@ -550,7 +546,6 @@ static void a_struct_that_nothing_copies_owns_its_strings(void **store)
                                 .terminate = shelf_terminate};
     struct shelf shelf = {0};
     mesh_task *task;
-    (void)store;
     assert_int_equal(mesh_spawn(node, fill_in_task, &shelf, &task), MESH_OK);
     assert_int_equal(mesh_await(task, 0, NULL), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
@@ -561,7 +556,7 @@ static void a_struct_that_nothing_copies_owns_its_strings(void **store)
     mesh_struct_free(mesh_struct(shelf_fields, &shelf));
 }
 
-static void a_checked_node_reports_hazards(void **store)
+TEST(a_checked_node_reports_hazards)
 {
     assert_cart("{:scan, true}", "[\"tea\", \"jam\"]");
     assert_cart("{:err, \"none\"}", "7");
@@ -576,7 +571,7 @@ static void a_checked_node_reports_hazards(void **store)
     assert_cart("{:err, \"unsaved\"}", "7");
     assert_logged("WARN unsaved member points to memory that ends with its handler member=cached*");
     mesh_test_crash(node); /* a node reports a hazard once */
-    start(*store, &cart_module, true);
+    start(*state, &cart_module, true);
     assert_cart("{:err, \"added\"}", "0");
     assert_logged("WARN method has returned MESH_OK without setting its result*");
 }
@@ -606,31 +601,28 @@ int parcel_post_from_thread(struct parcel *p, mesh_process *self, int *is_refuse
 
 MESH_ACTOR(parcel, .durable = true);
 
-static void another_thread_cannot_post(void **store)
+TEST(another_thread_cannot_post)
 {
-    (void)store;
     assert_int_equal(mesh_register_module(node, &parcel_module), MESH_OK);
     assert_string_equal(mesh_test_call(node, "shop", "Parcel", "p", ":post_from_thread"), "1");
 }
 
-static void a_member_in_the_place_of_padding_is_found(void **store)
+TEST(a_member_in_the_place_of_padding_is_found)
 {
 #if __has_builtin(__builtin_clear_padding)
-    another_thread_cannot_post(store);
+    another_thread_cannot_post(state);
     assert_logged("WARN*type=*parcel*the member after pin*hazard=unlisted_member*");
 #else
-    (void)store;
     skip();
 #endif
 }
 
 /* No node is known there, so the line goes to standard error. */
-static void a_string_on_a_plain_thread_is_reported(void **store)
+TEST(a_string_on_a_plain_thread_is_reported)
 {
     char line[256] = "";
     int ends[2];
     const int original = dup(STDERR_FILENO);
-    (void)store;
     assert_int_equal(pipe(ends), 0);
     dup2(ends[1], STDERR_FILENO);
     const char *text = mesh_textf("%d apples", 3);
@@ -663,37 +655,11 @@ int wrong_take(struct wrong *w, int first, struct legacy second)
 
 MESH_ACTOR(wrong);
 
-static void a_struct_that_owns_memory_is_no_argument_or_element(void **store)
+TEST(a_struct_that_owns_memory_is_no_argument_or_element)
 {
     struct legacies list = {0};
     mesh_reason why;
-    (void)store;
     assert_int_equal(mesh_register_module(node, &wrong_module), MESH_EINVAL);
     assert_logged("WARN definition refused*method take.argument 2: a struct in a list, an argument or a result*");
     assert_int_equal(mesh_struct_read(mesh_constant("[]"), mesh_struct(legacies_fields, &list), &why), MESH_EINVAL);
-}
-
-#define TEST(function) cmocka_unit_test_setup_teardown(function, begin, end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(both_paths_give_the_same_replies),
-        TEST(arguments_are_read_like_fields),
-        TEST(every_kind_of_message_invokes_a_method),
-        TEST(a_caller_gets_results_and_refusals),
-        TEST(the_strings_of_a_result_last_as_stated),
-        TEST(a_state_survives_a_kill),
-        TEST(an_untyped_module_has_the_same_members),
-        TEST(a_method_that_would_lose_data_crashes),
-        TEST(strings_of_every_length_arrive),
-        TEST(a_zeroed_buffer_takes_a_message),
-        TEST(a_struct_that_nothing_copies_owns_its_strings),
-        TEST(a_checked_node_reports_hazards),
-        TEST(another_thread_cannot_post),
-        TEST(a_member_in_the_place_of_padding_is_found),
-        TEST(a_string_on_a_plain_thread_is_reported),
-        TEST(a_struct_that_owns_memory_is_no_argument_or_element),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

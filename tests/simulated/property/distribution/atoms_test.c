@@ -160,9 +160,8 @@ static void put_random(struct random *r, uint32_t elements, mesh_buf *out)
     assert_int_equal(mesh_put_empty(out), MESH_OK);
 }
 
-static void terms_round_trip_through_the_atom_cache(void **state)
+TEST(terms_round_trip_through_the_atom_cache)
 {
-    (void)state;
     struct wire *w = setup(1);
     for (unsigned round = 0; round < ROUNDS; round++) {
         for (uint32_t left = random_below(&w->random, 6); left > 0; left--) {
@@ -184,9 +183,8 @@ static void terms_round_trip_through_the_atom_cache(void **state)
 }
 
 /* Maps of five atoms, again and again. */
-static void cached_atoms_take_two_bytes(void **state)
+TEST(cached_atoms_take_two_bytes)
 {
-    (void)state;
     struct wire *w = setup(2);
     mesh_buf message;
     mesh_buf_init(&message);
@@ -202,9 +200,8 @@ static void cached_atoms_take_two_bytes(void **state)
 }
 
 /* All the atoms that fit into the bytes of one packet, of one letter each and more: more than it can refer to. */
-static void term_may_have_more_atoms_than_a_packet_can_cache(void **state)
+TEST(term_may_have_more_atoms_than_a_packet_can_cache)
 {
-    (void)state;
     struct wire *w = setup(3);
     for (uint32_t count = 250; count <= 4000; count += 250) {
         mesh_buf message;
@@ -224,9 +221,8 @@ static void term_may_have_more_atoms_than_a_packet_can_cache(void **state)
 }
 
 /* Messages of which the parts end at each byte of an atom, a pid, a binary and a fun. */
-static void fragments_may_end_anywhere(void **state)
+TEST(fragments_may_end_anywhere)
 {
-    (void)state;
     struct wire *w = setup(4);
     for (uint32_t shift = 0; shift < 200; shift++) {
         mesh_buf message, inside;
@@ -253,15 +249,4 @@ static void fragments_may_end_anywhere(void **state)
         mesh_buf_fini(&inside);
     }
     teardown(w);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(terms_round_trip_through_the_atom_cache),
-        cmocka_unit_test(cached_atoms_take_two_bytes),
-        cmocka_unit_test(term_may_have_more_atoms_than_a_packet_can_cache),
-        cmocka_unit_test(fragments_may_end_anywhere),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

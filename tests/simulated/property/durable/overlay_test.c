@@ -232,25 +232,22 @@ static void play(uint64_t seed)
     mesh_test_end();
 }
 
-static void a_handler_sees_all_earlier_changes(void **state)
+TEST(a_handler_sees_all_earlier_changes)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 8 * random_seeds(4); seed++)
         play(seed);
 }
 
-static void counts_are_exact_behind_many_unsaved_changes(void **state)
+TEST(counts_are_exact_behind_many_unsaved_changes)
 {
-    (void)state;
     has_long_logs = true;
     for (uint64_t seed = 1; seed <= 8 * random_seeds(1); seed++)
         play(seed);
     has_long_logs = false;
 }
 
-static void threads_evict_rows_of_running_processes(void **state)
+TEST(threads_evict_rows_of_running_processes)
 {
-    (void)state;
     for (int shared = 0; shared < 2; shared++) {
         shelf_start(shared, 8000, workers_or(4));
         reset_models(1);
@@ -267,9 +264,6 @@ static void threads_evict_rows_of_running_processes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_handler_sees_all_earlier_changes),
-                                       cmocka_unit_test(counts_are_exact_behind_many_unsaved_changes),
-                                       cmocka_unit_test(threads_evict_rows_of_running_processes)};
     make_keys((struct key){0}, &(size_t){0});
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

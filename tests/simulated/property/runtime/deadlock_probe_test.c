@@ -346,11 +346,10 @@ static void play(struct world *w, uint64_t seed, enum rule without)
 
 static struct world world;
 
-static void only_calls_in_a_cycle_are_cancelled(void **state)
+TEST(only_calls_in_a_cycle_are_cancelled)
 {
     const uint64_t seeds = random_seeds(SEEDS);
     uint64_t taken_back = 0;
-    (void)state;
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         play(&world, seed, RULES_ALL);
         if (world.false_ones > 0 || !all_rest(&world))
@@ -361,9 +360,8 @@ static void only_calls_in_a_cycle_are_cancelled(void **state)
     assert_true(taken_back > seeds);
 }
 
-static void each_probe_rule_is_needed(void **state)
+TEST(each_probe_rule_is_needed)
 {
-    (void)state;
 #ifdef MESH_PERTURB /* sanitizers add nothing to this case */
     skip();
 #endif
@@ -376,13 +374,4 @@ static void each_probe_rule_is_needed(void **state)
         if (false_ones == 0)
             fail_msg("without rule %d nothing false was found", (int)without);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_calls_in_a_cycle_are_cancelled),
-        cmocka_unit_test(each_probe_rule_is_needed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -111,11 +111,10 @@ static void play(uint64_t seed, bool upwards)
     mesh_test_end();
 }
 
-static void acyclic_calls_report_no_deadlock(void **state)
+TEST(acyclic_calls_report_no_deadlock)
 {
     const int seeds = (int)random_seeds(SEEDS);
     int answered = 0;
-    (void)state;
     for (int seed = 1; seed <= seeds; seed++) {
         play((uint64_t)seed, true);
         assert_int_equal(world.cycles, 0);
@@ -124,23 +123,13 @@ static void acyclic_calls_report_no_deadlock(void **state)
     assert_true(answered > seeds * JOBS);
 }
 
-static void every_deadlock_is_broken(void **state)
+TEST(every_deadlock_is_broken)
 {
     const int seeds = (int)random_seeds(SEEDS);
     int cycles = 0;
-    (void)state;
     for (int seed = 1; seed <= seeds; seed++) {
         play((uint64_t)seed, false);
         cycles += world.cycles;
     }
     assert_true(cycles > seeds);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(acyclic_calls_report_no_deadlock),
-        cmocka_unit_test(every_deadlock_is_broken),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

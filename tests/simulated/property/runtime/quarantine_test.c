@@ -157,9 +157,8 @@ static void play_connected(uint64_t seed)
     world_fini(&w);
 }
 
-static void connected_replicas_follow_the_rule(void **state)
+TEST(connected_replicas_follow_the_rule)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= random_seeds(10); seed++)
         play_connected(seed);
 }
@@ -224,19 +223,17 @@ static void play_partitioned(uint64_t seed)
     world_fini(&w);
 }
 
-static void merging_does_not_depend_on_the_order(void **state)
+TEST(merging_does_not_depend_on_the_order)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= random_seeds(10); seed++)
         play_partitioned(seed);
 }
 
-static void an_old_copy_never_undoes_a_lift(void **state)
+TEST(an_old_copy_never_undoes_a_lift)
 {
     struct world w;
     struct replica *lifter = &w.replicas[0], *away = &w.replicas[1];
     const struct quarantine_key key = key_at(0);
-    (void)state;
     world_init(&w, 1);
     away->skew_ms = 1000000000;
     signal_at(&w, away, 0, 1);
@@ -261,11 +258,10 @@ static enum quarantine_change signal_number(struct quarantine_table *t, int numb
     return quarantine_table_merge(t, &r, now_ms);
 }
 
-static void a_full_table_evicts_the_record_that_ends_first(void **state)
+TEST(a_full_table_evicts_the_record_that_ends_first)
 {
     struct quarantine_table t = {0};
     const int extra = 10, all = QUARANTINE_RECORDS_MAX + extra;
-    (void)state;
     for (int i = 0; i < all; i++)
         assert_int_equal(signal_number(&t, i, i, i), QUARANTINE_IMPOSED);
     assert_int_equal(signal_number(&t, -1, 0, all), QUARANTINE_UNCHANGED);
@@ -278,11 +274,10 @@ static void a_full_table_evicts_the_record_that_ends_first(void **state)
     quarantine_table_fini(&t);
 }
 
-static void a_record_keeps_its_latest_messages(void **state)
+TEST(a_record_keeps_its_latest_messages)
 {
     struct world w;
     const struct quarantine_key key = key_at(0);
-    (void)state;
     world_init(&w, 1);
     for (uint64_t message = 1; message <= QUARANTINE_MESSAGES_MAX; message++)
         signal_at(&w, w.replicas, 0, message);
@@ -294,16 +289,4 @@ static void a_record_keeps_its_latest_messages(void **state)
     assert_int_equal(quarantine_signals_of(r, 3), 1);
     assert_int_equal(quarantine_signals_of(r, 100), 1);
     world_fini(&w);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(connected_replicas_follow_the_rule),
-        cmocka_unit_test(merging_does_not_depend_on_the_order),
-        cmocka_unit_test(an_old_copy_never_undoes_a_lift),
-        cmocka_unit_test(a_full_table_evicts_the_record_that_ends_first),
-        cmocka_unit_test(a_record_keeps_its_latest_messages),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -52,10 +52,9 @@ static void assert_prints_around(double value)
     assert_prints(nextafter(value, DBL_MAX));
 }
 
-static void every_power_and_its_neighbours_convert(void **state)
+TEST(every_power_and_its_neighbours_convert)
 {
     char text[40];
-    (void)state;
     for (int i = -1074; i <= 1023; i++)
         assert_prints_around(ldexp(1, i));
     for (int i = -350; i <= 340; i++) {
@@ -67,7 +66,7 @@ static void every_power_and_its_neighbours_convert(void **state)
     }
 }
 
-static void ties_and_long_numbers_are_rounded_once(void **state)
+TEST(ties_and_long_numbers_are_rounded_once)
 {
     static const char *const texts[] = {"9007199254740993.0",         "9007199254740995.0",
                                         "9007199254740993.001",       "9007199254740993.00000000000000000001",
@@ -75,16 +74,14 @@ static void ties_and_long_numbers_are_rounded_once(void **state)
                                         "0.000000000000000000000000", "-0.0",
                                         "2.2250738585072011e-308",    "1.7976931348623158e308",
                                         "1.7976931348623159e308"};
-    (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         assert_reads(texts[i]);
 }
 
-static void random_numbers_convert(void **state)
+TEST(random_numbers_convert)
 {
     uint64_t seed = 1;
     char text[48];
-    (void)state;
     for (int i = 0; i < rounds_scaled(10000, 2000000, 2); i++) {
         const uint64_t digits = random_next(&seed) >> random_below(&seed, 64);
         snprintf(text, sizeof text, "%" PRIu64 "e%d", digits, (int)random_below(&seed, 640) - 340);
@@ -97,26 +94,14 @@ static void random_numbers_convert(void **state)
     }
 }
 
-static void ordinary_numbers_rarely_need_the_c_library(void **state)
+TEST(ordinary_numbers_rarely_need_the_c_library)
 {
     uint64_t seed = 2;
     int declined = 0;
-    (void)state;
     for (int i = 0; i < 10000; i++) {
         struct decimal d;
         double value = ldexp((double)(random_next(&seed) | 1), (int)random_below(&seed, 1800) - 960);
         declined += !decimal_of_double(value, &d) || !decimal_to_double(d, &value);
     }
     assert_in_range(declined, 0, 100);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_power_and_its_neighbours_convert),
-        cmocka_unit_test(ties_and_long_numbers_are_rounded_once),
-        cmocka_unit_test(random_numbers_convert),
-        cmocka_unit_test(ordinary_numbers_rarely_need_the_c_library),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -161,9 +161,8 @@ static void run_erl(struct files *f, const char *program, unsigned depth, mesh_b
     get_file(f->out, out);
 }
 
-static void beam_encodes_terms_to_the_same_bytes(void **state)
+TEST(beam_encodes_terms_to_the_same_bytes)
 {
-    (void)state;
     struct files f;
     mesh_buf in, out;
     run_erl(&f, erl_program, 4, &in, &out);
@@ -210,16 +209,14 @@ static void compare_order(unsigned depth)
 }
 
 /* Of scalars alone, which meet their like more often, and of containers. */
-static void beam_sorts_terms_in_the_same_order(void **state)
+TEST(beam_sorts_terms_in_the_same_order)
 {
-    (void)state;
     compare_order(0);
     compare_order(1);
 }
 
-static void elixir_prints_the_same_text(void **state)
+TEST(elixir_prints_the_same_text)
 {
-    (void)state;
     struct files f;
     mesh_buf in, out, text;
     if (system("elixir --short-version 2>/dev/null | grep -q '^1\\.14\\.'") != 0) {
@@ -263,12 +260,7 @@ static void elixir_prints_the_same_text(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(beam_encodes_terms_to_the_same_bytes),
-        cmocka_unit_test(beam_sorts_terms_in_the_same_order),
-        cmocka_unit_test(elixir_prints_the_same_text),
-    };
     if (!has("erl"))
         skip_program("erl is not installed");
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

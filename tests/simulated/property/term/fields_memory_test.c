@@ -144,9 +144,8 @@ static void destroy_library(struct library *l)
     fields_set_host(NULL);
 }
 
-static void a_state_keeps_what_was_assigned(void **state)
+TEST(a_state_keeps_what_was_assigned)
 {
-    (void)state;
     for (uint64_t first = 1; first <= random_seeds(40); first++) {
         uint64_t seed = first;
         struct library *l = create_library();
@@ -166,13 +165,12 @@ static void a_state_keeps_what_was_assigned(void **state)
     }
 }
 
-static void memory_follows_the_size_of_the_state(void **state)
+TEST(memory_follows_the_size_of_the_state)
 {
     static const char large[1 << 20];
     struct library *l = create_library();
     void **block = fields_tail(library_fields, l);
     size_t moves = 0;
-    (void)state;
     for (int i = 0; i < 10000; i++) {
         const void *before = l->shelves.items[0].items;
         mesh_push(&l->shelves.items[0], (struct book){"", ""});
@@ -198,10 +196,9 @@ static void read_library(struct library *l)
 }
 
 /* The sanitizers find a value that is freed too early, or never. */
-static void outside_a_handler_a_struct_owns_its_values(void **state)
+TEST(outside_a_handler_a_struct_owns_its_values)
 {
     struct library l = {0};
-    (void)state;
     read_library(&l);
     const size_t before = mallinfo2().uordblks;
     for (int i = 0; i < 1000; i++) {
@@ -228,12 +225,11 @@ struct big {
 MESH_FIELDS(big, text);
 MESH_LIST(bigs, struct big);
 
-static void a_short_term_cannot_take_unbounded_memory(void **state)
+TEST(a_short_term_cannot_take_unbounded_memory)
 {
     struct bigs list = {0};
     mesh_reason why;
     mesh_buf term;
-    (void)state;
     mesh_buf_init(&term);
     assert_int_equal(mesh_put_list(&term, 1025), MESH_OK);
     for (int i = 0; i < 1025; i++)
@@ -242,15 +238,4 @@ static void a_short_term_cannot_take_unbounded_memory(void **state)
     assert_int_equal(mesh_struct_read(mesh_buf_term(&term), mesh_struct(bigs_fields, &list), &why), MESH_ENOMATCH);
     assert_string_equal(why.text, "its strings and lists would take over 1 GiB");
     mesh_buf_fini(&term);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_state_keeps_what_was_assigned),
-        cmocka_unit_test(memory_follows_the_size_of_the_state),
-        cmocka_unit_test(outside_a_handler_a_struct_owns_its_values),
-        cmocka_unit_test(a_short_term_cannot_take_unbounded_memory),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

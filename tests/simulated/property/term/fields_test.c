@@ -25,11 +25,10 @@ struct scores {
 static const mesh_field scores_fields[] = {
     MESH_ARRAY(struct scores, ids, count), MESH_ARRAY(struct scores, points, count), {0}};
 
-static void a_shared_count_fits_each_of_its_arrays(void **state)
+TEST(a_shared_count_fits_each_of_its_arrays)
 {
     struct scores read = {0};
     const mesh_arg value = mesh_struct(scores_fields, &read);
-    (void)state;
     assert_int_equal(mesh_struct_read(mesh_constant("%{ids: [1, 2]}"), value, &why), MESH_OK);
     assert_int_equal(mesh_struct_read(mesh_constant("%{ids: [1, 2, 3]}"), value, &why), MESH_ENOMATCH);
     assert_string_equal(why.text, "field ids: the list has 3 elements, and at most 2 fit");
@@ -49,12 +48,11 @@ struct panel {
 static const mesh_field panel_fields[] = {
     MESH_ARRAY(struct panel, ids, count), MESH_ARRAY(struct panel, gauges, count, gauge_fields), {0}};
 
-static void a_missing_array_that_shares_a_count_has_its_defaults(void **state)
+TEST(a_missing_array_that_shares_a_count_has_its_defaults)
 {
     struct panel read = {0};
     const mesh_arg value = mesh_struct(panel_fields, &read);
     mesh_buf map;
-    (void)state;
     mesh_buf_init(&map);
     assert_int_equal(mesh_build(&map, "%{gauges: [%{limit: 1}, %{}], ids: [1, 2]}"), MESH_OK);
     assert_int_equal(mesh_struct_read(mesh_buf_term(&map), value, NULL), MESH_OK);
@@ -152,11 +150,10 @@ static void assert_same(const struct sample *a, const struct sample *read)
     assert_memory_equal(a, &b, sizeof b);
 }
 
-static void random_values_survive_terms_and_json(void **state)
+TEST(random_values_survive_terms_and_json)
 {
     struct sample original, copy;
     mesh_buf json, back;
-    (void)state;
     memset(&copy, 0, sizeof copy);
     mesh_buf_init(&json);
     mesh_buf_init(&back);
@@ -184,10 +181,9 @@ static void random_values_survive_terms_and_json(void **state)
 
 /* ---- Reading ---- */
 
-static void missing_fields_get_their_defaults(void **state)
+TEST(missing_fields_get_their_defaults)
 {
     struct sample s = {.i32 = 5, .byte_count = 2, .unlisted = 9};
-    (void)state;
     assert_int_equal(read_text("%{parts: [%{}, %{size: 1, label: nil}]}", &s), MESH_OK);
     assert_true(s.i32 == 0 && s.byte_count == 0 && s.unlisted == 9 && s.color == GREEN && s.text == NULL);
     assert_true(s.part.size == 7 && s.parts[0].size == 7 && s.parts[1].size == 1 && s.parts[1].label == NULL);
@@ -197,10 +193,9 @@ static void missing_fields_get_their_defaults(void **state)
     assert_true(s.part.label == NULL && s.part_count == 0 && s.unlisted == 9);
 }
 
-static void other_forms_of_a_value_are_read(void **state)
+TEST(other_forms_of_a_value_are_read)
 {
     struct sample s = {0};
-    (void)state;
     assert_int_equal(read_text("%Sample{\"color\" => \"blue\", \"part\" => %{\"size\" => 2}, bytes: 'ab', single: 3, "
                                "real: -100000000000000000000, obsolete: {1}}",
                                &s),
@@ -218,10 +213,9 @@ static void other_forms_of_a_value_are_read(void **state)
     mesh_struct_free(SAMPLE(&s));
 }
 
-static void old_and_later_versions_are_read(void **state)
+TEST(old_and_later_versions_are_read)
 {
     struct sample s = {0};
-    (void)state;
     assert_int_equal(read_text("%{double: 1.5, extra: 4, obsolete: 1}", &s), MESH_OK);
     assert_true(s.real == 1.5 && s.extra.known == 4);
     assert_int_equal(mesh_build(&buf, "~m", SAMPLE(&s)), MESH_OK);
@@ -238,28 +232,26 @@ struct extras {
     int count;
 };
 
-static void a_conversion_gets_the_integers_of_an_erlang_string(void **state)
+TEST(a_conversion_gets_the_integers_of_an_erlang_string)
 {
     static const mesh_field fields[] = {MESH_ARRAY(struct extras, at, count, extra_fields), {0}};
     struct extras e = {.count = 0};
-    (void)state;
     assert_int_equal(
         mesh_struct_read(TERM(116, 0, 0, 0, 1, 119, 2, 'a', 't', 107, 0, 2, 8, 9), mesh_struct(fields, &e), NULL),
         MESH_OK);
     assert_true(e.count == 2 && e.at[0].known == 8 && e.at[1].known == 9);
 }
 
-static void a_saved_keyword_list_is_no_struct(void **state)
+TEST(a_saved_keyword_list_is_no_struct)
 {
     struct part part = {0};
     struct fields_fault fault;
     mesh_term rest = {0};
-    (void)state;
     assert_int_equal(fields_read_state(part_fields, &part, mesh_constant("[size: 1]"), true, &rest, &fault),
                      MESH_ENOMATCH);
 }
 
-static void a_refusal_names_the_field_and_changes_nothing(void **state)
+TEST(a_refusal_names_the_field_and_changes_nothing)
 {
     static const char *const rows[][2] = {
         {"[]", "expected a map, got []"},
@@ -291,7 +283,6 @@ static void a_refusal_names_the_field_and_changes_nothing(void **state)
         {"%{extra: %{later: 1, tens: :x}}", "field extra.tens: the conversion refused :x"},
     };
     struct sample s = {0}, before;
-    (void)state;
     assert_int_equal(read_text("%{i8: 1, text: \"kept\", parts: [%{}]}", &s), MESH_OK);
     memcpy(&before, &s, sizeof s);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -304,12 +295,11 @@ static void a_refusal_names_the_field_and_changes_nothing(void **state)
     mesh_struct_free(SAMPLE(&s));
 }
 
-static void a_pattern_writes_all_holes_or_none(void **state)
+TEST(a_pattern_writes_all_holes_or_none)
 {
     struct part a = {0}, b = {0};
     mesh_term rest = {0};
     int n = 0;
-    (void)state;
     for (int good = 0; good < 2; good++) {
         const mesh_term term = parsed(&buf, good ? "{1, [%{size: 2}, 3], %{}}" : "{1, [%{size: 2}, 3], %{size: :x}}");
         assert_int_equal(mesh_match(term, "{~i, [~m | ~t], ~m}", &n, mesh_struct(part_fields, &a), &rest,
@@ -336,9 +326,8 @@ static void assert_unwritable(struct sample s, const char *reason)
     mesh_struct_free(SAMPLE(&s));
 }
 
-static void invalid_members_are_not_written(void **state)
+TEST(invalid_members_are_not_written)
 {
-    (void)state;
     assert_unwritable((struct sample){.part_count = 4}, "field parts: the count is 4, and the capacity 3");
     assert_unwritable((struct sample){.byte_count = -1}, "field bytes: the count is -1, and the capacity 4");
     assert_unwritable((struct sample){.names = {{'a', 'b', 'c', 'd'}}, .name_count = 1},
@@ -374,12 +363,11 @@ static void assert_misused(mesh_arg value, const char *reason)
     mesh_struct_free(value);
 }
 
-static void wrong_tables_and_arguments_are_refused(void **state)
+TEST(wrong_tables_and_arguments_are_refused)
 {
     static const struct part constant = {1, NULL};
     struct box box = {{0}};
     int n = 0;
-    (void)state;
     assert_misused(mesh_struct(part_fields, &constant), "the struct is const");
     assert_misused(mesh_struct(part_fields, &n), "the table is for another struct");
     assert_misused(mesh_struct(part_fields, (struct part *)NULL), "a pointer is NULL");
@@ -399,22 +387,8 @@ static void wrong_tables_and_arguments_are_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_shared_count_fits_each_of_its_arrays),
-        cmocka_unit_test(a_missing_array_that_shares_a_count_has_its_defaults),
-        cmocka_unit_test(random_values_survive_terms_and_json),
-        cmocka_unit_test(missing_fields_get_their_defaults),
-        cmocka_unit_test(other_forms_of_a_value_are_read),
-        cmocka_unit_test(old_and_later_versions_are_read),
-        cmocka_unit_test(a_conversion_gets_the_integers_of_an_erlang_string),
-        cmocka_unit_test(a_saved_keyword_list_is_no_struct),
-        cmocka_unit_test(a_refusal_names_the_field_and_changes_nothing),
-        cmocka_unit_test(a_pattern_writes_all_holes_or_none),
-        cmocka_unit_test(invalid_members_are_not_written),
-        cmocka_unit_test(wrong_tables_and_arguments_are_refused),
-    };
     mesh_buf_init(&buf);
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cases_run(NULL, NULL);
     mesh_buf_fini(&buf);
     return failed;
 }

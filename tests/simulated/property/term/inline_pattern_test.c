@@ -29,10 +29,9 @@ static void check_integer(int64_t value)
     assert_true(narrow[0] == (fits ? value : 7) && narrow[1] == 7);
 }
 
-static void inline_integers_match_the_library_at_every_width(void **state)
+TEST(inline_integers_match_the_library_at_every_width)
 {
     uint64_t seed = 1;
-    (void)state;
     for (int bits = 0; bits < 63; bits++)
         for (int64_t beside = -1; beside <= 1; beside++) {
             check_integer(((int64_t)1 << bits) + beside);
@@ -42,11 +41,10 @@ static void inline_integers_match_the_library_at_every_width(void **state)
 }
 
 /* The first turn compiles each pattern, the second finds it ready. */
-static void inline_constants_and_near_misses_match_the_library(void **state)
+TEST(inline_constants_and_near_misses_match_the_library)
 {
     mesh_buf here, there;
     int number;
-    (void)state;
     mesh_buf_init(&here);
     mesh_buf_init(&there);
     for (int turn = 0; turn < 2; turn++) {
@@ -65,13 +63,4 @@ static void inline_constants_and_near_misses_match_the_library(void **state)
         assert_int_equal(mesh_build(&here, "{:ok, _}"), MESH_EINVAL);
         assert_int_equal(mesh_build(&here, "{:ok, ~i}"), MESH_EINVAL);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(inline_integers_match_the_library_at_every_width),
-        cmocka_unit_test(inline_constants_and_near_misses_match_the_library),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,7 +16,7 @@ static int sign_of(int order)
     return (order > 0) - (order < 0);
 }
 
-static void the_bytes_never_change(void **state)
+TEST(the_bytes_never_change)
 {
     static const struct {
         const char *text, *bytes;
@@ -31,7 +31,6 @@ static void the_bytes_never_change(void **state)
                  {":ok", "\4ok\0", 4},
                  {"{{}, <<0, 1, 2>>}", "\5\5\0\6\1\1\1\2\2\0", 10}};
     mesh_buf term, key;
-    (void)state;
     mesh_buf_init(&term), mesh_buf_init(&key);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         parse(cases[i].text, &term);
@@ -40,12 +39,11 @@ static void the_bytes_never_change(void **state)
     }
 }
 
-static void integers_have_short_forms(void **state)
+TEST(integers_have_short_forms)
 {
     const int64_t values[] = {INT64_MIN, -65536, -256, -255, -1, 0, 1, 255, 256, INT64_MAX};
     mesh_buf key;
     int64_t read;
-    (void)state;
     mesh_buf_init(&key);
     for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
         assert_true(bytes_compare(mesh_buf_bytes(&key), mesh_key_int(values[i])) < 0);
@@ -59,11 +57,10 @@ static void integers_have_short_forms(void **state)
     assert_int_equal(mesh_key_to_int(mesh_str("7"), &read), MESH_ENOMATCH);
 }
 
-static void other_terms_are_refused(void **state)
+TEST(other_terms_are_refused)
 {
     static const uint8_t large[MESH_TABLE_KEY_MAX + 1];
     mesh_buf key, term;
-    (void)state;
     mesh_buf_init(&key), mesh_buf_init(&term);
     assert_int_equal(mesh_key_buildf(&key, "~b", ((mesh_bytes){large, sizeof large - 1})), MESH_OK);
     assert_int_equal(mesh_key_buildf(&key, "~b", ((mesh_bytes){large, sizeof large})), MESH_ETOOBIG);
@@ -120,11 +117,10 @@ static int compare(mesh_term a, mesh_term b, bool *is_prefix)
     return (x_arity > y_arity) - (x_arity < y_arity);
 }
 
-static void keys_sort_like_their_terms(void **state)
+TEST(keys_sort_like_their_terms)
 {
     mesh_buf terms[2], keys[2], back;
     uint64_t seed = 1;
-    (void)state;
     for (int round = 0; round < rounds_of(10000, 2000000); round++) {
         for (int i = 0; i < 2; i++) {
             mesh_buf_init(&terms[i]), mesh_buf_init(&keys[i]), mesh_buf_init(&back);
@@ -141,12 +137,4 @@ static void keys_sort_like_their_terms(void **state)
         for (int i = 0; i < 2; i++)
             mesh_buf_fini(&terms[i]), mesh_buf_fini(&keys[i]);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_bytes_never_change), cmocka_unit_test(integers_have_short_forms),
-        cmocka_unit_test(other_terms_are_refused), cmocka_unit_test(keys_sort_like_their_terms)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -533,12 +533,11 @@ static int check_term(struct mesh_pattern sites[2], const char *wrapped)
     return expected.result;
 }
 
-static void all_matchers_agree_with_the_model(void **state)
+TEST(all_matchers_agree_with_the_model)
 {
     static char wrapped[sizeof text + 8];
     const int terms = rounds_of(50000, 1000000);
     int matches = 0;
-    (void)state;
     for (int round = 0; round < terms / TERMS_PER_PATTERN; round++) {
         struct mesh_pattern sites[2] = {0};
         next_pattern();
@@ -598,11 +597,10 @@ static void check_build(struct mesh_pattern *site, mesh_buf *built)
         mesh_buf_fini(&storage[i]);
 }
 
-static void all_builders_agree_with_the_model(void **state)
+TEST(all_builders_agree_with_the_model)
 {
     const int terms = rounds_of(20000, 1000000);
     mesh_buf built;
-    (void)state;
     mesh_buf_init(&built);
     oddity = 0;
     for (int round = 0; round < terms / TERMS_PER_PATTERN; round++) {
@@ -615,13 +613,4 @@ static void all_builders_agree_with_the_model(void **state)
         }
     }
     mesh_buf_fini(&built);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_matchers_agree_with_the_model),
-        cmocka_unit_test(all_builders_agree_with_the_model),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,9 +10,8 @@ static uint64_t term_count(void)
     return (uint64_t)rounds_scaled(10000, 100000, 2);
 }
 
-static void every_term_prints_parses_and_matches(void **state)
+TEST(every_term_prints_parses_and_matches)
 {
-    (void)state;
     mesh_buf b, text, back, both;
     mesh_buf_init(&b);
     mesh_buf_init(&text);
@@ -48,9 +47,8 @@ static void every_term_prints_parses_and_matches(void **state)
     mesh_buf_fini(&both);
 }
 
-static void term_comparison_is_a_total_order(void **state)
+TEST(term_comparison_is_a_total_order)
 {
-    (void)state;
     mesh_buf t[3];
     for (int i = 0; i < 3; i++)
         mesh_buf_init(&t[i]);
@@ -84,9 +82,8 @@ static void read_all(mesh_term t)
             assert_int_equal(mesh_read_skip(&r), MESH_OK);
 }
 
-static void mutated_bytes_are_rejected_or_form_another_term(void **state)
+TEST(mutated_bytes_are_rejected_or_form_another_term)
 {
-    (void)state;
     mesh_buf b, text;
     mesh_buf_init(&b);
     mesh_buf_init(&text);
@@ -117,14 +114,4 @@ static void mutated_bytes_are_rejected_or_form_another_term(void **state)
     assert_true(refused > term_count() / 10);
     mesh_buf_fini(&b);
     mesh_buf_fini(&text);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_term_prints_parses_and_matches),
-        cmocka_unit_test(term_comparison_is_a_total_order),
-        cmocka_unit_test(mutated_bytes_are_rejected_or_form_another_term),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -147,9 +147,8 @@ static void wait_for(const atomic_int *count, int wanted)
 
 /* ---- Tests ---- */
 
-static void a_name_lasts_as_long_as_its_connection(void **state)
+TEST(a_name_lasts_as_long_as_its_connection)
 {
-    (void)state;
     struct server s;
     start(&s, NULL);
     assert_int_equal(look_up_game(&s), 0);
@@ -167,9 +166,8 @@ static void a_name_lasts_as_long_as_its_connection(void **state)
     close(fd);
 }
 
-static void kill_request_is_rejected_while_a_name_is_registered(void **state)
+TEST(kill_request_is_rejected_while_a_name_is_registered)
 {
-    (void)state;
     struct server s;
     start(&s, "127.0.0.1");
     int fd = register_game(&s);
@@ -182,9 +180,8 @@ static void kill_request_is_rejected_while_a_name_is_registered(void **state)
     stop(&s);
 }
 
-static void invalid_request_closes_only_its_connection(void **state)
+TEST(invalid_request_closes_only_its_connection)
 {
-    (void)state;
     struct server s;
     start(&s, "127.0.0.1");
     int fd = register_game(&s);
@@ -200,9 +197,8 @@ static void invalid_request_closes_only_its_connection(void **state)
     stop(&s);
 }
 
-static void failed_listen_leaks_nothing(void **state)
+TEST(failed_listen_leaks_nothing)
 {
-    (void)state;
     struct server s;
     uv_loop_t loop;
     struct epmd_io *io = NULL;
@@ -229,9 +225,8 @@ static bool answers_at(const char *address, uint16_t port)
     return answers;
 }
 
-static void server_listens_on_configured_addresses_and_loopback(void **state)
+TEST(server_listens_on_configured_addresses_and_loopback)
 {
-    (void)state;
     struct server s;
     start(&s, "127.0.0.3, 127.0.0.1,127.0.0.2");
     assert_true(answers_at("127.0.0.1", s.port));
@@ -267,9 +262,8 @@ static void shrink_send_buffers(uint16_t port)
 }
 
 /* More than the sockets hold, to a client that has closed its side. */
-static void long_reply_is_sent_completely(void **state)
+TEST(long_reply_is_sent_completely)
 {
-    (void)state;
     enum { NAMES = 200, NAME_BYTES = 240, LINE_BYTES = NAME_BYTES + 19 }; /* "name N at port 5000" and a newline */
     static int fds[NAMES];
     const int few = 1;
@@ -301,17 +295,4 @@ static void long_reply_is_sent_completely(void **state)
         close(fds[i]);
     wait_for(&s.gone, NAMES);
     stop(&s);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_name_lasts_as_long_as_its_connection),
-        cmocka_unit_test(kill_request_is_rejected_while_a_name_is_registered),
-        cmocka_unit_test(invalid_request_closes_only_its_connection),
-        cmocka_unit_test(failed_listen_leaks_nothing),
-        cmocka_unit_test(server_listens_on_configured_addresses_and_loopback),
-        cmocka_unit_test(long_reply_is_sent_completely),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -43,9 +43,8 @@ static void hear_ticks(void)
     }
 }
 
-static void beam_connects_and_disconnects(void **state)
+TEST(beam_connects_and_disconnects)
 {
-    (void)state;
     const struct net_options o = {.epmd_port = free_port(), .listen = "127.0.0.1", .ticktime_ms = TICKTIME_MS};
     party_start(&us, US, &o);
     beam_start(&them, "-name", THEM, "mesh", o.epmd_port);
@@ -96,9 +95,8 @@ static void beam_connects_and_disconnects(void **state)
 }
 
 /* Uses Erlang's own epmd, which is killed and restarted. */
-static void node_registers_again_after_epmd_restarts(void **state)
+TEST(node_registers_again_after_epmd_restarts)
 {
-    (void)state;
     const uint16_t port = free_port();
     const struct net_options o = {.epmd_port = port, .listen = "127.0.0.1", .no_epmd_server = true};
     pid_t epmd = beam_start_epmd(port);
@@ -117,9 +115,8 @@ static void node_registers_again_after_epmd_restarts(void **state)
     beam_kill_program(epmd);
 }
 
-static void beam_with_another_cookie_is_rejected(void **state)
+TEST(beam_with_another_cookie_is_rejected)
 {
-    (void)state;
     struct net_stats stats;
     const struct net_options o = {.epmd_port = free_port(), .listen = "127.0.0.1", .cookie = {"other", 5}};
     party_start(&us, US, &o);
@@ -137,11 +134,6 @@ static void beam_with_another_cookie_is_rejected(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(beam_connects_and_disconnects),
-        cmocka_unit_test(node_registers_again_after_epmd_restarts),
-        cmocka_unit_test(beam_with_another_cookie_is_rejected),
-    };
     beam_require();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

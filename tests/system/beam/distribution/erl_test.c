@@ -219,18 +219,16 @@ static void log_in_and_talk(struct cluster *c)
     link_close(&c->link);
 }
 
-static void connects_with_long_names_and_erlang_epmd(void **state)
+TEST(connects_with_long_names_and_erlang_epmd)
 {
-    (void)state;
     static struct cluster c;
     start(&c, true, false);
     log_in_and_talk(&c);
     stop(&c);
 }
 
-static void connects_with_short_names_and_embedded_epmd(void **state)
+TEST(connects_with_short_names_and_embedded_epmd)
 {
-    (void)state;
     static struct cluster c;
     start(&c, false, true);
     log_in_and_talk(&c);
@@ -239,10 +237,6 @@ static void connects_with_short_names_and_embedded_epmd(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(connects_with_long_names_and_erlang_epmd),
-        cmocka_unit_test(connects_with_short_names_and_embedded_epmd),
-    };
     beam_require();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

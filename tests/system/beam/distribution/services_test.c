@@ -173,9 +173,8 @@ static void has_global_locks(struct cluster *c)
     assert_int_equal(global_count(g).locks, 0);
 }
 
-static void services_work_with_one_beam(void **state)
+TEST(services_work_with_one_beam)
 {
-    (void)state;
     struct cluster *c = start(false);
     is_a_visible_node(c);
     answers_calls(c);
@@ -199,9 +198,8 @@ static void all_see_all(struct cluster *c)
     AWAIT(c, global_count(c->us.system.global).known == 2 && global_count(c->us.system.global).synced == 2);
 }
 
-static void one_join_forms_a_full_mesh_with_two_beams(void **state)
+TEST(one_join_forms_a_full_mesh_with_two_beams)
 {
-    (void)state;
     struct cluster *c = start(true);
     member_expect(NULL, 0, &c->greater, "net_adm:ping('" LOWER "')", "pong");
     member_dial(&c->us, LOWER);
@@ -230,9 +228,8 @@ static void leave_and_come_back(struct cluster *c, int round)
         expect(c, round % 2 ? &c->lower : &c->greater, "net_adm:ping('" US "')", "pong");
 }
 
-static void global_names_survive_repeated_joins_and_leaves(void **state)
+TEST(global_names_survive_repeated_joins_and_leaves)
 {
-    (void)state;
     struct cluster *c = start(true);
     member_expect(NULL, 0, &c->greater, "net_adm:ping('" LOWER "')", "pong");
     for (int round = 0; round < 8; round++) {
@@ -249,11 +246,10 @@ static void global_names_survive_repeated_joins_and_leaves(void **state)
 }
 
 /* Both sides of a join have registered the name. Covers a win of either side. */
-static void global_name_conflict_keeps_one_process(void **state)
+TEST(global_name_conflict_keeps_one_process)
 {
     mesh_buf name, pid;
     mesh_term found;
-    (void)state;
     struct cluster *c = start(true);
     mesh_buf_init(&pid);
     assert_int_equal(service_put_pid(&c->us.system.service, &pid, MEMBER_USER_PID), MESH_OK);
@@ -278,12 +274,6 @@ static void global_name_conflict_keeps_one_process(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(services_work_with_one_beam),
-        cmocka_unit_test(one_join_forms_a_full_mesh_with_two_beams),
-        cmocka_unit_test(global_names_survive_repeated_joins_and_leaves),
-        cmocka_unit_test(global_name_conflict_keeps_one_process),
-    };
     beam_require();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -119,6 +119,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(NULL, end)
+
 /* Saves a process with a reminder, as another node has done long ago. */
 static void write_reminder_in(const char *capability, const char *module, const char *id, uint64_t at_ms)
 {
@@ -187,9 +189,8 @@ static void stall_and_count_fired(struct fake *f)
     seen.polls = f->polls;
 }
 
-static void stalled_saves_keep_the_herd_in_the_store(void **state)
+TEST(stalled_saves_keep_the_herd_in_the_store)
 {
-    (void)state;
     for (int is_shared = 0; is_shared < 2; is_shared++) {
         if (is_shared)
             end(NULL);
@@ -216,9 +217,8 @@ static bool stall_first_load(struct fake *f)
 }
 
 /* With so few stacks, most of the woken processes wait without one. */
-static void stalled_loads_keep_the_herd_in_the_store(void **state)
+TEST(stalled_loads_keep_the_herd_in_the_store)
 {
-    (void)state;
     begin_with((mesh_node_options){.max_suspended = 4, .max_threads = 2, .workers = 1}, true);
     write_herd(HERD, clock_wall_ms() + 100, 0);
     fake.reach = stall_first_load;
@@ -227,9 +227,8 @@ static void stalled_loads_keep_the_herd_in_the_store(void **state)
     assert_int_equal(seen.fired, HERD);
 }
 
-static void the_window_costs_a_fast_store_no_time(void **state)
+TEST(the_window_costs_a_fast_store_no_time)
 {
-    (void)state;
     begin();
     write_herd(HERD, clock_wall_ms() + 100, 0);
     mesh_test_advance(100);
@@ -251,11 +250,10 @@ static void call_again(void *id, int error, const mesh_result *result)
         assert_int_equal(mesh_call_async(node, &request, call_again, id), MESH_OK);
 }
 
-static void calls_that_fill_the_window_do_not_starve_due_work(void **state)
+TEST(calls_that_fill_the_window_do_not_starve_due_work)
 {
     enum { CALLERS = 4 * WINDOW, FEW = 2 * WINDOW };
     static char ids[CALLERS][16];
-    (void)state;
     begin();
     slow_down_commits();
     seen.calls_end_ms = clock_wall_ms() + 1000;
@@ -285,9 +283,8 @@ static void hang(mesh_process *self)
     assert_int_equal(mesh_blocking(mesh_process_node(self), wait_for_an_hour, NULL), MESH_OK);
 }
 
-static void handlers_that_hang_do_not_close_the_window(void **state)
+TEST(handlers_that_hang_do_not_close_the_window)
 {
-    (void)state;
     begin();
     const uint64_t at_ms = clock_wall_ms() + 100;
     seen.on_reminder = hang;
@@ -304,9 +301,8 @@ static void keep_the_worker(mesh_process *self)
     seen.most = max_u64(seen.most, runq_count(&node->runtime.workers[0].queue));
 }
 
-static void slow_handlers_do_not_fill_the_run_queue(void **state)
+TEST(slow_handlers_do_not_fill_the_run_queue)
 {
-    (void)state;
     begin_with((mesh_node_options){.workers = 1}, false);
     due_window_max = 2 * HERD;
     seen.on_reminder = keep_the_worker;
@@ -318,9 +314,8 @@ static void slow_handlers_do_not_fill_the_run_queue(void **state)
 
 /* ---- Other due work ---- */
 
-static void a_later_reminder_passes_the_herd(void **state)
+TEST(a_later_reminder_passes_the_herd)
 {
-    (void)state;
     begin();
     slow_down_commits();
     write_reminder("Member", "other", clock_wall_ms() + 200);
@@ -350,15 +345,13 @@ static void assert_poll_passes_backlog(uint64_t overdue_ms, uint64_t apart_ms)
     assert_in_range(seen.fired, HERD, HERD + 2 * WINDOW);
 }
 
-static void a_poll_finds_recent_work_behind_a_herd(void **state)
+TEST(a_poll_finds_recent_work_behind_a_herd)
 {
-    (void)state;
     assert_poll_passes_backlog(1000, 0);
 }
 
-static void a_poll_finds_recent_work_behind_that_of_an_outage(void **state)
+TEST(a_poll_finds_recent_work_behind_that_of_an_outage)
 {
-    (void)state;
     assert_poll_passes_backlog(HOUR_MS, 100);
 }
 
@@ -372,10 +365,9 @@ static void bring_older_work(struct fake *f)
     wait_ms(STALL_MS);
 }
 
-static void work_that_arrives_behind_the_cursor_of_a_backlog_is_listed(void **state)
+TEST(work_that_arrives_behind_the_cursor_of_a_backlog_is_listed)
 {
     enum { COUNT = 2 * STORE_DUE_MAX + 1 };
-    (void)state;
     begin_with((mesh_node_options){0}, false);
     fake.meanwhile = bring_older_work;
     fake.late = 1;
@@ -412,15 +404,13 @@ static void assert_busy_scheduler_lists_backlog(const char *first)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void a_scheduler_that_stays_busy_still_lists_the_backlog(void **state)
+TEST(a_scheduler_that_stays_busy_still_lists_the_backlog)
 {
-    (void)state;
     assert_busy_scheduler_lists_backlog(NULL);
 }
 
-static void an_empty_page_of_the_backlog_does_not_use_up_a_poll(void **state)
+TEST(an_empty_page_of_the_backlog_does_not_use_up_a_poll)
 {
-    (void)state;
     assert_busy_scheduler_lists_backlog("first");
 }
 
@@ -433,10 +423,9 @@ static void post_to_absent_capability(mesh_process *self)
     assert_int_equal(mesh_postf(self, &to, "nil"), MESH_OK);
 }
 
-static void rows_that_stay_due_do_not_keep_others_out_of_a_full_scheduler(void **state)
+TEST(rows_that_stay_due_do_not_keep_others_out_of_a_full_scheduler)
 {
     enum { ITEMS = 2, STUCK = 3 * ITEMS, SECONDS = 10 };
-    (void)state;
     begin();
     seen.on_reminder = post_to_absent_capability;
     write_herd(STUCK, clock_wall_ms(), 0);
@@ -452,10 +441,9 @@ static void rows_that_stay_due_do_not_keep_others_out_of_a_full_scheduler(void *
     assert_in_range(fake.polls - polls, SECONDS, SECONDS * (STUCK / ITEMS + 1));
 }
 
-static void a_scheduler_without_room_is_refilled_only_once_a_second(void **state)
+TEST(a_scheduler_without_room_is_refilled_only_once_a_second)
 {
     enum { SECONDS = 10 };
-    (void)state;
     begin();
     due_items_max = 0;
     write_herd(1, clock_wall_ms(), 0);
@@ -466,25 +454,4 @@ static void a_scheduler_without_room_is_refilled_only_once_a_second(void **state
     due_items_max = 1;
     mesh_test_advance(1000);
     assert_int_equal(seen.fired, 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(stalled_saves_keep_the_herd_in_the_store, end),
-        cmocka_unit_test_teardown(stalled_loads_keep_the_herd_in_the_store, end),
-        cmocka_unit_test_teardown(the_window_costs_a_fast_store_no_time, end),
-        cmocka_unit_test_teardown(calls_that_fill_the_window_do_not_starve_due_work, end),
-        cmocka_unit_test_teardown(handlers_that_hang_do_not_close_the_window, end),
-        cmocka_unit_test_teardown(slow_handlers_do_not_fill_the_run_queue, end),
-        cmocka_unit_test_teardown(a_later_reminder_passes_the_herd, end),
-        cmocka_unit_test_teardown(a_poll_finds_recent_work_behind_a_herd, end),
-        cmocka_unit_test_teardown(a_poll_finds_recent_work_behind_that_of_an_outage, end),
-        cmocka_unit_test_teardown(work_that_arrives_behind_the_cursor_of_a_backlog_is_listed, end),
-        cmocka_unit_test_teardown(a_scheduler_that_stays_busy_still_lists_the_backlog, end),
-        cmocka_unit_test_teardown(an_empty_page_of_the_backlog_does_not_use_up_a_poll, end),
-        cmocka_unit_test_teardown(rows_that_stay_due_do_not_keep_others_out_of_a_full_scheduler, end),
-        cmocka_unit_test_teardown(a_scheduler_without_room_is_refilled_only_once_a_second, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

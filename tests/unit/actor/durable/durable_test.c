@@ -83,11 +83,10 @@ static void call_async(mesh_node *node, const char *id, act_fn fn, const void *a
     mesh_buf_fini(&message);
 }
 
-static void a_reply_waits_until_its_state_is_saved(void **state)
+TEST(a_reply_waits_until_its_state_is_saved)
 {
     struct fixture d;
     struct outcome o = OUTCOME_INIT;
-    (void)state;
     durable_open(&d, false);
     fake_hold(&d.fake, true);
     call_async(d.node, "a", act_add, NULL, &o);
@@ -100,11 +99,10 @@ static void a_reply_waits_until_its_state_is_saved(void **state)
     durable_close(&d);
 }
 
-static void a_process_continues_while_its_state_is_saved(void **state)
+TEST(a_process_continues_while_its_state_is_saved)
 {
     struct fixture d;
     struct outcome o[20];
-    (void)state;
     durable_open(&d, false);
     fake_hold(&d.fake, true);
     for (int i = 0; i < 20; i++) {
@@ -132,14 +130,13 @@ static void count_answer(void *context, int error, const mesh_result *result)
 }
 
 /* The disk stands still under full load: whoever does not need it goes on, and the others get their answers later. */
-static void a_stalled_store_refuses_no_call(void **state)
+TEST(a_stalled_store_refuses_no_call)
 {
     enum { CALLS = 20000, IDS = 500, OTHERS = 2000 };
     struct fixture d;
     struct gate answered = GATE_INIT;
     mesh_module other = agent_module(false);
     char id[16];
-    (void)state;
     durable_open(&d, false);
     other.name = "Other";
     assert_int_equal(mesh_register_module(d.node, &other), MESH_OK);
@@ -210,7 +207,7 @@ static void count_asked(void *context, int error, const mesh_result *result)
 }
 
 /* Handlers that wait for a disk leave half of what may be suspended to those that wait for something else. */
-static void durable_callers_leave_capacity_for_other_calls(void **state)
+TEST(durable_callers_leave_capacity_for_other_calls)
 {
     enum { MOST = 8 };
     struct fixture d;
@@ -218,7 +215,6 @@ static void durable_callers_leave_capacity_for_other_calls(void **state)
     mesh_module other = agent_module(false);
     mesh_buf message;
     char id[16];
-    (void)state;
     durable_open(&d, false);
     d.node->runtime.options.max_suspended = MOST;
     other.name = "Other";
@@ -271,15 +267,13 @@ static void who_waits_to_start_leaves_threads_for_others(bool shared)
     durable_close(&d);
 }
 
-static void stalled_file_loads_block_no_other_process(void **state)
+TEST(stalled_file_loads_block_no_other_process)
 {
-    (void)state;
     who_waits_to_start_leaves_threads_for_others(false);
 }
 
-static void stalled_database_loads_block_no_other_process(void **state)
+TEST(stalled_database_loads_block_no_other_process)
 {
-    (void)state;
     who_waits_to_start_leaves_threads_for_others(true);
 }
 
@@ -294,7 +288,7 @@ static void note_busy(void *context, int error, const mesh_result *result)
     gate_add(error == MESH_EBUSY ? &o->busy : &o->ok);
 }
 
-static void calls_that_wait_for_a_load_leave_stacks_for_others(void **state)
+TEST(calls_that_wait_for_a_load_leave_stacks_for_others)
 {
     enum { MOST = 16, CALLS = 4 * MOST };
     struct fixture d;
@@ -302,7 +296,6 @@ static void calls_that_wait_for_a_load_leave_stacks_for_others(void **state)
     mesh_module other = agent_module(false);
     mesh_buf message;
     char id[16];
-    (void)state;
     const uint32_t stall_ms = load_slots_stall_ms;
     load_slots_stall_ms = 0;
     durable_open(&d, true);
@@ -403,20 +396,18 @@ static int call_and_cast_at_the_load_limit(uint32_t stall_ms)
     return refused;
 }
 
-static void a_cast_behind_a_refused_first_call_is_handled(void **state)
+TEST(a_cast_behind_a_refused_first_call_is_handled)
 {
-    (void)state;
     assert_int_equal(call_and_cast_at_the_load_limit(0), 1);
 }
 
-static void first_calls_wait_while_loads_make_progress(void **state)
+TEST(first_calls_wait_while_loads_make_progress)
 {
-    (void)state;
     assert_int_equal(call_and_cast_at_the_load_limit(UINT32_MAX), 0);
 }
 
 /* What waits for the disk has so much memory at most. Then durable processes take no more calls, and others do. */
-static void unsaved_output_is_limited(void **state)
+TEST(unsaved_output_is_limited)
 {
     enum { MOST = 1 << 20, PIECE = 1 << 16 };
     static uint8_t piece[PIECE];
@@ -426,7 +417,6 @@ static void unsaved_output_is_limited(void **state)
     mesh_module other = agent_module(false);
     mesh_buf message;
     int sent = 0;
-    (void)state;
     durable_open(&d, false);
     d.node->durable.unsaved_max = MOST;
     other.name = "Other";
@@ -477,11 +467,10 @@ static int act_save_large_message(struct scene *s)
     return rc != MESH_OK ? rc : reply_number(s->from, 0);
 }
 
-static void unsaved_posts_and_reminders_count_with_their_payloads(void **state)
+TEST(unsaved_posts_and_reminders_count_with_their_payloads)
 {
     enum { FITTING = 4 };
     static const bool is_post[] = {false, true};
-    (void)state;
     for (int kind = 0; kind < 2; kind++) {
         struct fixture d;
         struct outcome o[FITTING + 1];
@@ -503,11 +492,10 @@ static void unsaved_posts_and_reminders_count_with_their_payloads(void **state)
     }
 }
 
-static void a_read_only_step_is_not_saved(void **state)
+TEST(a_read_only_step_is_not_saved)
 {
     struct fixture d;
     const int zero = 0;
-    (void)state;
     durable_open(&d, false);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
     for (int i = 0; i < 10; i++)
@@ -516,12 +504,11 @@ static void a_read_only_step_is_not_saved(void **state)
     durable_close(&d);
 }
 
-static void a_read_checks_its_version_in_a_shared_store(void **state)
+TEST(a_read_checks_its_version_in_a_shared_store)
 {
     struct fixture d;
     const int zero = 0;
     const struct store_id of = agent_id("a");
-    (void)state;
     durable_open(&d, true);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
     assert_int_equal(act_number(d.node, "a", act_add, &zero), 1);
@@ -544,10 +531,9 @@ static void overwrite(struct fixture *d, const char *id, int64_t n)
     mesh_buf_fini(&other);
 }
 
-static void a_save_by_another_node_is_not_overwritten(void **state)
+TEST(a_save_by_another_node_is_not_overwritten)
 {
     struct fixture d;
-    (void)state;
     durable_open(&d, true);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
     overwrite(&d, "a", 41);
@@ -563,11 +549,10 @@ static int add_and_ask(struct scene *s)
 }
 
 /* What others have seen of a step is not done twice: its caller learns that an effect may remain. */
-static void a_step_that_made_a_call_is_not_retried(void **state)
+TEST(a_step_that_made_a_call_is_not_retried)
 {
     struct fixture d;
     const int zero = 0;
-    (void)state;
     durable_open(&d, true);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
     overwrite(&d, "a", 41);
@@ -586,11 +571,10 @@ static int add_and_lose(struct scene *s)
 }
 
 /* The second attempt loads the state first, which is no effect of the call. */
-static void a_call_that_is_discarded_twice_has_had_no_effect(void **state)
+TEST(a_call_that_is_discarded_twice_has_had_no_effect)
 {
     struct fixture d;
     const int zero = 0;
-    (void)state;
     durable_open(&d, true);
     assert_error(act_call(d.node, "a", add_and_lose, &d, NULL), MESH_ENOTSAVED);
     assert_int_equal(act_number(d.node, "a", act_add, &zero), 110);
@@ -606,22 +590,20 @@ static int cast_call_and_lose(struct scene *s)
     return rc ? rc : reply_number(s->from, s->agent->n);
 }
 
-static void a_call_that_is_saved_in_part_is_not_refused(void **state)
+TEST(a_call_that_is_saved_in_part_is_not_refused)
 {
     struct fixture d;
-    (void)state;
     durable_open(&d, true);
     assert_int_equal(act_call(d.node, "a", cast_call_and_lose, &d, NULL), MESH_ELOST);
     durable_close(&d);
 }
 
 /* The commit of the write has taken effect when the read begins, and only its confirmation is on the way. */
-static void a_read_does_not_rely_on_a_commit_in_flight(void **state)
+TEST(a_read_does_not_rely_on_a_commit_in_flight)
 {
     struct fixture d;
     struct outcome write = OUTCOME_INIT, read = OUTCOME_INIT, behind = OUTCOME_INIT;
     const int zero = 0;
-    (void)state;
     durable_open(&d, true);
     fake_set(&d.fake, &d.fake.lose, UINT32_MAX);
     call_async(d.node, "a", act_add, NULL, &write);
@@ -652,13 +634,12 @@ static bool has_post(struct worker *w)
 }
 
 /* A thread replies after the store has refused the step, and before a worker has learnt of that. */
-static void a_deferred_reply_does_not_pass_a_refusal(void **state)
+TEST(a_deferred_reply_does_not_pass_a_refusal)
 {
     struct fixture d;
     struct outcome deferred = OUTCOME_INIT, other = OUTCOME_INIT;
     struct hold holds[2] = {HOLD_INIT, HOLD_INIT};
     mesh_from from = {0};
-    (void)state;
     durable_open(&d, true);
     struct worker *workers = d.node->runtime.workers;
     fake_hold(&d.fake, true);
@@ -683,10 +664,9 @@ static void a_deferred_reply_does_not_pass_a_refusal(void **state)
     durable_close(&d);
 }
 
-static void a_lost_confirmation_is_no_refusal(void **state)
+TEST(a_lost_confirmation_is_no_refusal)
 {
     struct fixture d;
-    (void)state;
     durable_open(&d, true);
     fake_set(&d.fake, &d.fake.lose, 2);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
@@ -695,10 +675,9 @@ static void a_lost_confirmation_is_no_refusal(void **state)
     durable_close(&d);
 }
 
-static void a_failed_load_starts_no_process(void **state)
+TEST(a_failed_load_starts_no_process)
 {
     struct fixture d;
-    (void)state;
     durable_open(&d, false);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
     agent_passivate(d.node, 1);
@@ -722,10 +701,9 @@ static int add_and_crash(struct scene *s)
     return MESH_EINVAL;
 }
 
-static void a_crashed_step_has_no_effect(void **state)
+TEST(a_crashed_step_has_no_effect)
 {
     struct fixture d;
-    (void)state;
     durable_open(&d, false);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
     assert_int_equal(act_call(d.node, "a", add_and_crash, "b", NULL), MESH_ECRASHED);
@@ -741,10 +719,9 @@ static int lose_the_worker_and_crash(struct scene *s)
     return add_and_crash(s);
 }
 
-static void casts_of_an_overrunning_handler_belong_to_its_step(void **state)
+TEST(casts_of_an_overrunning_handler_belong_to_its_step)
 {
     struct fixture d;
-    (void)state;
     durable_open(&d, false);
     assert_int_equal(act_call(d.node, "a", lose_the_worker_and_crash, "b", NULL), MESH_ECRASHED);
     assert_int_equal(act_number(d.node, "b", act_add, NULL), 1);
@@ -759,12 +736,11 @@ static int tell_others(struct scene *s)
     return rc == MESH_OK ? reply_number(s->from, s->agent->n) : rc;
 }
 
-static void a_cast_waits_until_its_step_is_saved(void **state)
+TEST(a_cast_waits_until_its_step_is_saved)
 {
     struct fixture d;
     struct outcome o = OUTCOME_INIT;
     const int zero = 0;
-    (void)state;
     durable_open(&d, false);
     assert_int_equal(act_number(d.node, "b", act_add, NULL), 1);
     fake_hold(&d.fake, true);
@@ -785,10 +761,9 @@ static int cast_then_call(struct scene *s)
     return rc == MESH_OK ? reply_number(s->from, act_number(s->node, "b", act_add, &zero)) : rc;
 }
 
-static void a_cast_arrives_before_a_later_call(void **state)
+TEST(a_cast_arrives_before_a_later_call)
 {
     struct fixture d;
-    (void)state;
     durable_open(&d, false);
     for (int i = 1; i <= 20; i++)
         assert_int_equal(act_number(d.node, "a", cast_then_call, NULL), 10 * i);
@@ -812,11 +787,10 @@ static int ask(struct scene *s)
     return reply_number(s->from, act_number(s->node, "asked", answer_then_ask, s->arg));
 }
 
-static void a_handler_can_reply_and_then_call_its_caller(void **state)
+TEST(a_handler_can_reply_and_then_call_its_caller)
 {
     struct fixture d;
     struct gate answered = GATE_INIT;
-    (void)state;
     durable_open(&d, false);
     for (int i = 1; i <= 20; i++) {
         assert_int_equal(act_number(d.node, "asker", ask, &answered), i);
@@ -832,10 +806,9 @@ static int add_and_stop(struct scene *s)
     return rc == MESH_OK ? mesh_stop(s->self, (mesh_term){0}) : rc;
 }
 
-static void a_process_that_replies_and_stops_keeps_its_state(void **state)
+TEST(a_process_that_replies_and_stops_keeps_its_state)
 {
     struct fixture d;
-    (void)state;
     durable_open(&d, false);
     for (int i = 1; i <= 20; i++)
         assert_int_equal(act_number(d.node, "a", add_and_stop, NULL), i);
@@ -843,12 +816,11 @@ static void a_process_that_replies_and_stops_keeps_its_state(void **state)
 }
 
 /* What was owed since an earlier step waits for that alone, also while a handler runs. */
-static void a_deferred_reply_waits_for_the_newest_state(void **state)
+TEST(a_deferred_reply_waits_for_the_newest_state)
 {
     struct fixture d;
     struct parked parked = PARKED_INIT;
     struct outcome late = OUTCOME_INIT, other = OUTCOME_INIT;
-    (void)state;
     durable_open(&d, false);
     call_async(d.node, "a", act_park, &parked, &late);
     gate_await(&parked.gate, 1);
@@ -872,12 +844,11 @@ static int add_and_forget(struct scene *s)
     return rc == MESH_OK ? mesh_forget(s->self) : rc;
 }
 
-static void forget_deletes_the_state_with_its_step(void **state)
+TEST(forget_deletes_the_state_with_its_step)
 {
     struct fixture d;
     const struct store_id of = agent_id("a");
     struct store_version version;
-    (void)state;
     durable_open(&d, false);
     for (int i = 0; i < 3; i++) {
         assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
@@ -891,11 +862,10 @@ static void forget_deletes_the_state_with_its_step(void **state)
 
 /* ---- Life ---- */
 
-static void states_outlive_their_node(void **state)
+TEST(states_outlive_their_node)
 {
     struct fixture d;
     char id[16];
-    (void)state;
     durable_open(&d, false);
     for (int i = 0; i < 200; i++) {
         snprintf(id, sizeof id, "id%d", i);
@@ -908,41 +878,4 @@ static void states_outlive_their_node(void **state)
         assert_int_equal(act_number(d.node, id, act_add, NULL), i + 1);
     }
     durable_close(&d);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_reply_waits_until_its_state_is_saved),
-        cmocka_unit_test(a_process_continues_while_its_state_is_saved),
-        cmocka_unit_test(a_stalled_store_refuses_no_call),
-        cmocka_unit_test(durable_callers_leave_capacity_for_other_calls),
-        cmocka_unit_test(stalled_file_loads_block_no_other_process),
-        cmocka_unit_test(stalled_database_loads_block_no_other_process),
-        cmocka_unit_test(calls_that_wait_for_a_load_leave_stacks_for_others),
-        cmocka_unit_test(a_cast_behind_a_refused_first_call_is_handled),
-        cmocka_unit_test(first_calls_wait_while_loads_make_progress),
-        cmocka_unit_test(unsaved_output_is_limited),
-        cmocka_unit_test(unsaved_posts_and_reminders_count_with_their_payloads),
-        cmocka_unit_test(a_read_only_step_is_not_saved),
-        cmocka_unit_test(a_read_checks_its_version_in_a_shared_store),
-        cmocka_unit_test(a_save_by_another_node_is_not_overwritten),
-        cmocka_unit_test(a_step_that_made_a_call_is_not_retried),
-        cmocka_unit_test(a_call_that_is_discarded_twice_has_had_no_effect),
-        cmocka_unit_test(a_call_that_is_saved_in_part_is_not_refused),
-        cmocka_unit_test(a_read_does_not_rely_on_a_commit_in_flight),
-        cmocka_unit_test(a_deferred_reply_does_not_pass_a_refusal),
-        cmocka_unit_test(a_lost_confirmation_is_no_refusal),
-        cmocka_unit_test(a_failed_load_starts_no_process),
-        cmocka_unit_test(a_crashed_step_has_no_effect),
-        cmocka_unit_test(casts_of_an_overrunning_handler_belong_to_its_step),
-        cmocka_unit_test(a_cast_waits_until_its_step_is_saved),
-        cmocka_unit_test(a_cast_arrives_before_a_later_call),
-        cmocka_unit_test(a_handler_can_reply_and_then_call_its_caller),
-        cmocka_unit_test(a_process_that_replies_and_stops_keeps_its_state),
-        cmocka_unit_test(a_deferred_reply_waits_for_the_newest_state),
-        cmocka_unit_test(forget_deletes_the_state_with_its_step),
-        cmocka_unit_test(states_outlive_their_node),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -156,12 +156,13 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 /* ---- Tests ---- */
 
-static void a_loaded_post_is_not_sent_if_its_step_is_lost(void **state)
+TEST(a_loaded_post_is_not_sent_if_its_step_is_lost)
 {
     struct teller first, second;
-    (void)state;
     teller_start(&first, NULL);
     assert_string_equal(say(&first, "a", "100"), "100");
     replicate("a");
@@ -207,11 +208,10 @@ static void pay_once(struct teller *t, const char *key, int64_t *reply)
 }
 
 /* After the failover, the stale activation's version is the stored one again. */
-static void a_key_that_was_looked_up_is_not_answered_if_it_is_lost(void **state)
+TEST(a_key_that_was_looked_up_is_not_answered_if_it_is_lost)
 {
     struct teller stale, other;
     int64_t reply = 0;
-    (void)state;
     teller_start(&other, NULL);
     pay_once(&other, "one", &reply);
     pay_once(&other, "two", &reply);
@@ -234,23 +234,12 @@ static void a_key_that_was_looked_up_is_not_answered_if_it_is_lost(void **state)
 }
 
 /* An earlier attempt to forget the process may have deleted it on the primary alone. */
-static void an_edit_that_finds_nothing_to_do_checks_the_version(void **state)
+TEST(an_edit_that_finds_nothing_to_do_checks_the_version)
 {
     struct stored_edit edit = {.of = {mesh_str("bank"), mesh_str("Account"), mesh_str("a")}};
     struct store *store = fake_open(&primary, true);
-    (void)state;
     assert_int_equal(stored_edits_run(store, &edit, 1, clock_now_ns() + 1000000000), MESH_OK);
     assert_int_equal(primary.commits, 1);
     assert_false(edit.had_state);
     store_close(store, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_loaded_post_is_not_sent_if_its_step_is_lost, begin, end),
-        cmocka_unit_test_setup_teardown(a_key_that_was_looked_up_is_not_answered_if_it_is_lost, begin, end),
-        cmocka_unit_test_setup_teardown(an_edit_that_finds_nothing_to_do_checks_the_version, begin, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

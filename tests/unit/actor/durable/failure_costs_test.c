@@ -149,6 +149,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 static void call(mesh_request to, const char *pattern, uint64_t number)
 {
     mesh_result result;
@@ -183,9 +185,8 @@ static void expect_ledger(int64_t count, uint64_t entries)
 enum { SUCCESSES = MANY / 5, FAILURES = MANY - SUCCESSES };
 
 /* Each sender is loaded once, and the ledger for each message while it has few rows. */
-static void failing_posts_share_a_load(void **state)
+TEST_RUNS(failing_posts_share_a_load, RUN("", begin, end, NULL), RUN("", begin, end, &fake))
 {
-    (void)state;
     post_from_many();
     mesh_test_advance(10000);
     assert_int_equal(returned, FAILURES);
@@ -196,9 +197,8 @@ static void failing_posts_share_a_load(void **state)
     expect_ledger(SUCCESSES, SUCCESSES);
 }
 
-static void so_do_failing_reminders(void **state)
+TEST(so_do_failing_reminders)
 {
-    (void)state;
     call(to_ledger, "{:remind, ~u}", mesh_now_ms());
     mesh_test_advance(10000);
     assert_int_equal(fake_count_due(&fake, STORE_DEAD_LETTER, UINT64_MAX), FAILURES);
@@ -207,9 +207,8 @@ static void so_do_failing_reminders(void **state)
     expect_ledger(SUCCESSES, SUCCESSES);
 }
 
-static void so_do_calls_that_roll_back(void **state)
+TEST(so_do_calls_that_roll_back)
 {
-    (void)state;
     call(to_ledger, "{:remind, ~u}", mesh_now_ms() + 3600000);
     for (uint64_t i = 0; i < MANY; i++)
         call(to_ledger, "{:enter, ~u}", i);
@@ -217,11 +216,10 @@ static void so_do_calls_that_roll_back(void **state)
     expect_ledger(SUCCESSES, SUCCESSES);
 }
 
-static void a_write_of_another_node_is_not_hidden(void **state)
+TEST_RUNS(a_write_of_another_node_is_not_hidden, RUN("", begin, end, &fake))
 {
     static const uint8_t hundred[] = {97, 100};
     struct store_version version;
-    (void)state;
     post_from_many();
     (void)fake_state(&fake, &ledger_id, &version);
     fake_write(&fake, &ledger_id, (struct store_version){version.count + 1, 7}, (mesh_bytes){hundred, sizeof hundred});
@@ -237,10 +235,9 @@ static void note_expiry(struct fake *f, const struct store_save *save)
         expiry_ms = save->rows[i].part == STORE_KEY ? save->rows[i].due_ms : expiry_ms;
 }
 
-static void a_failure_does_not_end_a_sweep_of_keys(void **state)
+TEST(a_failure_does_not_end_a_sweep_of_keys)
 {
     const uint32_t usual = keys_cached;
-    (void)state;
     keys_cached = 64; /* all fit, but a sweep takes four batches */
     fake.on_save = note_expiry;
     for (uint8_t key = 1; key < keys_cached; key++) {
@@ -262,27 +259,12 @@ static bool fails_after_a_return(struct fake *f, const struct store_save *save)
     return returned > 0 && returned < MANY;
 }
 
-static void a_failure_that_cannot_be_saved_is_not_repeated_at_once(void **state)
+TEST(a_failure_that_cannot_be_saved_is_not_repeated_at_once)
 {
-    (void)state;
     mesh_test_advance(1000); /* the first poll is over */
     fake.is_poison = fails_after_a_return;
     call(to_ledger, "{:remind, ~u}", mesh_now_ms() + 3600000);
     call(to_ledger, "{:post, ~u}", 1);
     mesh_test_advance(3500);
     assert_in_range(returned, 2, 4);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(failing_posts_share_a_load, begin, end),
-        cmocka_unit_test_prestate_setup_teardown(failing_posts_share_a_load, begin, end, &fake),
-        cmocka_unit_test_setup_teardown(so_do_failing_reminders, begin, end),
-        cmocka_unit_test_setup_teardown(so_do_calls_that_roll_back, begin, end),
-        cmocka_unit_test_prestate_setup_teardown(a_write_of_another_node_is_not_hidden, begin, end, &fake),
-        cmocka_unit_test_setup_teardown(a_failure_does_not_end_a_sweep_of_keys, begin, end),
-        cmocka_unit_test_setup_teardown(a_failure_that_cannot_be_saved_is_not_repeated_at_once, begin, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

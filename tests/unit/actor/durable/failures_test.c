@@ -190,6 +190,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 static void expect_call(const char *id, const char *message, const char *answer)
 {
     assert_string_equal(mesh_test_call(node, "office", "Clerk", id, message), answer);
@@ -224,10 +226,9 @@ static void call_with_key(const char *atom, int *error)
 
 /* ---- Output ---- */
 
-static void messages_and_exit_signals_wait_for_the_save(void **state)
+TEST(messages_and_exit_signals_wait_for_the_save)
 {
     const mesh_request to = request_to("Clerk", "a");
-    (void)state;
     expect_call("a", ":add", "1");
     mesh_test_advance(1000);
     witnessed_ms = 0;
@@ -238,12 +239,11 @@ static void messages_and_exit_signals_wait_for_the_save(void **state)
     expect_journal("w :sent;w :cast;w :signal;w :signal;");
 }
 
-static void a_refused_step_sends_no_message_and_no_exit_signal(void **state)
+TEST(a_refused_step_sends_no_message_and_no_exit_signal)
 {
     static const uint8_t seven[] = {97, 7};
     const mesh_request to = request_to("Clerk", "a");
     const struct store_id of = {mesh_str("office"), mesh_str("Clerk"), mesh_str("a")};
-    (void)state;
     expect_call("a", ":add", "1");
     fake_write(&fake, &of, (struct store_version){9, 9}, (mesh_bytes){seven, sizeof seven});
     assert_int_equal(mesh_castf(node, &to, ":signal"), MESH_OK);
@@ -254,9 +254,8 @@ static void a_refused_step_sends_no_message_and_no_exit_signal(void **state)
 
 /* ---- Snapshots ---- */
 
-static void a_step_without_a_snapshot_is_discarded(void **state)
+TEST(a_step_without_a_snapshot_is_discarded)
 {
-    (void)state;
     expect_call("a", ":add", "1");
     for (unsigned fault = SNAPSHOT_FAILS; fault <= SNAPSHOT_IS_MALFORMED; fault++) {
         snapshot_fault = fault;
@@ -269,9 +268,8 @@ static void a_step_without_a_snapshot_is_discarded(void **state)
     }
 }
 
-static void a_last_step_without_a_snapshot_is_discarded(void **state)
+TEST(a_last_step_without_a_snapshot_is_discarded)
 {
-    (void)state;
     expect_call("a", ":add", "1");
     snapshot_fault = SNAPSHOT_FAILS;
     expect_call("a", ":stop", "MESH_ECRASHED");
@@ -281,10 +279,9 @@ static void a_last_step_without_a_snapshot_is_discarded(void **state)
 }
 
 /* The handler of the reminder stops its process. */
-static void a_reminder_survives_a_last_step_without_a_snapshot(void **state)
+TEST(a_reminder_survives_a_last_step_without_a_snapshot)
 {
     const mesh_request to = request_to("Clerk", "a");
-    (void)state;
     assert_int_equal(mesh_castf(node, &to, ":remind"), MESH_OK);
     while (fake_count_due(&fake, STORE_REMINDER, UINT64_MAX) == 0)
         assert_true(mesh_test_step());
@@ -311,9 +308,8 @@ static void make_dormant(void)
     assert_int_equal(stats.restores, 0);
 }
 
-static void a_call_fails_if_a_dormant_process_cannot_start(void **state)
+TEST(a_call_fails_if_a_dormant_process_cannot_start)
 {
-    (void)state;
     make_dormant();
     restore_failures = 1;
     expect_call("a", ":add", "MESH_EINIT");
@@ -322,10 +318,9 @@ static void a_call_fails_if_a_dormant_process_cannot_start(void **state)
     assert_int_equal(fake_count_due(&fake, STORE_POST, UINT64_MAX), 1);
 }
 
-static void a_failed_start_does_not_use_up_a_key(void **state)
+TEST(a_failed_start_does_not_use_up_a_key)
 {
     int error;
-    (void)state;
     expect_call("a", ":add", "1");
     passivate();
     restore_failures = 1;
@@ -340,9 +335,8 @@ static void a_failed_start_does_not_use_up_a_key(void **state)
 }
 
 /* The module allows one attempt. So many failed starts also make the id back off. */
-static void failed_starts_use_up_no_attempt_of_a_post(void **state)
+TEST(failed_starts_use_up_no_attempt_of_a_post)
 {
-    (void)state;
     expect_call("b", ":add", "1");
     passivate();
     restore_failures = 8;
@@ -353,9 +347,8 @@ static void failed_starts_use_up_no_attempt_of_a_post(void **state)
     expect_call("b", ":count", "2");
 }
 
-static void a_returned_post_waits_until_its_sender_can_start(void **state)
+TEST(a_returned_post_waits_until_its_sender_can_start)
 {
-    (void)state;
     make_dormant();
     restore_failures = 2;
     assert_int_equal(mesh_register_capability(node, "annex", NULL), MESH_OK);
@@ -365,9 +358,8 @@ static void a_returned_post_waits_until_its_sender_can_start(void **state)
     assert_int_equal(fake_count_due(&fake, STORE_POST, UINT64_MAX), 0);
 }
 
-static void a_post_starts_its_receiver_with_its_argument(void **state)
+TEST(a_post_starts_its_receiver_with_its_argument)
 {
-    (void)state;
     expect_call("a", "{:post, \"b\", 40}", "1");
     mesh_test_settle();
     expect_call("b", ":count", "41");
@@ -375,10 +367,9 @@ static void a_post_starts_its_receiver_with_its_argument(void **state)
 
 /* ---- Lookups and replies ---- */
 
-static void a_post_waits_while_its_mark_cannot_be_read(void **state)
+TEST(a_post_waits_while_its_mark_cannot_be_read)
 {
     static const char *const senders[] = {"x", "y", "z"};
-    (void)state;
     fake.marks = 1;
     for (int i = 0; i < 3; i++)
         expect_call(senders[i], "{:post, \"b\", nil}", "1");
@@ -395,11 +386,10 @@ static void a_post_waits_while_its_mark_cannot_be_read(void **state)
 }
 
 /* A reply that is not stored could not be repeated, so the caller must not get it either. */
-static void a_deferred_reply_to_a_key_fails_if_the_process_ends_first(void **state)
+TEST(a_deferred_reply_to_a_key_fails_if_the_process_ends_first)
 {
     const mesh_request to = request_to("Clerk", "a");
     int first, repeat;
-    (void)state;
     call_with_key("defer", &first);
     assert_int_equal(first, -1);
     assert_int_equal(mesh_castf(node, &to, ":crash"), MESH_OK);
@@ -418,7 +408,7 @@ static void expect_saved(struct store_save *save, int outcome)
     assert_int_equal(outcome, MESH_OK);
 }
 
-static void unreadable_rows_stay_and_do_not_block_their_process(void **state)
+TEST(unreadable_rows_stay_and_do_not_block_their_process)
 {
     static const char number[8] = {[7] = 1}, truncated_tuple[] = {104, 2, 97};
     const mesh_bytes garbage = {truncated_tuple, sizeof truncated_tuple};
@@ -429,7 +419,6 @@ static void unreadable_rows_stay_and_do_not_block_their_process(void **state)
                               .rows = rows,
                               .row_count = 2,
                               .done = expect_saved};
-    (void)state;
     store_put(store, &save);
     mesh_test_advance(SETTLE_MS);
     expect_call("a", ":add", "1");
@@ -448,11 +437,10 @@ static void expect_violation(struct gate *g, const struct gate *intact, const ch
     assert_null(durable_check(&node->durable));
 }
 
-static void the_check_of_a_gate_names_what_is_wrong(void **state)
+TEST(the_check_of_a_gate_names_what_is_wrong)
 {
     struct gate_save_request save = {0};
     struct gate intact;
-    (void)state;
     expect_call("a", ":add", "1");
     mesh_test_settle();
     struct gate *g = container_of(node->durable.gates.next, struct gate, in_node);
@@ -475,26 +463,4 @@ static void the_check_of_a_gate_names_what_is_wrong(void **state)
     expect_violation(g, &intact, "no queued save");
     g->version.count++;
     expect_violation(g, &intact, "does not count the unsaved changes");
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-    const struct CMUnitTest tests[] = {
-        TEST(messages_and_exit_signals_wait_for_the_save),
-        TEST(a_refused_step_sends_no_message_and_no_exit_signal),
-        TEST(a_step_without_a_snapshot_is_discarded),
-        TEST(a_last_step_without_a_snapshot_is_discarded),
-        TEST(a_reminder_survives_a_last_step_without_a_snapshot),
-        TEST(a_call_fails_if_a_dormant_process_cannot_start),
-        TEST(a_failed_start_does_not_use_up_a_key),
-        TEST(failed_starts_use_up_no_attempt_of_a_post),
-        TEST(a_returned_post_waits_until_its_sender_can_start),
-        TEST(a_post_starts_its_receiver_with_its_argument),
-        TEST(a_post_waits_while_its_mark_cannot_be_read),
-        TEST(a_deferred_reply_to_a_key_fails_if_the_process_ends_first),
-        TEST(unreadable_rows_stay_and_do_not_block_their_process),
-        TEST(the_check_of_a_gate_names_what_is_wrong),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

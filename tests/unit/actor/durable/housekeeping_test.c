@@ -257,9 +257,8 @@ static bool is_stored(void)
 
 /* ---- Lookups ---- */
 
-static void few_keys_need_no_lookup(void **state)
+TEST(few_keys_need_no_lookup)
 {
-    (void)state;
     begin(FAKE_SHARED, KEY_MS);
     for (int round = 0; round < 2; round++) {
         call_keys(1, CACHED / 4 * (round + 1));
@@ -269,9 +268,8 @@ static void few_keys_need_no_lookup(void **state)
     end();
 }
 
-static void evicted_keys_are_found_and_new_ones_need_no_lookup(void **state)
+TEST(evicted_keys_are_found_and_new_ones_need_no_lookup)
 {
-    (void)state;
     for (enum engine engine = FAKE_FILE; engine < ENGINES; engine++) {
         begin(engine, KEY_MS);
         call_keys(1, MANY);
@@ -284,9 +282,8 @@ static void evicted_keys_are_found_and_new_ones_need_no_lookup(void **state)
     }
 }
 
-static void a_restarted_process_builds_a_filter_from_a_database(void **state)
+TEST(a_restarted_process_builds_a_filter_from_a_database)
 {
-    (void)state;
     begin(FAKE_SHARED, KEY_MS);
     call_keys(1, MANY);
     passivate();
@@ -297,9 +294,8 @@ static void a_restarted_process_builds_a_filter_from_a_database(void **state)
     end();
 }
 
-static void a_failed_lookup_does_not_run_the_handler(void **state)
+TEST(a_failed_lookup_does_not_run_the_handler)
 {
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     call_keys(1, MANY);
     fake.find_fails = 1;
@@ -308,10 +304,9 @@ static void a_failed_lookup_does_not_run_the_handler(void **state)
     end();
 }
 
-static void unsaved_keys_are_not_evicted(void **state)
+TEST(unsaved_keys_are_not_evicted)
 {
     static struct outcome outcomes[2 * MANY];
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     call_keys(1, 1);
     fake.fail = 3;
@@ -323,10 +318,9 @@ static void unsaved_keys_are_not_evicted(void **state)
     end();
 }
 
-static void a_deferred_reply_reaches_an_evicted_key(void **state)
+TEST(a_deferred_reply_reaches_an_evicted_key)
 {
     struct outcome first, repeat;
-    (void)state;
     begin(FAKE_SHARED, KEY_MS);
     call_async(0, ":defer", &first);
     call_keys(1, MANY);
@@ -353,9 +347,8 @@ static enum durable_peers report_peers(void *context, mesh_bytes name)
     return peers;
 }
 
-static void keys_are_limited_only_beside_an_older_node(void **state)
+TEST(keys_are_limited_only_beside_an_older_node)
 {
-    (void)state;
     begin(FAKE_SHARED, KEY_MS);
     node->durable.peers_of = report_peers;
     peers = DURABLE_OLDER_PEERS;
@@ -386,9 +379,8 @@ static void fill_the_filter(mesh_process *self)
     keys_uncached_of(self->coroutine->step->gate)->filter.capacity = KEYS_FILTER_MAX;
 }
 
-static void keys_beyond_a_full_filter_are_looked_up(void **state)
+TEST(keys_beyond_a_full_filter_are_looked_up)
 {
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     act = fill_the_filter;
     assert_int_equal(call(1, ":act").number, 1);
@@ -435,9 +427,8 @@ static void post_too_often_again(mesh_process *self)
     post_too_often(self);
 }
 
-static void reminders_and_posts_are_limited(void **state)
+TEST(reminders_and_posts_are_limited)
 {
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     act = set_too_many_reminders;
     assert_int_equal(call(1, ":act").error, MESH_OK);
@@ -469,9 +460,8 @@ static void drop_a_dead_letter(mesh_process *self)
     assert_int_equal(rows_drop(rows, STORE_DEAD_LETTER, rows_next(rows, STORE_DEAD_LETTER, NULL)->name), MESH_OK);
 }
 
-static void a_message_waits_if_dead_letters_are_at_their_limit(void **state)
+TEST(a_message_waits_if_dead_letters_are_at_their_limit)
 {
-    (void)state;
     till.reminder_attempts = 1;
     begin(REAL_FILE, KEY_MS);
     till.reminder_attempts = 0;
@@ -491,11 +481,10 @@ static void a_message_waits_if_dead_letters_are_at_their_limit(void **state)
     end();
 }
 
-static void waiting_calls_are_limited(void **state)
+TEST(waiting_calls_are_limited)
 {
     struct outcome firsts[3], repeats[3];
     const uint32_t usual = keys_waiters_max;
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     keys_waiters_max = 2;
     for (int i = 0; i < 3; i++) {
@@ -527,9 +516,8 @@ static void overfill_own_mailbox(mesh_process *self)
     assert_int_equal(mesh_gen_cast(node, &(mesh_server){.pid = &pid}, nil), MESH_OK);
 }
 
-static void output_that_meets_a_full_mailbox_is_counted(void **state)
+TEST(output_that_meets_a_full_mailbox_is_counted)
 {
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     act = overfill_own_mailbox;
     assert_int_equal(call(1, ":act").error, MESH_OK);
@@ -558,9 +546,8 @@ static void post_to_many(mesh_process *self)
     }
 }
 
-static void postponed_posts_do_not_delay_those_to_other_receivers(void **state)
+TEST(postponed_posts_do_not_delay_those_to_other_receivers)
 {
-    (void)state;
     till.handle_cast = postpone_post;
     begin(FAKE_FILE, KEY_MS);
     till.handle_cast = NULL;
@@ -571,10 +558,9 @@ static void postponed_posts_do_not_delay_those_to_other_receivers(void **state)
     assert_int_equal(fired, RECEIVERS);
 }
 
-static void a_repeat_that_is_queued_before_the_deferred_reply_gets_it(void **state)
+TEST(a_repeat_that_is_queued_before_the_deferred_reply_gets_it)
 {
     struct outcome first, repeat;
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     call_async(1, ":defer", &first);
     send_call(1, ":defer", &repeat);
@@ -586,10 +572,9 @@ static void a_repeat_that_is_queued_before_the_deferred_reply_gets_it(void **sta
     assert_int_equal(repeat.number, 5);
 }
 
-static void waiting_repeats_fail_when_the_first_call_is_dropped(void **state)
+TEST(waiting_repeats_fail_when_the_first_call_is_dropped)
 {
     struct outcome first, repeat;
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     call_async(1, ":defer", &first);
     call_async(1, ":defer", &repeat);
@@ -602,10 +587,9 @@ static void waiting_repeats_fail_when_the_first_call_is_dropped(void **state)
 }
 
 /* The caller repeats its call after each timeout, or only when the reply is there. */
-static void a_late_reply_is_stored_with_its_key(void **state)
+TEST(a_late_reply_is_stored_with_its_key)
 {
     struct outcome o;
-    (void)state;
     for (int repeats = 0; repeats < 2; repeats++) {
         begin(FAKE_FILE, 0);
         call_async(1, ":defer", &o);
@@ -624,10 +608,9 @@ static void a_late_reply_is_stored_with_its_key(void **state)
     }
 }
 
-static void an_unanswered_call_fails_before_its_key_expires(void **state)
+TEST(an_unanswered_call_fails_before_its_key_expires)
 {
     struct outcome o;
-    (void)state;
     for (uint64_t key_ms = 0; key_ms <= KEY_MS; key_ms += KEY_MS) {
         begin(FAKE_FILE, key_ms);
         call_async(1, ":defer", &o);
@@ -669,9 +652,8 @@ static void expire(enum engine engine, enum presence presence, int count)
     end();
 }
 
-static void expired_keys_are_deleted_while_the_node_runs(void **state)
+TEST(expired_keys_are_deleted_while_the_node_runs)
 {
-    (void)state;
     for (enum engine engine = FAKE_FILE; engine < ENGINES; engine++)
         for (enum presence presence = RUNNING; presence < PRESENCES; presence++) {
             expire(engine, presence, 2);
@@ -680,9 +662,8 @@ static void expired_keys_are_deleted_while_the_node_runs(void **state)
 }
 
 /* The new keys expire before the time up to which the store has been swept. */
-static void keys_expire_after_a_step_back_of_the_clock(void **state)
+TEST(keys_expire_after_a_step_back_of_the_clock)
 {
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     call_keys(1, 3 * CACHED);
     mesh_test_advance(KEY_MS / 2);
@@ -696,9 +677,8 @@ static void keys_expire_after_a_step_back_of_the_clock(void **state)
     end();
 }
 
-static void keys_expire_after_an_outage_of_the_store(void **state)
+TEST(keys_expire_after_an_outage_of_the_store)
 {
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     call_keys(1, 3 * CACHED);
     mesh_test_advance(KEY_MS - 1000);
@@ -709,10 +689,9 @@ static void keys_expire_after_an_outage_of_the_store(void **state)
 }
 
 /* The sweep of the first keys does not know the last one, and leaves it to a poll. */
-static void a_load_schedules_the_keys_that_a_sweep_has_not_seen(void **state)
+TEST(a_load_schedules_the_keys_that_a_sweep_has_not_seen)
 {
     enum { LIFETIME_MS = 16000, LATER_MS = 5000, ROUNDING_MS = 1100 };
-    (void)state;
     begin(FAKE_FILE, LIFETIME_MS);
     call_keys(1, 3 * CACHED);
     mesh_test_advance(LATER_MS);
@@ -726,9 +705,8 @@ static void a_load_schedules_the_keys_that_a_sweep_has_not_seen(void **state)
     end();
 }
 
-static void a_reminder_does_not_hide_an_expiry(void **state)
+TEST(a_reminder_does_not_hide_an_expiry)
 {
-    (void)state;
     begin(FAKE_FILE, 20000);
     assert_int_equal(call(1, "{:remind, 5000}").error, MESH_OK);
     mesh_test_advance(60000);
@@ -737,10 +715,9 @@ static void a_reminder_does_not_hide_an_expiry(void **state)
     end();
 }
 
-static void a_key_that_is_used_again_survives_the_sweep(void **state)
+TEST(a_key_that_is_used_again_survives_the_sweep)
 {
     struct outcome again;
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     call_keys(1, MANY);
     passivate();
@@ -756,9 +733,8 @@ static void a_key_that_is_used_again_survives_the_sweep(void **state)
     end();
 }
 
-static void a_far_expiry_causes_no_work(void **state)
+TEST(a_far_expiry_causes_no_work)
 {
-    (void)state;
     begin(FAKE_FILE, 0);
     call_keys(1, MANY);
     passivate();
@@ -776,12 +752,11 @@ static void note_expiry(void *context, const struct store_row *row)
         *(uint64_t *)context = row->due_ms;
 }
 
-static void keys_of_different_ids_expire_at_different_times(void **state)
+TEST(keys_of_different_ids_expire_at_different_times)
 {
     enum { IDS = 600, MINUTE_MS = 60000, DAY_MS = 24 * HOUR_MS };
     int expiries[HOUR_MS / MINUTE_MS] = {0};
     char id[16];
-    (void)state;
     begin(FAKE_FILE, DAY_MS);
     for (int i = 0; i < IDS; i++) {
         snprintf(id, sizeof id, "%d", i);
@@ -802,9 +777,8 @@ static void keys_of_different_ids_expire_at_different_times(void **state)
     end();
 }
 
-static void forgetting_keeps_the_keys_that_are_not_loaded(void **state)
+TEST(forgetting_keeps_the_keys_that_are_not_loaded)
 {
-    (void)state;
     begin(FAKE_SHARED, KEY_MS);
     call_keys(1, MANY);
     passivate();
@@ -815,12 +789,11 @@ static void forgetting_keeps_the_keys_that_are_not_loaded(void **state)
 }
 
 /* Until its next merge, a file store reports further keys although all were deleted. */
-static void forgetting_leaves_nothing_after_many_keys_have_expired(void **state)
+TEST(forgetting_leaves_nothing_after_many_keys_have_expired)
 {
     static struct outcome outcomes[STORE_KEYS_LOADED + 1];
     mesh_reason why;
     char path[256];
-    (void)state;
     begin(REAL_FILE, KEY_MS);
     keys_cached = 4096;
     for (int key = 0; key <= STORE_KEYS_LOADED; key++)
@@ -852,9 +825,8 @@ static void forget_after_the_last_key(void)
 }
 
 /* The sweep has yet to learn that the store has no further keys, so the record outlives the state. */
-static void forgetting_leaves_nothing_just_before_a_sweep_ends(void **state)
+TEST(forgetting_leaves_nothing_just_before_a_sweep_ends)
 {
-    (void)state;
     for (enum engine engine = FAKE_FILE; engine <= FAKE_SHARED; engine++) {
         begin(engine, KEY_MS);
         call_keys(1, 3 * CACHED);
@@ -871,9 +843,8 @@ static void forgetting_leaves_nothing_just_before_a_sweep_ends(void **state)
 
 /* ---- The scheduler ---- */
 
-static void a_step_back_of_the_clock_is_logged(void **state)
+TEST(a_step_back_of_the_clock_is_logged)
 {
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     (void)mesh_test_call(node, "shop", "Till", "a", "{:remind, 10000}");
     world_set_skew(world_here(__func__), node, -HOUR_MS);
@@ -885,11 +856,10 @@ static void a_step_back_of_the_clock_is_logged(void **state)
     end();
 }
 
-static void work_beyond_the_limit_of_the_scheduler_is_polled(void **state)
+TEST(work_beyond_the_limit_of_the_scheduler_is_polled)
 {
     const uint32_t usual = due_items_max;
     char id[16];
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     due_items_max = 8;
     for (int i = 0; i < 20; i++) {
@@ -929,16 +899,14 @@ static void remove_and_expect_warning(const char *new_capability, const char *ne
     end();
 }
 
-static void work_of_a_removed_module_or_capability_is_reported(void **state)
+TEST(work_of_a_removed_module_or_capability_is_reported)
 {
-    (void)state;
     remove_and_expect_warning("shop", "Renamed");
     remove_and_expect_warning("renamed", "Till");
 }
 
-static void work_of_a_peer_is_not_reported(void **state)
+TEST(work_of_a_peer_is_not_reported)
 {
-    (void)state;
     clustered = true;
     begin(FAKE_SHARED, KEY_MS);
     (void)mesh_test_call(node, "shop", "Till", "a", "{:remind, 30000}");
@@ -959,11 +927,10 @@ static void count_first_load(void *context, mesh_bytes name)
 }
 
 /* The cluster excludes BEAM nodes from the capabilities that are reported. */
-static void the_first_load_is_reported_when_a_class_index_is_reused(void **state)
+TEST(the_first_load_is_reported_when_a_class_index_is_reused)
 {
     enum { NAMES = 40 /* more than keep their indexes after their removal */ };
     char name[16];
-    (void)state;
     begin(FAKE_FILE, KEY_MS);
     node->durable.on_first_load = count_first_load;
     for (int i = 0; i < NAMES; i++) {
@@ -980,40 +947,5 @@ static void the_first_load_is_reported_when_a_class_index_is_reused(void **state
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(few_keys_need_no_lookup),
-        cmocka_unit_test(evicted_keys_are_found_and_new_ones_need_no_lookup),
-        cmocka_unit_test(a_restarted_process_builds_a_filter_from_a_database),
-        cmocka_unit_test(a_failed_lookup_does_not_run_the_handler),
-        cmocka_unit_test(unsaved_keys_are_not_evicted),
-        cmocka_unit_test(a_deferred_reply_reaches_an_evicted_key),
-        cmocka_unit_test(keys_are_limited_only_beside_an_older_node),
-        cmocka_unit_test(keys_beyond_a_full_filter_are_looked_up),
-        cmocka_unit_test(reminders_and_posts_are_limited),
-        cmocka_unit_test(a_message_waits_if_dead_letters_are_at_their_limit),
-        cmocka_unit_test(waiting_calls_are_limited),
-        cmocka_unit_test(output_that_meets_a_full_mailbox_is_counted),
-        cmocka_unit_test(postponed_posts_do_not_delay_those_to_other_receivers),
-        cmocka_unit_test(a_repeat_that_is_queued_before_the_deferred_reply_gets_it),
-        cmocka_unit_test(waiting_repeats_fail_when_the_first_call_is_dropped),
-        cmocka_unit_test(a_late_reply_is_stored_with_its_key),
-        cmocka_unit_test(an_unanswered_call_fails_before_its_key_expires),
-        cmocka_unit_test(expired_keys_are_deleted_while_the_node_runs),
-        cmocka_unit_test(keys_expire_after_a_step_back_of_the_clock),
-        cmocka_unit_test(keys_expire_after_an_outage_of_the_store),
-        cmocka_unit_test(a_load_schedules_the_keys_that_a_sweep_has_not_seen),
-        cmocka_unit_test(a_reminder_does_not_hide_an_expiry),
-        cmocka_unit_test(a_key_that_is_used_again_survives_the_sweep),
-        cmocka_unit_test(a_far_expiry_causes_no_work),
-        cmocka_unit_test(keys_of_different_ids_expire_at_different_times),
-        cmocka_unit_test(forgetting_keeps_the_keys_that_are_not_loaded),
-        cmocka_unit_test(forgetting_leaves_nothing_after_many_keys_have_expired),
-        cmocka_unit_test(forgetting_leaves_nothing_just_before_a_sweep_ends),
-        cmocka_unit_test(a_step_back_of_the_clock_is_logged),
-        cmocka_unit_test(work_beyond_the_limit_of_the_scheduler_is_polled),
-        cmocka_unit_test(work_of_a_removed_module_or_capability_is_reported),
-        cmocka_unit_test(work_of_a_peer_is_not_reported),
-        cmocka_unit_test(the_first_load_is_reported_when_a_class_index_is_reused),
-    };
-    return cmocka_run_group_tests(tests, folder_make, folder_remove);
+    return cases_run(folder_make, folder_remove);
 }

@@ -94,6 +94,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* Returns the reply, or the negated error. */
 static int64_t once_with(const char *key, mesh_term payload)
 {
@@ -118,14 +120,13 @@ static uint32_t stored_rows(void)
     return fake_count_due(&fake, STORE_KEY, INT64_MAX);
 }
 
-static void equal_payloads_are_one_request(void **state)
+TEST(equal_payloads_are_one_request)
 {
     static const char *const equal[] = {"{:add, %{a: 1, b: [%{x: 1, y: 2}]}}", "{:add, %{b: [%{x: 1, y: 2}], a: 1}}",
                                         "{:add, %{a: 1, b: [%{y: 2, x: 1}]}}"};
     static const char *const unequal[] = {"{:add, %{b: [%{x: 1, y: 2}], a: 1.0}}",
                                           "{:add, %{b: [%{x: 2, y: 1}], a: 1}}", "{%{b: [%{x: 1, y: 2}], a: 1}, :add}",
                                           "{:add, [a: 1, b: [%{x: 1, y: 2}]]}"};
-    (void)state;
     for (int first = 0; first < 3; first++) {
         assert_int_equal(once(equal[first], equal[first]), first + 1);
         for (int restarts = 0; restarts < 2; restarts++, restart()) {
@@ -140,9 +141,8 @@ static void equal_payloads_are_one_request(void **state)
     assert_int_equal(once("encodings", "{:a, [7]}"), 4);
 }
 
-static void only_a_payload_that_is_not_canonical_has_a_second_row(void **state)
+TEST(only_a_payload_that_is_not_canonical_has_a_second_row)
 {
-    (void)state;
     assert_int_equal(once("sorted", "%{a: 1, b: 2}"), 1);
     assert_int_equal(stored_rows(), 1);
     assert_int_equal(once("unsorted", "%{b: 2, a: 1}"), 2);
@@ -153,12 +153,11 @@ static void only_a_payload_that_is_not_canonical_has_a_second_row(void **state)
     assert_int_equal(once("unsorted", "%{a: 1, b: 2}"), -MESH_EINVAL);
 }
 
-static void evicted_keys_are_compared_by_value(void **state)
+TEST(evicted_keys_are_compared_by_value)
 {
     enum { KEYS = 20 };
     const uint32_t usual = keys_cached;
     char key[16];
-    (void)state;
     keys_cached = 1;
     for (int round = 0; round < 3; round++) {
         for (int i = 0; i < KEYS; i++) {
@@ -187,10 +186,9 @@ static void once_async(const char *payload, int64_t *reply)
 }
 
 /* The deferred reply renews the key's lifetime. */
-static void an_equal_repeat_waits_for_a_deferred_reply(void **state)
+TEST(an_equal_repeat_waits_for_a_deferred_reply)
 {
     int64_t first = 0, repeat = 0;
-    (void)state;
     once_async("{:later, %{b: 1, a: 1}}", &first);
     once_async("{:later, %{a: 1, b: 1}}", &repeat);
     mesh_test_advance(KEY_MS / 2);
@@ -200,11 +198,10 @@ static void an_equal_repeat_waits_for_a_deferred_reply(void **state)
     assert_int_equal(once("k", "{:later, %{a: 1, b: 1}}"), 77);
 }
 
-static void requests_of_clients_are_compared_by_value(void **state)
+TEST(requests_of_clients_are_compared_by_value)
 {
     mesh_test_client *ada = mesh_test_connect(node, "ada", NULL);
     const char *const sorted = "%{\"a\" => 1, \"b\" => 2}", *const unsorted = "%{\"b\" => 2, \"a\" => 1}";
-    (void)state;
     assert_string_equal(mesh_test_client_request(ada, "shop", "Till", "t", "add", unsorted, "k"), "{:ok, 1}");
     assert_string_equal(mesh_test_client_request(ada, "shop", "Till", "t", "add", sorted, "k"), "{:ok, 1}");
     assert_string_equal(mesh_test_client_request(ada, "shop", "Till", "t", "other", sorted, "k"), "MESH_EINVAL");
@@ -225,10 +222,9 @@ static void compare_row(void *context, const struct store_row *row)
     assert_memory_equal(row->value.data, row_of_0_3, sizeof row_of_0_3);
 }
 
-static void a_row_is_saved_as_by_release_0_3(void **state)
+TEST(a_row_is_saved_as_by_release_0_3)
 {
     int found = 0;
-    (void)state;
     assert_int_equal(once("k", payload_of_0_3), 1);
     assert_int_equal(store_find(store, &till, STORE_KEY, mesh_str("k"), NULL, compare_row, &found), MESH_OK);
     assert_int_equal(found, 1);
@@ -245,11 +241,10 @@ static void ignore_row(void *context, const struct store_row *row)
     (void)context, (void)row;
 }
 
-static void a_row_of_release_0_3_matches_its_repeat(void **state)
+TEST(a_row_of_release_0_3_matches_its_repeat)
 {
     const struct store_row row = {STORE_KEY, mesh_str("old"), {row_of_0_3, sizeof row_of_0_3}, mesh_now_ms() + KEY_MS};
     struct store_save save = {.of = till, .rows = &row, .row_count = 1, .done = note_saved};
-    (void)state;
     assert_int_equal(once("new", "nil"), 1);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_int_equal(store_load(store, &till, &save.expected, ignore_row, NULL), MESH_OK);
@@ -261,20 +256,4 @@ static void a_row_of_release_0_3_matches_its_repeat(void **state)
     assert_int_equal(once("old", payload_of_0_3), 1);
     assert_int_equal(once("old", "{:add, %{sku: \"tea\", qty: 3}}"), -MESH_EINVAL);
     assert_int_equal(handled, 1);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(equal_payloads_are_one_request),
-        TEST(only_a_payload_that_is_not_canonical_has_a_second_row),
-        TEST(evicted_keys_are_compared_by_value),
-        TEST(an_equal_repeat_waits_for_a_deferred_reply),
-        TEST(requests_of_clients_are_compared_by_value),
-        TEST(a_row_is_saved_as_by_release_0_3),
-        TEST(a_row_of_release_0_3_matches_its_repeat),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,11 +11,10 @@ static uint64_t hash_of(uint32_t key)
     return siphash13((struct siphash_key){1, 2}, &key, sizeof key);
 }
 
-static void a_filter_has_its_keys_until_they_expire(void **state)
+TEST(a_filter_has_its_keys_until_they_expire)
 {
     struct keys_filter filter = {0}, older = {0};
     uint32_t false_positives = 0;
-    (void)state;
     for (uint32_t key = 0; key < KEYS; key++)
         assert_true(keys_filter_add(key < KEYS / 2 ? &older : &filter, hash_of(key), key + 1));
     assert_true(keys_filter_move(&filter, &older));
@@ -34,20 +33,12 @@ static void a_filter_has_its_keys_until_they_expire(void **state)
     assert_int_equal(filter.capacity, 0);
 }
 
-static void a_full_filter_refuses_keys(void **state)
+TEST(a_full_filter_refuses_keys)
 {
     struct keys_filter full = {.capacity = KEYS_FILTER_MAX}, other = {0};
-    (void)state;
     assert_false(keys_filter_add(&full, 1, 1));
     assert_true(keys_filter_add(&other, 1, 1));
     assert_false(keys_filter_move(&full, &other));
     assert_true(keys_filter_may_have(&other, 1));
     keys_filter_expire(&other, UINT64_MAX);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_filter_has_its_keys_until_they_expire),
-                                       cmocka_unit_test(a_full_filter_refuses_keys)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

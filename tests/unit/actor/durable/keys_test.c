@@ -75,11 +75,10 @@ static int once_fails(struct keyed *k, const char *key, act_fn fn, const void *a
     return once_within(k, key, fn, arg, PATIENCE_MS, &n);
 }
 
-static void a_key_is_handled_once(void **state)
+TEST(a_key_is_handled_once)
 {
     struct keyed k;
     const int ten = 10;
-    (void)state;
     keyed_open(&k, 0);
     assert_int_equal(once(&k, "first", act_add, NULL), 1);
     assert_int_equal(once(&k, "second", act_add, &ten), 11);
@@ -98,10 +97,9 @@ static void a_key_is_handled_once(void **state)
     keyed_close(&k);
 }
 
-static void a_key_survives_forget(void **state)
+TEST(a_key_survives_forget)
 {
     struct keyed k;
-    (void)state;
     keyed_open(&k, 0);
     assert_int_equal(once(&k, "first", act_add, NULL), 1);
     const mesh_request r = {.module = "Agent", .capability = "test", .id = mesh_str("a"), .timeout_ms = PATIENCE_MS};
@@ -111,13 +109,12 @@ static void a_key_survives_forget(void **state)
     keyed_close(&k);
 }
 
-static void a_process_that_is_not_durable_refuses_keys(void **state)
+TEST(a_process_that_is_not_durable_refuses_keys)
 {
     struct keyed k;
     mesh_buf message;
     mesh_result result;
     char long_key[MESH_KEY_MAX + 2] = "";
-    (void)state;
     keyed_open(&k, 0);
     memset(long_key, 'k', sizeof long_key - 1);
     act_message(&message, act_add, NULL);
@@ -162,12 +159,11 @@ static void once_async(struct keyed *k, const char *key, act_fn fn, const void *
     mesh_buf_fini(&message);
 }
 
-static void repeats_wait_for_the_first_reply(void **state)
+TEST(repeats_wait_for_the_first_reply)
 {
     struct keyed k;
     struct parked parked = PARKED_INIT;
     struct answer first, repeat[3], other;
-    (void)state;
     keyed_open(&k, 0);
     once_async(&k, "late", act_park, &parked, PATIENCE_MS, &first);
     gate_await(&parked.gate, 1);
@@ -191,12 +187,11 @@ static void repeats_wait_for_the_first_reply(void **state)
 }
 
 /* The caller has given up; the answer is there for its next attempt. */
-static void a_reply_is_stored_after_its_caller_timed_out(void **state)
+TEST(a_reply_is_stored_after_its_caller_timed_out)
 {
     struct keyed k;
     struct parked parked = PARKED_INIT;
     int64_t n;
-    (void)state;
     keyed_open(&k, 0);
     for (uint32_t ms = 20; gate_count(&parked.gate) == 0; ms *= 2) /* it may be over before its turn comes */
         assert_int_equal(once_within(&k, "late", act_park, &parked, ms, &n), MESH_ETIMEOUT);
@@ -206,12 +201,11 @@ static void a_reply_is_stored_after_its_caller_timed_out(void **state)
     keyed_close(&k);
 }
 
-static void an_unanswered_call_uses_up_its_key(void **state)
+TEST(an_unanswered_call_uses_up_its_key)
 {
     struct keyed k;
     struct parked parked = PARKED_INIT;
     struct answer first;
-    (void)state;
     keyed_open(&k, 0);
     once_async(&k, "late", act_park, &parked, PATIENCE_MS, &first);
     gate_await(&parked.gate, 1);
@@ -229,11 +223,10 @@ static int crash_once(struct scene *s)
     return (*crashes)++ == 0 ? MESH_EINVAL : reply_number(s->from, *crashes);
 }
 
-static void a_call_that_crashed_was_not_handled(void **state)
+TEST(a_call_that_crashed_was_not_handled)
 {
     struct keyed k;
     int crashes = 0;
-    (void)state;
     keyed_open(&k, 0);
     assert_int_equal(once_fails(&k, "bad", crash_once, &crashes), MESH_ECRASHED);
     assert_int_equal(once(&k, "bad", crash_once, &crashes), 2);
@@ -243,10 +236,9 @@ static void a_call_that_crashed_was_not_handled(void **state)
 
 /* ---- Time and room ---- */
 
-static void a_key_expires_after_its_lifetime(void **state)
+TEST(a_key_expires_after_its_lifetime)
 {
     struct keyed k;
-    (void)state;
     keyed_open(&k, 1);
     assert_int_equal(once(&k, "first", act_add, NULL), 1);
     const uint64_t until = now_ms() + PATIENCE_MS;
@@ -267,11 +259,10 @@ static int answer_a_lot(struct scene *s)
     return rc;
 }
 
-static void a_process_does_not_fill_up_with_keys(void **state)
+TEST(a_process_does_not_fill_up_with_keys)
 {
     struct keyed k;
     char key[16];
-    (void)state;
     keyed_open(&k, 0);
     for (int i = 0; i < 10; i++) { /* 40 MiB */
         snprintf(key, sizeof key, "%d", i);
@@ -287,14 +278,13 @@ static void a_process_does_not_fill_up_with_keys(void **state)
 }
 
 /* With real threads, so that ThreadSanitizer sees evictions and the scan for a filter beside commits. */
-static void keys_are_evicted_while_they_are_saved(void **state)
+TEST(keys_are_evicted_while_they_are_saved)
 {
     enum { KEYS = 200 };
     static struct answer answers[KEYS];
     const uint32_t usual = keys_cached;
     struct keyed k;
     char key[16];
-    (void)state;
     keys_cached = 8;
     fake_init(&k.fake);
     k.fake.keys = 4;
@@ -313,21 +303,4 @@ static void keys_are_evicted_while_they_are_saved(void **state)
     }
     keyed_close(&k);
     keys_cached = usual;
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_key_is_handled_once),
-        cmocka_unit_test(a_key_survives_forget),
-        cmocka_unit_test(a_process_that_is_not_durable_refuses_keys),
-        cmocka_unit_test(repeats_wait_for_the_first_reply),
-        cmocka_unit_test(a_reply_is_stored_after_its_caller_timed_out),
-        cmocka_unit_test(an_unanswered_call_uses_up_its_key),
-        cmocka_unit_test(a_call_that_crashed_was_not_handled),
-        cmocka_unit_test(a_key_expires_after_its_lifetime),
-        cmocka_unit_test(a_process_does_not_fill_up_with_keys),
-        cmocka_unit_test(keys_are_evicted_while_they_are_saved),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -39,6 +39,8 @@ static int close_store(void **state)
     return folder_remove(state);
 }
 
+FIXTURE(open_with_unreadable_rows, close_store)
+
 static void note_letter(void *context, const struct letter *l)
 {
     char *text = context;
@@ -75,10 +77,9 @@ static void expect_edit(const char *action, uint64_t part, mesh_bytes name, uint
     mesh_buf_fini(&letters);
 }
 
-static void unreadable_letters_are_listed_and_can_only_be_deleted(void **state)
+TEST(unreadable_letters_are_listed_and_can_only_be_deleted)
 {
     const mesh_bytes post = {post_name, sizeof post_name}, dead = {dead_name, sizeof dead_name};
-    (void)state;
     expect_edit("drop", STORE_POST, post, 0, "[:unreadable]");
     expect_edit("retry", STORE_DEAD_LETTER, dead, 0, "[:unreadable]");
     expect_edit("delete", STORE_DEAD_LETTER, dead, 77, "[:gone]"); /* a letter that died at another time */
@@ -104,11 +105,10 @@ static void expect_census(struct letter_census *census, bool failing)
     mesh_buf_fini(&built);
 }
 
-static void a_census_keeps_its_last_count_after_a_failure(void **state)
+TEST(a_census_keeps_its_last_count_after_a_failure)
 {
     struct letter_census *census = letter_census_create();
     _Atomic bool stop = false;
-    (void)state;
     letter_census_count(census, store, (struct letters_query){0}, &stop);
     expect_census(census, false);
     stop = true;
@@ -126,13 +126,12 @@ static void save_letter(const char *id, struct store_row row, const char *value)
               MESH_OK);
 }
 
-static void a_method_is_found_in_each_kind_of_letter(void **state)
+TEST(a_method_is_found_in_each_kind_of_letter)
 {
     const struct store_row post = {STORE_POST, {post_name, sizeof post_name}, .due_ms = STORE_DUE_AT_ONCE},
                            reminder = {STORE_REMINDER, mesh_str("r"), .due_ms = INT64_MAX / 2},
                            dead = {STORE_DEAD_LETTER, {dead_name, sizeof dead_name}, .due_ms = 0};
     static const char *const own[] = {"tick", "expire"}, *const posted[] = {"pay", "ship"};
-    (void)state;
     save_letter("b", post, "{\"cap\", \"Other\", \"x\", 0, {:pay, 5}, nil}");
     save_letter("c", reminder, "{0, :tick}");
     save_letter("d", dead, "{{:reminder, \"r\", 1, 0, {:expire, 1, 2}}, \"0123456789abcdef\", 0, 1, 1, \"\"}");
@@ -145,17 +144,4 @@ static void a_method_is_found_in_each_kind_of_letter(void **state)
         assert_false(letters_may_call(store, "Other", mesh_str(own[i])));
         assert_false(letters_may_call(store, "Mod", mesh_str(posted[i])));
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(unreadable_letters_are_listed_and_can_only_be_deleted,
-                                        open_with_unreadable_rows, close_store),
-        cmocka_unit_test_setup_teardown(a_census_keeps_its_last_count_after_a_failure, open_with_unreadable_rows,
-                                        close_store),
-        cmocka_unit_test_setup_teardown(a_method_is_found_in_each_kind_of_letter, open_with_unreadable_rows,
-                                        close_store),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

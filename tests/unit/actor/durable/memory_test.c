@@ -260,10 +260,9 @@ static void play_all(int stride)
     store_close(store, 0);
 }
 
-static void with_a_shared_store(void **state)
+TEST(with_a_shared_store)
 {
     struct fake fake;
-    (void)state;
     mesh_test_begin(0);
     fake_init(&fake);
     store = fake_open(&fake, true);
@@ -271,10 +270,9 @@ static void with_a_shared_store(void **state)
     fake_fini(&fake);
 }
 
-static void with_a_file_store(void **state)
+TEST_WITH(with_a_file_store, folder_make, folder_remove)
 {
     mesh_reason why;
-    (void)state;
     mesh_test_begin(0);
     assert_int_equal(store_open(folder_path("a.db"), &store, &why), MESH_OK);
     play_all(rounds_of(7, 1));
@@ -282,10 +280,6 @@ static void with_a_file_store(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(with_a_shared_store),
-        cmocka_unit_test_setup_teardown(with_a_file_store, folder_make, folder_remove),
-    };
     refuse_spare_calloc();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

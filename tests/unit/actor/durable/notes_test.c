@@ -139,6 +139,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 static const char *call(const char *message)
 {
     return mesh_test_call(t.nodes[0], "c", "Meter", "x", message);
@@ -183,10 +185,9 @@ static void isolate_all_and_heal(void)
     mesh_test_advance(45000);
 }
 
-static void a_partition_does_not_stop_a_repeating_reminder(void **state)
+TEST(a_partition_does_not_stop_a_repeating_reminder)
 {
     char before[32];
-    (void)state;
     t.work_ms = 300;
     set_reminder(":repeat");
     isolate_all_and_heal();
@@ -196,9 +197,8 @@ static void a_partition_does_not_stop_a_repeating_reminder(void **state)
     assert_int_equal(t.highest_attempt, 1);
 }
 
-static void a_partition_does_not_count_against_a_slow_post(void **state)
+TEST(a_partition_does_not_count_against_a_slow_post)
 {
-    (void)state;
     t.work_ms = 5 * QUARANTINE_MS;
     call(":post");
     isolate_all_and_heal();
@@ -206,9 +206,8 @@ static void a_partition_does_not_count_against_a_slow_post(void **state)
     assert_int_equal(t.highest_attempt, 1);
 }
 
-static void a_partition_is_no_second_death(void **state)
+TEST(a_partition_is_no_second_death)
 {
-    (void)state;
     t.work_ms = 5 * QUARANTINE_MS;
     set_reminder(":remind");
     kill_during_handler();
@@ -218,9 +217,8 @@ static void a_partition_is_no_second_death(void **state)
     assert_int_equal(t.highest_attempt, 2);
 }
 
-static void a_handler_that_returns_during_a_stop_is_saved(void **state)
+TEST(a_handler_that_returns_during_a_stop_is_saved)
 {
-    (void)state;
     t.work_ms = 1000;
     set_reminder(":remind");
     assert_int_equal(mesh_node_begin_stop(t.nodes[await_handler()]), MESH_OK);
@@ -229,9 +227,8 @@ static void a_handler_that_returns_during_a_stop_is_saved(void **state)
     assert_int_equal(t.notes, 1);
 }
 
-static void two_deaths_give_a_message_up(void **state)
+TEST(two_deaths_give_a_message_up)
 {
-    (void)state;
     t.work_ms = 1000;
     set_reminder(":remind");
     kill_during_handler();
@@ -241,9 +238,8 @@ static void two_deaths_give_a_message_up(void **state)
     assert_string_equal(call("nil"), "0");
 }
 
-static void a_reminder_has_no_note_in_the_activation_that_has_set_it(void **state)
+TEST(a_reminder_has_no_note_in_the_activation_that_has_set_it)
 {
-    (void)state;
     t.work_ms = 1000;
     call(":remind");
     kill_during_handler();
@@ -267,18 +263,16 @@ static int refuse_an_attempt(void)
     return i;
 }
 
-static void a_refused_save_is_no_death(void **state)
+TEST(a_refused_save_is_no_death)
 {
-    (void)state;
     t.fakes[refuse_an_attempt()].load_fails = 10;
     mesh_test_advance(UINT64_C(3) * QUARANTINE_MS);
     assert_string_equal(call("nil"), "11");
     assert_int_equal(t.highest_attempt, 1);
 }
 
-static void a_note_that_cannot_be_withdrawn_is_logged(void **state)
+TEST(a_note_that_cannot_be_withdrawn_is_logged)
 {
-    (void)state;
     const int i = refuse_an_attempt();
     t.fakes[i].load_fails = UINT32_MAX;
     mesh_test_advance(1000);
@@ -298,9 +292,8 @@ static bool withhold_edits(void *context, struct store_save *save, int *outcome)
     return true;
 }
 
-static void a_withdrawal_counts_only_in_a_proven_database(void **state)
+TEST(a_withdrawal_counts_only_in_a_proven_database)
 {
-    (void)state;
     t.nodes[refuse_an_attempt()]->durable.withholds = withhold_edits;
     mesh_test_advance(1000);
     assert_non_null(t.withheld);
@@ -310,9 +303,8 @@ static void a_withdrawal_counts_only_in_a_proven_database(void **state)
 }
 
 /* An emergency drain and the removal of a capability close shards. */
-static void a_handler_whose_shard_is_closed_is_no_attempt(void **state)
+TEST(a_handler_whose_shard_is_closed_is_no_attempt)
 {
-    (void)state;
     t.work_ms = 1000;
     set_reminder(":remind");
     const int i = await_handler();
@@ -326,9 +318,8 @@ static void a_handler_whose_shard_is_closed_is_no_attempt(void **state)
     assert_int_equal(t.highest_attempt, 1);
 }
 
-static void a_handler_that_fails_during_a_move_is_an_attempt(void **state)
+TEST(a_handler_that_fails_during_a_move_is_an_attempt)
 {
-    (void)state;
     t.work_ms = 1000;
     t.failures = 1;
     set_reminder(":remind");
@@ -336,22 +327,4 @@ static void a_handler_that_fails_during_a_move_is_an_attempt(void **state)
     mesh_test_advance(UINT64_C(3) * QUARANTINE_MS);
     assert_string_equal(call("nil"), "1");
     assert_int_equal(t.highest_attempt, 2);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_partition_does_not_stop_a_repeating_reminder, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_partition_does_not_count_against_a_slow_post, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_partition_is_no_second_death, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_handler_that_returns_during_a_stop_is_saved, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(two_deaths_give_a_message_up, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_reminder_has_no_note_in_the_activation_that_has_set_it, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_refused_save_is_no_death, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_note_that_cannot_be_withdrawn_is_logged, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_withdrawal_counts_only_in_a_proven_database, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_handler_whose_shard_is_closed_is_no_attempt, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_handler_that_fails_during_a_move_is_an_attempt, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -86,22 +86,21 @@ static void expect_shared_commits(int count, int each)
     assert_int_equal(count_handled(), count * each);
 }
 
-static void posts_that_have_waited_for_a_killed_node_share_commits(void **state)
+FIXTURE(scene_begin, scene_end)
+
+TEST(posts_that_have_waited_for_a_killed_node_share_commits)
 {
-    (void)state;
     expect_shared_commits(2 * SENDERS, 1);
     assert_in_range(count_retries(), 1, 2 * 2 * SENDERS);
 }
 
-static void so_do_those_of_one_sender(void **state)
+TEST(so_do_those_of_one_sender)
 {
-    (void)state;
     expect_shared_commits(1, SENDERS);
 }
 
-static void so_do_those_of_senders_with_an_idle_timeout(void **state)
+TEST(so_do_those_of_senders_with_an_idle_timeout)
 {
-    (void)state;
     scene.idle_timeout_ms = 2000;
     assert_int_equal(mesh_node_stop(senders), MESH_OK);
     senders = scene_start_node("d@test", "out", 0);
@@ -111,9 +110,8 @@ static void so_do_those_of_senders_with_an_idle_timeout(void **state)
     assert_int_equal(stats.processes, 0);
 }
 
-static void a_post_that_was_running_at_the_kill_has_a_marker_after_its_wait(void **state)
+TEST(a_post_that_was_running_at_the_kill_has_a_marker_after_its_wait)
 {
-    (void)state;
     scene.slow_from = 1;
     send_posts("running", 1);
     for (int ms = 0; ms < SETTLE_MS && scene.runs == 0; ms++)
@@ -128,9 +126,8 @@ static void a_post_that_was_running_at_the_kill_has_a_marker_after_its_wait(void
     assert_int_equal(scene.noted_runs, 1);
 }
 
-static void a_post_that_the_throttle_holds_back_is_reported_as_waiting(void **state)
+TEST(a_post_that_the_throttle_holds_back_is_reported_as_waiting)
 {
-    (void)state;
     kill_receivers();
     post_from(SENDERS, 1);
     mesh_test_advance(3000);
@@ -141,9 +138,8 @@ static void a_post_that_the_throttle_holds_back_is_reported_as_waiting(void **st
 }
 
 /* Nearly all releases go to senders that cannot use them. */
-static void senders_that_hang_do_not_hold_up_the_others(void **state)
+TEST(senders_that_hang_do_not_hold_up_the_others)
 {
-    (void)state;
     kill_receivers();
     post_from(100, 1);
     mesh_test_advance(OUTAGE_MS);
@@ -161,11 +157,10 @@ static void senders_that_hang_do_not_hold_up_the_others(void **state)
 }
 
 /* The only reservation belongs to a sender that is not running, and the sender that waits for it fills their shard. */
-static void a_waiting_sender_makes_room_in_a_full_shard(void **state)
+TEST(a_waiting_sender_makes_room_in_a_full_shard)
 {
     const mesh_capability_options one = {.size = sizeof one, .shards = 1};
     const uint32_t reservations_max = posts_reservations_max;
-    (void)state;
     scene.short_lived = true;
     scene.idle_timeout_ms = 1000;
     assert_int_equal(mesh_node_stop(senders), MESH_OK);
@@ -197,15 +192,13 @@ static void expect_paced_drain(void)
     assert_in_range(count_retries(), 1, 3 * SENDERS);
 }
 
-static void many_senders_do_not_delay_the_callers_of_a_slow_receiver(void **state)
+TEST(many_senders_do_not_delay_the_callers_of_a_slow_receiver)
 {
-    (void)state;
     expect_paced_drain();
 }
 
-static void nor_do_short_lived_ones(void **state)
+TEST_WITH(nor_do_short_lived_ones, begin_with_small_mailbox, scene_end)
 {
-    (void)state;
     scene.short_lived = true;
     assert_int_equal(mesh_node_stop(senders), MESH_OK);
     senders = scene_start_node("d@test", "out", 0);
@@ -213,9 +206,8 @@ static void nor_do_short_lived_ones(void **state)
 }
 
 /* Any of them may have caused the kill, so each has a marker. */
-static void nor_do_the_posts_that_a_killed_node_has_left(void **state)
+TEST(nor_do_the_posts_that_a_killed_node_has_left)
 {
-    (void)state;
     kill_receivers();
     post_from(2 * SENDERS, 1);
     mesh_test_crash(senders);
@@ -228,9 +220,8 @@ static void nor_do_the_posts_that_a_killed_node_has_left(void **state)
 }
 
 /* Each failure ends an activation of the receiver. */
-static void nor_do_posts_whose_handler_fails(void **state)
+TEST(nor_do_posts_whose_handler_fails)
 {
-    (void)state;
     scene.poison = 1;
     post_from(SENDERS, 1);
     (void)call_while_draining();
@@ -270,15 +261,13 @@ static void expect_posts_beside(uint32_t callers, uint32_t stop_every, int posts
     assert_int_equal(runs, posts);
 }
 
-static void callers_that_fill_a_quarter_of_the_mailbox_do_not_starve_posts(void **state)
+TEST_WITH(callers_that_fill_a_quarter_of_the_mailbox_do_not_starve_posts, begin_with_small_mailbox, scene_end)
 {
-    (void)state;
     expect_posts_beside(MAILBOX / 3, UINT32_MAX, 50, 8);
 }
 
-static void nor_do_callers_that_keep_ending_the_activation(void **state)
+TEST(nor_do_callers_that_keep_ending_the_activation)
 {
-    (void)state;
     expect_posts_beside(10, 5, 1, 2);
 }
 
@@ -307,18 +296,16 @@ static void expect_few_commits_after_kill(int64_t handled)
     assert_in_range(fake.commits - commits, 1, 200);
 }
 
-static void the_first_posts_of_a_sender_need_one_marker(void **state)
+TEST(the_first_posts_of_a_sender_need_one_marker)
 {
-    (void)state;
     kill_receivers();
     receivers = scene_start_node("c@test", "other", 0);
     send_posts("s", BACKLOG);
     expect_few_commits_after_kill(BACKLOG);
 }
 
-static void so_do_those_behind_a_delayed_post(void **state)
+TEST(so_do_those_behind_a_delayed_post)
 {
-    (void)state;
     send_posts("s", 1);
     mesh_test_advance(1000);
     scene.retry_ms = 100;
@@ -327,9 +314,8 @@ static void so_do_those_behind_a_delayed_post(void **state)
     expect_few_commits_after_kill(1 + BACKLOG);
 }
 
-static void posts_whose_delay_outlasts_the_kill_need_none(void **state)
+TEST(posts_whose_delay_outlasts_the_kill_need_none)
 {
-    (void)state;
     scene.retry_ms = 4000;
     post_from(SENDERS, 1);
     mesh_test_advance(1000);
@@ -344,9 +330,8 @@ static bool await_death(void)
     return scene.is_dying;
 }
 
-static void a_kill_during_the_delivery_costs_markers_for_one_window(void **state)
+TEST(a_kill_during_the_delivery_costs_markers_for_one_window)
 {
-    (void)state;
     scene.fatal = 50;
     send_posts("s", BACKLOG);
     assert_true(await_death());
@@ -367,17 +352,15 @@ static void expect_three_deaths(int64_t fatal)
     assert_int_equal(scene.returned, 1);
 }
 
-static void a_post_that_kills_nodes_is_found_far_behind_the_last_save(void **state)
+TEST(a_post_that_kills_nodes_is_found_far_behind_the_last_save)
 {
-    (void)state;
     send_posts("s", 400);
     expect_three_deaths(380);
     assert_int_equal(count_handled(), 399);
 }
 
-static void so_is_one_that_had_been_delayed(void **state)
+TEST(so_is_one_that_had_been_delayed)
 {
-    (void)state;
     scene.retry_ms = 4000;
     send_posts("s", 3);
     mesh_test_advance(1000);
@@ -386,9 +369,8 @@ static void so_is_one_that_had_been_delayed(void **state)
     assert_int_equal(count_handled(), 2);
 }
 
-static void neighbours_that_each_meet_one_death_are_not_given_up(void **state)
+TEST(neighbours_that_each_meet_one_death_are_not_given_up)
 {
-    (void)state;
     send_posts("s", 20);
     scene.fatal = 10;
     while (await_death()) {
@@ -396,34 +378,4 @@ static void neighbours_that_each_meet_one_death_are_not_given_up(void **state)
         (void)kill_and_restart_both();
     }
     assert_int_equal(count_handled(), 20);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, scene_begin, scene_end)
-#define SMALL_TEST(name) cmocka_unit_test_setup_teardown(name, begin_with_small_mailbox, scene_end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(posts_that_have_waited_for_a_killed_node_share_commits),
-        TEST(so_do_those_of_one_sender),
-        TEST(so_do_those_of_senders_with_an_idle_timeout),
-        TEST(a_post_that_was_running_at_the_kill_has_a_marker_after_its_wait),
-        TEST(a_post_that_the_throttle_holds_back_is_reported_as_waiting),
-        TEST(senders_that_hang_do_not_hold_up_the_others),
-        TEST(a_waiting_sender_makes_room_in_a_full_shard),
-        TEST(many_senders_do_not_delay_the_callers_of_a_slow_receiver),
-        SMALL_TEST(nor_do_short_lived_ones),
-        TEST(nor_do_the_posts_that_a_killed_node_has_left),
-        TEST(nor_do_posts_whose_handler_fails),
-        SMALL_TEST(callers_that_fill_a_quarter_of_the_mailbox_do_not_starve_posts),
-        TEST(nor_do_callers_that_keep_ending_the_activation),
-        TEST(the_first_posts_of_a_sender_need_one_marker),
-        TEST(so_do_those_behind_a_delayed_post),
-        TEST(posts_whose_delay_outlasts_the_kill_need_none),
-        TEST(a_kill_during_the_delivery_costs_markers_for_one_window),
-        TEST(a_post_that_kills_nodes_is_found_far_behind_the_last_save),
-        TEST(so_is_one_that_had_been_delayed),
-        TEST(neighbours_that_each_meet_one_death_are_not_given_up),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -185,10 +185,9 @@ static const char *say(struct bank *b, const char *id, const char *message)
     return mesh_test_call(b->node, "bank", "Account", id, message);
 }
 
-static void a_post_arrives_once(void **state)
+TEST(a_post_arrives_once)
 {
     struct bank b;
-    (void)state;
     bank_open(&b);
     assert_string_equal(say(&b, "a", "{:send, \"b\", 5, 1}"), "-5");
     mesh_test_advance(100);
@@ -201,10 +200,9 @@ static void a_post_arrives_once(void **state)
     bank_close(&b);
 }
 
-static void a_failing_store_duplicates_no_post(void **state)
+TEST(a_failing_store_duplicates_no_post)
 {
     struct bank b;
-    (void)state;
     bank_open(&b);
     for (int i = 1; i <= 20; i++) {
         fake_set(&b.fake, i % 2 ? &b.fake.fail : &b.fake.lose, 1 + (uint32_t)i % 3);
@@ -217,10 +215,9 @@ static void a_failing_store_duplicates_no_post(void **state)
     bank_close(&b);
 }
 
-static void a_post_is_resent_after_its_receiver_crashes(void **state)
+TEST(a_post_is_resent_after_its_receiver_crashes)
 {
     struct bank b;
-    (void)state;
     bank_open(&b);
     crashes = 7;
     say(&b, "a", "{:send, \"b\", 5, 1}");
@@ -231,10 +228,9 @@ static void a_post_is_resent_after_its_receiver_crashes(void **state)
     bank_close(&b);
 }
 
-static void a_post_that_always_crashes_is_returned(void **state)
+TEST(a_post_that_always_crashes_is_returned)
 {
     struct bank b;
-    (void)state;
     bank_open(&b);
     crashes = 8;
     say(&b, "a", "{:send, \"b\", 5, 3}"); /* the two later posts arrive */
@@ -247,10 +243,9 @@ static void a_post_that_always_crashes_is_returned(void **state)
     bank_close(&b);
 }
 
-static void a_receiver_that_is_not_durable_gets_no_post(void **state)
+TEST(a_receiver_that_is_not_durable_gets_no_post)
 {
     struct bank b;
-    (void)state;
     bank_open(&b);
     assert_string_equal(say(&b, "a", "{:note, \"x\"}"), ":ok");
     mesh_test_advance(100);
@@ -259,10 +254,9 @@ static void a_receiver_that_is_not_durable_gets_no_post(void **state)
     bank_close(&b);
 }
 
-static void post_numbers_survive_forget(void **state)
+TEST(post_numbers_survive_forget)
 {
     struct bank b;
-    (void)state;
     bank_open(&b);
     for (int i = 0; i < 5; i++) {
         say(&b, "a", "{:send, \"b\", 5, 1}");
@@ -275,11 +269,10 @@ static void post_numbers_survive_forget(void **state)
 }
 
 /* The node is killed as soon as the sender has answered. */
-static void unsent_posts_resume_after_a_kill(void **state)
+TEST(unsent_posts_resume_after_a_kill)
 {
     struct bank b;
     char expected[16];
-    (void)state;
     bank_open(&b);
     for (int i = 1; i <= 10; i++) {
         say(&b, "a", "{:send, \"b\", 1, 3}");
@@ -295,12 +288,11 @@ static void unsent_posts_resume_after_a_kill(void **state)
 }
 
 /* The receiver loads two marks at its start, and the others when their senders post again. */
-static void marks_of_many_senders_are_reloaded(void **state)
+TEST(marks_of_many_senders_are_reloaded)
 {
     enum { SENDERS = 12, ROUNDS = 4 };
     struct bank b;
     char id[16], expected[16];
-    (void)state;
     bank_open(&b);
     fake_set(&b.fake, &b.fake.marks, 2);
     for (int round = 1; round <= ROUNDS; round++) {
@@ -325,13 +317,12 @@ static void marks_of_many_senders_are_reloaded(void **state)
 }
 
 /* Saved marks are evicted when the receiver's cache is full. */
-static void evicted_marks_are_not_lost(void **state)
+TEST(evicted_marks_are_not_lost)
 {
     enum { SENDERS = 60, ROUNDS = 3 };
     const uint32_t usual = posts_marks_cached;
     struct bank b;
     char id[16];
-    (void)state;
     posts_marks_cached = 16;
     bank_open(&b);
     for (int i = 0; i < ROUNDS * SENDERS; i++) {
@@ -347,10 +338,9 @@ static void evicted_marks_are_not_lost(void **state)
 }
 
 /* The sender stops right after posting, and is never called again. */
-static void a_stopped_sender_is_woken_to_send_its_posts(void **state)
+TEST(a_stopped_sender_is_woken_to_send_its_posts)
 {
     struct bank b;
-    (void)state;
     bank_open(&b);
     assert_string_equal(say(&b, "a", "{:stop, \"b\", 5}"), ":ok");
     mesh_test_advance(5000);
@@ -358,10 +348,9 @@ static void a_stopped_sender_is_woken_to_send_its_posts(void **state)
     bank_close(&b);
 }
 
-static void a_sender_in_the_only_place_reaches_its_receiver(void **state)
+TEST(a_sender_in_the_only_place_reaches_its_receiver)
 {
     struct bank b;
-    (void)state;
     bank_open(&b);
     mesh_test_crash(b.node);
     bank_start_with(&b, (mesh_node_options){.name = "a@test", .max_processes = 1});
@@ -372,10 +361,9 @@ static void a_sender_in_the_only_place_reaches_its_receiver(void **state)
 }
 
 /* "b" takes the spare place. Both senders then wait for a capability, so that they retry at the same moments. */
-static void senders_in_all_places_do_not_retry_in_lockstep(void **state)
+TEST(senders_in_all_places_do_not_retry_in_lockstep)
 {
     struct bank b;
-    (void)state;
     bank_open(&b);
     mesh_test_crash(b.node);
     bank_start_with(&b, (mesh_node_options){.name = "a@test", .max_processes = 1});
@@ -393,13 +381,12 @@ static void senders_in_all_places_do_not_retry_in_lockstep(void **state)
     bank_close(&b);
 }
 
-static void a_sender_that_fills_its_shard_reaches_its_receiver(void **state)
+TEST(a_sender_that_fills_its_shard_reaches_its_receiver)
 {
     const mesh_capability_options one = {.size = sizeof one, .shards = 1};
     const mesh_request to = {
         .module = "Account", .capability = "late", .id = mesh_str("a"), .payload = mesh_constant(":pay_c")};
     struct bank b;
-    (void)state;
     bank_open(&b);
     mesh_test_crash(b.node);
     bank_start_with(&b, (mesh_node_options){.name = "a@test", .max_shard = 1});
@@ -412,10 +399,9 @@ static void a_sender_that_fills_its_shard_reaches_its_receiver(void **state)
 }
 
 /* The failure of the first post fills the mailbox while the process sends the second one to itself. */
-static void a_senders_own_retries_do_not_fill_its_mailbox(void **state)
+TEST(a_senders_own_retries_do_not_fill_its_mailbox)
 {
     struct bank b;
-    (void)state;
     bank_open(&b);
     mesh_test_crash(b.node);
     bank_start_with(&b, (mesh_node_options){.name = "a@test", .max_mailbox = 1});
@@ -425,11 +411,10 @@ static void a_senders_own_retries_do_not_fill_its_mailbox(void **state)
     bank_close(&b);
 }
 
-static void reminders_with_the_same_times_share_the_only_place(void **state)
+TEST(reminders_with_the_same_times_share_the_only_place)
 {
     struct bank b;
     char earn[64];
-    (void)state;
     bank_open(&b);
     mesh_test_crash(b.node);
     bank_start_with(&b, (mesh_node_options){.name = "a@test", .max_processes = 1});
@@ -446,11 +431,10 @@ static void reminders_with_the_same_times_share_the_only_place(void **state)
     bank_close(&b);
 }
 
-static void a_post_that_is_too_deep_for_a_link_is_returned(void **state)
+TEST(a_post_that_is_too_deep_for_a_link_is_returned)
 {
     struct bank b;
     char message[32];
-    (void)state;
     bank_open(&b);
     assert_string_equal(say(&b, "a", "{:nest, \"b\", 512}"), ":MESH_OK");
     mesh_test_advance(100);
@@ -473,27 +457,4 @@ static void a_post_that_is_too_deep_for_a_link_is_returned(void **state)
     assert_string_equal(reason, "too_big");
     assert_string_equal(say(&b, "b", "0"), "2");
     bank_close(&b);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_post_arrives_once),
-        cmocka_unit_test(a_failing_store_duplicates_no_post),
-        cmocka_unit_test(a_post_is_resent_after_its_receiver_crashes),
-        cmocka_unit_test(a_post_that_always_crashes_is_returned),
-        cmocka_unit_test(a_receiver_that_is_not_durable_gets_no_post),
-        cmocka_unit_test(post_numbers_survive_forget),
-        cmocka_unit_test(unsent_posts_resume_after_a_kill),
-        cmocka_unit_test(marks_of_many_senders_are_reloaded),
-        cmocka_unit_test(evicted_marks_are_not_lost),
-        cmocka_unit_test(a_stopped_sender_is_woken_to_send_its_posts),
-        cmocka_unit_test(a_sender_in_the_only_place_reaches_its_receiver),
-        cmocka_unit_test(senders_in_all_places_do_not_retry_in_lockstep),
-        cmocka_unit_test(a_sender_that_fills_its_shard_reaches_its_receiver),
-        cmocka_unit_test(a_senders_own_retries_do_not_fill_its_mailbox),
-        cmocka_unit_test(reminders_with_the_same_times_share_the_only_place),
-        cmocka_unit_test(a_post_that_is_too_deep_for_a_link_is_returned),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,28 +25,27 @@ static uint32_t deliver_all(void)
     return fake.commits - before;
 }
 
+FIXTURE(scene_begin, scene_end)
+
 /* ---- Sharing commits ---- */
 
-static void posts_to_one_receiver_share_commits(void **state)
+TEST(posts_to_one_receiver_share_commits)
 {
-    (void)state;
     assert_in_range(deliver_all(), 2, 30);
     assert_int_equal(count_handled(), POSTS);
     assert_int_equal(scene.runs, POSTS);
 }
 
-static void large_posts_share_commits_within_a_bound(void **state)
+TEST(large_posts_share_commits_within_a_bound)
 {
-    (void)state;
     scene.padding = 32768;
     assert_in_range(deliver_all(), 2, 30);
     assert_int_equal(count_handled(), POSTS);
     assert_in_range(scene.most_weight, POSTS_WINDOW_MAX - 5, POSTS_WINDOW_MAX);
 }
 
-static void a_returned_post_holds_up_its_followers_only_briefly(void **state)
+TEST(a_returned_post_holds_up_its_followers_only_briefly)
 {
-    (void)state;
     scene.poison = POSTS / 2;
     assert_in_range(deliver_all(), 2, 60);
     assert_int_equal(count_handled(), POSTS - 1);
@@ -54,9 +53,8 @@ static void a_returned_post_holds_up_its_followers_only_briefly(void **state)
     assert_int_equal(scene.returned, 1);
 }
 
-static void a_receiver_without_a_window_gets_no_followers(void **state)
+TEST(a_receiver_without_a_window_gets_no_followers)
 {
-    (void)state;
     receivers->durable.posts_window = 0;
     assert_true(deliver_all() >= POSTS);
     assert_int_equal(count_handled(), POSTS);
@@ -73,17 +71,15 @@ static void begin_markers(void)
     mesh_test_advance(1000);
 }
 
-static void new_posts_need_no_markers(void **state)
+TEST(new_posts_need_no_markers)
 {
-    (void)state;
     begin_markers();
     assert_in_range(deliver_all(), 2, 30);
     assert_int_equal(count_handled(), POSTS);
 }
 
-static void a_post_that_may_have_run_has_a_marker(void **state)
+TEST(a_post_that_may_have_run_has_a_marker)
 {
-    (void)state;
     begin_markers();
     scene.poison = 2;
     send_posts("s", 3);
@@ -93,9 +89,8 @@ static void a_post_that_may_have_run_has_a_marker(void **state)
 }
 
 /* Of the posts that a killed sender leaves, only the one with a saved nonce can have reached a handler. */
-static void reserved_posts_that_were_never_sent_need_no_markers(void **state)
+TEST(reserved_posts_that_were_never_sent_need_no_markers)
 {
-    (void)state;
     scene.short_lived = true;
     scene.poison = 1;
     assert_int_equal(mesh_node_stop(senders), MESH_OK);
@@ -112,9 +107,8 @@ static void reserved_posts_that_were_never_sent_need_no_markers(void **state)
     assert_int_equal(scene.noted_runs, 1);
 }
 
-static void a_receiver_without_a_window_gets_a_plain_copy_of_a_new_post(void **state)
+TEST(a_receiver_without_a_window_gets_a_plain_copy_of_a_new_post)
 {
-    (void)state;
     receivers->durable.posts_window = 0;
     begin_markers();
     send_posts("s", 3);
@@ -125,9 +119,8 @@ static void a_receiver_without_a_window_gets_a_plain_copy_of_a_new_post(void **s
 
 /* ---- Callers ---- */
 
-static void followers_do_not_delay_the_callers_of_a_slow_receiver(void **state)
+TEST(followers_do_not_delay_the_callers_of_a_slow_receiver)
 {
-    (void)state;
     scene.slow_from = POSTS;
     send_posts("s", 3 * POSTS);
     for (int ms = 0; ms < SETTLE_MS && scene.runs < POSTS; ms++)
@@ -177,9 +170,8 @@ static const char *send_copy(int number, int predecessor, bool withdrawn)
     return reply;
 }
 
-static void a_follower_is_handled_only_after_its_predecessor(void **state)
+TEST(a_follower_is_handled_only_after_its_predecessor)
 {
-    (void)state;
     assert_string_equal(send_copy(5, 3, false), ":skipped");
     assert_string_equal(send_copy(3, 0, false), ":more");
     assert_string_equal(send_copy(8, 5, false), ":skipped");
@@ -188,9 +180,8 @@ static void a_follower_is_handled_only_after_its_predecessor(void **state)
     assert_int_equal(count_handled(), 2);
 }
 
-static void a_follower_does_not_hide_a_refusal(void **state)
+TEST(a_follower_does_not_hide_a_refusal)
 {
-    (void)state;
     assert_string_equal(send_copy(1, 0, false), ":more");
     assert_string_equal(send_copy(2, 1, true), ":refused");
     assert_string_equal(send_copy(3, 2, false), ":skipped");
@@ -199,36 +190,14 @@ static void a_follower_does_not_hide_a_refusal(void **state)
     assert_int_equal(count_handled(), 2);
 }
 
-static void posts_take_a_third_of_a_mailbox_at_most(void **state)
+TEST_WITH(posts_take_a_third_of_a_mailbox_at_most, begin_with_small_mailbox, scene_end)
 {
     enum { MOST = 128 / 4 + 128 / 16 + 1 };
     char reply[REPLY_SIZE];
-    (void)state;
     for (int number = 1; number <= MOST; number++)
         assert_int_equal(offer(reply, number, number - 1, false), MESH_OK);
     assert_int_equal(offer(reply, MOST + 1, MOST, false), MESH_EBUSY);
     assert_int_equal(offer(reply, 1, 0, false), MESH_EBUSY);
     assert_int_equal(count_handled(), MOST);
     assert_string_equal(send_copy(MOST + 1, MOST, false), ":more");
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, scene_begin, scene_end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(posts_to_one_receiver_share_commits),
-        TEST(large_posts_share_commits_within_a_bound),
-        TEST(a_returned_post_holds_up_its_followers_only_briefly),
-        TEST(a_receiver_without_a_window_gets_no_followers),
-        TEST(new_posts_need_no_markers),
-        TEST(a_post_that_may_have_run_has_a_marker),
-        TEST(reserved_posts_that_were_never_sent_need_no_markers),
-        TEST(a_receiver_without_a_window_gets_a_plain_copy_of_a_new_post),
-        TEST(followers_do_not_delay_the_callers_of_a_slow_receiver),
-        TEST(a_follower_is_handled_only_after_its_predecessor),
-        TEST(a_follower_does_not_hide_a_refusal),
-        cmocka_unit_test_setup_teardown(posts_take_a_third_of_a_mailbox_at_most, begin_with_small_mailbox, scene_end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

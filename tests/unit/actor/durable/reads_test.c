@@ -163,6 +163,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(NULL, end)
+
 static void start_counting(void)
 {
     fake.batches = fake.finds = fake.reads = 0;
@@ -240,23 +242,20 @@ static void expect_shared_loads(bool is_durable)
     assert_in_range(fake.batches, 1, IDS / 10);
 }
 
-static void cold_ids_share_their_loads(void **state)
+TEST(cold_ids_share_their_loads)
 {
-    (void)state;
     expect_shared_loads(true);
 }
 
-static void snapshots_share_their_loads(void **state)
+TEST(snapshots_share_their_loads)
 {
-    (void)state;
     expect_shared_loads(false);
 }
 
 /* The store's readers and its commit have seven threads, and the queries of tags one per worker and two more. */
-static void the_slots_of_queued_loads_allow_no_further_threads(void **state)
+TEST(the_slots_of_queued_loads_allow_no_further_threads)
 {
     enum { IDS = 300 };
-    (void)state;
     begin_with((mesh_node_options){.workers = 1, .max_threads = 4}, true);
     start_counting();
     fake.batch_max = 16; /* so that loads end while queries wait */
@@ -266,9 +265,8 @@ static void the_slots_of_queued_loads_allow_no_further_threads(void **state)
     assert_in_range(most_querying, 3, 10);
 }
 
-static void large_loads_take_several_queries(void **state)
+TEST(large_loads_take_several_queries)
 {
-    (void)state;
     begin();
     send_all(NULL, "add", 0, 100, false);
     move();
@@ -279,9 +277,8 @@ static void large_loads_take_several_queries(void **state)
     assert_in_range(fake.batches, 34, 50);
 }
 
-static void a_damaged_process_fails_alone(void **state)
+TEST(a_damaged_process_fails_alone)
 {
-    (void)state;
     begin();
     start_counting();
     fake.damaged = "00050";
@@ -300,10 +297,9 @@ static bool fail_slowly(struct fake *f)
     return false;
 }
 
-static void queued_loads_fail_with_the_query_that_they_waited_for(void **state)
+TEST(queued_loads_fail_with_the_query_that_they_waited_for)
 {
     enum { IDS = 400 };
-    (void)state;
     begin();
     start_counting();
     fake.reach = fail_slowly;
@@ -327,9 +323,8 @@ static void begin_with_keys(void)
     move();
 }
 
-static void waiting_calls_share_the_lookup_of_their_keys(void **state)
+TEST(waiting_calls_share_the_lookup_of_their_keys)
 {
-    (void)state;
     begin_with_keys();
     send_all("a", "add", 50, 300, true);
     send_all("a", "add", 200, 250, true);
@@ -340,10 +335,9 @@ static void waiting_calls_share_the_lookup_of_their_keys(void **state)
 }
 
 /* The store lacks each key when it is first asked, and has it after the eviction. */
-static void an_evicted_key_does_not_count_as_absent(void **state)
+TEST(an_evicted_key_does_not_count_as_absent)
 {
     const uint32_t usual = keys_cached;
-    (void)state;
     begin_with_keys();
     keys_cached = 8;
     for (int round = 0; round < 3; round++) {
@@ -358,9 +352,8 @@ static void an_evicted_key_does_not_count_as_absent(void **state)
     assert_string_equal(count_of("a"), "153");
 }
 
-static void a_damaged_key_fails_only_its_own_call(void **state)
+TEST(a_damaged_key_fails_only_its_own_call)
 {
-    (void)state;
     begin_with_keys();
     fake.damaged = "00060";
     send_all("a", "add", 50, 110, true);
@@ -369,10 +362,9 @@ static void a_damaged_key_fails_only_its_own_call(void **state)
     assert_string_equal(count_of("a"), "110");
 }
 
-static void waiting_posts_share_the_lookup_of_their_marks(void **state)
+TEST(waiting_posts_share_the_lookup_of_their_marks)
 {
     const uint32_t usual = posts_marks_cached;
-    (void)state;
     begin();
     fake.marks = 1;
     posts_marks_cached = 16;
@@ -385,9 +377,8 @@ static void waiting_posts_share_the_lookup_of_their_marks(void **state)
     assert_in_range(fake.finds, 1, 20);
 }
 
-static void a_start_keeps_few_marks(void **state)
+TEST(a_start_keeps_few_marks)
 {
-    (void)state;
     begin();
     send_one("total", "post", 0, false); /* to itself, so it has a number and a mark */
     move();
@@ -429,19 +420,17 @@ static void get_rows(int count)
     assert_int_equal(sum, expected);
 }
 
-static void repeated_misses_read_growing_pages(void **state)
+TEST(repeated_misses_read_growing_pages)
 {
-    (void)state;
     begin();
     get_rows(500);
     assert_in_range(fake.reads, 3, 50);
 }
 
-static void reading_ahead_stops_when_rows_are_evicted_unused(void **state)
+TEST(reading_ahead_stops_when_rows_are_evicted_unused)
 {
     enum { GETS = 400 };
     mesh_stats before = {.size = sizeof before}, after = before;
-    (void)state;
     begin_with((mesh_node_options){.max_table_cache = 32 << 10}, true);
     assert_string_equal(mesh_test_call(node, "test", "Counter", "a", "{:fill, 2000}"), "0");
     move();
@@ -453,12 +442,11 @@ static void reading_ahead_stops_when_rows_are_evicted_unused(void **state)
     assert_in_range(after.table_evictions - before.table_evictions, 1, 3 * GETS);
 }
 
-static void idle_processes_stop_reading_ahead_when_others_waste_rows(void **state)
+TEST(idle_processes_stop_reading_ahead_when_others_waste_rows)
 {
     enum { IDS = 10, GETS = 14 };
     mesh_stats before = {.size = sizeof before}, after = before;
     char id[24], message[24];
-    (void)state;
     begin_with((mesh_node_options){.max_table_cache = 64 << 10}, true);
     for (int i = 0; i < IDS; i++)
         assert_string_equal(mesh_test_call(node, "test", "Counter", key_of(i, id).data, "{:fill, 500}"), "0");
@@ -472,34 +460,11 @@ static void idle_processes_stop_reading_ahead_when_others_waste_rows(void **stat
     assert_in_range(after.table_evictions - before.table_evictions, 1, 3 * IDS * GETS);
 }
 
-static void a_failed_page_does_not_void_the_step(void **state)
+TEST(a_failed_page_does_not_void_the_step)
 {
-    (void)state;
     begin();
     get_rows(4);
     fake.read_fails = 1;
     assert_string_equal(mesh_test_call(node, "test", "Counter", "a", "{:get, 1}"), "1");
     assert_int_equal(fake.read_fails, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(cold_ids_share_their_loads, end),
-        cmocka_unit_test_teardown(snapshots_share_their_loads, end),
-        cmocka_unit_test_teardown(the_slots_of_queued_loads_allow_no_further_threads, end),
-        cmocka_unit_test_teardown(large_loads_take_several_queries, end),
-        cmocka_unit_test_teardown(a_damaged_process_fails_alone, end),
-        cmocka_unit_test_teardown(queued_loads_fail_with_the_query_that_they_waited_for, end),
-        cmocka_unit_test_teardown(waiting_calls_share_the_lookup_of_their_keys, end),
-        cmocka_unit_test_teardown(an_evicted_key_does_not_count_as_absent, end),
-        cmocka_unit_test_teardown(a_damaged_key_fails_only_its_own_call, end),
-        cmocka_unit_test_teardown(waiting_posts_share_the_lookup_of_their_marks, end),
-        cmocka_unit_test_teardown(a_start_keeps_few_marks, end),
-        cmocka_unit_test_teardown(repeated_misses_read_growing_pages, end),
-        cmocka_unit_test_teardown(reading_ahead_stops_when_rows_are_evicted_unused, end),
-        cmocka_unit_test_teardown(idle_processes_stop_reading_ahead_when_others_waste_rows, end),
-        cmocka_unit_test_teardown(a_failed_page_does_not_void_the_step, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

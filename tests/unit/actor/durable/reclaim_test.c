@@ -63,6 +63,8 @@ static int close_store(void **state)
     return folder_remove(state);
 }
 
+FIXTURE(open_store, close_store)
+
 static int reclaim(struct store *store, int (*require_no_nodes)(struct store *store, mesh_reason *why))
 {
     struct posts_reclaim_request request = {mesh_str("cap"), mesh_str("Mod"), .with_numbers = true, .deletes = true,
@@ -78,7 +80,7 @@ static int find_a_node(struct store *store, mesh_reason *why)
 }
 
 /* The node may hold a duplicate of a post that has been acknowledged. */
-static void nothing_is_deleted_once_a_node_has_started(void **state)
+TEST(nothing_is_deleted_once_a_node_has_started)
 {
     assert_int_equal(reclaim(*state, find_a_node), MESH_ESTUCK);
     assert_marks(*state, "receiver", 1);
@@ -93,7 +95,7 @@ static int post_again(struct store *store, mesh_reason *why)
 }
 
 /* Without the mark, the new post would be handled twice if its acknowledgement is lost. */
-static void a_mark_that_has_advanced_stays(void **state)
+TEST(a_mark_that_has_advanced_stays)
 {
     assert_int_equal(reclaim(*state, post_again), MESH_ESTUCK);
     assert_marks(*state, "receiver", 1);
@@ -108,14 +110,14 @@ static int post_again_after_the_marks(struct store *store, mesh_reason *why)
 }
 
 /* Without the number, the sender's next post would be dropped as a duplicate. */
-static void a_number_that_has_advanced_stays(void **state)
+TEST(a_number_that_has_advanced_stays)
 {
     assert_int_equal(reclaim(*state, post_again_after_the_marks), MESH_ESTUCK);
     assert_marks(*state, "receiver", 1);
     assert_marks(*state, "sender", 1);
 }
 
-static void its_own_deletions_do_not_end_a_run(void **state)
+TEST(its_own_deletions_do_not_end_a_run)
 {
     char sender[16];
     for (int i = 0; i < MANY_SENDERS; i++) {
@@ -125,15 +127,4 @@ static void its_own_deletions_do_not_end_a_run(void **state)
     assert_int_equal(reclaim(*state, NULL), MESH_OK);
     assert_marks(*state, "receiver", 0);
     assert_marks(*state, sender, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(nothing_is_deleted_once_a_node_has_started, open_store, close_store),
-        cmocka_unit_test_setup_teardown(a_mark_that_has_advanced_stays, open_store, close_store),
-        cmocka_unit_test_setup_teardown(a_number_that_has_advanced_stays, open_store, close_store),
-        cmocka_unit_test_setup_teardown(its_own_deletions_do_not_end_a_run, open_store, close_store),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

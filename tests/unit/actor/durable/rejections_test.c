@@ -141,6 +141,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 static const char *call(const char *id, const char *message)
 {
     return mesh_test_call(node, "office", "Clerk", id, message);
@@ -161,11 +163,10 @@ static void note_outcome(void *context, int error, const mesh_result *result)
     assert_true(error == MESH_OK || mesh_match(result->value, "{:not_saved, \"poison\"}") == MESH_OK);
 }
 
-static void a_call_fails_with_the_cause_and_those_in_its_save_pass(void **state)
+TEST(a_call_fails_with_the_cause_and_those_in_its_save_pass)
 {
     mesh_request request = request_to("a");
     int errors[9];
-    (void)state;
     assert_string_equal(call("a", ":add"), "1");
     for (int i = 0; i < 9; i++) {
         errors[i] = -1;
@@ -181,20 +182,18 @@ static void a_call_fails_with_the_cause_and_those_in_its_save_pass(void **state)
 }
 
 /* The counter has an alert and a finding. The store counts as healthy, since its commits succeed. */
-static void a_failed_save_is_counted(void **state)
+TEST(a_failed_save_is_counted)
 {
     mesh_stats stats = {.size = sizeof stats};
-    (void)state;
     assert_string_equal(call("a", ":add"), "1");
     (void)call("a", ":spoil");
     assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
     assert_in_range(stats.save_failures, 1, 2); /* the call is retried once */
 }
 
-static void a_cast_is_counted_as_lost(void **state)
+TEST(a_cast_is_counted_as_lost)
 {
     const mesh_request to = request_to("a");
-    (void)state;
     assert_string_equal(call("a", ":add"), "1");
     assert_int_equal(mesh_castf(node, &to, ":spoil"), MESH_OK);
     mesh_test_advance(MINUTE_MS);
@@ -203,18 +202,16 @@ static void a_cast_is_counted_as_lost(void **state)
     assert_string_equal(call("a", ":add"), "2");
 }
 
-static void the_change_of_an_info_is_counted_as_lost(void **state)
+TEST(the_change_of_an_info_is_counted_as_lost)
 {
-    (void)state;
     assert_string_equal(call("a", ":spoil_later"), "0");
     mesh_test_advance(MINUTE_MS);
     assert_int_equal(discarded("state"), 1);
     assert_string_equal(call("a", ":add"), "1");
 }
 
-static void a_post_returns_to_its_sender(void **state)
+TEST(a_post_returns_to_its_sender)
 {
-    (void)state;
     for (int i = 0; i < 9; i++)
         assert_string_equal(call("a", i == 4 ? "{:post, :spoil}" : "{:post, :add}"), "0");
     mesh_test_advance(MINUTE_MS);
@@ -224,9 +221,8 @@ static void a_post_returns_to_its_sender(void **state)
     assert_string_equal(call("b", ":count"), "8");
 }
 
-static void a_reminder_becomes_a_dead_letter_and_those_in_its_save_pass(void **state)
+TEST(a_reminder_becomes_a_dead_letter_and_those_in_its_save_pass)
 {
-    (void)state;
     assert_string_equal(call("a", ":remind"), "0");
     mesh_test_advance(MINUTE_MS);
     assert_logged("* message given up; kept as a dead letter *poison*");
@@ -235,9 +231,8 @@ static void a_reminder_becomes_a_dead_letter_and_those_in_its_save_pass(void **s
     assert_string_equal(call("a", ":count"), "19");
 }
 
-static void work_waits_without_spinning_while_its_process_can_save_nothing(void **state)
+TEST(work_waits_without_spinning_while_its_process_can_save_nothing)
 {
-    (void)state;
     assert_string_equal(call("a", ":remind"), "0");
     assert_string_equal(call("b", ":count"), "0");
     assert_string_equal(call("c", "{:post, :add}"), "0");
@@ -251,10 +246,9 @@ static void work_waits_without_spinning_while_its_process_can_save_nothing(void 
     assert_string_equal(call("b", ":count"), "1");
 }
 
-static void a_step_cannot_gather_more_than_a_commit_takes(void **state)
+TEST(a_step_cannot_gather_more_than_a_commit_takes)
 {
     const size_t usual = step_rows_max_bytes;
-    (void)state;
     step_rows_max_bytes = 4096;
     const long posts = strtol(call("a", ":post_many"), NULL, 10);
     assert_in_range(posts, 5, 50);
@@ -264,20 +258,4 @@ static void a_step_cannot_gather_more_than_a_commit_takes(void **state)
     step_rows_max_bytes = usual;
     mesh_test_advance(MINUTE_MS);
     assert_int_equal(strtol(call("b", ":count"), NULL, 10), 2 * posts);
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-    const struct CMUnitTest tests[] = {
-        TEST(a_call_fails_with_the_cause_and_those_in_its_save_pass),
-        TEST(a_failed_save_is_counted),
-        TEST(a_cast_is_counted_as_lost),
-        TEST(the_change_of_an_info_is_counted_as_lost),
-        TEST(a_post_returns_to_its_sender),
-        TEST(a_reminder_becomes_a_dead_letter_and_those_in_its_save_pass),
-        TEST(work_waits_without_spinning_while_its_process_can_save_nothing),
-        TEST(a_step_cannot_gather_more_than_a_commit_takes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

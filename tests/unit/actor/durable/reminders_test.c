@@ -155,10 +155,9 @@ static void expect(int i, const char *name, uint64_t at_ms, uint64_t now_ms, uin
     assert_int_equal(heard[i].missed, missed);
 }
 
-static void reminders_fire_in_order_and_on_time(void **state)
+TEST(reminders_fire_in_order_and_on_time)
 {
     struct shelf s = {.apart = false};
-    (void)state;
     shelf_open(&s, false);
     tell(&s, "a", "{:in, 3000, 0, \"late\"}");
     tell(&s, "a", "{:in, 1000, 0, \"early\"}");
@@ -206,11 +205,10 @@ static int crowd_info(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static void firing_does_not_search_all_reminders_of_the_process(void **state)
+TEST(firing_does_not_search_all_reminders_of_the_process)
 {
     struct shelf s = {.apart = false};
     mesh_module module = diary;
-    (void)state;
     module.name = "Crowd";
     module.handle_call = crowd_call;
     module.handle_info = crowd_info;
@@ -338,10 +336,9 @@ static int burst_reset(void **state)
     return 0;
 }
 
-static void due_reminders_of_one_process_share_commits(void **state)
+TEST_WITH(due_reminders_of_one_process_share_commits, burst_reset, NULL)
 {
     struct shelf s = {.apart = false};
-    (void)state;
     for (int i = 0; i < 4; i++) {
         burst.every_ms = i / 2 == 0 ? 0 : 3600000;
         burst_open(&s, i % 2 != 0);
@@ -354,10 +351,9 @@ static void due_reminders_of_one_process_share_commits(void **state)
     }
 }
 
-static void a_failed_reminder_keeps_the_unsaved_steps_before_it(void **state)
+TEST_WITH(a_failed_reminder_keeps_the_unsaved_steps_before_it, burst_reset, NULL)
 {
     struct shelf s = {.apart = false};
-    (void)state;
     burst.fails = 20;
     burst_open(&s, true);
     mesh_test_advance(5000);
@@ -368,11 +364,10 @@ static void a_failed_reminder_keeps_the_unsaved_steps_before_it(void **state)
 }
 
 /* The activation is stale, so all that it runs is run again. */
-static void only_one_outside_effect_is_repeated_after_a_refused_save(void **state)
+TEST_WITH(only_one_outside_effect_is_repeated_after_a_refused_save, burst_reset, NULL)
 {
     static const struct store_id of = {{"home", 4}, {"Burst", 5}, {"a", 1}};
     struct shelf s = {.apart = false};
-    (void)state;
     for (burst.manner = BURST_PLAIN; burst.manner <= BURST_BLOCKS; burst.manner++) {
         burst_open(&s, true);
         mesh_test_advance(500);
@@ -383,10 +378,9 @@ static void only_one_outside_effect_is_repeated_after_a_refused_save(void **stat
     }
 }
 
-static void blocking_work_follows_the_saves_of_earlier_reminders(void **state)
+TEST_WITH(blocking_work_follows_the_saves_of_earlier_reminders, burst_reset, NULL)
 {
     struct shelf s = {.apart = false};
-    (void)state;
     burst.manner = BURST_LAST_BLOCKS;
     for (int shared = 0; shared < 2; shared++) {
         burst_open(&s, shared != 0);
@@ -404,10 +398,9 @@ static void expect_no_repeat(struct fake *f)
     assert_int_equal(burst.runs, BURST);
 }
 
-static void a_repeat_waits_for_the_save_of_the_previous_one(void **state)
+TEST_WITH(a_repeat_waits_for_the_save_of_the_previous_one, burst_reset, NULL)
 {
     struct shelf s = {.apart = false};
-    (void)state;
     burst.every_ms = 10;
     burst_open(&s, false);
     s.fake.meanwhile = expect_no_repeat;
@@ -444,7 +437,7 @@ static int shop_charge(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static void a_reminder_fires_after_the_saves_of_earlier_steps(void **state)
+TEST(a_reminder_fires_after_the_saves_of_earlier_steps)
 {
     enum { ORDERS = 200 };
     const mesh_module module = {.size = sizeof module,
@@ -456,7 +449,6 @@ static void a_reminder_fires_after_the_saves_of_earlier_steps(void **state)
                                 .restore = burst_restore,
                                 .durable = true};
     const mesh_request to = {.capability = "home", .module = "Shop", .id = mesh_str("a")};
-    (void)state;
     for (int i = 0; i < 16; i++) {
         struct shelf s = {.apart = false};
         shelf_open(&s, (i & 1) != 0);
@@ -520,11 +512,10 @@ static bool delay_second_page(struct fake *f)
     return true;
 }
 
-static void a_poll_that_pauses_lists_each_page_once(void **state)
+TEST(a_poll_that_pauses_lists_each_page_once)
 {
     struct shelf s = {.apart = false};
     mesh_module module = diary;
-    (void)state;
     module.name = "Backlog";
     module.handle_info = backlog_info;
     shelf_open(&s, false);
@@ -541,11 +532,10 @@ static void a_poll_that_pauses_lists_each_page_once(void **state)
 }
 
 /* Hours later nobody runs but the node. */
-static void reminders_wake_a_passivated_process(void **state)
+TEST(reminders_wake_a_passivated_process)
 {
     struct shelf s = {.apart = false};
     const uint64_t shift_ms = 7200000;
-    (void)state;
     for (int shared = 0; shared < 2; shared++) {
         shelf_open(&s, shared != 0);
         tell(&s, "a", "{:in, 21600000, 0, \"x\"}");
@@ -561,10 +551,9 @@ static void reminders_wake_a_passivated_process(void **state)
     }
 }
 
-static void reminders_survive_a_node_restart(void **state)
+TEST(reminders_survive_a_node_restart)
 {
     struct shelf s = {.apart = false};
-    (void)state;
     shelf_open(&s, false);
     tell(&s, "a", "{:in, 60000, 0, \"once\"}");
     tell(&s, "b", "{:in, 10000, 10000, \"often\"}");
@@ -586,12 +575,11 @@ static void reminders_survive_a_node_restart(void **state)
 }
 
 /* The node that was told of them is killed, and another one takes half of the shards. */
-static void reminders_move_with_their_shards(void **state)
+TEST(reminders_move_with_their_shards)
 {
     struct shelf s = {.apart = false}, others[2] = {{.apart = false}};
     char id[8];
     bool seen[40] = {false};
-    (void)state;
     shelf_open(&s, true);
     for (int i = 0; i < 2; i++) {
         fake_init(&others[i].fake);
@@ -628,10 +616,9 @@ static void reminders_move_with_their_shards(void **state)
 }
 
 /* The process lives here, and another node has set it a reminder meanwhile. */
-static void a_stale_activation_does_not_block_reminders(void **state)
+TEST(a_stale_activation_does_not_block_reminders)
 {
     struct shelf s = {.apart = false}, other = {.apart = true};
-    (void)state;
     shelf_open(&s, true);
     fake_init(&other.fake);
     other.fake.at = &s.fake;
@@ -650,11 +637,10 @@ static void a_stale_activation_does_not_block_reminders(void **state)
 }
 
 /* Another node has changed the process, and left its reminder. */
-static void a_reminder_fires_again_after_a_refused_save(void **state)
+TEST(a_reminder_fires_again_after_a_refused_save)
 {
     static const struct store_id of = {{"home", 4}, {"Diary", 5}, {"a", 1}};
     struct shelf s = {.apart = false};
-    (void)state;
     shelf_open(&s, true);
     tell(&s, "a", "{:in, 1000, 0, \"x\"}");
     mesh_test_advance(500);
@@ -665,10 +651,9 @@ static void a_reminder_fires_again_after_a_refused_save(void **state)
 }
 
 /* A file store is not polled periodically, so only the clock step can trigger a poll. */
-static void reminders_follow_a_step_of_the_clock(void **state)
+TEST(reminders_follow_a_step_of_the_clock)
 {
     struct shelf s = {.apart = false};
-    (void)state;
     shelf_open(&s, false);
     tell(&s, "a", "{:in, 3600000, 0, \"x\"}");
     mesh_test_advance(1000);
@@ -690,11 +675,10 @@ static int64_t set_with_skew(struct shelf *s, int64_t skew_ms)
     return (int64_t)watermark_ms - (int64_t)clock_wall_ms();
 }
 
-static void the_watermark_shows_a_clock_that_was_ahead_for_a_day(void **state)
+TEST(the_watermark_shows_a_clock_that_was_ahead_for_a_day)
 {
     enum { AHEAD_MS = 3 * WATERMARK_KEPT_MS };
     struct shelf s = {0};
-    (void)state;
     shelf_open(&s, false);
     assert_true(set_with_skew(&s, 0) == -(int64_t)clock_wall_ms()); /* none in the test kit */
     mesh_test_advance(1);
@@ -709,10 +693,9 @@ static void the_watermark_shows_a_clock_that_was_ahead_for_a_day(void **state)
     shelf_close(&s);
 }
 
-static void a_reminder_fires_again_after_a_crash(void **state)
+TEST(a_reminder_fires_again_after_a_crash)
 {
     struct shelf s = {.apart = false};
-    (void)state;
     shelf_open(&s, false);
     crashes = 3;
     tell(&s, "a", "{:in, 1000, 0, \"x\"}");
@@ -723,10 +706,9 @@ static void a_reminder_fires_again_after_a_crash(void **state)
     shelf_close(&s);
 }
 
-static void forget_deletes_reminders(void **state)
+TEST(forget_deletes_reminders)
 {
     struct shelf s = {.apart = false};
-    (void)state;
     shelf_open(&s, false);
     tell(&s, "a", "{:in, 1000, 1000, \"x\"}");
     mesh_test_advance(2500);
@@ -743,7 +725,7 @@ static void count_keys(void *context, const struct store_row *row)
 }
 
 /* Nobody calls a process any more: its keys go all the same, and it does not stay awake for that. */
-static void expired_keys_are_deleted_from_the_store(void **state)
+TEST(expired_keys_are_deleted_from_the_store)
 {
     static const struct store_id of = {{"home", 4}, {"Diary", 5}, {"a", 1}};
     struct shelf s = {.apart = false};
@@ -753,7 +735,6 @@ static void expired_keys_are_deleted_from_the_store(void **state)
     mesh_stats stats = {.size = sizeof stats};
     uint64_t asleep = 0;
     int keys = 0;
-    (void)state;
     shelf_open(&s, false);
     mesh_buf_init(&message);
     assert_int_equal(mesh_build(&message, "{:cancel, ~s}", "x"), MESH_OK);
@@ -773,30 +754,4 @@ static void expired_keys_are_deleted_from_the_store(void **state)
     assert_int_equal(mesh_stats_read(s.node, NULL, NULL, &stats), MESH_OK);
     assert_int_equal(stats.processes, 0);
     shelf_close(&s);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(reminders_fire_in_order_and_on_time),
-        cmocka_unit_test(firing_does_not_search_all_reminders_of_the_process),
-        cmocka_unit_test_setup(due_reminders_of_one_process_share_commits, burst_reset),
-        cmocka_unit_test_setup(a_failed_reminder_keeps_the_unsaved_steps_before_it, burst_reset),
-        cmocka_unit_test_setup(only_one_outside_effect_is_repeated_after_a_refused_save, burst_reset),
-        cmocka_unit_test_setup(blocking_work_follows_the_saves_of_earlier_reminders, burst_reset),
-        cmocka_unit_test_setup(a_repeat_waits_for_the_save_of_the_previous_one, burst_reset),
-        cmocka_unit_test(a_reminder_fires_after_the_saves_of_earlier_steps),
-        cmocka_unit_test(a_poll_that_pauses_lists_each_page_once),
-        cmocka_unit_test(reminders_wake_a_passivated_process),
-        cmocka_unit_test(reminders_survive_a_node_restart),
-        cmocka_unit_test(reminders_move_with_their_shards),
-        cmocka_unit_test(a_stale_activation_does_not_block_reminders),
-        cmocka_unit_test(a_reminder_fires_again_after_a_refused_save),
-        cmocka_unit_test(reminders_follow_a_step_of_the_clock),
-        cmocka_unit_test(the_watermark_shows_a_clock_that_was_ahead_for_a_day),
-        cmocka_unit_test(a_reminder_fires_again_after_a_crash),
-        cmocka_unit_test(forget_deletes_reminders),
-        cmocka_unit_test(expired_keys_are_deleted_from_the_store),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

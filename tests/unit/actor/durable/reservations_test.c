@@ -168,6 +168,8 @@ static int end(void **state)
     return folder_remove(state);
 }
 
+FIXTURE(with_shared_store, end)
+
 static void tell(const char *id, const char *message)
 {
     assert_string_equal(mesh_test_call(node, "shop", "Order", id, message), ":ok");
@@ -213,9 +215,8 @@ static struct posts_view stored_post(void)
 
 /* ---- Whole posts ---- */
 
-static void forgotten_orders_leave_no_rows(void **state)
+TEST_WITH(forgotten_orders_leave_no_rows, with_file_store, end)
 {
-    (void)state;
     tell("a", "{1, true}");
     mesh_test_advance(2000);
     tell("b", "{2, false}");
@@ -226,10 +227,9 @@ static void forgotten_orders_leave_no_rows(void **state)
     assert_int_equal(stored_rows(), 1); /* the ledger's state */
 }
 
-static void an_id_that_is_used_again_gets_new_attempt_keys(void **state)
+TEST(an_id_that_is_used_again_gets_new_attempt_keys)
 {
     char first[MESH_ATTEMPT_KEY_SIZE];
-    (void)state;
     tell("a", "{1, true}");
     mesh_test_advance(2000);
     memcpy(first, attempt_key, sizeof first);
@@ -244,9 +244,8 @@ static void an_id_that_is_used_again_gets_new_attempt_keys(void **state)
     assert_handled("11");
 }
 
-static void a_returned_post_leaves_no_rows(void **state)
+TEST_WITH(a_returned_post_leaves_no_rows, with_file_store, end)
 {
-    (void)state;
     failures = 2;
     tell("a", "{1, false}");
     mesh_test_advance(LONG_MS);
@@ -255,10 +254,9 @@ static void a_returned_post_leaves_no_rows(void **state)
 }
 
 /* A refund that used the key of an earlier one would be dropped as a duplicate. */
-static void each_returned_post_has_its_own_attempt_key(void **state)
+TEST(each_returned_post_has_its_own_attempt_key)
 {
     char first[MESH_ATTEMPT_KEY_SIZE];
-    (void)state;
     failures = 4;
     tell("a", "{1, false}");
     mesh_test_advance(LONG_MS);
@@ -270,9 +268,8 @@ static void each_returned_post_has_its_own_attempt_key(void **state)
 }
 
 /* An operator who drops a post by its name must not hit a later one. */
-static void a_later_post_has_another_name(void **state)
+TEST(a_later_post_has_another_name)
 {
-    (void)state;
     failures = 1;
     tell("a", "{1, true}");
     assert_int_not_equal(stored_post().tag, 0);
@@ -284,9 +281,8 @@ static void a_later_post_has_another_name(void **state)
     assert_true(post_number > first);
 }
 
-static void posts_stay_in_order_when_the_module_changes(void **state)
+TEST(posts_stay_in_order_when_the_module_changes)
 {
-    (void)state;
     restart(false, false);
     tell("a", "{1, false}");
     restart(true, false);
@@ -337,10 +333,9 @@ static void reserve(uint64_t tag, char nonce[24])
     assert_int_equal(sscanf(send_phase(tag, false, ":reserve"), "{:reserved, %23[0-9]}", nonce), 1);
 }
 
-static void delayed_copies_are_not_handled(void **state)
+TEST(delayed_copies_are_not_handled)
 {
     char nonce[24], again[24];
-    (void)state;
     reserve(1, nonce);
     restart(true, true);
     reserve(1, again);
@@ -353,10 +348,9 @@ static void delayed_copies_are_not_handled(void **state)
     assert_handled("1");
 }
 
-static void a_refused_post_is_never_handled(void **state)
+TEST(a_refused_post_is_never_handled)
 {
     char nonce[24];
-    (void)state;
     reserve(1, nonce);
     assert_string_equal(send_phase(1, true, nonce), ":refused");
     restart(true, true);
@@ -367,9 +361,8 @@ static void a_refused_post_is_never_handled(void **state)
     assert_handled("0");
 }
 
-static void a_delayed_release_spares_the_next_post_of_that_id(void **state)
+TEST(a_delayed_release_spares_the_next_post_of_that_id)
 {
-    (void)state;
     failures = 3;
     tell("a", "{1, false}");
     const uint64_t tag = stored_post().tag;
@@ -383,18 +376,16 @@ static void a_delayed_release_spares_the_next_post_of_that_id(void **state)
     assert_handled("2");
 }
 
-static void an_invalid_phase_is_rejected(void **state)
+TEST(an_invalid_phase_is_rejected)
 {
-    (void)state;
     assert_string_equal(send_phase(1, false, "0"), "MESH_EBADTERM"); /* which a missing reservation has as its nonce */
     assert_string_equal(send_phase(1, false, ":other"), "MESH_EBADTERM");
     assert_handled("0");
 }
 
-static void a_post_waits_at_the_limit_of_reservations(void **state)
+TEST(a_post_waits_at_the_limit_of_reservations)
 {
     char nonce[24];
-    (void)state;
     posts_reservations_max = 1;
     reserve(1, nonce);
     tell("b", "{2, true}");
@@ -406,9 +397,8 @@ static void a_post_waits_at_the_limit_of_reservations(void **state)
     assert_handled("12");
 }
 
-static void other_attempt_rows_do_not_count_as_reservations(void **state)
+TEST(other_attempt_rows_do_not_count_as_reservations)
 {
-    (void)state;
     struct rows *rows = rows_create((struct siphash_key){0});
     char name[POSTS_KEY_BYTES];
     const mesh_bytes sender = mesh_str("sender"), reservation = posts_reservation_name(name, sender, 1);
@@ -458,40 +448,17 @@ static void post_with_late_reply(enum posts_phase phase, uint64_t event, const c
 }
 
 /* It comes from a reservation that a delayed :reserve has made. The receiver would take its copies for duplicates. */
-static void a_late_nonce_is_ignored(void **state)
+TEST(a_late_nonce_is_ignored)
 {
-    (void)state;
     failures = 1;
     post_with_late_reply(POSTS_DELIVERING, POSTS_NONCE, "{:reserved, 7}");
     assert_handled("1");
 }
 
 /* It answers a copy that the release has overtaken. */
-static void a_late_acknowledgement_does_not_hide_a_refusal(void **state)
+TEST(a_late_acknowledgement_does_not_hide_a_refusal)
 {
-    (void)state;
     failures = 2;
     post_with_late_reply(POSTS_RELEASING, POSTS_COMPLETED, "nil");
     assert_int_equal(returned, 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(forgotten_orders_leave_no_rows, with_file_store, end),
-        cmocka_unit_test_setup_teardown(an_id_that_is_used_again_gets_new_attempt_keys, with_shared_store, end),
-        cmocka_unit_test_setup_teardown(a_returned_post_leaves_no_rows, with_file_store, end),
-        cmocka_unit_test_setup_teardown(each_returned_post_has_its_own_attempt_key, with_shared_store, end),
-        cmocka_unit_test_setup_teardown(a_later_post_has_another_name, with_shared_store, end),
-        cmocka_unit_test_setup_teardown(posts_stay_in_order_when_the_module_changes, with_shared_store, end),
-        cmocka_unit_test_setup_teardown(delayed_copies_are_not_handled, with_shared_store, end),
-        cmocka_unit_test_setup_teardown(a_refused_post_is_never_handled, with_shared_store, end),
-        cmocka_unit_test_setup_teardown(a_delayed_release_spares_the_next_post_of_that_id, with_shared_store, end),
-        cmocka_unit_test_setup_teardown(an_invalid_phase_is_rejected, with_shared_store, end),
-        cmocka_unit_test_setup_teardown(a_post_waits_at_the_limit_of_reservations, with_shared_store, end),
-        cmocka_unit_test_setup_teardown(other_attempt_rows_do_not_count_as_reservations, with_shared_store, end),
-        cmocka_unit_test_setup_teardown(a_late_nonce_is_ignored, with_shared_store, end),
-        cmocka_unit_test_setup_teardown(a_late_acknowledgement_does_not_hide_a_refusal, with_shared_store, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

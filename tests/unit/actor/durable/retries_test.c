@@ -241,6 +241,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+#define BOTH_STORES RUN("", set_up, tear_down, NULL), RUN("", set_up, tear_down, &t)
+
 static const char *call(const char *id, const char *message)
 {
     return mesh_test_call(t.node, "c", "Subject", id, message);
@@ -356,9 +358,8 @@ static void retry_dead_letter(const char *id)
 
 /* ---- Reminders ---- */
 
-static void a_failing_reminder_becomes_a_dead_letter(void **state)
+TEST_RUNS(a_failing_reminder_becomes_a_dead_letter, BOTH_STORES)
 {
-    (void)state;
     t.module.reminder_attempts = 9;
     start_node();
     call("x", "{:remind, :r, 500, 0, :bad}");
@@ -377,9 +378,8 @@ static void a_failing_reminder_becomes_a_dead_letter(void **state)
     assert_string_equal(call("x", "nil"), "0"); /* no failed step was saved */
 }
 
-static void a_failing_reminder_blocks_neither_callers_nor_other_reminders(void **state)
+TEST_RUNS(a_failing_reminder_blocks_neither_callers_nor_other_reminders, BOTH_STORES)
 {
-    (void)state;
     t.module.reminder_retry_ms = 1;
     start_node();
     call("x", "{:remind, :other, 300, 0, :good}");
@@ -394,9 +394,8 @@ static void a_failing_reminder_blocks_neither_callers_nor_other_reminders(void *
     assert_int_equal(read_stats().refused, 0);
 }
 
-static void a_repeating_reminder_continues_and_keeps_one_dead_letter(void **state)
+TEST_RUNS(a_repeating_reminder_continues_and_keeps_one_dead_letter, BOTH_STORES)
 {
-    (void)state;
     t.module.reminder_attempts = 2;
     start_node();
     call("x", "{:remind, :r, 10000, 10000, :bad}");
@@ -411,9 +410,8 @@ static void a_repeating_reminder_continues_and_keeps_one_dead_letter(void **stat
     expect_letters("x", 0, 0, "");
 }
 
-static void a_failed_snapshot_is_an_attempt_and_a_failed_start_is_not(void **state)
+TEST_RUNS(a_failed_snapshot_is_an_attempt_and_a_failed_start_is_not, BOTH_STORES)
 {
-    (void)state;
     t.module.reminder_attempts = 3;
     start_node();
     call("x", "{:remind, :r, 1000, 0, :unsavable}");
@@ -429,9 +427,8 @@ static void a_failed_snapshot_is_an_attempt_and_a_failed_start_is_not(void **sta
     expect_letters("x", 0, 1, ":MESH_ETOOBIG");
 }
 
-static void setting_a_pending_reminder_again_keeps_its_attempts_and_key(void **state)
+TEST_RUNS(setting_a_pending_reminder_again_keeps_its_attempts_and_key, BOTH_STORES)
 {
-    (void)state;
     t.module.reminder_attempts = 4;
     t.restore_reminds = true;
     start_node();
@@ -443,9 +440,8 @@ static void setting_a_pending_reminder_again_keeps_its_attempts_and_key(void **s
     expect_letters("x", 0, 1, ":MESH_EINVAL");
 }
 
-static void a_handler_that_a_stop_interrupts_is_no_attempt(void **state)
+TEST_RUNS(a_handler_that_a_stop_interrupts_is_no_attempt, BOTH_STORES)
 {
-    (void)state;
     t.module.reminder_attempts = 1;
     start_node();
     call("x", "{:remind, :r, 10, 0, :interrupted}");
@@ -457,9 +453,8 @@ static void a_handler_that_a_stop_interrupts_is_no_attempt(void **state)
     expect_letters("x", 0, 0, "");
 }
 
-static void a_handler_that_outlasts_a_stop_is_no_death(void **state)
+TEST_RUNS(a_handler_that_outlasts_a_stop_is_no_death, BOTH_STORES)
 {
-    (void)state;
     start_node();
     call("x", "{:remind, :r, 10, 0, :stuck}");
     call("sender", "{:post, :c, \"y\", :stuck}");
@@ -475,9 +470,8 @@ static void a_handler_that_outlasts_a_stop_is_no_death(void **state)
         assert_int_equal(t.runs[i].attempt, 1);
 }
 
-static void a_requested_retry_is_no_attempt_and_no_crash(void **state)
+TEST_RUNS(a_requested_retry_is_no_attempt_and_no_crash, BOTH_STORES)
 {
-    (void)state;
     t.module.reminder_attempts = t.module.post_attempts = 1;
     start_node();
     static const char *const requests[] = {"{:remind, :r, 1, 0, :later}", "{:post, :c, \"x\", :later}"};
@@ -499,9 +493,8 @@ static void a_requested_retry_is_no_attempt_and_no_crash(void **state)
     expect_letters("sender", 0, 0, "");
 }
 
-static void equal_reminders_have_different_keys(void **state)
+TEST_RUNS(equal_reminders_have_different_keys, BOTH_STORES)
 {
-    (void)state;
     start_node();
     t.repeats_left = 2;
     for (int i = 0; i < 4; i++) {
@@ -517,9 +510,8 @@ static void equal_reminders_have_different_keys(void **state)
 }
 
 /* Stored retries depend on it: after an upgrade, a provider must get the same key. */
-static void the_key_of_a_message_never_changes(void **state)
+TEST_RUNS(the_key_of_a_message_never_changes, BOTH_STORES)
 {
-    (void)state;
     start_node();
     call("x", "{:remind, :r, 0, 0, :good}");
     call("sender", "{:post, :c, \"x\", :posted}");
@@ -528,11 +520,10 @@ static void the_key_of_a_message_never_changes(void **state)
     assert_string_equal(run_of(":posted", 0)->key, "cdff87f012acfeb2efe2604ce4a910f7");
 }
 
-static void a_reminder_and_its_post_are_sampled_like_a_request(void **state)
+TEST_RUNS(a_reminder_and_its_post_are_sampled_like_a_request, BOTH_STORES)
 {
     struct spans *spans;
     const struct span *batch;
-    (void)state;
     start_node();
     assert_int_equal(spans_create(2 * SPANS_BATCH, &spans), MESH_OK);
     spans_close(spans); /* spans_await does not block */
@@ -591,10 +582,9 @@ static void remind_behind_a_save(mesh_task *tasks[2])
     assert_int_equal(fake_count_due(&t.fake, STORE_REMINDER, UINT64_MAX), 1);
 }
 
-static void a_reminder_waits_for_the_save_of_its_step(void **state)
+TEST_RUNS(a_reminder_waits_for_the_save_of_its_step, BOTH_STORES)
 {
     mesh_task *tasks[2];
-    (void)state;
     remind_behind_a_save(tasks);
     assert_int_equal(t.run_count, 0);
     for (int i = 0; i < 2; i++)
@@ -603,11 +593,10 @@ static void a_reminder_waits_for_the_save_of_its_step(void **state)
     expect_attempts(":charge", 1);
 }
 
-static void a_reminder_whose_save_is_refused_does_not_fire(void **state)
+TEST_RUNS(a_reminder_whose_save_is_refused_does_not_fire, BOTH_STORES)
 {
     const struct store_id x = {mesh_str("c"), mesh_str("Subject"), mesh_str("x")};
     mesh_task *tasks[2];
-    (void)state;
     remind_behind_a_save(tasks);
     fake_write(&t.fake, &x, (struct store_version){100, 1}, mesh_str("a\1")); /* the term 1 */
     assert_int_equal(mesh_await(tasks[0], MESH_NO_TIMEOUT, NULL), MESH_OK);
@@ -632,9 +621,8 @@ static void set_two_in_ten_seconds(mesh_process *self)
     assert_int_equal(mesh_remindf(self, "other", mesh_now_ms() + 10000, 10000, ":new"), MESH_OK);
 }
 
-static void due_reminders_fire_before_a_start_replaces_them(void **state)
+TEST_RUNS(due_reminders_fire_before_a_start_replaces_them, BOTH_STORES)
 {
-    (void)state;
     start_sleepy_node(set_two_in_ten_seconds);
     call("x", "{:remind, :r, 5000, 0, :old}");
     call("x", "{:remind, :other, 5000, 0, :old}");
@@ -645,9 +633,8 @@ static void due_reminders_fire_before_a_start_replaces_them(void **state)
     expect_letters("x", 0, 0, "");
 }
 
-static void a_start_does_not_reset_the_attempts_of_a_reminder(void **state)
+TEST_RUNS(a_start_does_not_reset_the_attempts_of_a_reminder, BOTH_STORES)
 {
-    (void)state;
     t.module.reminder_attempts = 3;
     start_sleepy_node(set_two_in_ten_seconds);
     call("x", "{:remind, :r, 10, 0, :bad}");
@@ -667,9 +654,8 @@ static void set_every_ten_seconds(mesh_process *self)
 }
 
 /* The starts are for calls and for the reminder, and some of them change its message. */
-static void a_repeating_reminder_keeps_its_phase_across_starts(void **state)
+TEST_RUNS(a_repeating_reminder_keeps_its_phase_across_starts, BOTH_STORES)
 {
-    (void)state;
     start_sleepy_node(set_every_ten_seconds);
     call("x", "{:remind, :r, 10000, 10000, nil}");
     for (int i = 0; i < 15; i++) {
@@ -688,9 +674,8 @@ static void change_own_setting(mesh_process *self)
     assert_int_equal(mesh_remindf(self, "r", 0, 0, ":second"), MESH_OK);
 }
 
-static void a_start_can_cancel_a_due_reminder_and_replace_its_own(void **state)
+TEST_RUNS(a_start_can_cancel_a_due_reminder_and_replace_its_own, BOTH_STORES)
 {
-    (void)state;
     start_sleepy_node(change_own_setting);
     call("x", "{:remind, :r, 5000, 0, :old}");
     mesh_test_advance(10000);
@@ -700,9 +685,8 @@ static void a_start_can_cancel_a_due_reminder_and_replace_its_own(void **state)
 
 /* ---- Posts ---- */
 
-static void failing_posts_do_not_lock_their_receiver(void **state)
+TEST_RUNS(failing_posts_do_not_lock_their_receiver, BOTH_STORES)
 {
-    (void)state;
     t.module.post_attempts = 10;
     t.module.post_retry_ms = 2;
     start_node();
@@ -721,9 +705,8 @@ static void failing_posts_do_not_lock_their_receiver(void **state)
     assert_int_equal(read_stats().refused, 0);
 }
 
-static void a_failing_return_becomes_a_dead_letter_that_can_be_retried(void **state)
+TEST_RUNS(a_failing_return_becomes_a_dead_letter_that_can_be_retried, BOTH_STORES)
 {
-    (void)state;
     start_node();
     call("a", "{:post, :c, \"b\", :bad}");
     call("a", "{:post, :c, \"b\", :good}");
@@ -745,9 +728,8 @@ static void a_failing_return_becomes_a_dead_letter_that_can_be_retried(void **st
     expect_letters("a", 0, 0, "");
 }
 
-static void a_retry_without_handle_info_keeps_the_dead_letter(void **state)
+TEST_RUNS(a_retry_without_handle_info_keeps_the_dead_letter, BOTH_STORES)
 {
-    (void)state;
     t.module.handle_info = NULL;
     start_node();
     call("a", "{:post, :c, \"b\", :poison}");
@@ -762,9 +744,8 @@ static void a_retry_without_handle_info_keeps_the_dead_letter(void **state)
     expect_letters("a", 0, 0, "");
 }
 
-static void a_waiting_post_is_reported_and_is_no_failed_call(void **state)
+TEST_RUNS(a_waiting_post_is_reported_and_is_no_failed_call, BOTH_STORES)
 {
-    (void)state;
     start_node();
     call("a", "{:post, :gone, \"b\", :good}");
     mesh_test_advance(20000);
@@ -812,9 +793,8 @@ static void complete_reminder_as_an_earlier_release(void)
     assert_int_equal(stored("x").count[STORE_ATTEMPT], 1);
 }
 
-static void an_attempt_does_not_outlive_its_reminder(void **state)
+TEST_RUNS(an_attempt_does_not_outlive_its_reminder, BOTH_STORES)
 {
-    (void)state;
     start_node();
     complete_reminder_as_an_earlier_release();
     assert_string_equal(call("x", "nil"), "0");
@@ -828,9 +808,8 @@ static void an_attempt_does_not_outlive_its_reminder(void **state)
     assert_int_equal(stored("x").count[STORE_ATTEMPT], 0);
 }
 
-static void keys_do_not_revive_a_forgotten_process(void **state)
+TEST_RUNS(keys_do_not_revive_a_forgotten_process, BOTH_STORES)
 {
-    (void)state;
     start_node();
     assert_string_equal(call_once("x", "k"), "0");
     call("x", ":forget");
@@ -843,9 +822,8 @@ static void keys_do_not_revive_a_forgotten_process(void **state)
     assert_int_equal(stored("x").version.count, 0);
 }
 
-static void posts_do_not_revive_a_forgotten_sender(void **state)
+TEST_RUNS(posts_do_not_revive_a_forgotten_sender, BOTH_STORES)
 {
-    (void)state;
     start_node();
     call("a", "{:post, :later, \"b\", :poison}");
     call("a", "{:post, :later, \"b\", :good}");
@@ -871,14 +849,13 @@ static void on_system_reply(void *context, int error, const mesh_result *result)
 }
 
 /* The dashboard and `mesh show` find the pid of a dormant process, and send it a system message. */
-static void its_pid_does_not_revive_a_forgotten_sender(void **state)
+TEST_RUNS(its_pid_does_not_revive_a_forgotten_sender, BOTH_STORES)
 {
     static const uint8_t get_state[] = {119, 9, 'g', 'e', 't', '_', 's', 't', 'a', 't', 'e'};
     const mesh_term term = {.data = get_state, .len = sizeof get_state};
     struct class *class;
     mesh_pid pid;
     int error = MESH_OK;
-    (void)state;
     start_node();
     struct runtime *rt = &t.node->runtime;
     call("a", "{:post, :gone, \"b\", :good}");
@@ -920,9 +897,8 @@ static int call_in_task(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-static void a_dormant_process_starts_with_its_init_arg(void **state)
+TEST_RUNS(a_dormant_process_starts_with_its_init_arg, BOTH_STORES)
 {
-    (void)state;
     start_node();
     call("a", "{:post, :gone, \"b\", :good}");
     call("a", ":forget");
@@ -935,9 +911,8 @@ static void a_dormant_process_starts_with_its_init_arg(void **state)
 
 /* ---- Suspects ---- */
 
-static void a_second_signal_gives_a_message_up(void **state)
+TEST_RUNS(a_second_signal_gives_a_message_up, BOTH_STORES)
 {
-    (void)state;
     start_node();
     call("x", "{:remind, :r, 10, 20000, :signal}");
     call("a", "{:post, :c, \"y\", :signal}");
@@ -955,9 +930,8 @@ static void a_second_signal_gives_a_message_up(void **state)
     assert_int_equal(stored("x").count[STORE_REMINDER], 1); /* it repeats again */
 }
 
-static void a_suspect_that_hangs_delays_the_others_for_a_limited_time(void **state)
+TEST_RUNS(a_suspect_that_hangs_delays_the_others_for_a_limited_time, BOTH_STORES)
 {
-    (void)state;
     start_node();
     call("x", "{:remind, :r, 10, 0, :hang}");
     call("y", "{:remind, :r, 10000, 0, :signal}");
@@ -969,9 +943,8 @@ static void a_suspect_that_hangs_delays_the_others_for_a_limited_time(void **sta
     mesh_test_advance(UINT64_C(20) * QUARANTINE_MS);
 }
 
-static void the_retry_of_a_stopped_reminder_can_cancel_it(void **state)
+TEST_RUNS(the_retry_of_a_stopped_reminder_can_cancel_it, BOTH_STORES)
 {
-    (void)state;
     start_node();
     call("x", "{:remind, :r, 10, 20000, :signal}");
     mesh_test_advance(UINT64_C(10) * QUARANTINE_MS);
@@ -993,9 +966,8 @@ static void advance_with_restarts(uint64_t ms)
     }
 }
 
-static void notes_find_a_message_that_kills_its_node(void **state)
+TEST_RUNS(notes_find_a_message_that_kills_its_node, BOTH_STORES)
 {
-    (void)state;
     start_node();
     call("x", "{:remind, :r, 50, 0, :kill}");
     call("x", "{:remind, :other, 5000, 0, :good}");
@@ -1008,9 +980,8 @@ static void notes_find_a_message_that_kills_its_node(void **state)
 }
 
 /* The node dies before it can save that the handler has read the key. */
-static void a_reminder_does_not_inherit_the_key_of_one_that_killed_its_node(void **state)
+TEST_RUNS(a_reminder_does_not_inherit_the_key_of_one_that_killed_its_node, BOTH_STORES)
 {
-    (void)state;
     start_node();
     call("x", "{:remind, :r, 0, 0, :kill}");
     advance_with_restarts(UINT64_C(4) * QUARANTINE_MS);
@@ -1020,46 +991,4 @@ static void a_reminder_does_not_inherit_the_key_of_one_that_killed_its_node(void
     mesh_test_advance(1000);
     assert_int_equal(runs_of(":kill"), 4);
     assert_string_not_equal(run_of(":kill", 3)->key, run_of(":kill", 0)->key);
-}
-
-#define BOTH_STORES(test)                                                                                              \
-    cmocka_unit_test_prestate_setup_teardown(test, set_up, tear_down, NULL),                                           \
-        cmocka_unit_test_prestate_setup_teardown(test, set_up, tear_down, &t)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        BOTH_STORES(a_failing_reminder_becomes_a_dead_letter),
-        BOTH_STORES(a_failing_reminder_blocks_neither_callers_nor_other_reminders),
-        BOTH_STORES(a_repeating_reminder_continues_and_keeps_one_dead_letter),
-        BOTH_STORES(a_failed_snapshot_is_an_attempt_and_a_failed_start_is_not),
-        BOTH_STORES(setting_a_pending_reminder_again_keeps_its_attempts_and_key),
-        BOTH_STORES(a_handler_that_a_stop_interrupts_is_no_attempt),
-        BOTH_STORES(a_handler_that_outlasts_a_stop_is_no_death),
-        BOTH_STORES(a_requested_retry_is_no_attempt_and_no_crash),
-        BOTH_STORES(equal_reminders_have_different_keys),
-        BOTH_STORES(the_key_of_a_message_never_changes),
-        BOTH_STORES(a_reminder_and_its_post_are_sampled_like_a_request),
-        BOTH_STORES(a_reminder_waits_for_the_save_of_its_step),
-        BOTH_STORES(a_reminder_whose_save_is_refused_does_not_fire),
-        BOTH_STORES(due_reminders_fire_before_a_start_replaces_them),
-        BOTH_STORES(a_start_does_not_reset_the_attempts_of_a_reminder),
-        BOTH_STORES(a_repeating_reminder_keeps_its_phase_across_starts),
-        BOTH_STORES(a_start_can_cancel_a_due_reminder_and_replace_its_own),
-        BOTH_STORES(failing_posts_do_not_lock_their_receiver),
-        BOTH_STORES(a_failing_return_becomes_a_dead_letter_that_can_be_retried),
-        BOTH_STORES(a_retry_without_handle_info_keeps_the_dead_letter),
-        BOTH_STORES(a_waiting_post_is_reported_and_is_no_failed_call),
-        BOTH_STORES(an_attempt_does_not_outlive_its_reminder),
-        BOTH_STORES(keys_do_not_revive_a_forgotten_process),
-        BOTH_STORES(posts_do_not_revive_a_forgotten_sender),
-        BOTH_STORES(its_pid_does_not_revive_a_forgotten_sender),
-        BOTH_STORES(a_dormant_process_starts_with_its_init_arg),
-        BOTH_STORES(a_second_signal_gives_a_message_up),
-        BOTH_STORES(a_suspect_that_hangs_delays_the_others_for_a_limited_time),
-        BOTH_STORES(the_retry_of_a_stopped_reminder_can_cancel_it),
-        BOTH_STORES(notes_find_a_message_that_kills_its_node),
-        BOTH_STORES(a_reminder_does_not_inherit_the_key_of_one_that_killed_its_node),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,11 +16,10 @@ static struct store_row row_of(enum store_part part, const char *name, const cha
 
 /* ---- The table ---- */
 
-static void rows_are_found_by_part_and_name(void **state)
+TEST(rows_are_found_by_part_and_name)
 {
     struct rows *rows = rows_create((struct siphash_key){1, 2});
     char name[16];
-    (void)state;
     assert_null(rows_find(NULL, STORE_KEY, mesh_str("0")));
     for (int times = 0; times < 2; times++)
         for (int i = 0; i < 1000; i++) {
@@ -40,12 +39,11 @@ static void rows_are_found_by_part_and_name(void **state)
     rows_free(rows);
 }
 
-static void rows_can_be_dropped_during_iteration(void **state)
+TEST(rows_can_be_dropped_during_iteration)
 {
     struct rows *rows = rows_create((struct siphash_key){1, 2});
     char name[16];
     uint32_t seen = 0;
-    (void)state;
     for (int i = 0; i < 100; i++) {
         snprintf(name, sizeof name, "%d", i);
         const struct store_row row = row_of(STORE_REMINDER, name, "x");
@@ -92,10 +90,9 @@ static void expect_save(struct rows *rows, const char *expected)
     assert_string_equal(text, expected);
 }
 
-static void the_anchor_exists_while_a_row_needs_it(void **state)
+TEST(the_anchor_exists_while_a_row_needs_it)
 {
     struct rows *rows = rows_create((struct siphash_key){1, 2});
-    (void)state;
     put(rows, STORE_CRON, "a");
     put(rows, STORE_FETCH, "a");
     expect_save(rows, "+3@ +15a +16a ");
@@ -112,10 +109,9 @@ static void the_anchor_exists_while_a_row_needs_it(void **state)
     rows_free(rows);
 }
 
-static void a_roll_back_restores_the_anchor(void **state)
+TEST(a_roll_back_restores_the_anchor)
 {
     struct rows *rows = rows_create((struct siphash_key){1, 2});
-    (void)state;
     for (uint32_t anchored = 0; anchored < 2; anchored++) {
         const struct rows_position begun = rows_position_of(rows);
         put(rows, STORE_REMINDER, "a");
@@ -133,10 +129,9 @@ static void a_roll_back_restores_the_anchor(void **state)
     rows_free(rows);
 }
 
-static void roll_backs_nest(void **state)
+TEST(roll_backs_nest)
 {
     struct rows *rows = rows_create((struct siphash_key){1, 2});
-    (void)state;
     put(rows, STORE_REMINDER, "a");
     put(rows, STORE_MARK, "m");
     expect_save(rows, "+2m +3a ");
@@ -171,11 +166,10 @@ static void expect_outdated(const struct store_row *loaded, size_t count, uint32
     rows_free(rows);
 }
 
-static void rows_that_an_earlier_release_has_outdated_are_dropped(void **state)
+TEST(rows_that_an_earlier_release_has_outdated_are_dropped)
 {
     const struct store_row cron = row_of(STORE_CRON, "a", "v"), fetch = row_of(STORE_FETCH, "a", "v"),
                            plain = row_of(STORE_REMINDER, "a", "v");
-    (void)state;
     expect_outdated((struct store_row[]){cron, fetch, rows_anchor}, 3, 0, "");
     expect_outdated((struct store_row[]){plain, cron, fetch}, 3, 2, "-15a -16a ");
     expect_outdated((struct store_row[]){rows_anchor, plain, cron, fetch}, 4, 0, "-15a ");
@@ -184,7 +178,7 @@ static void rows_that_an_earlier_release_has_outdated_are_dropped(void **state)
 }
 
 /* Changes of several steps are one save: of each name the last one counts. */
-static void a_save_has_each_name_once(void **state)
+TEST(a_save_has_each_name_once)
 {
     struct rows *rows = rows_create((struct siphash_key){1, 2});
     const struct store_row steps[] = {row_of(STORE_KEY, "a", "1"), row_of(STORE_MARK, "a", "1"),
@@ -192,7 +186,6 @@ static void a_save_has_each_name_once(void **state)
                                       row_of(STORE_KEY, "a", "3")},
                            first = row_of(STORE_STATE, "", "all");
     uint32_t count;
-    (void)state;
     for (int i = 0; i < 5; i++) {
         assert_int_equal(rows_put(rows, &steps[i]), MESH_OK);
         rows_end_step(rows);
@@ -288,10 +281,9 @@ static int forget(struct scene *s)
     return rc == MESH_OK ? reply_number(s->from, 0) : rc;
 }
 
-static void rows_are_saved_and_loaded_with_their_process(void **state)
+TEST(rows_are_saved_and_loaded_with_their_process)
 {
     struct kept k;
-    (void)state;
     kept_open(&k);
     assert_int_equal(act_number(k.node, "a", act_add, NULL), 1);
     assert_int_equal(act_number(k.node, "a", put_rows, "one"), 1); /* the state is the same */
@@ -304,12 +296,11 @@ static void rows_are_saved_and_loaded_with_their_process(void **state)
     kept_close(&k);
 }
 
-static void marks_survive_forget(void **state)
+TEST(marks_survive_forget)
 {
     struct kept k;
     const struct store_id of = {mesh_str("test"), mesh_str("Agent"), mesh_str("a")};
     struct store_version version;
-    (void)state;
     kept_open(&k);
     assert_int_equal(act_number(k.node, "a", act_add, NULL), 1);
     assert_int_equal(act_number(k.node, "a", put_rows, "one"), 1);
@@ -331,11 +322,10 @@ static void count_mark(void *context, const struct store_row *row)
 }
 
 /* A busy process saves the changes of many steps at once. */
-static void no_row_is_lost_between_saves(void **state)
+TEST(no_row_is_lost_between_saves)
 {
     static char names[97][4];
     struct kept k;
-    (void)state;
     kept_open(&k);
     for (int i = 0; i < 97; i++)
         snprintf(names[i], sizeof names[i], "%d", i);
@@ -352,21 +342,4 @@ static void no_row_is_lost_between_saves(void **state)
     assert_int_equal(store_load(k.store, &of, &(struct store_version){0}, count_mark, &marks), MESH_OK);
     assert_int_equal(marks, 97);
     kept_close(&k);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(rows_are_found_by_part_and_name),
-        cmocka_unit_test(rows_can_be_dropped_during_iteration),
-        cmocka_unit_test(the_anchor_exists_while_a_row_needs_it),
-        cmocka_unit_test(a_roll_back_restores_the_anchor),
-        cmocka_unit_test(roll_backs_nest),
-        cmocka_unit_test(rows_that_an_earlier_release_has_outdated_are_dropped),
-        cmocka_unit_test(a_save_has_each_name_once),
-        cmocka_unit_test(rows_are_saved_and_loaded_with_their_process),
-        cmocka_unit_test(marks_survive_forget),
-        cmocka_unit_test(no_row_is_lost_between_saves),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -184,6 +184,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* Runs the scripts of a start and a handler in a new activation. */
 static const char *activate(const char *start, const char *handler)
 {
@@ -194,9 +196,8 @@ static const char *activate(const char *start, const char *handler)
     return mesh_test_call(t.node, "c", "Counter", "x", message);
 }
 
-static void a_start_does_not_split_the_first_handler(void **state)
+TEST(a_start_does_not_split_the_first_handler)
 {
-    (void)state;
     for (int restores = 0; restores < 2; restores++) {
         assert_string_equal(activate("cP", "+?+b!"), "MESH_ECRASHED");
         assert_string_equal(activate("", ""), "0");
@@ -207,9 +208,8 @@ static void a_start_does_not_split_the_first_handler(void **state)
     assert_int_equal(t.casts, 2);
 }
 
-static void an_unfinished_start_is_not_saved(void **state)
+TEST(an_unfinished_start_is_not_saved)
 {
-    (void)state;
     for (int restores = 0; restores < 2; restores++) {
         assert_string_equal(activate("+c?+cb!", ""), "MESH_EINIT");
         assert_string_equal(activate("", ""), "0");
@@ -217,10 +217,9 @@ static void an_unfinished_start_is_not_saved(void **state)
     assert_int_equal(t.casts, 0);
 }
 
-static void a_message_to_nobody_splits_a_step_like_any_other(void **state)
+TEST(a_message_to_nobody_splits_a_step_like_any_other)
 {
     static const char ways[] = "cBCEGNPS";
-    (void)state;
     for (int i = 0; ways[i] != '\0'; i++) {
         const char script[] = {'+', ways[i], '?', '+', '?', '!', '\0'}, count[] = {(char)('1' + i), '\0'};
         assert_string_equal(activate("", script), "MESH_ECRASHED");
@@ -228,9 +227,8 @@ static void a_message_to_nobody_splits_a_step_like_any_other(void **state)
     }
 }
 
-static void the_first_use_of_a_scope_does_not_split_a_step(void **state)
+TEST(the_first_use_of_a_scope_does_not_split_a_step)
 {
-    (void)state;
     start_node("b@test");
     assert_string_equal(activate("", "+cG!"), "MESH_ECRASHED");
     assert_string_equal(activate("", ""), "0");
@@ -255,9 +253,8 @@ static int count_casts_before(const char *first, const char *second)
     return t.casts_at_call;
 }
 
-static void a_call_follows_what_earlier_steps_have_sent_to_its_receiver(void **state)
+TEST(a_call_follows_what_earlier_steps_have_sent_to_its_receiver)
 {
-    (void)state;
     assert_int_equal(count_casts_before("+", "+c?"), 1);
     assert_int_equal(count_casts_before("+o", "?"), 0); /* it waits for no other */
     assert_int_equal(count_casts_before("+c", "?"), 1);
@@ -266,24 +263,10 @@ static void a_call_follows_what_earlier_steps_have_sent_to_its_receiver(void **s
     assert_int_equal(count_casts_before("+s", "q"), 1);
 }
 
-static void a_task_cannot_confirm_a_failed_step(void **state)
+TEST(a_task_cannot_confirm_a_failed_step)
 {
-    (void)state;
     assert_string_equal(activate("", "+t"), ":done");
     assert_string_equal(activate("", "+tn"), "MESH_ECRASHED");
     assert_string_equal(activate("", "+t!"), "MESH_ECRASHED");
     assert_string_equal(activate("", ""), "1");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_start_does_not_split_the_first_handler, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_unfinished_start_is_not_saved, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_message_to_nobody_splits_a_step_like_any_other, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_first_use_of_a_scope_does_not_split_a_step, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_call_follows_what_earlier_steps_have_sent_to_its_receiver, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_task_cannot_confirm_a_failed_step, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

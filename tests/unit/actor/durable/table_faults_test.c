@@ -132,21 +132,21 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* ---- Failed loads ---- */
 
-static void a_load_does_not_end_the_step(void **state)
+TEST(a_load_does_not_end_the_step)
 {
-    (void)state;
     assert_error(shelf_call("x", careless_then_fails), MESH_ECRASHED);
     assert_int_equal(shelf.fake.reads, 1);
     assert_int_equal(stored_rows(), 1);
     assert_int_equal(t.notified, 0);
 }
 
-static void a_failed_load_voids_the_step(void **state)
+TEST(a_failed_load_voids_the_step)
 {
     const shelf_fn handlers[] = {careless, careful, careless_then_replies_and_suspends};
-    (void)state;
     for (uint32_t i = 0; i < 3; i++) {
         shelf.terminated = 0;
         shelf.fake.read_fails = 1;
@@ -159,9 +159,8 @@ static void a_failed_load_voids_the_step(void **state)
     assert_true(t.runs == 3 && t.notified == 0 && shelf_stats().crashes == 0);
 }
 
-static void a_void_cast_is_retried_once_and_in_order(void **state)
+TEST(a_void_cast_is_retried_once_and_in_order)
 {
-    (void)state;
     for (uint32_t fails = 2; fails > 0; fails--) {
         t.runs = 0;
         shelf.fake.read_fails = fails;
@@ -175,27 +174,24 @@ static void a_void_cast_is_retried_once_and_in_order(void **state)
     assert_int_equal(t.notified, 1);
 }
 
-static void a_void_cast_with_an_effect_is_dropped(void **state)
+TEST(a_void_cast_with_an_effect_is_dropped)
 {
-    (void)state;
     shelf.fake.read_fails = 1;
     shelf_cast("x", suspends_then_careless);
     assert_int_equal(stored_rows(), 2);
     assert_true(t.runs == 1 && shelf_stats().dropped == 1);
 }
 
-static void the_first_half_of_a_split_step_stays(void **state)
+TEST(the_first_half_of_a_split_step_stays)
 {
-    (void)state;
     shelf.fake.read_fails = 1;
     assert_error(shelf_call("x", suspends_then_careless), MESH_ELOST);
     assert_int_equal(stored_rows(), 2);
     assert_int_equal(t.notified, 1);
 }
 
-static void a_failed_load_in_restore_runs_no_handler(void **state)
+TEST(a_failed_load_in_restore_runs_no_handler)
 {
-    (void)state;
     for (uint32_t fails = 0; fails < 2; fails++) {
         shelf.terminated = 0;
         shelf.on_restore = fails ? careful : careless;
@@ -208,11 +204,10 @@ static void a_failed_load_in_restore_runs_no_handler(void **state)
     assert_int_equal(t.notified, 0);
 }
 
-static void a_void_call_does_not_use_up_its_key(void **state)
+TEST(a_void_call_does_not_use_up_its_key)
 {
     const mesh_request to = shelf_at("x");
     mesh_result result;
-    (void)state;
     shelf.fake.read_fails = 1;
     for (int i = 0; i < 3; i++) {
         const int rc = mesh_call_oncef(shelf.node, &to, mesh_str("k"), &result, "~u", shelf_message(careless));
@@ -245,21 +240,18 @@ static void assert_delivered_after_failures(const char *id, shelf_fn send)
     assert_int_equal(stored_rows(), 3);
 }
 
-static void a_void_post_uses_no_attempt(void **state)
+TEST(a_void_post_uses_no_attempt)
 {
-    (void)state;
     assert_delivered_after_failures("sender", post);
 }
 
-static void a_void_reminder_uses_no_attempt(void **state)
+TEST(a_void_reminder_uses_no_attempt)
 {
-    (void)state;
     assert_delivered_after_failures("x", remind);
 }
 
-static void a_store_without_tables_voids_the_step(void **state)
+TEST(a_store_without_tables_voids_the_step)
 {
-    (void)state;
     const char *usual = shelf.fake.front->no_tables;
     shelf.fake.front->no_tables = "no privileges";
     assert_error(shelf_call("x", careless), MESH_ENOTSAVED);
@@ -283,9 +275,8 @@ static void another_node_forgets(struct fake *f)
     fake_write(f, &x, (struct store_version){0}, (mesh_bytes){0});
 }
 
-static void an_outdated_call_is_retried_once(void **state)
+TEST(an_outdated_call_is_retried_once)
 {
-    (void)state;
     shelf.fake.meanwhile = another_node_writes;
     shelf.fake.slow_reads = 2;
     assert_error(shelf_call("x", careless), MESH_ENOTSAVED);
@@ -296,9 +287,8 @@ static void an_outdated_call_is_retried_once(void **state)
     assert_true(t.runs == 4 && t.notified == 1);
 }
 
-static void an_outdated_cast_is_retried(void **state)
+TEST(an_outdated_cast_is_retried)
 {
-    (void)state;
     shelf.fake.meanwhile = another_node_writes;
     shelf.fake.slow_reads = 1;
     shelf_cast("x", careless);
@@ -306,9 +296,8 @@ static void an_outdated_cast_is_retried(void **state)
     assert_true(t.runs == 2 && t.notified == 1 && shelf_stats().dropped == 0);
 }
 
-static void an_outdated_post_is_handled_once(void **state)
+TEST(an_outdated_post_is_handled_once)
 {
-    (void)state;
     shelf.fake.meanwhile = another_node_writes;
     shelf.fake.slow_reads = 2;
     OK(shelf_call("sender", post));
@@ -324,9 +313,8 @@ static int count_all_runs(mesh_process *self)
     return rc;
 }
 
-static void a_deletion_by_another_node_is_no_empty_table(void **state)
+TEST(a_deletion_by_another_node_is_no_empty_table)
 {
-    (void)state;
     shelf.fake.meanwhile = another_node_forgets;
     shelf.fake.slow_reads = 1;
     OK(shelf_call("x", count_all_runs));
@@ -357,9 +345,8 @@ static int delete_first(mesh_process *self)
 }
 
 /* The deletion is confirmed while a load returns the row, and the cache would keep nothing. */
-static void a_change_outlives_an_earlier_load(void **state)
+TEST(a_change_outlives_an_earlier_load)
 {
-    (void)state;
     shelf.fake.meanwhile = take_long;
     shelf.fake.late_reads = shelf.fake.fail = 1;
     shelf_cast("x", delete_first);
@@ -373,11 +360,10 @@ static void kill_and_take_long(struct fake *f)
     take_long(f);
 }
 
-static void a_timeout_and_a_kill_do_not_interrupt_a_load(void **state)
+TEST(a_timeout_and_a_kill_do_not_interrupt_a_load)
 {
     mesh_request to = shelf_at("x");
     mesh_result result;
-    (void)state;
     to.timeout_ms = 100;
     shelf.terminated = 0;
     shelf.fake.meanwhile = kill_and_take_long;
@@ -389,10 +375,9 @@ static void a_timeout_and_a_kill_do_not_interrupt_a_load(void **state)
     assert_int_equal(stored_rows(), 3);
 }
 
-static void a_stalled_load_delays_neither_others_nor_a_stop(void **state)
+TEST_WITH(a_stalled_load_delays_neither_others_nor_a_stop, NULL, NULL)
 {
     uint64_t unsaved;
-    (void)state;
     memset(&t, 0, sizeof t);
     shelf_start(true, 0, 1);
     OK(shelf_call("x", put_first));
@@ -412,11 +397,10 @@ static void a_stalled_load_delays_neither_others_nor_a_stop(void **state)
 
 /* ---- Without a running process ---- */
 
-static void forgetting_a_passivated_process_leaves_nothing(void **state)
+TEST(forgetting_a_passivated_process_leaves_nothing)
 {
     struct stored_edit edit = {.of = x};
     struct store_version version;
-    (void)state;
     OK(stored_edits_run(shelf.fake.front, &edit, 1, clock_now_ns() + 1000000000));
     (void)fake_state(&shelf.fake, &x, &version);
     assert_int_equal(version.count, 0);
@@ -436,10 +420,9 @@ static int post_to_nobody(mesh_process *self)
 }
 
 /* The process is passivated at first. Then a post that waits keeps it dormant, and outlives its state. */
-static void a_node_forgets_tables_without_starting_the_module(void **state)
+TEST(a_node_forgets_tables_without_starting_the_module)
 {
     const mesh_request to = shelf_at("x");
-    (void)state;
     for (int has_post = 0; has_post < 2; has_post++) {
         shelf.on_restore = notify;
         mesh_test_advance(5000);
@@ -452,32 +435,4 @@ static void a_node_forgets_tables_without_starting_the_module(void **state)
         OK(shelf_call("x", post_to_nobody));
         assert_error(shelf_call("x", crash), MESH_ECRASHED);
     }
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_load_does_not_end_the_step),
-        TEST(a_failed_load_voids_the_step),
-        TEST(a_void_cast_is_retried_once_and_in_order),
-        TEST(a_void_cast_with_an_effect_is_dropped),
-        TEST(the_first_half_of_a_split_step_stays),
-        TEST(a_failed_load_in_restore_runs_no_handler),
-        TEST(a_void_call_does_not_use_up_its_key),
-        TEST(a_void_post_uses_no_attempt),
-        TEST(a_void_reminder_uses_no_attempt),
-        TEST(a_store_without_tables_voids_the_step),
-        TEST(an_outdated_call_is_retried_once),
-        TEST(an_outdated_cast_is_retried),
-        TEST(an_outdated_post_is_handled_once),
-        TEST(a_deletion_by_another_node_is_no_empty_table),
-        TEST(a_change_outlives_an_earlier_load),
-        TEST(a_timeout_and_a_kill_do_not_interrupt_a_load),
-        cmocka_unit_test(a_stalled_load_delays_neither_others_nor_a_stop),
-        TEST(forgetting_a_passivated_process_leaves_nothing),
-        TEST(a_node_forgets_tables_without_starting_the_module),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

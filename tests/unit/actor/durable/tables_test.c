@@ -676,31 +676,31 @@ static int tear_down(void **state)
     return 0;
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define WITH_NODE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(only_unknown_rows_are_loaded),
-        TEST(a_table_serves_as_a_queue),
-        TEST(only_unknown_rows_are_loaded),
-        TEST(searches_skip_all_runs_of_unsaved_deletions),
-        TEST(only_unknown_rows_are_loaded),
-        TEST(a_count_looks_up_a_few_written_keys),
-        TEST(only_unknown_rows_are_loaded),
-        TEST(releasing_results_in_order_needs_one_search),
-        TEST(idle_processes_give_up_their_rows),
-        TEST(a_known_tag_is_not_written_again),
-        TEST(init_and_restore_may_use_tables),
-        TEST(a_read_only_step_saves_its_rows),
-        TEST(a_forgotten_id_begins_empty),
-        TEST(bad_input_changes_nothing),
-        TEST(a_cursor_ends_with_its_step),
-        TEST(a_step_has_limits),
-        TEST(a_process_waits_for_a_slow_store),
-        TEST(a_loop_of_changes_and_counts_reads_each_row_once),
-        TEST(a_loop_of_large_deletions_needs_few_counts),
-        TEST(steps_behind_a_slow_save_need_few_counts),
+        WITH_NODE(only_unknown_rows_are_loaded),
+        WITH_NODE(a_table_serves_as_a_queue),
+        WITH_NODE(only_unknown_rows_are_loaded),
+        WITH_NODE(searches_skip_all_runs_of_unsaved_deletions),
+        WITH_NODE(only_unknown_rows_are_loaded),
+        WITH_NODE(a_count_looks_up_a_few_written_keys),
+        WITH_NODE(only_unknown_rows_are_loaded),
+        WITH_NODE(releasing_results_in_order_needs_one_search),
+        WITH_NODE(idle_processes_give_up_their_rows),
+        WITH_NODE(a_known_tag_is_not_written_again),
+        WITH_NODE(init_and_restore_may_use_tables),
+        WITH_NODE(a_read_only_step_saves_its_rows),
+        WITH_NODE(a_forgotten_id_begins_empty),
+        WITH_NODE(bad_input_changes_nothing),
+        WITH_NODE(a_cursor_ends_with_its_step),
+        WITH_NODE(a_step_has_limits),
+        WITH_NODE(a_process_waits_for_a_slow_store),
+        WITH_NODE(a_loop_of_changes_and_counts_reads_each_row_once),
+        WITH_NODE(a_loop_of_large_deletions_needs_few_counts),
+        WITH_NODE(steps_behind_a_slow_save_need_few_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

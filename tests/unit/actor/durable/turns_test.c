@@ -265,17 +265,15 @@ static void play(enum hog hog, enum work work, const char *id, bool stops)
     end();
 }
 
-static void no_work_starves_in_its_process(void **state)
+TEST(no_work_starves_in_its_process)
 {
-    (void)state;
     for (enum hog hog = 0; hog < HOGS; hog++)
         for (enum work work = 0; work < WORKS; work++)
             play(hog, work, "a", false);
 }
 
-static void no_work_starves_in_another_process(void **state)
+TEST(no_work_starves_in_another_process)
 {
-    (void)state;
     for (enum hog hog = 0; hog < HOGS; hog++)
         for (enum work work = 0; work < WORKS; work++)
             play(hog, work, "b", false);
@@ -283,9 +281,8 @@ static void no_work_starves_in_another_process(void **state)
 
 /* A stop loses the turn of a renewed reminder, and the queued news of posts and fetches. Those need an activation that
  * outlasts a turn. */
-static void the_agenda_takes_turns_across_activations(void **state)
+TEST(the_agenda_takes_turns_across_activations)
 {
-    (void)state;
     for (enum hog hog = 0; hog < HOGS; hog++)
         for (enum work work = 0; work < WORKS; work++)
             if (work != WORK_RENEWED && work != WORK_FETCH && work != WORK_POST)
@@ -294,9 +291,8 @@ static void the_agenda_takes_turns_across_activations(void **state)
 
 /* Each save that sets a reminder wakes the process, and so does each poll. The handler that is slower than the
  * polls also outlasts the timeout of the post. */
-static void wakeups_do_not_pile_up(void **state)
+TEST(wakeups_do_not_pile_up)
 {
-    (void)state;
     for (int is_polled = 0; is_polled < 2; is_polled++) {
         begin(1, KEY_MS);
         t.hog = HOG_REPEAT;
@@ -318,9 +314,8 @@ static void wakeups_do_not_pile_up(void **state)
 
 /* ---- The time 0 ---- */
 
-static void a_series_from_the_time_0_begins_now(void **state)
+TEST(a_series_from_the_time_0_begins_now)
 {
-    (void)state;
     begin(0, KEY_MS);
     mesh_test_advance(12345);
     const uint64_t set_ms = mesh_now_ms();
@@ -334,9 +329,8 @@ static void a_series_from_the_time_0_begins_now(void **state)
 }
 
 /* A new message would lose the delay of its retry. */
-static void setting_that_series_again_changes_nothing_while_it_is_due(void **state)
+TEST(setting_that_series_again_changes_nothing_while_it_is_due)
 {
-    (void)state;
     begin(0, KEY_MS);
     const uint64_t set_ms = mesh_now_ms();
     for (int i = 0; i < 2; i++) {
@@ -345,17 +339,4 @@ static void setting_that_series_again_changes_nothing_while_it_is_due(void **sta
     }
     assert_int_equal(t.at_ms, set_ms);
     end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_work_starves_in_its_process),
-        cmocka_unit_test(no_work_starves_in_another_process),
-        cmocka_unit_test(the_agenda_takes_turns_across_activations),
-        cmocka_unit_test(wakeups_do_not_pile_up),
-        cmocka_unit_test(a_series_from_the_time_0_begins_now),
-        cmocka_unit_test(setting_that_series_again_changes_nothing_while_it_is_due),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -38,6 +38,8 @@ static int tear_down(void **state)
     return folder_remove(state);
 }
 
+FIXTURE(set_up, tear_down)
+
 static void write_file(const char *name, const char *text)
 {
     FILE *file = fopen(folder_path(name), "we");
@@ -91,9 +93,8 @@ static struct web_route expect_sent(const char *service, const char *url, const 
     return prepared.route;
 }
 
-static void a_service_adds_its_address_and_credentials(void **state)
+TEST(a_service_adds_its_address_and_credentials)
 {
-    (void)state;
     assert_int_equal(ADD("a", .url = "https://a.test/v1/", .bearer = "key", .max_transfers = 7), MESH_OK);
     assert_int_equal(ADD("b", .url = "http://b.test/v1", .basic = "key", HEADER("X-Version", "2", NULL)), MESH_OK);
     assert_int_equal(ADD("c", .url = "http://c.test", HEADER("x-api-key", "Token ", "key")), MESH_OK);
@@ -111,9 +112,8 @@ static void a_service_adds_its_address_and_credentials(void **state)
     expect_sent("c", "/x", "[]", "http://c.test/x", "[{\"x-api-key\", \"Token next\"}]");
 }
 
-static void a_service_has_its_own_tls_files(void **state)
+TEST(a_service_has_its_own_tls_files)
 {
-    (void)state;
     assert_int_equal(ADD("a", .url = "https://a.test", .ca_file = folder_path("ca.pem")), MESH_EINVAL);
     expect_reason("ca.pem: No such file");
     write_file("ca.pem", "");
@@ -125,10 +125,9 @@ static void a_service_has_its_own_tls_files(void **state)
     assert_null(route.cert_file);
 }
 
-static void an_absolute_url_is_untrusted(void **state)
+TEST(an_absolute_url_is_untrusted)
 {
     const char *const ranges[] = {"127.0.0.0/8", "::1", "10/8/8"};
-    (void)state;
     struct web_route route = expect_sent(NULL, "HTTPS://Hook.test/a", "[]", "HTTPS://Hook.test/a", "[]");
     assert_true(route.is_untrusted && route.allowed == NULL && lane.max_transfers == 0);
     assert_string_equal(lane.name, "https://hook.test:443");
@@ -140,9 +139,8 @@ static void an_absolute_url_is_untrusted(void **state)
     assert_true(route.is_untrusted && route.allowed->count == 2);
 }
 
-static void a_bad_request_gets_a_named_error(void **state)
+TEST(a_bad_request_gets_a_named_error)
 {
-    (void)state;
     assert_int_equal(ADD("a", .url = "https://a.test/v1"), MESH_OK);
     assert_int_equal(check("b", "GET", "/", "[]"), MESH_ENOSERVICE);
     expect_reason("no service b");
@@ -166,9 +164,8 @@ static void a_bad_request_gets_a_named_error(void **state)
     expect_reason("exceed 32768 bytes");
 }
 
-static void a_bad_service_is_refused(void **state)
+TEST(a_bad_service_is_refused)
 {
-    (void)state;
     assert_error(ADD("a", .url = "https://u:s3cret@a.test"), MESH_EBADURL);
     expect_reason("credentials");
     assert_error(ADD("a", .url = "https://a.test/?key=s3cret"), MESH_EBADURL);
@@ -190,9 +187,8 @@ static void a_bad_service_is_refused(void **state)
     assert_error(ADD("a", .url = "https://b.test"), MESH_EEXISTS);
 }
 
-static void a_file_must_be_usable_at_first(void **state)
+TEST(a_file_must_be_usable_at_first)
 {
-    (void)state;
     assert_error(mesh_add_secret_file(node, "f", folder_path("f"), &why), MESH_ENOSECRET);
     expect_reason("/f: No such file");
     write_file("f", "\357\273\277\r\n");
@@ -208,9 +204,8 @@ static void a_file_must_be_usable_at_first(void **state)
     expect_secret("f", " a\nb ");
 }
 
-static void a_file_is_reread_after_a_second(void **state)
+TEST(a_file_is_reread_after_a_second)
 {
-    (void)state;
     write_file("one", "1\n");
     write_file("two", "2");
     assert_int_equal(symlink("one", folder_path("f")), 0);
@@ -226,9 +221,8 @@ static void a_file_is_reread_after_a_second(void **state)
     expect_secret("f", "3");
 }
 
-static void the_last_good_value_stays(void **state)
+TEST(the_last_good_value_stays)
 {
-    (void)state;
     write_file("f", "good");
     assert_int_equal(mesh_add_secret_file(node, "f", folder_path("f"), &why), MESH_OK);
     assert_int_equal(ADD("a", .url = "http://a.test", .bearer = "f"), MESH_OK);
@@ -246,20 +240,4 @@ static void the_last_good_value_stays(void **state)
     write_file("f", "better");
     mesh_test_advance(1000);
     expect_sent("a", "/", "[]", "http://a.test/", "[{\"Authorization\", \"Bearer better\"}]");
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        TEST(a_service_adds_its_address_and_credentials),
-        TEST(a_service_has_its_own_tls_files),
-        TEST(an_absolute_url_is_untrusted),
-        TEST(a_bad_request_gets_a_named_error),
-        TEST(a_bad_service_is_refused),
-        TEST(a_file_must_be_usable_at_first),
-        TEST(a_file_is_reread_after_a_second),
-        TEST(the_last_good_value_stays),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -91,6 +91,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 /* ---- The rules ---- */
 
 static int run(struct background *job)
@@ -116,9 +118,8 @@ static void expect_a_run_in(uint64_t ms)
     assert_int_equal(lab.runs, runs + 1);
 }
 
-static void the_earliest_request_wins_and_failures_back_off(void **state)
+TEST(the_earliest_request_wins_and_failures_back_off)
 {
-    (void)state;
     background_init(&lab.job, &lab.node->runtime, &retried);
     lab.failures = 3;
     for (const uint64_t *ms = (const uint64_t[]){900, 300, 350, 0}; *ms != 0; ms++)
@@ -129,9 +130,8 @@ static void the_earliest_request_wins_and_failures_back_off(void **state)
     assert_int_equal(lab.runs, 4);
 }
 
-static void requests_during_a_run_share_the_next(void **state)
+TEST(requests_during_a_run_share_the_next)
 {
-    (void)state;
     background_init(&lab.job, &lab.node->runtime, &retried);
     lab.run_ms = 100;
     for (int i = 0; i < 3; i++) {
@@ -144,9 +144,8 @@ static void requests_during_a_run_share_the_next(void **state)
     assert_int_equal(lab.runs, 2);
 }
 
-static void a_refreshed_job_rests_in_proportion_to_its_run(void **state)
+TEST(a_refreshed_job_rests_in_proportion_to_its_run)
 {
-    (void)state;
     background_init(&lab.job, &lab.node->runtime, &retried);
     lab.run_ms = 200;
     assert_true(background_refresh(&lab.job, 5000));
@@ -159,7 +158,7 @@ static void a_refreshed_job_rests_in_proportion_to_its_run(void **state)
     assert_true(background_refresh(&lab.job, 3000));
 }
 
-static void a_stop_waits_for_one_run_and_no_retry(void **state)
+TEST(a_stop_waits_for_one_run_and_no_retry)
 {
     static const struct background_type serving = {"serving", run, {.first_ms = 100}, .serves_stop = true};
     for (int serves = 0; serves < 2; serves++) {
@@ -225,7 +224,7 @@ static void expect_recovery(struct background *job)
     assert_string_equal(mesh_test_call(lab.peer != NULL ? lab.peer : lab.node, "lab", "Counter", "a", ":ok"), ":ok");
 }
 
-static void each_job_recovers_from_a_failed_start_and_a_failed_run(void **state)
+TEST(each_job_recovers_from_a_failed_start_and_a_failed_run)
 {
     int count = 0;
     for (; job_at(count) != NULL; count++) {
@@ -234,16 +233,4 @@ static void each_job_recovers_from_a_failed_start_and_a_failed_run(void **state)
         begin(state);
     }
     assert_in_range(count, 10, 100);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_earliest_request_wins_and_failures_back_off, begin, end),
-        cmocka_unit_test_setup_teardown(requests_during_a_run_share_the_next, begin, end),
-        cmocka_unit_test_setup_teardown(a_refreshed_job_rests_in_proportion_to_its_run, begin, end),
-        cmocka_unit_test_setup_teardown(a_stop_waits_for_one_run_and_no_retry, begin, end),
-        cmocka_unit_test_setup_teardown(each_job_recovers_from_a_failed_start_and_a_failed_run, begin, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

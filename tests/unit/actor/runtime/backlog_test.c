@@ -80,6 +80,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 static uint64_t dropped(void)
 {
     mesh_stats stats = {.size = sizeof stats};
@@ -128,21 +130,18 @@ static void fill_node(int (*send)(mesh_term message))
     record_recovery("queued_bytes");
 }
 
-static void publishing_is_refused_while_slow_subscribers_fill_the_node(void **state)
+TEST(publishing_is_refused_while_slow_subscribers_fill_the_node)
 {
-    (void)state;
     fill_node(publish_to_all);
 }
 
-static void a_group_send_is_refused_while_slow_members_fill_the_node(void **state)
+TEST(a_group_send_is_refused_while_slow_members_fill_the_node)
 {
-    (void)state;
     fill_node(send_to_group);
 }
 
-static void fanouts_keep_their_place_among_other_messages(void **state)
+TEST(fanouts_keep_their_place_among_other_messages)
 {
-    (void)state;
     mesh_test_message queued[3];
     assert_int_equal(publish_to_all(numbered(1, 0)), MESH_OK);
     assert_int_equal(mesh_send(node, &pids[0], numbered(2, 0)), MESH_OK);
@@ -154,9 +153,8 @@ static void fanouts_keep_their_place_among_other_messages(void **state)
     assert_int_equal(heard, 2 * RECEIVERS + 1);
 }
 
-static void a_process_that_ends_drops_its_share_of_a_fanout(void **state)
+TEST(a_process_that_ends_drops_its_share_of_a_fanout)
 {
-    (void)state;
     assert_int_equal(mesh_sendf(node, &pids[0], ":crash"), MESH_OK);
     assert_int_equal(publish_to_all(numbered(1, 1000)), MESH_OK);
     mesh_test_settle();
@@ -164,10 +162,9 @@ static void a_process_that_ends_drops_its_share_of_a_fanout(void **state)
     assert_int_equal(dropped(), 1);
 }
 
-static void large_messages_count_with_their_size(void **state)
+TEST(large_messages_count_with_their_size)
 {
     enum { LARGE = 60000 };
-    (void)state;
     int sent = 0;
     while (mesh_send(node, &pids[0], numbered(sent, LARGE)) == MESH_OK)
         sent++;
@@ -180,9 +177,8 @@ static void large_messages_count_with_their_size(void **state)
     assert_int_equal(mesh_send_later(node, 1, &pids[1], numbered(1, LARGE), NULL), MESH_OK);
 }
 
-static void many_mailboxes_together_are_bounded(void **state)
+TEST(many_mailboxes_together_are_bounded)
 {
-    (void)state;
     int sent = 0;
     while (mesh_send(node, &pids[sent % RECEIVERS], numbered(sent, MESSAGE_INLINE)) == MESH_OK)
         sent++;
@@ -194,9 +190,8 @@ static void many_mailboxes_together_are_bounded(void **state)
         assert_int_equal(mesh_send(node, &pids[i % RECEIVERS], numbered(i, MESSAGE_INLINE)), MESH_OK);
 }
 
-static void packed_messages_are_bounded_by_their_bytes(void **state)
+TEST(packed_messages_are_bounded_by_their_bytes)
 {
-    (void)state;
     enum { PADDING = 40 };
     int sent = 0;
     while (mesh_send(node, &pids[sent % RECEIVERS], numbered(sent, PADDING)) == MESH_OK)
@@ -208,9 +203,8 @@ static void packed_messages_are_bounded_by_their_bytes(void **state)
     assert_int_equal(heard, sent);
 }
 
-static void a_timer_that_meets_a_full_mailbox_is_counted(void **state)
+TEST(a_timer_that_meets_a_full_mailbox_is_counted)
 {
-    (void)state;
     for (int i = 0; i < MAILBOX + 3; i++)
         assert_int_equal(mesh_send_later(node, 5, &pids[0], numbered(i, 0), NULL), MESH_OK);
     mesh_test_advance(5);
@@ -223,10 +217,9 @@ static void a_timer_that_meets_a_full_mailbox_is_counted(void **state)
     record_recovery("max_mailbox");
 }
 
-static void timers_are_limited_and_go_with_their_process(void **state)
+TEST(timers_are_limited_and_go_with_their_process)
 {
     enum { MAX = 3000, HOUR_MS = 3600000 };
-    (void)state;
     mesh_timer kept, orphan;
     node->runtime.backlog.max_timers = MAX;
     assert_int_equal(mesh_send_later(node, HOUR_MS, &pids[1], numbered(0, 0), &kept), MESH_OK);
@@ -245,20 +238,4 @@ static void timers_are_limited_and_go_with_their_process(void **state)
     mesh_test_advance(5);
     assert_int_equal(heard, 1);
     record_recovery("timers");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(publishing_is_refused_while_slow_subscribers_fill_the_node, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_group_send_is_refused_while_slow_members_fill_the_node, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(fanouts_keep_their_place_among_other_messages, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_process_that_ends_drops_its_share_of_a_fanout, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(large_messages_count_with_their_size, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(many_mailboxes_together_are_bounded, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(packed_messages_are_bounded_by_their_bytes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_timer_that_meets_a_full_mailbox_is_counted, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(timers_are_limited_and_go_with_their_process, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

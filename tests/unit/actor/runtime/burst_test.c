@@ -99,15 +99,13 @@ static void expect_accepted(uint32_t max_mailbox, int64_t count)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void a_burst_keeps_its_order(void **state)
+TEST(a_burst_keeps_its_order)
 {
-    (void)state;
     expect_accepted(0, CASTS);
 }
 
-static void a_burst_is_refused_at_the_mailbox_limit(void **state)
+TEST(a_burst_is_refused_at_the_mailbox_limit)
 {
-    (void)state;
     expect_accepted(SMALL_MAILBOX, SMALL_MAILBOX);
 }
 
@@ -138,11 +136,10 @@ static int branch_cast(mesh_process *self, void *state, mesh_term message)
 }
 
 /* In the order of arrival, all leaves would be alive at once. */
-static void few_processes_of_a_tree_are_alive_at_once(void **state)
+TEST(few_processes_of_a_tree_are_alive_at_once)
 {
     const mesh_module module = {.size = sizeof module, .name = "Branch", .handle_cast = branch_cast};
     const mesh_node_options options = {.size = sizeof options, .workers = 1};
-    (void)state;
     assert_int_equal(mesh_node_start(&options, &tree_node), MESH_OK);
     assert_int_equal(mesh_register_module(tree_node, &module), MESH_OK);
     assert_int_equal(mesh_register_capability(tree_node, "test", NULL), MESH_OK);
@@ -151,14 +148,4 @@ static void few_processes_of_a_tree_are_alive_at_once(void **state)
         assert_true(clock_now_ns() < until_ns);
     assert_in_range(most_alive, 1, LEAVES / 4);
     assert_int_equal(mesh_node_stop(tree_node), MESH_OK);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_burst_keeps_its_order),
-        cmocka_unit_test(a_burst_is_refused_at_the_mailbox_limit),
-        cmocka_unit_test(few_processes_of_a_tree_are_alive_at_once),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -56,12 +56,11 @@ static void await_room_for_max_suspended(struct runtime *rt)
     } while (rt->coroutine_max - stacks.live < rt->options.max_suspended);
 }
 
-static void sleeping_workers_leave_room(void **state)
+TEST(sleeping_workers_leave_room)
 {
     enum { WORKERS = 32 };
     static struct burst bursts[WORKERS];
     mesh_node *node = agent_node(&(mesh_node_options){.workers = WORKERS, .max_suspended = 100});
-    (void)state;
     for (int i = 0; i < WORKERS; i++) {
         bursts[i] = (struct burst){.deferred.run = burst_run, .size = 40, .done = GATE_INIT, .ended = GATE_INIT};
         worker_defer_to_poll(&node->runtime.workers[i], &bursts[i].deferred);
@@ -71,12 +70,11 @@ static void sleeping_workers_leave_room(void **state)
     agent_stop(node);
 }
 
-static void a_busy_worker_returns_its_surplus(void **state)
+TEST(a_busy_worker_returns_its_surplus)
 {
     static struct burst burst = {
         .deferred.run = burst_run, .size = 200, .stays_busy = true, .done = GATE_INIT, .ended = GATE_INIT};
     mesh_node *node = agent_node(&(mesh_node_options){.workers = 2, .max_suspended = 200, .max_threads = 8});
-    (void)state;
     worker_defer_to_poll(&node->runtime.workers[1], &burst.deferred);
     gate_await(&burst.done, 1);
     await_room_for_max_suspended(&node->runtime);
@@ -93,13 +91,12 @@ static int touch_deep_page(struct scene *s)
     return reply_number(s->from, (int64_t)(uintptr_t)&frame[at]);
 }
 
-static void a_deep_handler_fits_and_its_pages_are_released(void **state)
+TEST(a_deep_handler_fits_and_its_pages_are_released)
 {
     mesh_node *node = agent_node(&(mesh_node_options){.workers = 2});
     const uintptr_t touched = (uintptr_t)act_number(node, "x", touch_deep_page, NULL);
     const uint64_t until = now_ms() + PATIENCE_MS;
     unsigned char resident;
-    (void)state;
     do {
         assert_true(now_ms() < until);
         sched_yield();
@@ -107,14 +104,4 @@ static void a_deep_handler_fits_and_its_pages_are_released(void **state)
     } while ((resident & 1) != 0);
     act_number(node, "x", touch_deep_page, NULL);
     agent_stop(node);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(sleeping_workers_leave_room),
-        cmocka_unit_test(a_busy_worker_returns_its_surplus),
-        cmocka_unit_test(a_deep_handler_fits_and_its_pages_are_released),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

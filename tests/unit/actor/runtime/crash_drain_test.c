@@ -318,9 +318,8 @@ static void assert_error_logged(const char *message, const char *fields)
     signal_record("log error", message);
 }
 
-static void callers_fail_and_other_processes_end(void **state)
+TEST(callers_fail_and_other_processes_end)
 {
-    (void)state;
     static const char *const texts[] = {":crash", ":abort"}, *const names[] = {"SIGSEGV", "SIGABRT"};
     static const int signals[] = {SIGSEGV, SIGABRT};
     for (int i = 0; i < 2; i++) {
@@ -347,24 +346,21 @@ static void callers_fail_and_other_processes_end(void **state)
     }
 }
 
-static void queued_calls_fail(void **state)
+TEST(queued_calls_fail)
 {
-    (void)state;
     run(crash_with_a_mailbox, "", SIGSEGV);
     assert_says(&end, "the first was told MESH_ECRASHED :SIGSEGV\n");
     assert_says(&end, "the second was told MESH_ECRASHED :SIGSEGV\n");
 }
 
-static void the_drain_is_bounded(void **state)
+TEST(the_drain_is_bounded)
 {
-    (void)state;
     run(crash_beside_a_spinner, "", SIGSEGV);
     assert_says(&end, "the caller was told MESH_ECRASHED");
 }
 
-static void a_second_crash_does_not_end_the_drain(void **state)
+TEST(a_second_crash_does_not_end_the_drain)
 {
-    (void)state;
     run(crash_twice, "", SIGABRT);
     assert_says(&end, ":shutdown second\n");
     assert_says(&end, ":shutdown a\n");
@@ -373,12 +369,11 @@ static void a_second_crash_does_not_end_the_drain(void **state)
     assert_non_null(strstr(strstr(end.text, "mesh: crashed by") + 1, "mesh: crashed by SIGSEGV at 0x0"));
 }
 
-static void earlier_durable_steps_are_saved_and_answered(void **state)
+TEST_WITH(earlier_durable_steps_are_saved_and_answered, folder_make, folder_remove)
 {
     const mesh_store_key key = {.capability = "work", .module = "Worker", .id = mesh_str("account")};
     mesh_store *store;
     mesh_buf saved;
-    (void)state;
     in_child(crash_behind_deposits, folder_path("accounts.db"), &end);
     assert_killed(&end, SIGSEGV);
     for (int i = 1; i <= DEPOSITS; i++) {
@@ -397,32 +392,16 @@ static void earlier_durable_steps_are_saved_and_answered(void **state)
     assert_int_equal(mesh_store_close(store), MESH_OK);
 }
 
-static void a_crash_without_spare_threads_is_logged_and_ends_the_program(void **state)
+TEST(a_crash_without_spare_threads_is_logged_and_ends_the_program)
 {
-    (void)state;
     in_child(crash_without_threads, ":crash", &end);
     assert_killed(&end, SIGSEGV);
     assert_error_logged("cannot replace worker thread after handler crash", "");
 }
 
-static void a_task_that_crashes_drains_the_node_too(void **state)
+TEST(a_task_that_crashes_drains_the_node_too)
 {
-    (void)state;
     run(crash_in_a_task, "", SIGSEGV);
     assert_says(&end, "in a task");
     assert_says(&end, ":shutdown idle\n");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(callers_fail_and_other_processes_end),
-        cmocka_unit_test(queued_calls_fail),
-        cmocka_unit_test(the_drain_is_bounded),
-        cmocka_unit_test(a_second_crash_does_not_end_the_drain),
-        cmocka_unit_test_setup_teardown(earlier_durable_steps_are_saved_and_answered, folder_make, folder_remove),
-        cmocka_unit_test(a_crash_without_spare_threads_is_logged_and_ends_the_program),
-        cmocka_unit_test(a_task_that_crashes_drains_the_node_too),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

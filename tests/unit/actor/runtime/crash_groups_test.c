@@ -8,7 +8,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/crash_groups.h"
 
-static void ids_and_numbers_are_replaced(void **state)
+TEST(ids_and_numbers_are_replaced)
 {
     static const char *const cases[][2] = {
         {":MESH_ENOMATCH", ":MESH_ENOMATCH"},
@@ -28,7 +28,6 @@ static void ids_and_numbers_are_replaced(void **state)
         {"{:cut, \"off\\", "{:cut, *"},
     };
     char pattern[CRASH_REASON_SIZE];
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         crash_pattern_of(cases[i][0], mesh_str("ann"), pattern);
         assert_string_equal(pattern, cases[i][1]);
@@ -36,12 +35,11 @@ static void ids_and_numbers_are_replaced(void **state)
 }
 
 /* The reason has its exact size, so that the sanitizer sees a read past its end. */
-static void any_text_has_a_pattern_that_is_no_longer(void **state)
+TEST(any_text_has_a_pattern_that_is_no_longer)
 {
     static const char alphabet[] = "\"\\ ,*-.@:_a1\xc3";
     char pattern[CRASH_REASON_SIZE];
     uint32_t random = 1;
-    (void)state;
     for (size_t round = 0; round < 5000; round++) {
         const size_t len = 1 + (round % 10 == 0 ? CRASH_REASON_SIZE - 2 : round % 12);
         char *reason = calloc(len + 1, 1);
@@ -76,13 +74,12 @@ static struct search search(struct crash_groups *groups, const struct class *cla
     return s;
 }
 
-static void a_flood_of_reasons_displaces_no_group(void **state)
+TEST(a_flood_of_reasons_displaces_no_group)
 {
     static const struct module modules[2];
     const struct class quiet = {.module = &modules[0]}, noisy = {.module = &modules[1]};
     struct crash_groups *groups = crash_groups_create();
     char reason[32];
-    (void)state;
     crash_groups_note(groups, &quiet, mesh_str("a"), ":rare", 1);
     for (unsigned i = 0; i < 500; i++) {
         snprintf(reason, sizeof reason, "{:number, %u}", i);
@@ -101,12 +98,11 @@ static void a_flood_of_reasons_displaces_no_group(void **state)
     crash_groups_destroy(groups);
 }
 
-static void a_full_table_forgets_the_quietest_group(void **state)
+TEST(a_full_table_forgets_the_quietest_group)
 {
     static struct module modules[CRASH_GROUPS_MAX + 1];
     static struct class classes[CRASH_GROUPS_MAX + 1];
     struct crash_groups *groups = crash_groups_create();
-    (void)state;
     for (size_t i = 0; i <= CRASH_GROUPS_MAX; i++) {
         classes[i].module = &modules[i];
         crash_groups_note(groups, &classes[i], mesh_str("a"), ":boom", i == 5 ? 1 : 2);
@@ -115,15 +111,4 @@ static void a_full_table_forgets_the_quietest_group(void **state)
     for (size_t i = 0; i <= CRASH_GROUPS_MAX; i++)
         assert_int_equal(search(groups, &classes[i], ":boom").crashes, i != 5);
     crash_groups_destroy(groups);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ids_and_numbers_are_replaced),
-        cmocka_unit_test(any_text_has_a_pattern_that_is_no_longer),
-        cmocka_unit_test(a_flood_of_reasons_displaces_no_group),
-        cmocka_unit_test(a_full_table_forgets_the_quietest_group),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

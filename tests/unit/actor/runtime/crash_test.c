@@ -117,20 +117,18 @@ static void call_with_a_handler_before(const char *text)
     call_with_reports(text);
 }
 
-static void an_overflow_names_the_process(void **state)
+TEST(an_overflow_names_the_process)
 {
     static struct end end;
-    (void)state;
     in_child(call_with_reports, ":overflow", &end);
     assert_killed(&end, SIGSEGV);
     assert_says(&end, "mesh: crashed by SIGSEGV at 0x");
     assert_says(&end, "module=\"Crasher\" capability=\"crashes\" id=\"c\\x0a1\" node=\"crash@here\": stack overflow\n");
 }
 
-static void a_fault_reports_address_and_stack(void **state)
+TEST(a_fault_reports_address_and_stack)
 {
     static struct end end;
-    (void)state;
     in_child(call_with_reports, ":null", &end);
     assert_killed(&end, SIGSEGV);
     assert_says(&end, "mesh: crashed by SIGSEGV at 0x0 in process module=\"Crasher\"");
@@ -139,10 +137,9 @@ static void a_fault_reports_address_and_stack(void **state)
     assert_null(strstr(end.text, "overflow"));
 }
 
-static void aborts_and_sent_signals_end_the_program_too(void **state)
+TEST(aborts_and_sent_signals_end_the_program_too)
 {
     static struct end end;
-    (void)state;
     in_child(call_with_reports, ":abort", &end);
     assert_killed(&end, SIGABRT);
     assert_says(&end, "mesh: crashed by SIGABRT in process module=\"Crasher\"");
@@ -151,10 +148,9 @@ static void aborts_and_sent_signals_end_the_program_too(void **state)
     assert_says(&end, "mesh: crashed by SIGFPE in process module=\"Crasher\"");
 }
 
-static void reports_distinguish_tasks_and_threads(void **state)
+TEST(reports_distinguish_tasks_and_threads)
 {
     static struct end end;
-    (void)state;
     in_child(crash_in_task, NULL, &end);
     assert_killed(&end, SIGSEGV);
     assert_says(&end, "at 0x0 in a task node=\"crash@here\"");
@@ -163,20 +159,18 @@ static void reports_distinguish_tasks_and_threads(void **state)
     assert_says(&end, "in a thread that is not the node's");
 }
 
-static void the_previous_signal_handler_runs(void **state)
+TEST(the_previous_signal_handler_runs)
 {
     static struct end end;
-    (void)state;
     in_child(call_with_a_handler_before, ":null", &end);
     assert_true(WIFEXITED(end.status));
     assert_int_equal(WEXITSTATUS(end.status), 42);
     assert_says(&end, "mesh: crashed by SIGSEGV");
 }
 
-static void without_the_option_there_is_no_report(void **state)
+TEST(without_the_option_there_is_no_report)
 {
     static struct end end;
-    (void)state;
     in_child(call_without_reports, ":overflow", &end);
     assert_killed(&end, SIGSEGV);
     assert_null(strstr(end.text, "mesh: "));
@@ -193,10 +187,9 @@ static bool is_handled(int number, const struct sigaction *before)
     return now.sa_sigaction != before->sa_sigaction;
 }
 
-static void signal_handlers_are_reference_counted(void **state)
+TEST(signal_handlers_are_reference_counted)
 {
     struct sigaction before[CRASHES];
-    (void)state;
     for (size_t i = 0; i < CRASHES; i++)
         assert_int_equal(sigaction(crash_signals[i], NULL, &before[i]), 0);
     struct sigaction plain = {.sa_handler = SIG_DFL};
@@ -219,10 +212,9 @@ static void on_own_signal(int number)
     (void)number;
 }
 
-static void a_signal_of_the_program_is_left_alone(void **state)
+TEST(a_signal_of_the_program_is_left_alone)
 {
     struct sigaction now;
-    (void)state;
     signal(CRASH_TRACE_SIGNAL, on_own_signal);
     mesh_node *node = start(true);
     assert_int_equal(sigaction(CRASH_TRACE_SIGNAL, NULL, &now), 0);
@@ -300,9 +292,8 @@ static void run_stuck(bool crash_reports)
     assert_string_equal(seen.module, "Stuck");
 }
 
-static void a_stuck_handler_is_reported_with_its_stack(void **state)
+TEST(a_stuck_handler_is_reported_with_its_stack)
 {
-    (void)state;
 #ifdef __has_feature
 #if __has_feature(thread_sanitizer)
     print_message("skipped: the stack of a stuck handler, since ThreadSanitizer defers the signal that takes it\n");
@@ -317,26 +308,8 @@ static void a_stuck_handler_is_reported_with_its_stack(void **state)
     assert_non_null(strstr(seen.stack, " < unit_runtime_crash+0x"));
 }
 
-static void without_the_option_its_report_has_no_stack(void **state)
+TEST(without_the_option_its_report_has_no_stack)
 {
-    (void)state;
     run_stuck(false);
     assert_string_equal(seen.stack, "");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_overflow_names_the_process),
-        cmocka_unit_test(a_fault_reports_address_and_stack),
-        cmocka_unit_test(aborts_and_sent_signals_end_the_program_too),
-        cmocka_unit_test(reports_distinguish_tasks_and_threads),
-        cmocka_unit_test(the_previous_signal_handler_runs),
-        cmocka_unit_test(without_the_option_there_is_no_report),
-        cmocka_unit_test(signal_handlers_are_reference_counted),
-        cmocka_unit_test(a_signal_of_the_program_is_left_alone),
-        cmocka_unit_test(a_stuck_handler_is_reported_with_its_stack),
-        cmocka_unit_test(without_the_option_its_report_has_no_stack),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

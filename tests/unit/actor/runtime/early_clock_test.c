@@ -32,6 +32,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 static int count_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     (void)self, (void)message;
@@ -46,13 +48,12 @@ static void passivate_a_second_ago(mesh_node *node, uint32_t idle_ms)
     mesh_test_settle();
 }
 
-static void a_process_that_runs_during_a_passivation_is_not_idle(void **state)
+TEST(a_process_that_runs_during_a_passivation_is_not_idle)
 {
     static const mesh_module counter = {
         .size = sizeof counter, .name = "Counter", .state_size = sizeof(int64_t), .handle_call = count_call};
     const mesh_capability_options one_shard = {.size = sizeof one_shard, .shards = 1};
     mesh_node *node = NULL;
-    (void)state;
     assert_int_equal(mesh_node_start(NULL, &node), MESH_OK);
     assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
     assert_int_equal(mesh_register_capability(node, "c", &one_shard), MESH_OK);
@@ -64,19 +65,17 @@ static void a_process_that_runs_during_a_passivation_is_not_idle(void **state)
 }
 
 /* A worker's clock is extrapolated, so it may be in the next tick. The age decides which state survives a heal. */
-static void a_state_of_the_next_tick_is_new(void **state)
+TEST(a_state_of_the_next_tick_is_new)
 {
-    (void)state;
     assert_int_equal(state_age_ms(tick_now() + 1), 0);
 }
 
-static void an_early_reader_keeps_the_windows_of_samples(void **state)
+TEST_WITH(an_early_reader_keeps_the_windows_of_samples, NULL, NULL)
 {
     struct samples samples = {0};
     struct sample *all;
     size_t count;
     uint64_t since_ns;
-    (void)state;
     samples_init(&samples);
     assert_int_equal(samples_request(&samples, SECOND_NS), SECOND_NS);
     assert_int_equal(samples_request(&samples, SECOND_NS - 1), SECOND_NS - 1); /* so it waits for samples */
@@ -86,14 +85,4 @@ static void an_early_reader_keeps_the_windows_of_samples(void **state)
         assert_int_equal(since_ns, SECOND_NS);
     }
     samples_fini(&samples);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_process_that_runs_during_a_passivation_is_not_idle, begin, end),
-        cmocka_unit_test_setup_teardown(a_state_of_the_next_tick_is_new, begin, end),
-        cmocka_unit_test(an_early_reader_keeps_the_windows_of_samples),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -34,6 +34,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* Ends a handler of took_ns, after_ns after the previous one, as a worker does. */
 static void handle(uint32_t id, uint64_t took_ns, uint64_t after_ns)
 {
@@ -63,9 +65,8 @@ static uint32_t id_at(const struct hot_id_list *list, size_t i)
     return id;
 }
 
-static void a_light_load_is_counted_exactly(void **state)
+TEST(a_light_load_is_counted_exactly)
 {
-    (void)state;
     for (uint32_t i = 0; i < 90; i++)
         handle(i % 3 == 0 ? SLOW : HOT, i % 3 == 0 ? 1000 + 2000 * (i % 2) : 100, 50 * MS_NS);
     estimate();
@@ -79,9 +80,8 @@ static void a_light_load_is_counted_exactly(void **state)
 }
 
 /* 200,000 messages a second, of which the hot id gets 2 %. No other id gets a second one. */
-static void a_hot_id_stands_alone_among_a_million_and_leaves_with_its_load(void **state)
+TEST(a_hot_id_stands_alone_among_a_million_and_leaves_with_its_load)
 {
-    (void)state;
     for (uint32_t i = 0; i < 1400000; i++)
         handle(i % 50 == 0 ? HOT : i, 100, 5000);
     assert_in_range(estimate(), 4 * HANDLER_SAMPLES_BUDGET, 6 * HANDLER_SAMPLES_BUDGET);
@@ -102,9 +102,8 @@ static void a_hot_id_stands_alone_among_a_million_and_leaves_with_its_load(void 
 }
 
 /* A fixed distance would sample only some ids of a round whose length shares a factor with it. */
-static void ids_that_take_turns_get_equal_shares(void **state)
+TEST(ids_that_take_turns_get_equal_shares)
 {
-    (void)state;
     for (uint32_t ids = 2; ids <= 8; ids++) {
         for (uint32_t i = 0; i < 7 * 12288; i++) /* 24 times the budget */
             handle(i % ids, 100, SECOND_NS / 12288);
@@ -116,9 +115,8 @@ static void ids_that_take_turns_get_equal_shares(void **state)
 }
 
 /* The others' waits add up to 25,000 times those of the slow id. */
-static void slow_and_hot_ids_show_among_many_that_wait(void **state)
+TEST(slow_and_hot_ids_show_among_many_that_wait)
 {
-    (void)state;
     for (uint32_t i = 0; i < 600000; i++) {
         if (i % 100000 == 50000)
             handle(SLOW, 200 * MS_NS, 10000);
@@ -132,9 +130,8 @@ static void slow_and_hot_ids_show_among_many_that_wait(void **state)
     assert_int_equal(hot.slowest.at[0].mean_ns, 200 * MS_NS);
 }
 
-static void a_pause_of_the_thread_makes_no_id_slow(void **state)
+TEST(a_pause_of_the_thread_makes_no_id_slow)
 {
-    (void)state;
     for (uint32_t i = 0; i < 100000; i++)
         handle(i % 2 == 0 ? HOT : i, i % 20001 == 0 ? 20 * MS_NS : 100, 10000);
     handle(SLOW, 100 * MS_NS, 0);
@@ -145,9 +142,8 @@ static void a_pause_of_the_thread_makes_no_id_slow(void **state)
     assert_true(hot.slowest.at[1].mean_ns < 2000 && hot.slowest.at[1].max_ns == 20 * MS_NS);
 }
 
-static void a_burst_after_a_pause_takes_few_samples(void **state)
+TEST(a_burst_after_a_pause_takes_few_samples)
 {
-    (void)state;
     for (uint32_t i = 0; i < 300000; i++)
         handle(HOT, 100, 1000);
     assert_true(estimate() < HANDLER_SAMPLES_BUDGET);
@@ -155,9 +151,8 @@ static void a_burst_after_a_pause_takes_few_samples(void **state)
 }
 
 /* Every other second has a burst in all strata, which exceeds the budget. */
-static void a_full_ring_still_gives_the_rate(void **state)
+TEST(a_full_ring_still_gives_the_rate)
 {
-    (void)state;
     for (uint32_t burst = 0; burst < 4; burst++) {
         for (uint32_t i = 0; i < 10000; i++)
             handle(i % 97, (uint64_t)64 << i % 25, 100000);
@@ -170,19 +165,4 @@ static void a_full_ring_still_gives_the_rate(void **state)
     assert_int_equal(hot.most_called.count, HOT_IDS_MAX);
     for (size_t i = 1; i < HOT_IDS_MAX; i++)
         assert_true(hot.most_called.at[i - 1].messages >= hot.most_called.at[i].messages);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_light_load_is_counted_exactly, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_hot_id_stands_alone_among_a_million_and_leaves_with_its_load, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(ids_that_take_turns_get_equal_shares, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(slow_and_hot_ids_show_among_many_that_wait, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_pause_of_the_thread_makes_no_id_slow, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_burst_after_a_pause_takes_few_samples, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_full_ring_still_gives_the_rate, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

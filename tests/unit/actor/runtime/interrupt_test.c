@@ -76,17 +76,8 @@ static uint64_t interruption_cost(int count)
     return least;
 }
 
-static void other_suspended_handlers_do_not_slow_an_interruption(void **state)
+TEST(other_suspended_handlers_do_not_slow_an_interruption)
 {
-    (void)state;
     const uint64_t alone = interruption_cost(VICTIMS);
     assert_in_range(interruption_cost(VICTIMS + BYSTANDERS), 0, SLOWDOWN_MAX * alone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(other_suspended_handlers_do_not_slow_an_interruption),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

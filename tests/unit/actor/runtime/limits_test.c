@@ -65,6 +65,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* Returns a name that is valid until the next call. */
 static const char *name_of(int number)
 {
@@ -95,9 +97,8 @@ static void monitor_too_often(mesh_process *self)
     assert_int_equal(mesh_monitor(self, &other, &refs[0]), MESH_OK);
 }
 
-static void monitors_are_limited(void **state)
+TEST(monitors_are_limited)
 {
-    (void)state;
     perform("a", monitor_too_often);
     assert_int_equal(times_reached(node, "monitors"), 1);
     record_recovery("monitors");
@@ -117,9 +118,8 @@ static void subscribe_too_often(mesh_process *self)
     assert_int_equal(mesh_group_join(self, NULL, term_of(MAX)), MESH_OK);
 }
 
-static void subscriptions_and_groups_are_limited_for_each_process(void **state)
+TEST(subscriptions_and_groups_are_limited_for_each_process)
 {
-    (void)state;
     perform("a", subscribe_too_often);
     perform("b", subscribe_too_often);
     assert_int_equal(times_reached(node, "subscriptions"), 4);
@@ -144,9 +144,8 @@ static size_t members_in(const char *scope)
     return count;
 }
 
-static void only_scopes_with_local_members_use_up_the_limit(void **state)
+TEST(only_scopes_with_local_members_use_up_the_limit)
 {
-    (void)state;
     perform("a", join_too_many_scopes);
     assert_int_equal(times_reached(node, "scopes"), 1);
     perform("a", leave_one_scope);
@@ -157,9 +156,8 @@ static void only_scopes_with_local_members_use_up_the_limit(void **state)
     assert_int_equal(members_in(name_of(0)), 1);
 }
 
-static void the_scope_of_topics_is_beyond_the_limit(void **state)
+TEST(the_scope_of_topics_is_beyond_the_limit)
 {
-    (void)state;
     perform("a", join_too_many_scopes);
     assert_int_equal(members_in("Elixir.Phoenix.PubSub"), 0);
 }
@@ -177,9 +175,8 @@ static void flood_with_signals(mesh_process *self)
     node->runtime.backlog.bytes -= BACKLOG_MAX_BYTES;
 }
 
-static void a_full_node_refuses_signals_to_a_full_mailbox_except_a_kill(void **state)
+TEST(a_full_node_refuses_signals_to_a_full_mailbox_except_a_kill)
 {
-    (void)state;
     perform("a", flood_with_signals);
     assert_int_equal(times_reached(node, "queued_bytes"), 3);
 }
@@ -205,9 +202,8 @@ static void receive_too_many_publications(mesh_process *self)
         topics_remove_all(node->groups->topics, number << 32);
 }
 
-static void publications_from_other_nodes_have_a_bounded_queue(void **state)
+TEST(publications_from_other_nodes_have_a_bounded_queue)
 {
-    (void)state;
     for (uint64_t number = 1; number <= TOPICS_INLINE_MAX; number++) /* pids without a process */
         assert_int_equal(topics_add(node->groups->topics, mesh_str("news"), number << 32), MESH_OK);
     perform("a", receive_too_many_publications);
@@ -229,9 +225,8 @@ static void never_called(void *context, int error, const mesh_result *result)
     fail();
 }
 
-static void asynchronous_calls_are_limited(void **state)
+TEST(asynchronous_calls_are_limited)
 {
-    (void)state;
     const mesh_request request = {.capability = "test", .module = "Performer", .id = mesh_str("a")};
     node->runtime.async += CALL_ASYNC_MAX;
     assert_int_equal(mesh_call_async(node, &request, never_called, NULL), MESH_EBUSY);
@@ -239,9 +234,8 @@ static void asynchronous_calls_are_limited(void **state)
     assert_int_equal(times_reached(node, "async_calls"), 1);
 }
 
-static void uncollected_completions_are_limited(void **state)
+TEST(uncollected_completions_are_limited)
 {
-    (void)state;
     const mesh_request request = {.capability = "test", .module = "Performer", .id = mesh_str("other")};
     mesh_queue *queue;
     mesh_completion completion;
@@ -265,9 +259,8 @@ static void stop(mesh_process *self)
     assert_int_equal(mesh_stop(self, (mesh_term){0}), MESH_OK);
 }
 
-static void the_names_of_ended_processes_are_purged_long_before_the_limit(void **state)
+TEST(the_names_of_ended_processes_are_purged_long_before_the_limit)
 {
-    (void)state;
     for (int i = 0; i < 4000; i++) {
         if (i % 100 == 0) {
             perform("other", stop);
@@ -278,9 +271,8 @@ static void the_names_of_ended_processes_are_purged_long_before_the_limit(void *
     assert_true(node->runtime.registered.table.count < 1000);
 }
 
-static void registered_names_are_limited(void **state)
+TEST(registered_names_are_limited)
 {
-    (void)state;
     for (int i = 0; i <= REGISTERED_MAX; i++)
         assert_int_equal(mesh_register_name(node, name_of(i), &other), i < REGISTERED_MAX ? MESH_OK : MESH_ELIMIT);
     assert_int_equal(times_reached(node, "registered_names"), 1);
@@ -319,9 +311,8 @@ static int ring_cast(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static void deadlock_probes_are_limited(void **state)
+TEST(deadlock_probes_are_limited)
 {
-    (void)state;
     static const mesh_module silent = {.size = sizeof silent, .name = "Silent", .handle_call = silent_call};
     assert_int_equal(mesh_register_module(node, &silent), MESH_OK);
     perform("a", wait_until_a_probe_is_due);
@@ -396,9 +387,8 @@ static uint64_t calls_of(const char *capability)
     return stats.calls;
 }
 
-static void removed_capabilities_make_room_for_classes(void **state)
+TEST(removed_capabilities_make_room_for_classes)
 {
-    (void)state;
     unregister("test");
     for (int i = 0; i < FULL_CAPABILITIES; i++) {
         assert_int_equal(register_small(name_of(i)), MESH_OK);
@@ -421,9 +411,8 @@ static void removed_capabilities_make_room_for_classes(void **state)
     record_recovery("classes");
 }
 
-static void a_retired_capability_passes_on_its_memory(void **state)
+TEST(a_retired_capability_passes_on_its_memory)
 {
-    (void)state;
     struct capability *cap = runtime_capability(&node->runtime, "test");
     const struct local_shard *middle = shard_at(cap, cap->shards / 2);
     unsigned char resident = 0;
@@ -441,9 +430,8 @@ static void a_retired_capability_passes_on_its_memory(void **state)
     perform("other", become_other);
 }
 
-static void a_reused_class_inherits_no_back_off(void **state)
+TEST(a_reused_class_inherits_no_back_off)
 {
-    (void)state;
     assert_int_equal(register_small("first"), MESH_OK);
     for (int i = 0; i <= BACKOFF_FREE; i++)
         assert_int_equal(call_module("first", 0, true), MESH_ECRASHED);
@@ -455,9 +443,8 @@ static void a_reused_class_inherits_no_back_off(void **state)
     assert_int_equal(node->runtime.class_count, 2);
 }
 
-static void capability_names_are_limited(void **state)
+TEST(capability_names_are_limited)
 {
-    (void)state;
     const uint32_t others = (1 << 20) - (uint32_t)node->runtime.capabilities_by_name.count - CAPABILITIES_REMOVED_KEPT;
     unregister("test");
     remove_others();
@@ -468,27 +455,4 @@ static void capability_names_are_limited(void **state)
     perform("other", become_other); /* names are never freed, so only the known ones serve */
     record_recovery("capability_names");
     node->runtime.capabilities_by_name.count -= others;
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(monitors_are_limited, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(subscriptions_and_groups_are_limited_for_each_process, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(only_scopes_with_local_members_use_up_the_limit, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_scope_of_topics_is_beyond_the_limit, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_full_node_refuses_signals_to_a_full_mailbox_except_a_kill, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(publications_from_other_nodes_have_a_bounded_queue, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(asynchronous_calls_are_limited, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(uncollected_completions_are_limited, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_names_of_ended_processes_are_purged_long_before_the_limit, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(registered_names_are_limited, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(deadlock_probes_are_limited, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(removed_capabilities_make_room_for_classes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_retired_capability_passes_on_its_memory, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_reused_class_inherits_no_back_off, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(capability_names_are_limited, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -42,10 +42,9 @@ static void put_all(struct message_pool *pool, struct message_cache *cache, int 
     message_cache_flush(pool, cache);
 }
 
-static void a_trim_releases_all_pages_without_a_message_in_use(void **state)
+TEST(a_trim_releases_all_pages_without_a_message_in_use)
 {
     enum { KEPT = MESSAGES / 2 };
-    (void)state;
     struct message_pool pool;
     struct message_cache cache = {0};
     message_pool_init(&pool, NULL);
@@ -65,10 +64,9 @@ static void a_trim_releases_all_pages_without_a_message_in_use(void **state)
     message_pool_fini(&pool);
 }
 
-static void stale_tickets_never_match_again(void **state)
+TEST(stale_tickets_never_match_again)
 {
     static struct message *stale[MESSAGES];
-    (void)state;
     struct message_pool pool;
     struct message_cache cache = {0};
     bool deferred;
@@ -87,13 +85,4 @@ static void stale_tickets_never_match_again(void **state)
         assert_ptr_equal(messages[i]->runtime, &pool);
     }
     message_pool_fini(&pool);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_trim_releases_all_pages_without_a_message_in_use),
-        cmocka_unit_test(stale_tickets_never_match_again),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -85,12 +85,13 @@ static int reset(void **state)
     return 0;
 }
 
-static void free_cells_return_their_memory(void **state)
+FIXTURE(reset, NULL)
+
+TEST(free_cells_return_their_memory)
 {
     enum { CELLS = 4096, BYTES = 4096 };
     static void *cells[CELLS];
     struct slab_pool pool;
-    (void)state;
     slab_init(&pool, 0, sizeof(void *));
     for (int i = 0; i < CELLS; i++)
         assert_non_null(cells[i] = slab_get(&pool, NULL, BYTES));
@@ -103,21 +104,19 @@ static void free_cells_return_their_memory(void **state)
     assert_int_equal(misaligned, 0);
 }
 
-static void pages_are_fetched_from_any_address(void **state)
+TEST(pages_are_fetched_from_any_address)
 {
     static _Alignas(4096) char memory[4 * PAGE];
-    (void)state;
     pages_fetch(memory + 1, sizeof memory - PAGE);
     pages_fetch(memory + 4097, sizeof memory - PAGE);
     assert_int_equal(misaligned, 0);
 }
 
-static void the_smallest_stacks_have_whole_guards(void **state)
+TEST(the_smallest_stacks_have_whole_guards)
 {
     const struct stack_options options = {.size_bytes = STACK_MIN_BYTES, .max_cached = 1};
     struct stack_pool pool;
     struct stack *stacks[3];
-    (void)state;
     assert_int_equal(stack_pool_init(&pool, &options), MESH_OK);
     for (int i = 0; i < 3; i++)
         assert_non_null(stacks[i] = stack_pool_get(&pool));
@@ -131,9 +130,8 @@ static void the_smallest_stacks_have_whole_guards(void **state)
     assert_int_equal(misaligned, 0);
 }
 
-static void a_node_uses_whole_pages_only(void **state)
+TEST(a_node_uses_whole_pages_only)
 {
-    (void)state;
     mesh_node *node = agent_node(&(mesh_node_options){.crash_reports = true});
     for (int i = 0; i < 1000; i++) {
         char id[16];
@@ -142,15 +140,4 @@ static void a_node_uses_whole_pages_only(void **state)
     }
     agent_stop(node);
     assert_int_equal(misaligned, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(free_cells_return_their_memory, reset),
-        cmocka_unit_test_setup(pages_are_fetched_from_any_address, reset),
-        cmocka_unit_test_setup(the_smallest_stacks_have_whole_guards, reset),
-        cmocka_unit_test_setup(a_node_uses_whole_pages_only, reset),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

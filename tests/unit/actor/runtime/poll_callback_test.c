@@ -39,9 +39,8 @@ static int keep_busy(mesh_node *node, void *arg)
     return gate_count(done) < ERRANDS ? mesh_spawn(node, keep_busy, arg, NULL) : MESH_OK;
 }
 
-static void poll_callbacks_run_in_order(void **state)
+TEST(poll_callbacks_run_in_order)
 {
-    (void)state;
     static struct note notes[ERRANDS];
     struct gate done = GATE_INIT;
     int last = 0;
@@ -99,9 +98,8 @@ static void hang_up(struct worker *w, struct poll_callback *e)
     uv_timer_start(&b->timer, on_ring, 1, 1);
 }
 
-static void a_timer_on_an_otherwise_empty_loop_fires(void **state)
+TEST(a_timer_on_an_otherwise_empty_loop_fires)
 {
-    (void)state;
     static struct bell bell = {.deferred.run = hang_up, .rung = GATE_INIT, .closed = GATE_INIT};
     mesh_node *node = agent_node(NULL);
     worker_defer_to_poll(&node->runtime.workers[0], &bell.deferred);
@@ -178,15 +176,13 @@ static void check_sleeper(bool by_timer)
     agent_stop(node);
 }
 
-static void a_deadline_that_is_due_ends_the_sleep(void **state)
+TEST(a_deadline_that_is_due_ends_the_sleep)
 {
-    (void)state;
     check_sleeper(false);
 }
 
-static void a_deadline_from_a_timer_of_the_loop_ends_the_sleep(void **state)
+TEST(a_deadline_from_a_timer_of_the_loop_ends_the_sleep)
 {
-    (void)state;
     check_sleeper(true);
 }
 
@@ -225,9 +221,8 @@ static int nothing(mesh_node *node, void *arg)
 }
 
 /* The task is queued at the worker that reads the stream, and is briefly protected from stealing. */
-static void a_lone_task_goes_to_the_stream_reader(void **state)
+TEST(a_lone_task_goes_to_the_stream_reader)
 {
-    (void)state;
     static struct line line = {.begin.run = begin_line,
                                .end.run = end_line,
                                .stream.read = read_line,
@@ -255,16 +250,4 @@ static void a_lone_task_goes_to_the_stream_reader(void **state)
     worker_defer_to_poll(w, &line.end);
     gate_await(&line.ended, 1);
     agent_stop(node);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(poll_callbacks_run_in_order),
-        cmocka_unit_test(a_timer_on_an_otherwise_empty_loop_fires),
-        cmocka_unit_test(a_deadline_that_is_due_ends_the_sleep),
-        cmocka_unit_test(a_deadline_from_a_timer_of_the_loop_ends_the_sleep),
-        cmocka_unit_test(a_lone_task_goes_to_the_stream_reader),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,9 +21,10 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void relations_are_allocated_on_first_use(void **state)
+FIXTURE(set_up, tear_down)
+
+TEST_WITH(relations_are_allocated_on_first_use, NULL, NULL)
 {
-    (void)state;
     struct class class = {0};
     struct actor a = {.class = &class};
     struct relations *relations = relations_of(&a);
@@ -38,7 +39,7 @@ static void relations_are_allocated_on_first_use(void **state)
     relations_free(NULL);
 }
 
-static void an_empty_list_has_nothing(void **state)
+TEST(an_empty_list_has_nothing)
 {
     struct relation_list *list = *state;
     assert_false(relation_has(list, 1, 1));
@@ -46,7 +47,7 @@ static void an_empty_list_has_nothing(void **state)
     assert_false(relation_remove(list, 0, 1));
 }
 
-static void a_relation_is_keyed_by_pid_and_ref(void **state)
+TEST(a_relation_is_keyed_by_pid_and_ref)
 {
     struct relation_list *list = *state;
     relation_add(list, 5, 70);
@@ -64,7 +65,7 @@ static void a_relation_is_keyed_by_pid_and_ref(void **state)
 }
 
 /* A DOWN names its monitor by ref alone. */
-static void pid_0_is_any(void **state)
+TEST(pid_0_is_any)
 {
     struct relation_list *list = *state;
     relation_add(list, 5, 70);
@@ -76,7 +77,7 @@ static void pid_0_is_any(void **state)
     assert_false(relation_remove(list, 0, 72));
 }
 
-static void removal_takes_one_duplicate(void **state)
+TEST(removal_takes_one_duplicate)
 {
     struct relation_list *list = *state;
     for (int i = 0; i < 3; i++)
@@ -87,7 +88,7 @@ static void removal_takes_one_duplicate(void **state)
     assert_int_equal(list->count, 0);
 }
 
-static void random_use_agrees_with_counts(void **state)
+TEST(random_use_agrees_with_counts)
 {
     enum { PIDS = 13, REFS = 11, TURNS = 20000 };
     struct relation_list *list = *state;
@@ -113,7 +114,7 @@ static void random_use_agrees_with_counts(void **state)
 }
 
 /* Lookups by ref and pid, and removals in any order. A linear search would take minutes. */
-static void long_lists_are_quick(void **state)
+TEST(long_lists_are_quick)
 {
     enum { MANY = 300000 };
     struct relation_list *list = *state;
@@ -128,18 +129,4 @@ static void long_lists_are_quick(void **state)
         assert_false(relation_has(list, pid, ref));
     }
     assert_int_equal(list->count, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(relations_are_allocated_on_first_use),
-        cmocka_unit_test_setup_teardown(an_empty_list_has_nothing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_relation_is_keyed_by_pid_and_ref, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(pid_0_is_any, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(removal_takes_one_duplicate, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(random_use_agrees_with_counts, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(long_lists_are_quick, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

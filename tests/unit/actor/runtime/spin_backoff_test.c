@@ -33,31 +33,27 @@ static struct thread play(unsigned soon, uint64_t gap_us)
     return t;
 }
 
-static void evenly_spaced_events_cause_few_spins(void **state)
+TEST(evenly_spaced_events_cause_few_spins)
 {
-    (void)state;
     assert_in_range(play(0, 100).misses, 1, WAITS / 60);
     assert_in_range(play(0, 5000).misses, 1, 3);
 }
 
 /* A request often wakes a worker more than once. */
-static void a_quick_event_within_each_request_does_not_keep_it_spinning(void **state)
+TEST(a_quick_event_within_each_request_does_not_keep_it_spinning)
 {
-    (void)state;
     for (unsigned soon = 1; soon <= 3; soon++)
         assert_in_range(play(soon, 100).misses, 1, WAITS / 10);
 }
 
-static void pauses_between_runs_of_events_cost_no_spin(void **state)
+TEST(pauses_between_runs_of_events_cost_no_spin)
 {
-    (void)state;
     assert_int_equal(play(4, 100).hits, 4 * WAITS);
     assert_int_equal(play(20, 1000000).hits, 20 * WAITS);
 }
 
-static void back_to_back_events_bring_the_spin_back(void **state)
+TEST(back_to_back_events_bring_the_spin_back)
 {
-    (void)state;
     const uint64_t gaps_us[] = {100, 5000};
     for (size_t i = 0; i < sizeof gaps_us / sizeof *gaps_us; i++) {
         struct thread quick = {.backoff = play(0, gaps_us[i]).backoff}, slow = quick;
@@ -69,15 +65,4 @@ static void back_to_back_events_bring_the_spin_back(void **state)
         assert_in_range(slow.sleeps, 1, 63);
         assert_int_equal(quick.backoff.debt + slow.backoff.debt, 0);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(evenly_spaced_events_cause_few_spins),
-        cmocka_unit_test(a_quick_event_within_each_request_does_not_keep_it_spinning),
-        cmocka_unit_test(pauses_between_runs_of_events_cost_no_spin),
-        cmocka_unit_test(back_to_back_events_bring_the_spin_back),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -68,13 +68,12 @@ static size_t allocated_bytes(void)
     return mallinfo2().uordblks;
 }
 
-static void each_state_keeps_its_strings_for_its_own_tasks(void **state)
+TEST(each_state_keeps_its_strings_for_its_own_tasks)
 {
     const mesh_module module = {
         .size = sizeof module, .name = "Job", .fields = job_fields, .init = init, .handle_cast = spawn_and_stop};
     const mesh_request to = {.capability = "c", .module = "Job", .id = mesh_str("x")};
     mesh_node *node;
-    (void)state;
     mesh_test_begin(0);
     assert_int_equal(mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options)}, &node), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
@@ -88,12 +87,4 @@ static void each_state_keeps_its_strings_for_its_own_tasks(void **state)
     mesh_test_advance(LONG_MS);
     assert_int_equal(intact, RESTARTS);
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_state_keeps_its_strings_for_its_own_tasks),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -51,10 +51,9 @@ static int run_child(void)
     return excused_ms >= STOPPED_MS / 2 ? 0 : 1;
 }
 
-static void a_stop_of_the_program_makes_no_handler_stuck(void **state)
+TEST(a_stop_of_the_program_makes_no_handler_stuck)
 {
     int status;
-    (void)state;
     const pid_t child = fork();
     assert_true(child >= 0);
     if (child == 0)
@@ -83,10 +82,9 @@ static bool has_free_slot(struct runtime *rt, uint32_t *taken)
 }
 
 /* The watchdog may see the slot as soon as its next thread has claimed it. */
-static void the_slot_of_an_overrun_is_free_of_its_mark(void **state)
+TEST(the_slot_of_an_overrun_is_free_of_its_mark)
 {
     uint32_t taken;
-    (void)state;
     mesh_node *node = agent_node(&(mesh_node_options){.workers = 1});
     act_cast(node, "stays", stay, NULL);
     gate_await(&begun, 1);
@@ -96,11 +94,4 @@ static void the_slot_of_an_overrun_is_free_of_its_mark(void **state)
         assert_true(now_ms() < until_ms);
     assert_int_equal(taken, SLOT_OWNED);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_stop_of_the_program_makes_no_handler_stuck),
-                                       cmocka_unit_test(the_slot_of_an_overrun_is_free_of_its_mark)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

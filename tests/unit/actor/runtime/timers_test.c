@@ -53,6 +53,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* Returns how often the worker has woken until a timer has fired. */
 static unsigned sleep_like_a_worker(void)
 {
@@ -66,9 +68,8 @@ static unsigned sleep_like_a_worker(void)
     return wakes;
 }
 
-static void a_timer_is_at_most_a_millisecond_late(void **state)
+TEST(a_timer_is_at_most_a_millisecond_late)
 {
-    (void)state;
     const uint64_t delays_ms[] = {1, 16, 33, 50, 999, 1000, 1001, 1017, 1100, 20000, 3600000};
     for (size_t i = 0; i < sizeof delays_ms / sizeof *delays_ms; i++) {
         for (int tick = 0; tick < 20; tick++) {
@@ -81,9 +82,8 @@ static void a_timer_is_at_most_a_millisecond_late(void **state)
 }
 
 /* Each expiry visits a whole slot of the fine wheel. */
-static void long_timers_stay_out_of_the_fine_wheel_and_can_be_cancelled_in_both(void **state)
+TEST(long_timers_stay_out_of_the_fine_wheel_and_can_be_cancelled_in_both)
 {
-    (void)state;
     mesh_timer early, late;
     assert_int_equal(mesh_send_afterf(node, 5000, &room, &early, "0"), MESH_OK);
     assert_int_equal(mesh_send_afterf(node, 5000, &room, &late, "0"), MESH_OK);
@@ -99,24 +99,12 @@ static void long_timers_stay_out_of_the_fine_wheel_and_can_be_cancelled_in_both(
     assert_int_equal(fired, 0);
 }
 
-static void timers_for_one_moment_fire_in_the_order_of_their_starts(void **state)
+TEST(timers_for_one_moment_fire_in_the_order_of_their_starts)
 {
-    (void)state;
     assert_int_equal(mesh_send_afterf(node, 1500, &room, NULL, "1"), MESH_OK);
     mesh_test_advance(500);
     assert_int_equal(mesh_send_afterf(node, 1000, &room, NULL, "2"), MESH_OK);
     mesh_test_advance(1000);
     assert_int_equal(fired, 2);
     assert_int_equal(last_number, 2);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_timer_is_at_most_a_millisecond_late, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(long_timers_stay_out_of_the_fine_wheel_and_can_be_cancelled_in_both, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(timers_for_one_moment_fire_in_the_order_of_their_starts, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -63,6 +63,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* Advances the clock by 100 ms, and takes the new spans. */
 static uint32_t collect(void)
 {
@@ -105,7 +107,7 @@ static mesh_request request_to(const char *capability, const char *module, const
     return (mesh_request){.capability = capability, .module = module, .id = mesh_str(id)};
 }
 
-static void traces_propagate_on_all_paths(void **state)
+TEST(traces_propagate_on_all_paths)
 {
     static const struct {
         const char *module, *how;
@@ -113,7 +115,6 @@ static void traces_propagate_on_all_paths(void **state)
     } ways[] = {{"Courier", "call", SPAN_CALL},     {"Courier", "cast", SPAN_CAST}, {"Courier", "task", SPAN_CAST},
                 {"Courier", "blocking", SPAN_CAST}, {"Keeper", "call", SPAN_CALL},  {"Keeper", "cast", SPAN_CAST},
                 {"Keeper", "post", SPAN_POST}};
-    (void)state;
     start("b@test", "far");
     mesh_test_advance(2000);
     for (size_t i = 0; i < 2 * sizeof ways / sizeof *ways; i++) {
@@ -123,9 +124,8 @@ static void traces_propagate_on_all_paths(void **state)
     }
 }
 
-static void traces_reach_servers_by_name_and_pid(void **state)
+TEST(traces_reach_servers_by_name_and_pid)
 {
-    (void)state;
     start("b@test", "far");
     mesh_test_advance(2000);
     for (int far = 0; far < 2; far++) {
@@ -145,11 +145,10 @@ static void traces_reach_servers_by_name_and_pid(void **state)
     }
 }
 
-static void a_beam_node_is_sent_no_token(void **state)
+TEST_WITH(a_beam_node_is_sent_no_token, NULL, NULL)
 {
     mesh_buf pid, out;
     mesh_bytes rest;
-    (void)state;
     mesh_buf_init(&pid);
     mesh_buf_init(&out);
     assert_int_equal(mesh_put_pid(&pid, &(mesh_pid){.number = 1, .creation = 4, .node = "a@test"}), MESH_OK);
@@ -162,11 +161,10 @@ static void a_beam_node_is_sent_no_token(void **state)
 }
 
 /* Requests are parked, sent on, and taken out of mailboxes again. */
-static void each_message_has_one_span_while_shards_move(void **state)
+TEST(each_message_has_one_span_while_shards_move)
 {
     enum { CASTS = 400 };
     char id[16];
-    (void)state;
     mesh_node *other = start("b@test", "near");
     mesh_test_delay(here, other, 50);
     mesh_test_delay(other, here, 50);
@@ -180,9 +178,8 @@ static void each_message_has_one_span_while_shards_move(void **state)
     assert_int_equal(collect(), CASTS);
 }
 
-static void a_stored_post_keeps_its_trace(void **state)
+TEST(a_stored_post_keeps_its_trace)
 {
-    (void)state;
     pass("Keeper", "post", "far"); /* no node has this capability yet */
     mesh_trace_set(NULL);
     pass("Keeper", "post", "far");
@@ -195,9 +192,8 @@ static void a_stored_post_keeps_its_trace(void **state)
     must_be_a_chain(SPAN_POST);
 }
 
-static void a_trace_ends_with_its_message(void **state)
+TEST(a_trace_ends_with_its_message)
 {
-    (void)state;
     pass("Courier", "untraced", "near");
     assert_int_equal(collect(), 1);
     pass("Courier", "task", "near");
@@ -207,9 +203,8 @@ static void a_trace_ends_with_its_message(void **state)
     assert_int_equal(collect(), 0);
 }
 
-static void a_trace_without_a_span_is_unchanged(void **state)
+TEST(a_trace_without_a_span_is_unchanged)
 {
-    (void)state;
     start("b@test", "far");
     mesh_test_advance(2000);
     here->runtime.spans = NULL;
@@ -229,11 +224,10 @@ static void note_trace(void *context, int error, const mesh_result *result)
 }
 
 /* The first call occupies the process for 60 ms, and the second times out meanwhile. */
-static void spans_record_waits_and_timeouts(void **state)
+TEST(spans_record_waits_and_timeouts)
 {
     mesh_request to = request_to("near", "Courier", "first");
     mesh_trace in_completion = {.flags = 0};
-    (void)state;
     mesh_node *other = start("b@test", "far");
     mesh_test_advance(2000);
     mesh_test_delay(here, other, 60);
@@ -250,11 +244,10 @@ static void spans_record_waits_and_timeouts(void **state)
     assert_memory_equal(&in_completion, &sampled, sizeof sampled);
 }
 
-static void spans_record_failures_and_duplicates(void **state)
+TEST(spans_record_failures_and_duplicates)
 {
     const mesh_request to = request_to("near", "Keeper", "once");
     mesh_result result;
-    (void)state;
     mesh_test_call(here, "near", "Courier", "first", ":crash");
     mesh_test_call(here, "near", "Courier", "unwilling", "nil");
     assert_int_equal(collect(), 2);
@@ -267,21 +260,4 @@ static void spans_record_failures_and_duplicates(void **state)
         assert_int_equal(collect(), 1);
         assert_int_equal(span_of("once")->repeat, i);
     }
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        TEST(traces_propagate_on_all_paths),
-        TEST(traces_reach_servers_by_name_and_pid),
-        cmocka_unit_test(a_beam_node_is_sent_no_token),
-        TEST(each_message_has_one_span_while_shards_move),
-        TEST(a_stored_post_keeps_its_trace),
-        TEST(a_trace_ends_with_its_message),
-        TEST(a_trace_without_a_span_is_unchanged),
-        TEST(spans_record_waits_and_timeouts),
-        TEST(spans_record_failures_and_duplicates),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

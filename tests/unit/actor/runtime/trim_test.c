@@ -68,9 +68,8 @@ static int act_nothing(struct scene *s)
     return MESH_OK;
 }
 
-static void the_memory_of_a_long_mailbox_returns(void **state)
+TEST(the_memory_of_a_long_mailbox_returns)
 {
-    (void)state;
     struct parked parked = PARKED_INIT;
     mesh_buf message;
     mesh_node *node = agent_node(&(mesh_node_options){.max_mailbox = 2 * MESSAGES});
@@ -97,9 +96,8 @@ static void the_memory_of_a_long_mailbox_returns(void **state)
     agent_stop(node);
 }
 
-static void the_timers_of_an_ended_process_return_with_their_payloads(void **state)
+TEST(the_timers_of_an_ended_process_return_with_their_payloads)
 {
-    (void)state;
     static const char padding[PAYLOAD_BYTES];
     mesh_pid pid;
     mesh_buf message;
@@ -118,13 +116,4 @@ static void the_timers_of_an_ended_process_return_with_their_payloads(void **sta
                          peak - (int64_t)(MESSAGES_BYTES + (measures_heap ? MESSAGES * PAYLOAD_BYTES : 0)) / 4 * 3);
     free(top);
     agent_stop(node);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_memory_of_a_long_mailbox_returns),
-        cmocka_unit_test(the_timers_of_an_ended_process_return_with_their_payloads),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,9 +16,8 @@
 #include "node/core/node.h"
 #include "support/check.h"
 
-static void test_a_worker_may_wake_a_stopped_watchdog(void **state)
+TEST(test_a_worker_may_wake_a_stopped_watchdog)
 {
-    (void)state;
     struct runtime *rt = must_align(_Alignof(struct runtime), sizeof *rt);
     rt->limits = limits_create(watchdog_on_limit, &rt->watchdog);
     assert_int_equal(watchdog_start(&rt->watchdog, rt), MESH_OK);
@@ -52,9 +51,8 @@ static void suppress_a_message(mesh_node *node, uint64_t now_ns)
     assert_false(log_admit(&node->runtime.log, &none, now_ns, MESH_LOG_WARN, "flood"));
 }
 
-static void test_suppressed_messages_are_reported_when_idle_and_at_a_stop(void **state)
+TEST(test_suppressed_messages_are_reported_when_idle_and_at_a_stop)
 {
-    (void)state;
     mesh_node *node;
     const mesh_node_options options = {.size = sizeof options, .workers = 1, .log = count_reports};
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
@@ -87,9 +85,8 @@ static void wake_before_parking(void *context, const mesh_log_event *event)
     watchdog_notice(&rt->watchdog);
 }
 
-static void test_a_worker_that_wakes_just_before_the_watchdog_parks_is_watched(void **state)
+TEST(test_a_worker_that_wakes_just_before_the_watchdog_parks_is_watched)
 {
-    (void)state;
     struct runtime *rt = must_align(_Alignof(struct runtime), sizeof *rt);
     rt->limits = limits_create(watchdog_on_limit, &rt->watchdog);
     rt->sleepers = rt->worker_count = 1;
@@ -136,9 +133,8 @@ static int wait_briefly(mesh_node *node, void *flag)
     return atomic_load((atomic_bool *)flag) ? rc : MESH_ETIMEOUT;
 }
 
-static void test_short_waits_let_other_work_run(void **state)
+TEST(test_short_waits_let_other_work_run)
 {
-    (void)state;
     static atomic_bool flag;
     mesh_node *node;
     const mesh_node_options options = {.size = sizeof options, .workers = 1};
@@ -203,9 +199,8 @@ static int await_finished_tasks(mesh_node *node, void *unused)
     return restarts < TASKS / 2 && (has_timed_out || node->runtime.watchdog.only_reports) ? MESH_OK : MESH_ETIMEOUT;
 }
 
-static void test_awaiting_finished_tasks_does_not_stall_timers(void **state)
+TEST(test_awaiting_finished_tasks_does_not_stall_timers)
 {
-    (void)state;
     mesh_node *node = start_with_silent_module();
     run_task(node, await_finished_tasks, NULL);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
@@ -230,9 +225,8 @@ static int await_tasks_in_turn(mesh_node *node, void *unused)
     return steps < TASKS / 5 ? MESH_OK : MESH_ETIMEOUT;
 }
 
-static void test_computing_between_short_waits_does_not_starve_the_run_queue(void **state)
+TEST(test_computing_between_short_waits_does_not_starve_the_run_queue)
 {
-    (void)state;
     mesh_node *node = start_with_silent_module();
     run_task(node, await_tasks_in_turn, NULL);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
@@ -265,9 +259,8 @@ static int queue_slow_messages(mesh_node *node, void *processes)
 }
 
 /* Counts handlers, each of which lasts at least SLOW_NS, so a slow machine only lowers the count. */
-static void test_a_timeout_does_not_wait_for_a_batch_of_long_handlers(void **state)
+TEST(test_a_timeout_does_not_wait_for_a_batch_of_long_handlers)
 {
-    (void)state;
     const mesh_module module = {.size = sizeof module, .name = "Slow", .handle_cast = work_slowly};
     mesh_node *node = start_with_silent_module();
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
@@ -326,9 +319,8 @@ static int retry_a_missing_module(mesh_node *node, void *arg)
     return overruns_while(node, lacks_module) ? MESH_OK : MESH_ETIMEOUT;
 }
 
-static void test_retrying_a_refused_call_is_one_long_handler(void **state)
+TEST(test_retrying_a_refused_call_is_one_long_handler)
 {
-    (void)state;
     mesh_node *node;
     const mesh_node_options options = {.size = sizeof options, .workers = 1};
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
@@ -351,9 +343,8 @@ static int descend(mesh_process *self, void *state, mesh_from from, mesh_term me
     return mesh_replyf(from, "~i", (int)overruns_while(node, lacks_stacks));
 }
 
-static void test_retrying_at_max_suspended_is_one_long_handler(void **state)
+TEST(test_retrying_at_max_suspended_is_one_long_handler)
 {
-    (void)state;
     mesh_node *node;
     mesh_result result;
     const mesh_module module = {.size = sizeof module, .name = "Deep", .handle_call = descend};
@@ -366,20 +357,4 @@ static void test_retrying_at_max_suspended_is_one_long_handler(void **state)
     assert_int_equal(mesh_match(result.value, "1"), MESH_OK);
     mesh_result_release(&result);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_worker_may_wake_a_stopped_watchdog),
-        cmocka_unit_test(test_suppressed_messages_are_reported_when_idle_and_at_a_stop),
-        cmocka_unit_test(test_a_worker_that_wakes_just_before_the_watchdog_parks_is_watched),
-        cmocka_unit_test(test_short_waits_let_other_work_run),
-        cmocka_unit_test(test_awaiting_finished_tasks_does_not_stall_timers),
-        cmocka_unit_test(test_computing_between_short_waits_does_not_starve_the_run_queue),
-        cmocka_unit_test(test_a_timeout_does_not_wait_for_a_batch_of_long_handlers),
-        cmocka_unit_test(test_retrying_a_refused_call_is_one_long_handler),
-        cmocka_unit_test(test_retrying_at_max_suspended_is_one_long_handler),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -221,9 +221,8 @@ static void begin_checkpoint(void)
 
 /* ---- Tests ---- */
 
-static void a_stop_saves_through_another_node_or_a_peer(void **state)
+TEST(a_stop_saves_through_another_node_or_a_peer)
 {
-    (void)state;
     for (enum place place = ON_OTHER_NODE; place <= ON_PEER; place++)
         for (enum way way = 0; way < WAYS; way++) {
             begin(place, way);
@@ -233,9 +232,8 @@ static void a_stop_saves_through_another_node_or_a_peer(void **state)
         }
 }
 
-static void a_stop_retries_failed_saves(void **state)
+TEST(a_stop_retries_failed_saves)
 {
-    (void)state;
     for (enum place place = ON_OTHER_NODE; place <= ON_PEER; place++) {
         begin(place, BY_ID);
         world.outages = IDS + 2;
@@ -244,9 +242,8 @@ static void a_stop_retries_failed_saves(void **state)
     }
 }
 
-static void a_stop_does_not_interrupt_a_pending_save(void **state)
+TEST(a_stop_does_not_interrupt_a_pending_save)
 {
-    (void)state;
     for (enum way way = 0; way < IN_BLOCKING; way++) {
         begin(ON_SAME_NODE, way);
         assert_int_equal(mesh_passivate(world.node, "c", 0, NULL), MESH_OK);
@@ -258,9 +255,8 @@ static void a_stop_does_not_interrupt_a_pending_save(void **state)
     }
 }
 
-static void a_removal_saves_at_the_first_attempt(void **state)
+TEST(a_removal_saves_at_the_first_attempt)
 {
-    (void)state;
     for (enum way way = 0; way < WAYS; way++) {
         begin(ON_SAME_NODE, way);
         assert_int_equal(mesh_unregister_capabilities(world.node, (const char *[]){"c"}, 1), MESH_OK);
@@ -270,9 +266,8 @@ static void a_removal_saves_at_the_first_attempt(void **state)
     }
 }
 
-static void an_exit_signal_gives_a_pending_save_a_deadline(void **state)
+TEST(an_exit_signal_gives_a_pending_save_a_deadline)
 {
-    (void)state;
     for (int unanswered = 0; unanswered <= 1; unanswered++) {
         begin(ON_SAME_NODE, BY_ID);
         world.unanswered = unanswered;
@@ -286,9 +281,8 @@ static void an_exit_signal_gives_a_pending_save_a_deadline(void **state)
 }
 
 /* The call that hangs delays the move, so that its process becomes overdue. */
-static void a_drain_gives_a_pending_save_a_deadline(void **state)
+TEST(a_drain_gives_a_pending_save_a_deadline)
 {
-    (void)state;
     begin(ON_PEER, BY_ID);
     world.unanswered = 1;
     begin_checkpoint();
@@ -301,9 +295,8 @@ static void a_drain_gives_a_pending_save_a_deadline(void **state)
     mesh_test_end();
 }
 
-static void a_silent_keeper_fails_the_stop_in_time(void **state)
+TEST(a_silent_keeper_fails_the_stop_in_time)
 {
-    (void)state;
     for (enum place place = ON_OTHER_NODE; place <= ON_PEER; place++) {
         begin(place, BY_ID);
         world.unanswered = INT32_MAX;
@@ -314,37 +307,19 @@ static void a_silent_keeper_fails_the_stop_in_time(void **state)
     }
 }
 
-static void a_keeper_on_the_stopping_node_is_a_reported_loss(void **state)
+TEST(a_keeper_on_the_stopping_node_is_a_reported_loss)
 {
-    (void)state;
     begin(ON_SAME_NODE, BY_ID);
     assert_int_equal(mesh_passivate(world.node, "db", 0, NULL), MESH_OK);
     assert_int_equal(stop(), IDS);
     mesh_test_end();
 }
 
-static void a_save_does_not_inherit_the_deadline_of_an_earlier_call(void **state)
+TEST(a_save_does_not_inherit_the_deadline_of_an_earlier_call)
 {
-    (void)state;
     begin(ON_SAME_NODE, BY_ID);
     mesh_test_advance(60000);
     assert_int_equal(mesh_passivate(world.node, "c", 0, NULL), MESH_OK);
     assert_int_equal(world.failed, 0);
     expect_all_kept_and_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stop_saves_through_another_node_or_a_peer),
-        cmocka_unit_test(a_stop_retries_failed_saves),
-        cmocka_unit_test(a_stop_does_not_interrupt_a_pending_save),
-        cmocka_unit_test(a_removal_saves_at_the_first_attempt),
-        cmocka_unit_test(an_exit_signal_gives_a_pending_save_a_deadline),
-        cmocka_unit_test(a_drain_gives_a_pending_save_a_deadline),
-        cmocka_unit_test(a_silent_keeper_fails_the_stop_in_time),
-        cmocka_unit_test(a_keeper_on_the_stopping_node_is_a_reported_loss),
-        cmocka_unit_test(a_save_does_not_inherit_the_deadline_of_an_earlier_call),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -151,6 +151,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 /* name NULL: the node is in no cluster. */
 static mesh_node *start_with(const char *name, const mesh_store *store, bool awake)
 {
@@ -206,9 +208,8 @@ static int forget(mesh_node *node)
 
 /* ---- Deletions ---- */
 
-static void a_stop_leaves_the_later_change_of_another_node(void **state)
+TEST(a_stop_leaves_the_later_change_of_another_node)
 {
-    (void)state;
     mesh_node *node = start_with_a_snapshot(&own);
     shelves[0] = (struct shelf){epoch_in(HOUR_MS), 7};
     assert_string_equal(ask(node, 0, ":stop"), "1");
@@ -216,9 +217,8 @@ static void a_stop_leaves_the_later_change_of_another_node(void **state)
     assert_int_equal(logged_count("ERROR cannot delete snapshot module=Counter *"), 1);
 }
 
-static void forgetting_fails_if_another_node_has_changed_the_snapshot(void **state)
+TEST(forgetting_fails_if_another_node_has_changed_the_snapshot)
 {
-    (void)state;
     mesh_node *node = start_with_a_snapshot(&own);
     shelves[0] = (struct shelf){epoch_in(HOUR_MS), 7};
     assert_int_equal(forget(node), MESH_ENOTSAVED);
@@ -228,10 +228,9 @@ static void forgetting_fails_if_another_node_has_changed_the_snapshot(void **sta
     assert_string_equal(ask(node, 0, "0"), "0");
 }
 
-static void forgetting_fails_if_the_store_cannot_delete(void **state)
+TEST(forgetting_fails_if_the_store_cannot_delete)
 {
     const mesh_store keeps = {sizeof keeps, .save = shelf_save, .load = shelf_load};
-    (void)state;
     mesh_node *node = start_with_a_snapshot(&keeps);
     assert_string_equal(ask(node, 0, ":stop"), "1");
     assert_string_equal(ask(node, 0, "0"), "1");
@@ -241,10 +240,9 @@ static void forgetting_fails_if_the_store_cannot_delete(void **state)
 
 /* ---- Saves ---- */
 
-static void a_stop_counts_a_state_without_a_snapshot_as_unsaved(void **state)
+TEST(a_stop_counts_a_state_without_a_snapshot_as_unsaved)
 {
     uint64_t unsaved = 0;
-    (void)state;
     mesh_node *node = start_with_a_snapshot(&own);
     assert_string_equal(ask(node, 0, "1"), "2");
     snapshots_fail = true;
@@ -254,10 +252,9 @@ static void a_stop_counts_a_state_without_a_snapshot_as_unsaved(void **state)
     assert_int_equal(logged_count("ERROR cannot save snapshot module=Counter *"), 1);
 }
 
-static void a_process_runs_without_its_awake_beacon(void **state)
+TEST(a_process_runs_without_its_awake_beacon)
 {
     struct fake fake;
-    (void)state;
     fake_init(&fake);
     struct store *store = fake_open(&fake, false);
     const mesh_store adapter = store_adapter_of(store);
@@ -284,9 +281,8 @@ static int adopt(mesh_node *node, const char *id)
     return state_adopt(&node->runtime, &key, &moved, &(bool){false});
 }
 
-static void a_moved_state_replaces_only_a_snapshot_from_the_far_future(void **state)
+TEST(a_moved_state_replaces_only_a_snapshot_from_the_far_future)
 {
-    (void)state;
     mesh_node *node = start_with(NULL, &own, false);
     shelves[0] = (struct shelf){epoch_in(10000), 1};
     shelves[1] = (struct shelf){epoch_in(HOUR_MS), 1};
@@ -344,21 +340,18 @@ static void expect_refusals_until_the_store_decides(bool *fault, bool sends_sign
         assert_string_equal(ask(a, id, "0"), "5");
 }
 
-static void a_process_that_may_be_stale_refuses_while_loads_fail(void **state)
+TEST(a_process_that_may_be_stale_refuses_while_loads_fail)
 {
-    (void)state;
     expect_refusals_until_the_store_decides(&loads_fail, false);
 }
 
-static void a_process_that_may_be_stale_refuses_while_writes_fail(void **state)
+TEST(a_process_that_may_be_stale_refuses_while_writes_fail)
 {
-    (void)state;
     expect_refusals_until_the_store_decides(&writes_fail, false);
 }
 
-static void a_signal_does_not_cancel_the_comparison_with_the_store(void **state)
+TEST(a_signal_does_not_cancel_the_comparison_with_the_store)
 {
-    (void)state;
     expect_refusals_until_the_store_decides(&loads_fail, true);
 }
 
@@ -381,23 +374,20 @@ static void expect_the_valid_states_to_win(const mesh_store *store)
     assert_int_equal(logged_count("ERROR cannot save snapshot module=Counter *"), IDS);
 }
 
-static void a_state_without_a_snapshot_loses_to_that_of_a_peer(void **state)
+TEST(a_state_without_a_snapshot_loses_to_that_of_a_peer)
 {
-    (void)state;
     expect_the_valid_states_to_win(NULL);
 }
 
-static void a_state_without_a_snapshot_loses_to_a_stored_one(void **state)
+TEST(a_state_without_a_snapshot_loses_to_a_stored_one)
 {
-    (void)state;
     expect_the_valid_states_to_win(&own);
 }
 
-static void a_down_that_changes_nothing_is_not_the_later_change(void **state)
+TEST(a_down_that_changes_nothing_is_not_the_later_change)
 {
     mesh_node *a = start_with("a@test", NULL, false), *b = start_with("b@test", NULL, false);
     int on_a[IDS] = {0}, count = 0;
-    (void)state;
     for (int id = 0; id < IDS; id++) {
         const mesh_pid pid = pid_of(a, id);
         if (strcmp(pid.node, "a@test") == 0)
@@ -429,10 +419,9 @@ static void change_on_both_sides(mesh_node *a, mesh_node *b)
         assert_string_equal(ask(b, id, "5"), "5");
 }
 
-static void the_later_state_stays_in_the_store_while_it_cannot_be_restored(void **state)
+TEST(the_later_state_stays_in_the_store_while_it_cannot_be_restored)
 {
     mesh_node *a = start_with("a@test", &own, false), *b = start_with("b@test", &own, false);
-    (void)state;
     change_on_both_sides(a, b);
     restores_fail = true;
     mesh_test_heal();
@@ -442,9 +431,8 @@ static void the_later_state_stays_in_the_store_while_it_cannot_be_restored(void 
         assert_string_equal(ask(a, id, "0"), "5");
 }
 
-static void a_full_mailbox_admits_a_conflicting_state(void **state)
+TEST(a_full_mailbox_admits_a_conflicting_state)
 {
-    (void)state;
     merges = true;
     mesh_node *a = start_with("a@test", NULL, false), *b = start_with("b@test", NULL, false);
     change_on_both_sides(a, b);
@@ -462,10 +450,9 @@ static void a_full_mailbox_admits_a_conflicting_state(void **state)
         assert_string_equal(ask(a, id, "0"), "6");
 }
 
-static void the_saves_of_a_node_that_restarts_in_a_partition_are_merged(void **state)
+TEST(the_saves_of_a_node_that_restarts_in_a_partition_are_merged)
 {
     mesh_node *a = start_with("a@test", &own, false), *b = start_with("b@test", &own, false);
-    (void)state;
     change_on_both_sides(a, b);
     assert_int_equal(mesh_node_stop(b), MESH_OK);
     mesh_test_heal();
@@ -480,10 +467,9 @@ static void expect_everywhere(mesh_node *node, const char *sum)
         assert_string_equal(ask(node, id, "0"), sum);
 }
 
-static void a_read_does_not_renew_an_earlier_change(void **state)
+TEST(a_read_does_not_renew_an_earlier_change)
 {
     mesh_node *a = start_with("a@test", NULL, false), *b = start_with("b@test", NULL, false);
-    (void)state;
     change_on_both_sides(a, b);
     for (int ms = 0; ms < SETTLE_MS; ms += 100) {
         expect_everywhere(a, "1");
@@ -516,29 +502,25 @@ static void expect_merges_after(bool *fault, const mesh_store *store, int passiv
     expect_everywhere(nodes[0], "6");
 }
 
-static void a_merge_waits_until_loads_succeed(void **state)
+TEST(a_merge_waits_until_loads_succeed)
 {
-    (void)state;
     expect_merges_after(&loads_fail, &own, 0);
 }
 
-static void a_merge_waits_until_restore_succeeds(void **state)
+TEST(a_merge_waits_until_restore_succeeds)
 {
-    (void)state;
     expect_merges_after(&restores_fail, NULL, 0);
 }
 
-static void a_merge_with_a_stored_state_waits_until_restore_succeeds(void **state)
+TEST(a_merge_with_a_stored_state_waits_until_restore_succeeds)
 {
-    (void)state;
     expect_merges_after(&restores_fail, &own, 1);
 }
 
-static void the_last_node_reports_the_states_that_wait_for_a_merge(void **state)
+TEST(the_last_node_reports_the_states_that_wait_for_a_merge)
 {
     mesh_node *nodes[2];
     uint64_t unsaved = 0;
-    (void)state;
     prepare_merges(nodes, &own, 1);
     restores_fail = true;
     mesh_test_heal();
@@ -553,10 +535,9 @@ static void the_last_node_reports_the_states_that_wait_for_a_merge(void **state)
         assert_int_equal(shelves[id].sum, 5);
 }
 
-static void a_moved_state_that_the_store_refuses_is_merged(void **state)
+TEST(a_moved_state_that_the_store_refuses_is_merged)
 {
     mesh_node *nodes[2];
-    (void)state;
     prepare_merges(nodes, &own, 1);
     mesh_test_heal();
     assert_int_equal(mesh_drain(nodes[0], SETTLE_MS), MESH_OK);
@@ -581,36 +562,31 @@ static void expect_one_merge_of_busy_processes(int passivated, bool fails)
     expect_everywhere(nodes[0], "6");
 }
 
-static void a_busy_process_is_merged_with_the_stored_state_that_it_replaces(void **state)
+TEST(a_busy_process_is_merged_with_the_stored_state_that_it_replaces)
 {
-    (void)state;
     expect_one_merge_of_busy_processes(0, false);
 }
 
-static void a_busy_process_whose_state_is_stored_too_is_merged_once(void **state)
+TEST(a_busy_process_whose_state_is_stored_too_is_merged_once)
 {
-    (void)state;
     expect_one_merge_of_busy_processes(1, false);
 }
 
-static void a_busy_process_is_merged_once_while_writes_fail(void **state)
+TEST(a_busy_process_is_merged_once_while_writes_fail)
 {
-    (void)state;
     expect_one_merge_of_busy_processes(0, true);
 }
 
-static void an_idle_process_is_merged_with_the_stored_state_once(void **state)
+TEST(an_idle_process_is_merged_with_the_stored_state_once)
 {
-    (void)state;
     expect_merges_after(&(bool){false}, &own, 0);
 }
 
-static void a_timer_waits_for_the_comparison_with_the_store(void **state)
+TEST(a_timer_waits_for_the_comparison_with_the_store)
 {
     mesh_node *a = start_with("a@test", &own, false), *b = start_with("b@test", &own, false);
     mesh_pid pids[IDS];
     int survivors = 0;
-    (void)state;
     infos = 0;
     mesh_test_cut(a, b);
     mesh_test_advance(SETTLE_MS);
@@ -632,10 +608,9 @@ static void a_timer_waits_for_the_comparison_with_the_store(void **state)
     assert_int_equal(infos, survivors);
 }
 
-static void a_move_that_cannot_read_the_stored_state_is_a_loss(void **state)
+TEST(a_move_that_cannot_read_the_stored_state_is_a_loss)
 {
     mesh_node *nodes[2];
-    (void)state;
     prepare_merges(nodes, &own, 0);
     loads_fail = true;
     mesh_test_heal();
@@ -664,36 +639,32 @@ static int count_snapshots(mesh_node *node, int seconds)
     return snapshots;
 }
 
-static void snapshots_become_rare_after_a_loss(void **state)
+TEST(snapshots_become_rare_after_a_loss)
 {
     mesh_node *node = start_survivor(NULL);
-    (void)state;
     assert_in_range(count_snapshots(node, 600), 30, 60);
     assert_in_range(count_snapshots(node, 600), 5, 10);
 }
 
-static void large_snapshots_are_rare_from_the_start(void **state)
+TEST(large_snapshots_are_rare_from_the_start)
 {
     mesh_node *node = start_survivor(NULL);
-    (void)state;
     snapshots_are_large = true;
     assert_int_equal(count_snapshots(node, 100), 2);
 }
 
-static void a_replacement_reveals_the_saves_of_a_lost_node(void **state)
+TEST(a_replacement_reveals_the_saves_of_a_lost_node)
 {
     mesh_node *a = start_with("a@test", &own, false), *b = start_with("b@test", &own, false);
-    (void)state;
     change_on_both_sides(a, b);
     assert_int_equal(mesh_node_stop(b), MESH_OK);
     expect_everywhere(start_with("c@test", &own, false), "5");
 }
 
-static void later_joins_cause_no_comparison_with_the_store(void **state)
+TEST(later_joins_cause_no_comparison_with_the_store)
 {
     mesh_node *a = start_survivor(&own), *client;
     const mesh_node_options options = {.size = sizeof options, .name = "client@test", .log = logged_sink};
-    (void)state;
     (void)start_with("c@test", &own, false);
     expect_everywhere(a, "0");
     assert_int_equal(mesh_node_start(&options, &client), MESH_OK);
@@ -705,10 +676,9 @@ static void later_joins_cause_no_comparison_with_the_store(void **state)
 
 /* ---- Drains ---- */
 
-static void the_drain_of_the_last_node_waits_for_the_store(void **state)
+TEST(the_drain_of_the_last_node_waits_for_the_store)
 {
     mesh_node *node = start_with("a@test", &own, false);
-    (void)state;
     assert_string_equal(ask(node, 0, "1"), "1");
     writes_fail = true;
     assert_int_equal(mesh_drain(node, SETTLE_MS), MESH_ETIMEOUT);
@@ -717,10 +687,9 @@ static void the_drain_of_the_last_node_waits_for_the_store(void **state)
     assert_int_equal(shelves[0].sum, 1);
 }
 
-static void a_drain_does_not_wait_for_deletions_that_a_peer_has_taken(void **state)
+TEST(a_drain_does_not_wait_for_deletions_that_a_peer_has_taken)
 {
     mesh_node *a = start_with("a@test", &own, false), *b = start_with("b@test", &own, false);
-    (void)state;
     writes_fail = true;
     for (int id = 0; id < IDS; id++)
         assert_string_equal(ask(b, id, ":stop"), "0");
@@ -746,57 +715,12 @@ static mesh_stats expect_the_drain_to_report_losses(uint64_t max_bytes)
     return stats;
 }
 
-static void a_drain_fails_if_the_peer_evicts_its_states(void **state)
+TEST(a_drain_fails_if_the_peer_evicts_its_states)
 {
-    (void)state;
     assert_true(expect_the_drain_to_report_losses(100).snapshots_dropped > 0);
 }
 
-static void a_drain_fails_if_its_states_exceed_the_limit_of_the_peer(void **state)
+TEST(a_drain_fails_if_its_states_exceed_the_limit_of_the_peer)
 {
-    (void)state;
     assert_true(expect_the_drain_to_report_losses(1).save_failures > 0);
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-    const struct CMUnitTest tests[] = {
-        TEST(a_stop_leaves_the_later_change_of_another_node),
-        TEST(forgetting_fails_if_another_node_has_changed_the_snapshot),
-        TEST(forgetting_fails_if_the_store_cannot_delete),
-        TEST(a_stop_counts_a_state_without_a_snapshot_as_unsaved),
-        TEST(a_process_runs_without_its_awake_beacon),
-        TEST(a_moved_state_replaces_only_a_snapshot_from_the_far_future),
-        TEST(a_process_that_may_be_stale_refuses_while_loads_fail),
-        TEST(a_process_that_may_be_stale_refuses_while_writes_fail),
-        TEST(a_signal_does_not_cancel_the_comparison_with_the_store),
-        TEST(a_state_without_a_snapshot_loses_to_that_of_a_peer),
-        TEST(a_state_without_a_snapshot_loses_to_a_stored_one),
-        TEST(a_down_that_changes_nothing_is_not_the_later_change),
-        TEST(the_later_state_stays_in_the_store_while_it_cannot_be_restored),
-        TEST(a_full_mailbox_admits_a_conflicting_state),
-        TEST(the_saves_of_a_node_that_restarts_in_a_partition_are_merged),
-        TEST(a_read_does_not_renew_an_earlier_change),
-        TEST(a_merge_waits_until_loads_succeed),
-        TEST(a_merge_waits_until_restore_succeeds),
-        TEST(a_merge_with_a_stored_state_waits_until_restore_succeeds),
-        TEST(the_last_node_reports_the_states_that_wait_for_a_merge),
-        TEST(a_moved_state_that_the_store_refuses_is_merged),
-        TEST(a_busy_process_is_merged_with_the_stored_state_that_it_replaces),
-        TEST(a_busy_process_whose_state_is_stored_too_is_merged_once),
-        TEST(a_busy_process_is_merged_once_while_writes_fail),
-        TEST(an_idle_process_is_merged_with_the_stored_state_once),
-        TEST(a_timer_waits_for_the_comparison_with_the_store),
-        TEST(a_move_that_cannot_read_the_stored_state_is_a_loss),
-        TEST(snapshots_become_rare_after_a_loss),
-        TEST(large_snapshots_are_rare_from_the_start),
-        TEST(a_replacement_reveals_the_saves_of_a_lost_node),
-        TEST(later_joins_cause_no_comparison_with_the_store),
-        TEST(the_drain_of_the_last_node_waits_for_the_store),
-        TEST(a_drain_does_not_wait_for_deletions_that_a_peer_has_taken),
-        TEST(a_drain_fails_if_the_peer_evicts_its_states),
-        TEST(a_drain_fails_if_its_states_exceed_the_limit_of_the_peer),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -103,9 +103,8 @@ static void play_all(const mesh_store *store, bool awake, struct fake *failing)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void in_the_memory_of_the_node(void **state)
+TEST(in_the_memory_of_the_node)
 {
-    (void)state;
     mesh_test_begin(0);
     play_all(NULL, false, NULL);
     mesh_test_end();
@@ -124,25 +123,18 @@ static void play_with_store(bool awake, bool fails)
     fake_fini(&fake);
 }
 
-static void in_a_store_with_an_awake_beacon(void **state)
+TEST(in_a_store_with_an_awake_beacon)
 {
-    (void)state;
     play_with_store(true, false);
 }
 
-static void kept_for_a_retry(void **state)
+TEST(kept_for_a_retry)
 {
-    (void)state;
     play_with_store(false, true);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(in_the_memory_of_the_node),
-        cmocka_unit_test(in_a_store_with_an_awake_beacon),
-        cmocka_unit_test(kept_for_a_retry),
-    };
     refuse_spare_calloc();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

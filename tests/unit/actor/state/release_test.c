@@ -109,9 +109,8 @@ static void forget(struct told *t)
         mesh_term_release(&t->kept[i].term);
 }
 
-static void an_empty_shard_is_released(void **state)
+TEST(an_empty_shard_is_released)
 {
-    (void)state;
     struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
     mesh_node *node = start();
     release(node, &t);
@@ -122,9 +121,8 @@ static void an_empty_shard_is_released(void **state)
     agent_stop(node);
 }
 
-static void snapshots_move_to_another_node(void **state)
+TEST(snapshots_move_to_another_node)
 {
-    (void)state;
     struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
     mesh_node *from = start(), *to = start();
     char id[16];
@@ -171,9 +169,8 @@ static void note(void *context, int error, const mesh_result *result)
 }
 
 /* The release returns at once without disturbing the handler. The snapshot follows when the handler returns. */
-static void release_reports_a_suspended_handler_as_busy(void **state)
+TEST(release_reports_a_suspended_handler_as_busy)
 {
-    (void)state;
     struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
     static struct parked parked = PARKED_INIT;
     static struct gate outcomes[2] = {GATE_INIT, GATE_INIT};
@@ -224,9 +221,8 @@ static int act_in(mesh_node *node, const char *module, const char *id, act_fn fn
     return rc;
 }
 
-static void release_includes_passivated_processes(void **state)
+TEST(release_includes_passivated_processes)
 {
-    (void)state;
     struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
     mesh_node *node = start();
     int64_t n = 0;
@@ -256,9 +252,8 @@ static int crash_after_waiting(struct scene *s)
     return mesh_crash(s->self, (mesh_term){0});
 }
 
-static void release_reports_every_ended_process(void **state)
+TEST(release_reports_every_ended_process)
 {
-    (void)state;
     struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
     static struct parked parked = PARKED_INIT;
     static struct gate outcomes[2] = {GATE_INIT, GATE_INIT};
@@ -287,9 +282,8 @@ static void release_reports_every_ended_process(void **state)
 }
 
 /* A process counts as busy until it has sent its deferred reply. */
-static void release_waits_for_a_deferred_reply(void **state)
+TEST(release_waits_for_a_deferred_reply)
 {
-    (void)state;
     struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
     static struct parked parked = PARKED_INIT;
     static struct gate outcomes[2] = {GATE_INIT, GATE_INIT};
@@ -365,9 +359,8 @@ static void restart_during_scan(void *context, const mesh_store_key *key)
     gate_await(&restart.restarted, 1);
 }
 
-static void release_finds_a_process_that_restarts_in_place(void **state)
+TEST(release_finds_a_process_that_restarts_in_place)
 {
-    (void)state;
     struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
     static struct parked parked = PARKED_INIT;
     static const struct release_ops restarting = {
@@ -427,9 +420,8 @@ static void expect_alive(void *rt, const struct shard_member *p)
 
 /* No process exits before the release, so each listed one must be reachable. The release must hand off all states.
  */
-static void release_finds_the_processes_that_threads_are_starting(void **state)
+TEST(release_finds_the_processes_that_threads_are_starting)
 {
-    (void)state;
     mesh_node *node = start();
     struct runtime *rt = &node->runtime;
     struct capability *cap = runtime_capability(rt, "one");
@@ -460,19 +452,4 @@ static void release_finds_the_processes_that_threads_are_starting(void **state)
     }
     perturb_seed(0);
     agent_stop(node);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_shard_is_released),
-        cmocka_unit_test(snapshots_move_to_another_node),
-        cmocka_unit_test(release_reports_a_suspended_handler_as_busy),
-        cmocka_unit_test(release_includes_passivated_processes),
-        cmocka_unit_test(release_reports_every_ended_process),
-        cmocka_unit_test(release_waits_for_a_deferred_reply),
-        cmocka_unit_test(release_finds_a_process_that_restarts_in_place),
-        cmocka_unit_test(release_finds_the_processes_that_threads_are_starting),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -29,6 +29,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 static mesh_store_key key_of(const char *capability, const char *module, const char *id)
 {
     return (mesh_store_key){.capability = capability, .module = module, .id = mesh_str(id)};
@@ -70,9 +72,8 @@ static void forget(const mesh_store_key *key)
     assert_int_equal(snapshots_forget(&store, key, UINT64_MAX), MESH_OK);
 }
 
-static void memory_is_freed(void **state)
+TEST(memory_is_freed)
 {
-    (void)state;
     enum { MANY = 20000 };
     char id[16];
     for (int i = 0; i < MANY; i++) {
@@ -97,9 +98,8 @@ static void count_message(void *count, const mesh_log_event *event)
 }
 
 /* Another thread may log between this one's reading of the clock and of the last message's time. */
-static void an_eviction_is_not_logged_before_a_later_message(void **state)
+TEST(an_eviction_is_not_logged_before_a_later_message)
 {
-    (void)state;
     struct logger log;
     int messages = 0;
     mesh_store_key first = key_of("c", "m", "1"), second = key_of("c", "m", "2");
@@ -113,9 +113,8 @@ static void an_eviction_is_not_logged_before_a_later_message(void **state)
     assert_int_equal(messages, 0);
 }
 
-static void the_oldest_snapshot_is_evicted_first(void **state)
+TEST(the_oldest_snapshot_is_evicted_first)
 {
-    (void)state;
     enum { MANY = 1000, ROOM = 100 };
     char id[16];
     snapshots_limit(&store, UINT64_MAX, NULL);
@@ -138,9 +137,8 @@ static void the_oldest_snapshot_is_evicted_first(void **state)
 }
 
 /* Its process is running, and will save a new snapshot. */
-static void a_restored_snapshot_is_evicted_before_the_oldest(void **state)
+TEST(a_restored_snapshot_is_evicted_before_the_oldest)
 {
-    (void)state;
     char id[16];
     snapshots_limit(&store, UINT64_MAX, NULL);
     for (int i = 0; i < 5; i++) {
@@ -157,9 +155,8 @@ static void a_restored_snapshot_is_evicted_before_the_oldest(void **state)
 }
 
 /* It would evict all others, and still not fit. */
-static void a_snapshot_over_the_limit_is_refused(void **state)
+TEST(a_snapshot_over_the_limit_is_refused)
 {
-    (void)state;
     static const uint8_t large[2000] = {109, 0, 0, 7, 203};
     mesh_store_key key = key_of("c", "m", "x"), other = key_of("c", "m", "y");
     snapshots_limit(&store, 1000, NULL);
@@ -168,9 +165,8 @@ static void a_snapshot_over_the_limit_is_refused(void **state)
     assert_int_equal(load(&key), 1);
 }
 
-static void an_older_epoch_cannot_delete_a_snapshot(void **state)
+TEST(an_older_epoch_cannot_delete_a_snapshot)
 {
-    (void)state;
     mesh_store_key key = key_of("c", "m", "x");
     assert_int_equal(snapshots_forget(&store, &key, 5), MESH_OK);
     assert_int_equal(save(&key, 5, 1), MESH_OK);
@@ -193,9 +189,8 @@ static void *save_many(void *arg)
     return NULL;
 }
 
-static void threads_share_the_limit(void **state)
+TEST(threads_share_the_limit)
 {
-    (void)state;
     static char names[3][2] = {"a", "b", "c"};
     pthread_t threads[3];
     snapshots_limit(&store, 10000, NULL);
@@ -207,9 +202,8 @@ static void threads_share_the_limit(void **state)
     assert_int_equal(count_ids(&store.table), atomic_load(&store.count));
 }
 
-static void an_empty_store_has_nothing(void **state)
+TEST(an_empty_store_has_nothing)
 {
-    (void)state;
     mesh_store_key key = key_of("c", "m", "x");
     assert_true(snapshots_empty(&store));
     assert_int_equal(load(&key), -1);
@@ -217,9 +211,8 @@ static void an_empty_store_has_nothing(void **state)
     assert_true(snapshots_empty(&store));
 }
 
-static void a_snapshot_is_kept_until_it_is_forgotten(void **state)
+TEST(a_snapshot_is_kept_until_it_is_forgotten)
 {
-    (void)state;
     mesh_store_key key = key_of("c", "m", "x");
     assert_int_equal(save(&key, 1, 7), MESH_OK);
     assert_false(snapshots_empty(&store));
@@ -231,9 +224,8 @@ static void a_snapshot_is_kept_until_it_is_forgotten(void **state)
     assert_true(snapshots_empty(&store));
 }
 
-static void a_newer_epoch_wins(void **state)
+TEST(a_newer_epoch_wins)
 {
-    (void)state;
     mesh_store_key key = key_of("c", "m", "x");
     assert_int_equal(save(&key, 5, 50), MESH_OK);
     assert_int_equal(save(&key, 4, 40), MESH_EMOVED);
@@ -247,9 +239,8 @@ static void a_newer_epoch_wins(void **state)
     assert_int_equal(save(&key, 1, 10), MESH_OK); /* the old epoch is forgotten too */
 }
 
-static void capability_module_and_id_are_the_key(void **state)
+TEST(capability_module_and_id_are_the_key)
 {
-    (void)state;
     const mesh_store_key keys[] = {key_of("a", "bc", "x"), key_of("ab", "c", "x"),  key_of("a", "b", "cx"),
                                    key_of("a", "bc", "y"), key_of("a", "bc", "xx"), key_of("a", "bc", "X")};
     enum { KEYS = sizeof keys / sizeof *keys };
@@ -263,9 +254,8 @@ static void capability_module_and_id_are_the_key(void **state)
 }
 
 /* This includes NUL, even as the last byte. */
-static void ids_are_any_bytes(void **state)
+TEST(ids_are_any_bytes)
 {
-    (void)state;
     for (int byte = 0; byte < 256; byte++)
         for (size_t len = 1; len <= 2; len++) {
             const uint8_t id[2] = {(uint8_t)byte, 0};
@@ -277,9 +267,8 @@ static void ids_are_any_bytes(void **state)
     assert_int_equal(atomic_load(&store.count), 512);
 }
 
-static void the_longest_names_fit(void **state)
+TEST(the_longest_names_fit)
 {
-    (void)state;
     static char name[MESH_NAME_SIZE], id[MESH_ID_MAX];
     memset(name, 'n', sizeof name - 1);
     memset(id, 'i', sizeof id);
@@ -294,9 +283,8 @@ static void the_longest_names_fit(void **state)
 }
 
 /* The buffer's previous content is discarded, and a large snapshot is loaded whole. */
-static void a_load_overwrites_the_buffer(void **state)
+TEST(a_load_overwrites_the_buffer)
 {
-    (void)state;
     static uint8_t bytes[100000];
     mesh_store_key key = key_of("c", "m", "x"), none = key_of("c", "m", "y");
     mesh_buf term, out;
@@ -317,9 +305,8 @@ static void a_load_overwrites_the_buffer(void **state)
     mesh_buf_fini(&out);
 }
 
-static void the_table_grows(void **state)
+TEST(the_table_grows)
 {
-    (void)state;
     enum { MANY = 10000 };
     char id[16];
     for (int i = 0; i < MANY; i++) {
@@ -353,9 +340,8 @@ static void *come_and_go(void *arg)
     return NULL;
 }
 
-static void any_thread_may_save_and_load(void **state)
+TEST(any_thread_may_save_and_load)
 {
-    (void)state;
     static char names[3][2] = {"a", "b", "c"};
     pthread_t threads[3];
     for (int i = 0; i < 3; i++)
@@ -369,9 +355,8 @@ static void any_thread_may_save_and_load(void **state)
 
 /* ---- Shards ---- */
 
-static void a_snapshot_can_be_taken_out(void **state)
+TEST(a_snapshot_can_be_taken_out)
 {
-    (void)state;
     mesh_store_key key = key_of("c", "m", "x"), other = key_of("c", "m", "y");
     struct saved_state left;
     int n = 0;
@@ -424,9 +409,8 @@ static void take_all(struct taking *t)
 }
 
 /* Each snapshot belongs to exactly one shard, for any number of shards. */
-static void the_snapshots_of_a_shard_are_found(void **state)
+TEST(the_snapshots_of_a_shard_are_found)
 {
-    (void)state;
     static const uint32_t shards[] = {1, 7, 64, 4096, 10000, 16384, 65536};
     enum { IDS = 500 };
     char id[16];
@@ -453,28 +437,3 @@ static void the_snapshots_of_a_shard_are_found(void **state)
 }
 
 /* ---- Memory ---- */
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(memory_is_freed, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_eviction_is_not_logged_before_a_later_message, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_oldest_snapshot_is_evicted_first, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_restored_snapshot_is_evicted_before_the_oldest, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_snapshot_over_the_limit_is_refused, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_older_epoch_cannot_delete_a_snapshot, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(threads_share_the_limit, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_empty_store_has_nothing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_snapshot_is_kept_until_it_is_forgotten, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_newer_epoch_wins, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(capability_module_and_id_are_the_key, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(ids_are_any_bytes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_longest_names_fit, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_load_overwrites_the_buffer, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_table_grows, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(any_thread_may_save_and_load, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_snapshot_can_be_taken_out, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_snapshots_of_a_shard_are_found, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

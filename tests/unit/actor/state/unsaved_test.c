@@ -155,6 +155,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 /* name NULL: the node is in no cluster. */
 static mesh_node *start(const char *name, const mesh_store *store)
 {
@@ -232,9 +234,8 @@ static void recover(mesh_node *node)
 
 /* ---- One node ---- */
 
-static void a_failed_save_is_retried(void **state)
+TEST(a_failed_save_is_retried)
 {
-    (void)state;
     mesh_node *node = start_with_kept_snapshots(NULL);
     mesh_test_advance(70000);
     assert_int_equal(logged("snapshots are not saved"), 2);
@@ -243,9 +244,8 @@ static void a_failed_save_is_retried(void **state)
     assert_int_equal(logged("kept snapshots are saved"), 1);
 }
 
-static void a_process_starts_from_its_kept_snapshot(void **state)
+TEST(a_process_starts_from_its_kept_snapshot)
 {
-    (void)state;
     mesh_node *node = start_with_kept_snapshots(NULL);
     expect_all(node, "0", "2");
     passivate(node); /* unchanged */
@@ -258,9 +258,8 @@ static void a_process_starts_from_its_kept_snapshot(void **state)
     expect_shelves(3);
 }
 
-static void a_kept_checkpoint_survives_a_crash(void **state)
+TEST(a_kept_checkpoint_survives_a_crash)
 {
-    (void)state;
     mesh_node *node = start(NULL, &own);
     expect_all(node, "1", "1");
     set_down(true);
@@ -273,9 +272,8 @@ static void a_kept_checkpoint_survives_a_crash(void **state)
     expect_shelves(1);
 }
 
-static void a_deletion_replaces_a_kept_snapshot(void **state)
+TEST(a_deletion_replaces_a_kept_snapshot)
 {
-    (void)state;
     mesh_node *node = start_with_kept_snapshots(NULL);
     expect_all(node, ":stop", "2");
     assert_string_equal(ask(node, 0, "7"), "7");
@@ -286,9 +284,8 @@ static void a_deletion_replaces_a_kept_snapshot(void **state)
         assert_int_equal(shelves[id].epoch, 0);
 }
 
-static void a_failed_load_starts_no_process(void **state)
+TEST(a_failed_load_starts_no_process)
 {
-    (void)state;
     mesh_node *node = start(NULL, &own);
     expect_all(node, "1", "1");
     passivate(node);
@@ -298,9 +295,8 @@ static void a_failed_load_starts_no_process(void **state)
     expect_shelves(1);
 }
 
-static void a_snapshot_that_always_fails_blocks_no_other(void **state)
+TEST(a_snapshot_that_always_fails_blocks_no_other)
 {
-    (void)state;
     mesh_node *node = start_with_kept_snapshots(NULL);
     shelves[0].is_broken = shelves[IDS - 1].is_broken = true;
     set_down(false);
@@ -309,9 +305,8 @@ static void a_snapshot_that_always_fails_blocks_no_other(void **state)
     assert_int_equal(stop(node), 2);
 }
 
-static void a_later_state_in_the_store_wins(void **state)
+TEST(a_later_state_in_the_store_wins)
 {
-    (void)state;
     mesh_node *node = start_with_kept_snapshots(NULL);
     mesh_test_advance(SETTLE_MS);
     shelves[0] = shelves[1] = (struct shelf){epochs_next(&node->runtime), 100, false};
@@ -323,9 +318,8 @@ static void a_later_state_in_the_store_wins(void **state)
     assert_int_equal(logged("dropping a kept snapshot"), 2);
 }
 
-static void a_retry_replaces_an_ancestor_from_a_fast_clock(void **state)
+TEST(a_retry_replaces_an_ancestor_from_a_fast_clock)
 {
-    (void)state;
     mesh_node *node = start(NULL, &own);
     shelves[0] = (struct shelf){epochs_next(&node->runtime) + (UINT64_C(3600000) << EPOCH_COUNTER_BITS), 1, false};
     assert_string_equal(ask(node, 0, "1"), "2");
@@ -335,9 +329,8 @@ static void a_retry_replaces_an_ancestor_from_a_fast_clock(void **state)
     assert_int_equal(shelves[0].sum, 2);
 }
 
-static void at_the_limit_processes_keep_running(void **state)
+TEST(at_the_limit_processes_keep_running)
 {
-    (void)state;
     mesh_node *node = start(NULL, &own);
     node->state.unsaved.max_bytes = 1;
     expect_all(node, "1", "1");
@@ -353,9 +346,8 @@ static void at_the_limit_processes_keep_running(void **state)
     expect_shelves(1);
 }
 
-static void passivation_resumes_when_the_kept_snapshots_are_saved(void **state)
+TEST(passivation_resumes_when_the_kept_snapshots_are_saved)
 {
-    (void)state;
     mesh_node *node = start(NULL, &own);
     node->state.unsaved.max_bytes = 1;
     expect_all(node, "1", "1");
@@ -373,9 +365,8 @@ static void passivation_resumes_when_the_kept_snapshots_are_saved(void **state)
 
 /* ---- Stops ---- */
 
-static void a_stop_waits_for_the_store(void **state)
+TEST(a_stop_waits_for_the_store)
 {
-    (void)state;
     mesh_node *node = start_with_kept_snapshots(NULL);
     mesh_test_advance(60000);
     assert_string_equal(ask(node, 0, "0"), "2");
@@ -384,9 +375,8 @@ static void a_stop_waits_for_the_store(void **state)
     expect_shelves(2);
 }
 
-static void a_stop_gives_up_after_drain_ms(void **state)
+TEST(a_stop_gives_up_after_drain_ms)
 {
-    (void)state;
     mesh_node *node = start_with_kept_snapshots("a@test");
     assert_string_equal(ask(node, 0, "1"), "3");
     const uint64_t began_ms = mesh_test_now_ms();
@@ -398,9 +388,8 @@ static void a_stop_gives_up_after_drain_ms(void **state)
     assert_int_equal(logged("stopping with unsaved changes"), 1);
 }
 
-static void a_store_that_keeps_recovering_does_not_prolong_a_stop(void **state)
+TEST(a_store_that_keeps_recovering_does_not_prolong_a_stop)
 {
-    (void)state;
     mesh_node *node = start_with_kept_snapshots(NULL);
     const uint64_t began_ms = mesh_test_now_ms();
     outage_ms = 2000;
@@ -411,9 +400,8 @@ static void a_store_that_keeps_recovering_does_not_prolong_a_stop(void **state)
 
 /* ---- Moves ---- */
 
-static void kept_snapshots_move_with_their_shard(void **state)
+TEST(kept_snapshots_move_with_their_shard)
 {
-    (void)state;
     mesh_node *a = start_with_kept_snapshots("a@test");
     mesh_node *b = start("b@test", &own);
     assert_in_range(counters(b).unsaved_snapshots, 1, IDS - 1);
@@ -429,9 +417,8 @@ static void kept_snapshots_move_with_their_shard(void **state)
     expect_shelves(4);
 }
 
-static void kept_deletions_move_with_their_shard(void **state)
+TEST(kept_deletions_move_with_their_shard)
 {
-    (void)state;
     mesh_node *a = start_with_kept_snapshots("a@test");
     expect_all(a, ":stop", "2");
     loads_fail = false; /* the deleted state is readable */
@@ -446,9 +433,8 @@ static void kept_deletions_move_with_their_shard(void **state)
 }
 
 /* mesh_stop deletes a state that arrived from another node while the process was running. */
-static void a_deleted_unmerged_snapshot_is_logged(void **state)
+TEST(a_deleted_unmerged_snapshot_is_logged)
 {
-    (void)state;
     mesh_node *node = start(NULL, NULL);
     mesh_buf other;
     mesh_buf_init(&other);
@@ -482,9 +468,8 @@ static void stop_on_fake(mesh_node *node)
     fake_fini(&fake);
 }
 
-static void snapshots_wait_for_a_database_that_restarts(void **state)
+TEST(snapshots_wait_for_a_database_that_restarts)
 {
-    (void)state;
     mesh_node *node = start_on_fake();
     mesh_store_stats health = {.size = sizeof health};
     expect_all(node, "1", "1");
@@ -503,9 +488,8 @@ static void snapshots_wait_for_a_database_that_restarts(void **state)
 }
 
 /* As if loads were answered by a server that lags behind the one that commits. */
-static void a_save_that_is_always_rejected_ends(void **state)
+TEST(a_save_that_is_always_rejected_ends)
 {
-    (void)state;
     mesh_node *node = start_on_fake();
     assert_string_equal(ask(node, 0, "1"), "1");
     fake.dead = true;
@@ -517,9 +501,8 @@ static void a_save_that_is_always_rejected_ends(void **state)
     stop_on_fake(node);
 }
 
-static void an_unreadable_store_is_logged_once_a_minute(void **state)
+TEST(an_unreadable_store_is_logged_once_a_minute)
 {
-    (void)state;
     mesh_node *node = start_on_fake();
     for (int outage = 1; outage <= 2; outage++) {
         fake.away_until_ns = clock_now_ns() + 90000 * NS_PER_MS;
@@ -551,9 +534,8 @@ static void commit_slowly(struct fake *f)
 }
 
 /* With two nodes attached, each save has a commit of its own. The last waits far longer than a stall or drain_ms. */
-static void a_slow_store_is_neither_stalled_nor_given_up(void **state)
+TEST(a_slow_store_is_neither_stalled_nor_given_up)
 {
-    (void)state;
     mesh_node *node = start_on_fake(), *idle = start(NULL, &built_in);
     expect_all(node, "1", "1");
     fake.late = IDS;
@@ -589,15 +571,13 @@ static void assert_stop_gives_up(void (*after_commit)(struct fake *f), uint64_t 
     stop_on_fake(idle);
 }
 
-static void the_failures_of_a_stop_add_up(void **state)
+TEST(the_failures_of_a_stop_add_up)
 {
-    (void)state;
     assert_stop_gives_up(go_away, DRAIN_MS + 1500);
 }
 
-static void the_stalls_of_a_stop_add_up(void **state)
+TEST(the_stalls_of_a_stop_add_up)
 {
-    (void)state;
     assert_stop_gives_up(stall, 2 * 4000 + 500);
 }
 
@@ -625,9 +605,8 @@ static void end_stop_of_fake(struct store *store)
     fake_fini(&fake);
 }
 
-static void the_stalls_of_loads_add_up(void **state)
+TEST(the_stalls_of_loads_add_up)
 {
-    (void)state;
     struct store_version version;
     struct store *store = begin_stop_of_fake();
     for (int i = 0; i < 3; i++)
@@ -667,42 +646,10 @@ static void begin_others_later(void *store, const struct store_row *row)
     expect_deadline(store, NULL);
 }
 
-static void operations_that_begin_later_have_the_same_deadline(void **state)
+TEST(operations_that_begin_later_have_the_same_deadline)
 {
-    (void)state;
     struct store *store = begin_stop_of_fake();
     deadline_ns = clock_now_ns() + DRAIN_MS * NS_PER_MS;
     assert_int_equal(store_load(store, &first, &(struct store_version){0}, begin_others_later, store), MESH_OK);
     end_stop_of_fake(store);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_failed_save_is_retried, begin, end),
-        cmocka_unit_test_setup_teardown(a_process_starts_from_its_kept_snapshot, begin, end),
-        cmocka_unit_test_setup_teardown(a_kept_checkpoint_survives_a_crash, begin, end),
-        cmocka_unit_test_setup_teardown(a_deletion_replaces_a_kept_snapshot, begin, end),
-        cmocka_unit_test_setup_teardown(a_failed_load_starts_no_process, begin, end),
-        cmocka_unit_test_setup_teardown(a_snapshot_that_always_fails_blocks_no_other, begin, end),
-        cmocka_unit_test_setup_teardown(a_later_state_in_the_store_wins, begin, end),
-        cmocka_unit_test_setup_teardown(a_retry_replaces_an_ancestor_from_a_fast_clock, begin, end),
-        cmocka_unit_test_setup_teardown(at_the_limit_processes_keep_running, begin, end),
-        cmocka_unit_test_setup_teardown(passivation_resumes_when_the_kept_snapshots_are_saved, begin, end),
-        cmocka_unit_test_setup_teardown(a_stop_waits_for_the_store, begin, end),
-        cmocka_unit_test_setup_teardown(a_stop_gives_up_after_drain_ms, begin, end),
-        cmocka_unit_test_setup_teardown(a_store_that_keeps_recovering_does_not_prolong_a_stop, begin, end),
-        cmocka_unit_test_setup_teardown(kept_snapshots_move_with_their_shard, begin, end),
-        cmocka_unit_test_setup_teardown(kept_deletions_move_with_their_shard, begin, end),
-        cmocka_unit_test_setup_teardown(a_deleted_unmerged_snapshot_is_logged, begin, end),
-        cmocka_unit_test_setup_teardown(snapshots_wait_for_a_database_that_restarts, begin, end),
-        cmocka_unit_test_setup_teardown(a_save_that_is_always_rejected_ends, begin, end),
-        cmocka_unit_test_setup_teardown(an_unreadable_store_is_logged_once_a_minute, begin, end),
-        cmocka_unit_test_setup_teardown(a_slow_store_is_neither_stalled_nor_given_up, begin, end),
-        cmocka_unit_test_setup_teardown(the_failures_of_a_stop_add_up, begin, end),
-        cmocka_unit_test_setup_teardown(the_stalls_of_a_stop_add_up, begin, end),
-        cmocka_unit_test_setup_teardown(the_stalls_of_loads_add_up, begin, end),
-        cmocka_unit_test_setup_teardown(operations_that_begin_later_have_the_same_deadline, begin, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

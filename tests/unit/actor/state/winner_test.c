@@ -234,7 +234,7 @@ static int64_t meet_in_store(struct table_column remote)
     return call(":read");
 }
 
-static void saved_state_versus_migrating_state(void **state)
+TEST(saved_state_versus_migrating_state)
 {
     static const struct table_row rows[] = {
         {MEMORY, 0, "rrrrrrrrrrrr"},
@@ -246,7 +246,6 @@ static void saved_state_versus_migrating_state(void **state)
         {STORE, CHANGES | PASSIVATES, "lLrrrrLLLLLr"},
         {STORE_WITHOUT_EPOCH_OF, CHANGES | PASSIVATES, "lLrrrrLLLLLr"},
     };
-    (void)state;
     check_table(rows, COUNT(rows), meet_in_store);
 }
 
@@ -257,7 +256,7 @@ static int64_t meet_in_process(struct table_column remote)
     return call(":read");
 }
 
-static void running_process_versus_migrating_state(void **state)
+TEST(running_process_versus_migrating_state)
 {
     static const struct table_row rows[] = {
         {MEMORY, 0, "lrrrrrrrrrrr"},
@@ -277,7 +276,6 @@ static void running_process_versus_migrating_state(void **state)
         {STORE_WITHOUT_EPOCH_OF, HAS_ANCESTOR, "lLRRRRLRRRLR"},
         {STORE_WITHOUT_EPOCH_OF, HAS_ANCESTOR | CHANGES, "lLLLRRLRLLLR"},
     };
-    (void)state;
     check_table(rows, COUNT(rows), meet_in_process);
 }
 
@@ -293,7 +291,7 @@ static int64_t meet_through_store(struct table_column remote)
     return value;
 }
 
-static void running_process_versus_shared_store(void **state)
+TEST(running_process_versus_shared_store)
 {
     static const struct table_row rows[] = {
         {STORE, CHANGES, "RRRRLLLLLLLR"},
@@ -308,7 +306,6 @@ static void running_process_versus_shared_store(void **state)
         {STORE_WITHOUT_EPOCH_OF, HAS_ANCESTOR | CHANGES, "RRRRlllllLLR"},
         {STORE_WITHOUT_EPOCH_OF, HAS_ANCESTOR | PARTITIONED | READS, "RRRRlllllRRR"},
     };
-    (void)state;
     check_table(rows, COUNT(rows), meet_through_store);
 }
 
@@ -333,24 +330,12 @@ static int64_t meet_in_release(struct table_column remote)
     return f.released;
 }
 
-static void released_process_versus_adopted_state(void **state)
+TEST(released_process_versus_adopted_state)
 {
     static const struct table_row rows[] = {
         {MEMORY, CHANGES, "lllrlrrrlllr"},
         {MEMORY, CHANGES | OUTDATED, "lrrrrrrrrrrr"},
         {MEMORY, PARTITIONED | READS, "lrrrrrrrrrrr"},
     };
-    (void)state;
     check_table(rows, COUNT(rows), meet_in_release);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(saved_state_versus_migrating_state),
-        cmocka_unit_test(running_process_versus_migrating_state),
-        cmocka_unit_test(running_process_versus_shared_store),
-        cmocka_unit_test(released_process_versus_adopted_state),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -68,9 +68,8 @@ static void begin(mesh_restart_strategy strategy, uint32_t max_restarts, const c
     supervise_init(&s, strategy, max_restarts, 5000, children, count, times);
 }
 
-static void test_one_for_one(void **state)
+TEST(test_one_for_one)
 {
-    (void)state;
     begin(MESH_ONE_FOR_ONE, 3, "ptx");
     expect("+0+1+2=.");
     supervise_exited(&s, 0, true);
@@ -85,9 +84,8 @@ static void test_one_for_one(void **state)
     assert_int_equal(s.why, SUPERVISE_STOPPED);
 }
 
-static void test_one_for_all(void **state)
+TEST(test_one_for_all)
 {
-    (void)state;
     begin(MESH_ONE_FOR_ALL, 3, "ptxp");
     expect("+0+1+2+3=.");
     supervise_exited(&s, 1, true);
@@ -98,18 +96,16 @@ static void test_one_for_all(void **state)
     expect("-3-1-0#");
 }
 
-static void test_rest_for_one(void **state)
+TEST(test_rest_for_one)
 {
-    (void)state;
     begin(MESH_REST_FOR_ONE, 3, "pppp");
     expect("+0+1+2+3=.");
     supervise_exited(&s, 1, false);
     expect("-3-2+1+2+3.");
 }
 
-static void test_child_that_has_exited_is_not_stopped(void **state)
+TEST(test_child_that_has_exited_is_not_stopped)
 {
-    (void)state;
     begin(MESH_REST_FOR_ONE, 3, "pppp");
     expect("+0+1+2+3=.");
     slow = true;
@@ -124,9 +120,8 @@ static void test_child_that_has_exited_is_not_stopped(void **state)
     assert_int_equal(s.restarts, 2);
 }
 
-static void test_limit_counts_in_period(void **state)
+TEST(test_limit_counts_in_period)
 {
-    (void)state;
     begin(MESH_ONE_FOR_ONE, 2, "pp");
     expect("+0+1=.");
     supervise_exited(&s, 0, false);
@@ -143,9 +138,8 @@ static void test_limit_counts_in_period(void **state)
     assert_int_equal(s.why, SUPERVISE_RESTART_LIMIT);
 }
 
-static void test_no_restarts(void **state)
+TEST(test_no_restarts)
 {
-    (void)state;
     begin(MESH_ONE_FOR_ALL, 0, "pt");
     expect("+0+1=.");
     supervise_exited(&s, 1, true);
@@ -154,18 +148,16 @@ static void test_no_restarts(void **state)
     expect("#");
 }
 
-static void test_first_start_fails(void **state)
+TEST(test_first_start_fails)
 {
-    (void)state;
     begin(MESH_ONE_FOR_ONE, 3, "ppp");
     refuse = 4;
     expect("+0+1!2-1-0#");
     assert_int_equal(s.why, SUPERVISE_FAILED);
 }
 
-static void test_failed_restarts_count(void **state)
+TEST(test_failed_restarts_count)
 {
-    (void)state;
     begin(MESH_ONE_FOR_ALL, 3, "ppp");
     expect("+0+1+2=.");
     refuse = 2;
@@ -183,9 +175,8 @@ static void test_failed_restarts_count(void **state)
     expect("-2-1#");
 }
 
-static void test_stop_while_stopping(void **state)
+TEST(test_stop_while_stopping)
 {
-    (void)state;
     begin(MESH_REST_FOR_ONE, 3, "pppp");
     expect("+0+1+2+3=.");
     slow = true;
@@ -196,20 +187,4 @@ static void test_stop_while_stopping(void **state)
     slow = false;
     supervise_exited(&s, 3, true);
     expect("-2-0#");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_one_for_one),
-        cmocka_unit_test(test_one_for_all),
-        cmocka_unit_test(test_rest_for_one),
-        cmocka_unit_test(test_child_that_has_exited_is_not_stopped),
-        cmocka_unit_test(test_limit_counts_in_period),
-        cmocka_unit_test(test_no_restarts),
-        cmocka_unit_test(test_first_start_fails),
-        cmocka_unit_test(test_failed_restarts_count),
-        cmocka_unit_test(test_stop_while_stopping),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

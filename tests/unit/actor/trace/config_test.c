@@ -53,9 +53,8 @@ static const char *text_of(const struct trace_pair *pairs, size_t count)
     return text;
 }
 
-static void there_is_no_default_endpoint(void **state)
+TEST(there_is_no_default_endpoint)
 {
-    (void)state;
     READ(none, OTLP "ENDPOINT=", OTLP "METRICS_ENDPOINT=http://m", "OTEL_TRACES_EXPORTER=otlp", OTLP "TIMEOUT=x");
     assert_null(config.url);
     assert_string_equal(warned, "");
@@ -64,9 +63,8 @@ static void there_is_no_default_endpoint(void **state)
     assert_string_equal(warned, OTLP "ENDPOINT ");
 }
 
-static void the_most_specific_endpoint_wins(void **state)
+TEST(the_most_specific_endpoint_wins)
 {
-    (void)state;
     READ(none, ENDPOINT, OTLP "TRACES_ENDPOINT=");
     assert_string_equal(config.url, "http://all");
     assert_int_equal(config.path, TRACE_PATH_APPENDED);
@@ -81,10 +79,9 @@ static void the_most_specific_endpoint_wins(void **state)
     assert_int_equal(config.path, TRACE_PATH_DEFAULT);
 }
 
-static void variables_turn_off_only_what_variables_turned_on(void **state)
+TEST(variables_turn_off_only_what_variables_turned_on)
 {
     static const char *const off[] = {"OTEL_SDK_DISABLED=TRUE", "OTEL_TRACES_EXPORTER=None"};
-    (void)state;
     for (size_t i = 0; i < sizeof off / sizeof *off; i++) {
         READ((mesh_trace_options){0}, ENDPOINT, off[i]);
         assert_null(config.url);
@@ -110,7 +107,7 @@ static void expect_defaults(void)
     assert_true(config.sampler.share == SPANS_ALL / 100 && !config.sampler.ignores_parent);
 }
 
-static void an_invalid_variable_warns_and_an_empty_one_does_not(void **state)
+TEST(an_invalid_variable_warns_and_an_empty_one_does_not)
 {
     static const char *const invalid[] = {
         "OTEL_SDK_DISABLED=1",
@@ -137,7 +134,6 @@ static void an_invalid_variable_warns_and_an_empty_one_does_not(void **state)
         "OTEL_BSP_MAX_QUEUE_SIZE=1048577",
         "OTEL_BSP_MAX_EXPORT_BATCH_SIZE=8193",
     };
-    (void)state;
     for (size_t i = 0; i < sizeof invalid / sizeof *invalid; i++) {
         char text[64];
         const int len = (int)strcspn(invalid[i], "=");
@@ -159,7 +155,7 @@ static void an_invalid_variable_warns_and_an_empty_one_does_not(void **state)
         "OTEL_BSP_EXPORT_TIMEOUT=0", "OTEL_BSP_MAX_QUEUE_SIZE=64", "OTEL_BSP_MAX_EXPORT_BATCH_SIZE=8",                 \
         "OTEL_TRACES_SAMPLER=always_on"
 
-static void options_precede_variables(void **state)
+TEST(options_precede_variables)
 {
     const mesh_trace_options own = {.protocol = MESH_TRACE_JSON,
                                     .compression = MESH_TRACE_UNCOMPRESSED,
@@ -171,7 +167,6 @@ static void options_precede_variables(void **state)
                                     .max_waiting = 6,
                                     .max_batch = 5,
                                     .one_in = MESH_NEVER};
-    (void)state;
     READ(none, ALL_VARIABLES);
     assert_string_equal(warned, "");
     assert_true(config.protocol == MESH_TRACE_PROTOBUF && config.compression == MESH_TRACE_GZIP);
@@ -187,16 +182,15 @@ static void options_precede_variables(void **state)
     assert_true(strcmp(config.ca_file, "/") == 0 && strcmp(config.cert_file, "/") == 0 && config.key_file == NULL);
 }
 
-static void a_url_in_the_options_reads_no_variable_unasked(void **state)
+TEST(a_url_in_the_options_reads_no_variable_unasked)
 {
-    (void)state;
     READ(((mesh_trace_options){.url = "http://all", .default_one_in = 100}), ALL_VARIABLES, OTLP "HEADERS=key=sesame",
          "OTEL_SERVICE_NAME=other", "OTEL_SDK_DISABLED=true");
     expect_defaults();
     assert_string_equal(warned, "");
 }
 
-static void the_variables_of_another_collector_do_not_apply(void **state)
+TEST(the_variables_of_another_collector_do_not_apply)
 {
     static const struct {
         const char *endpoint;
@@ -210,7 +204,6 @@ static void the_variables_of_another_collector_do_not_apply(void **state)
         {OTLP "ENDPOINT=vendor:4317", false},
         {OTLP "TRACES_ENDPOINT=https://own", false},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         READ(own_url, cases[i].endpoint, OTLP "HEADERS=key=sesame", OTLP "CERTIFICATE=/dev/null");
         assert_int_equal(config.header_count, cases[i].applies);
@@ -219,10 +212,9 @@ static void the_variables_of_another_collector_do_not_apply(void **state)
     }
 }
 
-static void headers_are_decoded_and_merged(void **state)
+TEST(headers_are_decoded_and_merged)
 {
     const char *const own[] = {"key: own", "Twice: 1", "Twice: 2"};
-    (void)state;
     READ(none, ENDPOINT, OTLP "HEADERS= a = 1 ,,B=Basic%20x+y%2c==,sesame,a=%33,");
     assert_string_equal(text_of(config.headers, config.header_count), "a=3|B=Basic x+y,==|");
     assert_string_equal(warned, OTLP "HEADERS ");
@@ -231,11 +223,10 @@ static void headers_are_decoded_and_merged(void **state)
     assert_string_equal(text_of(config.headers, config.header_count), "key=own|Twice=1|Twice=2|traces=3|");
 }
 
-static void the_service_name_has_four_sources(void **state)
+TEST(the_service_name_has_four_sources)
 {
     const char *const list = "OTEL_RESOURCE_ATTRIBUTES=service.name=listed,service.instance.id=pod%2D1,zone=b";
     const char *const zone = "zone=a";
-    (void)state;
     READ(none, ENDPOINT, list);
     assert_string_equal(text_of(config.attributes, config.attribute_count),
                         "zone=b|service.instance.id=pod-1|service.name=listed|");
@@ -248,7 +239,7 @@ static void the_service_name_has_four_sources(void **state)
                         "service.name=own|zone=a|service.instance.id=pod-1|");
 }
 
-static void samplers_have_a_share(void **state)
+TEST(samplers_have_a_share)
 {
     static const struct {
         const char *sampler, *argument;
@@ -270,7 +261,6 @@ static void samplers_have_a_share(void **state)
         {"traceidratio", "0e", SPANS_ALL, true},
         {"traceidratio", "nan", SPANS_ALL, true},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char sampler[64], argument[64];
         snprintf(sampler, sizeof sampler, "OTEL_TRACES_SAMPLER=%s", cases[i].sampler);
@@ -284,19 +274,7 @@ static void samplers_have_a_share(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(there_is_no_default_endpoint),
-        cmocka_unit_test(the_most_specific_endpoint_wins),
-        cmocka_unit_test(variables_turn_off_only_what_variables_turned_on),
-        cmocka_unit_test(an_invalid_variable_warns_and_an_empty_one_does_not),
-        cmocka_unit_test(options_precede_variables),
-        cmocka_unit_test(a_url_in_the_options_reads_no_variable_unasked),
-        cmocka_unit_test(the_variables_of_another_collector_do_not_apply),
-        cmocka_unit_test(headers_are_decoded_and_merged),
-        cmocka_unit_test(the_service_name_has_four_sources),
-        cmocka_unit_test(samplers_have_a_share),
-    };
-    const int failures = cmocka_run_group_tests(tests, NULL, NULL);
+    const int failures = cases_run(NULL, NULL);
     trace_config_fini(&config);
     return failures;
 }

@@ -34,6 +34,8 @@ static int tear_down(void **state)
     return mesh_node_stop(node);
 }
 
+FIXTURE(set_up, tear_down)
+
 static int begin_export(mesh_trace_options options, mesh_reason *why)
 {
     options.size = sizeof options;
@@ -60,7 +62,7 @@ static mesh_trace_stats await_dropped(uint64_t count)
     return stats;
 }
 
-static void bad_options_are_refused_with_a_reason(void **state)
+TEST(bad_options_are_refused_with_a_reason)
 {
     const char *const two_lines = "Key: a\r\nOther: b", *const no_name = "secret";
     const mesh_trace_options bad[] = {
@@ -80,7 +82,6 @@ static void bad_options_are_refused_with_a_reason(void **state)
         {.url = url, .headers = &no_name, .header_count = 1},
     };
     mesh_reason why;
-    (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         assert_int_equal(begin_export(bad[i], &why), MESH_EINVAL);
         assert_memory_equal(why.text, "expected ", 9);
@@ -90,28 +91,25 @@ static void bad_options_are_refused_with_a_reason(void **state)
     assert_int_equal(begin_export((mesh_trace_options){.url = url}, NULL), MESH_EEXISTS);
 }
 
-static void without_a_url_an_optional_export_does_nothing(void **state)
+TEST(without_a_url_an_optional_export_does_nothing)
 {
-    (void)state;
     assert_int_equal(begin_export((mesh_trace_options){.optional = true, .one_in = 1}, NULL), MESH_OK);
     assert_false(mesh_trace_sample(node, &(mesh_trace){.flags = 0}));
 }
 
-static void released_sizes_are_accepted(void **state)
+TEST(released_sizes_are_accepted)
 {
     const mesh_trace_options options = {
         .size = offsetof(mesh_trace_options, ca_file), .url = url, .ca_file = "/beyond/its/size"};
     mesh_trace_stats stats = {.size = offsetof(mesh_trace_stats, rejected), .sent = 1, .rejected = 7};
-    (void)state;
     assert_int_equal(mesh_trace_export(node, &options, NULL), MESH_OK);
     assert_int_equal(mesh_trace_stats_read(node, &stats), MESH_OK);
     assert_true(stats.size == offsetof(mesh_trace_stats, rejected) && stats.sent == 0 && stats.rejected == 7);
 }
 
-static void the_back_off_doubles_up_to_a_limit_and_has_jitter(void **state)
+TEST_WITH(the_back_off_doubles_up_to_a_limit_and_has_jitter, NULL, NULL)
 {
     static const uint64_t means_ms[] = {500, 1000, 2000, 4000, 8000, 8000};
-    (void)state;
     for (unsigned i = 0; i < sizeof means_ms / sizeof *means_ms; i++) {
         assert_int_equal(exporter_backoff_ms(i + 1, 0), means_ms[i] / 2);
         assert_int_equal(exporter_backoff_ms(i + 1, 7999), means_ms[i] * 3 / 2 - 1);
@@ -119,12 +117,11 @@ static void the_back_off_doubles_up_to_a_limit_and_has_jitter(void **state)
     assert_int_equal(exporter_backoff_ms(UINT32_MAX, 0), 4000);
 }
 
-static void a_sampler_without_parents_goes_by_the_trace_id(void **state)
+TEST_WITH(a_sampler_without_parents_goes_by_the_trace_id, NULL, NULL)
 {
     const mesh_trace low = {.trace_id = {[0] = 0xff, [9] = 0xbf}, .flags = MESH_TRACE_SAMPLED};
     const mesh_trace high = {.trace_id = {[9] = 0xc0}};
     struct spans *spans;
-    (void)state;
     assert_int_equal(spans_create(1, &spans), MESH_OK);
     assert_true(spans_records(spans, &low) && !spans_records(spans, &high));
     spans_configure(spans, 1, (struct spans_sampler){.share = SPANS_ALL / 4, .ignores_parent = true});
@@ -132,11 +129,10 @@ static void a_sampler_without_parents_goes_by_the_trace_id(void **state)
     spans_destroy(spans);
 }
 
-static void one_trace_in_n_is_sampled(void **state)
+TEST(one_trace_in_n_is_sampled)
 {
     mesh_trace trace, last = {.flags = 0};
     int count = 0;
-    (void)state;
     assert_false(mesh_trace_sample(node, &trace));
     assert_int_equal(begin_export((mesh_trace_options){.url = url, .one_in = 10}, NULL), MESH_OK);
     for (int i = 0; i < 10000; i++) {
@@ -149,21 +145,19 @@ static void one_trace_in_n_is_sampled(void **state)
     assert_in_range(count, 700, 1300); /* ten standard deviations */
 }
 
-static void without_a_collector_all_are_dropped_and_counted(void **state)
+TEST(without_a_collector_all_are_dropped_and_counted)
 {
-    (void)state;
     assert_int_equal(
         begin_export((mesh_trace_options){.url = url, .delay_ms = 1, .max_waiting = 2, .retry_ms = 1}, NULL), MESH_OK);
     make_spans(100);
     assert_int_equal(await_dropped(100).waiting, 0);
 }
 
-static void a_silent_collector_blocks_neither_handlers_nor_shutdown(void **state)
+TEST(a_silent_collector_blocks_neither_handlers_nor_shutdown)
 {
     const struct sockaddr_in at = {
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     const int fd = socket(AF_INET, SOCK_STREAM, 0), on = 1;
-    (void)state;
     assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on), 0);
     assert_int_equal(bind(fd, (const struct sockaddr *)&at, sizeof at), 0);
     assert_int_equal(listen(fd, 8), 0);
@@ -176,12 +170,11 @@ static void a_silent_collector_blocks_neither_handlers_nor_shutdown(void **state
     close(fd);
 }
 
-static void batches_keep_the_order_around_the_ring(void **state)
+TEST_WITH(batches_keep_the_order_around_the_ring, NULL, NULL)
 {
     struct spans *spans;
     const struct span *batch;
     uint64_t added = 0, taken = 0;
-    (void)state;
     assert_int_equal(spans_create(7, &spans), MESH_OK);
     while (taken < 50) {
         while (added - taken < 7)
@@ -199,18 +192,6 @@ static void batches_keep_the_order_around_the_ring(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        TEST(bad_options_are_refused_with_a_reason),
-        TEST(without_a_url_an_optional_export_does_nothing),
-        TEST(released_sizes_are_accepted),
-        cmocka_unit_test(the_back_off_doubles_up_to_a_limit_and_has_jitter),
-        cmocka_unit_test(a_sampler_without_parents_goes_by_the_trace_id),
-        TEST(one_trace_in_n_is_sampled),
-        TEST(without_a_collector_all_are_dropped_and_counted),
-        TEST(a_silent_collector_blocks_neither_handlers_nor_shutdown),
-        cmocka_unit_test(batches_keep_the_order_around_the_ring),
-    };
     setenv("no_proxy", "127.0.0.1", 1);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

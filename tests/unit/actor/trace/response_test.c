@@ -16,7 +16,7 @@ static void expect(struct otlp_response response, uint64_t rejected, const char 
     assert_memory_equal(response.message, message, response.message_len);
 }
 
-static void json_is_read(void **state)
+TEST(json_is_read)
 {
     static const struct {
         const char *body;
@@ -36,19 +36,17 @@ static void json_is_read(void **state)
         {"{\"partialSuccess\":{\"new\":[{\"rejectedSpans\":9}],\"rejectedSpans\":5}}", 5, ""},
         {"{\"partialSuccess\":{\"rejectedSpans\":6,\"errorMessage\":\"cut", 6, "cut"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         expect(otlp_read_json(mesh_str(cases[i].body)), cases[i].rejected, cases[i].message);
     assert_true(otlp_read_json(BYTES("{\"partialSuccess\":{\"rejectedSpans\":18446744073709551616}}")).rejected >
                 TRACE_BATCH_MAX);
 }
 
-static void deep_nesting_and_long_strings_are_bounded(void **state)
+TEST(deep_nesting_and_long_strings_are_bounded)
 {
     enum { SIZE = 100000 };
     static const char head[] = "{\"partialSuccess\":{\"errorMessage\":\"";
     char *body = malloc(SIZE);
-    (void)state;
     assert_non_null(body);
     memset(body, '[', SIZE);
     expect(otlp_read_json((mesh_bytes){body, SIZE}), 0, "");
@@ -57,9 +55,8 @@ static void deep_nesting_and_long_strings_are_bounded(void **state)
     free(body);
 }
 
-static void protobuf_is_read(void **state)
+TEST(protobuf_is_read)
 {
-    (void)state;
     expect(otlp_read_protobuf(BYTES("")), 0, "");
     expect(otlp_read_protobuf(BYTES("\x0a\x00")), 0, "");
     expect(otlp_read_protobuf(BYTES("\x0a\x07\x08\xac\x02\x12\x02no")), 300, "no");
@@ -68,24 +65,12 @@ static void protobuf_is_read(void **state)
     expect(otlp_read_protobuf(BYTES("\x0a\xff\xff\xff\x7f\x08\x02\x12\x7fxy")), 2, "xy");
 }
 
-static void secrets_are_redacted(void **state)
+TEST(secrets_are_redacted)
 {
     char url[] = "https://ann:pw1@collector/x?token=t0ps3cret";
     const struct trace_config config = {
         .url = url, .headers = {{"Authorization", "Bearer 0123456789abcdef"}, {"Key", "k3y"}}, .header_count = 2};
     char text[] = "bad 0123456789abcdef, 01234567.., k3y, pw1 or t0ps3cret; quota is 100";
-    (void)state;
     redact_secrets(&config, text, strlen(text));
     assert_string_equal(text, "bad ****************, ********.., ***, *** or *********; quota is 100");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(json_is_read),
-        cmocka_unit_test(deep_nesting_and_long_strings_are_bounded),
-        cmocka_unit_test(protobuf_is_read),
-        cmocka_unit_test(secrets_are_redacted),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,16 +16,15 @@ static const char *again(const char *text)
     return written;
 }
 
-static void parsed_headers_are_formatted_as_version_0(void **state)
+TEST(parsed_headers_are_formatted_as_version_0)
 {
-    (void)state;
     assert_string_equal(again("00-" TRACE "-" SPAN "-03"), "00-" TRACE "-" SPAN "-03");
     assert_string_equal(again(" \t00-" TRACE "-" SPAN "-00 "), "00-" TRACE "-" SPAN "-00");
     assert_string_equal(again("01-" TRACE "-" SPAN "-fe"), "00-" TRACE "-" SPAN "-00");
     assert_string_equal(again("cc-" TRACE "-" SPAN "-09-and more"), "00-" TRACE "-" SPAN "-01");
 }
 
-static void other_forms_are_refused(void **state)
+TEST(other_forms_are_refused)
 {
     static const char *const bad[] = {
         "",
@@ -44,20 +43,10 @@ static void other_forms_are_refused(void **state)
     };
     mesh_trace trace = {.trace_id = {7}};
     char text[MESH_TRACE_TEXT_SIZE];
-    (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
         assert_int_equal(mesh_trace_parse(mesh_str(bad[i]), &trace), MESH_EINVAL);
     assert_int_equal(trace.trace_id[0], 7);
     assert_int_equal(mesh_trace_parse((mesh_bytes){NULL, 0}, &trace), MESH_EINVAL);
     assert_int_equal(mesh_trace_format(&trace, text), MESH_EINVAL); /* it has no span */
     assert_int_equal(mesh_trace_format(NULL, text), MESH_EINVAL);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(parsed_headers_are_formatted_as_version_0),
-        cmocka_unit_test(other_forms_are_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,9 +45,10 @@ static void expect_refusal(const char *expression, const char *zone, int error, 
         fail_msg("%s: %s", expression, why.text);
 }
 
-static void fields_have_lists_ranges_steps_and_names(void **state)
+FIXTURE(folder_make, folder_remove)
+
+TEST_WITH(fields_have_lists_ranges_steps_and_names, NULL, NULL)
 {
-    (void)state;
     expect_times("5,50/5 1-5/4 * * *", "UTC", "2026-01-01 01:05, 2026-01-01 01:50, 2026-01-01 01:55, 2026-01-01 05:05");
     expect_times(" 0\t0 1 Feb,OCTOBER *\r\n", "UTC", "2026-01-01 00:00, 2026-02-01 00:00, 2026-10-01 00:00");
     expect_times("0 0 * * 7", "UTC", "2026-01-01 00:00, 2026-01-04 00:00, 2026-01-11 00:00");
@@ -59,16 +60,15 @@ static void fields_have_lists_ranges_steps_and_names(void **state)
     expect_times("@YEARLY\n", "UTC", "2026-01-01 00:00, 2027-01-01 00:00");
 }
 
-static void a_date_needs_either_day_field_unless_one_begins_with_a_star(void **state)
+TEST_WITH(a_date_needs_either_day_field_unless_one_begins_with_a_star, NULL, NULL)
 {
-    (void)state;
     expect_times("0 0 3 * mon", "UTC", "2026-01-01 00:00, 2026-01-03 00:00, 2026-01-05 00:00");
     expect_times("0 0 30 2 mon", "UTC", "2026-01-01 00:00, 2026-02-02 00:00");
     expect_times("0 0 */2 * mon", "UTC", "2026-01-05 00:00, 2026-01-19 00:00");
     expect_times("0 0 29 2 */7", "UTC", "2088-02-29 00:00, 2128-02-29 00:00");
 }
 
-static void a_bad_expression_names_its_field(void **state)
+TEST_WITH(a_bad_expression_names_its_field, NULL, NULL)
 {
     static const char *const bad[][2] = {{"", "minute: missing"},
                                          {"* * * *", "day of week: missing"},
@@ -92,7 +92,6 @@ static void a_bad_expression_names_its_field(void **state)
                                          {"@daily 5", "@daily"}};
     char text[CRON_TEXT_MAX + 2] = "";
     uint64_t at_ms;
-    (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
         expect_refusal(bad[i][0], "UTC", MESH_EBADCRON, bad[i][1]);
     expect_refusal(memset(text, ' ', sizeof text - 1), "UTC", MESH_EBADCRON, "at most 1024 bytes");
@@ -101,9 +100,8 @@ static void a_bad_expression_names_its_field(void **state)
     assert_int_equal(mesh_cron_next("@daily", "UTC", ms_of("9999-12-31 00:00"), &at_ms, NULL), MESH_EBADCRON);
 }
 
-static void clock_changes_run_a_fixed_time_once(void **state)
+TEST(clock_changes_run_a_fixed_time_once)
 {
-    (void)state;
     zone_file_write("Z", ZONE_CENTRAL_EUROPE);
     expect_times("15,30 2 * * *", "Z", "2026-03-28 01:30, 2026-03-29 01:00, 2026-03-30 00:15");
     expect_times("30 2 * * *", "Z", "2026-10-24 00:30, 2026-10-25 00:30, 2026-10-26 01:30");
@@ -112,9 +110,8 @@ static void clock_changes_run_a_fixed_time_once(void **state)
     expect_times("30 * * * *", "Z", "2026-10-24 23:30, 2026-10-25 00:30, 2026-10-25 01:30, 2026-10-25 02:30");
 }
 
-static void every_form_of_a_rule_is_read(void **state)
+TEST(every_form_of_a_rule_is_read)
 {
-    (void)state;
     zone_file_write("Fixed", "<+0545>-5:45");
     expect_times("@daily", "Fixed", "2026-01-01 00:00, 2026-01-01 18:15");
     zone_file_write("Summer", "EST5EDT,0/0,J365/25");
@@ -125,10 +122,9 @@ static void every_form_of_a_rule_is_read(void **state)
     expect_times("0 12 * * *", "Days", "2028-02-27 12:00, 2028-02-28 12:00, 2028-02-29 11:00");
 }
 
-static void a_bad_zone_is_refused(void **state)
+TEST(a_bad_zone_is_refused)
 {
     static const char *const names[] = {"", "/Z", "./Z", "a/../Z", "Z ", "localtime", "Z\xc3\xa4"};
-    (void)state;
     zone_file_write("Z", ZONE_CENTRAL_EUROPE);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         expect_refusal("@daily", names[i], MESH_ENOZONE, "expected a name");
@@ -145,9 +141,8 @@ static void a_bad_zone_is_refused(void **state)
     mesh_test_end();
 }
 
-static void an_updated_file_is_noticed(void **state)
+TEST(an_updated_file_is_noticed)
 {
-    (void)state;
     mesh_test_begin(1);
     zone_file_write("Z", "AAA-1");
     expect_times("@daily", "Z", "2026-01-01 00:00, 2026-01-01 23:00");
@@ -158,11 +153,10 @@ static void an_updated_file_is_noticed(void **state)
     mesh_test_end();
 }
 
-static void a_name_without_a_file_follows_its_links(void **state)
+TEST(a_name_without_a_file_follows_its_links)
 {
     static const char *const linked[] = {"Old/Name", "Older", "Oldest"};
     static const char *const unknown[] = {"Loop", "Self", "Dangling", "Out", "Hidden", "Rule", "Old", "Cut"};
-    (void)state;
     zone_file_write("Z", "AAA-1");
     zone_file_write("Own", "AAA-2");
     zone_file_write_links("L Older Oldest\nL Z Old/Name\n  Link\tOld/Name\t Older# note\r\nL Z Own\n"
@@ -175,9 +169,8 @@ static void a_name_without_a_file_follows_its_links(void **state)
         expect_refusal("@daily", unknown[i], MESH_ENOZONE, "unknown");
 }
 
-static void links_are_read_once_a_minute(void **state)
+TEST(links_are_read_once_a_minute)
 {
-    (void)state;
     mesh_test_begin(1);
     zone_file_write("Z", "AAA-1");
     expect_refusal("@daily", "Old", MESH_ENOZONE, "unknown");
@@ -190,20 +183,4 @@ static void links_are_read_once_a_minute(void **state)
     assert_int_equal(unlink(folder_path("Z")), 0);
     expect_times("@daily", "Old", "2026-01-01 00:00, 2026-01-01 23:00");
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(fields_have_lists_ranges_steps_and_names),
-        cmocka_unit_test(a_date_needs_either_day_field_unless_one_begins_with_a_star),
-        cmocka_unit_test(a_bad_expression_names_its_field),
-        cmocka_unit_test_setup_teardown(clock_changes_run_a_fixed_time_once, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(every_form_of_a_rule_is_read, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_bad_zone_is_refused, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(an_updated_file_is_noticed, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_name_without_a_file_follows_its_links, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(links_are_read_once_a_minute, folder_make, folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

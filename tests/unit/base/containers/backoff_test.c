@@ -25,6 +25,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 static mesh_bytes id_of(const char *text)
 {
     return mesh_str(text);
@@ -50,16 +52,14 @@ static void check_delay(const char *id, uint64_t now_ns, uint64_t delay_ns)
     assert_false(refuses(id, now_ns + delay_ns));
 }
 
-static void nothing_is_refused_before_a_crash(void **state)
+TEST(nothing_is_refused_before_a_crash)
 {
-    (void)state;
     assert_false(refuses("a", 0));
     assert_false(refuses("a", SECOND));
 }
 
-static void three_crashes_are_free(void **state)
+TEST(three_crashes_are_free)
 {
-    (void)state;
     for (uint64_t i = 1; i <= BACKOFF_FREE; i++) {
         crash("a", 1, i * SECOND);
         assert_false(refuses("a", i * SECOND));
@@ -69,9 +69,8 @@ static void three_crashes_are_free(void **state)
 }
 
 /* Every activation asks, so a past crash must not make all workers take the lock for ever. */
-static void lookups_need_the_lock_until_the_last_delay_ends(void **state)
+TEST(lookups_need_the_lock_until_the_last_delay_ends)
 {
-    (void)state;
     crash("a", BACKOFF_FREE + 3, SECOND);
     crash("b", BACKOFF_FREE + 1, SECOND);
     check_delay("a", SECOND, 4 * BACKOFF_FIRST_NS);
@@ -79,9 +78,8 @@ static void lookups_need_the_lock_until_the_last_delay_ends(void **state)
     assert_int_equal(atomic_load(&backoff.until_ns), SECOND + 4 * BACKOFF_FIRST_NS);
 }
 
-static void the_delay_doubles_up_to_its_maximum(void **state)
+TEST(the_delay_doubles_up_to_its_maximum)
 {
-    (void)state;
     uint64_t now = SECOND, delay = BACKOFF_FIRST_NS;
     crash("a", BACKOFF_FREE, now);
     for (int i = 0; i < 50; i++) {
@@ -93,9 +91,8 @@ static void the_delay_doubles_up_to_its_maximum(void **state)
     assert_true(delay == BACKOFF_MAX_NS);
 }
 
-static void distant_crashes_are_not_consecutive(void **state)
+TEST(distant_crashes_are_not_consecutive)
 {
-    (void)state;
     uint64_t now = SECOND;
     for (int i = 0; i < 20; i++, now += BACKOFF_WINDOW_NS + 1) {
         crash("a", 1, now);
@@ -109,9 +106,8 @@ static void distant_crashes_are_not_consecutive(void **state)
 }
 
 /* An id in a row is forgiven when it has been well for longer than the longest delay. */
-static void the_crash_count_resets(void **state)
+TEST(the_crash_count_resets)
 {
-    (void)state;
     crash("a", 20, SECOND);
     crash("b", 20, SECOND);
     uint64_t last = SECOND + BACKOFF_WINDOW_NS + BACKOFF_MAX_NS;
@@ -121,9 +117,8 @@ static void the_crash_count_resets(void **state)
     assert_false(refuses("b", last + 1));
 }
 
-static void only_that_id_is_refused(void **state)
+TEST(only_that_id_is_refused)
 {
-    (void)state;
     const char zero[] = {'a', '\0'};
     crash("a", 10, SECOND);
     assert_true(refuses("a", SECOND));
@@ -134,9 +129,8 @@ static void only_that_id_is_refused(void **state)
 }
 
 /* Workers read their clocks when they please: an older time is taken for the newest that is known. */
-static void time_does_not_go_back(void **state)
+TEST(time_does_not_go_back)
 {
-    (void)state;
     for (int i = 0; i < BACKOFF_FREE; i++)
         crash("a", 1, 10 * SECOND - (uint64_t)i);
     crash("a", 1, 9 * SECOND);
@@ -144,9 +138,8 @@ static void time_does_not_go_back(void **state)
 }
 
 /* A worker's clock stands still during a handler, while the id may crash on another worker. */
-static void a_free_crash_refuses_no_worker_whose_clock_is_behind(void **state)
+TEST(a_free_crash_refuses_no_worker_whose_clock_is_behind)
 {
-    (void)state;
     crash("a", BACKOFF_FREE, 10 * SECOND);
     assert_false(refuses("a", 10 * SECOND - 1));
     crash("a", 1, 10 * SECOND);
@@ -154,9 +147,8 @@ static void a_free_crash_refuses_no_worker_whose_clock_is_behind(void **state)
 }
 
 /* Any number of ids may crash: those that crashed longest ago are forgotten, and no memory is added. */
-static void old_entries_are_evicted(void **state)
+TEST(old_entries_are_evicted)
 {
-    (void)state;
     char id[32];
     crash("a", 10, SECOND);
     for (int i = 0; i < 100; i++) {
@@ -183,9 +175,8 @@ static void *crash_often(void *arg)
     return NULL;
 }
 
-static void crashes_are_recorded_concurrently(void **state)
+TEST(crashes_are_recorded_concurrently)
 {
-    (void)state;
     enum { THREADS = 4 };
     pthread_t threads[THREADS];
     for (int i = 0; i < THREADS; i++)
@@ -194,22 +185,4 @@ static void crashes_are_recorded_concurrently(void **state)
         assert_int_equal(pthread_join(threads[i], NULL), 0);
     assert_int_equal(atomic_load(&backoff.noted), THREADS * 1000);
     check_delay("a", SECOND, BACKOFF_MAX_NS);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(nothing_is_refused_before_a_crash, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(three_crashes_are_free, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(lookups_need_the_lock_until_the_last_delay_ends, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_delay_doubles_up_to_its_maximum, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(distant_crashes_are_not_consecutive, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_crash_count_resets, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(only_that_id_is_refused, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(time_does_not_go_back, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_free_crash_refuses_no_worker_whose_clock_is_behind, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(old_entries_are_evicted, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(crashes_are_recorded_concurrently, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -71,9 +71,8 @@ static void adder_fini(struct adder *a)
     stack_pool_put(&pool, a->stack);
 }
 
-static void data_is_passed_in_both_directions(void **state)
+TEST(data_is_passed_in_both_directions)
 {
-    (void)state;
     struct context thread;
     context_init_thread(&thread);
     struct adder a;
@@ -89,9 +88,8 @@ static void data_is_passed_in_both_directions(void **state)
     context_fini(&thread);
 }
 
-static void many_coroutines_interleave(void **state)
+TEST(many_coroutines_interleave)
 {
-    (void)state;
     enum { COUNT = 500 };
     struct context thread;
     context_init_thread(&thread);
@@ -111,9 +109,8 @@ static void many_coroutines_interleave(void **state)
     context_fini(&thread);
 }
 
-static void a_context_may_never_run(void **state)
+TEST(a_context_may_never_run)
 {
-    (void)state;
     struct context thread;
     context_init_thread(&thread);
     struct adder a;
@@ -146,9 +143,8 @@ static void dive(void *arg, void *data)
     context_exit(&self->context, self->caller, NULL);
 }
 
-static void a_deep_stack_survives_a_switch(void **state)
+TEST(a_deep_stack_survives_a_switch)
 {
-    (void)state;
     struct context thread;
     context_init_thread(&thread);
     struct adder a[8];
@@ -168,9 +164,8 @@ static void a_deep_stack_survives_a_switch(void **state)
 }
 
 /* Leaves dirty frames behind: a forgotten coroutine never returns from them. */
-static void a_stack_is_reused(void **state)
+TEST(a_stack_is_reused)
 {
-    (void)state;
     struct context thread;
     context_init_thread(&thread);
     struct adder a;
@@ -200,9 +195,8 @@ static void relay(void *arg, void *data)
     }
 }
 
-static void coroutines_switch_to_each_other(void **state)
+TEST(coroutines_switch_to_each_other)
 {
-    (void)state;
     struct context thread;
     context_init_thread(&thread);
     struct relay ring[5] = {{.turns = 0}};
@@ -250,9 +244,8 @@ static void *resume_shared(void *arg)
     return NULL;
 }
 
-static void coroutines_migrate_between_threads(void **state)
+TEST(coroutines_migrate_between_threads)
 {
-    (void)state;
     enum { TURNS = 16 * 500 };
     struct context thread;
     context_init_thread(&thread);
@@ -286,9 +279,8 @@ static void round_down(void *arg, void *data)
     context_exit(&self->context, self->caller, NULL);
 }
 
-static void the_rounding_mode_belongs_to_the_context_or_the_thread(void **state)
+TEST(the_rounding_mode_belongs_to_the_context_or_the_thread)
 {
-    (void)state;
     struct context thread;
     context_init_thread(&thread);
     struct adder a = {.caller = &thread, .stack = stack_pool_get(&pool)};
@@ -313,9 +305,8 @@ static void report_fake_stack(void *arg, void *data)
     context_switch(&self->context, self->caller, __asan_get_current_fake_stack());
 }
 
-static void a_suspended_context_leaves_no_fake_stack(void **state)
+TEST(a_suspended_context_leaves_no_fake_stack)
 {
-    (void)state;
     void *own = __asan_get_current_fake_stack();
     if (own == NULL) /* without detect_stack_use_after_return */
         skip();
@@ -336,18 +327,5 @@ static void a_suspended_context_leaves_no_fake_stack(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(data_is_passed_in_both_directions),
-        cmocka_unit_test(many_coroutines_interleave),
-        cmocka_unit_test(a_context_may_never_run),
-        cmocka_unit_test(a_deep_stack_survives_a_switch),
-        cmocka_unit_test(a_stack_is_reused),
-        cmocka_unit_test(coroutines_switch_to_each_other),
-        cmocka_unit_test(coroutines_migrate_between_threads),
-        cmocka_unit_test(the_rounding_mode_belongs_to_the_context_or_the_thread),
-#if defined(CONTEXT_ASAN)
-        cmocka_unit_test(a_suspended_context_leaves_no_fake_stack),
-#endif
-    };
-    return cmocka_run_group_tests(tests, set_up, tear_down);
+    return cases_run(set_up, tear_down);
 }

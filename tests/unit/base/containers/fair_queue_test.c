@@ -1,17 +1,14 @@
 /* The fair queue keeps each tenant's order, and bounds every wait. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#include <cmocka.h>
-
 #include "base/containers/fair_queue.h"
+#include "support/check.h"
 #include "support/random.h"
 
 enum { ITEMS = 5000, TENANTS = 8, STRIDE = FAIR_QUEUE_CHAINS / 2 /* so that tenants share chains */ };
 
-static void random_floods_delay_no_item_beyond_its_bounds(void **state)
+TEST(random_floods_delay_no_item_beyond_its_bounds)
 {
     static struct fair_item items[ITEMS];
     static uint32_t due[ITEMS]; /* the latest pop that may return the item */
@@ -19,7 +16,6 @@ static void random_floods_delay_no_item_beyond_its_bounds(void **state)
     uint32_t held[TENANTS] = {0}, pushes = 0, pops = 0;
     const struct fair_item *last[TENANTS] = {NULL};
     uint64_t seed = 1;
-    (void)state;
     while (pops < ITEMS) {
         if (pushes < ITEMS && (q.count == 0 || random_below(&seed, 4) < (pushes % 1000 < 500 ? 3 : 1))) {
             const uint64_t who = random_below(&seed, 4) == 0 ? random_below(&seed, TENANTS) : 0;
@@ -39,10 +35,4 @@ static void random_floods_delay_no_item_beyond_its_bounds(void **state)
     }
     assert_null(fair_queue_pop(&q));
     assert_null(fair_queue_oldest(&q));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(random_floods_delay_no_item_beyond_its_bounds)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

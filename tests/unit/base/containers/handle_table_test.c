@@ -29,10 +29,11 @@ static int forget_handles(void **state)
     return 0;
 }
 
-static void the_table_shrinks_whatever_the_order_of_removal(void **state)
+FIXTURE(forget_handles, NULL)
+
+TEST(the_table_shrinks_whatever_the_order_of_removal)
 {
     static const int strides[] = {1, BURST - 1, 7919};
-    (void)state;
     for (size_t round = 0; round < sizeof strides / sizeof *strides; round++) {
         add_all();
         for (int i = 0; i < BURST; i++)
@@ -42,9 +43,8 @@ static void the_table_shrinks_whatever_the_order_of_removal(void **state)
     handle_table_fini(&table);
 }
 
-static void the_table_shrinks_under_load_once_its_last_slot_is_free(void **state)
+TEST(the_table_shrinks_under_load_once_its_last_slot_is_free)
 {
-    (void)state;
     const uint64_t lasting = handle_table_add(&table, &table);
     add_all();
     for (int i = 0; i < BURST - 1; i++)
@@ -56,13 +56,4 @@ static void the_table_shrinks_under_load_once_its_last_slot_is_free(void **state
     assert_int_equal(table.capacity, HANDLE_TABLE_KEPT);
     assert_ptr_equal(handle_table_at(&table, lasting), &table);
     handle_table_fini(&table);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(the_table_shrinks_whatever_the_order_of_removal, forget_handles),
-        cmocka_unit_test_setup(the_table_shrinks_under_load_once_its_last_slot_is_free, forget_handles),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

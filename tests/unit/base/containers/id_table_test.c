@@ -76,9 +76,8 @@ static bool take_out(struct id_table *table, const struct item *item)
     return removed;
 }
 
-static void an_empty_table_has_no_entries(void **state)
+TEST(an_empty_table_has_no_entries)
 {
-    (void)state;
     struct id_table table;
     assert_int_equal(id_table_init(&table, 0, &arrays), MESH_OK);
     assert_int_equal(table.stripe_count, ID_TABLE_DEFAULT_STRIPES);
@@ -93,9 +92,8 @@ static void an_empty_table_has_no_entries(void **state)
     id_table_fini(&table);
 }
 
-static void stripe_counts_are_powers_of_two(void **state)
+TEST(stripe_counts_are_powers_of_two)
 {
-    (void)state;
     struct id_table table;
     assert_int_equal(id_table_init(&table, 3, &arrays), MESH_EINVAL);
     assert_int_equal(id_table_init(&table, (size_t)ID_TABLE_MAX_STRIPES * 2, &arrays), MESH_EINVAL);
@@ -109,9 +107,8 @@ static void stripe_counts_are_powers_of_two(void **state)
 }
 
 /* Equal hashes, equal tags, and equal (tag, check) in the same stripe must all be told apart by the key. */
-static void colliding_entries_are_distinguished(void **state)
+TEST(colliding_entries_are_distinguished)
 {
-    (void)state;
     struct id_table table;
     assert_int_equal(id_table_init(&table, 1, &arrays), MESH_OK);
     struct item items[64];
@@ -195,9 +192,8 @@ static void agree_with_array(uint64_t seed, size_t stripes, uint64_t hash_mask)
     free(items);
 }
 
-static void random_use_agrees_with_a_plain_array(void **state)
+TEST(random_use_agrees_with_a_plain_array)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 4; seed++) {
         agree_with_array(seed, 16, UINT64_MAX);
         agree_with_array(seed, 1, UINT64_MAX);
@@ -206,9 +202,8 @@ static void random_use_agrees_with_a_plain_array(void **state)
     }
 }
 
-static void a_stripe_has_a_limit(void **state)
+TEST(a_stripe_has_a_limit)
 {
-    (void)state;
     enum { LIMIT = ID_TABLE_MAX_SLOTS / 8 * 7 };
     struct id_table table;
     assert_int_equal(id_table_init(&table, 1, &arrays), MESH_OK);
@@ -231,9 +226,8 @@ static void a_stripe_has_a_limit(void **state)
     free(items);
 }
 
-static void memory_is_about_13_bytes_an_entry(void **state)
+TEST(memory_is_about_13_bytes_an_entry)
 {
-    (void)state;
     enum { ITEMS = 100000 };
     struct id_table table;
     assert_int_equal(id_table_init(&table, 256, &arrays), MESH_OK);
@@ -277,9 +271,8 @@ static void *work(void *arg)
     return NULL;
 }
 
-static void threads_share_a_table(void **state)
+TEST(threads_share_a_table)
 {
-    (void)state;
     struct id_table table;
     assert_int_equal(id_table_init(&table, 8, &arrays), MESH_OK);
     struct item *items = calloc(SHARED_ITEMS, sizeof *items);
@@ -307,14 +300,5 @@ static void threads_share_a_table(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_table_has_no_entries),
-        cmocka_unit_test(stripe_counts_are_powers_of_two),
-        cmocka_unit_test(colliding_entries_are_distinguished),
-        cmocka_unit_test(random_use_agrees_with_a_plain_array),
-        cmocka_unit_test(a_stripe_has_a_limit),
-        cmocka_unit_test(memory_is_about_13_bytes_an_entry),
-        cmocka_unit_test(threads_share_a_table),
-    };
-    return cmocka_run_group_tests(tests, set_up, tear_down);
+    return cases_run(set_up, tear_down);
 }

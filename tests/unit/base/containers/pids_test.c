@@ -28,9 +28,8 @@ static void release(struct holder *h, uint32_t at, struct pids_cache *cache)
 }
 
 /* Every pair of a starting and an ending thread, where NULL is a plain thread. */
-static void slots_are_unique_and_reused_whoever_frees_them(void **state)
+TEST(slots_are_unique_and_reused_whoever_frees_them)
 {
-    (void)state;
     static struct holder h;
     struct pids_cache caches[CACHES] = {{0}};
     pids_init(&h.pids);
@@ -44,9 +43,8 @@ static void slots_are_unique_and_reused_whoever_frees_them(void **state)
     pids_fini(&h.pids);
 }
 
-static void a_worker_that_starts_and_ends_processes_leaves_the_shared_list_alone(void **state)
+TEST(a_worker_that_starts_and_ends_processes_leaves_the_shared_list_alone)
 {
-    (void)state;
     static struct holder h;
     struct pids_cache cache = {0};
     pids_init(&h.pids);
@@ -57,13 +55,4 @@ static void a_worker_that_starts_and_ends_processes_leaves_the_shared_list_alone
     }
     assert_int_equal(h.pids.used, PIDS_RESERVED + PIDS_BATCH);
     pids_fini(&h.pids);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(slots_are_unique_and_reused_whoever_frees_them),
-        cmocka_unit_test(a_worker_that_starts_and_ends_processes_leaves_the_shared_list_alone),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

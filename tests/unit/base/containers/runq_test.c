@@ -1,12 +1,9 @@
 /* Tests of the run queue: FIFO order during growth, positions, and the turns of children. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#include <cmocka.h>
-
 #include "base/containers/runq.h"
+#include "support/check.h"
 
 enum { MANY = 1000 };
 
@@ -24,9 +21,8 @@ static void take(struct runq *q, int expected)
     assert_ptr_equal(work.task, &things[expected]);
 }
 
-static void a_position_is_passed_once_earlier_work_is_dequeued(void **state)
+TEST(a_position_is_passed_once_earlier_work_is_dequeued)
 {
-    (void)state;
     const uint32_t beginnings[] = {0, 60, UINT32_MAX - 10};
     for (size_t b = 0; b < sizeof beginnings / sizeof *beginnings; b++) {
         struct runq q = {.fifo = {.head = beginnings[b], .tail = beginnings[b]}};
@@ -50,9 +46,8 @@ static void push_child(struct runq *q, int i)
     runq_push_child(q, (struct actor *)&things[i]);
 }
 
-static void the_newest_child_runs_first_and_the_oldest_is_stolen(void **state)
+TEST(the_newest_child_runs_first_and_the_oldest_is_stolen)
 {
-    (void)state;
     struct runq q = {0};
     struct work work[MANY];
     for (int i = 0; i < 200; i++)
@@ -68,9 +63,8 @@ static void the_newest_child_runs_first_and_the_oldest_is_stolen(void **state)
 }
 
 /* Each child starts another one, without end. */
-static void a_chain_of_children_starves_nobody(void **state)
+TEST(a_chain_of_children_starves_nobody)
 {
-    (void)state;
     enum { WAITING = 10, CHAIN = MANY - 1 };
     struct runq q = {0};
     int tasks = 0, children = 0;
@@ -92,12 +86,4 @@ static void a_chain_of_children_starves_nobody(void **state)
     }
     assert_int_equal(children, WAITING);
     runq_fini(&q);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_position_is_passed_once_earlier_work_is_dequeued),
-                                       cmocka_unit_test(the_newest_child_runs_first_and_the_oldest_is_stolen),
-                                       cmocka_unit_test(a_chain_of_children_starves_nobody)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -30,6 +30,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* Takes a cell, checks that it says that it is free, and fills it to the last byte. */
 static struct cell *take(struct slab_cache *cache, size_t bytes, uint64_t number)
 {
@@ -42,9 +44,8 @@ static struct cell *take(struct slab_cache *cache, size_t bytes, uint64_t number
     return cell;
 }
 
-static void cells_do_not_overlap(void **state)
+TEST(cells_do_not_overlap)
 {
-    (void)state;
     struct slab_cache cache = {0};
     for (size_t bytes = sizeof(struct cell); bytes <= SLAB_MAX_BYTES; bytes += 37) {
         struct cell *cells[200];
@@ -58,9 +59,8 @@ static void cells_do_not_overlap(void **state)
     slab_cache_flush(&pool, &cache);
 }
 
-static void cells_are_reused(void **state)
+TEST(cells_are_reused)
 {
-    (void)state;
     struct slab_cache cache = {0};
     static struct cell *cells[CELLS];
     size_t after_first = 0;
@@ -77,9 +77,8 @@ static void cells_are_reused(void **state)
 }
 
 /* A hint may lead to any cell at any time: its word must be there, and 0 while the cell is free. */
-static void the_state_word_of_a_free_cell_stays_0(void **state)
+TEST(the_state_word_of_a_free_cell_stays_0)
 {
-    (void)state;
     struct slab_cache cache = {0};
     static struct cell *cells[CELLS];
     for (uint64_t i = 0; i < CELLS; i++)
@@ -96,14 +95,4 @@ static void the_state_word_of_a_free_cell_stays_0(void **state)
         used += cells[i]->word != 0;
     assert_int_equal(used, CELLS / 2); /* the very cells of before, and no others */
     slab_cache_flush(&pool, &cache);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(cells_do_not_overlap, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(cells_are_reused, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_state_word_of_a_free_cell_stays_0, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,9 +45,8 @@ static void check_layout(struct stack_pool *pool, size_t count)
     free(stacks);
 }
 
-static void stacks_are_disjoint_and_guarded_by_madvise(void **state)
+TEST(stacks_are_disjoint_and_guarded_by_madvise)
 {
-    (void)state;
     struct stack_pool pool;
     assert_int_equal(stack_pool_init(&pool, NULL), MESH_OK);
     check_layout(&pool, 200);
@@ -56,9 +55,8 @@ static void stacks_are_disjoint_and_guarded_by_madvise(void **state)
     stack_pool_fini(&pool);
 }
 
-static void stacks_are_disjoint_and_guarded_by_mprotect(void **state)
+TEST(stacks_are_disjoint_and_guarded_by_mprotect)
 {
-    (void)state;
     struct stack_pool pool;
     struct stack_options options = {.size_bytes = STACK_MIN_BYTES + 1, .max = 130, .no_advice = true};
     assert_int_equal(stack_pool_init(&pool, &options), MESH_OK);
@@ -67,9 +65,8 @@ static void stacks_are_disjoint_and_guarded_by_mprotect(void **state)
     stack_pool_fini(&pool);
 }
 
-static void neighbours_have_different_colours(void **state)
+TEST(neighbours_have_different_colours)
 {
-    (void)state;
     struct stack_pool pool;
     assert_int_equal(stack_pool_init(&pool, NULL), MESH_OK);
     struct stack *stacks[16];
@@ -84,9 +81,8 @@ static void neighbours_have_different_colours(void **state)
     stack_pool_fini(&pool);
 }
 
-static void sizes_out_of_range_are_refused(void **state)
+TEST(sizes_out_of_range_are_refused)
 {
-    (void)state;
     struct stack_pool pool;
     struct stack_options small = {.size_bytes = STACK_MIN_BYTES - 1};
     struct stack_options large = {.size_bytes = (size_t)STACK_MAX_BYTES + 1};
@@ -96,9 +92,8 @@ static void sizes_out_of_range_are_refused(void **state)
     assert_int_equal(stack_pool_init(&pool, &many), MESH_EINVAL);
 }
 
-static void the_maximum_is_enforced_and_stacks_are_reused(void **state)
+TEST(the_maximum_is_enforced_and_stacks_are_reused)
 {
-    (void)state;
     struct stack_pool pool;
     struct stack_options options = {.max = 70, .max_cached = 10};
     assert_int_equal(stack_pool_init(&pool, &options), MESH_OK);
@@ -168,25 +163,22 @@ static int crash_in_guard(bool no_advice, ptrdiff_t below_bytes)
     return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
-static void an_overflow_is_distinguished_from_other_faults(void **state)
+TEST(an_overflow_is_distinguished_from_other_faults)
 {
-    (void)state;
     assert_int_equal(crash_in_guard(false, 8), 5);
     assert_int_equal(crash_in_guard(true, 8), 5);
 }
 
-static void a_large_frame_does_not_step_over_the_guard(void **state)
+TEST(a_large_frame_does_not_step_over_the_guard)
 {
-    (void)state;
     for (ptrdiff_t bytes = 16 << 10; bytes <= 1 << 20; bytes *= 4) {
         assert_int_equal(crash_in_guard(false, bytes), 5);
         assert_int_equal(crash_in_guard(true, bytes), 5);
     }
 }
 
-static void a_trim_keeps_only_the_top_of_a_cached_stack(void **state)
+TEST(a_trim_keeps_only_the_top_of_a_cached_stack)
 {
-    (void)state;
     struct stack_pool pool;
     assert_int_equal(stack_pool_init(&pool, NULL), MESH_OK);
     for (int round = 0; round < 2; round++) {
@@ -219,9 +211,8 @@ static bool is_mapped_writable(const void *address)
     return writable;
 }
 
-static void clean_stacks_do_not_count_towards_a_data_limit(void **state)
+TEST(clean_stacks_do_not_count_towards_a_data_limit)
 {
-    (void)state;
     struct rlimit before, limited;
     assert_int_equal(getrlimit(RLIMIT_DATA, &before), 0);
     limited = before;
@@ -274,9 +265,8 @@ static void *churn(void *arg)
     return NULL;
 }
 
-static void threads_share_a_pool(void **state)
+TEST(threads_share_a_pool)
 {
-    (void)state;
     struct stack_pool pool;
     struct stack_options options = {.max = 20, .max_cached = 4};
     assert_int_equal(stack_pool_init(&pool, &options), MESH_OK);
@@ -292,9 +282,8 @@ static void threads_share_a_pool(void **state)
     stack_pool_fini(&pool);
 }
 
-static void many_stacks_fit(void **state)
+TEST(many_stacks_fit)
 {
-    (void)state;
     enum { MANY = DEFAULT_MAX_SUSPENDED };
     struct stack_pool pool;
     struct stack_options options = {.no_advice = true};
@@ -308,22 +297,4 @@ static void many_stacks_fit(void **state)
         stack_pool_put(&pool, stacks[i]);
     free(stacks);
     stack_pool_fini(&pool);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(stacks_are_disjoint_and_guarded_by_madvise),
-        cmocka_unit_test(stacks_are_disjoint_and_guarded_by_mprotect),
-        cmocka_unit_test(neighbours_have_different_colours),
-        cmocka_unit_test(sizes_out_of_range_are_refused),
-        cmocka_unit_test(the_maximum_is_enforced_and_stacks_are_reused),
-        cmocka_unit_test(an_overflow_is_distinguished_from_other_faults),
-        cmocka_unit_test(a_large_frame_does_not_step_over_the_guard),
-        cmocka_unit_test(a_trim_keeps_only_the_top_of_a_cached_stack),
-        cmocka_unit_test(clean_stacks_do_not_count_towards_a_data_limit),
-        cmocka_unit_test(threads_share_a_pool),
-        cmocka_unit_test(many_stacks_fit),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,9 +18,8 @@ static uint64_t next_random(uint64_t *state)
     return z ^ (z >> 31);
 }
 
-static void an_empty_wheel_has_no_timers(void **state)
+TEST(an_empty_wheel_has_no_timers)
 {
-    (void)state;
     struct wheel w;
     wheel_init(&w, resolution, 12345);
     assert_null(wheel_pop(&w));
@@ -31,9 +30,8 @@ static void an_empty_wheel_has_no_timers(void **state)
     assert_true(wheel_next_ns(&w) == UINT64_MAX);
 }
 
-static void a_timer_is_never_early_and_at_most_a_slot_late(void **state)
+TEST(a_timer_is_never_early_and_at_most_a_slot_late)
 {
-    (void)state;
     const uint64_t deadlines[] = {1, SLOT - 1, SLOT, SLOT + 1, 5 * SLOT, ROUND - 1, ROUND, ROUND + 1, 7 * ROUND + 3};
     for (size_t i = 0; i < sizeof deadlines / sizeof *deadlines; i++) {
         struct wheel w;
@@ -56,9 +54,8 @@ static void a_timer_is_never_early_and_at_most_a_slot_late(void **state)
     }
 }
 
-static void exact_advance_has_nanosecond_precision(void **state)
+TEST(exact_advance_has_nanosecond_precision)
 {
-    (void)state;
     const uint64_t deadlines[] = {1, 7, SLOT - 1, SLOT, SLOT + 1, ROUND - 1, ROUND + 5, 7 * ROUND + 3};
     enum { COUNT = sizeof deadlines / sizeof *deadlines };
     struct wheel w;
@@ -80,9 +77,8 @@ static void exact_advance_has_nanosecond_precision(void **state)
     assert_true(wheel_first_ns(&w) == UINT64_MAX);
 }
 
-static void removing_is_idempotent(void **state)
+TEST(removing_is_idempotent)
 {
-    (void)state;
     struct wheel w;
     struct timer a = {.deadline_ns = 0}, b = {.deadline_ns = 0};
     wheel_init(&w, resolution, 0);
@@ -99,9 +95,8 @@ static void removing_is_idempotent(void **state)
     assert_true(wheel_next_ns(&w) == UINT64_MAX);
 }
 
-static void adding_again_moves_a_timer(void **state)
+TEST(adding_again_moves_a_timer)
 {
-    (void)state;
     struct wheel w;
     struct timer t = {.deadline_ns = 0};
     wheel_init(&w, resolution, 0);
@@ -117,9 +112,8 @@ static void adding_again_moves_a_timer(void **state)
     assert_ptr_equal(wheel_pop(&w), &t);
 }
 
-static void a_past_deadline_waits_for_the_next_tick(void **state)
+TEST(a_past_deadline_waits_for_the_next_tick)
 {
-    (void)state;
     struct wheel w;
     struct timer t = {.deadline_ns = 0};
     wheel_init(&w, resolution, 100 * SLOT);
@@ -133,9 +127,8 @@ static void a_past_deadline_waits_for_the_next_tick(void **state)
     assert_int_equal(fired, 10);
 }
 
-static void a_far_timer_does_not_wake_each_round(void **state)
+TEST(a_far_timer_does_not_wake_each_round)
 {
-    (void)state;
     struct wheel w;
     struct timer t = {.deadline_ns = 0};
     wheel_init(&w, resolution, 0);
@@ -150,9 +143,8 @@ static void a_far_timer_does_not_wake_each_round(void **state)
 
 /* A worker asks after each timer that is set. The answer is at hand, and not looked for in a thousand slots: it is
  * right also where these have been wiped. */
-static void the_next_deadline_is_cached(void **state)
+TEST(the_next_deadline_is_cached)
 {
-    (void)state;
     enum { COUNT = 100 };
     struct wheel w;
     struct timer t[COUNT] = {{.deadline_ns = 0}};
@@ -168,9 +160,8 @@ static void the_next_deadline_is_cached(void **state)
     }
 }
 
-static void timers_in_one_slot_expire_in_order(void **state)
+TEST(timers_in_one_slot_expire_in_order)
 {
-    (void)state;
     enum { COUNT = 5000 };
     struct wheel w;
     struct timer *t = calloc(COUNT, sizeof *t);
@@ -188,9 +179,8 @@ static void timers_in_one_slot_expire_in_order(void **state)
     free(t);
 }
 
-static void timers_are_added_and_removed_during_expiry(void **state)
+TEST(timers_are_added_and_removed_during_expiry)
 {
-    (void)state;
     struct wheel w;
     struct timer t[4] = {{.deadline_ns = 0}};
     wheel_init(&w, resolution, 0);
@@ -271,9 +261,8 @@ static void model_advance(struct model *m, uint64_t *seed)
     assert_true(wheel_next_ns(&m->wheel) > m->now_ns);
 }
 
-static void random_use_agrees_with_a_plain_array(void **state)
+TEST(random_use_agrees_with_a_plain_array)
 {
-    (void)state;
     struct model *m = malloc(sizeof *m);
     assert_non_null(m);
     for (uint64_t round = 1; round <= 40; round++) {
@@ -306,21 +295,10 @@ static void random_use_agrees_with_a_plain_array(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_wheel_has_no_timers),
-        cmocka_unit_test(a_timer_is_never_early_and_at_most_a_slot_late),
-        cmocka_unit_test(exact_advance_has_nanosecond_precision),
-        cmocka_unit_test(removing_is_idempotent),
-        cmocka_unit_test(adding_again_moves_a_timer),
-        cmocka_unit_test(a_past_deadline_waits_for_the_next_tick),
-        cmocka_unit_test(a_far_timer_does_not_wake_each_round),
-        cmocka_unit_test(the_next_deadline_is_cached),
-        cmocka_unit_test(timers_in_one_slot_expire_in_order),
-        cmocka_unit_test(timers_are_added_and_removed_during_expiry),
-        cmocka_unit_test(random_use_agrees_with_a_plain_array),
-    };
     resolution = WHEEL_FINE;
-    const int failed = cmocka_run_group_tests_name("fine", tests, NULL, NULL);
+    print_message("fine:\n");
+    const int failed = cases_run(NULL, NULL);
     resolution = WHEEL_COARSE;
-    return failed + cmocka_run_group_tests_name("coarse", tests, NULL, NULL);
+    print_message("coarse:\n");
+    return failed + cases_run(NULL, NULL);
 }

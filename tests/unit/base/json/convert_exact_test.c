@@ -34,9 +34,8 @@ static void writes(const char *text, const char *json)
     mesh_buf_fini(&term);
 }
 
-static void terms_are_readable(void **state)
+TEST(terms_are_readable)
 {
-    (void)state;
     writes("%{b: [1, nil, true], a: {:ok, \":é\"}, \"$x\": []}",
            "{\"b\":[1,null,true],\"a\":{\"$tuple\":[\":ok\",\"::é\"]},\"$$x\":[]}");
     writes("%{\"b\" => 1, 2 => %{}}", "{\"$map\":[[\"b\",1],[2,{}]]}");
@@ -44,9 +43,8 @@ static void terms_are_readable(void **state)
     writes("[1 | 2]", "{\"$term\":\"[1 | 2]\"}");
 }
 
-static void numbers_survive_a_reader_of_doubles(void **state)
+TEST(numbers_survive_a_reader_of_doubles)
 {
-    (void)state;
     writes("[9007199254740992, -9007199254740992, 0.1]", "[9007199254740992,-9007199254740992,0.1]");
     writes("9007199254740993", "{\"$term\":\"9007199254740993\"}");
     writes("-9007199254740993", "{\"$term\":\"-9007199254740993\"}");
@@ -55,9 +53,8 @@ static void numbers_survive_a_reader_of_doubles(void **state)
 
 #define SURVIVES(bytes, json) survives(bytes, sizeof(bytes) - 1, json)
 
-static void other_encodings_are_kept(void **state)
+TEST(other_encodings_are_kept)
 {
-    (void)state;
     SURVIVES("h\2a\1b\0\0\0\1", "{\"$tuple\":[1,{\"$etf\":\"YgAAAAE=\"}]}");
     SURVIVES("d\0\2ok", "{\"$etf\":");                        /* a Latin-1 atom */
     SURVIVES("k\0\2\1\2", "{\"$");                            /* a string */
@@ -68,9 +65,8 @@ static void other_encodings_are_kept(void **state)
     SURVIVES("t\0\0\0\1v\0\1aa\1", "{\"$map\":[[{\"$etf\":"); /* a key in the long form */
 }
 
-static void terms_beyond_the_limits_of_json_are_encoded(void **state)
+TEST(terms_beyond_the_limits_of_json_are_encoded)
 {
-    (void)state;
     mesh_buf term;
     mesh_buf_init(&term);
     for (unsigned i = 1; i < MESH_TERM_MAX_DEPTH; i++)
@@ -88,9 +84,8 @@ static void terms_beyond_the_limits_of_json_are_encoded(void **state)
 }
 
 /* The buffer's capacity shows how much was written and discarded. */
-static void a_term_with_too_many_elements_is_not_written_whole_first(void **state)
+TEST(a_term_with_too_many_elements_is_not_written_whole_first)
 {
-    (void)state;
     enum { COUNT = 3 * CONVERT_EXACT_MAX_ELEMENTS };
     mesh_buf term, json;
     mesh_buf_init(&term);
@@ -105,9 +100,8 @@ static void a_term_with_too_many_elements_is_not_written_whole_first(void **stat
     mesh_buf_fini(&term);
 }
 
-static void the_exact_forms_are_checked_and_not_for_http(void **state)
+TEST(the_exact_forms_are_checked_and_not_for_http)
 {
-    (void)state;
     mesh_buf term;
     mesh_reason reason;
     mesh_buf_init(&term);
@@ -120,9 +114,8 @@ static void the_exact_forms_are_checked_and_not_for_http(void **state)
     mesh_buf_fini(&term);
 }
 
-static void random_terms_survive(void **state)
+TEST(random_terms_survive)
 {
-    (void)state;
     struct random r = {.state = 1};
     mesh_buf term;
     mesh_buf_init(&term);
@@ -132,18 +125,4 @@ static void random_terms_survive(void **state)
         survives(term.data, term.len, "");
     }
     mesh_buf_fini(&term);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(terms_are_readable),
-        cmocka_unit_test(numbers_survive_a_reader_of_doubles),
-        cmocka_unit_test(other_encodings_are_kept),
-        cmocka_unit_test(terms_beyond_the_limits_of_json_are_encoded),
-        cmocka_unit_test(a_term_with_too_many_elements_is_not_written_whole_first),
-        cmocka_unit_test(the_exact_forms_are_checked_and_not_for_http),
-        cmocka_unit_test(random_terms_survive),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

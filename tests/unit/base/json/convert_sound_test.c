@@ -56,20 +56,18 @@ static void repeat(mesh_buf *out, const char *text, size_t count)
     out->len--;
 }
 
-static void every_mapping_marks_its_result(void **state)
+TEST(every_mapping_marks_its_result)
 {
     static const char json[] = "{\"next\":{\"map\":{\"1\":2,\"-1\":3,\"0\":4}},\"list\":[1,2.0],\"any\":\"a\"}";
-    (void)state;
     assert_int_equal(verdict_on_read(convert_read, json), SOUND);
     assert_int_equal(verdict_on_read(convert_read_plain, json), SOUND);
     assert_int_equal(verdict_on_read(convert_read_plain_sorted, json), SOUND);
     assert_int_equal(verdict_on_read(read_typed, json), SOUND);
 }
 
-static void keys_that_become_equal_are_left_to_the_check(void **state)
+TEST(keys_that_become_equal_are_left_to_the_check)
 {
     LOCAL_BUF(arguments);
-    (void)state;
     assert_int_equal(verdict_on_read(read_typed, "{\"map\":{\"1\":2,\"1.0\":3}}"), INVALID);
     assert_int_equal(verdict_on_read(read_typed, "{\"map\":{\"0\":2,\"-0\":3}}"), INVALID);
     assert_int_equal(verdict_on_read(read_typed, "{\"map\":{\"1\":2,\"1 \":3}}"), INVALID);
@@ -90,21 +88,19 @@ static enum verdict verdict_on_nested(int (*read)(mesh_bytes, mesh_buf *, mesh_r
     return verdict_on_read(read, (const char *)json.data);
 }
 
-static void terms_that_become_deeper_are_left_to_the_check(void **state)
+TEST(terms_that_become_deeper_are_left_to_the_check)
 {
-    (void)state;
     assert_int_equal(verdict_on_nested(convert_read_plain, MESH_TERM_MAX_DEPTH, "1"), SOUND);
     assert_int_equal(verdict_on_nested(read_typed, MESH_TERM_MAX_DEPTH - 1, "{\"any\":1}"), INVALID);
     assert_int_equal(verdict_on_nested(read_typed, MESH_TERM_MAX_DEPTH - 6, "{\"any\":[[[[[1]]]]]}"), INVALID);
     assert_int_equal(verdict_on_nested(convert_read, MESH_TERM_MAX_DEPTH - 1, "{\"$term\":\"[[1]]\"}"), INVALID);
 }
 
-static void a_repeated_key_is_found_in_objects_of_any_size(void **state)
+TEST(a_repeated_key_is_found_in_objects_of_any_size)
 {
     char member[64];
     LOCAL_BUF(json);
     LOCAL_BUF(term);
-    (void)state;
     repeat(&json, "{", 1);
     for (int count = 1; count < 200; count++) {
         snprintf(member, sizeof member, "\"%0*d\":{\"1\":1,\"2\":2},", count % 20, count);
@@ -121,14 +117,13 @@ static void a_repeated_key_is_found_in_objects_of_any_size(void **state)
 }
 
 /* Strings are scanned a word at a time. */
-static void a_special_character_is_found_at_every_offset(void **state)
+TEST(a_special_character_is_found_at_every_offset)
 {
     static const char *const valid[] = {"\\\"", "\\\\", "\\n", "\\u001F", "\u00e9", "\U0001F600", "\x7f"};
     static const char *const invalid[] = {"\x1f", "\x80", "\xc3", "\xff"};
     char json[64];
     LOCAL_BUF(term);
     LOCAL_BUF(again);
-    (void)state;
     for (int i = 0; i < 18 * 18 * 11; i++) {
         const int kind = i % 11;
         snprintf(json, sizeof json, "\"%*s%s%*s\"", i / 11 % 18, "", kind < 7 ? valid[kind] : invalid[kind - 7],
@@ -142,10 +137,9 @@ static void a_special_character_is_found_at_every_offset(void **state)
     }
 }
 
-static void a_list_of_bytes_from_a_beam_is_written_by_its_type(void **state)
+TEST(a_list_of_bytes_from_a_beam_is_written_by_its_type)
 {
     LOCAL_BUF(json);
-    (void)state;
     assert_int_equal(convert_write_typed(&list, (mesh_term){(const uint8_t[]){107, 0, 2, 97, 1}, 5, NULL}, &json),
                      MESH_OK);
     assert_true(bytes_equal_text(mesh_buf_bytes(&json), "[97,1]"));
@@ -162,24 +156,9 @@ static bool is_shallow(size_t levels, uint32_t elements)
     return head_is_shallow(mesh_buf_term(&term));
 }
 
-static void only_a_shallow_term_is_wrapped_without_a_check(void **state)
+TEST(only_a_shallow_term_is_wrapped_without_a_check)
 {
-    (void)state;
     assert_true(is_shallow(HEAD_SHALLOW_DEPTH - 2, 1000));
     assert_false(is_shallow(HEAD_SHALLOW_DEPTH, 1));
     assert_false(is_shallow(1, MESH_TERM_MAX_ELEMENTS / 4));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_mapping_marks_its_result),
-        cmocka_unit_test(keys_that_become_equal_are_left_to_the_check),
-        cmocka_unit_test(terms_that_become_deeper_are_left_to_the_check),
-        cmocka_unit_test(a_repeated_key_is_found_in_objects_of_any_size),
-        cmocka_unit_test(a_special_character_is_found_at_every_offset),
-        cmocka_unit_test(a_list_of_bytes_from_a_beam_is_written_by_its_type),
-        cmocka_unit_test(only_a_shallow_term_is_wrapped_without_a_check),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

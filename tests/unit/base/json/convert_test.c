@@ -78,9 +78,8 @@ static void refuses(const char *json, const char *why)
     refuses_bytes(json, strlen(json), MESH_EBADTERM, why);
 }
 
-static void a_pattern_keeps_its_order_and_follows_its_instructions(void **state)
+TEST(a_pattern_keeps_its_order_and_follows_its_instructions)
 {
-    (void)state;
     LOCAL_BUF(json);
     assert_int_equal(JSON_PUT_LINE(&json,
                                    "%{z: {:if, ~o, 1}, y: {:if, ~o, ~u}, x: {:object, ~t}, b: {:term, ~t}, a: ~s}",
@@ -96,9 +95,8 @@ static void a_pattern_keeps_its_order_and_follows_its_instructions(void **state)
                                            "\"b\":[\":json\",\"}\"],\"a\":\":\\n\\u001B\x7f\"}\n[{},\"\"]");
 }
 
-static void a_printed_pattern_suits_a_terminal(void **state)
+TEST(a_printed_pattern_suits_a_terminal)
 {
-    (void)state;
     char text[128] = "";
     FILE *to = fmemopen(text, sizeof text, "w");
     assert_non_null(to);
@@ -109,9 +107,8 @@ static void a_printed_pattern_suits_a_terminal(void **state)
                         "{\"b\": [null, true], \"a\": [1,2]}\n\"\\\"\\u000a\\u001b\\u007f\\u009b\\ufffd\xc3\xa9\"");
 }
 
-static void json_maps_to_terms(void **state)
+TEST(json_maps_to_terms)
 {
-    (void)state;
     round_trips("null", "nil");
     round_trips("true", "true");
     round_trips("[1,-2,9223372036854775807]", "[1, -2, 9223372036854775807]");
@@ -131,9 +128,8 @@ static void json_maps_to_terms(void **state)
     reads("{\"nil\":\":true\"}", "%{nil: true}");
 }
 
-static void a_colon_marks_an_atom_and_two_escape_it(void **state)
+TEST(a_colon_marks_an_atom_and_two_escape_it)
 {
-    (void)state;
     round_trips("\":x\"", ":x");
     round_trips("\"::x\"", "\":x\"");
     round_trips("\"::\"", "\":\"");
@@ -141,9 +137,8 @@ static void a_colon_marks_an_atom_and_two_escape_it(void **state)
     round_trips("{\"$term\":\":\\\":x\\\"\"}", ":\":x\"");
 }
 
-static void bytes_are_base64(void **state)
+TEST(bytes_are_base64)
 {
-    (void)state;
     round_trips("{\"$base64\":\"/w==\"}", "<<255>>");
     round_trips("{\"$base64\":\"//8=\"}", "<<255, 255>>");
     round_trips("{\"$base64\":\"//8A\"}", "<<255, 255, 0>>");
@@ -163,9 +158,8 @@ static void bytes_are_base64(void **state)
     refuses("{\"$base64\":1}", "$base64");
 }
 
-static void other_terms_are_text(void **state)
+TEST(other_terms_are_text)
 {
-    (void)state;
     round_trips("{\"$term\":\"18446744073709551616\"}", "18446744073709551616");
     round_trips("{\"$term\":\"[1 | 2]\"}", "[1 | 2]");
     writes_segments();
@@ -180,18 +174,16 @@ static void other_terms_are_text(void **state)
     refuses("{\"a\":{\"$\":1}}", "begins with $");
 }
 
-static void tuples_and_binary_keys_are_lossy(void **state)
+TEST(tuples_and_binary_keys_are_lossy)
 {
-    (void)state;
     writes("{:ok, 1}", "[\":ok\",1]");
     writes("[a: {}]", "[[\":a\",[]]]");
     writes("%{\"a\" => 1}", "{\"a\":1}");
     reads("{\"$tuple\":[\":ok\",{\"$tuple\":[]}]}", "{:ok, {}}");
 }
 
-static void pids_are_text(void **state)
+TEST(pids_are_text)
 {
-    (void)state;
     const mesh_pid pid = {.number = 5, .creation = 1, .node = "a@b"};
     mesh_buf term, out;
     mesh_buf_init(&term);
@@ -204,9 +196,8 @@ static void pids_are_text(void **state)
     mesh_buf_fini(&term);
 }
 
-static void invalid_json_is_rejected_with_its_position(void **state)
+TEST(invalid_json_is_rejected_with_its_position)
 {
-    (void)state;
     refuses("", "line 1, column 0: ");
     refuses("[1,\n 2", "line 2, column 2: ");
     refuses("[1] 2", "line 1, ");
@@ -234,9 +225,8 @@ static void invalid_json_is_rejected_with_its_position(void **state)
 }
 
 /* Common mistakes, such as the syntax of other languages, get a specific hint. */
-static void common_mistakes_get_a_hint(void **state)
+TEST(common_mistakes_get_a_hint)
 {
-    (void)state;
     static const char *const all[][2] = {
         {"{\"a\": True}", "column 7: expected a value, got True; the only JSON literals are true, false and null"},
         {"{\"a\": NaN}", "column 7: expected a value, got NaN; the only JSON literals"},
@@ -266,9 +256,8 @@ static void common_mistakes_get_a_hint(void **state)
     refuses_bytes("\0[\0]", 4, MESH_EBADTERM, "expected UTF-8, got UTF-16");
 }
 
-static void bounds_are_reported_first(void **state)
+TEST(bounds_are_reported_first)
 {
-    (void)state;
     char *text = calloc(1, CONVERT_MAX_BYTES + 1);
     assert_non_null(text);
     memset(text, '[', CONVERT_MAX_DEPTH + 1);
@@ -295,9 +284,8 @@ static void bounds_are_reported_first(void **state)
 }
 
 /* [[[...|1]|1]|1] exhausts the look-ahead budget, and the output still decodes to the same term. */
-static void looking_ahead_is_bounded(void **state)
+TEST(looking_ahead_is_bounded)
 {
-    (void)state;
     enum { DEPTH = 400 };
     mesh_buf term, out, again;
     mesh_reason reason;
@@ -318,9 +306,8 @@ static void looking_ahead_is_bounded(void **state)
 }
 
 /* Encoding, decoding and encoding again gives the same JSON. Without lossy cases, the term is the same too. */
-static void random_terms_round_trip(void **state)
+TEST(random_terms_round_trip)
 {
-    (void)state;
     struct random r = {.state = 1, .text_only = true};
     mesh_buf term, json, again, twice;
     mesh_reason reason;
@@ -377,9 +364,8 @@ static void plain_refuses(mesh_bytes json, int error, const char *why)
     mesh_buf_fini(&out);
 }
 
-static void plain_json_has_no_special_strings_or_keys(void **state)
+TEST(plain_json_has_no_special_strings_or_keys)
 {
-    (void)state;
     plain("[\":)\",\"::\",\":nil\",null,true,false]", "[\":)\", \"::\", \":nil\", nil, true, false]", NULL);
     plain("{\"$term\":\":a\"}", "%{\"$term\" => \":a\"}", NULL);
     plain("{\"$tuple\":[[],{}],\"a\\u0000\":1}", "%{\"$tuple\" => [[], %{}], \"a\\0\" => 1}", NULL);
@@ -392,7 +378,7 @@ static void plain_json_has_no_special_strings_or_keys(void **state)
     plain(NULL, "%{:a => 1, 2 => 3, {4, :b} => 5}", "{\"a\":1,\"2\":3,\"[4,\\\"b\\\"]\":5}");
 }
 
-static void plain_json_is_validated_and_bounded(void **state)
+TEST(plain_json_is_validated_and_bounded)
 {
     static const char *const invalid[][2] = {
         {"", "a value"},         {"[1,]", "column 4"},      {"[1\n 2]", "line 2, column 2"},
@@ -402,7 +388,6 @@ static void plain_json_is_validated_and_bounded(void **state)
         {"\"\t\"", "an escape"}, {"\"\\u12\"", "\\\\"},     {"\"\355\240\200\"", "UTF-8"},
         {"nul", "a value"},      {"\"\300\200\"", "UTF-8"}, {"[{\"a\":1,\"\\u0061\":2}]", "once"}};
     char *text = memset(malloc(CONVERT_MAX_BYTES + 1), '[', CONVERT_MAX_BYTES + 1);
-    (void)state;
     for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
         plain_refuses(mesh_str(invalid[i][0]), MESH_EBADTERM, invalid[i][1]);
     plain_refuses((mesh_bytes){text, CONVERT_MAX_BYTES + 1}, MESH_ETOOBIG, "bytes");
@@ -411,26 +396,4 @@ static void plain_json_is_validated_and_bounded(void **state)
         text[i] = '0', text[i + 1] = ',';
     plain_refuses((mesh_bytes){text, 200000}, MESH_ETOOBIG, "elements");
     free(text);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_pattern_keeps_its_order_and_follows_its_instructions),
-        cmocka_unit_test(a_printed_pattern_suits_a_terminal),
-        cmocka_unit_test(json_maps_to_terms),
-        cmocka_unit_test(a_colon_marks_an_atom_and_two_escape_it),
-        cmocka_unit_test(bytes_are_base64),
-        cmocka_unit_test(other_terms_are_text),
-        cmocka_unit_test(tuples_and_binary_keys_are_lossy),
-        cmocka_unit_test(pids_are_text),
-        cmocka_unit_test(invalid_json_is_rejected_with_its_position),
-        cmocka_unit_test(common_mistakes_get_a_hint),
-        cmocka_unit_test(bounds_are_reported_first),
-        cmocka_unit_test(looking_ahead_is_bounded),
-        cmocka_unit_test(random_terms_round_trip),
-        cmocka_unit_test(plain_json_has_no_special_strings_or_keys),
-        cmocka_unit_test(plain_json_is_validated_and_bounded),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -74,9 +74,8 @@ static void check_ring(const struct expected *e, uint32_t shards)
     ring_release(ring);
 }
 
-static void the_published_numbers(void **state)
+TEST(the_published_numbers)
 {
-    (void)state;
     static struct expected e;
     FILE *file = vectors_open("capped.txt");
     char line[512], name[64];
@@ -107,9 +106,8 @@ static void the_published_numbers(void **state)
     assert_int_equal(rings, 7);
 }
 
-static void caps(void **state)
+TEST(caps)
 {
-    (void)state;
     assert_int_equal(capped_cap(4096, 1, 1), 4096 + 128); /* a root that is whole */
     assert_int_equal(capped_cap(4096, 1, 3), 1440);       /* 1365.3 + 73.9: rounded up once */
     assert_int_equal(capped_cap(3, 1, 1), 3 + 4);         /* sqrt(12) is 3.5 */
@@ -121,9 +119,8 @@ static void caps(void **state)
 }
 
 /* For caps of any size: no smaller number would do, in the words of the definition. */
-static void caps_are_the_smallest_that_do(void **state)
+TEST(caps_are_the_smallest_that_do)
 {
-    (void)state;
     static const uint32_t shards[] = {1, 2, 3, 100, 4096, 65535, 65536}, weights[] = {1, 2, 3, 10, 99, 100};
     for (size_t i = 0; i < sizeof shards / sizeof *shards; i++) {
         for (size_t j = 0; j < sizeof weights / sizeof *weights; j++) {
@@ -138,9 +135,8 @@ static void caps_are_the_smallest_that_do(void **state)
     }
 }
 
-static void lengths_are_logarithms_and_never_grow_with_the_score(void **state)
+TEST(lengths_are_logarithms_and_never_grow_with_the_score)
 {
-    (void)state;
     uint64_t score = 1, length = capped_length(score);
     while (score < UINT64_MAX) {
         /* Steps of about 1/4096 of the score, and single ones around each power of two. */
@@ -188,9 +184,8 @@ static void owners_by_definition(const struct ring *ring, uint16_t *owners)
     }
 }
 
-static void rings_are_those_of_the_definition(void **state)
+TEST(rings_are_those_of_the_definition)
 {
-    (void)state;
     static const uint32_t weights[] = {1, 100, 7, 7, 50, 2, 3};
     char names[20][64];
     mesh_bytes nodes[20];
@@ -209,16 +204,4 @@ static void rings_are_those_of_the_definition(void **state)
             assert_int_equal(ring_owner(ring, s), owners[s]);
         ring_release(ring);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_published_numbers),
-        cmocka_unit_test(caps),
-        cmocka_unit_test(caps_are_the_smallest_that_do),
-        cmocka_unit_test(lengths_are_logarithms_and_never_grow_with_the_score),
-        cmocka_unit_test(rings_are_those_of_the_definition),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

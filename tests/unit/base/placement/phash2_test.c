@@ -21,9 +21,8 @@ static unsigned char *from_hex(const char *hex, size_t *len)
     return bytes;
 }
 
-static void the_published_values(void **state)
+TEST(the_published_values)
 {
-    (void)state;
     FILE *file = vectors_open("phash2.txt");
     char line[2048], hex[1024];
     size_t lines = 0;
@@ -43,9 +42,8 @@ static void the_published_values(void **state)
     assert_int_equal(lines, 13);
 }
 
-static void ranges(void **state)
+TEST(ranges)
 {
-    (void)state;
     const mesh_bytes id = mesh_str("player_123");
     assert_int_equal(mesh_phash2(id, 1), 0);
     assert_int_equal(mesh_phash2(id, 2), 2630624419U % 2);
@@ -53,9 +51,8 @@ static void ranges(void **state)
     assert_int_equal(mesh_phash2((mesh_bytes){NULL, 0}, 4096), 3685);
 }
 
-static void the_hash_covers_exactly_the_input_bytes(void **state)
+TEST(the_hash_covers_exactly_the_input_bytes)
 {
-    (void)state;
     unsigned char bytes[40];
     for (size_t len = 1; len <= sizeof bytes; len++) {
         memset(bytes, 0x5a, sizeof bytes);
@@ -68,14 +65,4 @@ static void the_hash_covers_exactly_the_input_bytes(void **state)
             bytes[i] ^= 0x80;
         }
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_published_values),
-        cmocka_unit_test(ranges),
-        cmocka_unit_test(the_hash_covers_exactly_the_input_bytes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -73,9 +73,8 @@ static void check_ring(const struct ring *ring, size_t count, uint32_t shards)
     }
 }
 
-static void every_shard_has_an_owner_within_its_cap(void **state)
+TEST(every_shard_has_an_owner_within_its_cap)
 {
-    (void)state;
     static const struct {
         size_t count;
         uint32_t shards;
@@ -92,9 +91,8 @@ static void every_shard_has_an_owner_within_its_cap(void **state)
     }
 }
 
-static void the_order_of_the_names_given_does_not_matter(void **state)
+TEST(the_order_of_the_names_given_does_not_matter)
 {
-    (void)state;
     enum { COUNT = 23 };
     mesh_bytes turned[COUNT];
     uint32_t weights[COUNT], turned_weights[COUNT];
@@ -118,9 +116,8 @@ static void the_order_of_the_names_given_does_not_matter(void **state)
     }
 }
 
-static void names_are_copied_and_counted(void **state)
+TEST(names_are_copied_and_counted)
 {
-    (void)state;
     char text[] = "b\0z@h b\0a@h b@h";
     const mesh_bytes nodes[] = {{text, 5}, {text + 6, 5}, {text + 12, 3}};
     for (size_t k = 0; k < sizeof strategies / sizeof *strategies; k++) {
@@ -138,9 +135,8 @@ static void names_are_copied_and_counted(void **state)
     }
 }
 
-static void modulo_is_round_robin(void **state)
+TEST(modulo_is_round_robin)
 {
-    (void)state;
     struct ring *ring = create(MESH_MODULO, name_nodes(5), NULL, 5, 4096);
     for (uint32_t s = 0; s < 4096; s++)
         assert_int_equal(ring_owner(ring, s), s % 5);
@@ -149,9 +145,8 @@ static void modulo_is_round_robin(void **state)
     ring_release(ring);
 }
 
-static void capped_honours_weights(void **state)
+TEST(capped_honours_weights)
 {
-    (void)state;
     const mesh_bytes nodes[] = {mesh_str("small@h"), mesh_str("large@h")};
     const uint32_t weights[] = {10, 90};
     struct ring *ring = create(MESH_CAPPED, nodes, weights, 2, 4096);
@@ -178,9 +173,8 @@ static size_t by_first_byte(void *context, uint32_t shard, const mesh_bytes *nod
     return *(const char *)nodes[shard % 2].data == 'a' ? 0 : 1;
 }
 
-static void a_callback_gets_sorted_names_and_is_validated(void **state)
+TEST(a_callback_gets_sorted_names_and_is_validated)
 {
-    (void)state;
     const mesh_bytes nodes[] = {mesh_str("b@h"), mesh_str("a@h")};
     struct ring *ring = NULL;
     assert_int_equal(ring_create(MESH_CUSTOM, nodes, NULL, 2, 64, by_first_byte, NULL, &ring), MESH_OK);
@@ -195,9 +189,8 @@ static void a_callback_gets_sorted_names_and_is_validated(void **state)
     assert_null(ring);
 }
 
-static void arguments_out_of_bounds_are_refused(void **state)
+TEST(arguments_out_of_bounds_are_refused)
 {
-    (void)state;
     static char long_name[RING_NAME_MAX_BYTES + 1];
     memset(long_name, 'x', sizeof long_name);
     const mesh_bytes good[] = {mesh_str("a@h"), mesh_str("b@h")}, twice[] = {good[0], good[1], good[0]};
@@ -244,9 +237,8 @@ static void *read_and_let_go(void *arg)
     return arg;
 }
 
-static void the_last_reference_frees_on_any_thread(void **state)
+TEST(the_last_reference_frees_on_any_thread)
 {
-    (void)state;
     struct ring *ring = create(MESH_CAPPED, name_nodes(3), NULL, 3, 4096);
     pthread_t threads[4];
     for (size_t i = 0; i < 4; i++)
@@ -258,19 +250,4 @@ static void the_last_reference_frees_on_any_thread(void **state)
         assert_non_null(result);
     }
     ring_release(NULL);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_shard_has_an_owner_within_its_cap),
-        cmocka_unit_test(the_order_of_the_names_given_does_not_matter),
-        cmocka_unit_test(names_are_copied_and_counted),
-        cmocka_unit_test(modulo_is_round_robin),
-        cmocka_unit_test(capped_honours_weights),
-        cmocka_unit_test(a_callback_gets_sorted_names_and_is_validated),
-        cmocka_unit_test(arguments_out_of_bounds_are_refused),
-        cmocka_unit_test(the_last_reference_frees_on_any_thread),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,17 +1,14 @@
 /* Tests of the stored form of a schema's parts, and of the comparison of field tables. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include <mesh.h>
 
 #include "base/schema/schema.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
+#include "support/check.h"
 
 struct place {
     int floor, room;
@@ -59,9 +56,8 @@ static int convert(void *object, mesh_term value)
     return MESH_OK;
 }
 
-static void each_remedy_for_a_field_silences_its_warning(void **state)
+TEST(each_remedy_for_a_field_silences_its_warning)
 {
-    (void)state;
     const mesh_field *coins = TABLE(FIELD(coins));
     assert_int_equal(judge(coins, TABLE(FIELD(gold), FIELD(coins))), SCHEMA_SAFE);
     assert_int_equal(judge(coins, TABLE(FIELD(gold))), SCHEMA_ORPHANS);
@@ -80,9 +76,8 @@ static void each_remedy_for_a_field_silences_its_warning(void **state)
     assert_int_equal(judge(fractional, TABLE(FIELD(coins), MESH_CONVERT("coins", convert))), SCHEMA_UNCHECKED);
 }
 
-static void nested_tables_strings_and_enums_are_compared(void **state)
+TEST(nested_tables_strings_and_enums_are_compared)
 {
-    (void)state;
     static const char *const two[] = {"low", "high"}, *const three[] = {"high", NULL, "mid", "low"};
     const mesh_field *one = TABLE(MESH_FIELD(struct place, floor));
     const mesh_field *open = TABLE(MESH_FIELD(struct place, floor), MESH_REST(struct place, rest));
@@ -99,9 +94,8 @@ static void nested_tables_strings_and_enums_are_compared(void **state)
     assert_int_equal(judge(more, few), SCHEMA_UNREADABLE);
 }
 
-static void what_a_build_does_not_describe_is_unchecked(void **state)
+TEST(what_a_build_does_not_describe_is_unchecked)
 {
-    (void)state;
     const mesh_field *coins = TABLE(FIELD(coins));
     const mesh_method pay[] = {MESH_METHOD("pay", coins, NULL), {0}};
     const mesh_module described = {.fields = coins, .methods = pay};
@@ -121,9 +115,8 @@ static enum schema_verdict judge_stored(const char *text)
     return schema_compare(mesh_buf_term(&saved), mesh_buf_term(&next), note, NULL);
 }
 
-static void the_stored_form_is_fixed_and_may_grow(void **state)
+TEST(the_stored_form_is_fixed_and_may_grow)
 {
-    (void)state;
     LOCAL_BUF(schema);
     assert_int_equal(schema_of_module(&(mesh_module){.fields = TABLE(FIELD(coins))}, &schema), MESH_OK);
     assert_int_equal(mesh_match(mesh_buf_term(&schema), "[[1, 0, \"\", 21, [[9, \"\", 0, 0, 4, [[\"coins\", 1, "
@@ -154,25 +147,12 @@ static mesh_term ring_of(unsigned count, mesh_buf *out)
     return mesh_buf_term(out);
 }
 
-static void the_work_is_linear_or_bounded(void **state)
+TEST(the_work_is_linear_or_bounded)
 {
-    (void)state;
     LOCAL_BUF(a);
     LOCAL_BUF(b);
     const mesh_term ring = ring_of(MESH_DESCRIPTION_MAX_TYPES, &a);
     assert_int_equal(schema_compare_parts(ring, ring_of(2047, &b), note, NULL), SCHEMA_UNCHECKED);
     assert_non_null(strstr(last, "too large to compare"));
     assert_int_equal(schema_compare_parts(ring, ring, note, NULL), SCHEMA_SAFE);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_remedy_for_a_field_silences_its_warning),
-        cmocka_unit_test(nested_tables_strings_and_enums_are_compared),
-        cmocka_unit_test(what_a_build_does_not_describe_is_unchecked),
-        cmocka_unit_test(the_stored_form_is_fixed_and_may_grow),
-        cmocka_unit_test(the_work_is_linear_or_bounded),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

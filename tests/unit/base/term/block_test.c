@@ -5,9 +5,8 @@
 
 #include "support/check.h"
 
-static void a_block_grows_and_keeps_its_bytes(void **state)
+TEST(a_block_grows_and_keeps_its_bytes)
 {
-    (void)state;
     struct block *block = block_create(4);
     assert_non_null(block);
     memcpy(block->bytes, "mesh", 4);
@@ -23,9 +22,8 @@ static void a_block_grows_and_keeps_its_bytes(void **state)
     block_release(block);
 }
 
-static void a_shared_block_is_not_unique(void **state)
+TEST(a_shared_block_is_not_unique)
 {
-    (void)state;
     struct block *block = block_create(1);
     assert_non_null(block);
     assert_true(block_is_unique(block));
@@ -34,13 +32,4 @@ static void a_shared_block_is_not_unique(void **state)
     block_release(block);
     assert_true(block_is_unique(block));
     block_release(block);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_block_grows_and_keeps_its_bytes),
-        cmocka_unit_test(a_shared_block_is_not_unique),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

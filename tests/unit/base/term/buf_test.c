@@ -2,9 +2,8 @@
 #include "base/term/block.h"
 #include "unit/base/term/help.h"
 
-static void a_buffer_grows_beyond_its_inline_storage(void **state)
+TEST(a_buffer_grows_beyond_its_inline_storage)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     for (unsigned i = 0; i < 1000; i++) {
@@ -26,9 +25,8 @@ static void a_buffer_grows_beyond_its_inline_storage(void **state)
     mesh_buf_fini(&b);
 }
 
-static void a_buffer_has_a_maximum_size(void **state)
+TEST(a_buffer_has_a_maximum_size)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     assert_int_equal(mesh_buf_append(&b, "abc", 3), MESH_OK);
@@ -40,9 +38,8 @@ static void a_buffer_has_a_maximum_size(void **state)
     mesh_buf_fini(&b);
 }
 
-static void a_kept_term_outlives_its_bytes(void **state)
+TEST(a_kept_term_outlives_its_bytes)
 {
-    (void)state;
     mesh_buf b;
     mesh_term kept, again;
     mesh_buf_init(&b);
@@ -60,18 +57,16 @@ static void a_kept_term_outlives_its_bytes(void **state)
     mesh_term_release(NULL);
 }
 
-static void releasing_a_view_only_empties_it(void **state)
+TEST(releasing_a_view_only_empties_it)
 {
-    (void)state;
     mesh_term view = TERM(97, 1);
     mesh_term_release(&view);
     assert_null(view.data);
     assert_int_equal(view.len, 0);
 }
 
-static void a_block_counts_its_references(void **state)
+TEST(a_block_counts_its_references)
 {
-    (void)state;
     struct block *block = block_create(10);
     assert_non_null(block);
     assert_int_equal(block->len, 10);
@@ -83,9 +78,8 @@ static void a_block_counts_its_references(void **state)
     assert_null(block_create(SIZE_MAX));
 }
 
-static void encode_puts_the_version_first(void **state)
+TEST(encode_puts_the_version_first)
 {
-    (void)state;
     mesh_buf b;
     mesh_term back;
     mesh_buf_init(&b);
@@ -97,17 +91,4 @@ static void encode_puts_the_version_first(void **state)
     assert_inspects(back, "5");
     assert_int_equal(mesh_encode((mesh_term){NULL, 0, NULL}, &b), MESH_EINVAL);
     mesh_buf_fini(&b);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_buffer_grows_beyond_its_inline_storage),
-        cmocka_unit_test(a_buffer_has_a_maximum_size),
-        cmocka_unit_test(a_kept_term_outlives_its_bytes),
-        cmocka_unit_test(releasing_a_view_only_empties_it),
-        cmocka_unit_test(a_block_counts_its_references),
-        cmocka_unit_test(encode_puts_the_version_first),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,9 +20,8 @@
         assert_int_equal(b.len, 0);                                                                                    \
     } while (0)
 
-static void literals_are_written_as_a_beam_would(void **state)
+TEST(literals_are_written_as_a_beam_would)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     const uint8_t wanted[] = {116, 0,   0, 0,   1,   119, 6,   'a', 'c', 't', 'i', 'o',
@@ -35,9 +34,8 @@ static void literals_are_written_as_a_beam_would(void **state)
     mesh_buf_fini(&b);
 }
 
-static void every_hole_takes_its_types(void **state)
+TEST(every_hole_takes_its_types)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     signed char c = -7;
@@ -68,9 +66,8 @@ static void every_hole_takes_its_types(void **state)
     mesh_buf_fini(&b);
 }
 
-static void integers_have_their_shortest_form(void **state)
+TEST(integers_have_their_shortest_form)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     const struct {
@@ -90,9 +87,8 @@ static void integers_have_their_shortest_form(void **state)
     mesh_buf_fini(&b);
 }
 
-static void sixteen_holes_and_no_more(void **state)
+TEST(sixteen_holes_and_no_more)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     assert_builds("{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}",
@@ -108,9 +104,8 @@ static void sixteen_holes_and_no_more(void **state)
     mesh_buf_fini(&b);
 }
 
-static void invalid_arguments_are_rejected_with_their_column(void **state)
+TEST(invalid_arguments_are_rejected_with_their_column)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     mesh_pid no_node = {1, 1, ""};
@@ -151,9 +146,8 @@ static void invalid_arguments_are_rejected_with_their_column(void **state)
     mesh_buf_fini(&b);
 }
 
-static void malformed_patterns_are_refused_with_their_column(void **state)
+TEST(malformed_patterns_are_refused_with_their_column)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     for (int i = 0; i < 2; i++) {
@@ -178,9 +172,8 @@ static void malformed_patterns_are_refused_with_their_column(void **state)
     mesh_buf_fini(&b);
 }
 
-static void run_time_patterns_are_compiled_on_each_call(void **state)
+TEST(run_time_patterns_are_compiled_on_each_call)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     char pattern[32];
@@ -206,9 +199,8 @@ static void assert_encoded_like(const mesh_buf *built, const char *flat)
     mesh_buf_fini(&b);
 }
 
-static void a_tail_that_is_a_list_is_joined(void **state)
+TEST(a_tail_that_is_a_list_is_joined)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     for (int i = 0; i < 2; i++) {
@@ -228,9 +220,8 @@ static void a_tail_that_is_a_list_is_joined(void **state)
     mesh_buf_fini(&b);
 }
 
-static void prepending_adds_no_depth(void **state)
+TEST(prepending_adds_no_depth)
 {
-    (void)state;
     enum { COUNT = MESH_TERM_MAX_DEPTH + 2 };
     mesh_buf b[2];
     mesh_buf_init(&b[0]);
@@ -246,9 +237,8 @@ static void prepending_adds_no_depth(void **state)
     mesh_buf_fini(&b[1]);
 }
 
-static void long_patterns_work_too(void **state)
+TEST(long_patterns_work_too)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     for (int i = 0; i < 3; i++)
@@ -263,9 +253,8 @@ static void long_patterns_work_too(void **state)
     mesh_buf_fini(&b);
 }
 
-static void large_arguments_grow_the_buffer(void **state)
+TEST(large_arguments_grow_the_buffer)
 {
-    (void)state;
     mesh_buf b;
     static char large[100000];
     mesh_buf_init(&b);
@@ -276,22 +265,4 @@ static void large_arguments_grow_the_buffer(void **state)
         assert_int_equal(back.len, sizeof large);
     }
     mesh_buf_fini(&b);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(literals_are_written_as_a_beam_would),
-        cmocka_unit_test(every_hole_takes_its_types),
-        cmocka_unit_test(integers_have_their_shortest_form),
-        cmocka_unit_test(sixteen_holes_and_no_more),
-        cmocka_unit_test(invalid_arguments_are_rejected_with_their_column),
-        cmocka_unit_test(malformed_patterns_are_refused_with_their_column),
-        cmocka_unit_test(run_time_patterns_are_compiled_on_each_call),
-        cmocka_unit_test(a_tail_that_is_a_list_is_joined),
-        cmocka_unit_test(prepending_adds_no_depth),
-        cmocka_unit_test(long_patterns_work_too),
-        cmocka_unit_test(large_arguments_grow_the_buffer),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,9 +18,8 @@ static void assert_encodes(mesh_term term, mesh_term expected)
 #define ZERO4 0, 0, 0, 0
 #define U32(n) 0, 0, 0, n
 
-static void scalars_have_one_encoding(void **state)
+TEST(scalars_have_one_encoding)
 {
-    (void)state;
     assert_encodes(TERM(98, U32(7)), TERM(97, 7));
     assert_encodes(TERM(110, 3, 1, 1, 0, 0), TERM(98, 255, 255, 255, 255));
     assert_encodes(TERM(110, 1, 1, 0), TERM(97, 0));
@@ -38,9 +37,8 @@ static void scalars_have_one_encoding(void **state)
     assert_encodes(TERM(114, 0, 1, 115, 1, 'n', 2, U32(5)), TERM(90, 0, 1, 119, 1, 'n', U32(2), U32(5)));
 }
 
-static void containers_have_one_encoding(void **state)
+TEST(containers_have_one_encoding)
 {
-    (void)state;
     assert_encodes(TERM(105, U32(2), 105, ZERO4, 116, ZERO4), TERM(104, 2, 104, 0, 116, ZERO4));
     assert_encodes(TERM(107, 0, 0), TERM(106));
     assert_encodes(TERM(107, 0, 2, 1, 2), TERM(108, U32(2), 97, 1, 97, 2, 106));
@@ -58,11 +56,10 @@ static void containers_have_one_encoding(void **state)
                    TERM(FUN(54), 119, 1, 'm', 97, 0, 97, 0, FUN_PID, 97, 1));
 }
 
-static void maps_are_sorted_at_any_depth(void **state)
+TEST(maps_are_sorted_at_any_depth)
 {
     LOCAL_BUF(given);
     LOCAL_BUF(sorted);
-    (void)state;
     assert_encodes(
         parsed(&given, "{%{b: [%{2 => %{}, 1 => %{z: 1, y: 2}}, 0], a: %{1.0 => 1, 1 => 2}}, %{d: 1, c: 2}, :end}"),
         parsed(&sorted, "{%{a: %{1 => 2, 1.0 => 1}, b: [%{1 => %{y: 2, z: 1}, 2 => %{}}, 0]}, %{c: 2, d: 1}, :end}"));
@@ -86,12 +83,11 @@ static mesh_term deep_and_wide(mesh_buf *buf, bool is_sorted)
     return checked(buf->data, buf->len);
 }
 
-static void a_deep_and_wide_term_is_sorted(void **state)
+TEST(a_deep_and_wide_term_is_sorted)
 {
     LOCAL_BUF(given);
     LOCAL_BUF(sorted);
     LOCAL_BUF(out);
-    (void)state;
     const mesh_term term = deep_and_wide(&given, false), expected = deep_and_wide(&sorted, true);
     assert_int_equal(canonical_encode((mesh_bytes){term.data, term.len}, &out), MESH_OK);
     assert_int_equal(out.len, expected.len);
@@ -99,13 +95,12 @@ static void a_deep_and_wide_term_is_sorted(void **state)
 }
 
 /* Printing sorts the keys of maps, so the parsed text is an equal term in another order. */
-static void random_terms_keep_their_value(void **state)
+TEST(random_terms_keep_their_value)
 {
     LOCAL_BUF(given);
     LOCAL_BUF(out);
     LOCAL_BUF(text);
     LOCAL_BUF(back);
-    (void)state;
     for (uint64_t seed = 0; seed < (uint64_t)rounds_scaled(2000, 100000, 2); seed++) {
         struct random r = {.state = seed, .text_only = seed % 2 == 0};
         mesh_buf_clear(&given);
@@ -119,14 +114,4 @@ static void random_terms_keep_their_value(void **state)
         assert_int_equal(mesh_inspect(mesh_buf_term(&given), &text), MESH_OK);
         assert_encodes(parsed(&back, (const char *)text.data), canonical);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(scalars_have_one_encoding),     cmocka_unit_test(containers_have_one_encoding),
-        cmocka_unit_test(maps_are_sorted_at_any_depth),  cmocka_unit_test(a_deep_and_wide_term_is_sorted),
-        cmocka_unit_test(random_terms_keep_their_value),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -67,9 +67,8 @@ static const struct bad malformed[] = {
     BAD("fun of nothing", 0, 112, 0, 0, 0, 29, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0),
 };
 
-static void malformed_bytes_are_rejected_with_their_offset(void **state)
+TEST(malformed_bytes_are_rejected_with_their_offset)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof malformed / sizeof *malformed; i++) {
         const struct bad *b = &malformed[i];
         uint8_t *copy = malloc(b->len); /* its own block, so that a sanitizer sees a byte read too many */
@@ -131,9 +130,8 @@ static const struct {
     GOOD(67, 0, 0, 0, 0, 0, 119, 1, 'm', 119, 1, 'e'),
 };
 
-static void every_encoding_is_accepted_and_its_prefixes_rejected(void **state)
+TEST(every_encoding_is_accepted_and_its_prefixes_rejected)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
         assert_int_equal(mesh_term_check(good[i].bytes, good[i].len, NULL, NULL), MESH_OK);
         for (size_t len = 1; len < good[i].len; len++) {
@@ -153,9 +151,8 @@ static const uint8_t fun[] = {112, 0,  0,  0,   54, 1,   1, 2, 3, 4, 5,   6, 7, 
                               15,  16, 0,  0,   0,  2,   0, 0, 0, 0, 119, 3, 'f', 'o', 'o', 97, 2,  98, 0,  0,
                               1,   0,  88, 119, 1,  'a', 0, 0, 0, 1, 0,   0, 0,   0,   0,   0,  0,  1};
 
-static void funs_are_checked_inside(void **state)
+TEST(funs_are_checked_inside)
 {
-    (void)state;
     uint8_t copy[sizeof fun];
     memcpy(copy, fun, sizeof fun);
     copy[4] = (uint8_t)(sizeof fun - 1);
@@ -171,9 +168,8 @@ static void funs_are_checked_inside(void **state)
     assert_int_equal(mesh_term_check(copy, sizeof copy, NULL, NULL), MESH_EBADTERM);
 }
 
-static void limits_are_enforced(void **state)
+TEST(limits_are_enforced)
 {
-    (void)state;
     const uint8_t nested[] = {104, 1, 104, 1, 104, 1, 97, 1};
     size_t offset = 0;
     assert_int_equal(mesh_term_check(nested, sizeof nested, &(mesh_limits){.depth = 3}, NULL), MESH_OK);
@@ -187,9 +183,8 @@ static void limits_are_enforced(void **state)
 }
 
 /* Flat maps in a list are looked at in another way than maps alone: by the same rules. */
-static void maps_in_a_list_are_checked_like_others(void **state)
+TEST(maps_in_a_list_are_checked_like_others)
 {
-    (void)state;
     static const uint8_t first[] = {108, 0, 0, 0, 2, 116, 0, 0, 0, 2, 119, 1, 'a', 97, 1, 119, 1, 'b', 97, 2};
     static const uint8_t second[] = {116, 0, 0, 0, 1, 119, 1, 'a', 97, 3, 106};
     uint8_t list[sizeof first + sizeof second];
@@ -211,9 +206,8 @@ static void maps_in_a_list_are_checked_like_others(void **state)
     assert_int_equal(offset, 15);
 }
 
-static void depth_bombs_end_at_the_limit(void **state)
+TEST(depth_bombs_end_at_the_limit)
 {
-    (void)state;
     const size_t len = (size_t)292 * 1024;
     uint8_t *bomb = malloc(len);
     size_t offset = 0;
@@ -231,9 +225,8 @@ static void depth_bombs_end_at_the_limit(void **state)
     free(bomb);
 }
 
-static void atoms_count_characters(void **state)
+TEST(atoms_count_characters)
 {
-    (void)state;
     uint8_t atom[3 + 600] = {118};
     for (size_t i = 0; i < 256; i++) {
         atom[3 + 2 * i] = 0xC3;
@@ -260,9 +253,8 @@ static mesh_buf *integer_map(mesh_buf *b, uint32_t n, int64_t last)
     return b;
 }
 
-static void keys_of_large_maps_are_compared_in_bounded_time(void **state)
+TEST(keys_of_large_maps_are_compared_in_bounded_time)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     integer_map(&b, 200000, -1);
@@ -273,9 +265,8 @@ static void keys_of_large_maps_are_compared_in_bounded_time(void **state)
 }
 
 /* Maps and sets of points, in an order that is far from sorted, as text and as terms. */
-static void large_maps_may_have_compound_keys(void **state)
+TEST(large_maps_may_have_compound_keys)
 {
-    (void)state;
     enum { KEYS = 8000 };
     static const char *const forms[][2] = {{"%{", "0 => 0}"}, {"MapSet.new([", "0])"}};
     static char text[KEYS * 32];
@@ -307,9 +298,8 @@ static void put_key_tree(mesh_buf *b, unsigned levels, int64_t seed)
     }
 }
 
-static void maps_inside_keys_are_limited(void **state)
+TEST(maps_inside_keys_are_limited)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     put_key_tree(&b, 4, 0);
@@ -324,9 +314,8 @@ static void maps_inside_keys_are_limited(void **state)
     mesh_buf_fini(&b);
 }
 
-static void decode_requires_the_version_byte(void **state)
+TEST(decode_requires_the_version_byte)
 {
-    (void)state;
     mesh_term t = {NULL, 0, NULL};
     size_t offset = 9;
     const uint8_t bytes[] = {131, 104, 1, 1};
@@ -338,22 +327,4 @@ static void decode_requires_the_version_byte(void **state)
     assert_int_equal(mesh_decode((mesh_bytes){bytes, 1}, NULL, &t, &offset), MESH_EBADTERM);
     assert_int_equal(offset, 1);
     assert_null(t.data);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(malformed_bytes_are_rejected_with_their_offset),
-        cmocka_unit_test(every_encoding_is_accepted_and_its_prefixes_rejected),
-        cmocka_unit_test(funs_are_checked_inside),
-        cmocka_unit_test(limits_are_enforced),
-        cmocka_unit_test(maps_in_a_list_are_checked_like_others),
-        cmocka_unit_test(depth_bombs_end_at_the_limit),
-        cmocka_unit_test(atoms_count_characters),
-        cmocka_unit_test(keys_of_large_maps_are_compared_in_bounded_time),
-        cmocka_unit_test(large_maps_may_have_compound_keys),
-        cmocka_unit_test(maps_inside_keys_are_limited),
-        cmocka_unit_test(decode_requires_the_version_byte),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

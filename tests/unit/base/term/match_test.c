@@ -9,9 +9,8 @@ static mesh_term given(const char *text)
     return parsed(&held, text);
 }
 
-static void the_readme_case(void **state)
+TEST(the_readme_case)
 {
-    (void)state;
     int64_t n = 0;
     for (int i = 0; i < 3; i++) {
         assert_int_equal(mesh_match(given("%{action: :increment, by: 5}"), "%{action: :increment, by: ~i}", &n),
@@ -28,9 +27,8 @@ static void the_readme_case(void **state)
     }
 }
 
-static void every_hole_fills_its_types(void **state)
+TEST(every_hole_fills_its_types)
 {
-    (void)state;
     signed char i8 = 0;
     short i16 = 0;
     int i32 = 0;
@@ -70,9 +68,8 @@ static void every_hole_fills_its_types(void **state)
     assert_inspects(any, "%{a: [1]}");
 }
 
-static void pids_and_references_are_copied(void **state)
+TEST(pids_and_references_are_copied)
 {
-    (void)state;
     const mesh_pid pid = {5 | (uint64_t)3 << 32, 7, "node@host"};
     const mesh_ref ref = {9, 3, {1, 2, 3}, "node@host"};
     mesh_pid p;
@@ -90,9 +87,8 @@ static void pids_and_references_are_copied(void **state)
     mesh_buf_fini(&b);
 }
 
-static void numbers_out_of_range_do_not_match(void **state)
+TEST(numbers_out_of_range_do_not_match)
 {
-    (void)state;
     signed char i8 = 1;
     int i32 = 1;
     long l = 1;
@@ -115,9 +111,8 @@ static void numbers_out_of_range_do_not_match(void **state)
     assert_true(i8 == 1 && i32 == 1 && l == 1 && u8 == 1 && u32 == 1 && u64 == 1);
 }
 
-static void nothing_is_written_unless_all_matches(void **state)
+TEST(nothing_is_written_unless_all_matches)
 {
-    (void)state;
     int n = -1;
     mesh_bytes b = {NULL, 77};
     mesh_term rest = {NULL, 0, NULL};
@@ -128,11 +123,10 @@ static void nothing_is_written_unless_all_matches(void **state)
     assert_null(rest.data);
 }
 
-static void a_string_is_copied_into_an_array_if_it_fits(void **state)
+TEST(a_string_is_copied_into_an_array_if_it_fits)
 {
     char name[4] = "old", *pointer = name;
     int n = 0;
-    (void)state;
     assert_int_equal(mesh_match(given("{1, \"four\"}"), "{~i, ~s}", &n, name), MESH_ENOMATCH);
     assert_int_equal(mesh_match(given("{1, <<97, 0>>}"), "{~i, ~s}", &n, name), MESH_ENOMATCH);
     assert_int_equal(mesh_match(given("{1, :ada}"), "{~i, ~s}", &n, name), MESH_ENOMATCH);
@@ -147,9 +141,8 @@ static void a_string_is_copied_into_an_array_if_it_fits(void **state)
     assert_int_equal(n, 2);
 }
 
-static void list_tails_are_captured(void **state)
+TEST(list_tails_are_captured)
 {
-    (void)state;
     int a = 0, b = 0;
     mesh_term rest;
     assert_int_equal(mesh_match(given("[1, 2, 3, :x]"), "[~i, ~i | ~t]", &a, &b, &rest), MESH_OK);
@@ -176,9 +169,8 @@ static void list_tails_are_captured(void **state)
     assert_int_equal(mesh_match(given("[]"), "[_ | _]"), MESH_ENOMATCH);
 }
 
-static void lists_match_in_any_encoding(void **state)
+TEST(lists_match_in_any_encoding)
 {
-    (void)state;
     const mesh_term string = TERM(107, 0, 3, 1, 2, 200);
     const mesh_term pieces = TERM(108, 0, 0, 0, 1, 97, 1, 107, 0, 2, 2, 200);
     const mesh_term chain = TERM(108, 0, 0, 0, 1, 97, 1, 108, 0, 0, 0, 2, 97, 2, 98, 0, 0, 0, 200, 106);
@@ -201,9 +193,8 @@ static void lists_match_in_any_encoding(void **state)
     }
 }
 
-static void maps_match_by_the_keys_that_are_listed(void **state)
+TEST(maps_match_by_the_keys_that_are_listed)
 {
-    (void)state;
     int a = 0, b = 0;
     assert_int_equal(mesh_match(given("%{a: 1, b: 2, c: 3, \"d\" => 4, 5 => 6}"), "%{c: ~i, a: ~i}", &a, &b), MESH_OK);
     assert_true(a == 3 && b == 1);
@@ -222,9 +213,8 @@ static void maps_match_by_the_keys_that_are_listed(void **state)
     assert_int_equal(a, 7);
 }
 
-static void literals_match_in_any_form(void **state)
+TEST(literals_match_in_any_form)
 {
-    (void)state;
     const mesh_term nothing = {NULL, 0, NULL};
     assert_int_equal(mesh_match(TERM(98, 0, 0, 0, 1), "1"), MESH_OK);
     assert_int_equal(mesh_match(TERM(110, 1, 0, 1), "1"), MESH_OK);
@@ -238,9 +228,8 @@ static void literals_match_in_any_form(void **state)
     assert_int_equal(mesh_match(nothing, "_"), MESH_ENOMATCH);
 }
 
-static void invalid_arguments_are_rejected_with_their_column(void **state)
+TEST(invalid_arguments_are_rejected_with_their_column)
 {
-    (void)state;
     int n = 0;
     double f = 0;
     bool o = false;
@@ -294,18 +283,5 @@ static int tear_down(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_readme_case),
-        cmocka_unit_test(every_hole_fills_its_types),
-        cmocka_unit_test(pids_and_references_are_copied),
-        cmocka_unit_test(numbers_out_of_range_do_not_match),
-        cmocka_unit_test(nothing_is_written_unless_all_matches),
-        cmocka_unit_test(a_string_is_copied_into_an_array_if_it_fits),
-        cmocka_unit_test(list_tails_are_captured),
-        cmocka_unit_test(lists_match_in_any_encoding),
-        cmocka_unit_test(maps_match_by_the_keys_that_are_listed),
-        cmocka_unit_test(literals_match_in_any_form),
-        cmocka_unit_test(invalid_arguments_are_rejected_with_their_column),
-    };
-    return cmocka_run_group_tests(tests, set_up, tear_down);
+    return cases_run(set_up, tear_down);
 }

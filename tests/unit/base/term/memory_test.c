@@ -97,9 +97,8 @@ static int equal(struct work *w)
     return same ? MESH_OK : MESH_ENOMEM;
 }
 
-static void every_failed_allocation_is_reported(void **state)
+TEST(every_failed_allocation_is_reported)
 {
-    (void)state;
     int (*const works[])(struct work *) = {check, keep, inspect, parse, build, match, equal};
     struct work w;
     mesh_buf_init(&w.term);
@@ -128,10 +127,4 @@ static void every_failed_allocation_is_reported(void **state)
     mesh_buf_fini(&w.term);
     mesh_buf_fini(&w.text);
     mesh_buf_fini(&w.out);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_failed_allocation_is_reported)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

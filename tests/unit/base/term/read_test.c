@@ -4,9 +4,8 @@
 
 #include "unit/base/term/help.h"
 
-static void written_terms_read_back(void **state)
+TEST(written_terms_read_back)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     const mesh_pid pid = {7, 1, "n@h"};
@@ -87,9 +86,8 @@ static void written_terms_read_back(void **state)
     mesh_buf_fini(&b);
 }
 
-static void strings_read_as_lists(void **state)
+TEST(strings_read_as_lists)
 {
-    (void)state;
     mesh_reader r = mesh_reader_of(TERM(104, 2, 107, 0, 3, 1, 0, 255, 97, 9));
     uint32_t n = 0;
     int64_t i = 0;
@@ -125,9 +123,8 @@ static void strings_read_as_lists(void **state)
     assert_int_equal(i, 9);
 }
 
-static void the_writer_rejects_invalid_values(void **state)
+TEST(the_writer_rejects_invalid_values)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     char name[257];
@@ -149,9 +146,8 @@ static void the_writer_rejects_invalid_values(void **state)
     mesh_buf_fini(&b);
 }
 
-static void reading_stops_at_the_end_of_bad_bytes(void **state)
+TEST(reading_stops_at_the_end_of_bad_bytes)
 {
-    (void)state;
     const uint8_t bytes[] = {104, 3, 109, 0, 0, 0, 9, 1};
     for (size_t len = 0; len <= sizeof bytes; len++) {
         uint8_t *copy = malloc(len + 1);
@@ -167,9 +163,8 @@ static void reading_stops_at_the_end_of_bad_bytes(void **state)
     }
 }
 
-static void terms_are_ordered(void **state)
+TEST(terms_are_ordered)
 {
-    (void)state;
     const char *const order[] = {"-18446744073709551616",
                                  "-1",
                                  "0",
@@ -218,9 +213,8 @@ static void terms_are_ordered(void **state)
     mesh_buf_fini(&b);
 }
 
-static void equality_does_not_depend_on_the_encoding(void **state)
+TEST(equality_does_not_depend_on_the_encoding)
 {
-    (void)state;
     assert_true(mesh_term_equal(TERM(97, 1), TERM(98, 0, 0, 0, 1)));
     assert_true(mesh_term_equal(TERM(97, 0), TERM(110, 3, 1, 0, 0, 0)));
     assert_true(mesh_term_equal(TERM(119, 2, 0xC3, 0xA9), TERM(115, 1, 0xE9)));
@@ -234,17 +228,4 @@ static void equality_does_not_depend_on_the_encoding(void **state)
                                  TERM(116, 0, 0, 0, 2, 97, 1, 106, 97, 2, 97, 4)));
     assert_false(mesh_term_equal(TERM(97, 1), (mesh_term){NULL, 0, NULL}));
     assert_true(mesh_term_equal((mesh_term){NULL, 0, NULL}, (mesh_term){NULL, 0, NULL}));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(written_terms_read_back),
-        cmocka_unit_test(strings_read_as_lists),
-        cmocka_unit_test(the_writer_rejects_invalid_values),
-        cmocka_unit_test(reading_stops_at_the_end_of_bad_bytes),
-        cmocka_unit_test(terms_are_ordered),
-        cmocka_unit_test(equality_does_not_depend_on_the_encoding),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,9 +32,8 @@ static void *many_turns(void *arg)
     return arg;
 }
 
-static void threads_share_a_call_site(void **state)
+TEST(threads_share_a_call_site)
 {
-    (void)state;
     pthread_t threads[THREADS];
     pthread_barrier_init(&together, NULL, THREADS);
     for (int i = 0; i < THREADS; i++)
@@ -55,9 +54,8 @@ static void count_mistake(const char *literal, size_t column)
 }
 
 /* Each says it once, though their literals are one. */
-static void equal_errors_are_reported_for_each_call_site(void **state)
+TEST(equal_errors_are_reported_for_each_call_site)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     pattern_set_error_callback(count_mistake);
@@ -77,9 +75,8 @@ static inline __attribute__((always_inline)) int build_inlined(mesh_buf *b, cons
     return mesh_build(b, pattern);
 }
 
-static void a_call_site_may_have_several_literals(void **state)
+TEST(a_call_site_may_have_several_literals)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     for (int i = 0; i < 3; i++) {
@@ -96,9 +93,8 @@ static inline __attribute__((always_inline)) int match_inlined(mesh_term term, c
     return mesh_match(term, pattern, arg);
 }
 
-static void a_refusal_holds_only_for_the_cached_literal(void **state)
+TEST(a_refusal_holds_only_for_the_cached_literal)
 {
-    (void)state;
     int n = 0;
     for (int i = 0; i < 3; i++) {
         assert_int_equal(match_inlined(mesh_constant("{:two, 2}"), "{:one, ~i}", mesh_arg_to_int(&n)), MESH_ENOMATCH);
@@ -106,9 +102,8 @@ static void a_refusal_holds_only_for_the_cached_literal(void **state)
     }
 }
 
-static void a_wrong_argument_is_reported_by_a_clause_that_does_not_match(void **state)
+TEST(a_wrong_argument_is_reported_by_a_clause_that_does_not_match)
 {
-    (void)state;
     int n;
     double f;
     const mesh_arg args[] = {mesh_arg_to_int(&n), mesh_arg_to_int(&n), mesh_arg_to_double(&f), mesh_arg_to_int(NULL)};
@@ -120,16 +115,4 @@ static void a_wrong_argument_is_reported_by_a_clause_that_does_not_match(void **
         assert_int_equal(atomic_load(&told), i >= 2);
     }
     pattern_set_error_callback(NULL);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(threads_share_a_call_site),
-        cmocka_unit_test(equal_errors_are_reported_for_each_call_site),
-        cmocka_unit_test(a_call_site_may_have_several_literals),
-        cmocka_unit_test(a_refusal_holds_only_for_the_cached_literal),
-        cmocka_unit_test(a_wrong_argument_is_reported_by_a_clause_that_does_not_match),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

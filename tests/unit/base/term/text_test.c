@@ -125,9 +125,8 @@ static const char *const same[] = {
     "%MapSet{map: %{}}",
 };
 
-static void printed_terms_parse_back(void **state)
+TEST(printed_terms_parse_back)
 {
-    (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
     for (size_t i = 0; i < sizeof same / sizeof *same; i++) {
@@ -140,9 +139,8 @@ static void printed_terms_parse_back(void **state)
     mesh_buf_fini(&b);
 }
 
-static void other_spellings_parse_too(void **state)
+TEST(other_spellings_parse_too)
 {
-    (void)state;
     const char *const pairs[][2] = {
         {" [ 1 ,2|3 ] ", "[1, 2 | 3]"},
         {"1_000_000", "1000000"},
@@ -186,9 +184,8 @@ static void other_spellings_parse_too(void **state)
     mesh_buf_fini(&b);
 }
 
-static void syntax_errors_are_reported_with_their_column(void **state)
+TEST(syntax_errors_are_reported_with_their_column)
 {
-    (void)state;
     const struct {
         const char *text;
         size_t column;
@@ -269,9 +266,8 @@ static void syntax_errors_are_reported_with_their_column(void **state)
     mesh_buf_fini(&b);
 }
 
-static void depth_is_limited_both_ways(void **state)
+TEST(depth_is_limited_both_ways)
 {
-    (void)state;
     char text[2 * 513 + 1];
     mesh_buf b, out;
     mesh_buf_init(&b);
@@ -295,9 +291,8 @@ static void depth_is_limited_both_ways(void **state)
     mesh_buf_fini(&out);
 }
 
-static void long_texts_take_linear_time(void **state)
+TEST(long_texts_take_linear_time)
 {
-    (void)state;
     mesh_buf b, out, again;
     mesh_buf_init(&b);
     mesh_buf_init(&out);
@@ -325,9 +320,8 @@ static void long_texts_take_linear_time(void **state)
     mesh_buf_fini(&again);
 }
 
-static void terms_without_a_literal_still_print(void **state)
+TEST(terms_without_a_literal_still_print)
 {
-    (void)state;
     assert_inspects(TERM(88, 119, 3, 'n', '@', 'h', 0, 0, 0, 5, 0, 0, 0, 1, 0, 0, 0, 9), "#PID<n@h.5.1>");
     assert_inspects(TERM(90, 0, 2, 119, 3, 'n', '@', 'h', 0, 0, 0, 9, 0, 0, 0, 5, 0, 0, 0, 6), "#Reference<n@h.6.5>");
     assert_inspects(TERM(120, 119, 3, 'n', '@', 'h', 0, 0, 0, 0, 0, 0, 0, 5, 0, 0, 0, 9), "#Port<n@h.5>");
@@ -345,7 +339,7 @@ static void terms_without_a_literal_still_print(void **state)
 }
 
 /* Structs that print as Elixir writes them, without all that is in them. */
-static void some_structs_print_but_do_not_parse(void **state)
+TEST(some_structs_print_but_do_not_parse)
 {
     const char *const pairs[][2] = {
         {"%Regex{opts: \"iu\", re_pattern: {:re_pattern, 0, 0, 0, \"ERCP\"}, re_version: \"8\", source: "
@@ -366,7 +360,6 @@ static void some_structs_print_but_do_not_parse(void **state)
         {"%{__exception__: true}", "%{__exception__: true}"},
     };
     mesh_buf b;
-    (void)state;
     mesh_buf_init(&b);
     for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
         parsed(&b, pairs[i][0]);
@@ -376,9 +369,8 @@ static void some_structs_print_but_do_not_parse(void **state)
 }
 
 /* Native records, of OTP 29, are passed on as they are. They come between tuples and maps, by module and name. */
-static void native_records_are_supported(void **state)
+TEST(native_records_are_supported)
 {
-    (void)state;
     const mesh_term pair = TERM(104, 1, 106), map = TERM(116, 0, 0, 0, 0);
     const mesh_term a = TERM(67, 0, 0, 0, 1, 1, 119, 1, 'm', 119, 1, 'a', 119, 1, 'x', 97, 1),
                     b = TERM(67, 0, 0, 0, 1, 1, 119, 1, 'm', 119, 1, 'a', 119, 1, 'x', 97, 2),
@@ -402,9 +394,8 @@ static void native_records_are_supported(void **state)
     mesh_buf_fini(&all);
 }
 
-static void truncation_respects_character_boundaries(void **state)
+TEST(truncation_respects_character_boundaries)
 {
-    (void)state;
     char text[16];
     mesh_buf b;
     mesh_buf_init(&b);
@@ -419,9 +410,8 @@ static void truncation_respects_character_boundaries(void **state)
 }
 
 /* What is not shown is not looked at: so it takes as long as what is shown, and a text is one by its beginning. */
-static void truncated_output_is_a_prefix_of_the_full_output(void **state)
+TEST(truncated_output_is_a_prefix_of_the_full_output)
 {
-    (void)state;
     enum { LEN = 100000 };
     static char letters[LEN];
     char text[12];
@@ -461,9 +451,8 @@ static void nest(mesh_buf *b, int levels, bool maps)
 }
 
 /* Where looking ahead would take for ever the text is plainer, and still says the same. */
-static void costly_terms_print_plainly(void **state)
+TEST(costly_terms_print_plainly)
 {
-    (void)state;
     static const char *const first[] = {"[a: [a: [a: ", "%{a: %{a: %{a: "}, *const later[] = {"[{:a, [", "%{:a => "};
     for (int maps = 0; maps < 2; maps++) {
         mesh_buf term, text, back;
@@ -484,22 +473,4 @@ static void costly_terms_print_plainly(void **state)
         mesh_buf_fini(&text);
         mesh_buf_fini(&back);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(printed_terms_parse_back),
-        cmocka_unit_test(other_spellings_parse_too),
-        cmocka_unit_test(syntax_errors_are_reported_with_their_column),
-        cmocka_unit_test(depth_is_limited_both_ways),
-        cmocka_unit_test(long_texts_take_linear_time),
-        cmocka_unit_test(terms_without_a_literal_still_print),
-        cmocka_unit_test(some_structs_print_but_do_not_parse),
-        cmocka_unit_test(native_records_are_supported),
-        cmocka_unit_test(truncation_respects_character_boundaries),
-        cmocka_unit_test(truncated_output_is_a_prefix_of_the_full_output),
-        cmocka_unit_test(costly_terms_print_plainly),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,9 +5,8 @@
 #include "base/util/array.h"
 #include "support/check.h"
 
-static void growth_keeps_old_elements_and_zeroes_new_ones(void **state)
+TEST(growth_keeps_old_elements_and_zeroes_new_ones)
 {
-    (void)state;
     uint64_t *fallible = NULL, *aborting = NULL;
     uint32_t fallible_capacity = 0;
     size_t aborting_capacity = 0;
@@ -28,9 +27,8 @@ static void growth_keeps_old_elements_and_zeroes_new_ones(void **state)
     free(aborting);
 }
 
-static void an_overflow_fails_and_changes_nothing(void **state)
+TEST(an_overflow_fails_and_changes_nothing)
 {
-    (void)state;
     uint64_t element, *array = &element;
     uint32_t narrow = UINT32_C(1) << 31;
     size_t wide = SIZE_MAX / 8;
@@ -39,13 +37,4 @@ static void an_overflow_fails_and_changes_nothing(void **state)
     assert_ptr_equal(array, &element);
     assert_int_equal(narrow, UINT32_C(1) << 31);
     assert_int_equal(wide, SIZE_MAX / 8);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(growth_keeps_old_elements_and_zeroes_new_ones),
-        cmocka_unit_test(an_overflow_fails_and_changes_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

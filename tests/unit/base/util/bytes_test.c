@@ -5,9 +5,8 @@
 
 static const mesh_bytes none = {NULL, 0};
 
-static void strings_are_ordered_by_unsigned_bytes_then_length(void **state)
+TEST(strings_are_ordered_by_unsigned_bytes_then_length)
 {
-    (void)state;
     const mesh_bytes sorted[] = {none, {"\0", 1}, {"a", 1}, {"a\0", 2}, {"ab", 2}, {"b", 1}, {"\x80", 1}};
     for (size_t i = 0; i < sizeof sorted / sizeof *sorted; i++)
         for (size_t j = 0; j < sizeof sorted / sizeof *sorted; j++) {
@@ -19,9 +18,8 @@ static void strings_are_ordered_by_unsigned_bytes_then_length(void **state)
     assert_false(bytes_equal_text((mesh_bytes){"a\0", 2}, "a"));
 }
 
-static void copies_are_contiguous(void **state)
+TEST(copies_are_contiguous)
 {
-    (void)state;
     uint8_t buffer[4], *cursor = buffer;
     char text[] = "xxxxx";
     assert_ptr_equal(bytes_pack(&cursor, mesh_str("ab")).data, buffer);
@@ -32,9 +30,8 @@ static void copies_are_contiguous(void **state)
     assert_string_equal(text, "abcd");
 }
 
-static void numbers_have_the_stated_byte_order(void **state)
+TEST(numbers_have_the_stated_byte_order)
 {
-    (void)state;
     uint8_t bytes[9] = {0};
     store_be64(bytes + 1, UINT64_C(0x8182838485868788));
     assert_memory_equal(bytes + 1, "\x81\x82\x83\x84\x85\x86\x87\x88", 8);
@@ -43,14 +40,4 @@ static void numbers_have_the_stated_byte_order(void **state)
     store_be16(bytes + 1, 0xf1f2);
     assert_int_equal(load_be16(bytes + 1), 0xf1f2);
     assert_int_equal(load_be32(bytes + 1), 0xf1f28384);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(strings_are_ordered_by_unsigned_bytes_then_length),
-        cmocka_unit_test(copies_are_contiguous),
-        cmocka_unit_test(numbers_have_the_stated_byte_order),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

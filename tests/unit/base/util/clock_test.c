@@ -4,9 +4,8 @@
 #include "base/util/clock.h"
 #include "support/check.h"
 
-static void the_monotonic_clock_advances_and_never_decreases(void **state)
+TEST(the_monotonic_clock_advances_and_never_decreases)
 {
-    (void)state;
     const uint64_t first = clock_now_ns();
     uint64_t before = first;
     for (int i = 0; i < 10000; i++) {
@@ -17,9 +16,8 @@ static void the_monotonic_clock_advances_and_never_decreases(void **state)
     assert_true(before > first);
 }
 
-static void the_wall_clock_counts_milliseconds_since_1970(void **state)
+TEST(the_wall_clock_counts_milliseconds_since_1970)
 {
-    (void)state;
     const uint64_t before = (uint64_t)time(NULL), wall_ms = clock_wall_ms(), after = (uint64_t)time(NULL);
     /* time() may lag behind by the kernel's tick. */
     assert_in_range(wall_ms / 1000, before, after + 1);
@@ -32,21 +30,10 @@ static void assert_not_far_ahead(struct cycles c)
 }
 
 /* A worker's time never decreases, so an estimate in the future would expire all calls until then. */
-static void a_jump_of_the_counter_does_not_move_the_time(void **state)
+TEST(a_jump_of_the_counter_does_not_move_the_time)
 {
-    (void)state;
     const uint64_t ns = clock_now_ns(), count = cycles_count(), rate = UINT64_C(1) << 31, jump = UINT64_C(1) << 43;
     assert_not_far_ahead((struct cycles){.ns = ns, .count = count - 1000, .rate = rate << 24}); /* a wrong rate */
     assert_not_far_ahead((struct cycles){.ns = ns, .count = count - jump, .rate = rate}); /* a suspended machine */
     assert_not_far_ahead((struct cycles){.ns = ns, .count = count + jump, .rate = rate}); /* a reset */
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_monotonic_clock_advances_and_never_decreases),
-        cmocka_unit_test(the_wall_clock_counts_milliseconds_since_1970),
-        cmocka_unit_test(a_jump_of_the_counter_does_not_move_the_time),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,30 +9,19 @@ struct outer {
     } inner;
 };
 
-static void finds_the_struct_from_any_member(void **state)
+TEST(finds_the_struct_from_any_member)
 {
-    (void)state;
     struct outer outer;
     const int *link = &outer.inner.link;
     assert_ptr_equal(container_of(&outer.first, struct outer, first), &outer);
     assert_ptr_equal(container_of(link, struct outer, inner.link), &outer);
 }
 
-static void evaluates_the_pointer_once(void **state)
+TEST(evaluates_the_pointer_once)
 {
-    (void)state;
     struct outer outers[2];
     size_t i = 0;
     const struct outer *found = container_of(&outers[i++].inner.link, struct outer, inner.link);
     assert_ptr_equal(found, &outers[0]);
     assert_int_equal(i, 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(finds_the_struct_from_any_member),
-        cmocka_unit_test(evaluates_the_pointer_once),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,9 +22,8 @@ static unsigned v1(const char *quota, const char *period)
     return cpus_quota_v1(mesh_str(quota), mesh_str(period));
 }
 
-static void quotas_of_v2_are_read(void **state)
+TEST(quotas_of_v2_are_read)
 {
-    (void)state;
     assert_int_equal(v2("max 100000\n"), 0);
     assert_int_equal(v2("100000 100000\n"), 1);
     assert_int_equal(v2("200000 100000"), 2);
@@ -33,18 +32,16 @@ static void quotas_of_v2_are_read(void **state)
     assert_int_equal(v2("6400000 100000\n"), 64);
 }
 
-static void quotas_of_v1_are_read(void **state)
+TEST(quotas_of_v1_are_read)
 {
-    (void)state;
     assert_int_equal(v1("-1\n", "100000\n"), 0);
     assert_int_equal(v1("250000\n", "100000\n"), 3);
     assert_int_equal(v1("50000\n", "100000\n"), 1);
     assert_int_equal(v1("50000\n", ""), 0);
 }
 
-static void malformed_quotas_mean_unlimited(void **state)
+TEST(malformed_quotas_mean_unlimited)
 {
-    (void)state;
     const char *bad[] = {"",
                          " ",
                          "x",
@@ -73,9 +70,8 @@ static void check_path(const char *text, bool is_v2, const char *expected)
         assert_memory_equal(path.data, expected, path.len);
 }
 
-static void the_group_path_is_found(void **state)
+TEST(the_group_path_is_found)
 {
-    (void)state;
     const char *hybrid = "12:cpuset:/a\n4:cpu,cpuacct:/docker/x:y\n1:name=systemd:/b\n0::/user.slice/run:1\n";
     check_path("0::/\n", true, "/");
     check_path("0::/system.slice/mesh.service", true, "/system.slice/mesh.service");
@@ -125,9 +121,8 @@ static void tree_remove(const struct tree *tree)
     assert_int_equal(system(command), 0);
 }
 
-static void the_lowest_ancestor_quota_applies(void **state)
+TEST(the_lowest_ancestor_quota_applies)
 {
-    (void)state;
     struct tree tree;
     tree_init(&tree, "0::/a/b/c\n");
     assert_int_equal(cpus_quota(tree.root, tree.self), 0);
@@ -144,9 +139,8 @@ static uint64_t memory_limit_of(const struct tree *tree)
     return os_group_lowest(tree->root, tree->self, "memory", os_group_memory);
 }
 
-static void the_lowest_memory_limit_applies(void **state)
+TEST(the_lowest_memory_limit_applies)
 {
-    (void)state;
     struct tree tree;
     tree_init(&tree, "4:memory:/m\n0::/a/b\n");
     write_file(&tree, "a/b/memory.max", "max\n");
@@ -161,9 +155,8 @@ static void the_lowest_memory_limit_applies(void **state)
     tree_remove(&tree);
 }
 
-static void a_path_of_the_host_falls_back_to_the_root(void **state)
+TEST(a_path_of_the_host_falls_back_to_the_root)
 {
-    (void)state;
     struct tree tree;
     tree_init(&tree, "0::/kubepods/pod1/../x\n");
     write_file(&tree, "cpu.max", "200000 100000\n");
@@ -173,9 +166,8 @@ static void a_path_of_the_host_falls_back_to_the_root(void **state)
     tree_remove(&tree);
 }
 
-static void the_lower_of_the_v1_and_v2_quotas_applies(void **state)
+TEST(the_lower_of_the_v1_and_v2_quotas_applies)
 {
-    (void)state;
     struct tree tree;
     tree_init(&tree, "4:cpu,cpuacct:/d\n0::/d\n");
     write_file(&tree, "cpu/d/cpu.cfs_quota_us", "400000\n");
@@ -188,9 +180,8 @@ static void the_lower_of_the_v1_and_v2_quotas_applies(void **state)
     tree_remove(&tree);
 }
 
-static void the_affinity_mask_limits_the_cores(void **state)
+TEST(the_affinity_mask_limits_the_cores)
 {
-    (void)state;
     unsigned usable = cpus_usable();
     assert_in_range(usable, 1, 65536);
     cpu_set_t before, one;
@@ -205,10 +196,9 @@ static void the_affinity_mask_limits_the_cores(void **state)
     assert_int_equal(cpus_usable(), usable);
 }
 
-static void readings_survive_a_lack_of_descriptors(void **state)
+TEST(readings_survive_a_lack_of_descriptors)
 {
     struct rlimit files;
-    (void)state;
     os_usage_prepare();
     const uint64_t limit = os_memory_limit(), start = os_start_ticks();
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
@@ -220,21 +210,4 @@ static void readings_survive_a_lack_of_descriptors(void **state)
     assert_true(memory.resident_bytes > 0 && memory.code_bytes > 0 && memory.mapped_bytes >= memory.resident_bytes);
     assert_int_equal(limit_then, limit);
     assert_true(start > 0 && start_then == start);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(quotas_of_v2_are_read),
-        cmocka_unit_test(quotas_of_v1_are_read),
-        cmocka_unit_test(malformed_quotas_mean_unlimited),
-        cmocka_unit_test(the_group_path_is_found),
-        cmocka_unit_test(the_lowest_ancestor_quota_applies),
-        cmocka_unit_test(the_lowest_memory_limit_applies),
-        cmocka_unit_test(a_path_of_the_host_falls_back_to_the_root),
-        cmocka_unit_test(the_lower_of_the_v1_and_v2_quotas_applies),
-        cmocka_unit_test(the_affinity_mask_limits_the_cores),
-        cmocka_unit_test(readings_survive_a_lack_of_descriptors),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

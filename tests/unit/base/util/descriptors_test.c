@@ -100,14 +100,13 @@ static void assert_names_limit(const char *text, uint32_t limit)
 }
 
 /* The first test of the program, since libuv aborts only in the first loop of a process. */
-static void a_start_fails_cleanly_at_every_limit(void **state)
+TEST(a_start_fails_cleanly_at_every_limit)
 {
     enum { WORKERS = 3, KEPT_BY_LIBUV = 2 };
     const uint32_t open = count_open();
     uint32_t limit = open;
     mesh_node *node;
     int rc;
-    (void)state;
     while ((rc = start_with_limit(limit, WORKERS, &node)) == MESH_ESYSTEM) {
         assert_logged("ERROR cannot create worker event loop workers=3 why=\"too many open files: the limit is %u *",
                       limit);
@@ -119,12 +118,11 @@ static void a_start_fails_cleanly_at_every_limit(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void default_workers_leave_half_of_the_descriptors(void **state)
+TEST(default_workers_leave_half_of_the_descriptors)
 {
     enum { LIMIT = 64 };
     const uint32_t open = count_open();
     mesh_node *node;
-    (void)state;
     unsetenv("MESH_WORKERS");
     assert_int_equal(start_with_limit(LIMIT, 0, &node), MESH_OK);
     assert_true(count_open() <= open + LIMIT / 2);
@@ -132,7 +130,7 @@ static void default_workers_leave_half_of_the_descriptors(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void other_errors_name_the_limit(void **state)
+TEST(other_errors_name_the_limit)
 {
     const uint32_t usual = descriptors_limit(), limit = count_open() + 1;
     const uint16_t port = free_port();
@@ -140,7 +138,6 @@ static void other_errors_name_the_limit(void **state)
     mesh_reason of_store, of_names;
     mesh_store *store;
     mesh_names *names;
-    (void)state;
     assert_non_null(mkdtemp(folder));
     snprintf(path, sizeof path, "%s/store.db", folder);
     set_limit(3);
@@ -156,13 +153,12 @@ static void other_errors_name_the_limit(void **state)
 }
 
 /* With libuv 1.45 or later, the caller's next blocking call would otherwise fail with EINTR. */
-static void the_calling_thread_never_uses_a_loop(void **state)
+TEST(the_calling_thread_never_uses_a_loop)
 {
     const mesh_epmd_options epmd = {.size = sizeof epmd, .address = "no address"};
     const uint32_t usual = descriptors_limit();
     mesh_node *node;
     mesh_names *names;
-    (void)state;
     loop_calls = 0;
     assert_int_equal(start_with_limit(usual, 2, &node), MESH_OK);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
@@ -174,12 +170,6 @@ static void the_calling_thread_never_uses_a_loop(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_start_fails_cleanly_at_every_limit),
-        cmocka_unit_test(default_workers_leave_half_of_the_descriptors),
-        cmocka_unit_test(other_errors_name_the_limit),
-        cmocka_unit_test(the_calling_thread_never_uses_a_loop),
-    };
     test_thread = pthread_self();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

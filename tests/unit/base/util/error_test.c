@@ -5,9 +5,8 @@
 
 #include "support/check.h"
 
-static void every_error_has_a_name_and_a_text(void **state)
+TEST(every_error_has_a_name_and_a_text)
 {
-    (void)state;
     int n = 0;
     for (int e = 1; strcmp(mesh_error_name(e), "MESH_EUNKNOWN") != 0; e++, n++) {
         assert_string_not_equal(mesh_strerror(e), "unknown error");
@@ -19,18 +18,8 @@ static void every_error_has_a_name_and_a_text(void **state)
     assert_string_equal(mesh_strerror(MESH_OK), "ok");
 }
 
-static void unknown_codes_have_a_generic_name_and_text(void **state)
+TEST(unknown_codes_have_a_generic_name_and_text)
 {
-    (void)state;
     assert_string_equal(mesh_strerror(-1), "unknown error");
     assert_string_equal(mesh_error_name(100000), "MESH_EUNKNOWN");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_error_has_a_name_and_a_text),
-        cmocka_unit_test(unknown_codes_have_a_generic_name_and_text),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

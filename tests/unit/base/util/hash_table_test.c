@@ -26,18 +26,16 @@ static void fill(struct hash_table *table)
     }
 }
 
-static void an_empty_table_has_no_nodes(void **state)
+TEST(an_empty_table_has_no_nodes)
 {
-    (void)state;
     struct hash_table table = {0};
     assert_null(hash_table_find(&table, 1));
     assert_null(hash_table_iterate(&table, NULL));
     hash_table_fini(&table, visit);
 }
 
-static void lookups_return_exactly_the_nodes_with_the_hash(void **state)
+TEST(lookups_return_exactly_the_nodes_with_the_hash)
 {
-    (void)state;
     struct hash_table table = {0};
     fill(&table);
     assert_in_range(table.size, ITEMS, 2 * ITEMS);
@@ -52,9 +50,8 @@ static void lookups_return_exactly_the_nodes_with_the_hash(void **state)
     hash_table_fini(&table, NULL);
 }
 
-static void iteration_and_teardown_visit_each_node_once(void **state)
+TEST(iteration_and_teardown_visit_each_node_once)
 {
-    (void)state;
     struct hash_table table = {0};
     fill(&table);
     for (struct hash_node *n = NULL; (n = hash_table_iterate(&table, n)) != NULL;)
@@ -65,9 +62,8 @@ static void iteration_and_teardown_visit_each_node_once(void **state)
     assert_int_equal(table.count, 0);
 }
 
-static void a_sparse_table_shrinks_and_keeps_its_nodes(void **state)
+TEST(a_sparse_table_shrinks_and_keeps_its_nodes)
 {
-    (void)state;
     struct hash_table table = {0};
     fill(&table);
     hash_table_shrink(&table);
@@ -78,15 +74,4 @@ static void a_sparse_table_shrinks_and_keeps_its_nodes(void **state)
     assert_int_equal(table.size, 64);
     assert_ptr_equal(hash_table_find(&table, items[0].node.hash), &items[0].node);
     hash_table_fini(&table, NULL);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_table_has_no_nodes),
-        cmocka_unit_test(lookups_return_exactly_the_nodes_with_the_hash),
-        cmocka_unit_test(iteration_and_teardown_visit_each_node_once),
-        cmocka_unit_test(a_sparse_table_shrinks_and_keeps_its_nodes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,9 +5,8 @@
 #include "base/util/histogram.h"
 #include "support/check.h"
 
-static void buckets_join_without_gaps(void **state)
+TEST(buckets_join_without_gaps)
 {
-    (void)state;
     for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++) {
         uint64_t low = histogram_floor_ns(i), next = histogram_floor_ns(i + 1);
         assert_true(next > low);
@@ -27,9 +26,8 @@ static int compare(const void *a, const void *b)
 }
 
 /* Values from 100 ns to 100 s, as many in each doubling, against their sorted list. */
-static void percentiles_are_near_the_true_ones(void **state)
+TEST(percentiles_are_near_the_true_ones)
 {
-    (void)state;
     enum { COUNT = 20000 };
     static struct histogram h;
     static uint64_t values[COUNT];
@@ -55,9 +53,8 @@ static void percentiles_are_near_the_true_ones(void **state)
     assert_true(histogram_percentile(&s, 100) == values[COUNT - 1]);
 }
 
-static void edges_of_percentiles(void **state)
+TEST(edges_of_percentiles)
 {
-    (void)state;
     struct histogram_snapshot s = {0};
     assert_int_equal(histogram_percentile(&s, 50), 0);
     static struct histogram h;
@@ -76,9 +73,8 @@ static void edges_of_percentiles(void **state)
     assert_true(histogram_percentile(&s, 99) >= (uint64_t)15 << 33);
 }
 
-static void merging_adds_up(void **state)
+TEST(merging_adds_up)
 {
-    (void)state;
     static struct histogram a, b;
     struct histogram_snapshot s = {0};
     for (int i = 0; i < 10; i++) {
@@ -103,9 +99,8 @@ static void *add_many(void *arg)
     return NULL;
 }
 
-static void a_concurrent_reader_sees_monotonic_counts(void **state)
+TEST(a_concurrent_reader_sees_monotonic_counts)
 {
-    (void)state;
     static struct histogram h;
     pthread_t writer;
     assert_int_equal(pthread_create(&writer, NULL, add_many, &h), 0);
@@ -121,16 +116,4 @@ static void a_concurrent_reader_sees_monotonic_counts(void **state)
     histogram_merge(&s, &h);
     assert_int_equal(s.count, ADDED);
     assert_int_equal(s.max_ns, ADDED - 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(buckets_join_without_gaps),
-        cmocka_unit_test(percentiles_are_near_the_true_ones),
-        cmocka_unit_test(edges_of_percentiles),
-        cmocka_unit_test(merging_adds_up),
-        cmocka_unit_test(a_concurrent_reader_sees_monotonic_counts),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

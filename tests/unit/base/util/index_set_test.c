@@ -20,12 +20,11 @@ static uint32_t count_in(const struct index_set *c, uint64_t number)
 }
 
 /* It grows for a while and shrinks for a while, so that every size is passed both ways. */
-static void random_operations_match_a_plain_array(void **state)
+TEST(random_operations_match_a_plain_array)
 {
     uint32_t times[RANGE] = {0}, total = 0;
     struct index_set c = {0};
     uint64_t random = 1;
-    (void)state;
     for (int step = 0; step < STEPS; step++) {
         const uint64_t number = next(&random) % RANGE;
         const bool grows = (step / 3000) % 2 == 0;
@@ -48,11 +47,10 @@ static void random_operations_match_a_plain_array(void **state)
     assert_false(index_set_contains(&c, 7));
 }
 
-static void a_mostly_empty_set_shrinks(void **state)
+TEST(a_mostly_empty_set_shrinks)
 {
     enum { PEAK = 10000, LEFT = 3 };
     struct index_set c = {0};
-    (void)state;
     for (uint64_t i = 0; i < PEAK; i++)
         assert_true(index_set_add(&c, i));
     for (uint64_t i = 0; i < PEAK - LEFT; i++)
@@ -60,11 +58,4 @@ static void a_mostly_empty_set_shrinks(void **state)
     assert_in_range(c.capacity, LEFT, 8 * LEFT);
     assert_true(index_set_contains(&c, PEAK - 1));
     index_set_fini(&c);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(random_operations_match_a_plain_array),
-                                       cmocka_unit_test(a_mostly_empty_set_shrinks)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

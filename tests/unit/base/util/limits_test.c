@@ -28,9 +28,8 @@ static void record_line(void *context, const mesh_log_event *event)
     seen->times = event->fields[1].number;
 }
 
-static void every_refusal_is_counted_and_logged_at_a_limited_rate(void **state)
+TEST(every_refusal_is_counted_and_logged_at_a_limited_rate)
 {
-    (void)state;
     struct observed seen = {0};
     struct logger log;
     struct limits *limits = limits_create(count_wake, &seen);
@@ -59,12 +58,4 @@ static void every_refusal_is_counted_and_logged_at_a_limited_rate(void **state)
     assert_int_equal(limit_count(limits, LIMIT_MAILBOX), 5);
     assert_false(limits_are_unreported(limits));
     free(limits);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_refusal_is_counted_and_logged_at_a_limited_rate),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

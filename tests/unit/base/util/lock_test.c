@@ -48,21 +48,18 @@ static void check_exclusion(void *(*body)(void *))
     assert_int_equal(c.value, THREADS * TURNS);
 }
 
-static void lock_excludes(void **state)
+TEST(lock_excludes)
 {
-    (void)state;
     check_exclusion(count);
 }
 
-static void trylock_excludes(void **state)
+TEST(trylock_excludes)
 {
-    (void)state;
     check_exclusion(try_count);
 }
 
-static void trylock_fails_on_a_held_lock(void **state)
+TEST(trylock_fails_on_a_held_lock)
 {
-    (void)state;
     struct spin lock = {0};
     assert_int_equal(sizeof lock, 4);
     assert_true(spin_trylock(&lock));
@@ -71,14 +68,4 @@ static void trylock_fails_on_a_held_lock(void **state)
     spin_lock(&lock);
     assert_false(spin_trylock(&lock));
     spin_unlock(&lock);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(lock_excludes),
-        cmocka_unit_test(trylock_excludes),
-        cmocka_unit_test(trylock_fails_on_a_held_lock),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

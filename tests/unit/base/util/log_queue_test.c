@@ -44,6 +44,8 @@ static int restore(void **state)
     return 0;
 }
 
+FIXTURE(NULL, restore)
+
 static void log_numbered(int64_t number)
 {
     static const char filler[900] = {0};
@@ -94,15 +96,13 @@ static void overflow_and_recover(mesh_log_fn sink, int flags, const char *number
     record_recovery("log_queue");
 }
 
-static void an_unread_log_keeps_the_oldest_lines_and_reports_the_rest(void **state)
+TEST(an_unread_log_keeps_the_oldest_lines_and_reports_the_rest)
 {
-    (void)state;
     overflow_and_recover(NULL, 0, " n=", "WARN log lines dropped because standard error was blocked dropped=");
 }
 
-static void so_does_a_log_in_json_that_does_not_block(void **state)
+TEST(so_does_a_log_in_json_that_does_not_block)
 {
-    (void)state;
     overflow_and_recover(mesh_log_json, O_NONBLOCK, "\"n\":", "was blocked\",\"dropped\":");
 }
 
@@ -121,9 +121,8 @@ static void *read_slowly(void *arg)
 }
 
 /* Each single wait is below LOG_QUEUE_WAIT_MS. */
-static void a_slow_reader_does_not_set_the_pace(void **state)
+TEST(a_slow_reader_does_not_set_the_pace)
 {
-    (void)state;
     pthread_t thread;
     redirect(NULL, 0);
     assert_int_equal(pthread_create(&thread, NULL, read_slowly, NULL), 0);
@@ -136,9 +135,8 @@ static void a_slow_reader_does_not_set_the_pace(void **state)
 }
 
 /* The reader takes several times LOG_QUEUE_FLUSH_MS, and a pipe holds a few lines. */
-static void a_flush_waits_for_a_reader_that_makes_progress(void **state)
+TEST(a_flush_waits_for_a_reader_that_makes_progress)
 {
-    (void)state;
     pthread_t thread;
     lines_read = 0;
     is_logged = false;
@@ -153,9 +151,8 @@ static void a_flush_waits_for_a_reader_that_makes_progress(void **state)
     assert_in_range(read_meanwhile, SLOW_LINES - 20, SLOW_LINES);
 }
 
-static void a_forked_child_writes_its_own_lines(void **state)
+TEST(a_forked_child_writes_its_own_lines)
 {
-    (void)state;
     redirect(NULL, 0);
     const pid_t child = fork();
     if (child == 0) {
@@ -164,16 +161,4 @@ static void a_forked_child_writes_its_own_lines(void **state)
     }
     assert_int_equal(number_after(read_line(), " n="), 7);
     assert_int_equal(waitpid(child, NULL, 0), child);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(an_unread_log_keeps_the_oldest_lines_and_reports_the_rest, restore),
-        cmocka_unit_test_teardown(so_does_a_log_in_json_that_does_not_block, restore),
-        cmocka_unit_test_teardown(a_slow_reader_does_not_set_the_pace, restore),
-        cmocka_unit_test_teardown(a_flush_waits_for_a_reader_that_makes_progress, restore),
-        cmocka_unit_test_teardown(a_forked_child_writes_its_own_lines, restore),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

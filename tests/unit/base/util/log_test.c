@@ -47,10 +47,9 @@ static const char *line_of_one(mesh_log_field field)
 
 #define START "2026-11-23T21:41:52.123Z INFO m"
 
-static void a_long_message_or_name_keeps_its_beginning(void **state)
+TEST(a_long_message_or_name_keeps_its_beginning)
 {
     char text[2 * LOG_LINE_MAX_BYTES + 1] = "", line[LOG_LINE_MAX_BYTES];
-    (void)state;
     memset(text, 'x', sizeof text - 1);
     assert_non_null(strstr(line_of_one(log_name("k", mesh_str(text))), "xxx...\n"));
     for (size_t i = 0; i < sizeof text - 1; i++)
@@ -61,9 +60,8 @@ static void a_long_message_or_name_keeps_its_beginning(void **state)
     }
 }
 
-static void a_message_reaches_the_sink_with_its_fields(void **state)
+TEST(a_message_reaches_the_sink_with_its_fields)
 {
-    (void)state;
     struct capture c = {0};
     struct logger logger;
     log_init(&logger, MESH_LOG_INFO, keep, &c);
@@ -91,7 +89,7 @@ static void keep_json(void *context, const mesh_log_event *event)
     line[log_json_line(event, line)] = '\0';
 }
 
-static void only_the_text_format_omits_unused_fields(void **state)
+TEST(only_the_text_format_omits_unused_fields)
 {
     const mesh_log_field fields[] = {log_name("peer", mesh_str("")), log_number("casts", 0),
                                      log_bytes("why", mesh_str(NULL)), log_bytes("id", mesh_str("a")),
@@ -99,7 +97,6 @@ static void only_the_text_format_omits_unused_fields(void **state)
     char json[LOG_JSON_MAX_BYTES + 1];
     struct capture c = {0};
     struct logger logger;
-    (void)state;
     log_init(&logger, MESH_LOG_INFO, keep_json, json);
     log_emit(&logger, MESH_LOG_INFO, "m", fields, 5);
     assert_non_null(strstr(json, "\"peer\":\"\",\"casts\":0,\"why\":\"\",\"id\":\"a\",\"n\":0}"));
@@ -110,9 +107,8 @@ static void only_the_text_format_omits_unused_fields(void **state)
     assert_string_equal(c.line, START " peer=\"\" casts=0 why=\"\" id=\"a\"\n");
 }
 
-static void disabled_levels_do_not_evaluate_fields(void **state)
+TEST(disabled_levels_do_not_evaluate_fields)
 {
-    (void)state;
     struct capture c = {0};
     struct logger logger;
     int calls = 0;
@@ -127,9 +123,8 @@ static void disabled_levels_do_not_evaluate_fields(void **state)
     assert_int_equal(calls, 1);
 }
 
-static void values_are_escaped(void **state)
+TEST(values_are_escaped)
 {
-    (void)state;
     assert_string_equal(line_of_one(log_name("k", mesh_str("a-b_c.D@h:1/+"))), START " k=a-b_c.D@h:1/+\n");
     assert_string_equal(line_of_one(log_name("k", mesh_str("a b"))), START " k=\"a b\"\n");
     assert_string_equal(line_of_one(log_name("k", mesh_str("a=b"))), START " k=\"a=b\"\n");
@@ -142,9 +137,8 @@ static void values_are_escaped(void **state)
     assert_string_equal(line_of_one(log_number("k", INT64_MIN)), START " k=-9223372036854775808\n");
 }
 
-static void every_byte_gives_one_printable_line(void **state)
+TEST(every_byte_gives_one_printable_line)
 {
-    (void)state;
     for (int byte = 0; byte < 256; byte++) {
         const unsigned char bytes[] = {(unsigned char)byte};
         const mesh_log_field fields[] = {log_name("a", (mesh_bytes){bytes, 1}), log_bytes("b", (mesh_bytes){bytes, 1})};
@@ -156,9 +150,8 @@ static void every_byte_gives_one_printable_line(void **state)
     }
 }
 
-static void long_lines_are_truncated_at_character_boundaries(void **state)
+TEST(long_lines_are_truncated_at_character_boundaries)
 {
-    (void)state;
     char bytes[2 * LOG_LINE_MAX_BYTES];
     memset(bytes, 0x01, sizeof bytes);
     for (size_t len = 0; len <= sizeof bytes; len += 3) {
@@ -185,9 +178,8 @@ static void long_lines_are_truncated_at_character_boundaries(void **state)
     }
 }
 
-static void the_default_sink_writes_a_line_at_a_time(void **state)
+TEST(the_default_sink_writes_a_line_at_a_time)
 {
-    (void)state;
     int ends[2];
     assert_int_equal(pipe2(ends, O_NONBLOCK | O_DIRECT), 0); /* O_DIRECT: a read gives what one write wrote */
     const int original = dup(STDERR_FILENO);
@@ -239,9 +231,8 @@ static void assert_line_begins(mesh_log_fn sink, mesh_log_level level, bool is_j
     close(ends[1]);
 }
 
-static void only_the_journal_gets_priorities(void **state)
+TEST(only_the_journal_gets_priorities)
 {
-    (void)state;
     assert_line_begins(NULL, MESH_LOG_ERROR, true, "<3>2026-");
     assert_line_begins(NULL, MESH_LOG_WARN, true, "<4>2026-");
     assert_line_begins(NULL, MESH_LOG_INFO, true, "<6>2026-");
@@ -251,9 +242,8 @@ static void only_the_journal_gets_priorities(void **state)
     assert_line_begins(mesh_log_json, MESH_LOG_ERROR, false, "{");
 }
 
-static void colours_surround_the_level_only(void **state)
+TEST(colours_surround_the_level_only)
 {
-    (void)state;
     char line[LOG_LINE_MAX_BYTES];
     const mesh_log_event event = {MESH_LOG_WARN, WHEN_MS, "m", NULL, 0};
     size_t n = log_line(&event, true, line, sizeof line);
@@ -272,21 +262,19 @@ static const char *json_of(const mesh_log_field *fields, size_t count, const mes
     return line;
 }
 
-static void json_has_the_trace_and_the_fields(void **state)
+TEST(json_has_the_trace_and_the_fields)
 {
     const mesh_log_field fields[] = {log_bytes("id", mesh_str("\"\n\xffä")), log_number("n", -1)};
-    (void)state;
     assert_string_equal(json_of(fields, 2, &(mesh_trace){{0xab}, {0xcd}, 0}),
                         "{\"time\":\"2026-11-23T21:41:52.123Z\",\"level\":\"warn\",\"msg\":\"m\","
                         "\"trace_id\":\"ab000000000000000000000000000000\",\"span_id\":\"cd00000000000000\","
                         "\"id\":\"\\\"\\u000a\\\\xffä\",\"n\":-1}\n");
 }
 
-static void long_json_loses_no_field(void **state)
+TEST(long_json_loses_no_field)
 {
     static char text[5000];
     mesh_log_field fields[MESH_LOG_FIELDS_MAX];
-    (void)state;
     memset(text, '"', sizeof text - 1);
     for (size_t i = 0; i < MESH_LOG_FIELDS_MAX; i++)
         fields[i] = i + 1 < MESH_LOG_FIELDS_MAX ? log_bytes(text, mesh_str(text)) : log_number("last", INT64_MIN);
@@ -296,9 +284,8 @@ static void long_json_loses_no_field(void **state)
 
 static const char bad_frame[] = "bad frame";
 
-static void a_flood_is_limited_and_counted(void **state)
+TEST(a_flood_is_limited_and_counted)
 {
-    (void)state;
     const uint64_t second_ns = 1000000000U, start_ns = 77 * second_ns;
     struct capture c = {0};
     struct logger logger;
@@ -331,9 +318,8 @@ static void count_wake(void *wakes)
     ++*(int *)wakes;
 }
 
-static void the_end_of_a_burst_is_reported_for_each_message(void **state)
+TEST(the_end_of_a_burst_is_reported_for_each_message)
 {
-    (void)state;
     const uint64_t second_ns = 1000000000U, start_ns = 77 * second_ns;
     struct capture c = {0};
     struct logger logger;
@@ -375,9 +361,8 @@ static void add_dropped(void *sum, const mesh_log_event *event)
     atomic_fetch_add((_Atomic int64_t *)sum, event->fields[1].number);
 }
 
-static void a_limit_holds_for_all_threads_together(void **state)
+TEST(a_limit_holds_for_all_threads_together)
 {
-    (void)state;
     struct flood flood = {.limit = LOG_LIMIT(100)};
     _Atomic int64_t dropped = 0;
     log_init(&flood.logger, MESH_LOG_INFO, add_dropped, (void *)&dropped);
@@ -393,26 +378,4 @@ static void a_limit_holds_for_all_threads_together(void **state)
     assert_int_equal(passed, 100);
     log_report(&flood.logger, UINT64_MAX);
     assert_int_equal(dropped, THREADS * TRIES - 100);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_long_message_or_name_keeps_its_beginning),
-        cmocka_unit_test(a_message_reaches_the_sink_with_its_fields),
-        cmocka_unit_test(only_the_text_format_omits_unused_fields),
-        cmocka_unit_test(disabled_levels_do_not_evaluate_fields),
-        cmocka_unit_test(values_are_escaped),
-        cmocka_unit_test(every_byte_gives_one_printable_line),
-        cmocka_unit_test(long_lines_are_truncated_at_character_boundaries),
-        cmocka_unit_test(the_default_sink_writes_a_line_at_a_time),
-        cmocka_unit_test(only_the_journal_gets_priorities),
-        cmocka_unit_test(colours_surround_the_level_only),
-        cmocka_unit_test(json_has_the_trace_and_the_fields),
-        cmocka_unit_test(long_json_loses_no_field),
-        cmocka_unit_test(a_flood_is_limited_and_counted),
-        cmocka_unit_test(the_end_of_a_burst_is_reported_for_each_message),
-        cmocka_unit_test(a_limit_holds_for_all_threads_together),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

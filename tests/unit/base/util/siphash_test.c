@@ -16,9 +16,8 @@ static struct siphash_key counting_key(void)
     return siphash_key_of(bytes);
 }
 
-static void both_variants_give_the_published_values(void **state)
+TEST(both_variants_give_the_published_values)
 {
-    (void)state;
     FILE *file = vectors_open("siphash.txt");
     char line[128];
     size_t lines = 0;
@@ -42,25 +41,22 @@ static void both_variants_give_the_published_values(void **state)
     assert_int_equal(lines, 64);
 }
 
-static void empty_input_may_be_null(void **state)
+TEST(empty_input_may_be_null)
 {
-    (void)state;
     assert_true(siphash13(counting_key(), NULL, 0) == siphash13(counting_key(), "", 0));
     assert_true(siphash24(counting_key(), NULL, 0) == 0x726fdb47dd0e0e31U);
 }
 
-static void the_key_matters(void **state)
+TEST(the_key_matters)
 {
-    (void)state;
     struct siphash_key a = counting_key(), b = a;
     b.k1 ^= 1;
     assert_true(siphash13(a, "player_123", 10) != siphash13(b, "player_123", 10));
     assert_true(siphash24(a, "player_123", 10) != siphash24(b, "player_123", 10));
 }
 
-static void a_part_of_a_word_is_read_low_byte_first(void **state)
+TEST(a_part_of_a_word_is_read_low_byte_first)
 {
-    (void)state;
     const unsigned char bytes[8] = {1, 2, 3, 4, 5, 6, 7, 8};
     const uint64_t whole = 0x0807060504030201U;
     assert_true(load_le64(bytes) == whole);
@@ -69,9 +65,8 @@ static void a_part_of_a_word_is_read_low_byte_first(void **state)
         assert_true(load_le_part(bytes, n) == (n == 0 ? 0 : whole & (UINT64_MAX >> (64 - 8 * n))));
 }
 
-static void random_bytes_fills_the_whole_buffer(void **state)
+TEST(random_bytes_fills_the_whole_buffer)
 {
-    (void)state;
     unsigned char seen[1000] = {0}, bytes[1000];
     for (int turn = 0; turn < 32; turn++) {
         assert_int_equal(random_bytes(bytes, sizeof bytes), MESH_OK);
@@ -81,16 +76,4 @@ static void random_bytes_fills_the_whole_buffer(void **state)
     for (size_t i = 0; i < sizeof seen; i++)
         assert_int_not_equal(seen[i], 0);
     assert_int_equal(random_bytes(NULL, 0), MESH_OK);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(both_variants_give_the_published_values),
-        cmocka_unit_test(empty_input_may_be_null),
-        cmocka_unit_test(the_key_matters),
-        cmocka_unit_test(a_part_of_a_word_is_read_low_byte_first),
-        cmocka_unit_test(random_bytes_fills_the_whole_buffer),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -46,9 +46,8 @@ static void gate_fini(struct gate *gate)
     sem_destroy(&gate->leave);
 }
 
-static void an_idle_thread_is_reused(void **state)
+TEST(an_idle_thread_is_reused)
 {
-    (void)state;
     struct threads pool;
     struct threads_options options = {.max = 4, .keep = 4};
     assert_int_equal(threads_init(&pool, &options), MESH_OK);
@@ -65,9 +64,8 @@ static void an_idle_thread_is_reused(void **state)
     gate_fini(&gate);
 }
 
-static void no_more_than_max_at_a_time(void **state)
+TEST(no_more_than_max_at_a_time)
 {
-    (void)state;
     struct threads pool;
     struct threads_options options = {.max = 3, .keep = 3};
     assert_int_equal(threads_init(&pool, &options), MESH_OK);
@@ -88,9 +86,8 @@ static void no_more_than_max_at_a_time(void **state)
     gate_fini(&gate);
 }
 
-static void idle_threads_exit_down_to_keep(void **state)
+TEST(idle_threads_exit_down_to_keep)
 {
-    (void)state;
     struct threads pool;
     struct threads_options options = {.max = 8, .keep = 2, .idle_ms = 1};
     assert_int_equal(threads_init(&pool, &options), MESH_OK);
@@ -128,9 +125,8 @@ static void look(void *arg)
     sem_post(&report->done);
 }
 
-static void threads_have_a_name_a_stack_size_and_blocked_signals(void **state)
+TEST(threads_have_a_name_a_stack_size_and_blocked_signals)
 {
-    (void)state;
     struct threads pool;
     struct threads_options options = {.name = "a-name-that-is-too-long", .max = 1, .stack_bytes = 1 << 20};
     assert_int_equal(threads_init(&pool, &options), MESH_OK);
@@ -166,9 +162,8 @@ static void run_late(void *arg)
     } while (nested->result == MESH_ESYSTEM);
 }
 
-static void a_job_of_a_stopping_pool_gets_no_thread(void **state)
+TEST(a_job_of_a_stopping_pool_gets_no_thread)
 {
-    (void)state;
     struct threads pool;
     struct threads_options options = {.max = 1};
     assert_int_equal(threads_init(&pool, &options), MESH_OK);
@@ -178,9 +173,8 @@ static void a_job_of_a_stopping_pool_gets_no_thread(void **state)
     assert_int_equal(nested.result, MESH_ESTOPPED);
 }
 
-static void bad_options_are_refused(void **state)
+TEST(bad_options_are_refused)
 {
-    (void)state;
     struct threads pool;
     struct threads_options none = {.max = 0};
     struct threads_options tiny = {.max = 1, .stack_bytes = 1};
@@ -189,17 +183,4 @@ static void bad_options_are_refused(void **state)
     struct threads_options unused = {.max = 1};
     assert_int_equal(threads_init(&pool, &unused), MESH_OK);
     threads_fini(&pool);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_idle_thread_is_reused),
-        cmocka_unit_test(no_more_than_max_at_a_time),
-        cmocka_unit_test(idle_threads_exit_down_to_keep),
-        cmocka_unit_test(threads_have_a_name_a_stack_size_and_blocked_signals),
-        cmocka_unit_test(a_job_of_a_stopping_pool_gets_no_thread),
-        cmocka_unit_test(bad_options_are_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

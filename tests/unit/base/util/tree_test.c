@@ -57,12 +57,11 @@ static void check_tree(const struct tree *tree)
     assert_ptr_equal(tree_last(tree), nearest(KEYS - 1, -1));
 }
 
-static void the_set_stays_ordered_and_balanced(void **state)
+TEST(the_set_stays_ordered_and_balanced)
 {
     const int changes = rounds_of(1000, 200000);
     struct tree tree = {0};
     uint64_t random = 1;
-    (void)state;
     for (int i = 0; i < changes || tree.root != NULL; i++) {
         /* It is filled in order, changed at random, and emptied from the root. */
         const int key = i < KEYS ? i : i < changes ? (int)random_below(&random, KEYS) : (int)(tree.root - nodes);
@@ -73,10 +72,4 @@ static void the_set_stays_ordered_and_balanced(void **state)
         is_member[key] = !is_member[key];
         check_tree(&tree);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(the_set_stays_ordered_and_balanced)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,9 +7,8 @@
 #include "support/check.h"
 
 /* On the default clock, CLOCK_REALTIME, a monotonic deadline lies decades in the past and would expire at once. */
-static void a_deadline_is_on_the_monotonic_clock(void **state)
+TEST(a_deadline_is_on_the_monotonic_clock)
 {
-    (void)state;
     pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     pthread_cond_t cond;
     wait_init_cond(&cond);
@@ -29,9 +28,8 @@ static void count_destruction(void *count)
     ++*(int *)count;
 }
 
-static void the_last_reference_destroys_a_completion(void **state)
+TEST(the_last_reference_destroys_a_completion)
 {
-    (void)state;
     struct completion c;
     int destroyed = 0;
     completion_init(&c, 2, count_destruction, &destroyed);
@@ -50,13 +48,4 @@ static void the_last_reference_destroys_a_completion(void **state)
     assert_int_equal(destroyed, 1);
     completion_release(&c);
     assert_int_equal(destroyed, 2);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_deadline_is_on_the_monotonic_clock),
-        cmocka_unit_test(the_last_reference_destroys_a_completion),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -264,12 +264,13 @@ static int tear_down(void **state)
     return unsetenv("http_proxy") | unsetenv("https_proxy");
 }
 
+FIXTURE(set_up, tear_down)
+
 /* ---- Requests and responses ---- */
 
-static void sends_the_request_as_given(void **state)
+TEST(sends_the_request_as_given)
 {
     char expected[256];
-    (void)state;
     struct call *c = post("/a/../b?c=%2f", mesh_str("body"));
     mesh_buf_clear(&c->request_headers);
     assert_int_equal(mesh_build(&c->request_headers, "[{\"X-A\", \"1\"}, {\"X-B\", \"\"}, {\"X-C\", \" \"}]"), MESH_OK);
@@ -284,10 +285,9 @@ static void sends_the_request_as_given(void **state)
     assert_body(c, mesh_str("body"));
 }
 
-static void sends_any_method_on_one_connection(void **state)
+TEST(sends_any_method_on_one_connection)
 {
     static const char *const methods[] = {"POST", "HEAD", "GET", "PUT", "DELETE", "REPORT"};
-    (void)state;
     for (unsigned i = 0; i < 12; i++) {
         struct call *c = post("/", mesh_str(i % 2 == 0 ? "body" : NULL));
         const char *method = c->transfer.request.method = methods[i / 2];
@@ -301,9 +301,8 @@ static void sends_any_method_on_one_connection(void **state)
     assert_int_equal(web_server_connections(server), 1);
 }
 
-static void passes_only_the_final_head(void **state)
+TEST(passes_only_the_final_head)
 {
-    (void)state;
     const struct call *c = run_raw(mesh_str(
         "HTTP/1.1 103 Early\r\nLink: x\r\n\r\nHTTP/1.1 302 a:b\r\nLocation:  /B \r\nEmpty:\r\nFolded: a\r\n\tb\r\n"
         "Retry-After: 7\r\nSet-Cookie: a=b\r\nConnection: close\r\nTransfer-Encoding: "
@@ -323,7 +322,7 @@ static void passes_only_the_final_head(void **state)
     assert_null(strstr(web_server_await(server, 1)->head, "Cookie"));
 }
 
-static void reports_cuts_and_garbage(void **state)
+TEST(reports_cuts_and_garbage)
 {
     static const char *const whole[] = {"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok",
                                         "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n"};
@@ -333,7 +332,6 @@ static void reports_cuts_and_garbage(void **state)
                                           "HTTP/1.1 101 Switching\r\n\r\nbytes",
                                           "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
                                           "HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\n\r\nnot gzip"};
-    (void)state;
     for (size_t i = 0; i < 2; i++)
         for (size_t len = 0; len < strlen(whole[i]); len++)
             assert_int_equal(run_raw((mesh_bytes){whole[i], len})->end.error, WEB_ERROR_BROKEN);
@@ -341,10 +339,9 @@ static void reports_cuts_and_garbage(void **state)
         assert_int_equal(run_raw(mesh_str(garbage[i]))->end.error, WEB_ERROR_BROKEN);
 }
 
-static void bounds_the_head(void **state)
+TEST(bounds_the_head)
 {
     static char response[200 << 10];
-    (void)state;
     for (size_t line_bytes = 100; line_bytes <= 1000000; line_bytes *= 100) {
         memset(response, 'a', sizeof response);
         for (size_t at = 15; at + 4 < sizeof response; at += line_bytes)
@@ -356,9 +353,8 @@ static void bounds_the_head(void **state)
     }
 }
 
-static void never_repeats_a_request(void **state)
+TEST(never_repeats_a_request)
 {
-    (void)state;
     for (unsigned i = 0; i < 2; i++) {
         assert_int_equal(run(call("/")), WEB_OK);
         assert_int_equal(run(i == 0 ? post("/cut", mesh_str("pay")) : call("/cut")), WEB_ERROR_BROKEN);
@@ -367,9 +363,8 @@ static void never_repeats_a_request(void **state)
     assert_int_equal(web_server_connections(server), 2);
 }
 
-static void refuses_credentials_and_other_schemes(void **state)
+TEST(refuses_credentials_and_other_schemes)
 {
-    (void)state;
     assert_int_equal(run(call_host("user:password@127.0.0.1")), WEB_ERROR_CONNECT);
     assert_int_equal(run(call_at("gopher", web_server_url(server) + strlen("http"))), WEB_ERROR_CONNECT);
     assert_int_equal(web_server_connections(server), 0);
@@ -377,10 +372,9 @@ static void refuses_credentials_and_other_schemes(void **state)
 
 /* ---- Pauses, cancellation and time ---- */
 
-static void loses_no_byte_in_pauses(void **state)
+TEST(loses_no_byte_in_pauses)
 {
     static char body[3 << 20];
-    (void)state;
     for (size_t i = 0; i < sizeof body; i++)
         body[i] = (char)(i % 251);
     struct call *c = post("/", (mesh_bytes){body, sizeof body});
@@ -390,11 +384,10 @@ static void loses_no_byte_in_pauses(void **state)
     assert_null(strstr(web_server_await(server, 0)->head, "Expect"));
 }
 
-static void decodes_gzip_at_the_pace_of_the_caller(void **state)
+TEST(decodes_gzip_at_the_pace_of_the_caller)
 {
     enum { MEMBERS = 300 };
     static uint8_t body[MEMBERS * sizeof gzipped];
-    (void)state;
     for (size_t i = 0; i < MEMBERS; i++)
         memcpy(body + i * sizeof gzipped, gzipped, sizeof gzipped);
     struct call *c = post("/gzip", (mesh_bytes){body, sizeof body});
@@ -412,9 +405,8 @@ static void decodes_gzip_at_the_pace_of_the_caller(void **state)
     assert_int_equal(run(post("/gzip", mesh_str(""))), WEB_OK);
 }
 
-static void times_out(void **state)
+TEST(times_out)
 {
-    (void)state;
     struct call *silent = call("/silent"), *endless = call("/endless");
     silent->transfer.request.silence_ms = endless->transfer.request.timeout_ms = 30;
     assert_int_equal(run(silent), WEB_ERROR_TIMEOUT);
@@ -465,21 +457,18 @@ static void assert_silence_begins_after_stall(int stall_ms)
     assert_in_range((os_now_ns() - stall.chunk_ns) / NS_PER_MS, SILENCE_MS - KERNEL_TICKS_MS, LONG_MS / 2);
 }
 
-static void bytes_that_a_timer_reads_end_a_silence(void **state)
+TEST(bytes_that_a_timer_reads_end_a_silence)
 {
-    (void)state;
     assert_silence_begins_after_stall(SILENCE_MS / 2);
 }
 
-static void unread_bytes_end_a_silence(void **state)
+TEST(unread_bytes_end_a_silence)
 {
-    (void)state;
     assert_silence_begins_after_stall(SILENCE_MS + 100);
 }
 
-static void a_pause_is_no_silence_and_delays_nobody(void **state)
+TEST(a_pause_is_no_silence_and_delays_nobody)
 {
-    (void)state;
     struct call *paused = post("/", mesh_str("kept")), *abandoned = post("/", mesh_str("kept"));
     paused->manner = abandoned->manner = PAUSES_ONCE;
     paused->transfer.request.silence_ms = abandoned->transfer.request.silence_ms = 1500;
@@ -493,9 +482,8 @@ static void a_pause_is_no_silence_and_delays_nobody(void **state)
     assert_body(paused, mesh_str("kept"));
 }
 
-static void cancels_and_resumes_at_any_time(void **state)
+TEST(cancels_and_resumes_at_any_time)
 {
-    (void)state;
     for (unsigned i = 0; i < 120; i++) {
         struct call *c = i % 2 == 0 ? call("/endless") : post("/", mesh_str("short"));
         c->manner = PAUSES_ONCE;
@@ -511,9 +499,8 @@ static void cancels_and_resumes_at_any_time(void **state)
     }
 }
 
-static void destroy_cancels_open_transfers(void **state)
+TEST(destroy_cancels_open_transfers)
 {
-    (void)state;
     for (unsigned i = 0; i < 100; i++) {
         start(call("/silent"));
         web_server_await(server, 0);
@@ -526,10 +513,9 @@ static void destroy_cancels_open_transfers(void **state)
 
 /* ---- Connections ---- */
 
-static void bounds_the_idle_connections(void **state)
+TEST(bounds_the_idle_connections)
 {
     enum { OPEN = 260, IDLE_MAX = 256 };
-    (void)state;
     for (unsigned i = 0; i < OPEN; i++)
         start(call("/gate"));
     web_server_await(server, OPEN - 1);
@@ -542,11 +528,10 @@ static void bounds_the_idle_connections(void **state)
     assert_int_equal(web_server_connections(server), 2 * OPEN - IDLE_MAX);
 }
 
-static void untrusted_routes_reach_only_allowed_addresses(void **state)
+TEST(untrusted_routes_reach_only_allowed_addresses)
 {
     static struct web_ranges allowed = {.count = 1};
     static const char *const hosts[] = {"127.0.0.1", "here.test", "many.test", "2130706433", "[::ffff:127.0.0.1]"};
-    (void)state;
     count_up(&lookups_allowed);
     assert_true(web_range_parse(mesh_str("127.0.0.1"), &allowed.range[0]));
     struct call *c = call_host("here.test");
@@ -563,9 +548,8 @@ static void untrusted_routes_reach_only_allowed_addresses(void **state)
     assert_int_equal(web_server_requests(server), 2);
 }
 
-static void only_trusted_routes_use_a_proxy(void **state)
+TEST(only_trusted_routes_use_a_proxy)
 {
-    (void)state;
     count_up(&lookups_allowed);
     assert_int_equal(setenv("http_proxy", web_server_url(server), 1), 0);
     assert_int_equal(run(call_at("http://unknown.test", "/")), WEB_OK);
@@ -576,9 +560,8 @@ static void only_trusted_routes_use_a_proxy(void **state)
     assert_int_equal(web_server_requests(server), 1);
 }
 
-static void reports_the_refusal_of_a_proxy(void **state)
+TEST(reports_the_refusal_of_a_proxy)
 {
-    (void)state;
     assert_int_equal(setenv("https_proxy", web_server_url(server), 1), 0);
     struct call *login = call_at("https://unknown.test:407", "/"), *gateway = call_at("https://unknown.test:502", "/");
     assert_int_equal(run(login), WEB_ERROR_CONNECT);
@@ -589,9 +572,8 @@ static void reports_the_refusal_of_a_proxy(void **state)
     assert_int_equal(web_server_requests(server), 2);
 }
 
-static void a_lookup_outlives_the_timeout(void **state)
+TEST(a_lookup_outlives_the_timeout)
 {
-    (void)state;
     for (unsigned i = 0; i < 3; i++) {
         struct call *c = call_host("here.test");
         c->transfer.request.timeout_ms = 200;
@@ -603,11 +585,10 @@ static void a_lookup_outlives_the_timeout(void **state)
     assert_int_equal(lookups, 1);
 }
 
-static void silent_names_delay_no_other(void **state)
+TEST(silent_names_delay_no_other)
 {
     enum { NAMES = 40 }; /* libcurl 8.20 has 20 threads for them by default */
     char host[32];
-    (void)state;
     for (unsigned i = 0; i < NAMES; i++) {
         snprintf(host, sizeof host, "unknown%u.test", i);
         start(call_host(host));
@@ -619,9 +600,8 @@ static void silent_names_delay_no_other(void **state)
         assert_int_equal(finish(calls[i]), WEB_ERROR_CONNECT);
 }
 
-static void a_burst_shares_one_lookup(void **state)
+TEST(a_burst_shares_one_lookup)
 {
-    (void)state;
     struct call *first = start(call_host("here.test"));
     assert_true(reaches(&lookups, 1));
     web_engine_cancel(engine, &first->transfer);
@@ -636,9 +616,8 @@ static void a_burst_shares_one_lookup(void **state)
     assert_int_equal(web_server_requests(server), 21);
 }
 
-static void destroy_does_not_wait_for_a_lookup(void **state)
+TEST(destroy_does_not_wait_for_a_lookup)
 {
-    (void)state;
     void *easy = libcurl.easy_init();
     const bool can_abandon = libcurl.easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L) == 0;
     libcurl.easy_cleanup(easy);
@@ -654,10 +633,9 @@ static void destroy_does_not_wait_for_a_lookup(void **state)
     assert_true(reaches(&lookups_ended, 1));
 }
 
-static void names_a_lack_of_descriptors(void **state)
+TEST(names_a_lack_of_descriptors)
 {
     struct rlimit limit;
-    (void)state;
     assert_int_equal(run(call("/")), WEB_OK);
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){3, limit.rlim_max}), 0);
@@ -688,9 +666,8 @@ static struct web_server *serve_tls(const char *host, int until_days, bool check
                                 checks_clients ? certificates_path("ca.pem", paths[2]) : NULL);
 }
 
-static void verifies_certificates(void **state)
+TEST(verifies_certificates)
 {
-    (void)state;
     certificates_authority("other");
     struct web_server *s = serve_tls("127.0.0.1", 1, false);
     assert_int_equal(run_tls(s, "ca.pem", NULL, NULL), WEB_OK);
@@ -712,11 +689,10 @@ static void verifies_certificates(void **state)
     }
 }
 
-static void loses_no_byte_in_pauses_over_tls(void **state)
+TEST(loses_no_byte_in_pauses_over_tls)
 {
     static char body[300 << 10];
     char path[CERTIFICATES_PATH];
-    (void)state;
     for (size_t i = 0; i < sizeof body; i++)
         body[i] = (char)(i % 251);
     struct web_server *s = serve_tls("127.0.0.1", 1, false);
@@ -731,9 +707,8 @@ static void loses_no_byte_in_pauses_over_tls(void **state)
     web_server_stop(s);
 }
 
-static void presents_a_client_certificate(void **state)
+TEST(presents_a_client_certificate)
 {
-    (void)state;
     certificates_host("client", "client.test", "ca", -1, 1);
     struct web_server *s = serve_tls("127.0.0.1", 1, true);
     assert_int_equal(run_tls(s, "ca.pem", "client.pem", "client.key"), WEB_OK);
@@ -754,10 +729,9 @@ static struct call *call_tls(struct web_server *to, const char *path)
 }
 
 /* Three addresses refuse the connection, or the first drops its packets because the queue of its listener is full. */
-static void tries_each_address(void **state)
+TEST(tries_each_address)
 {
     char origin[64], ca[CERTIFICATES_PATH];
-    (void)state;
     count_up(&lookups_allowed);
     for (int is_silent = 0; is_silent < 2; is_silent++) {
         struct web_server *s = serve_tls("many.test", 1, false);
@@ -783,9 +757,8 @@ static void tries_each_address(void **state)
 }
 
 /* A server that stops gracefully waits for this. */
-static void closes_an_idle_connection_after_the_server(void **state)
+TEST(closes_an_idle_connection_after_the_server)
 {
-    (void)state;
     struct web_server *s = serve_tls("127.0.0.1", 1, false);
     assert_int_equal(run(call_tls(s, "/last")), WEB_OK);
     const uint64_t idle_since_ns = os_now_ns();
@@ -797,9 +770,8 @@ static void closes_an_idle_connection_after_the_server(void **state)
     web_server_stop(s);
 }
 
-static void skips_a_closed_connection_for_an_open_one(void **state)
+TEST(skips_a_closed_connection_for_an_open_one)
 {
-    (void)state;
     struct web_server *s = serve_tls("127.0.0.1", 1, false);
     struct call *first = call_tls(s, "/gate"), *second = call_tls(s, "/gate"), *last = call_tls(s, "/last");
     last->next = call_tls(s, "/");
@@ -829,7 +801,7 @@ static struct call *post_http2(const struct http2_server *to)
 }
 
 /* Each case is on a new connection, and on a used one. web_http2_server.h explains the scripts. */
-static void repeats_only_what_http2_has_refused(void **state)
+TEST(repeats_only_what_http2_has_refused)
 {
     static const struct {
         const char *script;
@@ -838,7 +810,6 @@ static void repeats_only_what_http2_has_refused(void **state)
                  {"ra", WEB_OK},          {"rgra", WEB_OK},        {"rgrg", WEB_ERROR_BROKEN},
                  {"c", WEB_ERROR_BROKEN}, {"k", WEB_ERROR_BROKEN}, {"e", WEB_ERROR_BROKEN},
                  {"rk", WEB_ERROR_BROKEN}};
-    (void)state;
     for (size_t i = 0; i < 2 * sizeof cases / sizeof cases[0]; i++) {
         char script[16];
         snprintf(script, sizeof script, "%s%s", i % 2 == 1 ? "aa" : "", cases[i / 2].script);
@@ -852,9 +823,8 @@ static void repeats_only_what_http2_has_refused(void **state)
     }
 }
 
-static void skips_a_closed_http2_connection(void **state)
+TEST(skips_a_closed_http2_connection)
 {
-    (void)state;
     struct http2_server *s = http2_server_start("ana");
     s->before_close = await_turn_to_close;
     s->after_close = count_close;
@@ -866,10 +836,9 @@ static void skips_a_closed_http2_connection(void **state)
     assert_int_equal(http2_server_stop(s), 3);
 }
 
-static void uses_http1_unless_both_sides_allow_http2(void **state)
+TEST(uses_http1_unless_both_sides_allow_http2)
 {
     static const char body[64 << 10];
-    (void)state;
     struct http2_server *s = http2_server_start("ad");
     assert_int_equal(run(post_http2(s)), WEB_OK);
     struct call *stream = post_http2(s), *downgraded = post_http2(s);
@@ -886,9 +855,8 @@ static void uses_http1_unless_both_sides_allow_http2(void **state)
     assert_int_equal(downgraded->status, 204);
 }
 
-static void a_cancel_leaves_other_http2_transfers_alone(void **state)
+TEST(a_cancel_leaves_other_http2_transfers_alone)
 {
-    (void)state;
     struct http2_server *s = http2_server_start("ha");
     struct call *held = start(post_http2(s));
     assert_true(reaches(&held->heads, 1));
@@ -907,42 +875,5 @@ int main(void)
         unsetenv(proxies[i]);
     certificates_begin();
     certificates_authority("ca");
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        TEST(sends_the_request_as_given),
-        TEST(sends_any_method_on_one_connection),
-        TEST(passes_only_the_final_head),
-        TEST(reports_cuts_and_garbage),
-        TEST(bounds_the_head),
-        TEST(never_repeats_a_request),
-        TEST(refuses_credentials_and_other_schemes),
-        TEST(loses_no_byte_in_pauses),
-        TEST(decodes_gzip_at_the_pace_of_the_caller),
-        TEST(times_out),
-        TEST(bytes_that_a_timer_reads_end_a_silence),
-        TEST(unread_bytes_end_a_silence),
-        TEST(a_pause_is_no_silence_and_delays_nobody),
-        TEST(cancels_and_resumes_at_any_time),
-        TEST(destroy_cancels_open_transfers),
-        TEST(bounds_the_idle_connections),
-        TEST(untrusted_routes_reach_only_allowed_addresses),
-        TEST(only_trusted_routes_use_a_proxy),
-        TEST(reports_the_refusal_of_a_proxy),
-        TEST(a_lookup_outlives_the_timeout),
-        TEST(silent_names_delay_no_other),
-        TEST(a_burst_shares_one_lookup),
-        TEST(destroy_does_not_wait_for_a_lookup),
-        TEST(names_a_lack_of_descriptors),
-        TEST(verifies_certificates),
-        TEST(loses_no_byte_in_pauses_over_tls),
-        TEST(presents_a_client_certificate),
-        TEST(tries_each_address),
-        TEST(closes_an_idle_connection_after_the_server),
-        TEST(skips_a_closed_connection_for_an_open_one),
-        TEST(repeats_only_what_http2_has_refused),
-        TEST(skips_a_closed_http2_connection),
-        TEST(uses_http1_unless_both_sides_allow_http2),
-        TEST(a_cancel_leaves_other_http2_transfers_alone),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

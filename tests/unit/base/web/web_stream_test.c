@@ -22,9 +22,8 @@ static void expect(enum web_framing framing, size_t max_bytes, mesh_bytes body, 
 #define EVENTS(body, expected) expect(WEB_STREAM_EVENTS, 64, BYTES(body), expected)
 #define LINES(body, expected) expect(WEB_STREAM_LINES, 4, BYTES(body), expected)
 
-static void fields_make_events(void **state)
+TEST(fields_make_events)
 {
-    (void)state;
     EVENTS("", "");
     EVENTS("data: a\ndata:b\ndata:  c: d\n\n", "[message||a\nb\n c: d]");
     EVENTS("data\n\ndata\ndata\n\n", "[message||][message||\n]");
@@ -33,15 +32,13 @@ static void fields_make_events(void **state)
     EVENTS("event: lost\n\ndata: 1\n\nevent: x\nevent\ndata: 2\n\n", "[message||1][message||2]");
 }
 
-static void the_id_carries_over(void **state)
+TEST(the_id_carries_over)
 {
-    (void)state;
     EVENTS("id: 7\n\ndata: a\n\nid: 8\0\ndata: b\n\nid\ndata: c\n\n", "[message|7|a][message|7|b][message||c]");
 }
 
-static void any_line_break_and_one_byte_order_mark_are_read(void **state)
+TEST(any_line_break_and_one_byte_order_mark_are_read)
 {
-    (void)state;
     EVENTS("data: a\r\ndata: b\r\n\r\ndata: c\r\rdata: d\n\rdata: e\r\n\n",
            "[message||a\nb][message||c][message||d][message||e]");
     EVENTS("\357\273\277data: a\n\n\357\273\277data: b\n\n", "[message||a]");
@@ -49,32 +46,28 @@ static void any_line_break_and_one_byte_order_mark_are_read(void **state)
     EVENTS("\357\273\277", "");
 }
 
-static void malformed_utf8_is_replaced(void **state)
+TEST(malformed_utf8_is_replaced)
 {
-    (void)state;
     EVENTS("data: \303\251\360\237\230\200\n\n", "[message||\u00e9\U0001F600]");
     EVENTS("data: a\360\237\230x\377\n\n", "[message||a\uFFFDx\uFFFD]");
     EVENTS("data: \355\240\200\300\257\342\202\n\n", "[message||\uFFFD\uFFFD\uFFFD\uFFFD\uFFFD\uFFFD]");
 }
 
-static void a_body_may_end_after_a_line_but_not_within_one(void **state)
+TEST(a_body_may_end_after_a_line_but_not_within_one)
 {
-    (void)state;
     EVENTS("data: a\n", "[message||a]");
     EVENTS("data: a\r", "[message||a]");
     EVENTS("data: a\n\ndata: b\ndata: c", "[message||a]cut");
 }
 
-static void lines_lose_their_ends(void **state)
+TEST(lines_lose_their_ends)
 {
-    (void)state;
     LINES("\357\273\277a\r\n\r\n\nb\rc\n \nlast", "[||a][||b\rc][|| ][||last]");
     LINES("\377\n\r", "[||\377]");
 }
 
-static void the_size_is_bounded(void **state)
+TEST(the_size_is_bounded)
 {
-    (void)state;
     LINES("1234\r\n12345\n", "[||1234]too big");
     LINES("a line that never comes to an end", "too big");
     expect(WEB_STREAM_EVENTS, 3, BYTES("data: 123\n\ndata: 1\ndata: 2\n\ndata: 1\ndata: 23\n\n"),
@@ -92,11 +85,10 @@ static void the_size_is_bounded(void **state)
     expect(WEB_STREAM_CHUNKS, 1, BYTES("a\n"), "[||a][||\n]");
 }
 
-static void the_division_of_the_input_does_not_matter(void **state)
+TEST(the_division_of_the_input_does_not_matter)
 {
     static const char *const words[] = {"data", "data: ", "event:", "id: ",         ":",    " ",   "\r",
                                         "\n",   "\r\n",   "\n\n",   "\357\273\277", "\342", "text"};
-    (void)state;
     for (uint64_t seed = 0; seed < 20 * random_seeds(100); seed++) {
         uint64_t random = seed;
         mesh_buf body, whole, divided;
@@ -115,19 +107,4 @@ static void the_division_of_the_input_does_not_matter(void **state)
         mesh_buf_fini(&whole);
         mesh_buf_fini(&divided);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(fields_make_events),
-        cmocka_unit_test(the_id_carries_over),
-        cmocka_unit_test(any_line_break_and_one_byte_order_mark_are_read),
-        cmocka_unit_test(malformed_utf8_is_replaced),
-        cmocka_unit_test(a_body_may_end_after_a_line_but_not_within_one),
-        cmocka_unit_test(lines_lose_their_ends),
-        cmocka_unit_test(the_size_is_bounded),
-        cmocka_unit_test(the_division_of_the_input_does_not_matter),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

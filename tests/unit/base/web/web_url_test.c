@@ -14,9 +14,8 @@ static void expect_problem(const char *input, const char *problem, const char *w
 #define PATHS(word, ...) EACH(__VA_ARGS__) expect_problem(*at, web_url_check_path(mesh_str(*at)), word)
 #define URLS(word, ...) EACH(__VA_ARGS__) expect_problem(*at, web_url_parse(mesh_str(*at), &(struct web_url){0}), word)
 
-static void a_path_stays_below_its_base(void **state)
+TEST(a_path_stays_below_its_base)
 {
-    (void)state;
     PATHS(NULL, "", "/", "/v1/chat?a=b&c=../..", "/users/@me", "/a//b", "/.well-known/a..b/.../..c", "/a%2Fb%25");
     PATHS("single /", "v1", "//other.test/", "@other.test", ".other.test", ":81/", "http://other.test/", "?a");
     PATHS("segment", "/..", "/.", "/a/../b", "/./", "/..?a", "/%2e%2E/", "/.%2e", "/%252e%252e/", "/%25%32%65/",
@@ -27,10 +26,9 @@ static void a_path_stays_below_its_base(void **state)
     assert_non_null(web_url_check_path((mesh_bytes){"/a\0b", 4}));
 }
 
-static void a_url_has_a_maximum_length(void **state)
+TEST(a_url_has_a_maximum_length)
 {
     char path[WEB_URL_MAX + 1] = "/";
-    (void)state;
     memset(path + 1, 'a', WEB_URL_MAX);
     assert_null(web_url_check_path((mesh_bytes){path, WEB_URL_MAX}));
     expect_problem("a long path", web_url_check_path((mesh_bytes){path, WEB_URL_MAX + 1}), "8192");
@@ -46,9 +44,8 @@ static void expect_origin(const char *text, const char *expected)
     assert_string_equal(found, expected);
 }
 
-static void an_absolute_url_has_one_reading(void **state)
+TEST(an_absolute_url_has_one_reading)
 {
-    (void)state;
     expect_origin("HTTPS://Api.Example.test", "https api.example.test 443 ");
     expect_origin("http://a_b.test.:8080?to=a@b", "http a_b.test. 8080 ?to=a@b");
     expect_origin("http://[0:0::1]/a", "http [::1] 80 /a");
@@ -63,9 +60,8 @@ static void an_absolute_url_has_one_reading(void **state)
     URLS("fragment", "http://a.test#@b.test");
 }
 
-static void methods_and_headers_are_tokens(void **state)
+TEST(methods_and_headers_are_tokens)
 {
-    (void)state;
     EACH("GET", "PATCH", "M-SEARCH")
     {
         assert_null(web_check_method(mesh_str(*at)));
@@ -91,15 +87,4 @@ static void methods_and_headers_are_tokens(void **state)
         assert_false(web_is_header_value(mesh_str(*at)));
     }
     assert_false(web_is_header_value((mesh_bytes){"a\0", 2}));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_path_stays_below_its_base),
-        cmocka_unit_test(a_url_has_a_maximum_length),
-        cmocka_unit_test(an_absolute_url_has_one_reading),
-        cmocka_unit_test(methods_and_headers_are_tokens),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

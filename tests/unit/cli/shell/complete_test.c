@@ -44,9 +44,8 @@ static void offers(const char *text, const char *label, const char *word)
         fail_msg("%s: \"%s\", \"%s\"", text, all, common);
 }
 
-static void completes_functions_and_modules(void **state)
+TEST(completes_functions_and_modules)
 {
-    (void)state;
     offers("Me", "Mesh", "Mesh.");
     offers("Mesh.",
            "all_capabilities/0 call/1 cast/1 nodes_for/1 owner_node/2 register_capabilities/1 shard_for/1 shard_for/2",
@@ -59,9 +58,8 @@ static void completes_functions_and_modules(void **state)
     offers("Mesh.zzz", "", "");
 }
 
-static void completes_modules_variables_and_commands(void **state)
+TEST(completes_modules_variables_and_commands)
 {
-    (void)state;
     offers("", ":rpc Counter Game Mesh Node exit h help pid player", "");
     offers("[", ":rpc Counter Game Mesh Node pid player", "[");
     offers("Co", "Counter", "Counter");
@@ -72,9 +70,8 @@ static void completes_modules_variables_and_commands(void **state)
     offers("h No", "Node", "h Node.");
 }
 
-static void completes_atoms_with_quotes(void **state)
+TEST(completes_atoms_with_quotes)
 {
-    (void)state;
     offers("[:ga", ":game", "[:game");
     offers(":gr", ":größe", ":größe");
     offers(":b", ":b@host", ":b@host");
@@ -84,18 +81,16 @@ static void completes_atoms_with_quotes(void **state)
     offers("{\"x:\", :\"b", ":b@host", "{\"x:\", :b@host");
 }
 
-static void completes_arguments_by_kind(void **state)
+TEST(completes_arguments_by_kind)
 {
-    (void)state;
     offers("Mesh.nodes_for(", ":chat :game :größe pid player", "Mesh.nodes_for(");
     offers("Mesh.owner_node(Mesh.shard_for(\"x\"), :g", ":game :größe", "Mesh.owner_node(Mesh.shard_for(\"x\"), :g");
     offers("Node.ping(:", ":\"a@127.0.0.1\" :\"a@my-host\" :b@host :rpc", "Node.ping(:");
     offers("Mesh.call(%", "%Mesh.Request{}", "Mesh.call(%Mesh.Request{");
 }
 
-static void completes_request_fields(void **state)
+TEST(completes_request_fields)
 {
-    (void)state;
     offers("%Mesh.Request{", "capability id init_arg module payload", "%Mesh.Request{");
     offers("%Mesh.Request{\nmodule: Game,\n  i", "id init_arg", "%Mesh.Request{\nmodule: Game,\n  i");
     offers("%Mesh.Request{id: \"a\", ca", "capability", "%Mesh.Request{id: \"a\", capability: ");
@@ -104,21 +99,10 @@ static void completes_request_fields(void **state)
     offers("%{", ":rpc Counter Game Mesh Node pid player", "%{");
 }
 
-static void offers_nothing_where_no_value_fits(void **state)
+TEST(offers_nothing_where_no_value_fits)
 {
-    (void)state;
     offers("\"Me", "", "");
     offers("1 Me", "", "");
     offers("{1 Me", "", "");
     offers("x ", "", "");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(completes_functions_and_modules), cmocka_unit_test(completes_modules_variables_and_commands),
-        cmocka_unit_test(completes_atoms_with_quotes),     cmocka_unit_test(completes_arguments_by_kind),
-        cmocka_unit_test(completes_request_fields),        cmocka_unit_test(offers_nothing_where_no_value_fits),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

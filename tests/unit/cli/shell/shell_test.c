@@ -24,6 +24,8 @@ static int end(void **state)
     return 0;
 }
 
+FIXTURE(begin, end)
+
 /* Evaluates a line; what it prints as is in text after MESH_OK. */
 static int evaluate(const char *line, char *text, size_t size, struct shell_diagnostic *diag)
 {
@@ -60,9 +62,8 @@ static void fails(const char *line, size_t at, const char *why)
     assert_int_equal(diag.at, at);
 }
 
-static void literals_follow_elixir(void **state)
+TEST(literals_follow_elixir)
 {
-    (void)state;
     gives("{1, [2, -3.5e2, \"a\\n\", <<1, 2>>, Foo.Bar, nil, :\"x y\"]}",
           "{1, [2, -350.0, \"a\\n\", <<1, 2>>, Foo.Bar, nil, :\"x y\"]}");
     gives("[a: 1, b: [c: 2]]", "[a: 1, b: [c: 2]]");
@@ -79,9 +80,8 @@ static void literals_follow_elixir(void **state)
     gives("{~c\"a]\", ~D[2026-02-28], ~N[2026-02-28 10:11:12]}", "{'a]', ~D[2026-02-28], ~N[2026-02-28 10:11:12]}");
 }
 
-static void matches_bind_variables(void **state)
+TEST(matches_bind_variables)
 {
-    (void)state;
     gives("{:ok, a, _} = {:ok, [1, 2], 3}", "{:ok, [1, 2], 3}");
     gives("{a, a}", "{[1, 2], [1, 2]}");
     gives("[1, b | c] = [1, 2, 3, 4]", "[1, 2, 3, 4]");
@@ -93,9 +93,8 @@ static void matches_bind_variables(void **state)
     gives("{x, x} = {1, 1}", "{1, 1}");
 }
 
-static void a_failed_match_binds_nothing(void **state)
+TEST(a_failed_match_binds_nothing)
 {
-    (void)state;
     fails(" {a, :ok} = {1, :error}", 1, "no match of right hand side value: {1, :error}");
     fails("a", 0, "undefined variable \"a\"");
     fails("{x, x} = {1, 2}", 0, "no match of right hand side value: {1, 2}");
@@ -104,9 +103,8 @@ static void a_failed_match_binds_nothing(void **state)
     fails("1 = 1.0", 0, "no match of right hand side value: 1.0");
 }
 
-static void errors_report_their_position(void **state)
+TEST(errors_report_their_position)
 {
-    (void)state;
     fails("1 + 2", 2, "expected \"=\" or the end of the line, got \"+\"");
     fails("{1, ]", 4, "expected a value, got \"]\"");
     fails("{1, 2", 5, "expected \",\" or \"}\", got the end of the line");
@@ -125,11 +123,10 @@ static void errors_report_their_position(void **state)
     fails("Node.list() = 1", 5, "expected a pattern, got a call");
 }
 
-static void unclosed_input_is_incomplete(void **state)
+TEST(unclosed_input_is_incomplete)
 {
     static const char *const open[] = {"{", "[1,", "%{a:", "x =", "\"text", "Mesh.call(", "<<1"};
     struct shell_diagnostic diag;
-    (void)state;
     for (size_t i = 0; i < sizeof open / sizeof open[0]; i++) {
         assert_int_equal(shell_parse(&tree, open[i], strlen(open[i]), &diag), MESH_EINVAL);
         assert_true(diag.incomplete);
@@ -140,11 +137,10 @@ static void unclosed_input_is_incomplete(void **state)
     shell_tree_fini(&tree);
 }
 
-static void depth_and_length_are_bounded(void **state)
+TEST(depth_and_length_are_bounded)
 {
     struct shell_diagnostic diag;
     char text[SHELL_MAX_DEPTH + 2];
-    (void)state;
     memset(text, '[', sizeof text);
     assert_int_equal(shell_parse(&tree, text, sizeof text, &diag), MESH_ETOOBIG);
     assert_int_equal(diag.at, SHELL_MAX_DEPTH);
@@ -160,11 +156,10 @@ static void depth_and_length_are_bounded(void **state)
     free(many);
 }
 
-static void variables_are_bounded(void **state)
+TEST(variables_are_bounded)
 {
     char line[32], text[32];
     struct shell_diagnostic diag;
-    (void)state;
     for (int i = 0; i < SHELL_MAX_VARIABLES; i++) {
         snprintf(line, sizeof line, "v%d = %d", i, i);
         assert_int_equal(evaluate(line, text, sizeof text, &diag), MESH_OK);
@@ -172,18 +167,4 @@ static void variables_are_bounded(void **state)
     fails("w = 1", 0, "expected at most 256 variables");
     gives("v7 = :again", ":again");
     gives("{v7, v255}", "{:again, 255}");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(literals_follow_elixir, begin, end),
-        cmocka_unit_test_setup_teardown(matches_bind_variables, begin, end),
-        cmocka_unit_test_setup_teardown(a_failed_match_binds_nothing, begin, end),
-        cmocka_unit_test_setup_teardown(errors_report_their_position, begin, end),
-        cmocka_unit_test_setup_teardown(unclosed_input_is_incomplete, begin, end),
-        cmocka_unit_test_setup_teardown(depth_and_length_are_bounded, begin, end),
-        cmocka_unit_test_setup_teardown(variables_are_bounded, begin, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

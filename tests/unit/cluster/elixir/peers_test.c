@@ -6,8 +6,6 @@
 
 #include "cluster/elixir/state.h"
 
-#define EXCHANGE_TEST(name) cmocka_unit_test_setup_teardown(name, world_begin, world_end)
-
 static void set_entry(struct world *w, char peer, char node, const char *capabilities)
 {
     snprintf(world_entry(w, peer, node), 8, "%s", capabilities);
@@ -56,9 +54,11 @@ static void assert_note(struct world *w, enum elixir_note_kind kind, const char 
     assert_string_equal(note.text, text);
 }
 
+FIXTURE(world_begin, world_end)
+
 /* ---- finding Elixir Mesh ----------------------------------------------------------------------------------------- */
 
-static void probes_begin_with_the_first_capability(void **state)
+TEST(probes_begin_with_the_first_capability)
 {
     struct world *w = *state;
     assert_false(elixir_has_peers(w->elixir));
@@ -70,7 +70,7 @@ static void probes_begin_with_the_first_capability(void **state)
     assert_int_equal(w->probes, 1);
 }
 
-static void former_capabilities_are_bounded(void **state)
+TEST(former_capabilities_are_bounded)
 {
     struct world *w = *state;
     char views[32];
@@ -81,7 +81,7 @@ static void former_capabilities_are_bounded(void **state)
     assert_null(w->elixir->own->next);
 }
 
-static void probes_back_off_until_mesh_starts(void **state)
+TEST(probes_back_off_until_mesh_starts)
 {
     struct world *w = *state;
     world_own(w, "g:a m:a");
@@ -93,7 +93,7 @@ static void probes_back_off_until_mesh_starts(void **state)
     world_expect(w, "x: a has gm; ");
 }
 
-static void a_message_from_the_peer_shortens_the_wait(void **state)
+TEST(a_message_from_the_peer_shortens_the_wait)
 {
     struct world *w = *state;
     world_own(w, "g:a");
@@ -108,7 +108,7 @@ static void a_message_from_the_peer_shortens_the_wait(void **state)
     world_expect(w, "y: a has g; x: a has g; ");
 }
 
-static void an_unanswered_call_times_out(void **state)
+TEST(an_unanswered_call_times_out)
 {
     struct world *w = *state;
     world_own(w, "g:a");
@@ -121,7 +121,7 @@ static void an_unanswered_call_times_out(void **state)
     world_expect(w, "x: a has g; ");
 }
 
-static void a_peer_may_stop_mesh(void **state)
+TEST(a_peer_may_stop_mesh)
 {
     struct world *w = share(state);
     world_peer(w, 'x')->runs = false;
@@ -139,7 +139,7 @@ static void a_peer_may_stop_mesh(void **state)
 
 /* ---- updates from peers ------------------------------------------------------------------------------------------ */
 
-static void capabilities_wait_for_the_settings(void **state)
+TEST(capabilities_wait_for_the_settings)
 {
     static const struct {
         const char *settings;
@@ -173,7 +173,7 @@ static void capabilities_wait_for_the_settings(void **state)
     }
 }
 
-static void a_second_hand_update_counts_until_the_first_hand_one(void **state)
+TEST(a_second_hand_update_counts_until_the_first_hand_one)
 {
     struct world *w = *state;
     world_up(w, 'x', true);
@@ -193,7 +193,7 @@ static void a_second_hand_update_counts_until_the_first_hand_one(void **state)
     assert_string_equal(w->heard, "x: p");
 }
 
-static void updates_about_other_nodes_are_ignored(void **state)
+TEST(updates_about_other_nodes_are_ignored)
 {
     struct world *w = *state;
     world_up(w, 'x', true);
@@ -207,7 +207,7 @@ static void updates_about_other_nodes_are_ignored(void **state)
 
 /* ---- announcements ----------------------------------------------------------------------------------------------- */
 
-static void changes_are_announced(void **state)
+TEST(changes_are_announced)
 {
     struct world *w = *state;
     world_own(w, "g:a");
@@ -225,7 +225,7 @@ static void changes_are_announced(void **state)
     world_expect(w, "");
 }
 
-static void an_update_that_fails_is_repeated(void **state)
+TEST(an_update_that_fails_is_repeated)
 {
     struct world *w = *state;
     world_own(w, "g:a");
@@ -241,7 +241,7 @@ static void an_update_that_fails_is_repeated(void **state)
 }
 
 /* Each peer routes to the others as soon as it has the update. */
-static void all_owners_start_before_the_first_announcement(void **state)
+TEST(all_owners_start_before_the_first_announcement)
 {
     struct world *w = share(state);
     world_own(w, "");
@@ -259,7 +259,7 @@ static void all_owners_start_before_the_first_announcement(void **state)
     assert_shards(world_peer(w, 'x')->started, 3, 1, true);
 }
 
-static void a_peer_delays_an_announcement_only_briefly(void **state)
+TEST(a_peer_delays_an_announcement_only_briefly)
 {
     struct world *w = share(state);
     world_peer(w, 'x')->frozen = true;
@@ -277,7 +277,7 @@ static void a_peer_delays_an_announcement_only_briefly(void **state)
     assert_note(w, ELIXIR_NOTE_FAILED, "x@h", "{:EXIT, :noproc}");
 }
 
-static void a_leaving_node_waits_until_no_peer_routes_to_it(void **state)
+TEST(a_leaving_node_waits_until_no_peer_routes_to_it)
 {
     struct world *w = share(state);
     assert_non_null(elixir_find_dependent(w->elixir));
@@ -294,7 +294,7 @@ static void a_leaving_node_waits_until_no_peer_routes_to_it(void **state)
 }
 
 /* The registration has listed this node, and would fail if the node were gone. */
-static void a_leaving_node_waits_for_a_registration(void **state)
+TEST(a_leaving_node_waits_for_a_registration)
 {
     struct world *w = share(state);
     world_peer(w, 'y')->registering = true;
@@ -311,7 +311,7 @@ static void a_leaving_node_waits_for_a_registration(void **state)
 
 /* ---- check-ups --------------------------------------------------------------------------------------------------- */
 
-static void checkups_become_rare_and_change_nothing(void **state)
+TEST(checkups_become_rare_and_change_nothing)
 {
     struct world *w = share(state);
     const uint64_t before = w->reads;
@@ -322,7 +322,7 @@ static void checkups_become_rare_and_change_nothing(void **state)
     world_expect(w, "");
 }
 
-static void this_nodes_entry_is_corrected(void **state)
+TEST(this_nodes_entry_is_corrected)
 {
     static const char *const wrong[] = {"", "gm", "m"};
     struct world *w = share(state);
@@ -334,7 +334,7 @@ static void this_nodes_entry_is_corrected(void **state)
     }
 }
 
-static void a_dead_node_is_removed_and_the_peers_are_settled(void **state)
+TEST(a_dead_node_is_removed_and_the_peers_are_settled)
 {
     struct world *w = share(state);
     set_entry(w, 'x', 'z', "g");
@@ -350,7 +350,7 @@ static void a_dead_node_is_removed_and_the_peers_are_settled(void **state)
     assert_false(elixir_differs(w->elixir, mesh_str("g")));
 }
 
-static void a_forgotten_node_is_restored(void **state)
+TEST(a_forgotten_node_is_restored)
 {
     struct world *w = share(state);
     set_entry(w, 'y', 'y', "gm");
@@ -360,7 +360,7 @@ static void a_forgotten_node_is_restored(void **state)
     world_expect(w, "x: y has gm; y: stops; y: syncs; ");
 }
 
-static void an_update_in_flight_is_not_repeated(void **state)
+TEST(an_update_in_flight_is_not_repeated)
 {
     struct world *w = share(state);
     set_entry(w, 'x', 'y', "");
@@ -372,7 +372,7 @@ static void an_update_in_flight_is_not_repeated(void **state)
 }
 
 /* z has registered g, and the registration has failed after it has paused x and y. */
-static void a_failed_registration_is_completed(void **state)
+TEST(a_failed_registration_is_completed)
 {
     struct world *w = share(state);
     *world_peer(w, 'z') = (struct world_peer){.connected = "xy"};
@@ -398,7 +398,7 @@ static void a_failed_registration_is_completed(void **state)
 }
 
 /* This node knows the entry already, so no announcement would end a yield of its shards. */
-static void the_end_of_a_failed_registration_is_reported(void **state)
+TEST(the_end_of_a_failed_registration_is_reported)
 {
     struct world *w = share(state);
     const size_t before = w->heard_count;
@@ -412,7 +412,7 @@ static void the_end_of_a_failed_registration_is_reported(void **state)
     assert_string_equal(w->heard, "x: g");
 }
 
-static void the_actors_of_an_unregistered_capability_are_stopped(void **state)
+TEST(the_actors_of_an_unregistered_capability_are_stopped)
 {
     struct world *w = share(state);
     set_entry(w, 'x', 'y', "");
@@ -428,7 +428,7 @@ static void the_actors_of_an_unregistered_capability_are_stopped(void **state)
 }
 
 /* The first C node is 0@h, which sorts before this one, and lists itself nowhere. */
-static void other_c_nodes_leave_a_repair_to_the_first(void **state)
+TEST(other_c_nodes_leave_a_repair_to_the_first)
 {
     static const char *const nodes[] = {"0@h", "a@h", "x@h", "y@h"};
     struct world *w = share(state);
@@ -441,7 +441,7 @@ static void other_c_nodes_leave_a_repair_to_the_first(void **state)
 }
 
 /* x is connected to z, and this node is not. */
-static void a_lasting_difference_is_reported_until_it_ends(void **state)
+TEST(a_lasting_difference_is_reported_until_it_ends)
 {
     struct world *w = share(state);
     struct elixir_note note;
@@ -463,7 +463,7 @@ static void a_lasting_difference_is_reported_until_it_ends(void **state)
 }
 
 /* The C nodes exclude y, for example from a durable capability. */
-static void an_excluded_nodes_registration_is_not_undone(void **state)
+TEST(an_excluded_nodes_registration_is_not_undone)
 {
     struct world *w = share(state);
     world_own(w, "g:ax");
@@ -473,7 +473,7 @@ static void an_excluded_nodes_registration_is_not_undone(void **state)
 }
 
 /* The owners' supervisor is restarting. */
-static void a_failed_sync_is_repeated(void **state)
+TEST(a_failed_sync_is_repeated)
 {
     struct world *w = share(state);
     world_peer(w, 'x')->fails = "sync_shards";
@@ -485,7 +485,7 @@ static void a_failed_sync_is_repeated(void **state)
     world_expect(w, "x: stops; x: syncs; ");
 }
 
-static void malformed_tables_are_noted_and_counted(void **state)
+TEST(malformed_tables_are_noted_and_counted)
 {
     static const char *const odd[] = {":ok", "[]", "[[1]]", "[[:b@h | :c@h]]", "{[:b@h]}", "[\"a@h\"]"};
     struct world *w = share(state);
@@ -500,39 +500,4 @@ static void malformed_tables_are_noted_and_counted(void **state)
         notes++;
     assert_int_equal(notes, NOTES_MAX);
     assert_int_equal(elixir_count(w->elixir)->failed, 18);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        EXCHANGE_TEST(probes_begin_with_the_first_capability),
-        EXCHANGE_TEST(former_capabilities_are_bounded),
-        EXCHANGE_TEST(probes_back_off_until_mesh_starts),
-        EXCHANGE_TEST(a_message_from_the_peer_shortens_the_wait),
-        EXCHANGE_TEST(an_unanswered_call_times_out),
-        EXCHANGE_TEST(a_peer_may_stop_mesh),
-        EXCHANGE_TEST(capabilities_wait_for_the_settings),
-        EXCHANGE_TEST(a_second_hand_update_counts_until_the_first_hand_one),
-        EXCHANGE_TEST(updates_about_other_nodes_are_ignored),
-        EXCHANGE_TEST(changes_are_announced),
-        EXCHANGE_TEST(an_update_that_fails_is_repeated),
-        EXCHANGE_TEST(all_owners_start_before_the_first_announcement),
-        EXCHANGE_TEST(a_peer_delays_an_announcement_only_briefly),
-        EXCHANGE_TEST(a_leaving_node_waits_until_no_peer_routes_to_it),
-        EXCHANGE_TEST(a_leaving_node_waits_for_a_registration),
-        EXCHANGE_TEST(checkups_become_rare_and_change_nothing),
-        EXCHANGE_TEST(this_nodes_entry_is_corrected),
-        EXCHANGE_TEST(a_dead_node_is_removed_and_the_peers_are_settled),
-        EXCHANGE_TEST(a_forgotten_node_is_restored),
-        EXCHANGE_TEST(an_update_in_flight_is_not_repeated),
-        EXCHANGE_TEST(a_failed_registration_is_completed),
-        EXCHANGE_TEST(the_end_of_a_failed_registration_is_reported),
-        EXCHANGE_TEST(the_actors_of_an_unregistered_capability_are_stopped),
-        EXCHANGE_TEST(other_c_nodes_leave_a_repair_to_the_first),
-        EXCHANGE_TEST(a_lasting_difference_is_reported_until_it_ends),
-        EXCHANGE_TEST(an_excluded_nodes_registration_is_not_undone),
-        EXCHANGE_TEST(a_failed_sync_is_repeated),
-        EXCHANGE_TEST(malformed_tables_are_noted_and_counted),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

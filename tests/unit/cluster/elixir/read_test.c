@@ -15,12 +15,11 @@ static void parse(const char *text, mesh_buf *out)
         fail_msg("not a term: %s", text);
 }
 
-static void updates_are_read(void **state)
+TEST(updates_are_read)
 {
     struct elixir_names names;
     mesh_bytes origin;
     mesh_buf args;
-    (void)state;
     parse("[:x@h, [:game, :\"My Cap\", Elixir.Mesh]]", &args);
     assert_true(elixir_read_update(mesh_buf_term(&args), &origin, &names));
     assert_int_equal(origin.len, 3);
@@ -33,7 +32,7 @@ static void updates_are_read(void **state)
     mesh_buf_fini(&args);
 }
 
-static void other_updates_are_refused(void **state)
+TEST(other_updates_are_refused)
 {
     static const char *const bad[] = {"[]",           "[:x@h]",           "[:x@h, :game]",        "[:x@h, [\"game\"]]",
                                       "[:x@h, [1]]",  "[:x@h, [1, 300]]", "[:x@h, [:game | :b]]", "[\"x@h\", [:game]]",
@@ -41,7 +40,6 @@ static void other_updates_are_refused(void **state)
                                       "{:x@h, []}",   "[:x@h, %{}]",      "[:x@h, [[:game]]]"};
     struct elixir_names names = {.count = 77};
     mesh_bytes origin;
-    (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         mesh_buf args;
         parse(bad[i], &args);
@@ -51,20 +49,18 @@ static void other_updates_are_refused(void **state)
     }
 }
 
-static void names_with_nul_are_refused(void **state)
+TEST(names_with_nul_are_refused)
 {
     static const uint8_t args[] = {108, 0, 0, 0, 1, 108, 0, 0, 0, 1, 119, 3, 'a', 0, 'b', 106, 106};
     struct elixir_names names;
-    (void)state;
     assert_false(elixir_read_mode((mesh_term){args, sizeof args, NULL}, &names));
 }
 
 /* A node has a bounded number of them: the others are as if they were not there. */
-static void the_first_names_count(void **state)
+TEST(the_first_names_count)
 {
     struct elixir_names names;
     mesh_buf list, args;
-    (void)state;
     mesh_buf_init(&list);
     mesh_buf_init(&args);
     assert_int_equal(mesh_put_list(&list, 1000), MESH_OK);
@@ -82,12 +78,11 @@ static void the_first_names_count(void **state)
     mesh_buf_fini(&list);
 }
 
-static void names_of_processes_are_read(void **state)
+TEST(names_of_processes_are_read)
 {
     static const char *const bad[] = {"[]", "[\"Mesh\"]", "[:a, :b]", "[1]", "[[:a]]", "[:\"\"]"};
     mesh_bytes name;
     mesh_buf args;
-    (void)state;
     parse("[Mesh.Cluster.Capabilities]", &args);
     assert_true(elixir_read_name(mesh_buf_term(&args), &name));
     assert_int_equal(name.len, strlen("Elixir.Mesh.Cluster.Capabilities"));
@@ -99,12 +94,11 @@ static void names_of_processes_are_read(void **state)
     }
 }
 
-static void lists_are_searched(void **state)
+TEST(lists_are_searched)
 {
     static const char *const bad[] = {":ok", "[1]", "[:b@h, \"a@h\"]", "{:a@h}", "[:a@h | :b@h]"};
     bool listed;
     mesh_buf list;
-    (void)state;
     parse("[:b@h, :a@h]", &list);
     assert_true(elixir_read_listed(mesh_buf_term(&list), "a@h", &listed) && listed);
     assert_true(elixir_read_listed(mesh_buf_term(&list), "a@", &listed) && !listed);
@@ -118,12 +112,11 @@ static void lists_are_searched(void **state)
 
 /* ---- shards ------------------------------------------------------------------------------------------------------ */
 
-static void stops_are_read(void **state)
+TEST(stops_are_read)
 {
     struct elixir_shards *sets;
     size_t count;
     mesh_buf args;
-    (void)state;
     parse("[[{0, :game}, {4095, :chat}, {7, :game}, {0, :game}], 12]", &args);
     assert_true(elixir_read_stop(mesh_buf_term(&args), &sets, &count));
     assert_int_equal(count, 2);
@@ -141,7 +134,7 @@ static void stops_are_read(void **state)
     mesh_buf_fini(&args);
 }
 
-static void other_stops_are_refused(void **state)
+TEST(other_stops_are_refused)
 {
     static const char *const bad[] = {"[]",
                                       "[:all]",
@@ -159,7 +152,6 @@ static void other_stops_are_refused(void **state)
                                       "[%{1 => :a}]"};
     struct elixir_shards *sets;
     size_t count;
-    (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         mesh_buf args;
         parse(bad[i], &args);
@@ -188,12 +180,11 @@ static void put_stop(mesh_buf *out, int capabilities, uint32_t shards)
     mesh_buf_fini(&list);
 }
 
-static void stops_are_large_and_bounded(void **state)
+TEST(stops_are_large_and_bounded)
 {
     struct elixir_shards *sets;
     size_t count;
     mesh_buf args;
-    (void)state;
     put_stop(&args, 8, ELIXIR_SHARDS);
     assert_true(elixir_read_stop(mesh_buf_term(&args), &sets, &count));
     assert_int_equal(count, 8);
@@ -210,20 +201,4 @@ static void stops_are_large_and_bounded(void **state)
     put_stop(&args, ELIXIR_CAPABILITIES_MAX + 1, 1);
     assert_false(elixir_read_stop(mesh_buf_term(&args), &sets, &count));
     mesh_buf_fini(&args);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(updates_are_read),
-        cmocka_unit_test(other_updates_are_refused),
-        cmocka_unit_test(names_with_nul_are_refused),
-        cmocka_unit_test(the_first_names_count),
-        cmocka_unit_test(names_of_processes_are_read),
-        cmocka_unit_test(lists_are_searched),
-        cmocka_unit_test(stops_are_read),
-        cmocka_unit_test(other_stops_are_refused),
-        cmocka_unit_test(stops_are_large_and_bounded),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

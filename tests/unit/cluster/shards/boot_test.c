@@ -29,11 +29,10 @@ static void assert_barred(struct pair *p, uint32_t i)
     assert_true(pair_stats(p, i).boots);
 }
 
-static void a_refused_node_claims_nothing_until_the_refusal_ends(void **state)
+TEST(a_refused_node_claims_nothing_until_the_refusal_ends)
 {
     struct pair p;
     int error = MESH_OK;
-    (void)state;
     pair_init(&p, 1);
     boot(&p, 0, CLUSTER_REFUSED_BY_NODE);
     assert_int_equal(route(&p, &error), CLUSTER_WAIT);
@@ -49,10 +48,9 @@ static void a_refused_node_claims_nothing_until_the_refusal_ends(void **state)
     pair_fini(&p);
 }
 
-static void a_serving_node_ignores_refusals(void **state)
+TEST(a_serving_node_ignores_refusals)
 {
     struct pair p;
-    (void)state;
     pair_init(&p, 1);
     boot(&p, 0, CLUSTER_NOT_REFUSED);
     pair_wait(&p, CLUSTER_BOOT_MS);
@@ -63,11 +61,10 @@ static void a_serving_node_ignores_refusals(void **state)
     pair_fini(&p);
 }
 
-static void a_revoked_boot_releases_the_shards_until_the_refusal_ends(void **state)
+TEST(a_revoked_boot_releases_the_shards_until_the_refusal_ends)
 {
     struct pair p;
     int error = MESH_OK;
-    (void)state;
     pair_init(&p, 1);
     boot(&p, 0, CLUSTER_NOT_REFUSED);
     pair_wait(&p, CLUSTER_BOOT_MS);
@@ -84,10 +81,9 @@ static void a_revoked_boot_releases_the_shards_until_the_refusal_ends(void **sta
     pair_fini(&p);
 }
 
-static void two_linked_nodes_overrule_a_node_but_not_a_cluster(void **state)
+TEST(two_linked_nodes_overrule_a_node_but_not_a_cluster)
 {
     struct pair p;
-    (void)state;
     pair_init(&p, 2);
     boot(&p, 0, CLUSTER_REFUSED_BY_CLUSTER);
     boot(&p, 1, CLUSTER_REFUSED_BY_CLUSTER);
@@ -116,9 +112,8 @@ static void start_unlisted(struct pair *p, uint32_t i)
 }
 
 /* A third node, which has all states, may list one of them, or be about to answer the dial of one. */
-static void two_starting_nodes_wait_for_a_redial_and_for_the_end_of_a_doubt(void **state)
+TEST(two_starting_nodes_wait_for_a_redial_and_for_the_end_of_a_doubt)
 {
-    (void)state;
     for (int is_in_doubt = 0; is_in_doubt < 2; is_in_doubt++) {
         struct pair p;
         pair_init(&p, 2);
@@ -136,10 +131,9 @@ static void two_starting_nodes_wait_for_a_redial_and_for_the_end_of_a_doubt(void
     }
 }
 
-static void a_node_in_doubt_waits_alone_but_joins_one_that_serves_at_once(void **state)
+TEST(a_node_in_doubt_waits_alone_but_joins_one_that_serves_at_once)
 {
     struct pair p;
-    (void)state;
     pair_init(&p, 2);
     pair_register(&p, 0);
     boot(&p, 1, CLUSTER_NOT_REFUSED);
@@ -153,10 +147,9 @@ static void a_node_in_doubt_waits_alone_but_joins_one_that_serves_at_once(void *
 }
 
 /* The only server restarts beside a gateway. */
-static void an_established_peer_without_shards_causes_no_wait_for_a_redial(void **state)
+TEST(an_established_peer_without_shards_causes_no_wait_for_a_redial)
 {
     struct pair p;
-    (void)state;
     pair_init(&p, 2);
     boot(&p, 1, CLUSTER_NOT_REFUSED);
     cluster_met_established(p.node[1].cluster);
@@ -166,10 +159,9 @@ static void an_established_peer_without_shards_causes_no_wait_for_a_redial(void 
     pair_fini(&p);
 }
 
-static void an_unlisted_node_joins_one_that_serves(void **state)
+TEST(an_unlisted_node_joins_one_that_serves)
 {
     struct pair p;
-    (void)state;
     pair_init(&p, 2);
     boot(&p, 0, CLUSTER_NOT_REFUSED);
     pair_wait(&p, LONG_MS);
@@ -180,10 +172,9 @@ static void an_unlisted_node_joins_one_that_serves(void **state)
     pair_fini(&p);
 }
 
-static void two_unlisted_nodes_wait_until_one_has_ended_discovery(void **state)
+TEST(two_unlisted_nodes_wait_until_one_has_ended_discovery)
 {
     struct pair p;
-    (void)state;
     pair_init(&p, 2);
     start_unlisted(&p, 0);
     start_unlisted(&p, 1);
@@ -194,20 +185,4 @@ static void two_unlisted_nodes_wait_until_one_has_ended_discovery(void **state)
     pair_wait(&p, LONG_MS);
     assert_true(pair_stats(&p, 0).held > 0 && pair_stats(&p, 1).held > 0);
     pair_fini(&p);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_refused_node_claims_nothing_until_the_refusal_ends),
-        cmocka_unit_test(a_serving_node_ignores_refusals),
-        cmocka_unit_test(a_revoked_boot_releases_the_shards_until_the_refusal_ends),
-        cmocka_unit_test(two_linked_nodes_overrule_a_node_but_not_a_cluster),
-        cmocka_unit_test(two_starting_nodes_wait_for_a_redial_and_for_the_end_of_a_doubt),
-        cmocka_unit_test(a_node_in_doubt_waits_alone_but_joins_one_that_serves_at_once),
-        cmocka_unit_test(an_established_peer_without_shards_causes_no_wait_for_a_redial),
-        cmocka_unit_test(an_unlisted_node_joins_one_that_serves),
-        cmocka_unit_test(two_unlisted_nodes_wait_until_one_has_ended_discovery),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

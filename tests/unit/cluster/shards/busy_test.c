@@ -112,15 +112,13 @@ static void lose_forwarder(uint32_t lost_at)
     pair_fini(&p);
 }
 
-static void a_holder_that_loses_the_forwarder_asks_the_source(void **state)
+TEST(a_holder_that_loses_the_forwarder_asks_the_source)
 {
-    (void)state;
     lose_forwarder(C);
 }
 
-static void a_forwarder_that_loses_the_source_lets_the_holder_ask_it(void **state)
+TEST(a_forwarder_that_loses_the_source_lets_the_holder_ask_it)
 {
-    (void)state;
     lose_forwarder(A);
 }
 
@@ -144,15 +142,13 @@ static void end_twins(uint32_t first, uint32_t second)
     pair_fini(&p);
 }
 
-static void the_holder_waits_for_a_process_after_its_twin(void **state)
+TEST(the_holder_waits_for_a_process_after_its_twin)
 {
-    (void)state;
     end_twins(B, A);
 }
 
-static void the_holder_waits_for_a_twin_after_its_process(void **state)
+TEST(the_holder_waits_for_a_twin_after_its_process)
 {
-    (void)state;
     end_twins(A, B);
 }
 
@@ -164,10 +160,9 @@ static void queue_conflict(struct pair *p, uint32_t i)
     assert_true(cluster_queue_conflict(p->node[i].cluster, &key, &state));
 }
 
-static void a_conflict_stays_if_the_claimer_is_lost(void **state)
+TEST(a_conflict_stays_if_the_claimer_is_lost)
 {
     struct pair p;
-    (void)state;
     start(&p);
     begin_drain(&p, A);
     queue_conflict(&p, A);
@@ -184,10 +179,9 @@ static void a_conflict_stays_if_the_claimer_is_lost(void **state)
     pair_fini(&p);
 }
 
-static void a_conflict_is_stored_if_the_shard_count_changes(void **state)
+TEST(a_conflict_is_stored_if_the_shard_count_changes)
 {
     struct pair p;
-    (void)state;
     pair_init(&p, 3);
     pair_link(&p, B, C);
     assert_int_equal(pair_register_as(&p, B, MESH_CAPPED, 2 * PAIR_SHARDS), MESH_OK);
@@ -209,7 +203,7 @@ static void a_conflict_is_stored_if_the_shard_count_changes(void **state)
 /* ---- A drained receiver ---- */
 
 /* It may exit at any moment, so it must not acknowledge a snapshot, which the sender would then drop. */
-static void a_drained_node_declines_snapshots(void **state)
+TEST(a_drained_node_declines_snapshots)
 {
     static const char parcel[] =
         "{:mesh, 1, :parcel, %{capability: \"game\", shards: 16, seq: 1, items: [{0, \"M\", \"a\", 6, <<97, 1>>, 0}]}}";
@@ -218,7 +212,6 @@ static void a_drained_node_declines_snapshots(void **state)
     struct cluster_message answer;
     mesh_buf message;
     int yields = 0;
-    (void)state;
     start(&p);
     cluster_drain(p.node[A].cluster);
     pair_wait(&p, SETTLE_MS);
@@ -238,11 +231,10 @@ static void a_drained_node_declines_snapshots(void **state)
 }
 
 /* The end of a durable process, and a cancellation, have no snapshot to take back. */
-static void a_declined_entry_without_a_snapshot_delays_no_drain(void **state)
+TEST(a_declined_entry_without_a_snapshot_delays_no_drain)
 {
     static const char fetch[] =
         "{:mesh, 1, :fetch, %{capability: \"game\", shards: 16, busy: [{0, \"Counter\", \"busy\", \"b@h\"}]}}";
-    (void)state;
     for (int is_busy = 0; is_busy < 2; is_busy++) {
         struct pair p;
         mesh_buf message;
@@ -269,19 +261,4 @@ static void a_declined_entry_without_a_snapshot_delays_no_drain(void **state)
         expect_serves(&p, C);
         pair_fini(&p);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_holder_that_loses_the_forwarder_asks_the_source),
-        cmocka_unit_test(a_forwarder_that_loses_the_source_lets_the_holder_ask_it),
-        cmocka_unit_test(the_holder_waits_for_a_process_after_its_twin),
-        cmocka_unit_test(the_holder_waits_for_a_twin_after_its_process),
-        cmocka_unit_test(a_conflict_stays_if_the_claimer_is_lost),
-        cmocka_unit_test(a_conflict_is_stored_if_the_shard_count_changes),
-        cmocka_unit_test(a_drained_node_declines_snapshots),
-        cmocka_unit_test(a_declined_entry_without_a_snapshot_delays_no_drain),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -67,7 +67,9 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void member_errors_are_named(void **state)
+FIXTURE(set_up, tear_down)
+
+TEST(member_errors_are_named)
 {
     struct cluster *a = ((struct fixture *)*state)->a;
     CORRUPT(a, a->ready, ++, "links are counted");
@@ -78,7 +80,7 @@ static void member_errors_are_named(void **state)
     CORRUPT(a, a->members[1].link, = LINK_DOWN, "a lost peer has no table");
 }
 
-static void shard_errors_are_named(void **state)
+TEST(shard_errors_are_named)
 {
     struct fixture *f = *state;
     struct shard_record *held = &f->a_cap->records[f->staying], *moving = &f->a_cap->records[f->moving];
@@ -94,7 +96,7 @@ static void shard_errors_are_named(void **state)
     CORRUPT(f->a, moving->promise, = 2, "names a ready peer");
 }
 
-static void claim_errors_are_named(void **state)
+TEST(claim_errors_are_named)
 {
     struct fixture *f = *state;
     struct claim *claim = f->b_cap->claims;
@@ -104,7 +106,7 @@ static void claim_errors_are_named(void **state)
     CORRUPT(f->b, claim->set.at[0], = (uint16_t)f->staying, "in the state claiming");
 }
 
-static void handoff_errors_are_named(void **state)
+TEST(handoff_errors_are_named)
 {
     struct fixture *f = *state;
     struct handoff *out = &f->a->members[1].out;
@@ -121,7 +123,7 @@ static void handoff_errors_are_named(void **state)
     out->priority = NULL;
 }
 
-static void merge_errors_are_named(void **state)
+TEST(merge_errors_are_named)
 {
     struct fixture *f = *state;
     const struct cluster_key key = key_of("idle", f->moving);
@@ -137,7 +139,7 @@ static void merge_errors_are_named(void **state)
 }
 
 /* The bitmap of copied shards is sized for the old shard count, and must not outlive it. */
-static void a_new_shard_count_ends_copies(void **state)
+TEST(a_new_shard_count_ends_copies)
 {
     struct fixture *f = *state;
     const mesh_bytes game = mesh_str("game");
@@ -149,17 +151,4 @@ static void a_new_shard_count_ends_copies(void **state)
     cluster_beam_capabilities(f->a, beam, &game, 1, 4096);
     pair_run(&f->pair);
     assert_null(f->a_cap->copies);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(member_errors_are_named, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(shard_errors_are_named, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(claim_errors_are_named, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(handoff_errors_are_named, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(merge_errors_are_named, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_new_shard_count_ends_copies, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,9 +2,8 @@
 #include "cluster/shards/state.h"
 #include "unit/cluster/shards/pair.h"
 
-static void one_node_holds_all(void **state)
+TEST(one_node_holds_all)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 1);
     pair_register(&p, 0);
@@ -20,9 +19,8 @@ static void one_node_holds_all(void **state)
 }
 
 /* The second node gets its share after a quiet second, and epochs grow with every hold. */
-static void shards_move_once_the_view_is_stable(void **state)
+TEST(shards_move_once_the_view_is_stable)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 2);
     pair_register(&p, 0);
@@ -46,9 +44,8 @@ static void shards_move_once_the_view_is_stable(void **state)
     pair_fini(&p);
 }
 
-static void a_joining_node_waits_for_a_stable_view(void **state)
+TEST(a_joining_node_waits_for_a_stable_view)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 2);
     pair_link(&p, 0, 1);
@@ -82,10 +79,9 @@ static void check_moves(const struct pair *p, uint32_t i, uint32_t shards)
 }
 
 /* What leaves together waits for each other: so few do. */
-static void shards_move_a_few_at_a_time(void **state)
+TEST(shards_move_a_few_at_a_time)
 {
     enum { SHARDS = 1024, AT_ONCE = 128, ENOUGH = PAIR_KEPT };
-    (void)state;
     struct pair p;
     pair_init(&p, 2);
     pair_link(&p, 0, 1);
@@ -117,9 +113,8 @@ static void shards_move_a_few_at_a_time(void **state)
 }
 
 /* Such a node releases all that is claimed. */
-static void a_leaving_node_of_an_earlier_release_is_asked_in_batches(void **state)
+TEST(a_leaving_node_of_an_earlier_release_is_asked_in_batches)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 2);
     pair_link(&p, 0, 1);
@@ -133,9 +128,8 @@ static void a_leaving_node_of_an_earlier_release_is_asked_in_batches(void **stat
     pair_fini(&p);
 }
 
-static void a_dead_node_is_replaced_at_once(void **state)
+TEST(a_dead_node_is_replaced_at_once)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 3);
     pair_link(&p, 0, 1);
@@ -154,9 +148,8 @@ static void a_dead_node_is_replaced_at_once(void **state)
 }
 
 /* Rule 3: a third that one of two is linked to, and the other is not, is waited for join_ms; then it is told. */
-static void unlinked_nodes_are_waited_for(void **state)
+TEST(unlinked_nodes_are_waited_for)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 3);
     pair_link(&p, 0, 1);
@@ -174,9 +167,8 @@ static void unlinked_nodes_are_waited_for(void **state)
 }
 
 /* The later node is told what to set. */
-static void nodes_with_other_options_are_excluded(void **state)
+TEST(nodes_with_other_options_are_excluded)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 3);
     pair_link(&p, 0, 1);
@@ -205,9 +197,8 @@ static void register_with_store(struct pair *p, uint32_t i, uint64_t store)
 }
 
 /* Durable processes of a node would not be found by one with another store: whose was there first goes on. */
-static void another_store_is_refused_permanently(void **state)
+TEST(another_store_is_refused_permanently)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 3);
     pair_link(&p, 0, 1);
@@ -237,9 +228,8 @@ static void another_store_is_refused_permanently(void **state)
     pair_fini(&p);
 }
 
-static void both_stores_are_named(void **state)
+TEST(both_stores_are_named)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 2);
     pair_link(&p, 0, 1);
@@ -259,9 +249,8 @@ static void both_stores_are_named(void **state)
 }
 
 /* A BEAM node has it too: everyone places by modulo, and it is not asked. */
-static void beam_nodes_force_modulo(void **state)
+TEST(beam_nodes_force_modulo)
 {
-    (void)state;
     struct pair p;
     uint16_t beam = 0;
     const mesh_bytes game = mesh_str("game");
@@ -282,9 +271,8 @@ static void beam_nodes_force_modulo(void **state)
 }
 
 /* Their number of shards counts, whichever it is; with a strategy of their own they share nothing. */
-static void beam_nodes_have_settings(void **state)
+TEST(beam_nodes_have_settings)
 {
-    (void)state;
     static const struct {
         uint32_t ours, theirs, held;
     } cases[] = {{1000, 1000, 500}, {4096, 1024, 0}, {4096, 0, 0}};
@@ -306,9 +294,8 @@ static void beam_nodes_have_settings(void **state)
 }
 
 /* Rule 8, and after it the clock is enough. */
-static void nothing_is_claimed_before_boot(void **state)
+TEST(nothing_is_claimed_before_boot)
 {
-    (void)state;
     const struct cluster_config config = {.name = mesh_str("a@h"), .creation = 1, .discovery = true};
     const struct cluster_capability own = {.strategy = MESH_CAPPED, .shards = PAIR_SHARDS, .weight = 1};
     struct cluster *c = cluster_create(&config, 1000, 1000);
@@ -334,9 +321,8 @@ static void nothing_is_claimed_before_boot(void **state)
     cluster_destroy(c);
 }
 
-static void a_paused_node_probes_before_serving(void **state)
+TEST(a_paused_node_probes_before_serving)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 2);
     pair_link(&p, 0, 1);
@@ -352,9 +338,8 @@ static void a_paused_node_probes_before_serving(void **state)
 }
 
 /* a and b are paused together. c has taken their shards, and ended its links. */
-static void nodes_that_were_paused_together_wait_for_the_peer_that_they_have_lost(void **state)
+TEST(nodes_that_were_paused_together_wait_for_the_peer_that_they_have_lost)
 {
-    (void)state;
     for (int returns = 0; returns < 2; returns++) {
         struct pair p;
         pair_init(&p, 3);
@@ -382,9 +367,8 @@ static void nodes_that_were_paused_together_wait_for_the_peer_that_they_have_los
     }
 }
 
-static void a_node_that_only_a_peer_reaches_is_dialled_until_it_is_linked(void **state)
+TEST(a_node_that_only_a_peer_reaches_is_dialled_until_it_is_linked)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 3);
     pair_link(&p, 0, 1);
@@ -414,9 +398,8 @@ static uint32_t count_refused(const struct pair *p, uint32_t i)
     return count;
 }
 
-static void a_late_answer_ends_the_refusals_of_a_claim(void **state)
+TEST(a_late_answer_ends_the_refusals_of_a_claim)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 2);
     p.node[0].cluster->config.majority_of = p.node[1].cluster->config.majority_of = 2;
@@ -434,28 +417,4 @@ static void a_late_answer_ends_the_refusals_of_a_claim(void **state)
     pair_wait(&p, CLUSTER_CLAIM_MS); /* the release stands still */
     assert_int_equal(count_refused(&p, 1), claiming);
     pair_fini(&p);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_node_holds_all),
-        cmocka_unit_test(shards_move_once_the_view_is_stable),
-        cmocka_unit_test(a_joining_node_waits_for_a_stable_view),
-        cmocka_unit_test(shards_move_a_few_at_a_time),
-        cmocka_unit_test(a_leaving_node_of_an_earlier_release_is_asked_in_batches),
-        cmocka_unit_test(a_dead_node_is_replaced_at_once),
-        cmocka_unit_test(unlinked_nodes_are_waited_for),
-        cmocka_unit_test(nodes_with_other_options_are_excluded),
-        cmocka_unit_test(another_store_is_refused_permanently),
-        cmocka_unit_test(both_stores_are_named),
-        cmocka_unit_test(beam_nodes_force_modulo),
-        cmocka_unit_test(beam_nodes_have_settings),
-        cmocka_unit_test(nothing_is_claimed_before_boot),
-        cmocka_unit_test(a_paused_node_probes_before_serving),
-        cmocka_unit_test(nodes_that_were_paused_together_wait_for_the_peer_that_they_have_lost),
-        cmocka_unit_test(a_node_that_only_a_peer_reaches_is_dialled_until_it_is_linked),
-        cmocka_unit_test(a_late_answer_ends_the_refusals_of_a_claim),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -53,9 +53,8 @@ static void released(struct pair *p, uint32_t shard)
     pair_wait(p, 20);
 }
 
-static void snapshots_come_before_the_hold(void **state)
+TEST(snapshots_come_before_the_hold)
 {
-    (void)state;
     struct pair p;
     uint16_t peer = 0;
     uint32_t shard = moving(&p);
@@ -75,9 +74,8 @@ static void snapshots_come_before_the_hold(void **state)
     pair_fini(&p);
 }
 
-static void requests_follow_a_busy_process(void **state)
+TEST(requests_follow_a_busy_process)
 {
-    (void)state;
     struct pair p;
     uint16_t peer = 0;
     uint32_t shard = moving(&p);
@@ -100,9 +98,8 @@ static void requests_follow_a_busy_process(void **state)
 }
 
 /* The new holder assumes that the process was lost with the link, then learns that it still runs, and waits for it. */
-static void a_busy_process_outlives_a_link(void **state)
+TEST(a_busy_process_outlives_a_link)
 {
-    (void)state;
     struct pair p;
     uint16_t peer = 0;
     uint32_t shard = moving_among(&p, 3);
@@ -125,9 +122,8 @@ static void a_busy_process_outlives_a_link(void **state)
 
 /* A second activation waits too, since it would change state that is about to be replaced. It then conflicts with the
  * first one's snapshot. */
-static void a_second_process_of_an_id_waits_too(void **state)
+TEST(a_second_process_of_an_id_waits_too)
 {
-    (void)state;
     struct pair p;
     uint16_t peer = 0;
     uint32_t shard = moving(&p);
@@ -148,9 +144,8 @@ static void a_second_process_of_an_id_waits_too(void **state)
 }
 
 /* The old holder keeps unacknowledged snapshots, and hands them to the next claimer. */
-static void a_broken_link_loses_nothing(void **state)
+TEST(a_broken_link_loses_nothing)
 {
-    (void)state;
     struct pair p;
     uint32_t shard = moving(&p);
     struct cluster_key key = key_of("c1", shard);
@@ -171,9 +166,8 @@ static void a_broken_link_loses_nothing(void **state)
 }
 
 /* Claims wait for a slow node, but go on without a stuck one; what it sends late overwrites nothing. */
-static void a_late_snapshot_is_a_conflict(void **state)
+TEST(a_late_snapshot_is_a_conflict)
 {
-    (void)state;
     struct pair p;
     uint32_t shard = moving(&p);
     struct cluster_key key = key_of("c1", shard);
@@ -192,9 +186,8 @@ static void a_late_snapshot_is_a_conflict(void **state)
 }
 
 /* The claimer's own pause does not count as the peer's silence: the answer may already have arrived. */
-static void a_paused_node_forces_no_claim(void **state)
+TEST(a_paused_node_forces_no_claim)
 {
-    (void)state;
     struct pair p;
     moving(&p);
     pair_hold_back(&p, 0, 1);
@@ -211,9 +204,8 @@ static void a_paused_node_forces_no_claim(void **state)
 }
 
 /* A claimer whose store is stalled acknowledges nothing. */
-static void a_full_window_forces_no_claim(void **state)
+TEST(a_full_window_forces_no_claim)
 {
-    (void)state;
     static uint8_t zeros[CLUSTER_WINDOW_BYTES];
     struct pair p;
     mesh_buf large;
@@ -236,9 +228,8 @@ static void a_full_window_forces_no_claim(void **state)
     pair_fini(&p);
 }
 
-static void a_finished_drain_is_reported(void **state)
+TEST(a_finished_drain_is_reported)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 2);
     pair_link(&p, 0, 1);
@@ -256,9 +247,8 @@ static void a_finished_drain_is_reported(void **state)
 }
 
 /* A drain runs many times for each capability. Any access to the hidden records would crash. */
-static void a_drain_does_not_scan_finished_capabilities(void **state)
+TEST(a_drain_does_not_scan_finished_capabilities)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 2);
     pair_link(&p, 0, 1);
@@ -279,9 +269,8 @@ static void a_drain_does_not_scan_finished_capabilities(void **state)
     pair_fini(&p);
 }
 
-static void an_unknown_capability_is_refused(void **state)
+TEST(an_unknown_capability_is_refused)
 {
-    (void)state;
     struct pair p;
     uint16_t peer = 0;
     int error = MESH_OK;
@@ -297,9 +286,8 @@ static void an_unknown_capability_is_refused(void **state)
     pair_fini(&p);
 }
 
-static void no_message_exceeds_the_room_of_its_receiver(void **state)
+TEST(no_message_exceeds_the_room_of_its_receiver)
 {
-    (void)state;
     enum { ROOM = 10000, FIELDS = 2048, SMALL = 20 };
     static const uint8_t zeros[5 * ROOM];
     struct pair p;
@@ -339,9 +327,8 @@ static int receive_piece(struct pair *p, size_t len)
     return error;
 }
 
-static void pieces_are_bounded_and_end_with_their_link(void **state)
+TEST(pieces_are_bounded_and_end_with_their_link)
 {
-    (void)state;
     struct pair p;
     const int most = MESH_SNAPSHOT_MAX_BYTES >> 20, count = rounds_of(1, most);
     const struct cluster_key key = key_of("c1", moving(&p));
@@ -372,9 +359,8 @@ static bool wakes_after(struct pair *p, uint32_t i, uint32_t ms)
     return wakes;
 }
 
-static void a_request_without_hops_is_woken_at_a_limited_rate(void **state)
+TEST(a_request_without_hops_is_woken_at_a_limited_rate)
 {
-    (void)state;
     struct pair p;
     uint16_t peer;
     pair_init(&p, 2);
@@ -388,25 +374,4 @@ static void a_request_without_hops_is_woken_at_a_limited_rate(void **state)
     assert_true(wakes_after(&p, 1, 1));
     assert_false(wakes_after(&p, 1, 250));
     pair_fini(&p);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(snapshots_come_before_the_hold),
-        cmocka_unit_test(requests_follow_a_busy_process),
-        cmocka_unit_test(a_busy_process_outlives_a_link),
-        cmocka_unit_test(a_second_process_of_an_id_waits_too),
-        cmocka_unit_test(a_broken_link_loses_nothing),
-        cmocka_unit_test(a_late_snapshot_is_a_conflict),
-        cmocka_unit_test(a_paused_node_forces_no_claim),
-        cmocka_unit_test(a_full_window_forces_no_claim),
-        cmocka_unit_test(a_finished_drain_is_reported),
-        cmocka_unit_test(a_drain_does_not_scan_finished_capabilities),
-        cmocka_unit_test(an_unknown_capability_is_refused),
-        cmocka_unit_test(no_message_exceeds_the_room_of_its_receiver),
-        cmocka_unit_test(pieces_are_bounded_and_end_with_their_link),
-        cmocka_unit_test(a_request_without_hops_is_woken_at_a_limited_rate),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

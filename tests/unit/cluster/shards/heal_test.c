@@ -24,9 +24,8 @@ static uint32_t meet(struct pair *p)
     return pair_saw(p, 1, CLUSTER_RELEASE)->shard;
 }
 
-static void nothing_is_served_before_the_snapshots_arrive(void **state)
+TEST(nothing_is_served_before_the_snapshots_arrive)
 {
-    (void)state;
     struct pair p;
     const uint32_t shard = meet(&p);
     const uint64_t epoch = cluster_epoch(p.node[0].cluster, mesh_str("game"), shard);
@@ -50,9 +49,8 @@ static void nothing_is_served_before_the_snapshots_arrive(void **state)
     pair_fini(&p);
 }
 
-static void a_silent_node_is_not_waited_for_long(void **state)
+TEST(a_silent_node_is_not_waited_for_long)
 {
-    (void)state;
     struct pair p;
     const uint32_t shard = meet(&p);
     pair_wait(&p, 3 * CLUSTER_CLAIM_MS); /* so far it is only slow */
@@ -65,9 +63,8 @@ static void a_silent_node_is_not_waited_for_long(void **state)
     pair_fini(&p);
 }
 
-static void a_pause_and_a_backlog_extend_the_wait_by_their_length(void **state)
+TEST(a_pause_and_a_backlog_extend_the_wait_by_their_length)
 {
-    (void)state;
     struct pair p;
     const uint32_t shard = meet(&p);
     pair_hold_back(&p, 1, 0);
@@ -83,9 +80,8 @@ static void a_pause_and_a_backlog_extend_the_wait_by_their_length(void **state)
     pair_fini(&p);
 }
 
-static void a_lost_node_is_not_waited_for(void **state)
+TEST(a_lost_node_is_not_waited_for)
 {
-    (void)state;
     struct pair p;
     const uint32_t shard = meet(&p);
     assert_int_equal(route(&p, shard), CLUSTER_WAIT);
@@ -102,9 +98,8 @@ static bool is_partitioned(const struct pair *p, uint32_t i)
 }
 
 /* Either side may then serve without the other's states. */
-static void a_stalled_link_is_a_partition_until_after_its_repair(void **state)
+TEST(a_stalled_link_is_a_partition_until_after_its_repair)
 {
-    (void)state;
     struct pair p;
     (void)meet(&p);
     pair_wait(&p, 3 * CLUSTER_CLAIM_MS);
@@ -122,9 +117,8 @@ static void a_stalled_link_is_a_partition_until_after_its_repair(void **state)
     pair_fini(&p);
 }
 
-static void a_node_that_joins_one_side_is_in_the_partition(void **state)
+TEST(a_node_that_joins_one_side_is_in_the_partition)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 3);
     pair_link(&p, 0, 1);
@@ -178,9 +172,8 @@ static void meet_keeper(struct pair *p, uint32_t shard)
     pair_link(p, 0, 1);
 }
 
-static void a_holder_waits_for_announced_orphans(void **state)
+TEST(a_holder_waits_for_announced_orphans)
 {
-    (void)state;
     struct pair p;
     meet_keeper(&p, 3);
     assert_int_equal(route(&p, 3), CLUSTER_WAIT);
@@ -194,9 +187,8 @@ static void a_holder_waits_for_announced_orphans(void **state)
     pair_fini(&p);
 }
 
-static void snapshots_of_a_vanished_capability_are_kept(void **state)
+TEST(snapshots_of_a_vanished_capability_are_kept)
 {
-    (void)state;
     struct pair p;
     meet_keeper(&p, 3);
     assert_int_equal(cluster_unregister(p.node[0].cluster, mesh_str("game")), MESH_OK);
@@ -208,9 +200,8 @@ static void snapshots_of_a_vanished_capability_are_kept(void **state)
     pair_fini(&p);
 }
 
-static void a_vanished_capability_keeps_its_records_only_for_orphans(void **state)
+TEST(a_vanished_capability_keeps_its_records_only_for_orphans)
 {
-    (void)state;
     const struct cluster_capability next = {.strategy = MESH_CAPPED, .shards = PAIR_SHARDS, .weight = 1};
     struct pair p;
     pair_init(&p, 2);
@@ -227,9 +218,8 @@ static void a_vanished_capability_keeps_its_records_only_for_orphans(void **stat
     pair_fini(&p);
 }
 
-static void a_drain_waits_until_its_orphans_are_delivered(void **state)
+TEST(a_drain_waits_until_its_orphans_are_delivered)
 {
-    (void)state;
     struct pair p;
     meet_keeper(&p, 3);
     pair_hold_back(&p, 1, 0);
@@ -244,9 +234,8 @@ static void a_drain_waits_until_its_orphans_are_delivered(void **state)
 }
 
 /* The second node waits for states of the third when it meets the first, and gives way. */
-static void a_yielding_holder_forwards_awaited_snapshots(void **state)
+TEST(a_yielding_holder_forwards_awaited_snapshots)
 {
-    (void)state;
     struct pair p;
     const uint32_t shard = meet(&p);
     pair_fini(&p);
@@ -269,9 +258,8 @@ static void a_yielding_holder_forwards_awaited_snapshots(void **state)
 }
 
 /* A state comes to the giver while its grant waits behind large parcels. */
-static void a_queued_grant_includes_late_snapshots(void **state)
+TEST(a_queued_grant_includes_late_snapshots)
 {
-    (void)state;
     static uint8_t large[5 + (1 << 18)] = {109, 0, 4, 0, 0};
     struct pair p;
     const uint32_t shard = meet(&p);
@@ -291,9 +279,8 @@ static void a_queued_grant_includes_late_snapshots(void **state)
 }
 
 /* Nodes that lose each other at the same moment may take the same epoch. */
-static void duplicates_are_detected_by_epoch_and_hash(void **state)
+TEST(duplicates_are_detected_by_epoch_and_hash)
 {
-    (void)state;
     struct pair p;
     const uint32_t shard = meet(&p);
     const uint8_t states[] = {1, 1, 2};
@@ -307,9 +294,8 @@ static void duplicates_are_detected_by_epoch_and_hash(void **state)
 }
 
 /* Two that start 0.7 s after each other agree on a founder. A third, as much later again, is a newcomer to both. */
-static void a_cluster_is_as_old_as_its_first_node(void **state)
+TEST(a_cluster_is_as_old_as_its_first_node)
 {
-    (void)state;
     for (uint32_t first = 0; first < 2; first++) {
         struct pair p;
         pair_init(&p, 0);
@@ -324,25 +310,4 @@ static void a_cluster_is_as_old_as_its_first_node(void **state)
         assert_non_null(pair_saw(&p, 2, CLUSTER_OUTDATE));
         pair_fini(&p);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nothing_is_served_before_the_snapshots_arrive),
-        cmocka_unit_test(a_silent_node_is_not_waited_for_long),
-        cmocka_unit_test(a_pause_and_a_backlog_extend_the_wait_by_their_length),
-        cmocka_unit_test(a_lost_node_is_not_waited_for),
-        cmocka_unit_test(a_stalled_link_is_a_partition_until_after_its_repair),
-        cmocka_unit_test(a_node_that_joins_one_side_is_in_the_partition),
-        cmocka_unit_test(a_holder_waits_for_announced_orphans),
-        cmocka_unit_test(snapshots_of_a_vanished_capability_are_kept),
-        cmocka_unit_test(a_vanished_capability_keeps_its_records_only_for_orphans),
-        cmocka_unit_test(a_drain_waits_until_its_orphans_are_delivered),
-        cmocka_unit_test(a_yielding_holder_forwards_awaited_snapshots),
-        cmocka_unit_test(a_queued_grant_includes_late_snapshots),
-        cmocka_unit_test(duplicates_are_detected_by_epoch_and_hash),
-        cmocka_unit_test(a_cluster_is_as_old_as_its_first_node),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

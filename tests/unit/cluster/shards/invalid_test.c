@@ -86,23 +86,20 @@ static void expect_no_effect(const char *const *messages, size_t count, int expe
     }
 }
 
-static void invalid_elements_are_rejected(void **state)
+TEST(invalid_elements_are_rejected)
 {
-    (void)state;
     expect_no_effect(rejected, sizeof rejected / sizeof *rejected, MESH_EBADTERM);
 }
 
-static void other_settings_are_ignored(void **state)
+TEST(other_settings_are_ignored)
 {
-    (void)state;
     expect_no_effect(ignored, sizeof ignored / sizeof *ignored, MESH_OK);
 }
 
-static void a_link_begins_with_a_valid_hello(void **state)
+TEST(a_link_begins_with_a_valid_hello)
 {
     struct pair p;
     uint16_t peer, beam;
-    (void)state;
     start(&p);
     struct cluster *c = p.node[0].cluster;
     assert_int_equal(cluster_link_up(c, mesh_str("\xff@h"), 1, CLUSTER_C, &peer), MESH_EBADNAME);
@@ -122,14 +119,4 @@ static void a_link_begins_with_a_valid_hello(void **state)
     assert_non_null(pair_saw(&p, 0, CLUSTER_CLOSE));
     assert_false(is_ready(c, peer));
     pair_fini(&p);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(invalid_elements_are_rejected),
-        cmocka_unit_test(other_settings_are_ignored),
-        cmocka_unit_test(a_link_begins_with_a_valid_hello),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -30,6 +30,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 static int link_node(int number, uint16_t *peer)
 {
     char name[16];
@@ -37,10 +39,9 @@ static int link_node(int number, uint16_t *peer)
     return cluster_link_up(cluster, mesh_str(name), 1, CLUSTER_BEAM, peer);
 }
 
-static void nodes_are_limited(void **state)
+TEST(nodes_are_limited)
 {
     uint16_t peer;
-    (void)state;
     for (int i = 1; i < CLUSTER_MEMBERS_MAX; i++)
         assert_int_equal(link_node(i, &peer), MESH_OK);
     assert_int_equal(link_node(0, &peer), MESH_ELIMIT);
@@ -50,12 +51,11 @@ static void nodes_are_limited(void **state)
     record_recovery("nodes");
 }
 
-static void the_capabilities_of_an_elixir_node_are_limited(void **state)
+TEST(the_capabilities_of_an_elixir_node_are_limited)
 {
     static char texts[CLUSTER_ENTRIES_MAX + 1][8];
     mesh_bytes names[CLUSTER_ENTRIES_MAX + 1];
     uint16_t peer;
-    (void)state;
     for (unsigned i = 0; i <= CLUSTER_ENTRIES_MAX; i++) {
         snprintf(texts[i], sizeof texts[i], "c%u", i);
         names[i] = mesh_str(texts[i]);
@@ -69,11 +69,10 @@ static void the_capabilities_of_an_elixir_node_are_limited(void **state)
     assert_non_null(capability_find(cluster, names[CLUSTER_ENTRIES_MAX]));
 }
 
-static void busy_processes_are_limited(void **state)
+TEST(busy_processes_are_limited)
 {
     const struct cluster_key key = {mesh_str("game"), mesh_str("M"), mesh_str("a"), 0};
     struct cluster_cap *cap = capability_find(cluster, key.capability);
-    (void)state;
     cap->busy_local += BUSY_MAX;
     cluster_busy(cluster, &key);
     cap->busy_local -= BUSY_MAX;
@@ -86,13 +85,12 @@ static void busy_processes_are_limited(void **state)
     record_recovery("busy_processes");
 }
 
-static void waiting_conflicts_are_limited(void **state)
+TEST(waiting_conflicts_are_limited)
 {
     enum { FULL_BYTES = 64 << 20 };
     const struct cluster_key key = {mesh_str("game"), mesh_str("M"), mesh_str("a"), 0};
     const struct cluster_state other = {.epoch = 1, .snapshot = mesh_str("j")};
     struct cluster_cap *cap = capability_find(cluster, key.capability);
-    (void)state;
     assert_true(cluster_queue_conflict(cluster, &key, &other));
     cap->conflicts->bytes += FULL_BYTES;
     assert_false(cluster_queue_conflict(cluster, &key, &other));
@@ -102,15 +100,4 @@ static void waiting_conflicts_are_limited(void **state)
     pair_wait(&pair, 2000);
     assert_true(cap->conflicts == NULL || cap->conflicts->bytes == 0);
     record_recovery("conflict_bytes");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(nodes_are_limited, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_capabilities_of_an_elixir_node_are_limited, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(busy_processes_are_limited, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(waiting_conflicts_are_limited, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

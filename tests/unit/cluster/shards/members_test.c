@@ -65,9 +65,8 @@ static bool alone_boots(struct alone *a)
 }
 
 /* Announcements of links grow with the peers, and not with their square. */
-static void link_changes_are_announced_in_batches(void **state)
+TEST(link_changes_are_announced_in_batches)
 {
-    (void)state;
     for (uint32_t peers = 20; peers <= 200; peers *= 10) {
         struct alone a;
         alone_init(&a, false);
@@ -86,9 +85,8 @@ static void link_changes_are_announced_in_batches(void **state)
 }
 
 /* Under load, joins are further apart than the shortest delay, since each makes every node tell every other. */
-static void slow_joins_are_announced_in_batches(void **state)
+TEST(slow_joins_are_announced_in_batches)
 {
-    (void)state;
     enum { PEERS_BEFORE = 80, JOINS = 30, JOIN_MS = 100 };
     struct alone a;
     alone_init(&a, false);
@@ -105,9 +103,8 @@ static void slow_joins_are_announced_in_batches(void **state)
 }
 
 /* A node that starts claims once, when its links are up, and not after each of them. */
-static void a_node_that_starts_waits_for_its_links(void **state)
+TEST(a_node_that_starts_waits_for_its_links)
 {
-    (void)state;
     struct alone a;
     alone_init(&a, true);
     cluster_discovered(a.cluster);
@@ -139,9 +136,8 @@ static void alone_greet(struct alone *a, uint16_t peer, uint64_t digest)
 }
 
 /* All peers have the same other links. A few are asked for their list; while none answers, the others in turn. */
-static void few_peers_are_asked_for_the_same_list(void **state)
+TEST(few_peers_are_asked_for_the_same_list)
 {
-    (void)state;
     struct alone a;
     alone_init(&a, false);
     for (uint32_t i = 0; i < 40; i++)
@@ -181,9 +177,8 @@ static bool alone_knows(struct alone *a, uint32_t number, uint32_t i)
 
 /* Each peer has other capabilities. Those beyond the limit are not known, until others are gone; nothing else happens.
  */
-static void capabilities_beyond_the_limit(void **state)
+TEST(capabilities_beyond_the_limit)
 {
-    (void)state;
     struct alone a;
     uint16_t peers[PEERS];
     alone_init(&a, false);
@@ -202,9 +197,8 @@ static void capabilities_beyond_the_limit(void **state)
     cluster_destroy(a.cluster);
 }
 
-static void a_name_inherits_no_features(void **state)
+TEST(a_name_inherits_no_features)
 {
-    (void)state;
     struct pair p;
     uint16_t peer;
     pair_init(&p, 2);
@@ -215,17 +209,4 @@ static void a_name_inherits_no_features(void **state)
     assert_int_equal(cluster_link_up(c, mesh_str(p.node[1].name), 9, CLUSTER_BEAM, &peer), MESH_OK);
     assert_false(cluster_supports(c, peer, CLUSTER_RECALLS));
     pair_fini(&p);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(link_changes_are_announced_in_batches),
-        cmocka_unit_test(slow_joins_are_announced_in_batches),
-        cmocka_unit_test(a_node_that_starts_waits_for_its_links),
-        cmocka_unit_test(few_peers_are_asked_for_the_same_list),
-        cmocka_unit_test(capabilities_beyond_the_limit),
-        cmocka_unit_test(a_name_inherits_no_features),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,9 +15,8 @@ static int read_text(const char *text, mesh_buf *buf, struct cluster_message *m)
     return message_read(mesh_buf_bytes(buf), m);
 }
 
-static void fields_round_trip(void **state)
+TEST(fields_round_trip)
 {
-    (void)state;
     struct writer w;
     struct cluster_message m;
     writer_begin(&w, 1, OP_CLAIM);
@@ -39,9 +38,8 @@ static void fields_round_trip(void **state)
     mesh_buf_fini(&w.buf);
 }
 
-static void unknown_keys_and_operations_are_skipped(void **state)
+TEST(unknown_keys_and_operations_are_skipped)
 {
-    (void)state;
     struct cluster_message m;
     mesh_buf buf;
     mesh_buf_init(&buf);
@@ -65,9 +63,8 @@ static void unknown_keys_and_operations_are_skipped(void **state)
 }
 
 /* Longer tuples are of a later version: what is beyond is skipped. */
-static void items_are_read_one_by_one(void **state)
+TEST(items_are_read_one_by_one)
 {
-    (void)state;
     struct cluster_message m;
     mesh_buf buf;
     uint32_t arity = 0;
@@ -101,9 +98,8 @@ static size_t from_hex(const char *hex, uint8_t *bytes)
 }
 
 /* Each recorded hello is understood: its sender is met, and its capability known. */
-static void recorded_hellos_are_understood(void **state)
+TEST(recorded_hellos_are_understood)
 {
-    (void)state;
     char line[4096];
     uint8_t bytes[2048];
     uint32_t count = 0;
@@ -135,15 +131,4 @@ static void recorded_hellos_are_understood(void **state)
     }
     fclose(file);
     assert_in_range(count, 3, 100);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(fields_round_trip),
-        cmocka_unit_test(unknown_keys_and_operations_are_skipped),
-        cmocka_unit_test(items_are_read_one_by_one),
-        cmocka_unit_test(recorded_hellos_are_understood),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,9 +3,8 @@
 
 #include "support/check.h"
 
-static void rings_are_shared(void **state)
+TEST(rings_are_shared)
 {
-    (void)state;
     struct rings rings = {.lookups = 0};
     const mesh_bytes nodes[] = {mesh_str("a@h"), mesh_str("b@h")};
     const uint32_t weights[] = {1, 1};
@@ -25,12 +24,4 @@ static void rings_are_shared(void **state)
     ring_release(other);
     ring_release(anew);
     rings_fini(&rings);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(rings_are_shared),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,9 +21,8 @@ static void expect_only_server(struct pair *p, uint32_t server)
     assert_int_equal(p->error, MESH_OK);
 }
 
-static void a_newcomer_is_excluded(void **state)
+TEST(a_newcomer_is_excluded)
 {
-    (void)state;
     for (unsigned variant = 0; variant < 8; variant++) {
         const bool links_first = variant & 1, has_store = variant & 2, by_strategy = variant & 4;
         struct cluster_health health;
@@ -44,9 +43,8 @@ static void a_newcomer_is_excluded(void **state)
     }
 }
 
-static void two_newcomers_do_not_outvote_a_server(void **state)
+TEST(two_newcomers_do_not_outvote_a_server)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 3);
     serve(&p, C, MESH_CAPPED, PAIR_SHARDS, 0);
@@ -59,9 +57,8 @@ static void two_newcomers_do_not_outvote_a_server(void **state)
     pair_fini(&p);
 }
 
-static void a_replacement_inherits_the_seniority(void **state)
+TEST(a_replacement_inherits_the_seniority)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 3);
     serve(&p, B, MESH_CAPPED, PAIR_SHARDS, 0);
@@ -76,9 +73,8 @@ static void a_replacement_inherits_the_seniority(void **state)
     pair_fini(&p);
 }
 
-static void a_refused_store_does_not_exclude_a_restarted_server(void **state)
+TEST(a_refused_store_does_not_exclude_a_restarted_server)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 2);
     serve(&p, B, MESH_CAPPED, PAIR_SHARDS, 22);
@@ -94,9 +90,8 @@ static void a_refused_store_does_not_exclude_a_restarted_server(void **state)
     pair_fini(&p);
 }
 
-static void another_strategy_succeeds_a_leaving_server(void **state)
+TEST(another_strategy_succeeds_a_leaving_server)
 {
-    (void)state;
     struct pair p;
     pair_init(&p, 2);
     pair_link(&p, A, B);
@@ -112,9 +107,8 @@ static void another_strategy_succeeds_a_leaving_server(void **state)
 }
 
 /* The server reads only the beginning of the newcomer's entry, and would choose the lower name. */
-static void a_newcomer_defers_to_a_server_of_an_earlier_release(void **state)
+TEST(a_newcomer_defers_to_a_server_of_an_earlier_release)
 {
-    (void)state;
     struct pair p;
     struct cluster_message table;
     uint32_t arity;
@@ -139,17 +133,4 @@ static void a_newcomer_defers_to_a_server_of_an_earlier_release(void **state)
     pair_let_go(&p, A, B);
     expect_only_server(&p, B);
     pair_fini(&p);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_newcomer_is_excluded),
-        cmocka_unit_test(two_newcomers_do_not_outvote_a_server),
-        cmocka_unit_test(a_replacement_inherits_the_seniority),
-        cmocka_unit_test(a_refused_store_does_not_exclude_a_restarted_server),
-        cmocka_unit_test(another_strategy_succeeds_a_leaving_server),
-        cmocka_unit_test(a_newcomer_defers_to_a_server_of_an_earlier_release),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,9 +22,8 @@ static void check_round_trip(const struct shards *set, uint32_t total)
     shards_fini(&read);
 }
 
-static void sets_round_trip(void **state)
+TEST(sets_round_trip)
 {
-    (void)state;
     static const uint32_t totals[] = {1, 7, 8, 9, 64, 4096, 65536};
     for (size_t t = 0; t < sizeof totals / sizeof *totals; t++)
         for (uint32_t step = 1; step < 70; step += 3) {
@@ -37,9 +36,8 @@ static void sets_round_trip(void **state)
         }
 }
 
-static void the_shorter_form_is_chosen(void **state)
+TEST(the_shorter_form_is_chosen)
 {
-    (void)state;
     struct shards set = {NULL, 0, 0};
     mesh_buf buf;
     mesh_buf_init(&buf);
@@ -58,9 +56,8 @@ static void the_shorter_form_is_chosen(void **state)
     shards_fini(&set);
 }
 
-static void malformed_sets_are_rejected(void **state)
+TEST(malformed_sets_are_rejected)
 {
-    (void)state;
     static const struct {
         uint8_t bytes[12];
         size_t len;
@@ -83,14 +80,4 @@ static void malformed_sets_are_rejected(void **state)
     assert_int_equal(shards_read((mesh_bytes){beyond, 3}, 14, &set), MESH_OK);
     assert_int_equal(set.count, 9);
     shards_fini(&set);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(sets_round_trip),
-        cmocka_unit_test(the_shorter_form_is_chosen),
-        cmocka_unit_test(malformed_sets_are_rejected),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -50,11 +50,10 @@ static enum cluster_decision route(struct pair *p, uint32_t shard, uint16_t *pee
 }
 
 /* From the stop to the update: nothing of them is started again, and requests wait. */
-static void shards_are_given_up_at_once(void **state)
+TEST(shards_are_given_up_at_once)
 {
     struct pair p;
     uint16_t peer;
-    (void)state;
     begin(&p, 1);
     const uint16_t beam = link_beam(&p, 0);
     assert_int_equal(pair_stats(&p, 0).held, SHARDS);
@@ -75,11 +74,10 @@ static void shards_are_given_up_at_once(void **state)
 }
 
 /* The other's registration has failed: its shards are served here again. */
-static void shards_are_reclaimed_after_the_deadline(void **state)
+TEST(shards_are_reclaimed_after_the_deadline)
 {
     struct pair p;
     uint16_t peer;
-    (void)state;
     begin(&p, 1);
     yield(&p, 0);
     pair_wait(&p, YIELD_MS + 100);
@@ -93,10 +91,9 @@ static void shards_are_reclaimed_after_the_deadline(void **state)
 }
 
 /* The registering node dies, or announces what this node knows already. Neither changes the view. */
-static void shards_are_reclaimed_when_the_registration_ends(void **state)
+TEST(shards_are_reclaimed_when_the_registration_ends)
 {
     struct pair p;
-    (void)state;
     begin(&p, 1);
     const uint16_t beam = link_beam(&p, 0);
     yield(&p, 0);
@@ -110,10 +107,9 @@ static void shards_are_reclaimed_when_the_registration_ends(void **state)
     pair_fini(&p);
 }
 
-static void the_deadline_can_be_extended(void **state)
+TEST(the_deadline_can_be_extended)
 {
     struct pair p;
-    (void)state;
     begin(&p, 1);
     yield(&p, 0);
     pair_wait(&p, YIELD_MS - 100);
@@ -129,11 +125,10 @@ static void the_deadline_can_be_extended(void **state)
 }
 
 /* A process inside a handler is waited for. */
-static void a_shard_with_a_busy_process_is_not_vacant(void **state)
+TEST(a_shard_with_a_busy_process_is_not_vacant)
 {
     struct pair p;
     const struct cluster_key key = {mesh_str("game"), mesh_str("M"), mesh_str("id"), 1};
-    (void)state;
     begin(&p, 1);
     p.node[0].slow = true;
     yield(&p, 0);
@@ -148,10 +143,9 @@ static void a_shard_with_a_busy_process_is_not_vacant(void **state)
     pair_fini(&p);
 }
 
-static void yielding_unknown_shards_has_no_effect(void **state)
+TEST(yielding_unknown_shards_has_no_effect)
 {
     struct pair p;
-    (void)state;
     begin(&p, 1);
     cluster_yield(p.node[0].cluster, mesh_str("chat"), odd, SHARDS, p.now_ms + YIELD_MS);
     cluster_yield_until(p.node[0].cluster, mesh_str("chat"), p.now_ms + YIELD_MS);
@@ -164,10 +158,9 @@ static void yielding_unknown_shards_has_no_effect(void **state)
 }
 
 /* One gives up what another C node gets by the same change: that one need not wait for quiet. */
-static void another_node_claims_its_share_at_once(void **state)
+TEST(another_node_claims_its_share_at_once)
 {
     struct pair p;
-    (void)state;
     begin(&p, 2);
     pair_link(&p, 0, 1);
     const uint16_t beams[2] = {link_beam(&p, 0), link_beam(&p, 1)};
@@ -188,11 +181,10 @@ static void another_node_claims_its_share_at_once(void **state)
 }
 
 /* What is left to a BEAM node is promised to nobody: when it goes on to a C node, the one that gave it up grants it. */
-static void shards_of_a_beam_node_move_on(void **state)
+TEST(shards_of_a_beam_node_move_on)
 {
     struct pair p;
     uint16_t peer = 0;
-    (void)state;
     begin(&p, 2);
     pair_link(&p, 0, 1);
     const uint16_t beams[2] = {link_beam(&p, 0), link_beam(&p, 1)};
@@ -209,12 +201,11 @@ static void shards_of_a_beam_node_move_on(void **state)
 }
 
 /* A node that leaves has nobody to give snapshots to when a BEAM node has their shards. */
-static void a_drain_does_not_wait_for_beam_nodes(void **state)
+TEST(a_drain_does_not_wait_for_beam_nodes)
 {
     static const uint8_t nil[] = {119, 3, 'n', 'i', 'l'};
     const struct cluster_key key = {mesh_str("game"), mesh_str("M"), mesh_str("id"), 1};
     struct pair p;
-    (void)state;
     begin(&p, 1);
     const uint16_t beam = link_beam(&p, 0);
     memset(odd, 0xFF, sizeof odd);
@@ -249,9 +240,8 @@ static enum cluster_decision route_odd_shard(struct pair *p, uint32_t i, uint16_
     return cluster_route(p->node[i].cluster, &request, peer, &error);
 }
 
-static void a_beam_node_gets_no_shard_of_a_durable_capability(void **state)
+TEST(a_beam_node_gets_no_shard_of_a_durable_capability)
 {
-    (void)state;
     struct pair p;
     uint16_t to;
     begin(&p, 2);
@@ -275,9 +265,8 @@ static void a_beam_node_gets_no_shard_of_a_durable_capability(void **state)
     pair_fini(&p);
 }
 
-static void a_store_alone_does_not_exclude_a_beam_node(void **state)
+TEST(a_store_alone_does_not_exclude_a_beam_node)
 {
-    (void)state;
     struct pair p;
     begin(&p, 1);
     register_durable(&p, 0, false);
@@ -290,9 +279,8 @@ static void a_store_alone_does_not_exclude_a_beam_node(void **state)
 }
 
 /* An older C node keeps the BEAM node in its ring, and would refuse the claims of one that does not. */
-static void beside_an_older_node_the_ids_of_a_beam_node_are_refused(void **state)
+TEST(beside_an_older_node_the_ids_of_a_beam_node_are_refused)
 {
-    (void)state;
     struct pair p;
     uint16_t older, to;
     mesh_buf hello;
@@ -312,23 +300,4 @@ static void beside_an_older_node_the_ids_of_a_beam_node_are_refused(void **state
     assert_int_equal(route_odd_shard(&p, 0, &to), CLUSTER_SERVE);
     mesh_buf_fini(&hello);
     pair_fini(&p);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(shards_are_given_up_at_once),
-        cmocka_unit_test(shards_are_reclaimed_after_the_deadline),
-        cmocka_unit_test(shards_are_reclaimed_when_the_registration_ends),
-        cmocka_unit_test(the_deadline_can_be_extended),
-        cmocka_unit_test(a_shard_with_a_busy_process_is_not_vacant),
-        cmocka_unit_test(yielding_unknown_shards_has_no_effect),
-        cmocka_unit_test(another_node_claims_its_share_at_once),
-        cmocka_unit_test(shards_of_a_beam_node_move_on),
-        cmocka_unit_test(a_drain_does_not_wait_for_beam_nodes),
-        cmocka_unit_test(a_beam_node_gets_no_shard_of_a_durable_capability),
-        cmocka_unit_test(a_store_alone_does_not_exclude_a_beam_node),
-        cmocka_unit_test(beside_an_older_node_the_ids_of_a_beam_node_are_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

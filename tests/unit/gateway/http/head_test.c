@@ -16,9 +16,8 @@ static void parses(const char *path, enum target_kind kind)
     assert_int_equal(target.kind, kind);
 }
 
-static void paths_name_processes(void **state)
+TEST(paths_name_processes)
 {
-    (void)state;
     parses("/call/hall/Greeter/door", TARGET_CALL);
     assert_string_equal(target.capability, "hall");
     assert_string_equal(target.module, "Greeter");
@@ -31,9 +30,8 @@ static void paths_name_processes(void **state)
     assert_memory_equal(target.id, "\0/\xff+..", 6);
 }
 
-static void only_known_paths_match(void **state)
+TEST(only_known_paths_match)
 {
-    (void)state;
     parses("/metrics", TARGET_METRICS);
     parses("/stats", TARGET_STATS);
     parses("/health", TARGET_HEALTH);
@@ -55,9 +53,8 @@ static void only_known_paths_match(void **state)
         parses(none[i], TARGET_NONE);
 }
 
-static void invalid_paths_return_specific_errors(void **state)
+TEST(invalid_paths_return_specific_errors)
 {
-    (void)state;
     char path[3 * 5000];
     assert_int_equal(target_parse("/call//b/c", &target), MESH_EBADNAME);
     assert_int_equal(target_parse("/call/a//c", &target), MESH_EBADNAME);
@@ -80,9 +77,8 @@ static void invalid_paths_return_specific_errors(void **state)
     assert_int_equal(target_parse(path, &target), MESH_EBADNAME);
 }
 
-static void timeouts_are_bounded(void **state)
+TEST(timeouts_are_bounded)
 {
-    (void)state;
     uint32_t ms = 7;
     assert_true(head_timeout(NULL, &ms));
     assert_int_equal(ms, 0);
@@ -95,9 +91,8 @@ static void timeouts_are_bounded(void **state)
         assert_false(head_timeout(bad[i], &ms));
 }
 
-static void content_types_may_have_parameters(void **state)
+TEST(content_types_may_have_parameters)
 {
-    (void)state;
     assert_true(head_is_json("application/json"));
     assert_true(head_is_json("Application/JSON ; charset=utf-8"));
     assert_false(head_is_json(NULL));
@@ -105,9 +100,8 @@ static void content_types_may_have_parameters(void **state)
     assert_false(head_is_json("text/plain"));
 }
 
-static void dns_names_are_not_local(void **state)
+TEST(dns_names_are_not_local)
 {
-    (void)state;
     static const char *const good[] = {"localhost",   "LOCALHOST:8080", "127.0.0.1",
                                        "10.1.2.3:80", "[::1]",          "[::1]:8080"};
     static const char *const bad[] = {"",          "example.com", "localhost.example.com", "127.0.0.1.example.com",
@@ -120,9 +114,8 @@ static void dns_names_are_not_local(void **state)
     assert_false(head_is_local(NULL));
 }
 
-static void endpoints_must_be_numeric(void **state)
+TEST(endpoints_must_be_numeric)
 {
-    (void)state;
     static const struct {
         const char *text;
         bool loopback;
@@ -174,9 +167,8 @@ static void refuses(const char *path, int error)
     mesh_buf_fini(&args);
 }
 
-static void admin_routes_parse_arguments(void **state)
+TEST(admin_routes_parse_arguments)
 {
-    (void)state;
     asks("/admin/info", "info", "[]");
     asks("/admin/ring/a%2Fb", "ring", "[\"a/b\"]");
     asks("/admin/leave/game/a@b", "leave", "[\"game\", \"a@b\"]");
@@ -214,20 +206,4 @@ static void admin_routes_parse_arguments(void **state)
     refuses("/admin/show/game/Room/", MESH_EBADID);
     refuses("/admin/ring/%0", MESH_EINVAL);
     refuses("/admin/ring/a%00", MESH_EBADNAME);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(paths_name_processes),
-        cmocka_unit_test(only_known_paths_match),
-        cmocka_unit_test(invalid_paths_return_specific_errors),
-        cmocka_unit_test(timeouts_are_bounded),
-        cmocka_unit_test(content_types_may_have_parameters),
-
-        cmocka_unit_test(dns_names_are_not_local),
-        cmocka_unit_test(endpoints_must_be_numeric),
-        cmocka_unit_test(admin_routes_parse_arguments),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

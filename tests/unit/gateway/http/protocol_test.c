@@ -75,7 +75,7 @@ static void check_samples(const struct sample *samples, size_t count)
     end(w);
 }
 
-static void valid_requests_are_served(void **state)
+TEST(valid_requests_are_served)
 {
     static const struct sample samples[] = {
         {HEALTH "\r\n", 200, "HTTP/1.1 200 OK\r\n", false},
@@ -108,11 +108,10 @@ static void valid_requests_are_served(void **state)
         {"GET /find/lab/Probe/t?equal HTTP/1.1\r\n" LOCAL "\r\n", 400, "equal: expected one value", false},
         {"GET /find/lab/Probe/t?limit=1&&a=1 HTTP/1.1\r\n" LOCAL "\r\n", 400, "the parameters are", false},
     };
-    (void)state;
     check_samples(samples, sizeof samples / sizeof samples[0]);
 }
 
-static void equivalent_forms_are_served(void **state)
+TEST(equivalent_forms_are_served)
 {
     static const struct sample samples[] = {
         {"GET http://localhost:1/health?a HTTP/1.1\r\nHost: example.com\r\n\r\n", 200, "ok", false},
@@ -125,12 +124,11 @@ static void equivalent_forms_are_served(void **state)
         {CALL "Content-Length: 010 \r\n\r\n{\"echo\":7}", 200, "\r\n\r\n7\n", false},
         {CALL "Transfer-Encoding: Chunked \r\n\r\na\r\n{\"echo\":7}\r\n0\r\n\r\n", 200, "\r\n\r\n7\n", false},
     };
-    (void)state;
     check_samples(samples, sizeof samples / sizeof samples[0]);
 }
 
 /* The end of such a request is in doubt, so the request that follows it must never be served. */
-static void malformed_requests_end_the_connection(void **state)
+TEST(malformed_requests_end_the_connection)
 {
 #define NEXT "\r\n" HEALTH "\r\n"
     static const struct sample samples[] = {
@@ -168,15 +166,13 @@ static void malformed_requests_end_the_connection(void **state)
         {CALL "Expect: 100-continue\r\nContent-Length: 1048577\r\n\r\n", 413, "MESH_ETOOBIG", true},
         {"POST /other HTTP/1.1\r\n" JSON "Expect: 100-continue\r\nContent-Length: 1\r\n\r\n", 404, "HTTP_PATH", true},
     };
-    (void)state;
     check_samples(samples, sizeof samples / sizeof samples[0]);
 }
 
-static void head_has_a_length_but_no_body(void **state)
+TEST(head_has_a_length_but_no_body)
 {
     struct world *w = begin(NULL, 0);
     const int fd = dial(w);
-    (void)state;
     send_text(fd, "HEAD /health HTTP/1.1\r\n" LOCAL "\r\nHEAD /other HTTP/1.1\r\n" LOCAL "\r\n" HEALTH "\r\n");
     assert_int_equal(read_response(w, fd, false), 200);
     assert_has(w, "\r\nContent-Length: 16\r\n");
@@ -186,11 +182,10 @@ static void head_has_a_length_but_no_body(void **state)
     end(w);
 }
 
-static void a_client_may_wait_for_100_continue(void **state)
+TEST(a_client_may_wait_for_100_continue)
 {
     struct world *w = begin(NULL, 0);
     const int fd = dial(w);
-    (void)state;
     send_text(fd, CALL "Expect: 100-Continue\r\nContent-Length: 10\r\n\r\n");
     assert_int_equal(read_response(w, fd, false), 100);
     send_text(fd, "{\"echo\":7}");
@@ -201,14 +196,13 @@ static void a_client_may_wait_for_100_continue(void **state)
     end(w);
 }
 
-static void pipelined_requests_are_answered_in_order(void **state)
+TEST(pipelined_requests_are_answered_in_order)
 {
     enum { COUNT = 400 }; /* more than one read of the server */
     static char requests[COUNT * 160];
     struct world *w = begin(NULL, 0);
     const int fd = dial(w);
     size_t len = 0;
-    (void)state;
     for (int i = 0; i < COUNT; i++)
         len += (size_t)sprintf(requests + len, CALL "Content-Length: 12\r\n\r\n{\"echo\":%3d}", i);
     send_bytes(fd, requests, len);
@@ -231,11 +225,10 @@ static void send_large_call(int fd, size_t len)
     free(text);
 }
 
-static void a_body_may_have_one_mebibyte(void **state)
+TEST(a_body_may_have_one_mebibyte)
 {
     struct world *w = begin(NULL, 0);
     const int fd = dial(w);
-    (void)state;
     send_large_call(fd, (1 << 20) + 1);
     assert_int_equal(read_response(w, fd, true), 413);
     assert_has(w, "the body is over 1048576 bytes");
@@ -260,19 +253,17 @@ static int ask_padded(struct world *w, const char *before, size_t len, const cha
     return w->status;
 }
 
-static void a_head_may_be_large(void **state)
+TEST(a_head_may_be_large)
 {
     struct world *w = begin(NULL, 0);
-    (void)state;
     assert_int_equal(ask_padded(w, HEALTH "Padding: ", 30000, "\r\n\r\n"), 200);
     assert_int_equal(ask_padded(w, "GET /health?", 30000, " HTTP/1.1\r\n" LOCAL "\r\n"), 200);
     end(w);
 }
 
-static void excess_gets_an_error_in_json(void **state)
+TEST(excess_gets_an_error_in_json)
 {
     struct world *w = begin(NULL, 0);
-    (void)state;
     assert_int_equal(ask_padded(w, HEALTH "Padding: ", 100000, "\r\n\r\n"), 431);
     assert_has(w, "{\"error\":\"HTTP_HEAD\"");
     assert_int_equal(ask_padded(w, "GET /health?", 100000, " HTTP/1.1\r\n" LOCAL "\r\n"), 414);
@@ -286,11 +277,10 @@ static void excess_gets_an_error_in_json(void **state)
 
 /* ---- Connections ---- */
 
-static void a_client_may_end_its_output_first(void **state)
+TEST(a_client_may_end_its_output_first)
 {
     struct world *w = begin(NULL, 0);
     const int fd = dial(w);
-    (void)state;
     send_text(fd, CALL BODY CALL BODY);
     assert_int_equal(shutdown(fd, SHUT_WR), 0);
     assert_int_equal(read_response(w, fd, true), 200);
@@ -311,7 +301,7 @@ static void await_no_connections(struct world *w)
 }
 
 /* The responses are far more than the sockets hold. The server produces only those that fit, and one more. */
-static void a_client_that_never_reads_is_disconnected(void **state)
+TEST(a_client_that_never_reads_is_disconnected)
 {
     enum { COUNT = 600 };
     static const char request[] = "GET /page/errors.md HTTP/1.1\r\n" LOCAL "\r\n";
@@ -319,7 +309,6 @@ static void a_client_that_never_reads_is_disconnected(void **state)
     struct world *w = begin(NULL, 1);
     const int fd = dial(w);
     char *at = requests;
-    (void)state;
     for (int i = 0; i < COUNT; i++)
         at = stpcpy(at, request);
     send_text(fd, requests);
@@ -331,11 +320,10 @@ static void a_client_that_never_reads_is_disconnected(void **state)
     end(w);
 }
 
-static void unused_and_idle_connections_are_closed(void **state)
+TEST(unused_and_idle_connections_are_closed)
 {
     struct world *w = begin_with(0, (struct http_options){.slow_ms = 1, .idle_s = 1});
     const int unused = dial(w), idle = dial(w);
-    (void)state;
     send_text(idle, HEALTH "\r\n");
     assert_int_equal(read_response(w, idle, true), 200);
     assert_has(w, "\r\nKeep-Alive: timeout=1\r\n");
@@ -346,11 +334,10 @@ static void unused_and_idle_connections_are_closed(void **state)
 }
 
 /* A proxy must learn of the end from a response, since it cannot repeat a POST that meets a closing connection. */
-static void a_draining_server_ends_connections_with_a_response(void **state)
+TEST(a_draining_server_ends_connections_with_a_response)
 {
     struct world *w = begin(NULL, 0);
     const int busy = dial(w), idle = dial(w);
-    (void)state;
     send_text(busy, CALL BODY);
     assert_int_equal(read_response(w, busy, true), 200);
     http_drain(w->http);
@@ -365,9 +352,8 @@ static void a_draining_server_ends_connections_with_a_response(void **state)
     end(w);
 }
 
-static void loops_follow_the_load(void **state)
+TEST(loops_follow_the_load)
 {
-    (void)state;
     assert_int_equal(loops_wanted(1, 8, 70), 1);
     assert_int_equal(loops_wanted(1, 8, 71), 2);
     assert_int_equal(loops_wanted(2, 8, 71), 2);
@@ -389,12 +375,11 @@ static void loops_follow_the_load(void **state)
     end(w);
 }
 
-static void connections_move_between_loops(void **state)
+TEST(connections_move_between_loops)
 {
     enum { COUNT = 12, LOOPS = 4 };
     struct world *w = begin_with(0, (struct http_options){.max_threads = LOOPS});
     int fds[COUNT];
-    (void)state;
     for (int i = 0; i < COUNT; i++)
         fds[i] = dial(w);
     for (unsigned round = 0; round < 22; round++) {
@@ -410,26 +395,4 @@ static void connections_move_between_loops(void **state)
     end(w);
     for (int i = 0; i < COUNT; i++)
         assert_ended(fds[i]);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(valid_requests_are_served),
-        cmocka_unit_test(equivalent_forms_are_served),
-        cmocka_unit_test(malformed_requests_end_the_connection),
-        cmocka_unit_test(head_has_a_length_but_no_body),
-        cmocka_unit_test(a_client_may_wait_for_100_continue),
-        cmocka_unit_test(pipelined_requests_are_answered_in_order),
-        cmocka_unit_test(a_body_may_have_one_mebibyte),
-        cmocka_unit_test(a_head_may_be_large),
-        cmocka_unit_test(excess_gets_an_error_in_json),
-        cmocka_unit_test(a_client_may_end_its_output_first),
-        cmocka_unit_test(a_client_that_never_reads_is_disconnected),
-        cmocka_unit_test(unused_and_idle_connections_are_closed),
-        cmocka_unit_test(a_draining_server_ends_connections_with_a_response),
-        cmocka_unit_test(loops_follow_the_load),
-        cmocka_unit_test(connections_move_between_loops),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

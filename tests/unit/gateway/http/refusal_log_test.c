@@ -1,12 +1,9 @@
 /* The log of refusals: its rate, its bound, and the texts of clients. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
 
-#include <cmocka.h>
-
 #include "gateway/http/refusal_log.h"
+#include "support/check.h"
 #include "support/limits.h"
 
 static char last_line[512];
@@ -24,10 +21,9 @@ static size_t lines_at(struct refusal_log *log, uint64_t minute)
     return count;
 }
 
-static void each_reason_gets_one_line_a_minute(void **state)
+TEST(each_reason_gets_one_line_a_minute)
 {
     static struct refusal_log log = {.lock = PTHREAD_MUTEX_INITIALIZER};
-    (void)state;
     refusal_log_note(&log, "socket", "A", "why", "a\n\x1b\xff");
     assert_int_equal(lines_at(&log, 0), 1);
     assert_string_equal(last_line, "refused a socket: A: why; the first: a???; times: 1");
@@ -41,11 +37,10 @@ static void each_reason_gets_one_line_a_minute(void **state)
     assert_int_equal(lines_at(&log, 2), 0);
 }
 
-static void a_full_table_counts_the_rest_and_recovers(void **state)
+TEST(a_full_table_counts_the_rest_and_recovers)
 {
     static struct refusal_log log = {.lock = PTHREAD_MUTEX_INITIALIZER};
     char name[16];
-    (void)state;
     for (int i = 0; i < REFUSAL_LOG_REASONS + 3; i++) {
         snprintf(name, sizeof name, "%d", i);
         refusal_log_note(&log, "join", name, "why", NULL);
@@ -57,11 +52,4 @@ static void a_full_table_counts_the_rest_and_recovers(void **state)
     assert_int_equal(lines_at(&log, 1), 1);
     assert_string_equal(last_line, "refused a join: new: why; times: 1");
     record_recovery("reasons of refusals in the log");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_reason_gets_one_line_a_minute),
-                                       cmocka_unit_test(a_full_table_counts_the_rest_and_recovers)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

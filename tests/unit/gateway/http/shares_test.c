@@ -1,12 +1,9 @@
 /* Fair shares of a resource. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
 
-#include <cmocka.h>
-
 #include "gateway/http/shares.h"
+#include "support/check.h"
 
 static size_t take_all(struct shares *all, const char *name)
 {
@@ -21,9 +18,8 @@ static void release_all(struct shares *all, const char *name)
     shares_release(all, share, share->held);
 }
 
-static void a_tenant_that_is_alone_gets_the_capacity(void **state)
+TEST(a_tenant_that_is_alone_gets_the_capacity)
 {
-    (void)state;
     for (size_t capacity = 1; capacity < 20; capacity++) {
         for (size_t reserve = 0; reserve <= capacity; reserve++) {
             struct shares all = {.capacity = capacity, .reserve = reserve};
@@ -36,11 +32,10 @@ static void a_tenant_that_is_alone_gets_the_capacity(void **state)
     }
 }
 
-static void each_greedy_tenant_leaves_half_of_the_reserve(void **state)
+TEST(each_greedy_tenant_leaves_half_of_the_reserve)
 {
     static const char *const names[] = {"ada", "", "bob", "ad", "adam"};
     struct shares all = {.capacity = 64, .reserve = 64};
-    (void)state;
     for (size_t i = 0; i < 5; i++)
         assert_int_equal(take_all(&all, names[i]), 64U >> i);
     assert_null(shares_take(&all, mesh_str("eve"), 5));
@@ -53,11 +48,10 @@ static void each_greedy_tenant_leaves_half_of_the_reserve(void **state)
     assert_true(all.total == 0 && all.tenants == 0 && all.named == NULL);
 }
 
-static void greedy_tenants_converge_on_equal_shares(void **state)
+TEST(greedy_tenants_converge_on_equal_shares)
 {
     struct shares all = {.capacity = 60, .reserve = 60};
     struct share *ada = shares_take(&all, mesh_str("ada"), 60);
-    (void)state;
     for (int round = 0; round < 60; round++) {
         take_all(&all, "");
         shares_release(&all, ada, 1);
@@ -66,12 +60,4 @@ static void greedy_tenants_converge_on_equal_shares(void **state)
     assert_int_equal(ada->held, 40);
     assert_int_equal(all.anonymous.held, 40);
     release_all(&all, "ada");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_tenant_that_is_alone_gets_the_capacity),
-                                       cmocka_unit_test(each_greedy_tenant_leaves_half_of_the_reserve),
-                                       cmocka_unit_test(greedy_tenants_converge_on_equal_shares)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

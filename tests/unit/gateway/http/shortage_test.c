@@ -110,10 +110,9 @@ static bool survive(struct shortage shortage)
     return shortage_end(&shortage);
 }
 
-static void all_services_resume_after_any_shortage(void **state)
+TEST(all_services_resume_after_any_shortage)
 {
     static const enum shortage_kind kinds[] = {SHORTAGE_THREAD, SHORTAGE_TASK, SHORTAGE_DESCRIPTOR};
-    (void)state;
     may_lack_threads = true;
     set_gate(true);
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
@@ -146,13 +145,12 @@ static bool backdate_the_handler(void *context, enum shortage_kind kind)
     return kind == SHORTAGE_THREAD;
 }
 
-static void a_worker_without_a_spare_thread_shows_in_the_health(void **state)
+TEST(a_worker_without_a_spare_thread_shows_in_the_health)
 {
     struct shortage shortage = {.kind = SHORTAGE_THREAD, .count = SHORTAGE_LASTING};
     const mesh_node_options options = {.size = sizeof options, .workers = 1, .log = ignore_log};
     mesh_node *node;
     mesh_reason why;
-    (void)state;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     struct runtime *rt = &node->runtime;
     set_gate(false);
@@ -171,7 +169,7 @@ static void a_worker_without_a_spare_thread_shows_in_the_health(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void listening_sockets_open_after_a_shortage_of_descriptors(void **state)
+TEST(listening_sockets_open_after_a_shortage_of_descriptors)
 {
     const mesh_node_options options = {.size = sizeof options, .name = "a@127.0.0.1", .workers = 1, .log = ignore_log};
     const mesh_gossip_options gossip = {
@@ -185,7 +183,6 @@ static void listening_sockets_open_after_a_shortage_of_descriptors(void **state)
     struct http_options http = {.max_threads = 1};
     struct world *w = calloc(1, sizeof *w);
     mesh_reason why;
-    (void)state;
     assert_non_null(w);
     assert_true(listen_address_parse("127.0.0.1:1", 11, &http.endpoint));
     http.endpoint.address.v4.sin_port = 0;
@@ -204,11 +201,10 @@ static void listening_sockets_open_after_a_shortage_of_descriptors(void **state)
     end(w);
 }
 
-static void a_page_is_not_missing_during_a_shortage_of_descriptors(void **state)
+TEST(a_page_is_not_missing_during_a_shortage_of_descriptors)
 {
     static const char head[] = "GET /app/ HTTP/1.1\r\n" LOCAL "Connection: close\r\n";
     char folder[] = "/tmp/mesh-page-XXXXXX", file[64];
-    (void)state;
     assert_non_null(mkdtemp(folder));
     snprintf(file, sizeof file, "%s/index.html", folder);
     assert_int_equal(close(creat(file, 0600)), 0);
@@ -244,14 +240,13 @@ static void on_closed(void *context)
     ((struct lookups *)context)->closed++;
 }
 
-static void names_are_resolved_after_a_shortage_of_threads(void **state)
+TEST(names_are_resolved_after_a_shortage_of_threads)
 {
     enum { LOOKUPS = 40 }; /* more than may be resolved at once */
     static const struct lookup_fns fns = {.found = on_found, .closed = on_closed};
     struct shortage shortage = {.kind = SHORTAGE_THREAD, .count = SHORTAGE_LASTING};
     struct lookups lookups = {0};
     uv_loop_t loop;
-    (void)state;
     assert_int_equal(uv_loop_init(&loop), 0);
     shortage_begin(&shortage);
     for (int round = 0; round < 2; round++) {
@@ -268,12 +263,11 @@ static void names_are_resolved_after_a_shortage_of_threads(void **state)
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
-static void the_operator_is_served_while_user_code_has_all_threads_and_tasks(void **state)
+TEST(the_operator_is_served_while_user_code_has_all_threads_and_tasks)
 {
     enum { TASKS = 8 };
     mesh_task *tasks[TASKS];
     struct world *w = start_server(start_node("a@127.0.0.1", free_port(), 0));
-    (void)state;
     const int blocking = w->node->runtime.watchdog.only_reports ? TASKS : TASKS - 1; /* the last needs a spare thread */
     set_gate(false);
     for (int i = 0; i < TASKS; i++)
@@ -288,17 +282,4 @@ static void the_operator_is_served_while_user_code_has_all_threads_and_tasks(voi
         assert_int_equal(rc, MESH_OK);
     }
     end(w);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_services_resume_after_any_shortage),
-        cmocka_unit_test(a_worker_without_a_spare_thread_shows_in_the_health),
-        cmocka_unit_test(listening_sockets_open_after_a_shortage_of_descriptors),
-        cmocka_unit_test(a_page_is_not_missing_during_a_shortage_of_descriptors),
-        cmocka_unit_test(names_are_resolved_after_a_shortage_of_threads),
-        cmocka_unit_test(the_operator_is_served_while_user_code_has_all_threads_and_tasks),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

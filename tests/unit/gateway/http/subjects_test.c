@@ -1,23 +1,20 @@
 /* The busiest subjects. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 
-#include <cmocka.h>
 #include <mesh/pattern.h>
 
 #include "base/term/local_buf.h"
 #include "gateway/http/subjects.h"
+#include "support/check.h"
 
 static struct subjects all = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-static void a_heavy_subject_is_found_among_many_and_then_fades(void **state)
+TEST(a_heavy_subject_is_found_among_many_and_then_fades)
 {
     char name[200];
     uint64_t per_s;
-    (void)state;
     LOCAL_BUF(report);
     for (unsigned second = 0; second < 20; second++) {
         for (unsigned i = 0; i < 1000; i++) {
@@ -39,12 +36,11 @@ static void a_heavy_subject_is_found_among_many_and_then_fades(void **state)
     assert_int_equal(mesh_match(mesh_buf_term(&report), "[%{subject: \"\", per_s: 5}]"), MESH_OK);
 }
 
-static void the_longest_subjects_are_reported_whole_and_apart(void **state)
+TEST(the_longest_subjects_are_reported_whole_and_apart)
 {
     static struct subjects two = {.lock = PTHREAD_MUTEX_INITIALIZER};
     char name[255];
     mesh_bytes top;
-    (void)state;
     LOCAL_BUF(report);
     memset(name, 'a', sizeof name);
     subjects_count(&two, (mesh_bytes){name, sizeof name}, 4);
@@ -54,11 +50,4 @@ static void the_longest_subjects_are_reported_whole_and_apart(void **state)
     assert_int_equal(mesh_match(mesh_buf_term(&report), "[%{subject: ~b, per_s: 2}, %{per_s: 1}]", &top), MESH_OK);
     assert_int_equal(top.len, sizeof name);
     assert_memory_equal(top.data, name, sizeof name);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_heavy_subject_is_found_among_many_and_then_fades),
-                                       cmocka_unit_test(the_longest_subjects_are_reported_whole_and_apart)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -42,13 +42,12 @@ static enum secret_change settle(struct tokens *tokens)
     return tokens_refresh(tokens, now_ms, &reason);
 }
 
-static void tokens_must_match_exactly(void **state)
+TEST(tokens_must_match_exactly)
 {
     static const char *const bad[] = {
         "Bearer",       "Bearer ", "Bearer secre",  "Bearer secrets",       "Bearer  secret",
         "Basic secret", "secret",  "Bearer Secret", "Bearer secret\nother", NULL};
     struct tokens *tokens = tokens_parse(mesh_str("secret\nother"), &reason);
-    (void)state;
     assert_true(tokens_accept(tokens, "Bearer secret"));
     assert_true(tokens_accept(tokens, "bearer secret"));
     assert_true(tokens_accept(tokens, "Bearer other \t"));
@@ -57,7 +56,7 @@ static void tokens_must_match_exactly(void **state)
     tokens_destroy(tokens);
 }
 
-static void files_are_read_as_people_save_them(void **state)
+TEST(files_are_read_as_people_save_them)
 {
     static const mesh_bytes files[] = {
         BYTES("a b\nc\n"),
@@ -71,7 +70,6 @@ static void files_are_read_as_people_save_them(void **state)
               "a\0 \0b\0\r\0\n\0c\0"),
         BYTES("\xfe\xff\0a\0 \0b\0\n\0c"),
     };
-    (void)state;
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
         struct tokens *tokens = tokens_parse(files[i], &reason);
         assert_non_null(tokens);
@@ -83,12 +81,11 @@ static void files_are_read_as_people_save_them(void **state)
 }
 
 /* A client may send the line as it is in the file. */
-static void any_printable_line_is_a_token(void **state)
+TEST(any_printable_line_is_a_token)
 {
     char longest[TOKENS_LENGTH_MAX + 2] = "";
     memset(longest, 'x', TOKENS_LENGTH_MAX);
     const char *const lines[] = {"#one", "  two", "three ", "\"four\", five=", longest};
-    (void)state;
     for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
         struct tokens *tokens = tokens_parse(mesh_str(lines[i]), &reason);
         assert_true(tokens != NULL && accepts(tokens, lines[i]));
@@ -99,7 +96,7 @@ static void any_printable_line_is_a_token(void **state)
     assert_null(tokens_parse(mesh_str(longest), &reason));
 }
 
-static void errors_name_the_line_but_no_token(void **state)
+TEST(errors_name_the_line_but_no_token)
 {
     char many[2 * TOKENS_MAX + 3] = "";
     for (size_t i = 0; i + 1 < sizeof many; i++)
@@ -111,7 +108,6 @@ static void errors_name_the_line_but_no_token(void **state)
         {"one\n#two\nthree\n", "file:2: expected only tokens, got a line that begins with #; delete it"},
         {many, "file:65: expected at most 64 tokens"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         save("file", cases[i][0]);
         assert_null(tokens_open("file", &reason));
@@ -136,9 +132,8 @@ static void assert_replaced(struct tokens *tokens, const char *before, const cha
     assert_int_equal(settle(tokens), SECRET_UNCHANGED);
 }
 
-static void every_kind_of_change_is_noticed(void **state)
+TEST(every_kind_of_change_is_noticed)
 {
-    (void)state;
     save("file", "one\n");
     assert_int_equal(symlink("file", "link"), 0);
     struct tokens *tokens = tokens_open("link", &reason);
@@ -166,9 +161,8 @@ static void assert_kept(struct tokens *tokens, const char *why)
     assert_int_equal(tokens_refresh(tokens, now_ms, &reason), SECRET_KEPT);
 }
 
-static void an_unusable_file_leaves_the_tokens_in_use(void **state)
+TEST(an_unusable_file_leaves_the_tokens_in_use)
 {
-    (void)state;
     save("file", "first\nsecond\n");
     struct tokens *tokens = tokens_open("file", &reason);
     save("file", "");
@@ -193,9 +187,8 @@ static void an_unusable_file_leaves_the_tokens_in_use(void **state)
 }
 
 /* Kubernetes mounts a secret with root as the owner, and gives the pod access through the group. */
-static void the_group_may_read_a_file_of_root(void **state)
+TEST(the_group_may_read_a_file_of_root)
 {
-    (void)state;
     save("file", "one\n");
     assert_int_equal(chmod(".", 0711) | chmod("file", 0440), 0);
     if (geteuid() == 0 && seteuid(65534) == 0) {
@@ -211,19 +204,10 @@ static void the_group_may_read_a_file_of_root(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(tokens_must_match_exactly),
-        cmocka_unit_test(files_are_read_as_people_save_them),
-        cmocka_unit_test(any_printable_line_is_a_token),
-        cmocka_unit_test(errors_name_the_line_but_no_token),
-        cmocka_unit_test(every_kind_of_change_is_noticed),
-        cmocka_unit_test(an_unusable_file_leaves_the_tokens_in_use),
-        cmocka_unit_test(the_group_may_read_a_file_of_root),
-    };
     char folder[] = "/tmp/mesh-tokens-XXXXXX";
     if (mkdtemp(folder) == NULL || chdir(folder) != 0)
         return 1;
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cases_run(NULL, NULL);
     rmdir(folder);
     return failed;
 }

@@ -15,16 +15,15 @@ static bool admits(const char *rule, const char *json, const char *id)
     return address_rule_admits((struct jwt_texts){&rule, 1}, mesh_buf_term(&claims), "a:B", mesh_str(id));
 }
 
-static void ambiguous_rules_are_refused(void **state)
+TEST(ambiguous_rules_are_refused)
 {
     static const char *const patterns[] = {"",  "{sub}*", "{a}{b}", "{sub}-*", "{}",
                                            "{", "{sub",   "}",      "{{a}}",   "*/{sub}"};
-    (void)state;
     for (size_t i = 0; i < sizeof patterns / sizeof patterns[0]; i++)
         assert_non_null(address_rule_check(patterns[i]));
 }
 
-static void rules_conflict_if_different_claims_guard_one_id(void **state)
+TEST(rules_conflict_if_different_claims_guard_one_id)
 {
     static const struct {
         const char *a, *b;
@@ -43,18 +42,16 @@ static void rules_conflict_if_different_claims_guard_one_id(void **state)
                  {"{sub}", "{sub}", false},
                  {"{sub}", "lobby", false},
                  {"{o}/{sub}", "{o}/all", false}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         if (address_rule_conflicts(cases[i].a, cases[i].b) != cases[i].conflict ||
             address_rule_conflicts(cases[i].b, cases[i].a) != cases[i].conflict)
             fail_msg("%s and %s", cases[i].a, cases[i].b);
 }
 
-static void a_dot_selects_a_member_also_below_a_name_with_dots(void **state)
+TEST(a_dot_selects_a_member_also_below_a_name_with_dots)
 {
     static const char clients[] = "{\"r\":{\"api\":{\"roles\":\"x\"},\"api.example\":{\"roles\":\"y\"}}}";
     static const char both[] = "{\"a.b\":{\"c\":\"y\"},\"a\":{\"b\":{\"c\":\"x\"}}}";
-    (void)state;
     assert_true(admits("a:B:{https://a.example/app.org}", "{\"https://a.example/app\":{\"org\":\"x\"}}", "x"));
     assert_true(admits("a:B:{r.api.example.roles}", clients, "y"));
     assert_false(admits("a:B:{r.api.example.roles}", clients, "x"));
@@ -63,9 +60,8 @@ static void a_dot_selects_a_member_also_below_a_name_with_dots(void **state)
     assert_false(admits("a:B:{a.b}", "{\"a\":[\"b\",\"x\"]}", "x"));
 }
 
-static void only_strings_and_lists_of_them_match(void **state)
+TEST(only_strings_and_lists_of_them_match)
 {
-    (void)state;
     assert_true(admits("a:B:lobby", "{}", "lobby"));
     assert_false(admits("a:C:*", "{}", "lobby"));
     assert_true(admits("a:B:user-{sub}/*", "{\"sub\":\"auth0|f:1-2\"}", "user-auth0|f:1-2/x/y"));
@@ -94,12 +90,11 @@ static mesh_bytes text_of(unsigned number, char *out)
 }
 
 /* For all short values and ids: an id has at most one owner, whose value is its first segment. */
-static void no_value_reaches_the_ids_of_another(void **state)
+TEST(no_value_reaches_the_ids_of_another)
 {
     const struct jwt_texts rules = {(const char *[]){"a:B:{c}:*", "a:B:{c}/*", "a:B:{c}"}, 3};
     char value_text[8], id_text[8];
     LOCAL_BUF(claims);
-    (void)state;
     for (unsigned v = 0; v < UP_TO_3; v++) {
         const mesh_bytes value = text_of(v, value_text);
         assert_int_equal(mesh_build(&claims, "%{\"c\" => ~b}", value), MESH_OK);
@@ -112,16 +107,4 @@ static void no_value_reaches_the_ids_of_another(void **state)
                 fail_msg("value %u, id %u", v, i);
         }
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ambiguous_rules_are_refused),
-        cmocka_unit_test(rules_conflict_if_different_claims_guard_one_id),
-        cmocka_unit_test(a_dot_selects_a_member_also_below_a_name_with_dots),
-        cmocka_unit_test(only_strings_and_lists_of_them_match),
-        cmocka_unit_test(no_value_reaches_the_ids_of_another),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,7 +5,7 @@
 
 #include "gateway/ports/hook_rule.h"
 
-static void bad_settings_name_their_cause(void **state)
+TEST(bad_settings_name_their_cause)
 {
     static const char *const cases[][2] = {{"", "expected /PATH="},
                                            {"pay=a:B:c", "expected /PATH="},
@@ -34,7 +34,6 @@ static void bad_settings_name_their_cause(void **state)
                                            {"/socket/websocket=a:B:c", "own routes"},
                                            {"/first/{other}=a:B:c", "the earlier hook /first/{id}"}};
     mesh_reason reason;
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         assert_false(hook_rule_check_all((const char *[]){"/first/{id}=a:B:c", cases[i][0]}, 2, false, &reason));
         if (strstr(reason.text, cases[i][1]) == NULL)
@@ -45,7 +44,7 @@ static void bad_settings_name_their_cause(void **state)
     assert_false(hook_rule_check_all((const char *[]){"/stats=a:B:c"}, 1, true, &reason));
 }
 
-static void the_first_match_gives_the_id(void **state)
+TEST(the_first_match_gives_the_id)
 {
     static const char *const settings[] = {"/h/y/{b}=c:M:first",  "/h/{a}/x=c:M:second", "/h/{a}/{b}=c:M:{b}:{a}/%41",
                                            "/h/{a}=c:M:{a}",      "/h/=c:M:slash",       "/h=c:M:bare",
@@ -59,7 +58,6 @@ static void the_first_match_gives_the_id(void **state)
     struct hook_rule rules[COUNT];
     struct target target;
     mesh_reason reason;
-    (void)state;
     assert_true(hook_rule_check_all(settings, COUNT, true, &reason));
     for (size_t i = 0; i < COUNT; i++)
         assert_null(hook_rule_parse(settings[i], &rules[i]));
@@ -74,13 +72,4 @@ static void the_first_match_gives_the_id(void **state)
         assert_int_equal(target.id_len, strlen(cases[i][1]));
         assert_memory_equal(target.id, cases[i][1], target.id_len);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bad_settings_name_their_cause),
-        cmocka_unit_test(the_first_match_gives_the_id),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -43,12 +43,11 @@ static enum jwt_fault verify(const char *key_text, const struct jwt_rules *rules
     return verify_at(key_text, rules, token, 1500);
 }
 
-static void tokens_of_another_implementation_are_verified(void **state)
+TEST(tokens_of_another_implementation_are_verified)
 {
     const char *const tokens[] = {hs256_token, rs256_token, es256_token}, *const keys[] = {SECRET, rs256_pem,
                                                                                            es256_pem};
     char text[1024];
-    (void)state;
     for (size_t i = 0; i < 3; i++) {
         for (size_t k = 0; k < 3; k++)
             assert_int_equal(verify(keys[k], &game, tokens[i]), i == k ? JWT_VALID : JWT_ALGORITHM);
@@ -71,7 +70,7 @@ static void tokens_of_another_implementation_are_verified(void **state)
     assert_int_equal(verify("\xef\xbb\xbf" OTHER_SECRET "\r\n\r\n  " SECRET " \r\n", &game, hs256_token), JWT_VALID);
 }
 
-static void a_changed_or_cut_token_is_refused(void **state)
+TEST(a_changed_or_cut_token_is_refused)
 {
     const char *const tokens[] = {hs256_token, rs256_token, es256_token};
     mesh_reason reason;
@@ -79,7 +78,6 @@ static void a_changed_or_cut_token_is_refused(void **state)
     struct jwt t;
     mesh_buf claims;
     char text[1024];
-    (void)state;
     mesh_buf_init(&claims);
     for (size_t i = 0; i < 3; i++) {
         const size_t len = (size_t)snprintf(text, sizeof text, "%s=", tokens[i]) - 1;
@@ -95,9 +93,8 @@ static void a_changed_or_cut_token_is_refused(void **state)
     jwt_keys_destroy(keys);
 }
 
-static void the_key_decides_the_algorithm(void **state)
+TEST(the_key_decides_the_algorithm)
 {
-    (void)state;
     assert_int_equal(verify(SECRET, &no_rules, forge("{'alg':'none'}", ADA "}", NULL)), JWT_ALGORITHM);
     assert_int_equal(verify(SECRET, &no_rules, forge("{'alg':'HS512'}", ADA "}", SECRET)), JWT_ALGORITHM);
     assert_int_equal(verify(SECRET, &no_rules, forge("{'alg':'hs256'}", ADA "}", SECRET)), JWT_ALGORITHM);
@@ -111,7 +108,7 @@ static void the_key_decides_the_algorithm(void **state)
     assert_int_equal(verify(SECRET, &no_rules, forge("{'alg':'none','alg':'HS256'}", ADA "}", SECRET)), JWT_MALFORMED);
 }
 
-static void claims_are_checked(void **state)
+TEST(claims_are_checked)
 {
     static const struct {
         const char *claims;
@@ -131,7 +128,6 @@ static void claims_are_checked(void **state)
                  {ADA ",'exp':3000}", JWT_MALFORMED},
                  {"[]", JWT_MALFORMED}};
     char large[13000];
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         if (verify(SECRET, &no_rules, forge(HS256, cases[i].claims, SECRET)) != cases[i].fault)
             fail_msg("%s", cases[i].claims);
@@ -147,7 +143,7 @@ static void claims_are_checked(void **state)
     assert_int_equal(verify(SECRET, &no_rules, forge(HS256, large, SECRET)), JWT_MALFORMED);
 }
 
-static void audiences_and_required_claims_are_checked(void **state)
+TEST(audiences_and_required_claims_are_checked)
 {
     const struct jwt_rules audiences = {.audiences = {(const char *[]){"web", "app"}, 2}};
     const struct jwt_rules required = {.required = {(const char *[]){"o.id=a", "ok=true", "o.id=b"}, 3}};
@@ -180,18 +176,16 @@ static void audiences_and_required_claims_are_checked(void **state)
                  {&scopes, ADA ",'scp':['a:b','chat',1]}", JWT_SCOPE},
                  {&scopes, ADA ",'scope':{'chat':true,'a:b':true},'scp':''}", JWT_SCOPE},
                  {&scopes, ADA "}", JWT_SCOPE}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         if (verify(SECRET, cases[i].rules, forge(HS256, cases[i].claims, SECRET)) != cases[i].fault)
             fail_msg("%s", cases[i].claims);
 }
 
-static void topics_match_exactly_or_by_a_final_star(void **state)
+TEST(topics_match_exactly_or_by_a_final_star)
 {
     static const char *const listed[] = {"a:B:1", "a:C:", "a:C:x:y", "a:*:2"};
     static const char *const others[] = {"a:B:12", "a:B:", "a:b:1", "a:C", "a:CC:1", "a:D:2", ""};
     mesh_buf claims;
-    (void)state;
     mesh_buf_init(&claims);
     assert_int_equal(mesh_build(&claims, "%{\"topics\" => [\"a:B:1\", \"a:C:*\", \"a:*:2\"]}"), MESH_OK);
     for (size_t i = 0; i < sizeof listed / sizeof listed[0]; i++)
@@ -220,10 +214,9 @@ static void is_no_key(const char *text, const char *wanted)
         fail_msg("'%s' has not '%s'", reason.text, wanted);
 }
 
-static void weak_or_mistaken_keys_are_refused(void **state)
+TEST(weak_or_mistaken_keys_are_refused)
 {
     char text[1024] = "";
-    (void)state;
     is_no_key("\n", "key 1: expected a key");
     is_no_key(SECRET "\nsecret\n", "key 2: expected a secret of 32");
     is_no_key("#" SECRET, "comments");
@@ -252,12 +245,11 @@ static void weak_or_mistaken_keys_are_refused(void **state)
     is_no_key(text, "not both");
 }
 
-static void secrets_and_private_keys_sign(void **state)
+TEST(secrets_and_private_keys_sign)
 {
     const char *const texts[] = {SECRET, pem_of(EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256"))};
     mesh_reason reason;
     mesh_buf token;
-    (void)state;
     mesh_buf_init(&token);
     for (size_t i = 0; i < 2; i++) {
         struct jwt_keys *keys = jwt_keys_parse(mesh_str(texts[i]), &reason);
@@ -276,13 +268,12 @@ static void rewrite(int fd, const char *text, mode_t mode)
     assert_int_equal(pwrite(fd, text, strlen(text), 0), (ssize_t)strlen(text));
 }
 
-static void a_key_file_is_reread_once_it_has_settled(void **state)
+TEST(a_key_file_is_reread_once_it_has_settled)
 {
     char path[] = "/tmp/mesh-jwt-XXXXXX";
     const int fd = mkstemp(path);
     mesh_reason reason;
     struct jwt_keyring ring;
-    (void)state;
     jwt_keyring_init(&ring, false);
     rewrite(fd, SECRET, 0644);
     assert_null(jwt_file_open(path, &game, &ring, &reason));
@@ -315,7 +306,7 @@ static void a_key_file_is_reread_once_it_has_settled(void **state)
     unlink(path);
 }
 
-static void a_client_is_revoked_with_its_key(void **state)
+TEST(a_client_is_revoked_with_its_key)
 {
     static const char *const modules[] = {"lab:Room"};
     char path[] = "/tmp/mesh-jwt-XXXXXX";
@@ -326,7 +317,6 @@ static void a_client_is_revoked_with_its_key(void **state)
     struct ws_identity *clients[2];
     struct http_refusal refusal;
     mesh_reason reason;
-    (void)state;
     rewrite(fd, SECRET "\n" OTHER_SECRET, 0600);
     struct public_port *port = public_port_create(&options, sockets, &reason);
     for (size_t i = 0; i < 2; i++) {
@@ -347,7 +337,7 @@ static void a_client_is_revoked_with_its_key(void **state)
     unlink(path);
 }
 
-static void modules_and_origins_have_one_spelling(void **state)
+TEST(modules_and_origins_have_one_spelling)
 {
     static const char *const no_modules[] = {"",       "Room", ":Room",    "chat:",        "chat:Room:1",
                                              "chat:*", "a:B=", "a:B=open", "a:B,anonymous"};
@@ -356,7 +346,6 @@ static void modules_and_origins_have_one_spelling(void **state)
     static const char *const no_origins[] = {"",         "null",      "a.example",           "https://a.example/",
                                              "https://", "http://a:", "https://*.a.example", "https://a.example:443"};
     struct exposure e;
-    (void)state;
     assert_true(exposure_parse(mesh_str("chat:Room=any-token"), &e) && e.access == EXPOSURE_ANY_TOKEN);
     assert_ptr_equal(exposure_find(&e, 1, "chat", "Room"), &e);
     assert_true(!exposure_find(&e, 1, "cha", "Room") && !exposure_find(&e, 1, "chat", "Roo") &&
@@ -367,22 +356,4 @@ static void modules_and_origins_have_one_spelling(void **state)
         assert_true(exposure_is_origin(mesh_str(origins[i])));
     for (size_t i = 0; i < sizeof no_origins / sizeof no_origins[0]; i++)
         assert_false(exposure_is_origin(mesh_str(no_origins[i])));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(tokens_of_another_implementation_are_verified),
-        cmocka_unit_test(a_changed_or_cut_token_is_refused),
-        cmocka_unit_test(the_key_decides_the_algorithm),
-        cmocka_unit_test(claims_are_checked),
-        cmocka_unit_test(audiences_and_required_claims_are_checked),
-        cmocka_unit_test(topics_match_exactly_or_by_a_final_star),
-        cmocka_unit_test(weak_or_mistaken_keys_are_refused),
-        cmocka_unit_test(secrets_and_private_keys_sign),
-        cmocka_unit_test(a_key_file_is_reread_once_it_has_settled),
-        cmocka_unit_test(a_client_is_revoked_with_its_key),
-        cmocka_unit_test(modules_and_origins_have_one_spelling),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -60,12 +60,11 @@ static void expect(const struct oidc_waiter *waiter, enum oidc_outcome outcome)
     assert_int_equal(waiter->outcome, outcome);
 }
 
-static void refreshes_are_periodic_and_waits_are_bounded(void **state)
+TEST(refreshes_are_periodic_and_waits_are_bounded)
 {
     struct oidc_waiter waiter = {.key_id = 1, .resume = resume};
     struct jwt_keyring ring;
     mesh_reason reason;
-    (void)state;
     jwt_keyring_init(&ring, true);
     struct oidc_provider *p = oidc_provider_create(&(mesh_gateway_options){.jwt_key_url = "http://localhost"}, &ring);
     const uint64_t began_ms = os_now_ms();
@@ -93,7 +92,7 @@ static void refreshes_are_periodic_and_waits_are_bounded(void **state)
     jwt_keyring_fini(&ring);
 }
 
-static void plain_http_is_only_for_loopback(void **state)
+TEST(plain_http_is_only_for_loopback)
 {
     static const char *const safe[] = {"https://a.example", "https://a.example:1/k@b?c", "http://localhost",
                                        "http://127.0.0.2:80/a", "http://[::1]:1/"};
@@ -108,7 +107,6 @@ static void plain_http_is_only_for_loopback(void **state)
                                          "https://u:p@a.example",
                                          "https://a.example/\n",
                                          "file:///keys"};
-    (void)state;
     for (size_t i = 0; i < sizeof safe / sizeof safe[0]; i++)
         assert_true(oidc_is_safe_url(safe[i]));
     for (size_t i = 0; i < sizeof unsafe / sizeof unsafe[0]; i++)
@@ -117,10 +115,9 @@ static void plain_http_is_only_for_loopback(void **state)
 
 #define DOCUMENT(url) mesh_str("{\"issuer\":\"https://a.example/\",\"jwks_uri\":\"" url "\"}")
 
-static void discovery_checks_the_issuer_and_keeps_tls(void **state)
+TEST(discovery_checks_the_issuer_and_keeps_tls)
 {
     char url[OIDC_URL_SIZE];
-    (void)state;
     assert_null(oidc_read_discovery(DOCUMENT("https://b.example/k"), "https://a.example/", url));
     assert_non_null(oidc_read_discovery(DOCUMENT("https://c.example"), "https://a.example", url));
     assert_non_null(oidc_read_discovery(DOCUMENT("http://localhost"), "https://a.example/", url));
@@ -131,13 +128,8 @@ static void discovery_checks_the_issuer_and_keeps_tls(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(refreshes_are_periodic_and_waits_are_bounded),
-        cmocka_unit_test(plain_http_is_only_for_loopback),
-        cmocka_unit_test(discovery_checks_the_issuer_and_keeps_tls),
-    };
     sem_init(&asked, 0, 0);
     sem_init(&answered, 0, 0);
     sem_init(&resumed, 0, 0);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -183,7 +183,7 @@ static void joins(struct world *w, int fd, const char *topic, const char *wanted
 
 /* ---- Routes ---- */
 
-static void nothing_of_the_private_port_is_served(void **state)
+TEST(nothing_of_the_private_port_is_served)
 {
     static const char *const lines[] = {"GET /",
                                         "GET /metrics",
@@ -200,7 +200,6 @@ static void nothing_of_the_private_port_is_served(void **state)
                                         "POST /request/lab/Room/1/a/b"};
     struct world *w = begin_public((mesh_gateway_options){.starting = true});
     char headers[1024];
-    (void)state;
     assert_int_equal(ask(w, "GET /health", LOCAL, ""), 503);
     assert_string_equal(w->body, "{\"status\":\"unavailable\"}\n");
     assert_answer(post(w, "lab/Room/1/count", token_of(BOB), "", ""), 503, "HTTP_STARTING");
@@ -248,12 +247,11 @@ static int remove_store(void **state)
     return 0;
 }
 
-static void joins_and_pushes_are_sampled_like_requests(void **state)
+TEST(joins_and_pushes_are_sampled_like_requests)
 {
     struct world *w = begin_public((mesh_gateway_options){0});
     const int fd = connect_with(w, token_of(BOB), LOCAL);
     char url[32];
-    (void)state;
     joins(w, fd, "lab:Room:1", "'status':'ok'");
     say(fd, "['1','2','lab:Room:1','say',{}]");
     hears(w, fd, "'response':false");
@@ -269,11 +267,10 @@ static void joins_and_pushes_are_sampled_like_requests(void **state)
     end_public(w);
 }
 
-static void a_post_is_a_request_in_plain_json(void **state)
+TEST(a_post_is_a_request_in_plain_json)
 {
     struct world *w = begin_public((mesh_gateway_options){0});
     const char *bob = token_of(BOB);
-    (void)state;
     post(w, "lab/Room/1/s%C3%A4y", bob, "", "[':a',{'$term':':b'},{'$tuple':[1]}]");
     assert_answer(w, 200, "['s\xc3\xa4y',{");
     assert_answer(w, 200, "'subject':'bob'");
@@ -298,11 +295,10 @@ static void a_post_is_a_request_in_plain_json(void **state)
 }
 
 /* The handler counts its refusals in its state, and a second node reads the store. */
-static void a_refusal_saves_nothing_for_an_id_without_state(void **state)
+TEST_WITH(a_refusal_saves_nothing_for_an_id_without_state, open_store, remove_store)
 {
     struct world *w = begin_public((mesh_gateway_options){0});
     const char *bob = token_of(BOB);
-    (void)state;
     assert_answer(post(w, "lab/Room/unused/full", bob, "Idempotency-Key: k\r\n", ""), 409, "'reason':1}");
     assert_answer(post(w, "lab/Room/used/count", bob, "", ""), 200, "\n1\n");
     assert_answer(post(w, "lab/Room/used/full", bob, "", ""), 409, "'reason':2}");
@@ -313,12 +309,11 @@ static void a_refusal_saves_nothing_for_an_id_without_state(void **state)
     end_public(w);
 }
 
-static void idempotency_keys_belong_to_a_subject(void **state)
+TEST_WITH(idempotency_keys_belong_to_a_subject, open_store, remove_store)
 {
     static const char key[] = "Idempotency-Key: k\r\n";
     char long_key[300];
     struct world *w = begin_public((mesh_gateway_options){.public_module_count = 4});
-    (void)state;
     assert_answer(post(w, "lab/Board/1/count", token_of(ADA), key, "{'a':1,'b':[[],{},{'c':0.1,'d':[2]}]}"), 200,
                   "\n1\n");
     assert_answer(post(w, "lab/Board/1/count", token_of(BOB), key, "{'a':1,'b':{'c':0.1,'d':2}}"), 200, "\n2\n");
@@ -344,11 +339,10 @@ static void is_unauthorized(struct world *w, const char *token, const char *want
     assert_answer(w, 401, wanted);
 }
 
-static void a_client_needs_a_valid_token(void **state)
+TEST(a_client_needs_a_valid_token)
 {
     struct world *w = begin_public((mesh_gateway_options){0});
     char text[1024];
-    (void)state;
     is_unauthorized(w, NULL, "expected a token");
     is_unauthorized(w, "undefined", "expected a signed JWT");
     is_unauthorized(w, token_of("{'sub':'ada','exp':1}"), "expired");
@@ -382,11 +376,10 @@ static void reports_refused(struct world *w, const char *refusals, const char *c
     w->port = mesh_gateway_public_port(server.gateway);
 }
 
-static void a_client_that_retries_is_reported_once(void **state)
+TEST(a_client_that_retries_is_reported_once)
 {
     struct world *w = begin_public((mesh_gateway_options){0});
     char claims[64];
-    (void)state;
     for (int i = 0; i < 30; i++) {
         snprintf(claims, sizeof claims, "{'sub':'user%d','exp':1}", i % 3);
         assert_int_equal(connect_with(w, token_of(claims), LOCAL), -1);
@@ -398,12 +391,11 @@ static void a_client_that_retries_is_reported_once(void **state)
     end_public(w);
 }
 
-static void a_token_opens_only_its_topics_of_exposed_modules(void **state)
+TEST(a_token_opens_only_its_topics_of_exposed_modules)
 {
     struct world *w = begin_public((mesh_gateway_options){0});
     const char *ada = token_of(ADA);
     const int fd = connect_with(w, ada, LOCAL);
-    (void)state;
     assert_answer(post(w, "lab/Room/12/count", ada, "", ""), 403, "HTTP_TOPIC");
     assert_answer(post(w, "lab/Room/1%00/count", ada, "", ""), 403, "HTTP_TOPIC");
     assert_answer(post(w, "lab/Vault/1/count", ada, "", ""), 404, "HTTP_MODULE");
@@ -423,11 +415,10 @@ static void a_token_opens_only_its_topics_of_exposed_modules(void **state)
     end_public(w);
 }
 
-static void anonymous_clients_reach_only_anonymous_modules(void **state)
+TEST(anonymous_clients_reach_only_anonymous_modules)
 {
     struct world *w = begin_public((mesh_gateway_options){.public_module_count = 4});
     const int fd = connect_with(w, NULL, LOCAL);
-    (void)state;
     joins(w, fd, "lab:Lobby:1", "unauthorized");
     joins(w, fd, "lab:Room:1", "unauthorized");
     assert_answer(post(w, "lab/Lobby/1/x", NULL, "", ""), 401, "HTTP_TOKEN");
@@ -446,14 +437,13 @@ static void anonymous_clients_reach_only_anonymous_modules(void **state)
     end_public(w);
 }
 
-static void only_allowed_origins_are_served(void **state)
+TEST(only_allowed_origins_are_served)
 {
     static const char *const foreign[] = {"https://app.example.com.example.org", "http://app.example.com", "null",
                                           "http://localhost"};
     struct world *w = begin_public((mesh_gateway_options){0});
     const char *bob = token_of(BOB);
     char headers[256];
-    (void)state;
     for (size_t i = 0; i < sizeof foreign / sizeof foreign[0]; i++) {
         snprintf(headers, sizeof headers, LOCAL "User-Agent: Mozilla/5.0\r\nOrigin: %s\r\n", foreign[i]);
         assert_true(connect_with(w, bob, headers) < 0 && w->status == 403);
@@ -476,13 +466,12 @@ static void only_allowed_origins_are_served(void **state)
     end_public(w);
 }
 
-static void the_habits_of_client_libraries_are_served_or_explained(void **state)
+TEST(the_habits_of_client_libraries_are_served_or_explained)
 {
     struct world *w = begin_public((mesh_gateway_options){0});
     const char *bob = token_of(BOB);
     unsigned char encoded[512];
     char headers[1024];
-    (void)state;
     close(connect_with(w, bob, LOCAL "Origin: http://localhost\r\n"));
     assert_int_equal(w->status, 101);
     assert_true(connect_with(w, bob, LOCAL "Origin: http://localhost:1\r\n") < 0 && w->status == 403);
@@ -502,7 +491,7 @@ static void the_habits_of_client_libraries_are_served_or_explained(void **state)
     end_public(w);
 }
 
-static void sizes_times_and_sockets_are_limited(void **state)
+TEST(sizes_times_and_sockets_are_limited)
 {
     struct world *w = begin_public((mesh_gateway_options){
         .socket_message_bytes = 64, .max_subject_sockets = 1, .public_timeout_ms = 1, .public_module_count = 4});
@@ -510,7 +499,6 @@ static void sizes_times_and_sockets_are_limited(void **state)
         "POST /request/lab/Board/1/x HTTP/1.1\r\nConnection: close\r\n" JSON
         "Transfer-Encoding: chunked\r\n\r\n20\r\n" SECRET "\r\n21\r\n" SECRET "!\r\n0\r\n\r\n";
     const int ada = connect_with(w, token_of(ADA), LOCAL), bob = connect_with(w, token_of(BOB), LOCAL), fd = dial(w);
-    (void)state;
     assert_true(connect_with(w, token_of(ADA), LOCAL) < 0 && w->status == 429);
     assert_answer(post(w, "lab/Board/1/x", NULL, "", "'" SECRET SECRET "'"), 413, "socket_message_bytes is 64");
     send_bytes(fd, chunked, strlen(chunked));
@@ -537,12 +525,11 @@ static const char *nested(size_t levels)
 }
 
 /* A payload near the depth limit of terms would crash a handler that puts it into an event. */
-static void deep_payloads_reach_no_handler(void **state)
+TEST(deep_payloads_reach_no_handler)
 {
     struct world *w = begin_public((mesh_gateway_options){0});
     const char *bob = token_of(BOB);
     const int fd = connect_with(w, bob, LOCAL);
-    (void)state;
     assert_answer(post(w, "lab/Room/1/count", bob, "", nested(CONVERT_CLIENT_DEPTH)), 200, "\n1\n");
     assert_answer(post(w, "lab/Room/1/count", bob, "", nested(CONVERT_CLIENT_DEPTH + 1)), 413, "at most 128 levels");
     post(w, "lab/Room/1/count", bob, "Idempotency-Key: k\r\n", nested(CONVERT_CLIENT_DEPTH + 1));
@@ -573,13 +560,12 @@ static bool is_served_in_time(struct world *w)
 }
 
 /* The private port keeps its own deadline. */
-static void silent_and_unfinished_handshakes_are_closed(void **state)
+TEST(silent_and_unfinished_handshakes_are_closed)
 {
     static const char unfinished[] = "GET /socket/websocket HTTP/1.1\r\n" UPGRADE;
     struct world *w = begin_public((mesh_gateway_options){.socket_handshake_ms = 1});
     const int silent = dial(w), slow = dial(w);
     char byte;
-    (void)state;
     (void)send(slow, unfinished, strlen(unfinished), MSG_NOSIGNAL); /* the deadline may have passed already */
     receive(w, silent);
     assert_true(recv(slow, &byte, 1, 0) == 0 || errno == ECONNRESET);
@@ -613,9 +599,8 @@ static int defer_request(struct world *w, const char *pipelined)
 }
 
 /* The client closes or resets, with or without further input. The private port keeps its own connections. */
-static void a_pending_request_takes_a_connection_until_its_client_is_gone(void **state)
+TEST(a_pending_request_takes_a_connection_until_its_client_is_gone)
 {
-    (void)state;
     for (int way = 0; way < 4; way++) {
         struct world *w = begin_public((mesh_gateway_options){.public_max_connections = 1, .public_module_count = 4});
         const int first = defer_request(w, way < 2 ? "" : "GET /hea");
@@ -633,11 +618,10 @@ static void a_pending_request_takes_a_connection_until_its_client_is_gone(void *
 }
 
 /* The probe shares the loop, which has therefore seen the end of the input before the reply. */
-static void a_half_closed_client_gets_its_responses(void **state)
+TEST(a_half_closed_client_gets_its_responses)
 {
     struct world *w = begin_public((mesh_gateway_options){.public_module_count = 4, .max_threads = 1});
     const int fd = defer_request(w, "GET /none HTTP/1.1\r\n" LOCAL "\r\nGET /health HTTP/1.1\r\n" LOCAL "\r\n");
-    (void)state;
     assert_int_equal(shutdown(fd, SHUT_WR), 0);
     assert_int_equal(ask(w, "GET /health", LOCAL, ""), 200);
     assert_int_equal(mesh_replyf(server.deferred, "{:ok, 42}"), MESH_OK);
@@ -648,11 +632,10 @@ static void a_half_closed_client_gets_its_responses(void **state)
 }
 
 /* A call that runs on counts half, and only against its own tenant. */
-static void a_short_timeout_ends_only_the_wait(void **state)
+TEST(a_short_timeout_ends_only_the_wait)
 {
     static const char hasty[] = "Mesh-Timeout-Ms: 1\r\n";
     struct world *w = begin_public((mesh_gateway_options){.public_max_connections = 1, .public_module_count = 4});
-    (void)state;
     assert_answer(post(w, "lab/Board/1/defer", NULL, hasty, ""), 504, "MESH_ETIMEOUT");
     await_post(&server.has_deferred);
     const mesh_from first = server.deferred;
@@ -696,7 +679,7 @@ static void is_answered(struct world *w, int fd)
 }
 
 /* The crowd is larger than the limit with its spare connections. */
-static void idle_and_slow_strangers_make_room_for_other_clients(void **state)
+TEST(idle_and_slow_strangers_make_room_for_other_clients)
 {
     enum { CROWD = 100 };
     struct world *w = begin_public((mesh_gateway_options){.public_max_connections = 8, .public_module_count = 4});
@@ -704,7 +687,6 @@ static void idle_and_slow_strangers_make_room_for_other_clients(void **state)
     const int member = connect_with(w, bob, LOCAL), upload = begin_request(w, bob, "count");
     const int pending = begin_request(w, NULL, "defer"), anonymous = begin_request(w, NULL, "count");
     int crowd[CROWD];
-    (void)state;
     send_bytes(pending, "1", 1);
     await_post(&server.has_deferred);
     for (size_t i = 0; i < CROWD; i++) {
@@ -731,13 +713,12 @@ static void idle_and_slow_strangers_make_room_for_other_clients(void **state)
 }
 
 /* The first connection may not be idle yet when its response arrives, but is once the second has had one. */
-static void the_longest_idle_connection_with_a_token_makes_room(void **state)
+TEST(the_longest_idle_connection_with_a_token_makes_room)
 {
     struct world *w =
         begin_public((mesh_gateway_options){.public_max_connections = 2, .public_module_count = 4, .max_threads = 1});
     const char *bob = token_of(BOB);
     int kept[2];
-    (void)state;
     for (size_t i = 0; i < 2; i++) {
         send_bytes(kept[i] = begin_request(w, bob, "count"), "1", 1);
         is_answered(w, kept[i]);
@@ -750,10 +731,9 @@ static void the_longest_idle_connection_with_a_token_makes_room(void **state)
     end_public(w);
 }
 
-static void keys_change_without_a_restart(void **state)
+TEST(keys_change_without_a_restart)
 {
     struct world *w = begin_public((mesh_gateway_options){0});
-    (void)state;
     assert_int_equal(post(w, "lab/Lobby/1/x", forge(HS256, BOB, OTHER_SECRET), "", "")->status, 401);
     assert_int_equal(pwrite(server.key_fd, OTHER_SECRET "\n" SECRET "!\n", 2 * sizeof SECRET + 1, 0),
                      2 * sizeof SECRET + 1);
@@ -766,12 +746,11 @@ static void keys_change_without_a_restart(void **state)
 }
 
 /* The token may expire before the handshake on a stalled machine; then the test tries again. */
-static void a_socket_ends_with_its_token(void **state)
+TEST(a_socket_ends_with_its_token)
 {
     struct world *w = begin_public((mesh_gateway_options){0});
     char claims[64];
     int fd = -1;
-    (void)state;
     for (int tries = 0; fd < 0; tries++) {
         assert_true(tries < 10);
         snprintf(claims, sizeof claims, "{'sub':'ada','exp':%lld}", (long long)time(NULL) + 1 + tries);
@@ -794,13 +773,12 @@ static void is_invalid(struct world *w, mesh_gateway_options options, const char
         fail_msg("'%s' has not '%s'", reason.text, wanted);
 }
 
-static void a_program_needs_no_private_port_and_no_keys(void **state)
+TEST(a_program_needs_no_private_port_and_no_keys)
 {
     static const char *const exposed[] = {"lab:Probe=anonymous", "lab:Probe=anonymous", "lab:Room"}, *const any[] = {
                                                                                                          "*"};
     struct world *w = begin_node();
     mesh_gateway_options o = {.size = sizeof o, .public_address = "127.0.0.1:0", .public_modules = exposed};
-    (void)state;
     is_invalid(w, o, "requires public_modules");
     o.public_module_count = 2;
     is_invalid(w, o, "twice");
@@ -825,12 +803,11 @@ static void a_program_needs_no_private_port_and_no_keys(void **state)
 }
 
 /* The second size is that of the options before they had hooks. */
-static void a_program_may_have_only_hooks(void **state)
+TEST(a_program_may_have_only_hooks)
 {
     static const char *const hooks[] = {"/hooks/{id}=lab:Probe:{id}", "/health=lab:Room:1"};
     struct world *w = begin_node();
     mesh_gateway_options o = {.size = sizeof o, .http = "127.0.0.1:0", .public_hooks = hooks, .public_hook_count = 2};
-    (void)state;
     is_invalid(w, o, "public_hooks: require public_address");
     is_invalid(w, (mesh_gateway_options){.public_address = "127.0.0.1:0", .http_hooks = true}, "requires http");
     o.size = offsetof(mesh_gateway_options, public_hooks);
@@ -851,11 +828,10 @@ static void a_program_may_have_only_hooks(void **state)
     free(w);
 }
 
-static void the_body_of_a_hook_is_limited_with_or_without_a_public_port(void **state)
+TEST(the_body_of_a_hook_is_limited_with_or_without_a_public_port)
 {
     static const char *const hooks[] = {"/hooks/{id}=lab:Missing:{id}"}, *const addresses[] = {"127.0.0.1:0", NULL};
     struct world *w = begin_node();
-    (void)state;
     for (size_t i = 0; i < 2; i++) {
         const mesh_gateway_options o = {.size = sizeof o,
                                         .http = "127.0.0.1:0",
@@ -878,34 +854,8 @@ static void the_body_of_a_hook_is_limited_with_or_without_a_public_port(void **s
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nothing_of_the_private_port_is_served),
-        cmocka_unit_test(joins_and_pushes_are_sampled_like_requests),
-        cmocka_unit_test(a_post_is_a_request_in_plain_json),
-        cmocka_unit_test_setup_teardown(a_refusal_saves_nothing_for_an_id_without_state, open_store, remove_store),
-        cmocka_unit_test_setup_teardown(idempotency_keys_belong_to_a_subject, open_store, remove_store),
-        cmocka_unit_test(a_client_needs_a_valid_token),
-        cmocka_unit_test(a_client_that_retries_is_reported_once),
-        cmocka_unit_test(a_token_opens_only_its_topics_of_exposed_modules),
-        cmocka_unit_test(anonymous_clients_reach_only_anonymous_modules),
-        cmocka_unit_test(only_allowed_origins_are_served),
-        cmocka_unit_test(the_habits_of_client_libraries_are_served_or_explained),
-        cmocka_unit_test(sizes_times_and_sockets_are_limited),
-        cmocka_unit_test(deep_payloads_reach_no_handler),
-        cmocka_unit_test(silent_and_unfinished_handshakes_are_closed),
-        cmocka_unit_test(a_pending_request_takes_a_connection_until_its_client_is_gone),
-        cmocka_unit_test(a_half_closed_client_gets_its_responses),
-        cmocka_unit_test(a_short_timeout_ends_only_the_wait),
-        cmocka_unit_test(idle_and_slow_strangers_make_room_for_other_clients),
-        cmocka_unit_test(the_longest_idle_connection_with_a_token_makes_room),
-        cmocka_unit_test(keys_change_without_a_restart),
-        cmocka_unit_test(a_socket_ends_with_its_token),
-        cmocka_unit_test(a_program_needs_no_private_port_and_no_keys),
-        cmocka_unit_test(a_program_may_have_only_hooks),
-        cmocka_unit_test(the_body_of_a_hook_is_limited_with_or_without_a_public_port),
-    };
     sem_init(&server.reloaded, 0, 0);
     sem_init(&server.warned, 0, 0);
     sem_init(&server.has_deferred, 0, 0);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -1,18 +1,15 @@
 /* Tests how the admin client decodes failures, follows redirects and relays calls.
  * A script of replies replaces mesh_rpc. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 
-#include <cmocka.h>
-
 #include "base/term/local_buf.h"
 #include "gateway/routes/admin_client.h"
 #include "gateway/routes/gather.h"
 #include "node/services/name_list.h"
+#include "support/check.h"
 
 static const char *const *replies;
 static int rpc_error;
@@ -69,7 +66,7 @@ static int call_and_follow(const char *const *script, int error, char at[MESH_NA
     return rc ? rc : admin_client_follow(&request, at, &value, &why);
 }
 
-static void decodes_each_failure(void **state)
+TEST(decodes_each_failure)
 {
     static const struct {
         const char *reply;
@@ -84,7 +81,6 @@ static void decodes_each_failure(void **state)
         {"{:EXIT, {:badarg, []}}", MESH_ECRASHED, MESH_ECRASHED, ADMIN_RAISED},
     };
     char at[MESH_NAME_SIZE] = "a@h";
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         assert_int_equal(call_and_follow(&cases[i].reply, cases[i].rpc_error, at), cases[i].error);
         assert_int_equal(cause, cases[i].cause);
@@ -93,11 +89,10 @@ static void decodes_each_failure(void **state)
 
 #define AT(node) "{:ok, %{node: \"" node "\"}}"
 
-static void follows_at_most_four_redirects(void **state)
+TEST(follows_at_most_four_redirects)
 {
     static const char *const script[] = {AT("b@h"), AT("c@h"), AT("d@h"), AT("e@h"), AT("f@h"), AT("f@h")};
     char at[MESH_NAME_SIZE] = "a@h";
-    (void)state;
     assert_int_equal(call_and_follow(script + 1, MESH_OK, at), MESH_OK);
     assert_string_equal(at, "f@h");
     assert_int_equal(call_and_follow(script, MESH_OK, at), MESH_EMOVED);
@@ -120,10 +115,9 @@ static int call_through(const char *node, const char *first_reply, int error)
     return rc;
 }
 
-static void calls_directly_only_if_the_relay_cannot_serve(void **state)
+TEST(calls_directly_only_if_the_relay_cannot_serve)
 {
     char reply[32];
-    (void)state;
     assert_int_equal(call_through("a@h", ":shown", MESH_OK), MESH_OK);
     assert_string_equal(calls, "a@h show;");
     assert_int_equal(call_through("b@h", "{0, :shown}", MESH_OK), MESH_OK);
@@ -155,20 +149,8 @@ static void expect_target_after_timeout(const char *target, int error, const cha
     assert_string_equal(job.target, next_target);
 }
 
-static void a_dashboard_replaces_only_a_remote_target(void **state)
+TEST(a_dashboard_replaces_only_a_remote_target)
 {
-    (void)state;
     expect_target_after_timeout("a@h", MESH_OK, "b@h");
     expect_target_after_timeout("own@h", MESH_ETIMEOUT, "own@h");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(decodes_each_failure),
-        cmocka_unit_test(follows_at_most_four_redirects),
-        cmocka_unit_test(calls_directly_only_if_the_relay_cannot_serve),
-        cmocka_unit_test(a_dashboard_replaces_only_a_remote_target),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

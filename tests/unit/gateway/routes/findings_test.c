@@ -1,15 +1,12 @@
 /* The rules of the findings, on made-up replies: each kind on both sides of its threshold, and the safety of the text.
  */
 #include <assert.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include <cmocka.h>
-
 #include "gateway/routes/findings/findings.h"
 #include "gateway/routes/findings/rules.h"
+#include "support/check.h"
 
 #define ROOM "capability: \"chat\", module: \"Room\", "
 #define LOBBY ROOM "id: \"lobby\", "
@@ -292,6 +289,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 static struct item_cursor build(void)
 {
     mesh_buf_clear(&result);
@@ -316,7 +315,7 @@ static void expect(const char *findings)
     assert_string_equal(text, findings);
 }
 
-static void each_rule_has_its_threshold(void **state)
+TEST_WITH(each_rule_has_its_threshold, NULL, NULL)
 {
     for (const struct example *e = examples; e < examples + sizeof examples / sizeof *examples; e++) {
         set_up(state);
@@ -327,9 +326,8 @@ static void each_rule_has_its_threshold(void **state)
     }
 }
 
-static void a_missing_reply_is_never_taken_for_health(void **state)
+TEST(a_missing_reply_is_never_taken_for_health)
 {
-    (void)state;
     node_of("vitals", 0)->error = MESH_EINVAL;
     node_of("busy", 1)->error = node_of("waits", 1)->error = MESH_EBUSY;
     node_of("waits", 1)->why = node_of("info", 1)->why = (mesh_reason){"overloaded"};
@@ -343,9 +341,8 @@ static void a_missing_reply_is_never_taken_for_health(void **state)
     expect("");
 }
 
-static void a_node_that_stops_is_no_finding(void **state)
+TEST(a_node_that_stops_is_no_finding)
 {
-    (void)state;
     node_of("busy", 0)->error = MESH_ESTOPPING;
     node_of("builds", 0)->error = MESH_ELOST;
     reply("health", 1, STATE("drained"));
@@ -355,9 +352,8 @@ static void a_node_that_stops_is_no_finding(void **state)
     expect("drained|b@h|Has handed its shards over, and serves none until it is restarted or undrained.\n");
 }
 
-static void a_node_that_the_asked_one_does_not_reach_is_named(void **state)
+TEST(a_node_that_the_asked_one_does_not_reach_is_named)
 {
-    (void)state;
     reply("info", 1, INFO("b@h", LINK("a@h") ", " LINK("c@h")));
     reply("vitals", 1, "%{partial_partition: false}");
     expect(""); /* it may be joining */
@@ -365,17 +361,15 @@ static void a_node_that_the_asked_one_does_not_reach_is_named(void **state)
     expect("missing link|c@h|Is connected to b@h, but not to every node, so a process may run twice.\n");
 }
 
-static void a_stuck_handler_is_not_also_a_long_wait(void **state)
+TEST(a_stuck_handler_is_not_also_a_long_wait)
 {
-    (void)state;
     reply("waits", 0, "%{waits: [" WAIT("x", ON("lobby"), 5000) "]}");
     reply("busy", 1, BUSY(0, 0, true));
     expect("stuck|Room lobby|Has held a thread of b@h for 2.5 s.\n");
 }
 
-static void the_clock_that_differs_from_most_is_named(void **state)
+TEST(the_clock_that_differs_from_most_is_named)
 {
-    (void)state;
     reply("health", 0, "%{now_ms: 1000000}");
     reply("health", 1, "%{now_ms: 1014999}");
     expect("");
@@ -393,9 +387,8 @@ static void the_clock_that_differs_from_most_is_named(void **state)
     expect("");
 }
 
-static void a_finding_has_its_reason_and_follows_its_cause(void **state)
+TEST(a_finding_has_its_reason_and_follows_its_cause)
 {
-    (void)state;
     reply("health", 0, STATE("excluded"));
     reply("vitals", 0,
           "%{logged: [" LINE(7, "capability settings differ between nodes", "text=shards=8") ", " LINE(
@@ -414,10 +407,9 @@ static void a_finding_has_its_reason_and_follows_its_cause(void **state)
     assert_int_equal(mesh_match(second, "%{kind: \"calls failing\", nodes: [\"a@h\", \"b@h\"], of_kind: 1}"), MESH_OK);
 }
 
-static void a_missing_node_is_asked_next_and_a_missing_link_has_its_reason(void **state)
+TEST(a_missing_node_is_asked_next_and_a_missing_link_has_its_reason)
 {
     mesh_term item;
-    (void)state;
     reply("vitals", 0, "%{" MISSING("c@h") "}");
     struct item_cursor at = build();
     assert_true(items_next(&at, &item));
@@ -450,10 +442,9 @@ static void expect_refusal_of(mesh_bytes id, const char *who, const char *next)
         fail_msg("%.*s: %.*s", FINDINGS_TEXT(shown), FINDINGS_TEXT(command));
 }
 
-static void an_id_stays_text_in_findings_and_commands(void **state)
+TEST(an_id_stays_text_in_findings_and_commands)
 {
     char id[MESH_ID_MAX + 1] = "", who[512] = "Room ";
-    (void)state;
     expect_refusal_of(mesh_str("user-1@x"), "Room user-1@x", "mesh show chat Room user-1@x");
     expect_refusal_of(mesh_str("a'; $(b) \"\\é"), "Room a'; $(b) \"\\é", "mesh show chat Room 'a'\\''; $(b) \"\\é'");
     expect_refusal_of(mesh_str("--store"), "Room --store", "mesh log");
@@ -466,11 +457,10 @@ static void an_id_stays_text_in_findings_and_commands(void **state)
     expect_refusal_of(mesh_str(id), who, "mesh log");
 }
 
-static void each_kind_is_listed_up_to_a_bound(void **state)
+TEST(each_kind_is_listed_up_to_a_bound)
 {
     struct view_node *n = node_of("vitals", 0);
     mesh_term list, first;
-    (void)state;
     LOCAL_ITEMS(errors);
     for (int i = 0; i < 1000; i++)
         ITEMS_ADD(&errors, "%{capability: ~b, module: \"Room\", error: :MESH_EBUSY, count: 1}",
@@ -482,27 +472,7 @@ static void each_kind_is_listed_up_to_a_bound(void **state)
     assert_true(items_next(&at, &first) && mesh_match(first, "%{of_kind: 1000}") == MESH_OK);
 }
 
-static void the_tests_have_seen_every_kind(void **state)
+TEST_WITH(the_tests_have_seen_every_kind, NULL, NULL)
 {
-    (void)state;
     assert_string_not_equal(kinds_seen[FINDING_KINDS - 1], "");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_rule_has_its_threshold),
-        cmocka_unit_test_setup_teardown(a_missing_reply_is_never_taken_for_health, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_node_that_stops_is_no_finding, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_node_that_the_asked_one_does_not_reach_is_named, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_stuck_handler_is_not_also_a_long_wait, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_clock_that_differs_from_most_is_named, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_finding_has_its_reason_and_follows_its_cause, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_missing_node_is_asked_next_and_a_missing_link_has_its_reason, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(an_id_stays_text_in_findings_and_commands, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(each_kind_is_listed_up_to_a_bound, set_up, tear_down),
-        cmocka_unit_test(the_tests_have_seen_every_kind),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

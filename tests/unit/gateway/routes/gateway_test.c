@@ -26,13 +26,12 @@ static void end_gateway(struct world *w, mesh_gateway *gateway)
     free(w);
 }
 
-static void a_program_serves_calls_metrics_and_the_dashboard(void **state)
+TEST(a_program_serves_calls_metrics_and_the_dashboard)
 {
     char host[] = "api.example.com";
     const char *hosts[] = {host};
     mesh_gateway *gateway;
     struct world *w = begin_gateway((mesh_gateway_options){.hosts = hosts, .host_count = 1}, &gateway);
-    (void)state;
     host[0] = 'x';
     assert_int_equal(ask(w, "GET /health", "Host: api.example.com\r\n", ""), 200);
     answers(w, "POST /call/lab/Probe/1", "{\"echo\":7}", 200, "7\n");
@@ -44,12 +43,11 @@ static void a_program_serves_calls_metrics_and_the_dashboard(void **state)
     end_gateway(w, gateway);
 }
 
-static void a_gateway_starts_drains_and_closes_in_steps(void **state)
+TEST(a_gateway_starts_drains_and_closes_in_steps)
 {
     mesh_gateway *gateway;
     mesh_stats stats = {.size = sizeof stats};
     struct world *w = begin_gateway((mesh_gateway_options){.starting = true}, &gateway);
-    (void)state;
     answers(w, "POST /call/lab/Probe/1", "1", 503, "HTTP_STARTING");
     mesh_gateway_ready(gateway);
     const int held = begin_ask(w, "POST /call/lab/Probe/1", JSON, "\":hold\"");
@@ -68,11 +66,10 @@ static void a_gateway_starts_drains_and_closes_in_steps(void **state)
     free(w);
 }
 
-static void a_gateway_that_was_never_ready_serves_no_calls_in_its_drain(void **state)
+TEST(a_gateway_that_was_never_ready_serves_no_calls_in_its_drain)
 {
     mesh_gateway *gateway;
     struct world *w = begin_gateway((mesh_gateway_options){.starting = true}, &gateway);
-    (void)state;
     mesh_gateway_drain(gateway);
     answers(w, "GET /health", "", 503, "draining");
     answers(w, "POST /call/lab/Probe/1", "{\"echo\":7}", 503, "MESH_ESTOPPING");
@@ -96,10 +93,9 @@ static void describe_with_padding(struct catalog *catalog, const char *node, siz
     free(padding);
 }
 
-static void the_limits_of_descriptions_are_named_and_counted(void **state)
+TEST(the_limits_of_descriptions_are_named_and_counted)
 {
     struct catalog *catalog = catalog_create();
-    (void)state;
     describe_with_padding(catalog, "a@host", 1000);
     assert_non_null(strstr(catalog->offers->modules[0].problem, "over 32 levels"));
     assert_string_equal(catalog->missing.text, "");
@@ -117,14 +113,13 @@ static void note_reload(void *reloaded, mesh_log_level level, const char *settin
         sem_post(reloaded);
 }
 
-static void tokens_are_reloaded_without_the_program(void **state)
+TEST(tokens_are_reloaded_without_the_program)
 {
     char path[] = "/tmp/mesh-gateway-XXXXXX";
     const int fd = mkstemp(path);
     const struct timespec deadline = {.tv_sec = time(NULL) + ANSWER_MS / 1000};
     sem_t reloaded;
     mesh_gateway *gateway;
-    (void)state;
     sem_init(&reloaded, 0, 0);
     assert_int_equal(write(fd, "one\n", 4), 4);
     struct world *w = begin_gateway(
@@ -139,7 +134,7 @@ static void tokens_are_reloaded_without_the_program(void **state)
     unlink(path);
 }
 
-static void notices_are_events_of_the_nodes_log(void **state)
+TEST(notices_are_events_of_the_nodes_log)
 {
     char path[] = "/tmp/mesh-gateway-XXXXXX";
     const int fd = mkstemp(path);
@@ -152,7 +147,6 @@ static void notices_are_events_of_the_nodes_log(void **state)
                                           .jwt_key_file = path};
     struct world *w = calloc(1, sizeof *w);
     mesh_gateway *gateway;
-    (void)state;
     assert_true(dprintf(fd, "%064d\n", 1) > 0);
     assert_int_equal(mesh_node_start(&node_options, &w->node), MESH_OK);
     assert_int_equal(mesh_gateway_start(w->node, &options, &gateway, NULL), MESH_OK);
@@ -181,13 +175,12 @@ static void refuses(const struct world *w, mesh_gateway_options options, int err
         fail_msg("'%s' has not '%s'", reason.text, wanted);
 }
 
-static void invalid_options_are_explained(void **state)
+TEST(invalid_options_are_explained)
 {
     static const char any[] = "127.0.0.1:0";
     mesh_gateway *gateway;
     struct world *w = begin_gateway((mesh_gateway_options){0}, &gateway);
     char taken[32];
-    (void)state;
     snprintf(taken, sizeof taken, "127.0.0.1:%u", (unsigned)w->port);
     refuses(w, (mesh_gateway_options){.size = 1, .http = any}, MESH_EINVAL, "size");
     const size_t to_size_of_0_3 = offsetof(mesh_gateway_options, jwt_key_url) - sizeof(mesh_gateway_options);
@@ -202,18 +195,4 @@ static void invalid_options_are_explained(void **state)
     assert_int_equal(mesh_gateway_start(w->node, NULL, &gateway, NULL), MESH_EINVAL);
     assert_int_equal(mesh_gateway_stop(NULL), MESH_OK);
     end_gateway(w, gateway);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_program_serves_calls_metrics_and_the_dashboard),
-        cmocka_unit_test(a_gateway_starts_drains_and_closes_in_steps),
-        cmocka_unit_test(a_gateway_that_was_never_ready_serves_no_calls_in_its_drain),
-        cmocka_unit_test(the_limits_of_descriptions_are_named_and_counted),
-        cmocka_unit_test(tokens_are_reloaded_without_the_program),
-        cmocka_unit_test(notices_are_events_of_the_nodes_log),
-        cmocka_unit_test(invalid_options_are_explained),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

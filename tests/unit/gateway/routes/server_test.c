@@ -20,9 +20,8 @@
 
 enum { HELD_MAX = 200 };
 
-static void calls_have_replies(void **state)
+TEST(calls_have_replies)
 {
-    (void)state;
     struct world *w = begin(NULL, 0);
     answers(w, "POST /call/lab/Probe/%00%2F", "{\"echo\":[1,\":a\",\"<b>\",null]}", 200, "[1,\":a\",\"<b>\",null]\n");
     assert_non_null(strstr(w->answer, "Content-Type: application/json\r\n"));
@@ -31,9 +30,8 @@ static void calls_have_replies(void **state)
     end(w);
 }
 
-static void errors_have_statuses(void **state)
+TEST(errors_have_statuses)
 {
-    (void)state;
     struct world *w = begin(NULL, 0);
     char line[5000] = "POST /call/lab/Probe/";
     answers(w, "POST /call/lab/Probe/1", "[1", 400, "MESH_EBADTERM");
@@ -58,12 +56,11 @@ static void errors_have_statuses(void **state)
 }
 
 /* Clients repeat a request after 503, but not after 404. */
-static void a_capability_that_has_just_left_is_503(void **state)
+TEST(a_capability_that_has_just_left_is_503)
 {
     static const char *const names[] = {"lab", "uncalled"};
     static struct recent_capabilities seen;
     struct world *w = begin(NULL, 0);
-    (void)state;
     assert_int_equal(mesh_register_capability(w->node, "uncalled", NULL), MESH_OK);
     http_sweep(w->http);
     assert_int_equal(mesh_unregister_capabilities(w->node, names, 2), MESH_OK);
@@ -77,9 +74,8 @@ static void a_capability_that_has_just_left_is_503(void **state)
     assert_false(recent_capabilities_has(&seen, "lab", 8 + RECENT_CAPABILITIES_KEEP_S));
 }
 
-static void invalid_requests_have_statuses(void **state)
+TEST(invalid_requests_have_statuses)
 {
-    (void)state;
     struct world *w = begin(NULL, 0);
     answers(w, "GET /page/", "", 404, "HTTP_PATH");
     answers(w, "GET /../health", "", 404, "HTTP_PATH");
@@ -153,11 +149,10 @@ static void store_trouble_is_reported(const store_reason *why, const char *state
     fake_fini(&fake);
 }
 
-static void a_failing_store_is_reported(void **state)
+TEST(a_failing_store_is_reported)
 {
     static struct postgres server = {.name = "PostgreSQL"};
     store_reason why;
-    (void)state;
     sqlite_describe("free some space/a.db", SQLITE_READONLY, 0, "", &why); /* the cause decides, not the words */
     store_trouble_is_reported(&why, "store_failing");
     postgres_explain(&server, "P0001", "No space left in the room", &why);
@@ -177,10 +172,9 @@ static void a_failing_store_is_reported(void **state)
 }
 
 /* Nobody calls the node, and only the server's sweeps look at its health. */
-static void an_unreachable_database_is_reported(void **state)
+TEST(an_unreachable_database_is_reported)
 {
     struct fake fake;
-    (void)state;
     struct world *w = begin(NULL, 0);
     fake_init(&fake);
     fake.is_database = true;
@@ -230,11 +224,10 @@ static const mesh_module till = {.size = sizeof till,
                                  .restore = till_restore,
                                  .durable = true};
 
-static void an_idempotency_key_repeats_the_reply(void **state)
+TEST(an_idempotency_key_repeats_the_reply)
 {
     static const char line[] = "POST /call/lab/Till/1", key[] = JSON "Idempotency-Key: \"8e03\"\r\n";
     struct fake fake;
-    (void)state;
     struct world *w = begin(NULL, 0);
     fake_init(&fake);
     struct store *store = fake_open(&fake, false);
@@ -279,10 +272,9 @@ static void pays_directly(struct world *w, const char *key, const char *body, co
     mesh_buf_fini(&payload);
 }
 
-static void equivalent_keys_and_bodies_are_repeats(void **state)
+TEST(equivalent_keys_and_bodies_are_repeats)
 {
     struct fake fake;
-    (void)state;
     struct world *w = begin(NULL, 0);
     fake_init(&fake);
     struct store *store = fake_open(&fake, false);
@@ -317,9 +309,8 @@ static void equivalent_keys_and_bodies_are_repeats(void **state)
 
 /* ---- Access ---- */
 
-static void tokens_are_required(void **state)
+TEST(tokens_are_required)
 {
-    (void)state;
     struct world *w = begin("secret", 0);
     assert_int_equal(ask(w, "GET /health", "Host: example.com\r\n", ""), 200);
     assert_int_equal(ask(w, "GET /live", "Host: example.com\r\n", ""), 200);
@@ -335,9 +326,8 @@ static void tokens_are_required(void **state)
 }
 
 /* A proxy forwards the public host name; a monitoring system uses the read-only token. */
-static void named_hosts_and_read_tokens_are_accepted(void **state)
+TEST(named_hosts_and_read_tokens_are_accepted)
 {
-    (void)state;
     static const char *const hosts[] = {"api.example.com"};
     struct world *w = begin_with(0, (struct http_options){.hosts = hosts, .host_count = 1});
     assert_int_equal(ask(w, "GET /health", "Host: API.example.com:443\r\n", ""), 200);
@@ -354,14 +344,13 @@ static void named_hosts_and_read_tokens_are_accepted(void **state)
     end(w);
 }
 
-static void a_node_without_a_cluster_has_a_dashboard(void **state)
+TEST(a_node_without_a_cluster_has_a_dashboard)
 {
     static const char *const questions[] = {"info",   "stats",     "busy",         "waits",   "moves",   "history/60",
                                             "log/0",  "crashing",  "crashes",      "hot_ids", "modules", "builds",
                                             "health", "largest/0", "capabilities", "ring/lab"};
     struct world *w = begin(NULL, 0);
     char line[64];
-    (void)state;
     answers(w, "GET /", "", 200, "<title>Mesh</title>");
     assert_non_null(strstr(w->answer, "Content-Security-Policy: default-src 'none';"));
     for (size_t i = 0; i < sizeof questions / sizeof questions[0]; i++) {
@@ -383,11 +372,10 @@ static void a_node_without_a_cluster_has_a_dashboard(void **state)
     end(w);
 }
 
-static void the_dashboard_is_guarded(void **state)
+TEST(the_dashboard_is_guarded)
 {
     static const char stop[] = "POST /admin/stop/lab/Probe/1";
     struct world *w = begin(NULL, 0);
-    (void)state;
     assert_int_equal(ask(w, "GET /admin/stop/lab/Probe/1", JSON, ""), 405);
     assert_non_null(strstr(w->answer, "Allow: POST\r\n"));
     assert_int_equal(ask(w, stop, LOCAL "Content-Type: text/plain\r\n", ""), 415);
@@ -414,9 +402,8 @@ static void the_dashboard_is_guarded(void **state)
 }
 
 /* The third connection gets 503, and connections beyond the spare slots are closed. */
-static void excess_connections_get_503(void **state)
+TEST(excess_connections_get_503)
 {
-    (void)state;
     enum { ENOUGH = 2, ALL = ENOUGH + HTTP_SPARE_CONNECTIONS };
     struct world *w = begin_with(0, (struct http_options){.max_connections = ENOUGH});
     int fds[ALL];
@@ -440,9 +427,8 @@ static void excess_connections_get_503(void **state)
     end(w);
 }
 
-static void busy_processes_are_429(void **state)
+TEST(busy_processes_are_429)
 {
-    (void)state;
     struct world *w = begin(NULL, 0);
     int fds[2];
     gate.entered = 0;
@@ -474,9 +460,8 @@ static void busy_processes_are_429(void **state)
 }
 
 /* Far more calls are pending than there are threads, and they complete out of order. */
-static void waiting_calls_hold_no_thread(void **state)
+TEST(waiting_calls_hold_no_thread)
 {
-    (void)state;
     struct world *w = begin(NULL, 0);
     int fds[HELD_MAX];
     char line[64];
@@ -497,9 +482,8 @@ static void waiting_calls_hold_no_thread(void **state)
     end(w);
 }
 
-static void large_bodies_are_413(void **state)
+TEST(large_bodies_are_413)
 {
-    (void)state;
     struct world *w = begin(NULL, 0);
     static const char head[] = "POST /call/lab/Probe/1 HTTP/1.1\r\nConnection: close\r\n" JSON;
     char request[512], long_path[40000];
@@ -536,9 +520,8 @@ static void large_bodies_are_413(void **state)
     end(w);
 }
 
-static void bodies_share_a_limit(void **state)
+TEST(bodies_share_a_limit)
 {
-    (void)state;
     struct world *w = begin(NULL, 0);
     w->http->bodies_bytes += HTTP_MAX_BODIES_BYTES - 10;
     for (int i = 0; i < 2; i++) {
@@ -549,9 +532,8 @@ static void bodies_share_a_limit(void **state)
     end(w);
 }
 
-static void routes_without_a_token_take_no_memory_for_bodies(void **state)
+TEST(routes_without_a_token_take_no_memory_for_bodies)
 {
-    (void)state;
     struct world *w = begin("secret", 0);
     w->http->bodies_bytes += HTTP_MAX_BODIES_BYTES;
     assert_int_equal(ask(w, "POST /cast/lab/Probe/1", JSON "Authorization: Bearer secret\r\n", "{}"), 503);
@@ -561,9 +543,8 @@ static void routes_without_a_token_take_no_memory_for_bodies(void **state)
 }
 
 /* A client that trickles bytes is disconnected, but a client with a pending call is not. */
-static void slow_clients_are_disconnected(void **state)
+TEST(slow_clients_are_disconnected)
 {
-    (void)state;
     struct world *w = begin(NULL, 1);
     int slow = dial(w), patient = begin_ask(w, "POST /call/lab/Probe/1", JSON, "\":hold\"");
     struct pollfd poll_slow = {.fd = slow, .events = POLLIN};
@@ -592,9 +573,8 @@ static void slow_clients_are_disconnected(void **state)
 }
 
 /* A call completes normally after its client has disconnected. */
-static void clients_may_disconnect_during_a_call(void **state)
+TEST(clients_may_disconnect_during_a_call)
 {
-    (void)state;
     struct world *w = begin(NULL, 0);
     mesh_stats stats = {.size = sizeof stats};
     int leaves = begin_ask(w, "POST /call/lab/Probe/1", JSON, "\":hold\"");
@@ -611,9 +591,8 @@ static void clients_may_disconnect_during_a_call(void **state)
 }
 
 /* Several requests share one connection; the first two are pipelined. */
-static void connections_are_kept_alive(void **state)
+TEST(connections_are_kept_alive)
 {
-    (void)state;
     struct world *w = begin(NULL, 0);
     static const char both[] = "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n"
                                "POST /call/lab/Probe/1 HTTP/1.1\r\n" JSON "Connection: close\r\nContent-Length: "
@@ -627,9 +606,8 @@ static void connections_are_kept_alive(void **state)
     end(w);
 }
 
-static void stopping_fails_pending_calls(void **state)
+TEST(stopping_fails_pending_calls)
 {
-    (void)state;
     struct world *w = begin(NULL, 0);
     mesh_stats stats = {.size = sizeof stats};
     int held = begin_ask(w, "POST /call/lab/Probe/1", JSON, "\":hold\"");
@@ -653,9 +631,8 @@ static void stopping_fails_pending_calls(void **state)
 }
 
 /* A restarted server can bind its port again despite connections in TIME_WAIT. */
-static void a_port_is_reusable_at_once(void **state)
+TEST(a_port_is_reusable_at_once)
 {
-    (void)state;
     struct world *w = begin(NULL, 0);
     const uint16_t port = http_port(w->http);
     answers(w, "GET /health", "", 200, "ok"); /* the server closes first, so its side enters TIME_WAIT */
@@ -707,9 +684,8 @@ static void check_line(const char *line, char family[128])
     assert_true(value >= 0);
 }
 
-static void metrics_are_prometheus(void **state)
+TEST(metrics_are_prometheus)
 {
-    (void)state;
     struct world *w = begin(NULL, 0);
     char family[128] = "", *save = NULL, *text;
     assert_int_equal(mesh_register_capability(w->node, "odd\"\\\n", NULL), MESH_OK);
@@ -737,9 +713,8 @@ static void metrics_are_prometheus(void **state)
 }
 
 /* A series that appeared with its first discard would hide that one from increase(). */
-static void metrics_have_every_discard_from_the_start(void **state)
+TEST(metrics_have_every_discard_from_the_start)
 {
-    (void)state;
     struct world *w = begin(NULL, 0);
     char line[128];
     mesh_discard d;
@@ -751,11 +726,10 @@ static void metrics_have_every_discard_from_the_start(void **state)
     end(w);
 }
 
-static void metrics_by_module_are_bounded(void **state)
+TEST(metrics_by_module_are_bounded)
 {
     struct world *w = begin(NULL, 0);
     char name[16], line[64];
-    (void)state;
     answers(w, "POST /call/lab/Probe/1", "\":crash\"", 500, "MESH_ECRASHED");
     answers(w, "GET /metrics", "", 200,
             "\nmesh_module_errors_total{capability=\"lab\",module=\"Probe\",error=\"MESH_ECRASHED\"} 1\n");
@@ -776,46 +750,11 @@ static void metrics_by_module_are_bounded(void **state)
 }
 
 /* Prometheus rejects a whole scrape for one invalid label, and the path of a module file may have any bytes. */
-static void labels_of_metrics_are_utf8(void **state)
+TEST(labels_of_metrics_are_utf8)
 {
-    (void)state;
     char text[64] = "";
     FILE *to = fmemopen(text, sizeof text, "w");
     metrics_put_sample(to, "m", METRICS_LABELS("file", "\xe9/\u00e9\""), 1);
     fclose(to);
     assert_string_equal(text, "mesh_m{file=\"\\\\xE9/\u00e9\\\"\"} 1\n");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(calls_have_replies),
-        cmocka_unit_test(errors_have_statuses),
-        cmocka_unit_test(a_capability_that_has_just_left_is_503),
-        cmocka_unit_test(invalid_requests_have_statuses),
-        cmocka_unit_test(a_failing_store_is_reported),
-        cmocka_unit_test(an_unreachable_database_is_reported),
-        cmocka_unit_test(an_idempotency_key_repeats_the_reply),
-        cmocka_unit_test(equivalent_keys_and_bodies_are_repeats),
-        cmocka_unit_test(tokens_are_required),
-        cmocka_unit_test(named_hosts_and_read_tokens_are_accepted),
-        cmocka_unit_test(a_node_without_a_cluster_has_a_dashboard),
-        cmocka_unit_test(the_dashboard_is_guarded),
-        cmocka_unit_test(excess_connections_get_503),
-        cmocka_unit_test(busy_processes_are_429),
-        cmocka_unit_test(waiting_calls_hold_no_thread),
-        cmocka_unit_test(large_bodies_are_413),
-        cmocka_unit_test(bodies_share_a_limit),
-        cmocka_unit_test(routes_without_a_token_take_no_memory_for_bodies),
-        cmocka_unit_test(slow_clients_are_disconnected),
-        cmocka_unit_test(clients_may_disconnect_during_a_call),
-        cmocka_unit_test(connections_are_kept_alive),
-        cmocka_unit_test(stopping_fails_pending_calls),
-        cmocka_unit_test(a_port_is_reusable_at_once),
-        cmocka_unit_test(metrics_are_prometheus),
-        cmocka_unit_test(metrics_have_every_discard_from_the_start),
-        cmocka_unit_test(metrics_by_module_are_bounded),
-        cmocka_unit_test(labels_of_metrics_are_utf8),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -110,9 +110,8 @@ static void all_hear_numbers(struct world *w, int count)
         hears_numbers(w, hearers[i], count);
 }
 
-static void a_burst_takes_one_write_for_each_client(void **state)
+TEST(a_burst_takes_one_write_for_each_client)
 {
-    (void)state;
     struct world *w = begin_room();
     push_burst(w, BURST, 0);
     assert_int_equal(count_written(0), MAX_FD - 2); /* only the two ends of the pusher's socket */
@@ -122,9 +121,8 @@ static void a_burst_takes_one_write_for_each_client(void **state)
     end_room(w);
 }
 
-static void a_lone_push_does_not_wait(void **state)
+TEST(a_lone_push_does_not_wait)
 {
-    (void)state;
     struct world *w = begin_room();
     for (int i = 0; i < 2; i++) {
         push_burst(w, 1, 0);
@@ -133,9 +131,8 @@ static void a_lone_push_does_not_wait(void **state)
     end_room(w);
 }
 
-static void an_unanswered_push_delays_events_only_briefly(void **state)
+TEST(an_unanswered_push_delays_events_only_briefly)
 {
-    (void)state;
     struct world *w = begin_room();
     push_burst(w, 2, 1);
     pass_time(w, LONGEST_MS);
@@ -143,9 +140,8 @@ static void an_unanswered_push_delays_events_only_briefly(void **state)
     end_room(w);
 }
 
-static void own_output_follows_the_waiting_events_at_once(void **state)
+TEST(own_output_follows_the_waiting_events_at_once)
 {
-    (void)state;
     struct world *w = begin_room();
     push_burst(w, BURST, 0);
     say(hearers[0], "['1','9'," ROOM ",'echo',1]");
@@ -157,25 +153,12 @@ static void own_output_follows_the_waiting_events_at_once(void **state)
     end_room(w); /* while the others' events wait */
 }
 
-static void large_events_do_not_wait(void **state)
+TEST(large_events_do_not_wait)
 {
-    (void)state;
     struct world *w = begin_room();
     push_burst(w, 2, 0);
     say(pusher, "['1',null," ROOM ",'flood',[1,%u,false]]", ws_limit_value(sockets, WS_LIMIT_QUEUE) / 16);
     hears_numbers(w, hearers[0], 2);
     hears_numbers(w, hearers[1], 2);
     end_room(w);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_burst_takes_one_write_for_each_client),
-        cmocka_unit_test(a_lone_push_does_not_wait),
-        cmocka_unit_test(an_unanswered_push_delays_events_only_briefly),
-        cmocka_unit_test(own_output_follows_the_waiting_events_at_once),
-        cmocka_unit_test(large_events_do_not_wait),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

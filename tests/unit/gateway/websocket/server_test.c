@@ -4,11 +4,10 @@
 
 /* ---- Channels ---- */
 
-static void clients_push_and_hear_on_several_loops(void **state)
+TEST(clients_push_and_hear_on_several_loops)
 {
     struct world *w = begin_limited(0, 0);
     const int fds[] = {join(w), join(w), join(w)};
-    (void)state;
     say(fds[0], "['1','2'," ROOM ",'echo',{'$term':':)'}]");
     hears(w, fds[0], "['1','2'," ROOM ",'phx_reply',{'status':'ok','response':{'$term':':)'}}]");
     say(fds[0], "['1','3'," ROOM ",'echo','refuse']");
@@ -52,11 +51,10 @@ static int open_with_query(struct world *w, const char *query)
     return fd;
 }
 
-static void both_versions_share_a_room(void **state)
+TEST(both_versions_share_a_room)
 {
     struct world *w = begin_limited(0, 0);
     const int v1[] = {open_with_query(w, "?vsn=1.0.0"), open_with_query(w, "")}, v2 = open_with_query(w, "");
-    (void)state;
     say(v2, "['1','1'," ROOM ",'phx_join',{}]");
     hears(w, v2, "['1','1'," ROOM ",'phx_reply',{'status':'ok'");
     for (int ref = 0; ref < 4; ref++) { /* a second join replaces the first without phx_close */
@@ -81,11 +79,10 @@ static void both_versions_share_a_room(void **state)
     end_sockets(w);
 }
 
-static void only_an_accepted_join_lets_pushes_through(void **state)
+TEST(only_an_accepted_join_lets_pushes_through)
 {
     struct world *w = begin_limited(0, 0);
     const int member = join(w), fd = open_socket(w, "");
-    (void)state;
     say(fd, "['1','1'," ROOM ",'phx_join','refuse']");
     hears(w, fd, "{'status':'error','response':{'reason':'refused'}}");
     say(fd, "['1','2'," ROOM ",'all',1]");
@@ -108,11 +105,10 @@ static void only_an_accepted_join_lets_pushes_through(void **state)
     end_sockets(w);
 }
 
-static void phx_close_ends_a_replaced_left_or_ejected_join(void **state)
+TEST(phx_close_ends_a_replaced_left_or_ejected_join)
 {
     struct world *w = begin_limited(0, 0);
     const int other = join(w), fd = join(w);
-    (void)state;
     say(fd, "['2','2'," ROOM ",'phx_join',{}]");
     hears(w, fd, "['1','1'," ROOM ",'phx_close',{'reason':'replaced'}]");
     hears(w, fd, "['2','2'," ROOM ",'phx_reply',{'status':'ok'");
@@ -133,11 +129,10 @@ static void phx_close_ends_a_replaced_left_or_ejected_join(void **state)
     end_sockets(w);
 }
 
-static void a_crash_gives_phx_error_without_its_reason(void **state)
+TEST(a_crash_gives_phx_error_without_its_reason)
 {
     struct world *w = begin_limited(0, 0);
     const int fds[] = {join(w), join(w)};
-    (void)state;
     say(fds[0], "['1',null," ROOM ",'crash','secret']");
     for (size_t i = 0; i < 2; i++) {
         hears(w, fds[i], "['1','1'," ROOM ",'phx_error',{'reason':'MESH_ENOPROCESS'}]");
@@ -150,11 +145,10 @@ static void a_crash_gives_phx_error_without_its_reason(void **state)
 
 /* ---- The socket ---- */
 
-static void control_frames_and_violations_are_answered(void **state)
+TEST(control_frames_and_violations_are_answered)
 {
     struct world *w = begin_limited(0, 0);
     int fd = dial(w);
-    (void)state;
     const mesh_bytes early = BYTES("GET /socket/websocket HTTP/1.1\r\n" LOCAL UPGRADE "\r\n\x01\x81\0\0\0\0[");
     send_bytes(fd, early.data, early.len);
     receive_head(w, fd);
@@ -174,10 +168,9 @@ static void control_frames_and_violations_are_answered(void **state)
     end_sockets(w);
 }
 
-static void the_private_port_checks_host_and_origin(void **state)
+TEST(the_private_port_checks_host_and_origin)
 {
     struct world *w = begin_limited(0, 0);
-    (void)state;
     is_refused(w, "", "Host: example.com\r\nOrigin: http://example.com\r\n", 421, "HTTP_HOST");
     is_refused(w, "", LOCAL "Origin: http://example.com\r\n", 403, "HTTP_ORIGIN");
     close(try_socket(w, "", LOCAL "Origin: http://localhost\r\n"));
@@ -188,12 +181,11 @@ static void the_private_port_checks_host_and_origin(void **state)
     end_sockets(w);
 }
 
-static void a_private_socket_needs_the_token_and_ends_with_it(void **state)
+TEST(a_private_socket_needs_the_token_and_ends_with_it)
 {
     char path[] = "/tmp/mesh-ws-token-XXXXXX";
     const int file = mkstemp(path);
     mesh_reason reason;
-    (void)state;
     assert_int_equal(write(file, "one\ntwo\n", 8), 8);
     struct world *w = begin_sockets((struct ws_options){{0}}, tokens_open(path, &reason));
     is_refused(w, "", LOCAL, 401, "HTTP_TOKEN");
@@ -214,11 +206,10 @@ static void a_private_socket_needs_the_token_and_ends_with_it(void **state)
     end_sockets(w);
 }
 
-static void an_identity_limits_topics_and_ends_the_socket(void **state)
+TEST(an_identity_limits_topics_and_ends_the_socket)
 {
     struct world *w = begin_limited(0, 0);
     const int fd = join_with(w, "&ann");
-    (void)state;
     assert_non_null(strstr(w->answer, "'response':'ann'"));
     say(fd, "['2','2','lab:Room:2','phx_join',{}]");
     hears(w, fd, "'reason':'unauthorized'");
@@ -254,11 +245,10 @@ static void serves_again(struct world *w, enum ws_limit limit)
     record_recovery(ws_limit_name(limit));
 }
 
-static void sockets_are_limited_per_node_and_subject(void **state)
+TEST(sockets_are_limited_per_node_and_subject)
 {
     struct world *w = begin_sockets((struct ws_options){{[WS_LIMIT_SOCKETS] = 2, [WS_LIMIT_SUBJECT] = 1}}, NULL);
     const int ann = open_socket(w, "&ann");
-    (void)state;
     is_refused(w, "&ann", LOCAL, 429, "max_subject_sockets is 1");
     const int other = open_socket(w, "");
     is_refused(w, "", LOCAL, 503, "max_sockets is 2");
@@ -273,11 +263,10 @@ static void sockets_are_limited_per_node_and_subject(void **state)
     end_sockets(w);
 }
 
-static void messages_and_topics_are_limited(void **state)
+TEST(messages_and_topics_are_limited)
 {
     struct world *w = begin_sockets((struct ws_options){{[WS_LIMIT_TOPICS] = 1, [WS_LIMIT_MESSAGE] = 64}}, NULL);
     const int fd = join(w);
-    (void)state;
     say(fd, "['2','2','lab:Room:2','phx_join',{}]");
     hears(w, fd, "'reason':'socket_topics'");
     say(fd, "%-64s", "['1','3'," ROOM ",'echo',1]");
@@ -298,13 +287,12 @@ static void messages_and_topics_are_limited(void **state)
 
 /* A proxy that saw the end of the output would reset its client, which is still sending. The third socket shares its
  * loop with the first, so its reply follows whatever the server did after that close frame. */
-static void a_message_that_is_too_large_is_skipped_before_the_output_ends(void **state)
+TEST(a_message_that_is_too_large_is_skipped_before_the_output_ends)
 {
     static uint8_t rest[100000];
     struct world *w = begin_limited(0, 0);
     const int fd = join(w), far = join(w), near = join(w);
     char byte;
-    (void)state;
     send_bytes(fd, "\x81\xff\0\0\0\0\0\x03\x0d\x40mask", 14);
     assert_int_equal(receive_frame(w, fd), WS_CLOSE);
     assert_string_equal(w->answer, "\x03\xf1socket_message_bytes");
@@ -325,11 +313,10 @@ static void a_message_that_is_too_large_is_skipped_before_the_output_ends(void *
     end_sockets(w);
 }
 
-static void pending_calls_stop_the_reading(void **state)
+TEST(pending_calls_stop_the_reading)
 {
     struct world *w = begin_limited(WS_LIMIT_CALLS, 2);
     const int other = join(w), fd = join(w), on = 1, off = 0;
-    (void)state;
     setsockopt(fd, IPPROTO_TCP, TCP_CORK, &on, sizeof on); /* the server reads all three at once */
     for (int i = 0; i < 3; i++)
         say(fd, "['1','%d'," ROOM ",'echo','hold']", i);
@@ -348,12 +335,11 @@ static void pending_calls_stop_the_reading(void **state)
     end_sockets(w);
 }
 
-static void a_fast_client_is_refused_and_then_closed(void **state)
+TEST(a_fast_client_is_refused_and_then_closed)
 {
     struct world *w = begin_sockets((struct ws_options){{[WS_LIMIT_RATE] = 1, [WS_LIMIT_TOPICS] = 1}}, NULL);
     const int other = join(w), fd = join(w);
     int sent = 0;
-    (void)state;
     do {
         say(fd, "['1','2'," ROOM ",'echo',%d]", ++sent);
         hears(w, fd, "phx_reply");
@@ -373,12 +359,11 @@ static void a_fast_client_is_refused_and_then_closed(void **state)
     end_sockets(w);
 }
 
-static void a_client_that_never_reads_is_closed_alone(void **state)
+TEST(a_client_that_never_reads_is_closed_alone)
 {
     struct world *w = begin_limited(WS_LIMIT_QUEUE, 1000);
     const int fd = join(w), deaf = join(w);
     int sent = 0, heard = 0;
-    (void)state;
     for (; ws_limit_count(sockets, WS_LIMIT_QUEUE) == 0; sent++) {
         assert_true(sent < 200);
         say(fd, "['1',null," ROOM ",'flood',[1,400000,false]]");
@@ -397,14 +382,13 @@ static void a_client_that_never_reads_is_closed_alone(void **state)
 
 /* Each round waits for both loops. Otherwise delayed floods could reach the limit again, which cuts off a closing
  * socket before its close frame. */
-static void clients_that_never_read_share_a_limit(void **state)
+TEST(clients_that_never_read_share_a_limit)
 {
     enum { DEAF = 4 };
     struct world *w =
         begin_sockets((struct ws_options){{[WS_LIMIT_QUEUE] = 1 << 30, [WS_LIMIT_ALL_QUEUES] = 4 << 20}}, NULL);
     const int fd = join(w), on_other_loop = join(w);
     int deaf[DEAF], closed = 0;
-    (void)state;
     for (size_t i = 0; i < DEAF; i++)
         deaf[i] = join(w);
     floods = 0;
@@ -440,12 +424,11 @@ static void clients_that_never_read_share_a_limit(void **state)
 /* ---- A busy loop ---- */
 
 /* The first socket is on the first loop, and the second on the other, which is blocked during the flood. */
-static void events_beyond_the_backlog_give_phx_error(void **state)
+TEST(events_beyond_the_backlog_give_phx_error)
 {
     struct world *w = begin_limited(WS_LIMIT_BACKLOG, 1 << 20);
     struct loop_task task = {.run = block_loop};
     const int fd = join(w), late = join(w);
-    (void)state;
     loop_post(w->http->loops.at[1], &task);
     set_gate(false, 1);
     for (int i = 0; i < 5; i++) {
@@ -471,11 +454,10 @@ static void events_beyond_the_backlog_give_phx_error(void **state)
     end_sockets(w);
 }
 
-static void many_sockets_get_another_loop(void **state)
+TEST(many_sockets_get_another_loop)
 {
     struct world *w = begin_limited(0, 0);
     const int fd = join(w);
-    (void)state;
     loops_use(&w->http->loops, 1);
     ws_sweep(sockets);
     assert_int_equal(w->http->loops.used, 1);
@@ -490,11 +472,10 @@ static void many_sockets_get_another_loop(void **state)
 
 /* ---- Deadlines ---- */
 
-static void a_client_that_never_joins_is_closed(void **state)
+TEST(a_client_that_never_joins_is_closed)
 {
     struct world *w = begin_limited(WS_LIMIT_JOIN, HOUR_MS);
     const int member = join(w), idle = open_socket(w, "");
-    (void)state;
     is_quiet(w, idle);
     ws_advance(sockets, HOUR_MS);
     assert_int_equal(receive_frame(w, idle), WS_CLOSE);
@@ -509,11 +490,10 @@ static void a_client_that_never_joins_is_closed(void **state)
     end_sockets(w);
 }
 
-static void a_silent_client_is_pinged_and_then_closed(void **state)
+TEST(a_silent_client_is_pinged_and_then_closed)
 {
     struct world *w = begin_limited(WS_LIMIT_HEARTBEAT, 3 * HOUR_MS);
     const int awake = join(w), gone = join(w);
-    (void)state;
     ws_advance(sockets, 2 * HOUR_MS);
     assert_int_equal(receive_frame(w, awake), WS_PING);
     assert_int_equal(receive_frame(w, gone), WS_PING);
@@ -533,14 +513,13 @@ static void *drain(void *unused)
     return unused;
 }
 
-static void a_drain_answers_pending_calls_and_closes_in_batches(void **state)
+TEST(a_drain_answers_pending_calls_and_closes_in_batches)
 {
     enum { IDLE = 220 }; /* over one batch on each loop */
     struct world *w = begin_limited(0, 0);
     const int busy = open_socket(w, "");
     int idle[IDLE];
     pthread_t thread;
-    (void)state;
     for (size_t i = 0; i < IDLE; i++)
         idle[i] = open_socket(w, "");
     say(busy, "['1','1','lab:Narrow:1','phx_join',{}]");
@@ -558,11 +537,10 @@ static void a_drain_answers_pending_calls_and_closes_in_batches(void **state)
     end_sockets(w);
 }
 
-static void a_stop_closes_sockets_with_pending_calls(void **state)
+TEST(a_stop_closes_sockets_with_pending_calls)
 {
     struct world *w = begin_limited(0, 0);
     const int fd = join(w);
-    (void)state;
     say(fd, "['1','2'," ROOM ",'echo','hold']");
     await_room(w, fd, "[1,1]");
     ws_close(sockets);
@@ -571,7 +549,7 @@ static void a_stop_closes_sockets_with_pending_calls(void **state)
 }
 
 /* One handler accepts all joins, so no diff comes between them. Only the shared frame has no join_ref. */
-static void joiners_share_one_presence_frame(void **state)
+TEST(joiners_share_one_presence_frame)
 {
     enum { JOINERS = 40, UNSHARED = 16 + 2 /* while the room is small, and the first of each loop */ };
     static const mesh_module hall = {.size = sizeof hall,
@@ -582,7 +560,6 @@ static void joiners_share_one_presence_frame(void **state)
                                      .handle_info = room_info};
     struct world *w = begin_limited(WS_LIMIT_RATE, ANY_RATE);
     int fds[JOINERS], shared = 0;
-    (void)state;
     assert_int_equal(mesh_register_module(w->node, &hall), MESH_OK);
     const int host = open_socket(w, "");
     say(host, "['1','1','lab:Hall:1','phx_join',{}]");
@@ -605,34 +582,4 @@ static void joiners_share_one_presence_frame(void **state)
         close(fds[i]);
     close(host);
     end_sockets(w);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(clients_push_and_hear_on_several_loops),
-        cmocka_unit_test(both_versions_share_a_room),
-        cmocka_unit_test(only_an_accepted_join_lets_pushes_through),
-        cmocka_unit_test(phx_close_ends_a_replaced_left_or_ejected_join),
-        cmocka_unit_test(a_crash_gives_phx_error_without_its_reason),
-        cmocka_unit_test(control_frames_and_violations_are_answered),
-        cmocka_unit_test(the_private_port_checks_host_and_origin),
-        cmocka_unit_test(a_private_socket_needs_the_token_and_ends_with_it),
-        cmocka_unit_test(an_identity_limits_topics_and_ends_the_socket),
-        cmocka_unit_test(sockets_are_limited_per_node_and_subject),
-        cmocka_unit_test(messages_and_topics_are_limited),
-        cmocka_unit_test(a_message_that_is_too_large_is_skipped_before_the_output_ends),
-        cmocka_unit_test(pending_calls_stop_the_reading),
-        cmocka_unit_test(a_fast_client_is_refused_and_then_closed),
-        cmocka_unit_test(a_client_that_never_reads_is_closed_alone),
-        cmocka_unit_test(clients_that_never_read_share_a_limit),
-        cmocka_unit_test(events_beyond_the_backlog_give_phx_error),
-        cmocka_unit_test(many_sockets_get_another_loop),
-        cmocka_unit_test(a_client_that_never_joins_is_closed),
-        cmocka_unit_test(a_silent_client_is_pinged_and_then_closed),
-        cmocka_unit_test(a_drain_answers_pending_calls_and_closes_in_batches),
-        cmocka_unit_test(a_stop_closes_sockets_with_pending_calls),
-        cmocka_unit_test(joiners_share_one_presence_frame),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

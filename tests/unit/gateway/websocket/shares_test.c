@@ -6,6 +6,8 @@ enum { WINDOW = 32 /* for one room, if socket_calls is 1 */, CROWD = 2 * WINDOW 
 /* The queries of the greedy tenant, and of the other. */
 static const char *anonymous_first[] = {"", "&ann"}, *ann_first[] = {"&ann", ""};
 
+#define BOTH_WAYS RUN("", NULL, NULL, anonymous_first), RUN("", NULL, NULL, ann_first)
+
 /* A held call must not time out, however slow the machine is. */
 int __real_mesh_endpoint_join(mesh_endpoint *e, const mesh_request *to, const mesh_identity *who, void *client,
                               mesh_join **made);
@@ -37,7 +39,7 @@ static void close_all(const int *fds, size_t count)
         close(fds[i]);
 }
 
-static void a_newcomer_takes_a_socket_from_the_largest_tenant(void **state)
+TEST_RUNS(a_newcomer_takes_a_socket_from_the_largest_tenant, BOTH_WAYS)
 {
     const char **queries = *state;
     struct world *w = begin_limited(WS_LIMIT_SOCKETS, 5);
@@ -78,7 +80,7 @@ static void crowd_holds(struct world *w, const char *query, int crowd[CROWD])
     AWAIT(counted(WS_RECEIVED) == before + CROWD);
 }
 
-static void calls_beyond_a_tenants_window_wait_for_their_turn(void **state)
+TEST_RUNS(calls_beyond_a_tenants_window_wait_for_their_turn, BOTH_WAYS)
 {
     const char **queries = *state;
     struct world *w = begin_with_calls(1);
@@ -96,12 +98,11 @@ static void calls_beyond_a_tenants_window_wait_for_their_turn(void **state)
     end_sockets(w);
 }
 
-static void the_wait_for_a_window_has_a_deadline(void **state)
+TEST(the_wait_for_a_window_has_a_deadline)
 {
     struct world *w = begin_with_calls(1);
     const int other = join(w), late = join_with(w, "&ann");
     int crowd[CROWD];
-    (void)state;
     crowd_holds(w, "&ann", crowd);
     close_all(crowd, CROWD);
     say(late, "['2','2'," ROOM ",'phx_join',{}]");
@@ -116,11 +117,10 @@ static void the_wait_for_a_window_has_a_deadline(void **state)
     end_sockets(w);
 }
 
-static void anonymous_clients_that_are_alone_do_not_wait(void **state)
+TEST(anonymous_clients_that_are_alone_do_not_wait)
 {
     struct world *w = begin_with_calls(1);
     int crowd[CROWD];
-    (void)state;
     ws_note_subjects(sockets, WS_SUBJECTS_POSSIBLE);
     const int other = join(w);
     crowd_holds(w, "", crowd);
@@ -131,7 +131,7 @@ static void anonymous_clients_that_are_alone_do_not_wait(void **state)
 }
 
 /* The window has 64 calls, and 16 more joins are left at once. */
-static void reconnecting_does_not_free_unanswered_joins(void **state)
+TEST_RUNS(reconnecting_does_not_free_unanswered_joins, BOTH_WAYS)
 {
     const char **queries = *state;
     struct world *w = begin_with_calls(2);
@@ -153,7 +153,7 @@ static void reconnecting_does_not_free_unanswered_joins(void **state)
 }
 
 /* The other client has been behind for longer, but holds little. */
-static void the_tenant_with_the_largest_queues_is_shed(void **state)
+TEST_RUNS(the_tenant_with_the_largest_queues_is_shed, BOTH_WAYS)
 {
     const char **queries = *state;
     struct world *w = begin_limited(WS_LIMIT_ALL_QUEUES, 4 << 20);
@@ -173,12 +173,11 @@ static void the_tenant_with_the_largest_queues_is_shed(void **state)
 }
 
 /* The first and the third socket are on the first loop, and the others on the second, which is blocked. */
-static void a_flooded_room_leaves_backlog_for_others(void **state)
+TEST(a_flooded_room_leaves_backlog_for_others)
 {
     struct world *w = begin_limited(WS_LIMIT_BACKLOG, 1 << 20);
     struct loop_task task = {.run = block_loop};
     int fds[4];
-    (void)state;
     for (int i = 0; i < 4; i++) {
         fds[i] = open_socket(w, i < 2 ? "&ann" : "");
         say(fds[i], "['1','1','lab:Room:%d','phx_join',{}]", 1 + i / 2);
@@ -197,20 +196,4 @@ static void a_flooded_room_leaves_backlog_for_others(void **state)
     hears(w, fds[1], "'xxx");
     close_all(fds, 4);
     end_sockets(w);
-}
-
-#define BOTH_WAYS(test) cmocka_unit_test_prestate(test, anonymous_first), cmocka_unit_test_prestate(test, ann_first)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        BOTH_WAYS(a_newcomer_takes_a_socket_from_the_largest_tenant),
-        BOTH_WAYS(calls_beyond_a_tenants_window_wait_for_their_turn),
-        cmocka_unit_test(the_wait_for_a_window_has_a_deadline),
-        cmocka_unit_test(anonymous_clients_that_are_alone_do_not_wait),
-        BOTH_WAYS(reconnecting_does_not_free_unanswered_joins),
-        BOTH_WAYS(the_tenant_with_the_largest_queues_is_shed),
-        cmocka_unit_test(a_flooded_room_leaves_backlog_for_others),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,12 +21,11 @@ static int join_with_events(struct world *w, int count)
     return fd;
 }
 
-static void replies_wait_for_their_client_and_stop_its_requests(void **state)
+TEST(replies_wait_for_their_client_and_stop_its_requests)
 {
     enum { ROOMS = 20 };
     struct world *w = begin_slow();
     const int fd = open_narrow(w, "");
-    (void)state;
     for (int i = 0; i < ROOMS; i++)
         say(fd, "['1','1','lab:Room:%d','phx_join',{'reply':%d}]", i, LONG_BYTES);
     AWAIT(counted(WS_JOINED) >= 2);
@@ -39,11 +38,10 @@ static void replies_wait_for_their_client_and_stop_its_requests(void **state)
     end_sockets(w);
 }
 
-static void a_join_may_broadcast_a_large_event(void **state)
+TEST(a_join_may_broadcast_a_large_event)
 {
     struct world *w = begin_slow();
     const int fd = open_narrow(w, "");
-    (void)state;
     for (int i = 0; i < 3; i++)
         say(fd, "['1','1','lab:Room:%d','phx_join',[1,%d,false]]", i, LONG_BYTES);
     AWAIT(counted(WS_SENT) >= 4 || ws_limit_count(sockets, WS_LIMIT_QUEUE) > 0);
@@ -55,12 +53,11 @@ static void a_join_may_broadcast_a_large_event(void **state)
 }
 
 /* The broadcasts add up to more than the limit, but the client reads faster than they come. */
-static void broadcasts_queue_behind_what_a_client_asked_for(void **state)
+TEST(broadcasts_queue_behind_what_a_client_asked_for)
 {
     enum { EVENTS = 6 };
     struct world *w = begin_slow();
     const int speaker = join(w);
-    (void)state;
     AWAIT(counted(WS_SENT) == 1);
     const int fd = join_with_events(w, EVENTS);
     for (int i = 0; i < EVENTS; i++) {
@@ -76,13 +73,12 @@ static void broadcasts_queue_behind_what_a_client_asked_for(void **state)
     end_sockets(w);
 }
 
-static void the_heartbeat_waits_only_for_a_client_that_is_receiving(void **state)
+TEST(the_heartbeat_waits_only_for_a_client_that_is_receiving)
 {
     enum { HEARTBEAT_MS = HOUR_MS / 20 };
     struct world *w =
         begin_sockets((struct ws_options){{[WS_LIMIT_QUEUE] = QUEUE_BYTES, [WS_LIMIT_HEARTBEAT] = HEARTBEAT_MS}}, NULL);
     const int fd = join_with_events(w, 8);
-    (void)state;
     for (int i = 0; i < 4; i++) {
         hears(w, fd, "'xxx");
         pass_time(w, HEARTBEAT_MS);
@@ -96,11 +92,10 @@ static void the_heartbeat_waits_only_for_a_client_that_is_receiving(void **state
     end_sockets(w);
 }
 
-static void a_close_waits_for_a_client_that_is_receiving(void **state)
+TEST(a_close_waits_for_a_client_that_is_receiving)
 {
     struct world *w = begin_slow();
     const int fd = join_with_events(w, 4);
-    (void)state;
     for (int i = 0; i < 4; i++) {
         pass_time(w, HOUR_MS);
         hears(w, fd, "'xxx");
@@ -109,13 +104,12 @@ static void a_close_waits_for_a_client_that_is_receiving(void **state)
     end_sockets(w);
 }
 
-static void pushes_that_a_pause_has_held_up_are_within_the_rate(void **state)
+TEST(pushes_that_a_pause_has_held_up_are_within_the_rate)
 {
     enum { PUSHES = 30 };
     struct world *w = begin_sockets(
         (struct ws_options){{[WS_LIMIT_QUEUE] = QUEUE_BYTES, [WS_LIMIT_RATE] = 1, [WS_LIMIT_TOPICS] = 1}}, NULL);
     const int fd = join_with_events(w, 2);
-    (void)state;
     for (int i = 0; i < PUSHES; i++) {
         say(fd, "['1','2'," ROOM ",'echo',1]");
         pass_time(w, 2000);
@@ -126,14 +120,13 @@ static void pushes_that_a_pause_has_held_up_are_within_the_rate(void **state)
     end_sockets(w);
 }
 
-static void a_client_over_the_rate_gets_the_rate(void **state)
+TEST(a_client_over_the_rate_gets_the_rate)
 {
     enum { RATE = 10, SECONDS = 12 };
     struct world *w = begin_sockets((struct ws_options){{[WS_LIMIT_RATE] = RATE, [WS_LIMIT_TOPICS] = 1}}, NULL);
     const uint64_t began_ms = os_now_ms();
     const int fd = join(w);
     int accepted = 0;
-    (void)state;
     for (int i = 0; i < 4 * RATE * SECONDS; i++) {
         ws_advance(sockets, 1000 / (4 * RATE));
         say(fd, "['1','2'," ROOM ",'echo',1]");
@@ -143,18 +136,4 @@ static void a_client_over_the_rate_gets_the_rate(void **state)
     assert_in_range(accepted, RATE * SECONDS, RATE * (SECONDS + 4 + (os_now_ms() - began_ms) / 1000));
     close(fd);
     end_sockets(w);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(replies_wait_for_their_client_and_stop_its_requests),
-        cmocka_unit_test(a_join_may_broadcast_a_large_event),
-        cmocka_unit_test(broadcasts_queue_behind_what_a_client_asked_for),
-        cmocka_unit_test(the_heartbeat_waits_only_for_a_client_that_is_receiving),
-        cmocka_unit_test(a_close_waits_for_a_client_that_is_receiving),
-        cmocka_unit_test(pushes_that_a_pause_has_held_up_are_within_the_rate),
-        cmocka_unit_test(a_client_over_the_rate_gets_the_rate),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

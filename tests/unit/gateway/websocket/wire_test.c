@@ -34,9 +34,8 @@ static void reads(mesh_bytes all, const char *wanted)
     }
 }
 
-static void frames_are_unmasked_and_reassembled(void **state)
+TEST(frames_are_unmasked_and_reassembled)
 {
-    (void)state;
     reads(BYTES("\x81\x85\x37\xfa\x21\x3d\x7f\x9f\x4d\x51\x58"), "1:Hello "); /* RFC 6455, 5.7 */
     reads(BYTES("\x89\x8a\1\2\3\4``````````"), "9:abcdabcdab ");
     reads(BYTES("\x82\x80" NO_MASK "\x82\xfe\0\1" NO_MASK "x\x82\xff\0\0\0\0\0\0\0\1" NO_MASK "y"), "2: 2:x 2:y ");
@@ -46,9 +45,8 @@ static void frames_are_unmasked_and_reassembled(void **state)
     reads(BYTES("\x88\x80" NO_MASK "\x88\x84" NO_MASK "\x03\xe8ok"), "8: 8:\x03\xe8ok ");
 }
 
-static void violations_have_their_close_codes(void **state)
+TEST(violations_have_their_close_codes)
 {
-    (void)state;
     reads(BYTES("\x81\x01"), "1002");
     reads(BYTES("\xc1\x80" NO_MASK), "1002");
     reads(BYTES("\x83\x80" NO_MASK), "1002");
@@ -70,10 +68,9 @@ static void violations_have_their_close_codes(void **state)
     reads(BYTES("\x02\x80" NO_MASK EMPTY EMPTY EMPTY EMPTY EMPTY EMPTY EMPTY EMPTY EMPTY), "1009");
 }
 
-static void heads_have_the_shortest_length(void **state)
+TEST(heads_have_the_shortest_length)
 {
     uint8_t head[WS_FRAME_MAX_HEAD_BYTES];
-    (void)state;
     assert_int_equal(ws_frame_write_head(WS_TEXT, 125, head), 2);
     assert_memory_equal(head, "\x81\x7d", 2);
     assert_int_equal(ws_frame_write_head(WS_BINARY, 65535, head), 4);
@@ -95,12 +92,11 @@ static struct http_request upgrade(void)
                                              [HEADER_SEC_WEBSOCKET_KEY] = "dGhlIHNhbXBsZSBub25jZQ=="}};
 }
 
-static void the_handshake_is_validated_and_answered(void **state)
+TEST(the_handshake_is_validated_and_answered)
 {
     struct http_request r[7];
     struct http_refusal refusal;
     char headers[WS_HANDSHAKE_HEADERS_SIZE];
-    (void)state;
     for (size_t i = 0; i < 7; i++)
         r[i] = upgrade();
     assert_true(ws_handshake_answer(r, headers, &refusal));
@@ -132,9 +128,8 @@ static void has_token(const char *protocols, const char *query, const char *auth
         assert_string_equal(token, wanted);
 }
 
-static void a_token_comes_in_three_ways(void **state)
+TEST(a_token_comes_in_three_ways)
 {
-    (void)state;
     has_token("phoenix, base64url.bearer.phx.Pz8/fg", "token=b", "Bearer c", "??\?~");
     has_token("phoenix", "mytoken=a&token=%2Bb&vsn=2.0.0", "Bearer c", "+b");
     has_token(NULL, "", "bearer  cdef", "cdef");
@@ -146,14 +141,13 @@ static void a_token_comes_in_three_ways(void **state)
     has_token(NULL, "", "Bearer abcde", NULL);
 }
 
-static void only_own_and_named_origins_are_the_same(void **state)
+TEST(only_own_and_named_origins_are_the_same)
 {
     static const char *const names[] = {"app.example.com"};
     static const char *const origins[] = {
         NULL,      "http://localhost:8080", "https://app.example.com:444",        "null",
         "file://", "http://localhost:3000", "https://app.example.com.example.org"};
     struct http_request r = upgrade();
-    (void)state;
     for (size_t i = 0; i < sizeof origins / sizeof origins[0]; i++) {
         r.headers[HEADER_ORIGIN] = origins[i];
         assert_int_equal(ws_handshake_is_same_origin(&r, names, 1), i < 3);
@@ -189,9 +183,8 @@ static void echoes(enum ws_opcode opcode, mesh_bytes message, bool ok, mesh_byte
     mesh_buf_fini(&term);
 }
 
-static void replies_repeat_the_refs_and_are_never_null(void **state)
+TEST(replies_repeat_the_refs_and_are_never_null)
 {
-    (void)state;
     echoes(WS_TEXT, BYTES("[\"1\",\"\\\"\",\"t\",\"e\",\":)\"]"), true,
            BYTES("[\"1\",\"\\\"\",\"t\",\"phx_reply\",{\"status\":\"ok\",\"response\":\":)\"}]"));
     echoes(WS_TEXT, BYTES("[\"1\",\"2\",\"t\",\"e\",[3]]"), true,
@@ -205,7 +198,7 @@ static void replies_repeat_the_refs_and_are_never_null(void **state)
     echoes(WS_BINARY, BYTES("\0\1\2\1\1jrrte\xff\0"), true, BYTES("\1\1\2\1\2jrrtok\xff\0"));
 }
 
-static void malformed_messages_are_refused(void **state)
+TEST(malformed_messages_are_refused)
 {
     const mesh_bytes texts[] = {
         BYTES("[\"1\",\"2\",\"t\",\"e\",]"),
@@ -223,7 +216,6 @@ static void malformed_messages_are_refused(void **state)
     struct ws_message m;
     mesh_buf term;
     mesh_reason reason;
-    (void)state;
     mesh_buf_init(&term);
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
         assert_int_equal(ws_message_read(WS_VERSION_2, WS_TEXT, texts[i], &term, &m, &reason), MESH_EBADTERM);
@@ -232,7 +224,7 @@ static void malformed_messages_are_refused(void **state)
     mesh_buf_fini(&term);
 }
 
-static void version_1_has_objects_in_both_kinds_of_frame(void **state)
+TEST(version_1_has_objects_in_both_kinds_of_frame)
 {
     static const char *const malformed[] = {"[1,2,\"t\",\"e\",{}]",
                                             "{\"event\":\"e\",\"payload\":{}}",
@@ -245,7 +237,6 @@ static void version_1_has_objects_in_both_kinds_of_frame(void **state)
     struct ws_message m;
     mesh_buf term;
     mesh_reason reason;
-    (void)state;
     echoes(WS_TEXT, BYTES("\n {\"payload\":null,\"more\":[{}],\"event\":\"e\",\"topic\":\"a\\/b\"}"), true,
            BYTES("{\"ref\":null,\"topic\":\"a/"
                  "b\",\"event\":\"phx_reply\",\"payload\":{\"status\":\"ok\",\"response\":{}}}"));
@@ -259,13 +250,12 @@ static void version_1_has_objects_in_both_kinds_of_frame(void **state)
     mesh_buf_fini(&term);
 }
 
-static void a_topic_is_split_at_its_first_two_colons(void **state)
+TEST(a_topic_is_split_at_its_first_two_colons)
 {
     const mesh_bytes invalid[] = {BYTES(""),     BYTES("a:b"),  BYTES(":b:c"),
                                   BYTES("a::c"), BYTES("a:b:"), BYTES("a:b\0:c")};
     char longest[WS_NAME_MAX_BYTES + 1] = "a:b:";
     struct ws_topic topic;
-    (void)state;
     assert_true(ws_topic_parse(BYTES("chat:Room:a:\0b"), &topic));
     assert_string_equal(topic.capability, "chat");
     assert_string_equal(topic.module, "Room");
@@ -274,21 +264,4 @@ static void a_topic_is_split_at_its_first_two_colons(void **state)
         assert_false(ws_topic_parse(invalid[i], &topic));
     assert_true(ws_topic_parse((mesh_bytes){longest, sizeof longest - 1}, &topic));
     assert_false(ws_topic_parse((mesh_bytes){longest, sizeof longest}, &topic));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(frames_are_unmasked_and_reassembled),
-        cmocka_unit_test(violations_have_their_close_codes),
-        cmocka_unit_test(heads_have_the_shortest_length),
-        cmocka_unit_test(the_handshake_is_validated_and_answered),
-        cmocka_unit_test(a_token_comes_in_three_ways),
-        cmocka_unit_test(only_own_and_named_origins_are_the_same),
-        cmocka_unit_test(replies_repeat_the_refs_and_are_never_null),
-        cmocka_unit_test(malformed_messages_are_refused),
-        cmocka_unit_test(version_1_has_objects_in_both_kinds_of_frame),
-        cmocka_unit_test(a_topic_is_split_at_its_first_two_colons),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -41,9 +41,8 @@ static void reads(const struct reply *r, enum dns_type type, enum dns_reply_kind
     mesh_buf_fini(&hosts);
 }
 
-static void extracts_addresses_and_services(void **state)
+TEST(extracts_addresses_and_services)
 {
-    (void)state;
     struct reply a = recorded("a"), aaaa = recorded("aaaa"), alias = recorded("alias"), srv = recorded("srv");
     reads(&a, DNS_A, DNS_REPLY_COMPLETE, "127.0.0.2 127.0.0.3");
     reads(&aaaa, DNS_AAAA, DNS_REPLY_COMPLETE, "fd00::2");
@@ -51,16 +50,14 @@ static void extracts_addresses_and_services(void **state)
     reads(&srv, DNS_SRV, DNS_REPLY_COMPLETE, "game-1.game.prod.svc.cluster.local game-0.game.prod.svc.cluster.local");
 }
 
-static void reports_truncation(void **state)
+TEST(reports_truncation)
 {
-    (void)state;
     struct reply cut = recorded("cut");
     reads(&cut, DNS_A, DNS_REPLY_TRUNCATED, "127.0.0.2 127.0.0.3");
 }
 
-static void ignores_records_of_another_type(void **state)
+TEST(ignores_records_of_another_type)
 {
-    (void)state;
     struct reply a = recorded("a"), none = recorded("none"), nodata = recorded("nodata");
     struct reply alias = recorded("alias");
     reads(&a, DNS_AAAA, DNS_REPLY_EMPTY, "");
@@ -71,9 +68,8 @@ static void ignores_records_of_another_type(void **state)
 }
 
 /* Every prefix of a sound reply is refused, and no byte that is changed does harm. */
-static void a_broken_reply_is_refused(void **state)
+TEST(a_broken_reply_is_refused)
 {
-    (void)state;
     static const char *const names[] = {"a", "aaaa", "alias", "srv"};
     static const enum dns_type types[] = {DNS_A, DNS_AAAA, DNS_A, DNS_SRV};
     for (size_t i = 0; i < 4; i++) {
@@ -90,15 +86,4 @@ static void a_broken_reply_is_refused(void **state)
             mesh_buf_fini(&hosts);
         }
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(extracts_addresses_and_services),
-        cmocka_unit_test(reports_truncation),
-        cmocka_unit_test(ignores_records_of_another_type),
-        cmocka_unit_test(a_broken_reply_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,9 +22,8 @@ static void assert_file(const char *file, const char *name, const char *expected
     assert_expands((struct dns_search_sources){.file = file}, name, expected);
 }
 
-static void ndots_decides_the_order(void **state)
+TEST(ndots_decides_the_order)
 {
-    (void)state;
     assert_file("search a b.c\n", "x", "x.a x.b.c x");
     assert_file("search a b.c\n", "x.y", "x.y x.y.a x.y.b.c");
     assert_file("search a\noptions rotate ndots:2 edns0\n", "x.y", "x.y.a x.y");
@@ -34,9 +33,8 @@ static void ndots_decides_the_order(void **state)
                 "a.b.c.d.e.f.g.h.i.j.k.l.m.n.o.p a.b.c.d.e.f.g.h.i.j.k.l.m.n.o.p.z");
 }
 
-static void the_last_list_of_the_file_counts(void **state)
+TEST(the_last_list_of_the_file_counts)
 {
-    (void)state;
     assert_file("search a\ndomain b\n", "x", "x.b x");
     assert_file("domain b\nsearch\ta.  c # d\r\n;search e\n#search f\nsearch\nsearches g", "x", "x.a x.c x");
     assert_file("search . a a\r\n", "x", "x x.a");
@@ -44,9 +42,8 @@ static void the_last_list_of_the_file_counts(void **state)
     assert_file(NULL, "x", "x");
 }
 
-static void the_environment_overrides_the_file_which_overrides_the_host(void **state)
+TEST(the_environment_overrides_the_file_which_overrides_the_host)
 {
-    (void)state;
     assert_expands((struct dns_search_sources){.host = "box.h.org"}, "x", "x.h.org x");
     assert_expands((struct dns_search_sources){.host = "box"}, "x", "x");
     assert_expands((struct dns_search_sources){.file = "search a", .host = "box.h"}, "x", "x.a x");
@@ -55,11 +52,10 @@ static void the_environment_overrides_the_file_which_overrides_the_host(void **s
     assert_expands((struct dns_search_sources){.file = "search a", .local_domain = ""}, "x", "x");
 }
 
-static void long_lists_and_names_are_bounded(void **state)
+TEST(long_lists_and_names_are_bounded)
 {
     char text[1024] = "";
     struct dns_search_names out;
-    (void)state;
     for (unsigned i = 0; i < 2 * DNS_SEARCH_DOMAINS_MAX; i++)
         snprintf(text + strlen(text), sizeof text - strlen(text), "d%u ", i);
     dns_search_expand(&(struct dns_search_sources){.local_domain = text}, "x", &out);
@@ -70,15 +66,4 @@ static void long_lists_and_names_are_bounded(void **state)
     dns_search_expand(&(struct dns_search_sources){.local_domain = text}, "x", &out);
     assert_int_equal(strlen(out.names[0]), DNS_NAME_MAX_BYTES);
     assert_expands((struct dns_search_sources){.local_domain = text}, "xy", "xy");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ndots_decides_the_order),
-        cmocka_unit_test(the_last_list_of_the_file_counts),
-        cmocka_unit_test(the_environment_overrides_the_file_which_overrides_the_host),
-        cmocka_unit_test(long_lists_and_names_are_bounded),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

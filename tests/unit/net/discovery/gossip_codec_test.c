@@ -53,9 +53,8 @@ static void open_codec(struct gossip_codec *c, const struct recorded *r)
     assert_int_equal(gossip_codec_init(c, r->secret[0] != 0 ? r->secret : NULL), MESH_OK);
 }
 
-static void packets_of_a_beam_are_read(void **state)
+TEST(packets_of_a_beam_are_read)
 {
-    (void)state;
     FILE *file = vectors_open("gossip.txt");
     struct recorded r;
     int plain = 0, secret = 0;
@@ -74,9 +73,8 @@ static void packets_of_a_beam_are_read(void **state)
 }
 
 /* OTP 26 and later send what we send; so that packet is equal byte for byte, with the same IV if there is a secret. */
-static void encoding_matches_a_recent_beam(void **state)
+TEST(encoding_matches_a_recent_beam)
 {
-    (void)state;
     static const uint8_t new_atom[] = "\x77\x04node";
     FILE *file = vectors_open("gossip.txt");
     struct recorded r;
@@ -113,9 +111,8 @@ static void expect_sound(struct gossip_codec *c, const uint8_t *packet, size_t l
     free(exact);
 }
 
-static void every_truncation_is_ignored(void **state)
+TEST(every_truncation_is_ignored)
 {
-    (void)state;
     FILE *file = vectors_open("gossip.txt");
     struct recorded r;
     char name[NODE_NAME_MAX_BYTES + 1];
@@ -132,9 +129,8 @@ static void every_truncation_is_ignored(void **state)
 }
 
 /* A changed byte in a plain packet changes the name, or there is none. Nothing else can come of it. */
-static void every_one_byte_change_of_a_plain_packet_changes_the_name_or_is_ignored(void **state)
+TEST(every_one_byte_change_of_a_plain_packet_changes_the_name_or_is_ignored)
 {
-    (void)state;
     FILE *file = vectors_open("gossip.txt");
     struct recorded r;
     struct gossip_codec c;
@@ -165,9 +161,8 @@ static void every_one_byte_change_of_a_plain_packet_changes_the_name_or_is_ignor
 
 /* The IV is xored onto the first block, which holds "heartbeat::", 131, 116 and the size of the map: only bytes that do
  * not matter could change unseen, and there are none. */
-static void every_one_byte_change_of_the_iv_is_ignored(void **state)
+TEST(every_one_byte_change_of_the_iv_is_ignored)
 {
-    (void)state;
     FILE *file = vectors_open("gossip.txt");
     struct recorded r;
     char name[NODE_NAME_MAX_BYTES + 1];
@@ -230,9 +225,8 @@ static const struct sample samples[] = {
     SAMPLE("Latin-1 in UTF-8's place", GOSSIP_BADNAME, "heartbeat::\x83\x74\0\0\0\1\x77\4node\x77\3\xFC@h"),
 };
 
-static void samples_are_classified(void **state)
+TEST(samples_are_classified)
 {
-    (void)state;
     struct gossip_codec c;
     char name[NODE_NAME_MAX_BYTES + 1];
     assert_int_equal(gossip_codec_init(&c, NULL), MESH_OK);
@@ -261,9 +255,8 @@ static size_t seal(const char *secret, const void *plain, size_t len, bool paddi
     return GOSSIP_IV_BYTES + (size_t)n + (size_t)last;
 }
 
-static void encrypted_samples_are_classified_like_plain_ones(void **state)
+TEST(encrypted_samples_are_classified_like_plain_ones)
 {
-    (void)state;
     struct gossip_codec c;
     char name[NODE_NAME_MAX_BYTES + 1];
     uint8_t packet[512];
@@ -275,9 +268,8 @@ static void encrypted_samples_are_classified_like_plain_ones(void **state)
     gossip_codec_fini(&c);
 }
 
-static void bad_padding_another_secret_and_plain_packets_are_ignored(void **state)
+TEST(bad_padding_another_secret_and_plain_packets_are_ignored)
 {
-    (void)state;
     static const char blocks[] = "heartbeat::\x83\x74\0\0\0\1\x77\4node\x77\7n@h\x63\x63\x63\x63"; /* 32 bytes */
     static const uint8_t iv[GOSSIP_IV_BYTES] = {1};
     static const uint8_t bad_ends[] = {0, 17, 0x11, 0x80, 0xFF};
@@ -307,9 +299,8 @@ static void bad_padding_another_secret_and_plain_packets_are_ignored(void **stat
     gossip_codec_fini(&plain);
 }
 
-static void packets_are_as_long_as_the_longest_name_needs_and_no_longer(void **state)
+TEST(packets_are_as_long_as_the_longest_name_needs_and_no_longer)
 {
-    (void)state;
     static const uint8_t iv[GOSSIP_IV_BYTES] = {1};
     struct gossip_codec c, plain;
     char longest[NODE_NAME_MAX_BYTES + 1], name[NODE_NAME_MAX_BYTES + 1];
@@ -330,20 +321,4 @@ static void packets_are_as_long_as_the_longest_name_needs_and_no_longer(void **s
     assert_int_equal(gossip_decode(&c, (mesh_bytes){datagram, sizeof datagram}, name), GOSSIP_LONG);
     gossip_codec_fini(&c);
     gossip_codec_fini(&plain);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(packets_of_a_beam_are_read),
-        cmocka_unit_test(encoding_matches_a_recent_beam),
-        cmocka_unit_test(every_truncation_is_ignored),
-        cmocka_unit_test(every_one_byte_change_of_a_plain_packet_changes_the_name_or_is_ignored),
-        cmocka_unit_test(every_one_byte_change_of_the_iv_is_ignored),
-        cmocka_unit_test(samples_are_classified),
-        cmocka_unit_test(encrypted_samples_are_classified_like_plain_ones),
-        cmocka_unit_test(bad_padding_another_secret_and_plain_packets_are_ignored),
-        cmocka_unit_test(packets_are_as_long_as_the_longest_name_needs_and_no_longer),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -33,9 +33,8 @@ static void refuses(const char *text, size_t expected_line)
     assert_non_null(missing);
 }
 
-static void hosts_are_atoms_with_a_dot(void **state)
+TEST(hosts_are_atoms_with_a_dot)
 {
-    (void)state;
     reads("'super.eua.ericsson.se'.\n'renat.eua.ericsson.se'.\n", "super.eua.ericsson.se renat.eua.ericsson.se ");
     reads("localhost.\n", "localhost ");
     reads("localhost.", "localhost ");
@@ -46,9 +45,8 @@ static void hosts_are_atoms_with_a_dot(void **state)
     reads("a.\na.\n'a'.\n", "a ");
 }
 
-static void errors_report_their_line(void **state)
+TEST(errors_report_their_line)
 {
-    (void)state;
     refuses("", 1);
     refuses("% nothing\n\n", 3);
     refuses("'a'", 1);
@@ -72,9 +70,8 @@ static void errors_report_their_line(void **state)
     refuses("'\xC3\xBC'.\n", 1);
 }
 
-static void hosts_and_files_are_bounded(void **state)
+TEST(hosts_and_files_are_bounded)
 {
-    (void)state;
     char text[HOSTS_MAX * 8 + 64], host[HOST_MAX_BYTES + 16];
     size_t len = 0, count = 0, line = 0;
     mesh_bytes hosts[HOSTS_MAX];
@@ -109,9 +106,8 @@ static void hosts_and_files_are_bounded(void **state)
     free(large);
 }
 
-static void every_truncation_and_one_byte_change_is_read_or_refused(void **state)
+TEST(every_truncation_and_one_byte_change_is_read_or_refused)
 {
-    (void)state;
     static const char text[] = "'a.b'. % c\nd.\n\"e\".\n";
     mesh_bytes hosts[HOSTS_MAX];
     size_t count, line;
@@ -134,15 +130,4 @@ static void every_truncation_and_one_byte_change_is_read_or_refused(void **state
             free(exact);
         }
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(hosts_are_atoms_with_a_dot),
-        cmocka_unit_test(errors_report_their_line),
-        cmocka_unit_test(hosts_and_files_are_bounded),
-        cmocka_unit_test(every_truncation_and_one_byte_change_is_read_or_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

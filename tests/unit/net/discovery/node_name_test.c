@@ -9,9 +9,8 @@ static bool valid(const char *name)
     return node_name_valid(mesh_str(name));
 }
 
-static void erlang_node_names_are_valid(void **state)
+TEST(erlang_node_names_are_valid)
 {
-    (void)state;
     assert_true(valid("a@127.0.0.1"));
     assert_true(valid("game@db1.example.com"));
     assert_true(valid("n@h"));
@@ -20,9 +19,8 @@ static void erlang_node_names_are_valid(void **state)
     assert_string_equal(node_name_host("a@127.0.0.1"), "127.0.0.1");
 }
 
-static void requires_one_at_sign_between_two_parts(void **state)
+TEST(requires_one_at_sign_between_two_parts)
 {
-    (void)state;
     assert_false(valid(""));
     assert_false(valid("@"));
     assert_false(valid("a@"));
@@ -34,9 +32,8 @@ static void requires_one_at_sign_between_two_parts(void **state)
     assert_false(node_name_valid((mesh_bytes){NULL, 0}));
 }
 
-static void control_characters_and_spaces_are_rejected(void **state)
+TEST(control_characters_and_spaces_are_rejected)
 {
-    (void)state;
     char name[] = "a?@host";
     for (int c = 0; c < 256; c++) {
         name[1] = (char)c;
@@ -48,33 +45,19 @@ static void control_characters_and_spaces_are_rejected(void **state)
     assert_false(valid("a\xE2\x80\xA8@host")); /* U+2028 */
 }
 
-static void requires_valid_utf_8(void **state)
+TEST(requires_valid_utf_8)
 {
-    (void)state;
     assert_false(valid("a\xC3@host"));         /* cut */
     assert_false(valid("a\xC0\xAF@host"));     /* too long a form */
     assert_false(valid("a\xED\xA0\x80@host")); /* a surrogate */
     assert_false(valid("a\xFF@host"));
 }
 
-static void at_most_255_bytes(void **state)
+TEST(at_most_255_bytes)
 {
-    (void)state;
     char name[NODE_NAME_MAX_BYTES + 2];
     memset(name, 'x', sizeof name);
     name[1] = '@';
     assert_true(node_name_valid((mesh_bytes){name, NODE_NAME_MAX_BYTES}));
     assert_false(node_name_valid((mesh_bytes){name, NODE_NAME_MAX_BYTES + 1}));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(erlang_node_names_are_valid),
-        cmocka_unit_test(requires_one_at_sign_between_two_parts),
-        cmocka_unit_test(control_characters_and_spaces_are_rejected),
-        cmocka_unit_test(requires_valid_utf_8),
-        cmocka_unit_test(at_most_255_bytes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -24,9 +24,8 @@ static void accepted(const struct discovery_strategy *s, const void *options)
         fail_msg("%s", got.text);
 }
 
-static void strategies_are_found_by_name(void **state)
+TEST(strategies_are_found_by_name)
 {
-    (void)state;
     assert_ptr_equal(discovery_strategy_of("gossip"), &discovery_gossip);
     assert_ptr_equal(discovery_strategy_of("epmd"), &discovery_epmd);
     assert_ptr_equal(discovery_strategy_of("local_epmd"), &discovery_local_epmd);
@@ -38,9 +37,8 @@ static void strategies_are_found_by_name(void **state)
     assert_null(discovery_strategy_of(""));
 }
 
-static void gossip_has_the_defaults_of_libcluster(void **state)
+TEST(gossip_has_the_defaults_of_libcluster)
 {
-    (void)state;
     mesh_gossip_options zero = {0};
     struct gossip_addresses a;
     assert_int_equal(gossip_options_check(&zero, &a, NULL), MESH_OK);
@@ -52,9 +50,8 @@ static void gossip_has_the_defaults_of_libcluster(void **state)
 
 #define GOSSIP(...) (&(mesh_gossip_options){__VA_ARGS__})
 
-static void gossip_options_are_validated(void **state)
+TEST(gossip_options_are_validated)
 {
-    (void)state;
     const struct discovery_strategy *s = &discovery_gossip;
     accepted(s, GOSSIP(.port = 65535, .multicast_ttl = 255, .secret = "x", .per_second = 10000));
     accepted(s, GOSSIP(.if_addr = "233.252.1.32"));
@@ -78,9 +75,8 @@ static void gossip_options_are_validated(void **state)
         "the interface), got \"127.0.0.1\"");
 }
 
-static void addresses_are_four_numbers(void **state)
+TEST(addresses_are_four_numbers)
 {
-    (void)state;
     static const char *const bad[] = {"",          "0",         "0.0.0",      "0.0.0.0.0", "0.0.0.256", "0.0.0.-1",
                                       " 0.0.0.0",  "0.0.0.0 ",  "0..0.0",     "00.0.0.0",  "0.0.0.01",  "0.0.0.0000",
                                       "localhost", "999.0.0.0", "1234.0.0.0", ".0.0.0.0",  "0x0.0.0.0", "0.0.0.0."};
@@ -91,9 +87,8 @@ static void addresses_are_four_numbers(void **state)
     }
 }
 
-static void epmd_options_are_validated(void **state)
+TEST(epmd_options_are_validated)
 {
-    (void)state;
     const struct discovery_strategy *s = &discovery_epmd;
     static const char *const good[] = {"a@127.0.0.1", "b@127.0.0.1"}, *const bad[] = {"a@127.0.0.1", "127.0.0.1"};
     accepted(s, &(mesh_epmd_list_options){.hosts = good, .count = 2});
@@ -108,9 +103,8 @@ static void epmd_options_are_validated(void **state)
             "epmd: per_second: expected 1 to 10000, got 10001");
 }
 
-static void epmd_polling_options_are_validated(void **state)
+TEST(epmd_polling_options_are_validated)
 {
-    (void)state;
     accepted(&discovery_local_epmd, &(mesh_local_epmd_options){0});
     accepted(&discovery_erlang_hosts, &(mesh_erlang_hosts_options){0});
     refused(&discovery_local_epmd, &(mesh_local_epmd_options){.epmd_port = 65536},
@@ -131,9 +125,8 @@ static void epmd_polling_options_are_validated(void **state)
 #define POLL(name, base, ms, address)                                                                                  \
     (&(mesh_dns_poll_options){.query = (name), .node_basename = (base), .poll_interval_ms = (ms), .server = (address)})
 
-static void dns_options_are_validated(void **state)
+TEST(dns_options_are_validated)
 {
-    (void)state;
     const struct discovery_strategy *dns = &discovery_kubernetes_dns, *srv = &discovery_kubernetes_dns_srv,
                                     *poll = &discovery_dns_poll;
     accepted(dns, SERVICE("game-headless", "game", 10, "10.96.0.10"));
@@ -167,9 +160,8 @@ static void dns_options_are_validated(void **state)
 }
 
 /* As libcluster has it. */
-static void the_cluster_domain_is_configurable(void **state)
+TEST(the_cluster_domain_is_configurable)
 {
-    (void)state;
     static const char *const domains[][2] = {{"cluster.local", "game.prod.svc.cluster.local."},
                                              {"k8s.example.org.", "game.prod.svc.k8s.example.org."},
                                              {"", "game.prod.svc.cluster.local."}};
@@ -193,9 +185,8 @@ static void the_cluster_domain_is_configurable(void **state)
     unsetenv("CLUSTER_DOMAIN");
 }
 
-static void names_in_dns_have_labels(void **state)
+TEST(names_in_dns_have_labels)
 {
-    (void)state;
     char longest[260] = "";
     static const char *const bad[] = {
         "",    ".",   ".a",          "a..b",
@@ -209,9 +200,8 @@ static void names_in_dns_have_labels(void **state)
     assert_int_equal(discovery_dns_poll.check(POLL(longest, "game", 0, NULL), NULL), MESH_EINVAL);
 }
 
-static void servers_are_addresses(void **state)
+TEST(servers_are_addresses)
 {
-    (void)state;
     static const char *const bad[] = {
         "",        "dns.example.com", "127.0.0.1:",    "127.0.0.1:0", "127.0.0.1:65536", "::1:x",           "[::1]",
         "[::1]:0", "[127.0.0.1]:53",  "127.0.0.1:53x", "[::1:53",     "127.0.0.1,::1",   "127.0.0.1:000053"};
@@ -220,16 +210,4 @@ static void servers_are_addresses(void **state)
         assert_int_equal(discovery_dns_poll.check(POLL("game.test", "game", 0, bad[i]), &reason), MESH_EINVAL);
         assert_non_null(strstr(reason.text, "server: expected ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT, got"));
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(strategies_are_found_by_name), cmocka_unit_test(gossip_has_the_defaults_of_libcluster),
-        cmocka_unit_test(gossip_options_are_validated), cmocka_unit_test(addresses_are_four_numbers),
-        cmocka_unit_test(epmd_options_are_validated),   cmocka_unit_test(epmd_polling_options_are_validated),
-        cmocka_unit_test(dns_options_are_validated),    cmocka_unit_test(the_cluster_domain_is_configurable),
-        cmocka_unit_test(names_in_dns_have_labels),     cmocka_unit_test(servers_are_addresses),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

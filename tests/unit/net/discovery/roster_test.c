@@ -48,6 +48,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 enum roster_outcome { ROSTER_LISTED, ROSTER_OWN, ROSTER_EVICTED, ROSTER_FULL };
 
 static bool is_in_table(const char *name)
@@ -114,9 +116,8 @@ static bool fail_next(struct net_reason reason)
 
 /* ---- listed names ---- */
 
-static void an_empty_table_dials_nothing(void **state)
+TEST(an_empty_table_dials_nothing)
 {
-    (void)state;
     assert_int_equal(pass(MINUTE_MS), 0);
     assert_true(roster->next_ms == ROSTER_FOREVER);
 }
@@ -136,27 +137,23 @@ static void check_back_off(size_t source, uint64_t longest_ms)
     }
 }
 
-static void a_stranger_backs_off_to_five_seconds(void **state)
+TEST(a_stranger_backs_off_to_five_seconds)
 {
-    (void)state;
     check_back_off(GOSSIP, 5000);
 }
 
-static void a_configured_name_backs_off_to_a_second(void **state)
+TEST(a_configured_name_backs_off_to_a_second)
 {
-    (void)state;
     check_back_off(CONFIGURED, SECOND_MS);
 }
 
-static void an_explicit_interval_holds(void **state)
+TEST(an_explicit_interval_holds)
 {
-    (void)state;
     check_back_off(PATIENT, MINUTE_MS);
 }
 
-static void a_name_has_one_dial_at_a_time_and_a_slow_one_is_repeated_at_once(void **state)
+TEST(a_name_has_one_dial_at_a_time_and_a_slow_one_is_repeated_at_once)
 {
-    (void)state;
     list(CONFIGURED, "a@h");
     list(GOSSIP, "a@h");
     for (uint64_t now_ms = START_MS; now_ms <= START_MS + 7000; now_ms += 100)
@@ -169,9 +166,8 @@ static void a_name_has_one_dial_at_a_time_and_a_slow_one_is_repeated_at_once(voi
     assert_int_equal(world.seen[0], 3);
 }
 
-static void a_packet_hurries_a_trusted_name_within_bounds(void **state)
+TEST(a_packet_hurries_a_trusted_name_within_bounds)
 {
-    (void)state;
     link_and_end("a@h", 7, ROSTER_END_INTENDED);
     list(GOSSIP, "a@h");
     pass(MINUTE_MS);
@@ -187,9 +183,8 @@ static void a_packet_hurries_a_trusted_name_within_bounds(void **state)
     assert_int_equal(dials, 40);
 }
 
-static void an_alias_of_this_node_is_not_absent_but_may_change(void **state)
+TEST(an_alias_of_this_node_is_not_absent_but_may_change)
 {
-    (void)state;
     assert_int_equal(list(GOSSIP, "own@host"), ROSTER_OWN);
     roster_introduce(roster, "own@host", 7, world.now_ms);
     assert_int_equal(roster->count, 0);
@@ -205,9 +200,8 @@ static void an_alias_of_this_node_is_not_absent_but_may_change(void **state)
     assert_true(roster_is_absent(roster, world_find(&world, "a@h"), world.now_ms));
 }
 
-static void a_name_stays_until_its_last_listing_and_its_link_have_ended(void **state)
+TEST(a_name_stays_until_its_last_listing_and_its_link_have_ended)
 {
-    (void)state;
     world_connect(&world, "b@h");
     list_until(GOSSIP, "a@h", START_MS + 2000);
     list_until(GOSSIP, "b@h", START_MS + 2000);
@@ -223,9 +217,8 @@ static void a_name_stays_until_its_last_listing_and_its_link_have_ended(void **s
     assert_int_equal(pass(0), 1);
 }
 
-static void unlisting_a_group_leaves_the_others(void **state)
+TEST(unlisting_a_group_leaves_the_others)
 {
-    (void)state;
     static const char *const names[] = {"a@h", "b@h", "c@h"};
     for (size_t i = 0; i < 3; i++) {
         const struct roster_listing listing = {CONFIGURED, (uint8_t)(i / 2), ROSTER_FOREVER, false};
@@ -242,9 +235,8 @@ static void unlisting_a_group_leaves_the_others(void **state)
 
 /* ---- remembered names ---- */
 
-static void a_lost_node_is_dialled_at_once_and_for_a_day(void **state)
+TEST(a_lost_node_is_dialled_at_once_and_for_a_day)
 {
-    (void)state;
     link_and_end("a@h", 7, ROSTER_END_LOST);
     assert_int_equal(pass(0), 1);
     assert_int_equal(last_options.creation, 7);
@@ -256,27 +248,24 @@ static void a_lost_node_is_dialled_at_once_and_for_a_day(void **state)
     assert_int_equal(roster->count, 0);
 }
 
-static void a_listed_name_may_have_any_creation(void **state)
+TEST(a_listed_name_may_have_any_creation)
 {
-    (void)state;
     list(PATIENT, "a@h");
     link_and_end("a@h", 7, ROSTER_END_LOST);
     assert_in_range(pass(MINUTE_MS), 60, 83);
     assert_int_equal(last_options.creation, 0);
 }
 
-static void another_creation_at_the_address_ends_the_dials(void **state)
+TEST(another_creation_at_the_address_ends_the_dials)
 {
-    (void)state;
     link_and_end("a@h", 7, ROSTER_END_LOST);
     (void)fail_next((struct net_reason){.why = NET_CREATION});
     roster_introduce(roster, "a@h", 7, world.now_ms);
     assert_int_equal(pass(MINUTE_MS), 0);
 }
 
-static void a_link_that_fails_at_once_is_not_dialled_in_a_loop(void **state)
+TEST(a_link_that_fails_at_once_is_not_dialled_in_a_loop)
 {
-    (void)state;
     link_and_end("a@h", 7, ROSTER_END_LOST);
     for (uint64_t end_ms = world.now_ms + MINUTE_MS; world.now_ms < end_ms; world.now_ms += 10) {
         roster_run(roster, world.now_ms);
@@ -288,9 +277,8 @@ static void a_link_that_fails_at_once_is_not_dialled_in_a_loop(void **state)
     assert_int_equal(world.seen[0], 60);
 }
 
-static void an_intended_end_parts_two_nodes_until_they_are_linked_again(void **state)
+TEST(an_intended_end_parts_two_nodes_until_they_are_linked_again)
 {
-    (void)state;
     link_and_end("a@h", 7, ROSTER_END_INTENDED);
     link_and_end("b@h", 8, ROSTER_END_OTHER);
     assert_int_equal(pass(DAY_MS), 0);
@@ -304,18 +292,16 @@ static void an_intended_end_parts_two_nodes_until_they_are_linked_again(void **s
     assert_int_equal(pass(0), 1);
 }
 
-static void a_source_dials_a_parted_node_after_its_interval(void **state)
+TEST(a_source_dials_a_parted_node_after_its_interval)
 {
-    (void)state;
     list(CONFIGURED, "a@h");
     link_and_end("a@h", 7, ROSTER_END_INTENDED);
     assert_int_equal(pass(SECOND_MS - 1), 0);
     assert_int_equal(pass(1), 1);
 }
 
-static void the_newest_remembered_and_parted_names_stay(void **state)
+TEST(the_newest_remembered_and_parted_names_stay)
 {
-    (void)state;
     list(CONFIGURED, "a@h");
     link_and_end("a@h", 7, ROSTER_END_LOST); /* listed names do not count */
     for (unsigned i = 0; i < ROSTER_REMEMBERED_MAX + 3; i++)
@@ -332,9 +318,8 @@ static void the_newest_remembered_and_parted_names_stay(void **state)
 }
 
 /* As when a node with one seed joins a large cluster. */
-static void nodes_that_a_peer_still_has_displace_no_lost_node(void **state)
+TEST(nodes_that_a_peer_still_has_displace_no_lost_node)
 {
-    (void)state;
     link_and_end("a@h", 7, ROSTER_END_LOST);
     for (int second = 0; second < 10; second++) {
         for (unsigned i = 0; i < 2 * ROSTER_REMEMBERED_MAX; i++)
@@ -348,9 +333,8 @@ static void nodes_that_a_peer_still_has_displace_no_lost_node(void **state)
 
 /* ---- floods ---- */
 
-static void dials_are_rate_limited_and_fair(void **state)
+TEST(dials_are_rate_limited_and_fair)
 {
-    (void)state;
     enum { NAMES = 95 };
     for (unsigned i = 0; i < NAMES; i++)
         list(GOSSIP, numbered("n", i));
@@ -361,9 +345,8 @@ static void dials_are_rate_limited_and_fair(void **state)
         assert_true(world_find(&world, numbered("n", i))->dials > 0);
 }
 
-static void names_that_were_linked_come_first(void **state)
+TEST(names_that_were_linked_come_first)
 {
-    (void)state;
     for (unsigned i = 0; i < 3 * PER_SECOND; i++)
         list(GOSSIP, numbered("forged", i));
     list(GOSSIP, "a@h");
@@ -375,9 +358,8 @@ static void names_that_were_linked_come_first(void **state)
     assert_int_equal(world.seen[0], 1);
 }
 
-static void strangers_that_never_answer_leave_dials_for_the_others(void **state)
+TEST(strangers_that_never_answer_leave_dials_for_the_others)
 {
-    (void)state;
     for (unsigned i = 0; i < 1000; i++)
         list(GOSSIP, numbered("forged", i));
     for (; world.now_ms < START_MS + 30000; world.now_ms += SECOND_MS)
@@ -389,9 +371,8 @@ static void strangers_that_never_answer_leave_dials_for_the_others(void **state)
     assert_int_equal(world.all_seen, ROSTER_STRANGERS_MAX + 2);
 }
 
-static void a_full_table_evicts_only_untrusted_names(void **state)
+TEST(a_full_table_evicts_only_untrusted_names)
 {
-    (void)state;
     link_and_end("a@h", 7, ROSTER_END_LOST);
     assert_int_equal(list(CONFIGURED, "b@h"), ROSTER_LISTED);
     for (unsigned i = 0; i < ROSTER_MAX - 2; i++)
@@ -403,9 +384,8 @@ static void a_full_table_evicts_only_untrusted_names(void **state)
     assert_int_equal(world.seen[0] + world.seen[1], 2);
 }
 
-static void a_full_table_counts_its_evictions(void **state)
+TEST(a_full_table_counts_its_evictions)
 {
-    (void)state;
     for (unsigned i = 0; i <= ROSTER_MAX; i++)
         list_until(GOSSIP, numbered("n", i), i < ROSTER_MAX ? ROSTER_FOREVER : START_MS + 1);
     assert_int_equal(times_reached_in(roster->options.limits, "discovered_names"), 1);
@@ -415,9 +395,8 @@ static void a_full_table_counts_its_evictions(void **state)
     record_recovery("discovered_names");
 }
 
-static void a_table_of_configured_names_takes_others_only_in_their_place(void **state)
+TEST(a_table_of_configured_names_takes_others_only_in_their_place)
 {
-    (void)state;
     for (unsigned i = 0; i < ROSTER_MAX; i++)
         assert_int_equal(list(CONFIGURED, numbered("n", i)), ROSTER_LISTED);
     assert_int_equal(list(GOSSIP, "more@h"), ROSTER_FULL);
@@ -432,7 +411,7 @@ static const struct net_reason silence = {.why = NET_HOST, .error = -ETIMEDOUT};
 static const struct net_reason down = {.why = NET_UNKNOWN};
 static const struct net_reason refusal = {.why = NET_HANDSHAKE, .mismatch = true, .standing = HANDSHAKE_ESTABLISHED};
 
-static void each_failure_has_one_verdict(void **state)
+TEST(each_failure_has_one_verdict)
 {
     static const struct {
         struct net_reason reason;
@@ -458,15 +437,13 @@ static void each_failure_has_one_verdict(void **state)
         {{.why = NET_HANDSHAKE, .other_host = true}, DIAL_REFUSED},
         {{.why = NET_HANDSHAKE, .other_host = true, .is_self = true}, DIAL_SELF},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         if (verdict_of(&cases[i].reason) != cases[i].verdict)
             fail_msg("case %zu has the verdict %d", i, verdict_of(&cases[i].reason));
 }
 
-static void a_name_is_absent_since_its_first_failure_until_it_is_linked(void **state)
+TEST(a_name_is_absent_since_its_first_failure_until_it_is_linked)
 {
-    (void)state;
     list(GOSSIP, "a@h");
     const struct roster_peer *a = world_find(&world, "a@h");
     assert_true(roster_dial_failed(roster, "stranger@h", &down, world.now_ms));
@@ -483,13 +460,12 @@ static void a_name_is_absent_since_its_first_failure_until_it_is_linked(void **s
     assert_true(a->failure.verdict == DIAL_NO_FAILURE && a->refusal.why == NULL && a->is_trusted);
 }
 
-static void only_a_node_that_stays_down_ends_its_refusal(void **state)
+TEST(only_a_node_that_stays_down_ends_its_refusal)
 {
     static const struct net_reason unproven[] = {{.why = NET_HOST, .error = -ETIMEDOUT},
                                                  {.why = NET_UNREACHED, .error = -EHOSTUNREACH},
                                                  {.why = NET_UNRESOLVED, .error = UV_EAI_AGAIN},
                                                  {.why = NET_TIMEOUT, .registered = true}};
-    (void)state;
     list(CONFIGURED, "a@h");
     const struct roster_peer *a = world_find(&world, "a@h");
     (void)fail_next(silence);
@@ -506,9 +482,8 @@ static void only_a_node_that_stays_down_ends_its_refusal(void **state)
     assert_true(a->refusal.why != NULL && !a->refusal.overrules); /* that cluster is younger than this node */
 }
 
-static void repeated_failures_are_logged_once_a_minute(void **state)
+TEST(repeated_failures_are_logged_once_a_minute)
 {
-    (void)state;
     unsigned lines = 0;
     list(CONFIGURED, "a@h");
     while (world.now_ms < START_MS + 10 * MINUTE_MS)
@@ -570,7 +545,7 @@ static void change_at_random(struct model *m, unsigned i)
 
 /* Only listed and lost names are dialled, one dial at a time. A listed one never waits for more than a second, and a
  * lost one never for more than five. */
-static void wanted_names_never_wait_long(void **state)
+TEST(wanted_names_never_wait_long)
 {
     for (uint64_t seed = 1; seed <= random_seeds(20); seed++) {
         tear_down(state);
@@ -596,41 +571,4 @@ static void wanted_names_never_wait_long(void **state)
             roster_run(roster, world.now_ms);
         }
     }
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(an_empty_table_dials_nothing),
-        TEST(a_stranger_backs_off_to_five_seconds),
-        TEST(a_configured_name_backs_off_to_a_second),
-        TEST(an_explicit_interval_holds),
-        TEST(a_name_has_one_dial_at_a_time_and_a_slow_one_is_repeated_at_once),
-        TEST(a_packet_hurries_a_trusted_name_within_bounds),
-        TEST(an_alias_of_this_node_is_not_absent_but_may_change),
-        TEST(a_name_stays_until_its_last_listing_and_its_link_have_ended),
-        TEST(unlisting_a_group_leaves_the_others),
-        TEST(a_lost_node_is_dialled_at_once_and_for_a_day),
-        TEST(a_listed_name_may_have_any_creation),
-        TEST(another_creation_at_the_address_ends_the_dials),
-        TEST(a_link_that_fails_at_once_is_not_dialled_in_a_loop),
-        TEST(an_intended_end_parts_two_nodes_until_they_are_linked_again),
-        TEST(a_source_dials_a_parted_node_after_its_interval),
-        TEST(the_newest_remembered_and_parted_names_stay),
-        TEST(nodes_that_a_peer_still_has_displace_no_lost_node),
-        TEST(dials_are_rate_limited_and_fair),
-        TEST(names_that_were_linked_come_first),
-        TEST(strangers_that_never_answer_leave_dials_for_the_others),
-        TEST(a_full_table_evicts_only_untrusted_names),
-        TEST(a_full_table_counts_its_evictions),
-        TEST(a_table_of_configured_names_takes_others_only_in_their_place),
-        TEST(each_failure_has_one_verdict),
-        TEST(a_name_is_absent_since_its_first_failure_until_it_is_linked),
-        TEST(only_a_node_that_stays_down_ends_its_refusal),
-        TEST(repeated_failures_are_logged_once_a_minute),
-        TEST(wanted_names_never_wait_long),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

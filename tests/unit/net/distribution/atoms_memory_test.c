@@ -82,10 +82,9 @@ static void send_all(void)
     atoms_out_destroy(r.atoms);
 }
 
-static void every_allocation_fails_once(void **state)
+TEST(every_allocation_fails_once)
 {
     int allocations = 0;
-    (void)state;
     mesh_buf_init(&small);
     mesh_buf_init(&large);
     assert_int_equal(mesh_build(&small, "[:one, :two, {:one, [1, 2]}]"), MESH_OK);
@@ -102,10 +101,4 @@ static void every_allocation_fails_once(void **state)
     assert_true(allocations > 30);
     mesh_buf_fini(&small);
     mesh_buf_fini(&large);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_allocation_fails_once)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -109,9 +109,8 @@ static void check_message(size_t number, const struct control *c)
     }
 }
 
-static void beam_packets_parse_at_any_split(void **state)
+TEST(beam_packets_parse_at_any_split)
 {
-    (void)state;
     struct packets p;
     beam_packets(&p);
     for (size_t portion = 1; portion < 400; portion = 2 * portion + 1) {
@@ -188,9 +187,8 @@ static void try_changed(struct packets *p, size_t i, const uint8_t *data, size_t
     frame_reader_fini(&reader);
 }
 
-static void every_change_is_refused_or_read(void **state)
+TEST(every_change_is_refused_or_read)
 {
-    (void)state;
     struct packets p;
     beam_packets(&p);
     for (size_t i = 2; i < p.count; i++) {
@@ -211,9 +209,8 @@ static void every_change_is_refused_or_read(void **state)
     free_packets(&p);
 }
 
-static void every_truncation_is_refused(void **state)
+TEST(every_truncation_is_refused)
 {
-    (void)state;
     struct packets p;
     beam_packets(&p);
     for (size_t i = 2; i < p.count; i++)
@@ -313,9 +310,8 @@ static const struct example examples[] = {
     WRONG(TERM, OLD "\x70\0\0\0\x40" FUN_HEAD REF "\x70\0\0\0\x21" FUN_HEAD REF REF REF),
 };
 
-static void handwritten_packets_parse_or_are_refused(void **state)
+TEST(handwritten_packets_parse_or_are_refused)
 {
-    (void)state;
     static const char define[] = "\0\0\0\x0B\x83\x44\1\x0A\7\2ab\x52\0\x6A";
     for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
         const struct example *e = &examples[i];
@@ -345,9 +341,8 @@ static void handwritten_packets_parse_or_are_refused(void **state)
 }
 
 /* Fragments of one message, and between them a packet that gives its atom's place to another one. */
-static void fragments_use_the_atoms_of_their_first_header(void **state)
+TEST(fragments_use_the_atoms_of_their_first_header)
 {
-    (void)state;
     static const char packets[] = "\0\0\0\x1A\x83\x45" SEQ("\1")
         SEQ("\2") "\1\x0A\7\2ab" REF "\0\0\0\x0A\x83\x44\1\x0A\7\2cd" REF "\0\0\0\x14\x83\x46" SEQ("\1") SEQ("\1") REF;
     struct frame_reader reader;
@@ -394,9 +389,8 @@ static enum refusal read_repeated(const struct frame_limits *limits, size_t len,
     return why;
 }
 
-static void size_limit_applies_after_expansion(void **state)
+TEST(size_limit_applies_after_expansion)
 {
-    (void)state;
     const struct frame_limits limits = {.max_message = 10230};
     size_t len = 0;
     assert_int_equal(read_repeated(&limits, 1020, 10, &len), REFUSAL_NONE);
@@ -408,9 +402,8 @@ static void size_limit_applies_after_expansion(void **state)
     assert_int_equal(read_repeated(NULL, 1020, 16401, &len), REFUSAL_TOO_BIG);
 }
 
-static void references_of_unfinished_messages_are_limited(void **state)
+TEST(references_of_unfinished_messages_are_limited)
 {
-    (void)state;
     const struct frame_limits limits = {
         .max_message = (size_t)3 * FRAME_PIECE_BYTES, .unfinished = 9, .unfinished_bytes = 12};
     static const char packets[] =
@@ -430,18 +423,4 @@ static void references_of_unfinished_messages_are_limited(void **state)
     assert_int_equal(why, REFUSAL_UNFINISHED);
     assert_int_equal(frame.body.len, 0);
     frame_reader_fini(&reader);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(beam_packets_parse_at_any_split),
-        cmocka_unit_test(every_change_is_refused_or_read),
-        cmocka_unit_test(every_truncation_is_refused),
-        cmocka_unit_test(handwritten_packets_parse_or_are_refused),
-        cmocka_unit_test(fragments_use_the_atoms_of_their_first_header),
-        cmocka_unit_test(size_limit_applies_after_expansion),
-        cmocka_unit_test(references_of_unfinished_messages_are_limited),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,11 +13,10 @@ static struct block *block_of(size_t len)
     return block;
 }
 
-static void released_blocks_are_reused(void **state)
+TEST(released_blocks_are_reused)
 {
     struct buffer_pool s = {.count = 0};
     struct block *block = block_of(2 * LARGE);
-    (void)state;
     assert_null(buffer_pool_take(&s, LARGE));
     buffer_pool_release(&s, block);
     assert_null(buffer_pool_take(&s, 2 * LARGE + PAGES)); /* too small */
@@ -33,11 +32,10 @@ static void released_blocks_are_reused(void **state)
     buffer_pool_fini(&s);
 }
 
-static void the_pool_is_bounded(void **state)
+TEST(the_pool_is_bounded)
 {
     struct buffer_pool s = {.count = 0};
     struct block *held = block_of(LARGE);
-    (void)state;
     buffer_pool_release(&s, block_of(LARGE - 1));
     buffer_pool_release(&s, block_hold(held));
     buffer_pool_release(&s, block_of(BUFFER_POOL_BYTES + 1));
@@ -57,10 +55,9 @@ static void the_pool_is_bounded(void **state)
     assert_null(buffer_pool_take(NULL, LARGE));
 }
 
-static void an_idle_pool_is_emptied(void **state)
+TEST(an_idle_pool_is_emptied)
 {
     struct buffer_pool s = {.count = 0};
-    (void)state;
     buffer_pool_release(&s, block_of(LARGE));
     buffer_pool_take(&s, 4 * LARGE);
     buffer_pool_expire(&s);
@@ -68,12 +65,4 @@ static void an_idle_pool_is_emptied(void **state)
     buffer_pool_expire(&s);
     assert_int_equal(s.count, 0);
     assert_int_equal(s.bytes, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(released_blocks_are_reused),
-                                       cmocka_unit_test(the_pool_is_bounded),
-                                       cmocka_unit_test(an_idle_pool_is_emptied)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -91,9 +91,8 @@ static void assert_dial_reaches(const char *expected, uint64_t deadline_ms)
     assert_string_equal(d.reached, expected);
 }
 
-static void a_silent_address_does_not_hide_the_others(void **state)
+TEST(a_silent_address_does_not_hide_the_others)
 {
-    (void)state;
     const int first = listen_on_first(), filler = silence(first), last = socket_listen(&addresses[2]);
     assert_true(last >= 0);
     assert_dial_reaches("127.0.0.4", DEADLINE_MS);
@@ -103,17 +102,15 @@ static void a_silent_address_does_not_hide_the_others(void **state)
 }
 
 /* TCP has no route to a multicast address, just as to an IPv6 address on a network without IPv6. */
-static void a_refusal_outweighs_a_missing_route(void **state)
+TEST(a_refusal_outweighs_a_missing_route)
 {
-    (void)state;
     socket_close(listen_on_first());
     assert_true(socket_parse("224.0.0.1", 1, &addresses[ADDRESSES - 1]));
     assert_dial_reaches("ECONNREFUSED", DEADLINE_MS);
 }
 
-static void a_silent_address_is_awaited_after_the_others_refuse(void **state)
+TEST(a_silent_address_is_awaited_after_the_others_refuse)
 {
-    (void)state;
     const int first = listen_on_first(), filler = silence(first);
     assert_dial_reaches("", 500);
     socket_close(filler);
@@ -154,26 +151,12 @@ static void assert_dial_survives_outage(bool first_is_lost)
     socket_close(outage.listener);
 }
 
-static void an_unanswered_connect_gets_a_fresh_one(void **state)
+TEST(an_unanswered_connect_gets_a_fresh_one)
 {
-    (void)state;
     assert_dial_survives_outage(true);
 }
 
-static void a_slow_connect_continues_beside_the_fresh_one(void **state)
+TEST(a_slow_connect_continues_beside_the_fresh_one)
 {
-    (void)state;
     assert_dial_survives_outage(false);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_silent_address_does_not_hide_the_others),
-        cmocka_unit_test(a_refusal_outweighs_a_missing_route),
-        cmocka_unit_test(a_silent_address_is_awaited_after_the_others_refuse),
-        cmocka_unit_test(an_unanswered_connect_gets_a_fresh_one),
-        cmocka_unit_test(a_slow_connect_continues_beside_the_fresh_one),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

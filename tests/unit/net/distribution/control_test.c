@@ -61,9 +61,8 @@ static void read_and_write(mesh_bytes body, mesh_bytes sender, void *context)
         assert_memory_equal(message.data, (const uint8_t *)body.data + seen->out.len, message.len);
 }
 
-static void beam_messages_round_trip_exactly(void **state)
+TEST(beam_messages_round_trip_exactly)
 {
-    (void)state;
     static struct seen seen;
     mesh_buf_init(&seen.out);
     each_body(read_and_write, &seen);
@@ -95,9 +94,8 @@ static void cut_and_change(mesh_bytes body, mesh_bytes sender, void *context)
     free(changed);
 }
 
-static void any_change_is_refused_or_harmless(void **state)
+TEST(any_change_is_refused_or_harmless)
 {
-    (void)state;
     unsigned refused = 0;
     each_body(cut_and_change, &refused);
     assert_true(refused > 100000);
@@ -208,9 +206,8 @@ static const struct good {
     {35, "7Pp", CONTROL_UNLINK},       {36, "7Pp", CONTROL_UNLINK_ACK},
 };
 
-static void every_operation_is_read(void **state)
+TEST(every_operation_is_read)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
         struct control c;
         enum refusal why = judge(good[i].op, good[i].letters, &c);
@@ -220,9 +217,8 @@ static void every_operation_is_read(void **state)
 }
 
 /* One element less, one more, and each in turn of another type. */
-static void wrong_shapes_are_refused(void **state)
+TEST(wrong_shapes_are_refused)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
         struct control c;
         char letters[32];
@@ -251,9 +247,8 @@ static void wrong_shapes_are_refused(void **state)
     }
 }
 
-static void wrong_values_are_refused(void **state)
+TEST(wrong_values_are_refused)
 {
-    (void)state;
     static const struct {
         uint32_t op;
         const char *letters;
@@ -300,9 +295,8 @@ static void wrong_values_are_refused(void **state)
     }
 }
 
-static void altact_send_takes_its_kind_from_its_flags(void **state)
+TEST(altact_send_takes_its_kind_from_its_flags)
 {
-    (void)state;
     static const struct {
         int flags;
         const char *letters;
@@ -335,9 +329,8 @@ static void altact_send_takes_its_kind_from_its_flags(void **state)
     }
 }
 
-static void terms_are_bounded(void **state)
+TEST(terms_are_bounded)
 {
-    (void)state;
     const mesh_limits limits = {.bytes = 200, .depth = 3, .elements = 20};
     struct control c;
     mesh_buf b;
@@ -354,9 +347,8 @@ static void terms_are_bounded(void **state)
 }
 
 /* Without SEND_SENDER and EXIT_PAYLOAD the older operations, which read as the same. */
-static void older_peers_get_older_forms(void **state)
+TEST(older_peers_get_older_forms)
 {
-    (void)state;
     static const struct {
         uint32_t op;
         const char *letters, *older;
@@ -392,9 +384,8 @@ static void older_peers_get_older_forms(void **state)
 }
 
 /* OTP 28 has another operation for it, and a later one will have no other. */
-static void alias_send_uses_the_form_that_the_peer_supports(void **state)
+TEST(alias_send_uses_the_form_that_the_peer_supports)
 {
-    (void)state;
     static const uint8_t older[] = {104, 3, 97, 33}, newer[] = {104, 4, 97, 37, 97, 4};
     mesh_buf in, out;
     mesh_bytes message;
@@ -415,9 +406,8 @@ static void alias_send_uses_the_form_that_the_peer_supports(void **state)
     mesh_buf_fini(&out);
 }
 
-static void encoding_errors_leave_the_buffer_unchanged(void **state)
+TEST(encoding_errors_leave_the_buffer_unchanged)
 {
-    (void)state;
     mesh_buf out;
     mesh_bytes message;
     mesh_buf_init(&out);
@@ -429,21 +419,4 @@ static void encoding_errors_leave_the_buffer_unchanged(void **state)
         assert_int_equal(out.len, 2);
     }
     mesh_buf_fini(&out);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(beam_messages_round_trip_exactly),
-        cmocka_unit_test(any_change_is_refused_or_harmless),
-        cmocka_unit_test(every_operation_is_read),
-        cmocka_unit_test(wrong_shapes_are_refused),
-        cmocka_unit_test(wrong_values_are_refused),
-        cmocka_unit_test(altact_send_takes_its_kind_from_its_flags),
-        cmocka_unit_test(terms_are_bounded),
-        cmocka_unit_test(older_peers_get_older_forms),
-        cmocka_unit_test(alias_send_uses_the_form_that_the_peer_supports),
-        cmocka_unit_test(encoding_errors_leave_the_buffer_unchanged),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -154,9 +154,8 @@ static const struct faulty {
     {{"deep_early.pem", "deep.key", NULL}, "the CA certificate /CN=middle is not yet valid", true},
 };
 
-static void faulty_files_do_not_replace_good_ones(void **state)
+TEST(faulty_files_do_not_replace_good_ones)
 {
-    (void)state;
     start(good);
     assert_silent();
     for (size_t i = 0; i < sizeof faulty / sizeof *faulty; i++) {
@@ -167,11 +166,10 @@ static void faulty_files_do_not_replace_good_ones(void **state)
 }
 
 /* mesh_check_tls_files gives the verdict and the log of a start. */
-static void a_start_fails_or_warns(void **state)
+TEST(a_start_fails_or_warns)
 {
     char cert[CERTIFICATES_PATH], key[CERTIFICATES_PATH], ca[CERTIFICATES_PATH];
     mesh_reason why;
-    (void)state;
     certificates_path("node.pem", cert);
     certificates_path("node.key", key);
     certificates_path("trusted.pem", ca);
@@ -190,11 +188,10 @@ static void a_start_fails_or_warns(void **state)
     assert_int_equal(mesh_check_tls_files("a", cert, key, ca, NULL), MESH_EINVAL);
 }
 
-static void missing_files_are_named(void **state)
+TEST(missing_files_are_named)
 {
     char path[CERTIFICATES_PATH];
     mesh_reason error;
-    (void)state;
     start(good);
     assert_int_equal(unlink(certificates_path("node.key", path)), 0);
     assert_refused((struct files){NULL, NULL, NULL}, "node.key: No such file");
@@ -204,9 +201,8 @@ static void missing_files_are_named(void **state)
     assert_contains(error.text, "node.key: not a regular file");
 }
 
-static void a_renewal_is_read_after_a_shortage_of_descriptors(void **state)
+TEST(a_renewal_is_read_after_a_shortage_of_descriptors)
 {
-    (void)state;
     start(good);
     install(good);
     const rlim_t usual = shortage_leave_descriptors(0);
@@ -215,12 +211,11 @@ static void a_renewal_is_read_after_a_shortage_of_descriptors(void **state)
     assert_reloaded((struct files){0});
 }
 
-static void half_written_files_are_refused(void **state)
+TEST(half_written_files_are_refused)
 {
     static const struct files whole = {"deep_chain.pem", "deep.key", "both_cas.pem"};
     static const char *const names[] = {"node.pem", "node.key", "trusted.pem"};
     enum { CUTS = 5 };
-    (void)state;
     start(good);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         char path[CERTIFICATES_PATH];
@@ -237,9 +232,8 @@ static void half_written_files_are_refused(void **state)
 
 /* ---- Renewals ---- */
 
-static void files_may_arrive_one_after_another(void **state)
+TEST(files_may_arrive_one_after_another)
 {
-    (void)state;
     start(good);
     assert_refused((struct files){.cert = "edwards.pem"}, "does not match");
     assert_reloaded((struct files){.key = "edwards.key"});
@@ -252,9 +246,8 @@ static void files_may_arrive_one_after_another(void **state)
     assert_contains(logged, RELOADED);
 }
 
-static void the_ca_rotates_through_a_bundle(void **state)
+TEST(the_ca_rotates_through_a_bundle)
 {
-    (void)state;
     start(good);
     const int64_t old_s = expires_s(EXPIRY_CA);
     assert_reloaded((struct files){.ca = "both_cas.pem"});
@@ -266,9 +259,8 @@ static void the_ca_rotates_through_a_bundle(void **state)
     assert_reloaded((struct files){.ca = "other_ca.pem"});
 }
 
-static void a_refusal_is_repeated_hourly_and_ends_when_the_files_become_valid(void **state)
+TEST(a_refusal_is_repeated_hourly_and_ends_when_the_files_become_valid)
 {
-    (void)state;
     start(good);
     assert_refused((struct files){"early.pem", "early.key", NULL}, "not yet valid");
     refresh_at(now_s + hour_s - 1);
@@ -284,9 +276,8 @@ static void a_refusal_is_repeated_hourly_and_ends_when_the_files_become_valid(vo
 }
 
 /* The peers trust this node's CA, and this node trusts only theirs. */
-static void a_renewal_may_keep_a_fault_but_not_add_one(void **state)
+TEST(a_renewal_may_keep_a_fault_but_not_add_one)
 {
-    (void)state;
     start((struct files){"good.pem", "good.key", "other_ca.pem"});
     assert_logged(DOUBTED, UNTRUSTED);
     assert_refused((struct files){"early.pem", "early.key", NULL}, "not yet valid");
@@ -297,9 +288,8 @@ static void a_renewal_may_keep_a_fault_but_not_add_one(void **state)
     assert_contains(logged, RELOADED);
 }
 
-static void a_renewal_that_drops_a_name_warns(void **state)
+TEST(a_renewal_that_drops_a_name_warns)
 {
-    (void)state;
     certificates_named("wild", HOST, "*.bank.test", "ca", -1, 200);
     certificates_named("wild_again", HOST, "*.bank.test", "ca", -1, 200);
     start((struct files){"wild.pem", "wild.key", "ca.pem"});
@@ -341,9 +331,8 @@ static void assert_expires_in(enum expiry_part part, int64_t days)
     assert_true(expires_s(part) > now_s + (days - 1) * day_s && expires_s(part) <= now_s + days * day_s);
 }
 
-static void each_expiry_is_announced(void **state)
+TEST(each_expiry_is_announced)
 {
-    (void)state;
     start(good);
     assert_expires_in(EXPIRY_CERTIFICATE, 200);
     assert_int_equal(expires_s(EXPIRY_CHAIN), 0);
@@ -363,9 +352,8 @@ static void each_expiry_is_announced(void **state)
     assert_expires_in(EXPIRY_CA, 1000);
 }
 
-static void a_start_announces_a_near_expiry(void **state)
+TEST(a_start_announces_a_near_expiry)
 {
-    (void)state;
     certificates_host("brief", HOST, "ca", -1, 10);
     start((struct files){"brief.pem", "brief.key", "ca.pem"});
     assert_logged(SOON, "part=certificate");
@@ -407,25 +395,11 @@ static void make_certificates(void)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(faulty_files_do_not_replace_good_ones),
-        cmocka_unit_test(a_start_fails_or_warns),
-        cmocka_unit_test(missing_files_are_named),
-        cmocka_unit_test(a_renewal_is_read_after_a_shortage_of_descriptors),
-        cmocka_unit_test(half_written_files_are_refused),
-        cmocka_unit_test(files_may_arrive_one_after_another),
-        cmocka_unit_test(the_ca_rotates_through_a_bundle),
-        cmocka_unit_test(a_refusal_is_repeated_hourly_and_ends_when_the_files_become_valid),
-        cmocka_unit_test(a_renewal_may_keep_a_fault_but_not_add_one),
-        cmocka_unit_test(a_renewal_that_drops_a_name_warns),
-        cmocka_unit_test(each_expiry_is_announced),
-        cmocka_unit_test(a_start_announces_a_near_expiry),
-    };
     /* The handshakes stay in memory. Their verdicts and their cost must not depend on the system's TLS settings. */
     setenv("OPENSSL_CONF", "/dev/null", 1);
     make_certificates();
     log_init(&logger, MESH_LOG_INFO, on_log, NULL);
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cases_run(NULL, NULL);
     credentials_destroy(credentials);
     return failed;
 }

@@ -44,9 +44,8 @@ static const char *names_in(mesh_bytes reply, char *out, size_t size, uint32_t *
     return out;
 }
 
-static void a_recorded_answer_is_read(void **state)
+TEST(a_recorded_answer_is_read)
 {
-    (void)state;
     mesh_bytes text, name;
     enum refusal why;
     uint16_t port;
@@ -63,18 +62,16 @@ static void a_recorded_answer_is_read(void **state)
     assert_false(epmd_next_name(&text, &name, &port));
 }
 
-static void an_epmd_without_nodes_sends_its_port_only(void **state)
+TEST(an_epmd_without_nodes_sends_its_port_only)
 {
-    (void)state;
     char out[64];
     uint32_t bad;
     assert_string_equal(names_in(bytes_of("\0\0\x11\x11", 4), out, sizeof out, &bad), "");
     assert_int_equal(bad, 0);
 }
 
-static void every_truncation_is_refused_or_ends_with_a_line(void **state)
+TEST(every_truncation_is_refused_or_ends_with_a_line)
 {
-    (void)state;
     char out[128];
     uint32_t bad;
     for (size_t len = 0; len < RECORDED_BYTES; len++) {
@@ -92,9 +89,8 @@ static void every_truncation_is_refused_or_ends_with_a_line(void **state)
     }
 }
 
-static void every_one_byte_change_leaves_the_other_lines(void **state)
+TEST(every_one_byte_change_leaves_the_other_lines)
 {
-    (void)state;
     char changed[RECORDED_BYTES], out[128];
     uint32_t bad = 0;
     for (size_t i = 0; i < RECORDED_BYTES; i++) {
@@ -115,9 +111,8 @@ static void every_one_byte_change_leaves_the_other_lines(void **state)
     }
 }
 
-static void malformed_lines_are_skipped(void **state)
+TEST(malformed_lines_are_skipped)
 {
-    (void)state;
     static const char *const lines[] = {
         "\n",
         "name\n",
@@ -146,9 +141,8 @@ static void malformed_lines_are_skipped(void **state)
     }
 }
 
-static void an_answer_that_is_too_long_is_refused(void **state)
+TEST(an_answer_that_is_too_long_is_refused)
 {
-    (void)state;
     char *reply = malloc(EPMD_NAMES_MAX_BYTES + 1);
     mesh_bytes text, name;
     enum refusal why;
@@ -161,17 +155,4 @@ static void an_answer_that_is_too_long_is_refused(void **state)
     assert_false(epmd_next_name(&text, &name, &port));
     assert_int_equal(text.len, 0);
     free(reply);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_recorded_answer_is_read),
-        cmocka_unit_test(an_epmd_without_nodes_sends_its_port_only),
-        cmocka_unit_test(every_truncation_is_refused_or_ends_with_a_line),
-        cmocka_unit_test(every_one_byte_change_leaves_the_other_lines),
-        cmocka_unit_test(malformed_lines_are_skipped),
-        cmocka_unit_test(an_answer_that_is_too_long_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

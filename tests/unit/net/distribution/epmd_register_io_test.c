@@ -78,6 +78,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* Runs the loop until *count is at least n. */
 static void await(const int *count, int n)
 {
@@ -180,9 +182,8 @@ static void await_known(const struct node *n)
 
 /* ---- tests ---- */
 
-static void another_node_takes_over_when_the_server_stops(void **state)
+TEST(another_node_takes_over_when_the_server_stops)
 {
-    (void)state;
     struct node a, b, c;
     start(&a, "a", 5001);
     await(&a.registered, 1);
@@ -214,9 +215,8 @@ static void another_node_takes_over_when_the_server_stops(void **state)
 }
 
 /* The only node on a host takes its epmd down with it. Its peers must still recognise a new incarnation. */
-static void an_immediate_restart_gets_a_new_creation(void **state)
+TEST(an_immediate_restart_gets_a_new_creation)
 {
-    (void)state;
     enum { TIMES = 5 };
     struct node a;
     uint32_t creations[TIMES];
@@ -232,9 +232,8 @@ static void an_immediate_restart_gets_a_new_creation(void **state)
 }
 
 /* The nodes stop one by one, including the one that serves epmd. The remaining nodes stay registered. */
-static void epmd_is_available_while_any_node_runs(void **state)
+TEST(epmd_is_available_while_any_node_runs)
 {
-    (void)state;
     enum { NODES = 5 };
     static const char *const names[NODES] = {"a", "b", "c", "d", "e"};
     struct node nodes[NODES];
@@ -253,9 +252,8 @@ static void epmd_is_available_while_any_node_runs(void **state)
 }
 
 /* A kill request reaches the embedded epmd just before its own node registers. */
-static void a_killed_epmd_restarts(void **state)
+TEST(a_killed_epmd_restarts)
 {
-    (void)state;
     struct node a;
     char reply[3];
     kill_next = true;
@@ -271,9 +269,8 @@ static void a_killed_epmd_restarts(void **state)
 }
 
 /* The second registration fails, and does not affect the first. */
-static void a_duplicate_name_fails(void **state)
+TEST(a_duplicate_name_fails)
 {
-    (void)state;
     struct node a, other;
     start(&a, "a", 5001);
     await(&a.registered, 1);
@@ -284,16 +281,4 @@ static void a_duplicate_name_fails(void **state)
     assert_int_equal(look_up("a"), 5001);
     assert_int_equal(a.lost, 0);
     stop(&a);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(another_node_takes_over_when_the_server_stops, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_immediate_restart_gets_a_new_creation, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(epmd_is_available_while_any_node_runs, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_killed_epmd_restarts, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_duplicate_name_fails, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

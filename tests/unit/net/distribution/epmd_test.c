@@ -15,9 +15,8 @@ static bool same(mesh_bytes bytes, const char *text)
     return bytes.len == strlen(text) && memcmp(bytes.data, text, bytes.len) == 0;
 }
 
-static void names_are_validated(void **state)
+TEST(names_are_validated)
 {
-    (void)state;
     char longest[256 + 1];
     memset(longest, 'x', 256);
     longest[256] = '\0';
@@ -38,9 +37,8 @@ static void names_are_validated(void **state)
     assert_false(names_valid_alive((mesh_bytes){longest, 100 + 156}));
 }
 
-static void requests_match_the_recorded_ones(void **state)
+TEST(requests_match_the_recorded_ones)
 {
-    (void)state;
     struct recording all = recorded_all();
     size_t at = 0;
     mesh_buf out;
@@ -75,9 +73,8 @@ static void requests_match_the_recorded_ones(void **state)
     recorded_free(&all);
 }
 
-static void replies_of_a_real_epmd_are_read(void **state)
+TEST(replies_of_a_real_epmd_are_read)
 {
-    (void)state;
     struct recording all = recorded_all();
     size_t at = 0;
     enum refusal why = REFUSAL_NONE;
@@ -110,9 +107,8 @@ static void replies_of_a_real_epmd_are_read(void **state)
     recorded_free(&all);
 }
 
-static void old_registrations_are_read(void **state)
+TEST(old_registrations_are_read)
 {
-    (void)state;
     uint32_t creation = 0;
     enum refusal why = REFUSAL_NONE;
     assert_int_equal(epmd_read_register((mesh_bytes){"\x79\0\0\2", 4}, &creation, &why), EPMD_COMPLETE);
@@ -125,9 +121,8 @@ static void old_registrations_are_read(void **state)
     assert_int_equal(epmd_read_register((mesh_bytes){"", 0}, &creation, &why), EPMD_MORE);
 }
 
-static void malformed_lines_are_skipped(void **state)
+TEST(malformed_lines_are_skipped)
 {
-    (void)state;
     mesh_bytes text =
         mesh_str("name a at port 0\nname  at port 7\nname b at port 65536\nrubbish\n\nname c at port x\n"
                  "name \x1b[2J at port 5\nname d at port e at port 7\nname f at port 123456\nname g at port 8");
@@ -160,9 +155,8 @@ static bool read_as_any(mesh_bytes bytes)
     return lookup == EPMD_COMPLETE || reg == EPMD_COMPLETE;
 }
 
-static void truncated_or_corrupted_replies_are_harmless(void **state)
+TEST(truncated_or_corrupted_replies_are_harmless)
 {
-    (void)state;
     struct recording all = recorded_all();
     size_t at = 0;
     for (const struct recorded *e; (e = recorded_next(&all, &at, NULL, "epmd<"));) {
@@ -229,9 +223,8 @@ static uint32_t creation_of(struct client *c)
     return creation;
 }
 
-static void a_name_lives_as_long_as_its_connection(void **state)
+TEST(a_name_lives_as_long_as_its_connection)
 {
-    (void)state;
     struct client c;
     struct epmd_conn other, asking;
     struct epmd_node node;
@@ -277,9 +270,8 @@ static void a_name_lives_as_long_as_its_connection(void **state)
     teardown(&c);
 }
 
-static void creations_skip_reserved_values(void **state)
+TEST(creations_skip_reserved_values)
 {
-    (void)state;
     struct client c;
     setup(&c);
     c.server.creation = UINT32_MAX;
@@ -292,9 +284,8 @@ static void creations_skip_reserved_values(void **state)
     teardown(&c);
 }
 
-static void remote_clients_cannot_register_or_kill(void **state)
+TEST(remote_clients_cannot_register_or_kill)
 {
-    (void)state;
     struct client c;
     setup(&c);
     assert_int_equal(register_as(&c, &c.conn, false, "n"), EPMD_CLOSE);
@@ -307,9 +298,8 @@ static void remote_clients_cannot_register_or_kill(void **state)
     teardown(&c);
 }
 
-static void bad_requests_end_their_connection(void **state)
+TEST(bad_requests_end_their_connection)
 {
-    (void)state;
     static const struct {
         const char *bytes;
         size_t len;
@@ -351,9 +341,8 @@ static void bad_requests_end_their_connection(void **state)
     teardown(&c);
 }
 
-static void input_after_a_registration_closes_it(void **state)
+TEST(input_after_a_registration_closes_it)
 {
-    (void)state;
     struct client c;
     setup(&c);
     assert_int_equal(register_as(&c, &c.conn, true, "n"), EPMD_KEEP);
@@ -364,9 +353,8 @@ static void input_after_a_registration_closes_it(void **state)
     teardown(&c);
 }
 
-static void slow_requests_have_a_deadline(void **state)
+TEST(slow_requests_have_a_deadline)
 {
-    (void)state;
     struct client c;
     setup(&c);
     assert_true(epmd_conn_open(&c.server, &c.conn, true, 100));
@@ -381,9 +369,8 @@ static void slow_requests_have_a_deadline(void **state)
     teardown(&c);
 }
 
-static void requests_may_come_byte_by_byte(void **state)
+TEST(requests_may_come_byte_by_byte)
 {
-    (void)state;
     struct client c;
     setup(&c);
     assert_true(epmd_conn_open(&c.server, &c.conn, true, 0));
@@ -397,9 +384,8 @@ static void requests_may_come_byte_by_byte(void **state)
     teardown(&c);
 }
 
-static void tables_are_bounded(void **state)
+TEST(tables_are_bounded)
 {
-    (void)state;
     struct client c;
     setup(&c);
     struct epmd_conn *conns = calloc(EPMD_NODES_MAX + 1, sizeof *conns);
@@ -423,9 +409,8 @@ static void tables_are_bounded(void **state)
 }
 
 /* Every request that was recorded, cut at each place and with each byte changed: an answer, a refusal, or silence. */
-static void truncated_or_corrupted_requests_are_harmless(void **state)
+TEST(truncated_or_corrupted_requests_are_harmless)
 {
-    (void)state;
     struct recording all = recorded_all();
     struct client c;
     size_t at = 0;
@@ -452,26 +437,4 @@ static void truncated_or_corrupted_requests_are_harmless(void **state)
     assert_int_equal(c.server.waiting, 0);
     teardown(&c);
     recorded_free(&all);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(names_are_validated),
-        cmocka_unit_test(requests_match_the_recorded_ones),
-        cmocka_unit_test(replies_of_a_real_epmd_are_read),
-        cmocka_unit_test(old_registrations_are_read),
-        cmocka_unit_test(malformed_lines_are_skipped),
-        cmocka_unit_test(truncated_or_corrupted_replies_are_harmless),
-        cmocka_unit_test(a_name_lives_as_long_as_its_connection),
-        cmocka_unit_test(creations_skip_reserved_values),
-        cmocka_unit_test(remote_clients_cannot_register_or_kill),
-        cmocka_unit_test(bad_requests_end_their_connection),
-        cmocka_unit_test(input_after_a_registration_closes_it),
-        cmocka_unit_test(slow_requests_have_a_deadline),
-        cmocka_unit_test(requests_may_come_byte_by_byte),
-        cmocka_unit_test(tables_are_bounded),
-        cmocka_unit_test(truncated_or_corrupted_requests_are_harmless),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -76,9 +76,8 @@ static void feed_literal(struct reading *r, const char *bytes, size_t len)
 #define FIRST(len, seq, count, piece) "\0\0\0" len "\x83\x45" SEQ(seq) SEQ(count) "\0" piece
 #define NEXT(len, seq, count, piece) "\0\0\0" len "\x83\x46" SEQ(seq) SEQ(count) piece
 
-static void a_packet_parses_at_any_split(void **state)
+TEST(a_packet_parses_at_any_split)
 {
-    (void)state;
     static const char packets[] = "\0\0\0\0"
                                   "\0\0\0\5\x83\x44\0ab"
                                   "\0\0\0\0"
@@ -99,9 +98,8 @@ static void a_packet_parses_at_any_split(void **state)
     }
 }
 
-static void a_complete_packet_is_not_copied(void **state)
+TEST(a_complete_packet_is_not_copied)
 {
-    (void)state;
     static const char packet[] = "\0\0\0\5\x83\x44\0ab";
     struct frame_reader reader;
     struct frame f;
@@ -123,9 +121,8 @@ static void a_complete_packet_is_not_copied(void **state)
     block_release(f.block);
 }
 
-static void recorded_packets_round_trip_exactly(void **state)
+TEST(recorded_packets_round_trip_exactly)
 {
-    (void)state;
     struct recording all = recorded_all();
     struct reading r;
     mesh_buf written;
@@ -178,9 +175,8 @@ static void recorded_packets_round_trip_exactly(void **state)
 }
 
 /* Feeds cut or changed packets: messages come out, or a refusal does; nothing else. */
-static void any_change_is_refused_or_harmless(void **state)
+TEST(any_change_is_refused_or_harmless)
 {
-    (void)state;
     struct recording all = recorded_all();
     const struct frame_limits limits = {1 << 20, 4, 1 << 20};
     unsigned refused = 0;
@@ -279,17 +275,15 @@ static unsigned try_orders(unsigned senders, unsigned order[], unsigned len, uns
     return orders;
 }
 
-static void fragments_interleave_in_every_order(void **state)
+TEST(fragments_interleave_in_every_order)
 {
-    (void)state;
     unsigned order[SENDERS * PIECES], given[SENDERS] = {0};
     assert_int_equal(try_orders(2, order, 0, given), 20);
     assert_int_equal(try_orders(3, order, 0, given), 1680);
 }
 
-static void one_fragment_is_a_message(void **state)
+TEST(one_fragment_is_a_message)
 {
-    (void)state;
     struct reading r;
     setup(&r, NULL);
     FEED(&r, FIRST("\x15", "\7", "\1", "ab"));
@@ -308,9 +302,8 @@ struct wrong {
         literal, sizeof(literal) - 1, REFUSAL_##why                                                                    \
     }
 
-static void invalid_packets_are_refused_permanently(void **state)
+TEST(invalid_packets_are_refused_permanently)
 {
-    (void)state;
     static const struct wrong wrong[] = {
         WRONG(TOO_BIG, "\x80\0\0\0"),
         WRONG(TOO_BIG, "\xFF\xFF\xFF\xFF"),
@@ -366,9 +359,8 @@ static void assert_skipped(const struct reading *r, enum refusal why, size_t siz
 }
 
 /* The last fragment spans two reads, so it has a block of its own besides that of the prefix. */
-static void the_reader_owns_the_prefix_of_a_skipped_message(void **state)
+TEST(the_reader_owns_the_prefix_of_a_skipped_message)
 {
-    (void)state;
     struct reading r;
     struct frame f;
     mesh_bytes rest = mesh_str("y");
@@ -380,9 +372,8 @@ static void the_reader_owns_the_prefix_of_a_skipped_message(void **state)
     teardown(&r);
 }
 
-static void limits_hold(void **state)
+TEST(limits_hold)
 {
-    (void)state;
     const struct frame_limits limits = {.max_message = 10, .unfinished = 2, .unfinished_bytes = 15};
     struct reading r;
     setup(&r, &limits);
@@ -432,12 +423,11 @@ static void limits_hold(void **state)
 }
 
 /* What is over a limit is skipped; what comes behind it is read. */
-static void an_untracked_message_has_one_size_at_any_split(void **state)
+TEST(an_untracked_message_has_one_size_at_any_split)
 {
     enum { HEAD = 4 + 19, PIECE = 2 * FRAME_PREFIX_BYTES };
     const struct frame_limits limits = {.max_message = 8, .unfinished = 1, .unfinished_bytes = 8};
     uint8_t packet[HEAD + PIECE] = {[4] = 0x83, [5] = 0x45, [13] = 2, [21] = 3}; /* the first of three fragments */
-    (void)state;
     store_be32(packet, sizeof packet - 4);
     for (size_t split = 0; split <= HEAD; split += HEAD) {
         struct reading r;
@@ -452,9 +442,8 @@ static void an_untracked_message_has_one_size_at_any_split(void **state)
 }
 
 /* A message in more bytes than its count of pieces allows for, each piece within the limit of a packet. */
-static void limits_count_received_not_announced_bytes(void **state)
+TEST(limits_count_received_not_announced_bytes)
 {
-    (void)state;
     enum { MAX = 100000 };
     const struct frame_limits limits = {.max_message = MAX};
     struct reading r;
@@ -480,9 +469,8 @@ static void limits_count_received_not_announced_bytes(void **state)
 }
 
 /* One packet, far over the limit: little of it is kept, and what follows is read. */
-static void an_oversized_packet_is_not_buffered(void **state)
+TEST(an_oversized_packet_is_not_buffered)
 {
-    (void)state;
     enum { LEN = 300000 };
     const struct frame_limits limits = {.max_message = 1000};
     static uint8_t packet[4 + 3 + LEN];
@@ -510,9 +498,8 @@ static void an_oversized_packet_is_not_buffered(void **state)
     }
 }
 
-static void memory_grows_with_the_received_bytes(void **state)
+TEST(memory_grows_with_the_received_bytes)
 {
-    (void)state;
     struct reading r;
     setup(&r, NULL);
     FEED(&r, "\1\0\0\0\x83\x44\0"); /* 16 MiB are announced */
@@ -524,9 +511,8 @@ static void memory_grows_with_the_received_bytes(void **state)
     teardown(&r);
 }
 
-static void an_oversized_message_is_not_written(void **state)
+TEST(an_oversized_message_is_not_written)
 {
-    (void)state;
     struct frame_writer w;
     const mesh_bytes half = {"", MESH_BUF_MAX_BYTES / 2}, rest = {"", MESH_BUF_MAX_BYTES / 2 + 1};
     assert_int_equal(frame_writer_init(&w, half, rest, 1), MESH_ETOOBIG);
@@ -535,9 +521,8 @@ static void an_oversized_message_is_not_written(void **state)
 }
 
 /* Two long messages of the writer and a short one between their packets. */
-static void writers_can_interleave(void **state)
+TEST(writers_can_interleave)
 {
-    (void)state;
     static uint8_t long_one[200000], long_two[150000];
     struct frame_writer one, two, small;
     struct frame_packet p;
@@ -572,9 +557,8 @@ static void writers_can_interleave(void **state)
 }
 
 /* C nodes say two things about the link itself, which count as no bytes of it; others must not say them. */
-static void ack_and_end_packets_are_reported(void **state)
+TEST(ack_and_end_packets_are_reported)
 {
-    (void)state;
     static const char whole[] = "\0\0\0\5\x83\x44\0\x61\1";
     uint8_t taken[FRAME_ACK_BYTES];
     struct reading r;
@@ -618,27 +602,4 @@ static void ack_and_end_packets_are_reported(void **state)
     feed_literal(&r, "\0\0\0\3\1\0\0", 7);
     assert_int_equal(r.why, REFUSAL_MALFORMED);
     teardown(&r);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_packet_parses_at_any_split),
-        cmocka_unit_test(a_complete_packet_is_not_copied),
-        cmocka_unit_test(recorded_packets_round_trip_exactly),
-        cmocka_unit_test(any_change_is_refused_or_harmless),
-        cmocka_unit_test(fragments_interleave_in_every_order),
-        cmocka_unit_test(one_fragment_is_a_message),
-        cmocka_unit_test(invalid_packets_are_refused_permanently),
-        cmocka_unit_test(the_reader_owns_the_prefix_of_a_skipped_message),
-        cmocka_unit_test(limits_hold),
-        cmocka_unit_test(an_untracked_message_has_one_size_at_any_split),
-        cmocka_unit_test(limits_count_received_not_announced_bytes),
-        cmocka_unit_test(an_oversized_packet_is_not_buffered),
-        cmocka_unit_test(memory_grows_with_the_received_bytes),
-        cmocka_unit_test(an_oversized_message_is_not_written),
-        cmocka_unit_test(writers_can_interleave),
-        cmocka_unit_test(ack_and_end_packets_are_reported),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

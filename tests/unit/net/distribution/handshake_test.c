@@ -84,9 +84,8 @@ static void start(struct handshake *h, const struct handshake_config *config, co
         handshake_accept(h, config, t->challenge, 0);
 }
 
-static void beam_messages_get_the_recorded_replies(void **state)
+TEST(beam_messages_get_the_recorded_replies)
 {
-    (void)state;
     struct recording all = recorded_all();
     const struct handshake_config config = config_of("n@127.0.0.1", "mesh", recorded_creation(&all));
     for (size_t i = 0; i < TOLD; i++) {
@@ -134,9 +133,8 @@ static void all_said(const struct recording *all, const char *section, mesh_buf 
         assert_int_equal(mesh_buf_append(out, e->bytes.data, e->bytes.len), MESH_OK);
 }
 
-static void any_change_is_refused_or_harmless(void **state)
+TEST(any_change_is_refused_or_harmless)
 {
-    (void)state;
     struct recording all = recorded_all();
     const struct handshake_config config = config_of("n@127.0.0.1", "mesh", recorded_creation(&all));
     mesh_buf said;
@@ -203,9 +201,8 @@ static enum handshake_event say(struct handshake *from, struct handshake *to)
     return handshake_feed(to, &out, 1);
 }
 
-static void two_mesh_nodes_complete_the_handshake(void **state)
+TEST(two_mesh_nodes_complete_the_handshake)
 {
-    (void)state;
     static const enum handshake_status statuses[] = {HANDSHAKE_OK, HANDSHAKE_OK_SIMULTANEOUS, HANDSHAKE_ALIVE};
     for (unsigned j = 0; j < 6; j++) {
         const unsigned i = j % 3;
@@ -242,9 +239,8 @@ static void two_mesh_nodes_complete_the_handshake(void **state)
     }
 }
 
-static void a_refusing_status_fails_both_sides(void **state)
+TEST(a_refusing_status_fails_both_sides)
 {
-    (void)state;
     static const struct {
         enum handshake_status status;
         enum refusal here, there;
@@ -274,9 +270,8 @@ static void a_refusing_status_fails_both_sides(void **state)
     assert_int_equal(p.b.why, REFUSAL_PEER_GAVE_UP);
 }
 
-static void a_wrong_cookie_is_detected(void **state)
+TEST(a_wrong_cookie_is_detected)
 {
-    (void)state;
     struct pair p;
     setup(&p, "c", "d");
     say(&p.a, &p.b);
@@ -288,9 +283,8 @@ static void a_wrong_cookie_is_detected(void **state)
     assert_int_equal(handshake_output(&p.b).len, 0);
 }
 
-static void an_invalid_name_is_not_dialled(void **state)
+TEST(an_invalid_name_is_not_dialled)
 {
-    (void)state;
     struct pair p;
     setup(&p, "c", "c");
     assert_int_equal(handshake_dial(&p.a, &p.a_config, mesh_str("a"), 1, 0), HANDSHAKE_FAILED);
@@ -299,9 +293,8 @@ static void an_invalid_name_is_not_dialled(void **state)
 }
 
 /* A stranger dials b and lets b dial it, to have b's challenge answered by b itself. */
-static void a_reflected_challenge_is_refused(void **state)
+TEST(a_reflected_challenge_is_refused)
 {
-    (void)state;
     struct handshake_config config = config_of("b@h", "secret", 6);
     struct handshake in, out;
     const uint32_t asked = 222;
@@ -353,9 +346,8 @@ static enum refusal answer_with(const char *cookie, bool old, uint32_t challenge
 }
 
 /* "secret2" and 345 have the same digest as "secret" and 2345. */
-static void a_challenge_cannot_be_reflected_through_the_other_cookie(void **state)
+TEST(a_challenge_cannot_be_reflected_through_the_other_cookie)
 {
-    (void)state;
     assert_int_equal(answer_with("secret2", false, 345, 2345), REFUSAL_REFLECTED);
     assert_int_equal(answer_with("secret2", true, 2345, 345), REFUSAL_REFLECTED);
     assert_int_equal(answer_with("secret429", false, 4967295, UINT32_MAX), REFUSAL_REFLECTED);
@@ -401,9 +393,8 @@ static enum refusal judge(const struct made *m)
     return h.why;
 }
 
-static void first_messages_are_validated(void **state)
+TEST(first_messages_are_validated)
 {
-    (void)state;
     static struct made m;
     static char long_name[60000];
     make_name(&m, 'N', DIST_OFFERED, mesh_str("a@h"), 0);
@@ -436,9 +427,8 @@ static void first_messages_are_validated(void **state)
     assert_int_equal(judge(&m), REFUSAL_LENGTH);
 }
 
-static void each_mandatory_flag_is_required(void **state)
+TEST(each_mandatory_flag_is_required)
 {
-    (void)state;
     static struct made m;
     const uint64_t digest = DIST_MANDATORY_25_DIGEST;
     for (int bit = 0; bit < 64; bit++) {
@@ -459,9 +449,8 @@ static void each_mandatory_flag_is_required(void **state)
     assert_true(flags_negotiate(DIST_OFFERED, digest) == (DIST_MANDATORY_25 | digest));
 }
 
-static void beam_names_are_latin_1(void **state)
+TEST(beam_names_are_latin_1)
 {
-    (void)state;
     static struct made m;
     const struct handshake_config config = config_of("b@\xc3\xbc", "c", 6);
     for (int ours = 0; ours < 2; ours++) {
@@ -485,9 +474,8 @@ static void beam_names_are_latin_1(void **state)
 }
 
 /* As `erl -sname undefined` dials: by its host alone, and with a flag that asks for a name. */
-static void a_nameless_peer_is_assigned_a_name(void **state)
+TEST(a_nameless_peer_is_assigned_a_name)
 {
-    (void)state;
     static struct made m;
     const struct handshake_config config = config_of("b@h", "c", 6);
     char last[NAME_MAX_BYTES + 1] = "";
@@ -523,9 +511,8 @@ static void a_nameless_peer_is_assigned_a_name(void **state)
     assert_int_equal(judge(&m), REFUSAL_NAME);
 }
 
-static void messages_out_of_order_are_refused(void **state)
+TEST(messages_out_of_order_are_refused)
 {
-    (void)state;
     static const uint8_t tags[] = {'N', 'n', 's', 'r', 'a', 'x', 0};
     for (size_t i = 0; i < sizeof tags; i++) {
         uint8_t message[40] = {0, 38, tags[i]};
@@ -544,9 +531,8 @@ static void messages_out_of_order_are_refused(void **state)
     }
 }
 
-static void a_peer_with_a_different_name_is_refused(void **state)
+TEST(a_peer_with_a_different_name_is_refused)
 {
-    (void)state;
     struct pair p;
     setup(&p, "c", "c");
     assert_int_equal(handshake_dial(&p.a, &p.a_config, mesh_str("c@h"), 111, 0), HANDSHAKE_MORE);
@@ -558,9 +544,8 @@ static void a_peer_with_a_different_name_is_refused(void **state)
     assert_int_equal(handshake_output(&p.a).len, 0);
 }
 
-static void the_deadline_covers_the_whole_handshake(void **state)
+TEST(the_deadline_covers_the_whole_handshake)
 {
-    (void)state;
     struct pair p;
     setup(&p, "c", "c");
     mesh_bytes out = handshake_output(&p.a);
@@ -576,10 +561,9 @@ static void the_deadline_covers_the_whole_handshake(void **state)
 }
 
 /* One speaks TLS, and the other does not: each is told in its own words. */
-static void a_tls_peer_is_detected(void **state)
+TEST(a_tls_peer_is_detected)
 {
     static const uint8_t hello[] = {22, 3, 1, 2, 0, 1}, alert[] = {21, 3, 3, 0, 2, 2, 70};
-    (void)state;
     struct pair p;
     setup(&p, "c", "c");
     assert_int_equal(feed(&p.b, (mesh_bytes){hello, sizeof hello}), HANDSHAKE_FAILED);
@@ -597,27 +581,4 @@ static void a_tls_peer_is_detected(void **state)
         assert_int_equal(feed(&p.a, refused), HANDSHAKE_FAILED);
         assert_int_equal(p.a.why, behind > 0 ? REFUSAL_NO_OWN_TLS : REFUSAL_PEER_NOT_ALLOWED);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(beam_messages_get_the_recorded_replies),
-        cmocka_unit_test(any_change_is_refused_or_harmless),
-        cmocka_unit_test(two_mesh_nodes_complete_the_handshake),
-        cmocka_unit_test(a_refusing_status_fails_both_sides),
-        cmocka_unit_test(a_wrong_cookie_is_detected),
-        cmocka_unit_test(an_invalid_name_is_not_dialled),
-        cmocka_unit_test(a_reflected_challenge_is_refused),
-        cmocka_unit_test(a_challenge_cannot_be_reflected_through_the_other_cookie),
-        cmocka_unit_test(first_messages_are_validated),
-        cmocka_unit_test(each_mandatory_flag_is_required),
-        cmocka_unit_test(beam_names_are_latin_1),
-        cmocka_unit_test(a_nameless_peer_is_assigned_a_name),
-        cmocka_unit_test(messages_out_of_order_are_refused),
-        cmocka_unit_test(a_peer_with_a_different_name_is_refused),
-        cmocka_unit_test(the_deadline_covers_the_whole_handshake),
-        cmocka_unit_test(a_tls_peer_is_detected),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,9 +5,8 @@
 
 #include "support/check.h"
 
-static void a_request_round_trips(void **state)
+TEST(a_request_round_trips)
 {
-    (void)state;
     const struct link_request said = {
         .is_new = false, .link = 0x01020304, .received = UINT64_C(0x1122334455667788), .port = 4};
     static const uint8_t wanted[] = {0, 0, 0, 15, 4, 1, 2, 3, 4, 0x11, 0x22, 0x33, 0x44, 0x55, 0x66, 0x77, 0x88, 0, 4};
@@ -26,9 +25,8 @@ static void a_request_round_trips(void **state)
     assert_true(!heard.is_new && heard.link == said.link && heard.received == said.received && heard.port == said.port);
 }
 
-static void extra_fields_are_ignored(void **state)
+TEST(extra_fields_are_ignored)
 {
-    (void)state;
     uint8_t bytes[4 + LINK_REQUEST_MAX_BYTES + 1] = {0};
     struct link_request heard;
     link_request_put(bytes, &(struct link_request){.is_new = true, .link = 7, .port = 9});
@@ -40,9 +38,8 @@ static void extra_fields_are_ignored(void **state)
     assert_true(heard.is_new && heard.link == 7 && heard.port == 9);
 }
 
-static void invalid_requests_are_refused(void **state)
+TEST(invalid_requests_are_refused)
 {
-    (void)state;
     static const char *const bad[] = {"\0\0\0\16\4", "\0\1\0\0\4", "\0\0\1\1\4", "\0\0\0\17\5", "\0\0\0\17\x83"};
     struct link_request heard;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
@@ -51,14 +48,4 @@ static void invalid_requests_are_refused(void **state)
         mesh_bytes in = {bytes, sizeof bytes};
         assert_int_equal(link_request_read(&in, &heard), LINK_REQUEST_BAD);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_request_round_trips),
-        cmocka_unit_test(extra_fields_are_ignored),
-        cmocka_unit_test(invalid_requests_are_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -125,11 +125,12 @@ static int tear_down(void **state)
     return uv_loop_close(&loop);
 }
 
+FIXTURE(set_up, tear_down)
+
 /* ---- Dials ---- */
 
-static void a_dial_looks_its_host_up_once(void **state)
+TEST(a_dial_looks_its_host_up_once)
 {
-    (void)state;
     struct party a, b;
     struct net_options o = {.epmd_port = free_port(), .cookie = mesh_str("old")};
     party_start(&a, "a@once.invalid", &o);
@@ -154,10 +155,9 @@ static void on_closed(void *context)
     (void)context;
 }
 
-static void a_slow_lookup_does_not_use_up_the_deadline_of_epmd(void **state)
+TEST(a_slow_lookup_does_not_use_up_the_deadline_of_epmd)
 {
     static const struct epmd_query_fns fns = {.answered = on_answered, .closed = on_closed};
-    (void)state;
     struct party a, b;
     int polled = PENDING;
     const struct net_options o = {.epmd_port = free_port()};
@@ -177,7 +177,7 @@ static void a_slow_lookup_does_not_use_up_the_deadline_of_epmd(void **state)
     party_stop(&a);
 }
 
-static void a_failed_lookup_keeps_its_cause(void **state)
+TEST(a_failed_lookup_keeps_its_cause)
 {
     static const struct {
         int result, error;
@@ -186,7 +186,6 @@ static void a_failed_lookup_keeps_its_cause(void **state)
                  {EAI_NODATA, UV_EAI_NODATA, false},
                  {EAI_AGAIN, UV_EAI_AGAIN, true},
                  {EAI_SYSTEM, UV_EAI_FAIL, true}};
-    (void)state;
     for (int no_epmd = 0; no_epmd < 2; no_epmd++) {
         struct party b;
         party_start(&b, "b@127.0.0.1", &(struct net_options){.epmd_port = free_port(), .no_epmd = no_epmd});
@@ -203,9 +202,8 @@ static void a_failed_lookup_keeps_its_cause(void **state)
     }
 }
 
-static void a_peer_can_connect_during_a_lookup_and_a_stop_does_not_wait(void **state)
+TEST(a_peer_can_connect_during_a_lookup_and_a_stop_does_not_wait)
 {
-    (void)state;
     struct party a, b;
     const struct net_options o = {.epmd_port = free_port()};
     party_start(&a, "a@hanging.invalid", &o);
@@ -221,10 +219,9 @@ static void a_peer_can_connect_during_a_lookup_and_a_stop_does_not_wait(void **s
     assert_int_equal(b.reason.why, NET_STOPPING);
 }
 
-static void untrusted_names_cannot_delay_a_trusted_one(void **state)
+TEST(untrusted_names_cannot_delay_a_trusted_one)
 {
     enum { NAMES = 20, LIMIT = 16 };
-    (void)state;
     struct party b;
     char name[32];
     party_start(&b, "b@127.0.0.1", &(struct net_options){.no_epmd = true, .dial_port = free_port()});
@@ -282,10 +279,9 @@ static void assert_lookup(const char *host, int error, const char *address)
     assert_answer(&answer, error, address);
 }
 
-static void lookups_of_one_host_share_an_answer(void **state)
+TEST(lookups_of_one_host_share_an_answer)
 {
     enum { LOOKUPS = 20 };
-    (void)state;
     struct answer answers[LOOKUPS];
     const uint64_t began_ms = party_now_ms();
     resolver_set(0, "192.0.2.1", true);
@@ -298,9 +294,8 @@ static void lookups_of_one_host_share_an_answer(void **state)
     assert_in_range(resolver_read(&resolver.calls), 1, 1 + (party_now_ms() - began_ms) / 2000);
 }
 
-static void the_last_addresses_serve_until_the_resolver_knows_better(void **state)
+TEST(the_last_addresses_serve_until_the_resolver_knows_better)
 {
-    (void)state;
     resolver_set(0, "192.0.2.1", false);
     assert_lookup("moving.invalid", 0, "192.0.2.1");
     resolver_set(EAI_AGAIN, "", false);
@@ -322,9 +317,8 @@ static void the_last_addresses_serve_until_the_resolver_knows_better(void **stat
     assert_answer(&answer, UV_EAI_NONAME, "");
 }
 
-static void a_repaired_resolver_answers_beside_a_hanging_call(void **state)
+TEST(a_repaired_resolver_answers_beside_a_hanging_call)
 {
-    (void)state;
     struct answer answer;
     resolver_set(EAI_NONAME, "", true);
     ask(&answer, "repaired.invalid", false);
@@ -338,9 +332,8 @@ static void a_repaired_resolver_answers_beside_a_hanging_call(void **state)
         assert_lookup("repaired.invalid", 0, "192.0.2.1");
 }
 
-static void a_lookup_has_a_deadline(void **state)
+TEST(a_lookup_has_a_deadline)
 {
-    (void)state;
     struct answer answer;
     resolver_set(0, "192.0.2.1", true);
     ask(&answer, "silent.invalid", false);
@@ -351,9 +344,8 @@ static void a_lookup_has_a_deadline(void **state)
     assert_answer(&answer, UV_EAI_AGAIN, "");
 }
 
-static void a_host_that_is_long_gone_is_asked_for_less_often(void **state)
+TEST(a_host_that_is_long_gone_is_asked_for_less_often)
 {
-    (void)state;
     resolver_set(EAI_NONAME, "", false);
     assert_lookup("gone.invalid", UV_EAI_NONAME, "");
     atomic_fetch_add(&skipped_s, 10);
@@ -366,10 +358,9 @@ static void a_host_that_is_long_gone_is_asked_for_less_often(void **state)
     assert_lookup("gone.invalid", 0, "192.0.2.1");
 }
 
-static void a_full_table_forgets_untrusted_hosts_first(void **state)
+TEST(a_full_table_forgets_untrusted_hosts_first)
 {
     enum { HOSTS = 1100 };
-    (void)state;
     struct answer answer;
     char host[32];
     assert_lookup("kept.invalid", 0, "127.0.0.1");
@@ -381,24 +372,4 @@ static void a_full_table_forgets_untrusted_hosts_first(void **state)
     resolver_set(EAI_AGAIN, "", false);
     assert_lookup("kept.invalid", 0, "127.0.0.1");
     assert_lookup("many0.invalid", UV_EAI_AGAIN, "");
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_dial_looks_its_host_up_once),
-        TEST(a_slow_lookup_does_not_use_up_the_deadline_of_epmd),
-        TEST(a_failed_lookup_keeps_its_cause),
-        TEST(a_peer_can_connect_during_a_lookup_and_a_stop_does_not_wait),
-        TEST(untrusted_names_cannot_delay_a_trusted_one),
-        TEST(lookups_of_one_host_share_an_answer),
-        TEST(the_last_addresses_serve_until_the_resolver_knows_better),
-        TEST(a_repaired_resolver_answers_beside_a_hanging_call),
-        TEST(a_lookup_has_a_deadline),
-        TEST(a_host_that_is_long_gone_is_asked_for_less_often),
-        TEST(a_full_table_forgets_untrusted_hosts_first),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -97,23 +97,20 @@ static void assert_backlog_arrives(int kind, bool cut)
     assert_int_equal(a.reason.untaken, 0);
 }
 
-static void a_stop_delivers_the_backlog(void **state)
+TEST(a_stop_delivers_the_backlog)
 {
-    (void)state;
     for (int kind = 0; kind < KINDS; kind++)
         assert_backlog_arrives(kind, false);
 }
 
-static void a_closing_link_resumes(void **state)
+TEST(a_closing_link_resumes)
 {
-    (void)state;
     assert_backlog_arrives(0, true);
     assert_backlog_arrives(TLS, true);
 }
 
-static void the_deadline_reports_the_rest(void **state)
+TEST(the_deadline_reports_the_rest)
 {
-    (void)state;
     for (int kind = 0; kind < KINDS; kind++) {
         begin(kind);
         send_backlog();
@@ -123,9 +120,8 @@ static void the_deadline_reports_the_rest(void **state)
     }
 }
 
-static void housekeeping_for_a_frozen_peer_is_no_loss(void **state)
+TEST(housekeeping_for_a_frozen_peer_is_no_loss)
 {
-    (void)state;
     struct block *large = party_binary((size_t)LARGE * LARGE_BYTES);
     const struct outbox_message m = {mesh_str("c"), {large->bytes, large->len}, large, .housekeeping = true};
     for (int kind = 0; kind < KINDS; kind++) {
@@ -140,9 +136,8 @@ static void housekeeping_for_a_frozen_peer_is_no_loss(void **state)
     block_release(large);
 }
 
-static void only_marked_messages_are_counted(void **state)
+TEST(only_marked_messages_are_counted)
 {
-    (void)state;
     begin(TLS);
     (void)net_count_untaken(to_b, true);
     send_backlog();
@@ -154,9 +149,8 @@ static void only_marked_messages_are_counted(void **state)
     end();
 }
 
-static void peers_that_stop_together_report_nothing(void **state)
+TEST(peers_that_stop_together_report_nothing)
 {
-    (void)state;
     for (int i = 0; i < 3 * KINDS; i++) {
         pthread_t thread;
         begin(i % KINDS);
@@ -171,13 +165,8 @@ static void peers_that_stop_together_report_nothing(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stop_delivers_the_backlog),      cmocka_unit_test(a_closing_link_resumes),
-        cmocka_unit_test(the_deadline_reports_the_rest),    cmocka_unit_test(housekeeping_for_a_frozen_peer_is_no_loss),
-        cmocka_unit_test(only_marked_messages_are_counted), cmocka_unit_test(peers_that_stop_together_report_nothing),
-    };
     certificates_begin();
     certificates_authority("ca");
     certificates_host("one", "127.0.0.1", "ca", -1, 1);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

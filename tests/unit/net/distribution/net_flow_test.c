@@ -125,9 +125,8 @@ static void send_both_ways(bool waited_for)
     party_await_messages(&b, (uint64_t)PARTY_SENDERS * NUMBERS);
 }
 
-static void senders_keep_their_order(void **state)
+TEST(senders_keep_their_order)
 {
-    (void)state;
     options.send.bytes = 65536; /* so that senders must wait */
     send_both_ways(false);
     stop_both();
@@ -135,9 +134,8 @@ static void senders_keep_their_order(void **state)
 }
 
 /* With delayed reads, all messages still arrive in order, and the disconnect is noticed. */
-static void a_link_with_read_delay_delivers_everything(void **state)
+TEST(a_link_with_read_delay_delivers_everything)
 {
-    (void)state;
     send_both_ways(true);
     struct net_link *link = party_link(&a, b.name);
     net_disconnect(link);
@@ -172,9 +170,8 @@ static void pack_numbers(struct worker *w, struct poll_callback *e)
         atomic_fetch_sub(p->left, 1);
 }
 
-static void workers_batch_their_messages(void **state)
+TEST(workers_batch_their_messages)
 {
-    (void)state;
     static struct packer packers[PARTY_SENDERS];
     static _Atomic int left;
     options.send.bytes = 65536; /* so that the queue sometimes fills */
@@ -206,9 +203,8 @@ static size_t large_of(struct party *p)
 }
 
 /* While a large message travels from a to b, another sender's small messages make round trips. */
-static void small_messages_pass_a_large_one(void **state)
+TEST(small_messages_pass_a_large_one)
 {
-    (void)state;
     options.send.max_message = options.receive.max_message = 2 * (size_t)LARGE_BYTES;
     struct block *large = party_binary(LARGE_BYTES); /* slow, so done before connecting */
     start_both();
@@ -247,9 +243,8 @@ static void small_messages_pass_a_large_one(void **state)
 
 /* A small message is queued behind another sender's large one while the peer does not read. Only the kernel's buffer
  * and a few fragments may precede it: at most AHEAD bytes, or 16 ms at 1 Gbit/s. */
-static void few_bytes_are_ahead_of_a_small_message(void **state)
+TEST(few_bytes_are_ahead_of_a_small_message)
 {
-    (void)state;
     enum { LARGE = 12 << 20, AHEAD = 2 << 20 };
     static struct link raw;
     struct control control;
@@ -317,9 +312,8 @@ static uint64_t wait_in_vain(struct net_link *link)
     return sent;
 }
 
-static void a_peer_that_does_not_read_fills_its_queue_only(void **state)
+TEST(a_peer_that_does_not_read_fills_its_queue_only)
 {
-    (void)state;
     static struct link raw;
     struct control control;
     mesh_task *task;
@@ -356,9 +350,8 @@ static void a_peer_that_does_not_read_fills_its_queue_only(void **state)
     stop_both();
 }
 
-static void a_message_without_room_for_its_fragments_is_counted(void **state)
+TEST(a_message_without_room_for_its_fragments_is_counted)
 {
-    (void)state;
     options.receive.unfinished_bytes = (size_t)2 * FRAME_PIECE_BYTES;
     start_both();
     struct net_link *link = party_link(&b, a.name);
@@ -375,9 +368,8 @@ static void a_message_without_room_for_its_fragments_is_counted(void **state)
     stop_both();
 }
 
-static void a_dial_without_room_for_its_handshake_is_counted(void **state)
+TEST(a_dial_without_room_for_its_handshake_is_counted)
 {
-    (void)state;
     static struct link first, second;
     uint8_t byte;
     party_start(&a, "a@127.0.0.1", &(struct net_options){.no_epmd = true, .listen = "127.0.0.1", .half_open_max = 1});
@@ -395,9 +387,8 @@ static void a_dial_without_room_for_its_handshake_is_counted(void **state)
 
 /* ---- silent peers and malformed input ---- */
 
-static void a_peer_silent_for_ticktime_is_down(void **state)
+TEST(a_peer_silent_for_ticktime_is_down)
 {
-    (void)state;
     static struct link raw;
     options.ticktime_ms = 1000;
     start_both();
@@ -452,9 +443,8 @@ static int count_ticks_among_messages(int downs)
 }
 
 /* A program built on ei only answers ticks. Under load, it may take several peers until one gets all ticks. */
-static void a_busy_link_ticks_at_every_interval(void **state)
+TEST(a_busy_link_ticks_at_every_interval)
 {
-    (void)state;
     options.ticktime_ms = 1000;
     party_workers = 1;
     start_both();
@@ -482,9 +472,8 @@ static int count_ticks(int downs)
 
 /* The link is checked four times per ticktime, and each check but the last sends a tick. On a busy machine checks run
  * late, so it may take several peers until one gets all ticks. */
-static void an_idle_link_ticks_at_every_interval(void **state)
+TEST(an_idle_link_ticks_at_every_interval)
 {
-    (void)state;
     options.ticktime_ms = 1000;
     start_both();
     const uint64_t until_ms = party_now_ms() + PARTY_TIMEOUT_MS;
@@ -532,10 +521,9 @@ static void await_all_acknowledged(int fd)
 }
 
 /* A paused node receives nothing, and its whole machine may be paused. So each peer gets a new ticktime. */
-static void a_local_pause_does_not_count_as_peer_silence(void **state)
+TEST(a_local_pause_does_not_count_as_peer_silence)
 {
     enum { STILL_MS = 1500 };
-    (void)state;
     static struct link raw;
     const struct net_options alone = {.no_epmd = true, .listen = "127.0.0.1", .ticktime_ms = 1000};
     party_start(&a, "a@127.0.0.1", &alone);
@@ -556,9 +544,8 @@ static void a_local_pause_does_not_count_as_peer_silence(void **state)
 }
 
 /* The peer reconnects before this node has noticed that the first connection is lost. */
-static void a_second_connection_replaces_the_first(void **state)
+TEST(a_second_connection_replaces_the_first)
 {
-    (void)state;
     static struct link raw, again;
     uint8_t byte;
     start_both();
@@ -580,10 +567,9 @@ static void a_second_connection_replaces_the_first(void **state)
 }
 
 /* The worker is held in the first message while the others arrive, a reply is queued, and the peer resets. */
-static void a_failed_write_discards_no_input(void **state)
+TEST(a_failed_write_discards_no_input)
 {
     enum { COUNT = 200 };
-    (void)state;
     static struct link raw;
     const struct net_options alone = {.no_epmd = true, .listen = "127.0.0.1"};
     const int on = 1;
@@ -606,9 +592,8 @@ static void a_failed_write_discards_no_input(void **state)
     party_stop(&a);
 }
 
-static void garbage_ends_only_its_own_link(void **state)
+TEST(garbage_ends_only_its_own_link)
 {
-    (void)state;
     static struct link raw;
     static const struct {
         const char *bytes;
@@ -644,9 +629,8 @@ static void send_packet(struct link *raw, const char *packet, size_t len)
 
 /* A packet with the expected prefix is parsed neither as a control message nor as a term. The prefix must be complete,
  * and be followed by more bytes. */
-static void expected_messages_are_delivered_unparsed(void **state)
+TEST(expected_messages_are_delivered_unparsed)
 {
-    (void)state;
     static struct link raw;
     static const struct {
         const char *packet;
@@ -738,9 +722,8 @@ static struct net_stats stats_of(struct party *p)
     return stats;
 }
 
-static void idle_unauthenticated_connections_are_harmless(void **state)
+TEST(idle_unauthenticated_connections_are_harmless)
 {
-    (void)state;
     static int fds[STRANGERS];
     uint8_t byte;
     const rlim_t before = raise_descriptors(STRANGERS + 2 * PEERS_HALF_OPEN_MAX + 100);
@@ -779,9 +762,8 @@ static void idle_unauthenticated_connections_are_harmless(void **state)
     raise_descriptors(before);
 }
 
-static void accepting_resumes_after_descriptor_exhaustion(void **state)
+TEST(accepting_resumes_after_descriptor_exhaustion)
 {
-    (void)state;
     enum { CALLS = 64 };
     int fds[CALLS], count = 0;
     struct rlimit limit;
@@ -808,9 +790,8 @@ static void accepting_resumes_after_descriptor_exhaustion(void **state)
     stop_both();
 }
 
-static void a_dial_reports_descriptor_exhaustion(void **state)
+TEST(a_dial_reports_descriptor_exhaustion)
 {
-    (void)state;
     start_both();
     const rlim_t before = raise_descriptors(3);
     assert_int_equal(net_dial(a.net, "c@127.0.0.1"), MESH_OK);
@@ -818,30 +799,4 @@ static void a_dial_reports_descriptor_exhaustion(void **state)
     raise_descriptors(before);
     assert_int_equal(party_reason(&a).why, NET_DESCRIPTORS);
     stop_both();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(senders_keep_their_order),
-        cmocka_unit_test(a_link_with_read_delay_delivers_everything),
-        cmocka_unit_test(workers_batch_their_messages),
-        cmocka_unit_test(small_messages_pass_a_large_one),
-        cmocka_unit_test(few_bytes_are_ahead_of_a_small_message),
-        cmocka_unit_test(a_peer_that_does_not_read_fills_its_queue_only),
-        cmocka_unit_test(a_message_without_room_for_its_fragments_is_counted),
-        cmocka_unit_test(a_dial_without_room_for_its_handshake_is_counted),
-        cmocka_unit_test(a_peer_silent_for_ticktime_is_down),
-        cmocka_unit_test(a_busy_link_ticks_at_every_interval),
-        cmocka_unit_test(an_idle_link_ticks_at_every_interval),
-        cmocka_unit_test(a_local_pause_does_not_count_as_peer_silence),
-        cmocka_unit_test(a_second_connection_replaces_the_first),
-        cmocka_unit_test(a_failed_write_discards_no_input),
-        cmocka_unit_test(garbage_ends_only_its_own_link),
-        cmocka_unit_test(expected_messages_are_delivered_unparsed),
-        cmocka_unit_test(idle_unauthenticated_connections_are_harmless),
-        cmocka_unit_test(accepting_resumes_after_descriptor_exhaustion),
-        cmocka_unit_test(a_dial_reports_descriptor_exhaustion),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -103,9 +103,8 @@ static void reset_first(const char *dialler_name, const struct relay_fault *faul
     survive();
 }
 
-static void a_first_handshake_survives_a_reset(void **state)
+TEST(a_first_handshake_survives_a_reset)
 {
-    (void)state;
     for (size_t bytes = 0; bytes < BYTES_MAX; bytes++) {
         if (!is_tried(bytes, 0))
             continue;
@@ -114,19 +113,17 @@ static void a_first_handshake_survives_a_reset(void **state)
     }
 }
 
-static void simultaneous_dials_survive_a_reset(void **state)
+TEST(simultaneous_dials_survive_a_reset)
 {
-    (void)state;
     for (size_t bytes = 0; bytes < BYTES_MAX; bytes++)
         if (is_tried(bytes, NAME_END))
             reset_first(lesser, &(struct relay_fault){.after_bytes = bytes}, true);
 }
 
-static void a_dial_that_yields_to_a_failing_one_is_repeated(void **state)
+TEST(a_dial_that_yields_to_a_failing_one_is_repeated)
 {
     enum { NOK_BYTES = 6 };
     uint16_t closed_port;
-    (void)state;
     start(lesser, PARTY_TIMEOUT_MS);
     relay_route(&relay, RELAY_BACK, 0);
     relay_arm(&relay, &(struct relay_fault){.after_bytes = NAME_END + NOK_BYTES});
@@ -142,9 +139,8 @@ static void a_dial_that_yields_to_a_failing_one_is_repeated(void **state)
 }
 
 /* The link is up at the listener alone. Either side's next dial has to complete it. */
-static void a_link_that_is_up_on_one_side_is_completed(void **state)
+TEST(a_link_that_is_up_on_one_side_is_completed)
 {
-    (void)state;
     reset_first(greater, &(struct relay_fault){.after_bytes = ACK_END - 1, .stalls[RELAY_BACK] = true}, false);
     reset_first(lesser, &(struct relay_fault){.after_bytes = ACK_END - 1, .stalls[RELAY_FORTH] = true}, false);
 }
@@ -165,9 +161,8 @@ static void reset_resuming(const char *dialler_name, enum relay_way closed, stru
     survive();
 }
 
-static void a_resuming_handshake_survives_a_reset(void **state)
+TEST(a_resuming_handshake_survives_a_reset)
 {
-    (void)state;
     for (size_t bytes = 0; bytes < BYTES_MAX; bytes++) {
         const struct relay_fault fault = {.after_bytes = bytes};
         if (!is_tried(bytes, RESUME_EXTRA))
@@ -179,10 +174,9 @@ static void a_resuming_handshake_survives_a_reset(void **state)
 }
 
 /* The stalled dial has precedence over the peer's dials, so it must end before the link is silent for too long. */
-static void a_reset_that_the_dialler_misses_is_survived(void **state)
+TEST(a_reset_that_the_dialler_misses_is_survived)
 {
     enum { SILENCE_MS = 5000 }; /* less than a handshake's timeout */
-    (void)state;
     reset_resuming(greater, RELAY_BACK, (struct relay_fault){.after_bytes = NAME_END, .buffer_pool_dialler = true},
                    SILENCE_MS);
 }
@@ -191,11 +185,10 @@ static void a_reset_that_the_dialler_misses_is_survived(void **state)
 
 /* A listener guesses the dialler's address from the connection. Behind NAT, or on loopback, another node may be
  * there. */
-static void another_node_at_a_guessed_address_ends_no_link(void **state)
+TEST(another_node_at_a_guessed_address_ends_no_link)
 {
     static struct party other;
     struct net_stats stats = {0};
-    (void)state;
     start(greater, PARTY_TIMEOUT_MS);
     party_start(&other, "c@127.0.0.1", &(struct net_options){.no_epmd = true, .listen = "127.0.0.1"});
     relay_route(&relay, RELAY_BACK, net_port(other.net));
@@ -213,9 +206,8 @@ static void another_node_at_a_guessed_address_ends_no_link(void **state)
 }
 
 /* A relay's port refuses while the relay restarts, which says nothing about the node behind it. */
-static void a_refusal_by_a_relay_ends_no_link(void **state)
+TEST(a_refusal_by_a_relay_ends_no_link)
 {
-    (void)state;
     start(greater, 2000);
     party_connect(&dialler, &listener);
     exchange();
@@ -230,10 +222,9 @@ static void a_refusal_by_a_relay_ends_no_link(void **state)
 
 /* Up to 0.5, a reset after half the time of silence ends a link. So a node skips no tick, not even after it has
  * written. Its first acknowledgement is no tick. */
-static void a_sending_node_skips_no_tick(void **state)
+TEST(a_sending_node_skips_no_tick)
 {
     enum { SILENCE_MS = 2000 };
-    (void)state;
     start(greater, SILENCE_MS);
     party_connect(&dialler, &listener);
     for (const uint64_t until_ms = party_now_ms() + 10 * (uint64_t)SILENCE_MS; relay_acknowledgements(&relay) < 2;) {
@@ -243,22 +234,4 @@ static void a_sending_node_skips_no_tick(void **state)
         poll(NULL, 0, 20);
     }
     stop();
-}
-
-int main(int argc, char **argv)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_first_handshake_survives_a_reset),
-        cmocka_unit_test(simultaneous_dials_survive_a_reset),
-        cmocka_unit_test(a_dial_that_yields_to_a_failing_one_is_repeated),
-        cmocka_unit_test(a_link_that_is_up_on_one_side_is_completed),
-        cmocka_unit_test(a_resuming_handshake_survives_a_reset),
-        cmocka_unit_test(a_reset_that_the_dialler_misses_is_survived),
-        cmocka_unit_test(another_node_at_a_guessed_address_ends_no_link),
-        cmocka_unit_test(a_refusal_by_a_relay_ends_no_link),
-        cmocka_unit_test(a_sending_node_skips_no_tick),
-    };
-    if (argc > 1)
-        cmocka_set_test_filter(argv[1]);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

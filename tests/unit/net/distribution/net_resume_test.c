@@ -99,16 +99,14 @@ static void send_all_despite(int (*fault)(int fd), int cuts)
     assert_int_equal(a.disorder + b.disorder, 0);
 }
 
-static void everything_arrives_over_broken_connections(void **state)
+TEST(everything_arrives_over_broken_connections)
 {
-    (void)state;
     send_all_despite(cut_reset, CUTS);
 }
 
 /* To the nodes, this is an outage that has ended while TCP still waits to retransmit. */
-static void everything_arrives_over_a_stalled_connection(void **state)
+TEST(everything_arrives_over_a_stalled_connection)
 {
-    (void)state;
     probe_ms = 6000;
     send_all_despite(cut_drop_input, 1);
     probe_ms = 0;
@@ -117,9 +115,8 @@ static void everything_arrives_over_a_stalled_connection(void **state)
 /* ---- the end ----------------------------------------------------------------------------------------------------- */
 
 /* Whoever ends a link while it has no connection tells the other one when that dials. */
-static void a_disconnect_during_a_break_reaches_the_peer(void **state)
+TEST(a_disconnect_during_a_break_reaches_the_peer)
 {
-    (void)state;
     for (int i = 0; i < 10; i++) {
         start_both();
         struct net_link *link = party_link(i % 2 ? &a : &b, i % 2 ? b.name : a.name);
@@ -137,9 +134,8 @@ static void a_disconnect_during_a_break_reaches_the_peer(void **state)
     }
 }
 
-static void only_a_request_or_a_stop_is_intended(void **state)
+TEST(only_a_request_or_a_stop_is_intended)
 {
-    (void)state;
     start_both();
     for (int i = 1; i <= 2; i++) {
         struct net_link *link = party_link(&a, b.name);
@@ -165,10 +161,9 @@ static uint64_t accepted_by(struct party *p)
 }
 
 /* b dials from 127.0.0.1, where another node has b's port. The redials race, so one round may not show a fault. */
-static void the_exit_of_a_node_at_the_source_address_ends_no_link(void **state)
+TEST(the_exit_of_a_node_at_the_source_address_ends_no_link)
 {
     static struct party other;
-    (void)state;
     for (int i = 0; i < 10; i++) {
         party_start(&a, "a@127.0.0.1", &(struct net_options){.no_epmd = true, .listen = "127.0.0.1"});
         options = (struct net_options){.no_epmd = true, .listen = "127.0.0.1"};
@@ -278,9 +273,8 @@ static int be_dialled(struct link *raw, struct link_request *opening)
     return listener;
 }
 
-static void a_refused_redial_ends_the_link_immediately(void **state)
+TEST(a_refused_redial_ends_the_link_immediately)
 {
-    (void)state;
     static struct link raw;
     struct link_request opening;
     const int listener = be_dialled(&raw, &opening);
@@ -306,9 +300,8 @@ static void assert_older_end(struct link *raw, int listener, bool intended)
 }
 
 /* Up to 0.5, the end packet has no cause. */
-static void an_older_end_is_intended_unless_it_answers_a_resume(void **state)
+TEST(an_older_end_is_intended_unless_it_answers_a_resume)
 {
-    (void)state;
     static struct link raw;
     struct link_request opening;
     silence_ms = 2 * WAIT_MS;
@@ -336,9 +329,8 @@ static bool is_retransmitting_to(uint16_t port)
 }
 
 /* The peer cannot hear this node, and has timed out. */
-static void an_older_end_after_a_one_way_cut_is_a_loss(void **state)
+TEST(an_older_end_after_a_one_way_cut_is_a_loss)
 {
-    (void)state;
     static struct link raw;
     struct link_request opening;
     silence_ms = 6000;
@@ -367,9 +359,8 @@ static int unanswered_at(uint16_t port)
 }
 
 /* A port with a full queue drops requests, as one may that is being closed. */
-static void an_unanswered_dial_gets_parallel_ones(void **state)
+TEST(an_unanswered_dial_gets_parallel_ones)
 {
-    (void)state;
     static struct link raw, filler;
     struct link_request opening;
     silence_ms = 2 * WAIT_MS;
@@ -388,9 +379,8 @@ static void an_unanswered_dial_gets_parallel_ones(void **state)
 }
 
 /* It accepts, and says nothing: as a machine that is cut off, or a node that stands still. */
-static void silence_across_connections_ends_the_link(void **state)
+TEST(silence_across_connections_ends_the_link)
 {
-    (void)state;
     static struct link raw;
     struct link_request opening;
     const int listener = be_dialled(&raw, &opening);
@@ -404,16 +394,15 @@ static void silence_across_connections_ends_the_link(void **state)
 }
 
 /* With many workers, a link that has lost its connection leaves only the tick timer on its worker's loop. */
-static void silence_is_noticed_on_a_worker_without_sockets(void **state)
+TEST(silence_is_noticed_on_a_worker_without_sockets)
 {
     party_workers = 32;
     silence_across_connections_ends_the_link(state);
     party_workers = 0;
 }
 
-static void a_break_after_silence_is_resumed(void **state)
+TEST(a_break_after_silence_is_resumed)
 {
-    (void)state;
     static struct link raw;
     struct link_request opening;
     silence_ms = 6000;
@@ -429,9 +418,8 @@ static void a_break_after_silence_is_resumed(void **state)
 }
 
 /* Its host acknowledges every packet, so the connection is not at fault, and dials would add to its load. */
-static void a_slow_peer_is_not_dialled(void **state)
+TEST(a_slow_peer_is_not_dialled)
 {
-    (void)state;
     static struct link raw;
     struct link_request opening;
     const int listener = be_dialled(&raw, &opening);
@@ -445,9 +433,8 @@ static void a_slow_peer_is_not_dialled(void **state)
 }
 
 /* A node up to 0.5 would end the link if the silent connection broke before it has the new one. */
-static void a_stalled_connection_stays_open_until_it_is_replaced(void **state)
+TEST(a_stalled_connection_stays_open_until_it_is_replaced)
 {
-    (void)state;
     static struct link old, raw;
     struct link_request opening;
     uint8_t bytes[256];
@@ -471,9 +458,8 @@ static void a_stalled_connection_stays_open_until_it_is_replaced(void **state)
 }
 
 /* As with a wrong MTU: handshakes pass, and nothing else. */
-static void a_resume_that_delivers_nothing_is_the_last(void **state)
+TEST(a_resume_that_delivers_nothing_is_the_last)
 {
-    (void)state;
     static struct link old, raw;
     struct link_request opening;
     silence_ms = 2000;
@@ -494,9 +480,8 @@ static void a_resume_that_delivers_nothing_is_the_last(void **state)
     party_stop(&b);
 }
 
-static void a_new_creation_gets_a_new_link(void **state)
+TEST(a_new_creation_gets_a_new_link)
 {
-    (void)state;
     static struct link raw;
     struct link_request first, second;
     const int listener = be_dialled(&raw, &first);
@@ -515,9 +500,8 @@ static void a_new_creation_gets_a_new_link(void **state)
 }
 
 /* The same creation goes on; what it says to have taken has to be possible. */
-static void invalid_input_ends_the_link(void **state)
+TEST(invalid_input_ends_the_link)
 {
-    (void)state;
     static struct link raw;
     struct link_request first, second;
     uint8_t taken[FRAME_ACK_BYTES];
@@ -536,9 +520,8 @@ static void invalid_input_ends_the_link(void **state)
 }
 
 /* A C node from before links outlived their connections. */
-static void a_link_without_resumption_ends_with_its_connection(void **state)
+TEST(a_link_without_resumption_ends_with_its_connection)
 {
-    (void)state;
     static struct link raw;
     struct net_stats stats;
     const int listener = dial_raw();
@@ -551,31 +534,4 @@ static void a_link_without_resumption_ends_with_its_connection(void **state)
     assert_int_equal(stats.dialled, 1);
     close(listener);
     party_stop(&b);
-}
-
-int main(int argc, char **argv)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(everything_arrives_over_broken_connections),
-        cmocka_unit_test(everything_arrives_over_a_stalled_connection),
-        cmocka_unit_test(a_disconnect_during_a_break_reaches_the_peer),
-        cmocka_unit_test(only_a_request_or_a_stop_is_intended),
-        cmocka_unit_test(the_exit_of_a_node_at_the_source_address_ends_no_link),
-        cmocka_unit_test(a_refused_redial_ends_the_link_immediately),
-        cmocka_unit_test(an_older_end_is_intended_unless_it_answers_a_resume),
-        cmocka_unit_test(an_older_end_after_a_one_way_cut_is_a_loss),
-        cmocka_unit_test(an_unanswered_dial_gets_parallel_ones),
-        cmocka_unit_test(silence_across_connections_ends_the_link),
-        cmocka_unit_test(silence_is_noticed_on_a_worker_without_sockets),
-        cmocka_unit_test(a_break_after_silence_is_resumed),
-        cmocka_unit_test(a_slow_peer_is_not_dialled),
-        cmocka_unit_test(a_stalled_connection_stays_open_until_it_is_replaced),
-        cmocka_unit_test(a_resume_that_delivers_nothing_is_the_last),
-        cmocka_unit_test(a_new_creation_gets_a_new_link),
-        cmocka_unit_test(invalid_input_ends_the_link),
-        cmocka_unit_test(a_link_without_resumption_ends_with_its_connection),
-    };
-    if (argc > 1)
-        cmocka_set_test_filter(argv[1]);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -87,7 +87,7 @@ static void assert_resumes(void)
     assert_int_equal(party_count(&a, &a.downs) + party_count(&b, &b.downs), 0);
 }
 
-static void nodes_link_if_they_share_a_cookie(void **state)
+TEST(nodes_link_if_they_share_a_cookie)
 {
     static const struct {
         struct secrets listener, dialler;
@@ -103,7 +103,6 @@ static void nodes_link_if_they_share_a_cookie(void **state)
         {{"new", "old", PLAIN}, {"other", "older", PLAIN}, false, false, false},
         {{"old", "", TLS}, {"new", "", TLS}, false, false, false},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         assert_int_equal(dial(cases[i].listener, cases[i].dialler), cases[i].links);
         if (cases[i].links) {
@@ -118,9 +117,8 @@ static void nodes_link_if_they_share_a_cookie(void **state)
 }
 
 /* A link is plain only if one side has no certificate, and the other allows that. */
-static void links_use_tls_whenever_both_have_it(void **state)
+TEST(links_use_tls_whenever_both_have_it)
 {
-    (void)state;
     for (enum transport of_a = PLAIN; of_a <= TLS; of_a++)
         for (enum transport of_b = PLAIN; of_b <= TLS; of_b++) {
             const bool plain = of_a == PLAIN || of_b == PLAIN, links = !plain || (of_a != TLS && of_b != TLS);
@@ -139,10 +137,9 @@ static void links_use_tls_whenever_both_have_it(void **state)
         }
 }
 
-static void a_bad_certificate_does_not_lead_to_a_plain_link(void **state)
+TEST(a_bad_certificate_does_not_lead_to_a_plain_link)
 {
     struct net_options options = {.no_epmd = true, .listen = "127.0.0.1", .allow_plain = true};
-    (void)state;
     start(&a, "a@127.0.0.1", (struct secrets){"mesh", "", EITHER}, 0);
     certificates_use(&options, "other", "other_ca");
     options.dial_port = net_port(a.net);
@@ -191,9 +188,8 @@ static struct net_reason dial_mute_server(enum transport transport, mesh_bytes a
 }
 
 /* A plain BEAM node answers the probe. A proxy whose backend is down closes every connection. */
-static void a_closed_connection_alone_is_no_refusal(void **state)
+TEST(a_closed_connection_alone_is_no_refusal)
 {
-    (void)state;
     struct net_reason reason = dial_mute_server(TLS, (mesh_bytes){"\0\3sok", 5});
     assert_true(reason.mismatch);
     assert_int_equal(reason.refusal, REFUSAL_NO_TLS);
@@ -205,17 +201,11 @@ static void a_closed_connection_alone_is_no_refusal(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nodes_link_if_they_share_a_cookie),
-        cmocka_unit_test(links_use_tls_whenever_both_have_it),
-        cmocka_unit_test(a_bad_certificate_does_not_lead_to_a_plain_link),
-        cmocka_unit_test(a_closed_connection_alone_is_no_refusal),
-    };
     party_workers = (uint32_t)rounds_of(2, 0); /* starting many workers would take most of the time */
     certificates_begin();
     certificates_authority("ca");
     certificates_authority("other_ca");
     certificates_host("one", "127.0.0.1", "ca", -1, 1);
     certificates_host("other", "127.0.0.1", "other_ca", -1, 1);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -42,9 +42,8 @@ static void assert_ordered(const struct party *p)
     }
 }
 
-static void two_nodes_connect_and_disconnect(void **state)
+TEST(two_nodes_connect_and_disconnect)
 {
-    (void)state;
     struct party a, b;
     const struct net_options o = on_port(free_port());
     const int before = party_descriptors();
@@ -81,9 +80,8 @@ static void two_nodes_connect_and_disconnect(void **state)
     assert_int_equal(party_descriptors(), before);
 }
 
-static void both_dial_at_once(void **state)
+TEST(both_dial_at_once)
 {
-    (void)state;
     enum { ROUNDS = 60 };
     struct party a, b;
     const struct net_options o = on_port(free_port());
@@ -111,9 +109,8 @@ static void both_dial_at_once(void **state)
 }
 
 /* All three nodes dial each other at once, then each link is closed from either side. Scheduling is perturbed. */
-static void three_nodes_survive_a_reconnection_storm(void **state)
+TEST(three_nodes_survive_a_reconnection_storm)
 {
-    (void)state;
     enum { NODES = 3, ROUNDS = 30 };
     static const char *const names[NODES] = {"a@127.0.0.1", "b@127.0.0.1", "c@127.0.0.1"};
     static struct party p[NODES];
@@ -145,9 +142,8 @@ static void three_nodes_survive_a_reconnection_storm(void **state)
 }
 
 /* Dials without waiting for the old link to close. The link must come up again exactly once. */
-static void a_dial_while_a_link_ends_is_not_lost(void **state)
+TEST(a_dial_while_a_link_ends_is_not_lost)
 {
-    (void)state;
     struct party a, b;
     const struct net_options o = on_port(free_port());
     party_start(&a, "a@127.0.0.1", &o);
@@ -167,9 +163,8 @@ static void a_dial_while_a_link_ends_is_not_lost(void **state)
     assert_ordered(&b);
 }
 
-static void a_wrong_cookie_is_refused(void **state)
+TEST(a_wrong_cookie_is_refused)
 {
-    (void)state;
     struct party a, b;
     struct net_stats stats;
     struct net_options o = on_port(free_port());
@@ -190,9 +185,8 @@ static void a_wrong_cookie_is_refused(void **state)
     party_stop(&b);
 }
 
-static void a_dial_of_an_unusable_name_fails(void **state)
+TEST(a_dial_of_an_unusable_name_fails)
 {
-    (void)state;
     struct party b;
     struct net_options o = on_port(free_port());
     party_start(&b, "b@127.0.0.1", &o);
@@ -210,9 +204,8 @@ static void a_dial_of_an_unusable_name_fails(void **state)
 
 /* epmd stores no hosts. An unregistered client accepts the node with the right name before the @, and uses its full
  * name. */
-static void an_unregistered_client_adopts_the_actual_name(void **state)
+TEST(an_unregistered_client_adopts_the_actual_name)
 {
-    (void)state;
     struct party a, b, tool;
     struct net_options o = on_port(free_port());
     party_start(&a, "a@nowhere.invalid", &o);
@@ -245,9 +238,8 @@ static struct net_reason failure_of(struct party *p, const char *name, struct ne
     return party_reason(p);
 }
 
-static void a_failed_dial_tells_who_answered(void **state)
+TEST(a_failed_dial_tells_who_answered)
 {
-    (void)state;
     struct party a, b;
     const struct net_options o = on_port(free_port());
     party_start(&a, "a@nowhere.invalid", &o);
@@ -263,9 +255,8 @@ static void a_failed_dial_tells_who_answered(void **state)
     assert_int_equal(a.ups + b.ups, 0);
 }
 
-static void a_dial_can_demand_a_creation(void **state)
+TEST(a_dial_can_demand_a_creation)
 {
-    (void)state;
     struct party a, b;
     const struct net_options o = on_port(free_port());
     party_start(&a, "a@127.0.0.1", &o);
@@ -279,9 +270,8 @@ static void a_dial_can_demand_a_creation(void **state)
     assert_string_equal(a.events, "ud");
 }
 
-static void a_duplicate_name_cannot_start(void **state)
+TEST(a_duplicate_name_cannot_start)
 {
-    (void)state;
     struct party a, again;
     const struct net_options o = on_port(free_port());
     party_start(&a, "a@127.0.0.1", &o);
@@ -291,9 +281,8 @@ static void a_duplicate_name_cannot_start(void **state)
     party_stop(&a);
 }
 
-static void start_errors_are_explained(void **state)
+TEST(start_errors_are_explained)
 {
-    (void)state;
     struct party a, b;
     struct net_options o = on_port(free_port());
     const int before = party_descriptors();
@@ -312,9 +301,8 @@ static void start_errors_are_explained(void **state)
     assert_int_equal(party_descriptors(), before);
 }
 
-static void nodes_connect_without_epmd(void **state)
+TEST(nodes_connect_without_epmd)
 {
-    (void)state;
     struct party a, b;
     struct net_options o = {.no_epmd = true}; /* listens on all addresses: a is reached over IPv6 */
     party_start(&a, "a@::1", &o);
@@ -326,9 +314,8 @@ static void nodes_connect_without_epmd(void **state)
     party_stop(&a);
 }
 
-static void a_node_restarts_with_the_same_name(void **state)
+TEST(a_node_restarts_with_the_same_name)
 {
-    (void)state;
     struct party a, b;
     const struct net_options o = on_port(free_port());
     party_start(&a, "a@127.0.0.1", &o);
@@ -348,9 +335,8 @@ static void a_node_restarts_with_the_same_name(void **state)
 }
 
 /* An external epmd is killed and restarted, and the nodes register again. */
-static void nodes_survive_an_epmd_restart(void **state)
+TEST(nodes_survive_an_epmd_restart)
 {
-    (void)state;
     struct party a, b;
     struct net_options o = on_port(free_port());
     pid_t epmd = epmd_loop_start(o.epmd_port);
@@ -370,9 +356,8 @@ static void nodes_survive_an_epmd_restart(void **state)
 }
 
 /* When the node that serves epmd stops, another takes over. The nodes register again and keep their creations. */
-static void epmd_is_taken_over(void **state)
+TEST(epmd_is_taken_over)
 {
-    (void)state;
     struct party a, b, c, d;
     const struct net_options o = on_port(free_port());
     party_start(&a, "a@127.0.0.1", &o);
@@ -435,22 +420,19 @@ static void assert_dial_replaces_connection(bool loses_data)
     close(first);
 }
 
-static void a_dial_replaces_a_connection_that_loses_its_data(void **state)
+TEST(a_dial_replaces_a_connection_that_loses_its_data)
 {
-    (void)state;
     assert_dial_replaces_connection(true);
 }
 
-static void a_dial_replaces_a_connection_whose_reset_was_lost(void **state)
+TEST(a_dial_replaces_a_connection_whose_reset_was_lost)
 {
-    (void)state;
     assert_dial_replaces_connection(false);
 }
 
 /* The peer accepts the connection, but stays silent. */
-static void pending_dials_fail_when_the_node_stops(void **state)
+TEST(pending_dials_fail_when_the_node_stops)
 {
-    (void)state;
     struct party b;
     uint16_t port;
     int listener = link_listen(&port);
@@ -482,9 +464,8 @@ static int warm_up(void **state)
 }
 
 /* The forked child still holds copies of all the node's descriptors. */
-static void a_node_stops_beside_a_forked_process(void **state)
+TEST(a_node_stops_beside_a_forked_process)
 {
-    (void)state;
     struct party a, b;
     struct net_options o = on_port(free_port());
     o.ticktime_ms = o.probe_ms = 10 * PARTY_TIMEOUT_MS; /* no timeout may detect the stop */
@@ -512,27 +493,6 @@ static void a_node_stops_beside_a_forked_process(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(two_nodes_connect_and_disconnect),
-        cmocka_unit_test(both_dial_at_once),
-        cmocka_unit_test(three_nodes_survive_a_reconnection_storm),
-        cmocka_unit_test(a_dial_while_a_link_ends_is_not_lost),
-        cmocka_unit_test(a_wrong_cookie_is_refused),
-        cmocka_unit_test(a_dial_of_an_unusable_name_fails),
-        cmocka_unit_test(an_unregistered_client_adopts_the_actual_name),
-        cmocka_unit_test(a_failed_dial_tells_who_answered),
-        cmocka_unit_test(a_dial_can_demand_a_creation),
-        cmocka_unit_test(a_duplicate_name_cannot_start),
-        cmocka_unit_test(start_errors_are_explained),
-        cmocka_unit_test(nodes_connect_without_epmd),
-        cmocka_unit_test(a_node_restarts_with_the_same_name),
-        cmocka_unit_test(nodes_survive_an_epmd_restart),
-        cmocka_unit_test(epmd_is_taken_over),
-        cmocka_unit_test(a_dial_replaces_a_connection_that_loses_its_data),
-        cmocka_unit_test(a_dial_replaces_a_connection_whose_reset_was_lost),
-        cmocka_unit_test(pending_dials_fail_when_the_node_stops),
-        cmocka_unit_test(a_node_stops_beside_a_forked_process),
-    };
     party_log = logged_sink;
-    return cmocka_run_group_tests(tests, warm_up, NULL);
+    return cases_run(warm_up, NULL);
 }

@@ -67,10 +67,9 @@ static void stop_both(void)
     party_stop(&node);
 }
 
-static void a_twin_is_refused_until_the_name_is_free(void **state)
+TEST(a_twin_is_refused_until_the_name_is_free)
 {
     struct net_options options = {0};
-    (void)state;
     certificates_use(&options, "one", "ca");
     refuse_a_twin(options, "mesh");
     party_connect(&second, &node);
@@ -78,9 +77,8 @@ static void a_twin_is_refused_until_the_name_is_free(void **state)
     stop_both();
 }
 
-static void a_twin_without_the_cookie_disturbs_nothing(void **state)
+TEST(a_twin_without_the_cookie_disturbs_nothing)
 {
-    (void)state;
     refuse_a_twin((struct net_options){0}, "other");
     stop_both();
 }
@@ -143,20 +141,18 @@ static void assert_second_succeeds(enum net_end_reason why)
     stop_both();
 }
 
-static void after_a_power_loss_the_successor_waits_for_the_silence_limit(void **state)
+TEST(after_a_power_loss_the_successor_waits_for_the_silence_limit)
 {
     const struct handshake_config config = config_of(DIST_MESH, 7);
-    (void)state;
     start(&node, NODE, (struct net_options){0});
     dial_raw(&raw, &config, 0);
     dial_second();
     assert_second_succeeds(NET_SILENT);
 }
 
-static void a_killed_peer_that_cannot_be_dialled_is_replaced(void **state)
+TEST(a_killed_peer_that_cannot_be_dialled_is_replaced)
 {
     const struct handshake_config config = config_of(DIST_MESH | DIST_RESUME, 7);
-    (void)state;
     start(&node, NODE, (struct net_options){.probe_ms = NEVER_MS});
     dial_raw(&raw, &config, free_port());
     assert_int_equal(shutdown(raw.fd, SHUT_WR), 0);
@@ -165,7 +161,7 @@ static void a_killed_peer_that_cannot_be_dialled_is_replaced(void **state)
 }
 
 /* The relay refuses nothing, and the successor ends each dial from the node in favour of its own. */
-static void a_killed_peer_behind_a_relay_is_replaced(void **state)
+TEST(a_killed_peer_behind_a_relay_is_replaced)
 {
     static struct link redial;
     const struct handshake_config first = config_of(DIST_MESH | DIST_RESUME, 7), next = config_of(DIST_MESH, 8);
@@ -173,7 +169,6 @@ static void a_killed_peer_behind_a_relay_is_replaced(void **state)
     char name[32] = "";
     uint16_t port;
     const int listener = link_listen(&port);
-    (void)state;
     start(&node, NODE, (struct net_options){.probe_ms = NEVER_MS, .dial_port = port});
     assert_int_equal(net_dial(node.net, PEER), MESH_OK);
     link_accept(&raw, listener);
@@ -196,21 +191,19 @@ static void a_killed_peer_behind_a_relay_is_replaced(void **state)
     close(listener);
 }
 
-static void a_beam_node_is_replaced_at_once(void **state)
+TEST(a_beam_node_is_replaced_at_once)
 {
     const struct handshake_config config = config_of(0, 7);
-    (void)state;
     start(&node, NODE, (struct net_options){.probe_ms = NEVER_MS});
     dial_raw(&raw, &config, 0);
     dial_second();
     assert_second_succeeds(NET_REPLACED);
 }
 
-static void the_original_takes_its_name_back(void **state)
+TEST(the_original_takes_its_name_back)
 {
     static struct link back;
     struct handshake_config twin = config_of(DIST_MESH, 7), established = config_of(DIST_MESH, 8);
-    (void)state;
     twin.standing = HANDSHAKE_OUTCAST;
     established.standing = HANDSHAKE_ESTABLISHED;
     start(&node, NODE, (struct net_options){.probe_ms = NEVER_MS});
@@ -223,10 +216,9 @@ static void the_original_takes_its_name_back(void **state)
 }
 
 /* The peer dials from 127.0.0.1, where its twin has its port. */
-static void a_resume_does_not_link_to_a_twin_at_a_guessed_address(void **state)
+TEST(a_resume_does_not_link_to_a_twin_at_a_guessed_address)
 {
     struct handshake_config config = config_of(DIST_MESH | DIST_RESUME, 7);
-    (void)state;
     config.name = mesh_str("b@127.0.0.2");
     start(&node, NODE, (struct net_options){.probe_ms = 1000});
     start(&second, "b@127.0.0.2", (struct net_options){0});
@@ -238,23 +230,11 @@ static void a_resume_does_not_link_to_a_twin_at_a_guessed_address(void **state)
     assert_int_equal(second.ups, 0);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_twin_is_refused_until_the_name_is_free),
-        cmocka_unit_test(a_twin_without_the_cookie_disturbs_nothing),
-        cmocka_unit_test(after_a_power_loss_the_successor_waits_for_the_silence_limit),
-        cmocka_unit_test(a_killed_peer_that_cannot_be_dialled_is_replaced),
-        cmocka_unit_test(a_killed_peer_behind_a_relay_is_replaced),
-        cmocka_unit_test(a_beam_node_is_replaced_at_once),
-        cmocka_unit_test(the_original_takes_its_name_back),
-        cmocka_unit_test(a_resume_does_not_link_to_a_twin_at_a_guessed_address),
-    };
     party_log = logged_sink;
     certificates_begin();
     certificates_authority("ca");
     certificates_host("one", "127.0.0.1", "ca", -1, 365);
-    if (argc > 1)
-        cmocka_set_test_filter(argv[1]);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

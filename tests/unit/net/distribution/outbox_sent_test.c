@@ -112,9 +112,8 @@ static void break_off(struct ends *e)
     assert_true(outbox_rewind(&e->box, e->reader.received));
 }
 
-static void everything_arrives_once(void **state)
+TEST(everything_arrives_once)
 {
-    (void)state;
     static struct ends e;
     for (uint32_t seed = 1; seed <= 8; seed++) {
         begin(&e, seed, NULL);
@@ -143,9 +142,8 @@ static void everything_arrives_once(void **state)
 }
 
 /* A peer that takes nothing fills the outbox, as one that does not read. */
-static void unacknowledged_data_is_bounded(void **state)
+TEST(unacknowledged_data_is_bounded)
 {
-    (void)state;
     static struct ends e;
     const struct outbox_limits limits = {.bytes = 65536, .large_bytes = 2 * (size_t)LARGE};
     int error[SENDERS] = {MESH_OK};
@@ -164,9 +162,8 @@ static void unacknowledged_data_is_bounded(void **state)
     end(&e);
 }
 
-static void impossible_resume_offsets_are_rejected(void **state)
+TEST(impossible_resume_offsets_are_rejected)
 {
-    (void)state;
     static struct ends e;
     begin(&e, 1, NULL);
     for (int i = 0; i < 50; i++)
@@ -179,14 +176,4 @@ static void impossible_resume_offsets_are_rejected(void **state)
     assert_false(outbox_rewind(&e.box, 99));
     assert_false(outbox_rewind(&e.box, e.reader.received + 1));
     end(&e);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(everything_arrives_once),
-        cmocka_unit_test(unacknowledged_data_is_bounded),
-        cmocka_unit_test(impossible_resume_offsets_are_rejected),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -106,9 +106,8 @@ static int put(struct wire *w, char c, size_t len, uint64_t sender)
     return error;
 }
 
-static void small_messages_share_a_batch(void **state)
+TEST(small_messages_share_a_batch)
 {
-    (void)state;
     struct wire w;
     begin(&w, NULL);
     for (int i = 0; i < 26; i++)
@@ -120,9 +119,8 @@ static void small_messages_share_a_batch(void **state)
     end(&w);
 }
 
-static void small_messages_pass_a_large_one(void **state)
+TEST(small_messages_pass_a_large_one)
 {
-    (void)state;
     struct wire w;
     begin(&w, NULL);
     assert_int_equal(put(&w, 'L', LARGE, 1), MESH_OK);
@@ -136,9 +134,8 @@ static void small_messages_pass_a_large_one(void **state)
     end(&w);
 }
 
-static void each_sender_keeps_its_order(void **state)
+TEST(each_sender_keeps_its_order)
 {
-    (void)state;
     struct wire w;
     begin(&w, NULL);
     put(&w, 'a', 10, 1);
@@ -155,9 +152,8 @@ static void each_sender_keeps_its_order(void **state)
     end(&w);
 }
 
-static void a_large_message_starts_after_earlier_packets(void **state)
+TEST(a_large_message_starts_after_earlier_packets)
 {
-    (void)state;
     struct wire w;
     char wanted[130] = {0};
     begin(&w, NULL);
@@ -172,9 +168,8 @@ static void a_large_message_starts_after_earlier_packets(void **state)
     end(&w);
 }
 
-static void a_fence_waits_for_earlier_messages_only(void **state)
+TEST(a_fence_waits_for_earlier_messages_only)
 {
-    (void)state;
     struct wire w;
     begin(&w, NULL);
     assert_int_equal(put(&w, 'A', LARGE, 1), MESH_OK);
@@ -188,9 +183,8 @@ static void a_fence_waits_for_earlier_messages_only(void **state)
     end(&w);
 }
 
-static void urgent_messages_overtake_any_backlog(void **state)
+TEST(urgent_messages_overtake_any_backlog)
 {
-    (void)state;
     struct wire w;
     begin(&w, NULL);
     for (uint32_t i = 0; i < 2 * OUTBOX_ACTIVE_MAX; i++)
@@ -209,9 +203,8 @@ static void urgent_messages_overtake_any_backlog(void **state)
     end(&w);
 }
 
-static void a_large_urgent_message_leaves_others_a_share(void **state)
+TEST(a_large_urgent_message_leaves_others_a_share)
 {
-    (void)state;
     struct wire w;
     begin(&w, NULL);
     put(&w, 'U', (size_t)2 * LARGE, URGENT);
@@ -223,9 +216,8 @@ static void a_large_urgent_message_leaves_others_a_share(void **state)
     end(&w);
 }
 
-static void large_urgent_messages_take_no_room_from_others(void **state)
+TEST(large_urgent_messages_take_no_room_from_others)
 {
-    (void)state;
     static const uint8_t piece[PIECE + 1];
     const struct outbox_message urgent = {.message = {piece, sizeof piece}, .rank = SEND_FORCED, .urgent = true};
     const struct outbox_message other = {.message = urgent.message, .sender = 1};
@@ -243,9 +235,8 @@ static bool must_follow(uint64_t sender, uint64_t earlier)
     return sender == earlier || sender == FENCE || (sender == 0 && earlier == URGENT);
 }
 
-static void random_traffic_keeps_every_order(void **state)
+TEST(random_traffic_keeps_every_order)
 {
-    (void)state;
     enum { COUNT = 40 };
     static const uint64_t choices[] = {0, 0, 1, 2, URGENT, URGENT, FENCE};
     static const size_t sizes[] = {10, 10, 60000, PIECE + 1, (size_t)4 * PIECE};
@@ -272,9 +263,8 @@ static void random_traffic_keeps_every_order(void **state)
     }
 }
 
-static void small_and_large_messages_have_separate_limits(void **state)
+TEST(small_and_large_messages_have_separate_limits)
 {
-    (void)state;
     struct wire w;
     const struct outbox_limits limits = {.bytes = 100, .large_bytes = 2 * (size_t)LARGE, .max_message = LARGE + 100};
     begin(&w, &limits);
@@ -305,9 +295,8 @@ static size_t fill_with_rank(struct outbox *o, size_t len, enum send_rank rank)
     return bytes;
 }
 
-static void each_rank_has_room_behind_the_lower_ones(void **state)
+TEST(each_rank_has_room_behind_the_lower_ones)
 {
-    (void)state;
     enum { LIMIT = 16 * PIECE, SMALL = PIECE / 2, TWO_PIECES = 2 * PIECE };
     struct wire w;
     begin(&w, &(struct outbox_limits){.bytes = LIMIT, .large_bytes = LIMIT});
@@ -325,9 +314,8 @@ static void each_rank_has_room_behind_the_lower_ones(void **state)
 }
 
 /* Many large messages at once: the reader has room for all that are under way. */
-static void large_messages_in_flight_are_limited(void **state)
+TEST(large_messages_in_flight_are_limited)
 {
-    (void)state;
     struct wire w;
     const struct frame_limits narrow = {.unfinished = OUTBOX_ACTIVE_MAX};
     begin(&w, NULL);
@@ -341,9 +329,8 @@ static void large_messages_in_flight_are_limited(void **state)
 }
 
 /* Each sender always has a next message, as under sustained load. */
-static void senders_of_large_messages_take_turns(void **state)
+TEST(senders_of_large_messages_take_turns)
 {
-    (void)state;
     enum { ROUNDS = 3 };
     for (uint32_t senders = OUTBOX_ACTIVE_MAX + 1; senders <= 2 * OUTBOX_ACTIVE_MAX + 1; senders += 4) {
         struct wire w;
@@ -357,9 +344,8 @@ static void senders_of_large_messages_take_turns(void **state)
     }
 }
 
-static void pending_messages_are_freed(void **state)
+TEST(pending_messages_are_freed)
 {
-    (void)state;
     struct wire w;
     begin(&w, NULL);
     for (int i = 0; i < 20; i++) {
@@ -371,9 +357,8 @@ static void pending_messages_are_freed(void **state)
     end(&w);
 }
 
-static void raw_bytes_stay_in_order(void **state)
+TEST(raw_bytes_stay_in_order)
 {
-    (void)state;
     struct wire w;
     begin(&w, NULL);
     outbox_put_raw(&w.box, (mesh_bytes){"\0\0\0\4\x83\x44\0r", 8});
@@ -392,9 +377,8 @@ static bool add(struct outbox_pack *pack, char c, size_t len)
     return outbox_pack_add(pack, &m);
 }
 
-static void a_pack_is_enqueued_as_a_whole(void **state)
+TEST(a_pack_is_enqueued_as_a_whole)
 {
-    (void)state;
     struct wire w;
     struct outbox_pack pack = {NULL};
     begin(&w, NULL);
@@ -410,9 +394,8 @@ static void a_pack_is_enqueued_as_a_whole(void **state)
     end(&w);
 }
 
-static void a_pack_is_bounded(void **state)
+TEST(a_pack_is_bounded)
 {
-    (void)state;
     struct outbox_pack pack = {NULL};
     size_t count = 0;
     assert_false(add(&pack, 'x', PIECE)); /* large ones are not copied twice */
@@ -423,9 +406,8 @@ static void a_pack_is_bounded(void **state)
     outbox_pack_fini(&pack);
 }
 
-static void frames_are_appended_in_order_and_within_the_limit(void **state)
+TEST(frames_are_appended_in_order_and_within_the_limit)
 {
-    (void)state;
     struct wire w;
     begin(&w, &(struct outbox_limits){.bytes = 30});
     assert_false(outbox_append(&w.box, mesh_str("xxx"))); /* there is no chunk */
@@ -445,9 +427,8 @@ static void frames_are_appended_in_order_and_within_the_limit(void **state)
 }
 
 /* Or they would pass a large message of their own sender, or what waits could grow without end. */
-static void packs_are_refused_when_full_or_fragmenting(void **state)
+TEST(packs_are_refused_when_full_or_fragmenting)
 {
-    (void)state;
     struct wire w;
     const struct outbox_limits limits = {.bytes = 100};
     begin(&w, &limits);
@@ -465,9 +446,8 @@ static void packs_are_refused_when_full_or_fragmenting(void **state)
 
 /* A node without fragments: every message is one packet, with a 131 before each term, and large ones wait as small ones
  * do when the peer takes nothing. */
-static void a_peer_without_fragments_gets_whole_messages(void **state)
+TEST(a_peer_without_fragments_gets_whole_messages)
 {
-    (void)state;
     static uint8_t large[LARGE];
     struct wire w;
     struct frame frame;
@@ -500,31 +480,4 @@ static void a_peer_without_fragments_gets_whole_messages(void **state)
     assert_int_equal(frame_read(&w.reader, &other, &frame, &why), FRAME_REFUSED);
     assert_int_equal(why, REFUSAL_HEADER);
     end(&w);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(small_messages_share_a_batch),
-        cmocka_unit_test(small_messages_pass_a_large_one),
-        cmocka_unit_test(each_sender_keeps_its_order),
-        cmocka_unit_test(a_large_message_starts_after_earlier_packets),
-        cmocka_unit_test(a_fence_waits_for_earlier_messages_only),
-        cmocka_unit_test(urgent_messages_overtake_any_backlog),
-        cmocka_unit_test(a_large_urgent_message_leaves_others_a_share),
-        cmocka_unit_test(large_urgent_messages_take_no_room_from_others),
-        cmocka_unit_test(random_traffic_keeps_every_order),
-        cmocka_unit_test(small_and_large_messages_have_separate_limits),
-        cmocka_unit_test(each_rank_has_room_behind_the_lower_ones),
-        cmocka_unit_test(large_messages_in_flight_are_limited),
-        cmocka_unit_test(senders_of_large_messages_take_turns),
-        cmocka_unit_test(pending_messages_are_freed),
-        cmocka_unit_test(raw_bytes_stay_in_order),
-        cmocka_unit_test(a_pack_is_enqueued_as_a_whole),
-        cmocka_unit_test(a_pack_is_bounded),
-        cmocka_unit_test(frames_are_appended_in_order_and_within_the_limit),
-        cmocka_unit_test(packs_are_refused_when_full_or_fragmenting),
-        cmocka_unit_test(a_peer_without_fragments_gets_whole_messages),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

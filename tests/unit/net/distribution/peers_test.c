@@ -13,9 +13,8 @@ static mesh_bytes name(const char *text)
 
 /* ---- decisions --------------------------------------------------------------------------------------------------- */
 
-static void a_peer_is_dialled_once(void **state)
+TEST(a_peer_is_dialled_once)
 {
-    (void)state;
     struct peers p;
     peers_init(&p, name("m@h"), 0);
     assert_int_equal(peers_dial(&p, name("m@h"), 1, 0), PEERS_IS_SELF);
@@ -40,9 +39,8 @@ static void a_peer_is_dialled_once(void **state)
     peers_fini(&p);
 }
 
-static void simultaneous_attempts_are_decided_by_name(void **state)
+TEST(simultaneous_attempts_are_decided_by_name)
 {
-    (void)state;
     struct peers p;
     uint64_t abort = 9;
     peers_init(&p, name("m@h"), 0);
@@ -69,9 +67,8 @@ static void simultaneous_attempts_are_decided_by_name(void **state)
 }
 
 /* A link whose connection has broken still counts as up, but can be redialled. */
-static void a_peer_that_is_up_is_dialled_again(void **state)
+TEST(a_peer_that_is_up_is_dialled_again)
 {
-    (void)state;
     struct peers p;
     uint64_t old = 9, abort = 9;
     peers_init(&p, name("m@h"), 0);
@@ -96,9 +93,8 @@ static void a_peer_that_is_up_is_dialled_again(void **state)
     peers_fini(&p);
 }
 
-static void names_compare_by_bytes(void **state)
+TEST(names_compare_by_bytes)
 {
-    (void)state;
     static const struct {
         const char *self, *peer;
         enum handshake_status status;
@@ -118,9 +114,8 @@ static void names_compare_by_bytes(void **state)
     }
 }
 
-static void an_old_connection_ends_before_a_new_one_is_up(void **state)
+TEST(an_old_connection_ends_before_a_new_one_is_up)
 {
-    (void)state;
     struct peers p;
     uint64_t abort, old;
     peers_init(&p, name("m@h"), 0);
@@ -143,9 +138,8 @@ static void an_old_connection_ends_before_a_new_one_is_up(void **state)
     peers_fini(&p);
 }
 
-static void a_second_attempt_of_a_peer_replaces_the_first(void **state)
+TEST(a_second_attempt_of_a_peer_replaces_the_first)
 {
-    (void)state;
     struct peers p;
     uint64_t abort;
     peers_init(&p, name("m@h"), 0);
@@ -163,7 +157,7 @@ static void a_second_attempt_of_a_peer_replaces_the_first(void **state)
     peers_fini(&p);
 }
 
-static void a_name_belongs_to_the_link_that_answers(void **state)
+TEST(a_name_belongs_to_the_link_that_answers)
 {
     static const struct {
         struct peers_claim claim;
@@ -180,7 +174,6 @@ static void a_name_belongs_to_the_link_that_answers(void **state)
         {{.holder = HANDSHAKE_OUTCAST, .standing = HANDSHAKE_OUTCAST, .waited_ms = 1500}, PEERS_TWIN},
         {{.holder = HANDSHAKE_NEWCOMER, .standing = HANDSHAKE_ESTABLISHED, .waited_ms = 1500}, PEERS_TWIN},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct peers_claim claim = cases[i].claim;
         claim.silence_limit_ms = 3000;
@@ -188,9 +181,8 @@ static void a_name_belongs_to_the_link_that_answers(void **state)
     }
 }
 
-static void half_open_connections_are_counted(void **state)
+TEST(half_open_connections_are_counted)
 {
-    (void)state;
     struct peers p;
     uint64_t abort;
     peers_init(&p, name("m@h"), 3);
@@ -437,9 +429,8 @@ static unsigned try_all_orders(unsigned dials)
     }
 }
 
-static void simultaneous_connects_leave_one_in_every_order(void **state)
+TEST(simultaneous_connects_leave_one_in_every_order)
 {
-    (void)state;
     unsigned once = try_all_orders(1), twice = try_all_orders(2), thrice = try_all_orders(3);
     print_message("%u orders of two dials, %u of four, %u of six\n", once, twice, thrice);
     assert_true(once > 20 && twice > 100 && thrice > 1000);
@@ -464,9 +455,8 @@ static void restart(struct world *w, int n)
 }
 
 /* Random orders in which connections also break and nodes restart; afterwards both dial once more. */
-static void broken_connections_are_reestablished(void **state)
+TEST(broken_connections_are_reestablished)
 {
-    (void)state;
     static struct world w;
     unsigned torn_down = 0;
     for (uint64_t seed = 0; seed < 3000; seed++) {
@@ -500,10 +490,9 @@ static void broken_connections_are_reestablished(void **state)
 
 /* A dial arrives at DIAL_MS and is judged every 50 ms. The linked peer sends a tick every 750 ms. It has either lost
  * power before the dial, or runs and has one reset, which takes it up to 200 ms to repair. */
-static void only_a_running_peer_keeps_its_name(void **state)
+TEST(only_a_running_peer_keeps_its_name)
 {
     enum { DIAL_MS = 2000, TICK_MS = 750, LIMIT_MS = 3000 };
-    (void)state;
     for (uint64_t seed = 0; seed < 3000; seed++) {
         uint64_t random = seed;
         const bool runs = seed % 2 == 0;
@@ -524,22 +513,4 @@ static void only_a_running_peer_keeps_its_name(void **state)
         }
         assert_int_equal(verdict, runs ? PEERS_TWIN : PEERS_WAIT);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_peer_is_dialled_once),
-        cmocka_unit_test(simultaneous_attempts_are_decided_by_name),
-        cmocka_unit_test(a_peer_that_is_up_is_dialled_again),
-        cmocka_unit_test(names_compare_by_bytes),
-        cmocka_unit_test(an_old_connection_ends_before_a_new_one_is_up),
-        cmocka_unit_test(a_second_attempt_of_a_peer_replaces_the_first),
-        cmocka_unit_test(a_name_belongs_to_the_link_that_answers),
-        cmocka_unit_test(half_open_connections_are_counted),
-        cmocka_unit_test(simultaneous_connects_leave_one_in_every_order),
-        cmocka_unit_test(broken_connections_are_reestablished),
-        cmocka_unit_test(only_a_running_peer_keeps_its_name),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,10 +15,9 @@ static bool look(struct read_delay *p, uint32_t messages, uint32_t waited)
     return read_delay_should_pause(p, p->checked_ms + 1);
 }
 
-static void pauses_only_if_most_replies_are_slow(void **state)
+TEST(pauses_only_if_most_replies_are_slow)
 {
     struct read_delay p = {.messages = 0};
-    (void)state;
     assert_false(look(&p, 0, 0));
     assert_true(look(&p, MANY, MANY));
     assert_true(look(&p, MANY, MANY * 3 / 4));
@@ -29,10 +28,9 @@ static void pauses_only_if_most_replies_are_slow(void **state)
 }
 
 /* Messages that arrive within that millisecond count towards the next decision. */
-static void the_decision_lasts_one_millisecond(void **state)
+TEST(the_decision_lasts_one_millisecond)
 {
     struct read_delay p = {.messages = 0};
-    (void)state;
     assert_true(look(&p, MANY, MANY));
     p.messages += MANY;
     assert_true(read_delay_should_pause(&p, p.checked_ms));
@@ -62,11 +60,10 @@ static bool answer(struct read_delay *p, uint32_t number, uint64_t ns)
     return look(p, MANY, 0);
 }
 
-static void pauses_if_remote_callers_are_slow(void **state)
+TEST(pauses_if_remote_callers_are_slow)
 {
     struct read_delay p = {.messages = 0};
     const uint64_t late_ns = READ_DELAY_SLOW_NS + READ_DELAY_MS * UINT64_C(1000000);
-    (void)state;
     assert_false(answer(&p, 1, 0));
     assert_true(answer(&p, 2, late_ns));
     assert_true(look(&p, MANY, 0));
@@ -75,12 +72,11 @@ static void pauses_if_remote_callers_are_slow(void **state)
 }
 
 /* A sample ends with its caller's demonitor, or expires if none arrives. */
-static void one_reply_is_sampled_at_a_time(void **state)
+TEST(one_reply_is_sampled_at_a_time)
 {
     struct read_delay p = {.messages = 0};
     mesh_buf bufs[2];
     const mesh_term first = alias(&bufs[0], 1), second = alias(&bufs[1], 2);
-    (void)state;
     assert_true(answer(&p, 3, UINT64_C(1000000000)));
     read_delay_note_reply(&p, first);
     read_delay_note_reply(&p, second);
@@ -97,15 +93,4 @@ static void one_reply_is_sampled_at_a_time(void **state)
     assert_true(look(&p, MANY, 0));
     mesh_buf_fini(&bufs[0]);
     mesh_buf_fini(&bufs[1]);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(pauses_only_if_most_replies_are_slow),
-        cmocka_unit_test(the_decision_lasts_one_millisecond),
-        cmocka_unit_test(pauses_if_remote_callers_are_slow),
-        cmocka_unit_test(one_reply_is_sampled_at_a_time),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

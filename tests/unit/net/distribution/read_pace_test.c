@@ -13,48 +13,33 @@ static struct read_pace after_small_messages(void)
     return p;
 }
 
-static void a_poll_reads_what_fits_into_the_run_queue(void **state)
+TEST(a_poll_reads_what_fits_into_the_run_queue)
 {
     const struct read_pace p = after_small_messages();
-    (void)state;
     assert_int_equal(read_pace_allowance(&p, START_NS, 0), POLL_TURNS * FRAME_BYTES);
     assert_int_equal(read_pace_allowance(&p, START_NS + 50000, 56), (POLL_TURNS - 56) * FRAME_BYTES);
 }
 
 /* The share is below a poll's turns, so a backlog shrinks. */
-static void a_link_keeps_its_share_of_a_busy_worker(void **state)
+TEST(a_link_keeps_its_share_of_a_busy_worker)
 {
     const struct read_pace p = after_small_messages();
-    (void)state;
     assert_int_equal(read_pace_allowance(&p, START_NS, POLL_TURNS), POLL_TURNS / 8 * FRAME_BYTES);
     assert_int_equal(read_pace_allowance(&p, START_NS, UINT32_MAX), POLL_TURNS / 8 * FRAME_BYTES);
 }
 
-static void a_rare_poll_reads_more(void **state)
+TEST(a_rare_poll_reads_more)
 {
     const struct read_pace p = after_small_messages();
-    (void)state;
     assert_int_equal(read_pace_allowance(&p, START_NS + 1000000, 0), 4000 * FRAME_BYTES);
     assert_int_equal(read_pace_allowance(&p, START_NS + 1000000, 1000), 3000 * FRAME_BYTES);
     assert_int_equal(read_pace_allowance(&p, START_NS + 1000000, UINT32_MAX), 500 * FRAME_BYTES);
     assert_int_equal(read_pace_allowance(&p, START_NS + 10000000, UINT32_MAX), SIZE_MAX);
 }
 
-static void a_large_message_is_not_paced(void **state)
+TEST(a_large_message_is_not_paced)
 {
     struct read_pace p = after_small_messages();
-    (void)state;
     read_pace_note(&p, START_NS, 4096, 0);
     assert_int_equal(read_pace_allowance(&p, START_NS, POLL_TURNS), SIZE_MAX);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_poll_reads_what_fits_into_the_run_queue),
-        cmocka_unit_test(a_link_keeps_its_share_of_a_busy_worker),
-        cmocka_unit_test(a_rare_poll_reads_more),
-        cmocka_unit_test(a_large_message_is_not_paced),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -57,10 +57,9 @@ static uint64_t refusals_of(struct party *p, enum refusal why)
 /* ---- two nodes --------------------------------------------------------------------------------------------------- */
 
 /* Small messages, and large ones of which the parts go into many records. */
-static void everything_arrives(void **state)
+TEST(everything_arrives)
 {
     enum { NUMBERS = 3000, LARGE = 20, CUTS = 4 };
-    (void)state;
     start_both("one", "ca", "one", "ca");
     party_connect(&b, &a);
     struct net_link *to_b = party_link(&a, b.name), *to_a = party_link(&b, a.name);
@@ -112,18 +111,16 @@ static void assert_refused(enum refusal at_b, enum refusal at_a)
     stop_both();
 }
 
-static void nodes_without_tls_learn_the_reason(void **state)
+TEST(nodes_without_tls_learn_the_reason)
 {
-    (void)state;
     start_both("one", "ca", NULL, NULL);
     assert_refused(REFUSAL_NO_OWN_TLS, REFUSAL_NO_TLS);
     start_both(NULL, NULL, "one", "ca");
     assert_refused(REFUSAL_NO_TLS, REFUSAL_NO_OWN_TLS);
 }
 
-static void untrusted_certificates_are_refused(void **state)
+TEST(untrusted_certificates_are_refused)
 {
-    (void)state;
     start_both("one", "ca", "other", "other_ca"); /* neither knows the other's authority */
     assert_refused(REFUSAL_CERTIFICATE_AUTHORITY, REFUSAL_OWN_CERTIFICATE);
     start_both("one", "ca", "other", "ca");
@@ -133,9 +130,8 @@ static void untrusted_certificates_are_refused(void **state)
 }
 
 /* It is on the port where a is looked for, and has a certificate of the same authority, but for another host. */
-static void another_host_is_refused(void **state)
+TEST(another_host_is_refused)
 {
-    (void)state;
     struct net_options options = with("local", "ca");
     party_start(&a, "a@localhost", &options);
     options = with("one", "ca");
@@ -181,7 +177,7 @@ static bool is_turned_away(const char *certificate, const char *name)
     return n <= 0 || strcmp((const char *)answer + 4, "snot_allowed") == 0;
 }
 
-static void client_certificates_are_verified(void **state)
+TEST(client_certificates_are_verified)
 {
     static const struct {
         const char *certificate, *name;
@@ -191,7 +187,6 @@ static void client_certificates_are_verified(void **state)
                  {"other", "c@127.0.0.1", REFUSAL_CERTIFICATE_AUTHORITY},
                  {"local", "c@127.0.0.1", REFUSAL_CERTIFICATE_HOST},
                  {"one", "c@localhost", REFUSAL_CERTIFICATE_HOST}};
-    (void)state;
     const struct net_options options = with("one", "ca");
     party_start(&a, "a@127.0.0.1", &options);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -215,9 +210,8 @@ static void send_and_close(const char *bytes, size_t len)
     close(fd);
 }
 
-static void other_failures_of_a_handshake_are_told_apart(void **state)
+TEST(other_failures_of_a_handshake_are_told_apart)
 {
-    (void)state;
     const struct net_options options = with("one", "ca");
     party_start(&a, "a@127.0.0.1", &options);
     certificates_make(&(struct certificates_spec){.name = "mail",
@@ -237,9 +231,8 @@ static void other_failures_of_a_handshake_are_told_apart(void **state)
 
 /* ---- files ------------------------------------------------------------------------------------------------------- */
 
-static void all_three_files_are_required(void **state)
+TEST(all_three_files_are_required)
 {
-    (void)state;
     struct net_options options = with("one", "ca");
     options.tls_ca = NULL;
     assert_int_equal(party_try(&a, "a@127.0.0.1", &options), MESH_EINVAL);
@@ -252,9 +245,8 @@ static struct net_stats stats_of(struct party *p)
     return stats;
 }
 
-static void an_idle_node_checks_its_files(void **state)
+TEST(an_idle_node_checks_its_files)
 {
-    (void)state;
     certificates_host("idle", "127.0.0.1", "ca", -1, 100);
     struct net_options options = with("idle", "ca");
     options.tls_reload_ms = 5;
@@ -272,9 +264,8 @@ static void an_idle_node_checks_its_files(void **state)
 }
 
 /* All certificates of a cluster are exchanged while it runs, and once by broken ones. */
-static void changed_files_are_reloaded(void **state)
+TEST(changed_files_are_reloaded)
 {
-    (void)state;
     certificates_host("now", "127.0.0.1", "ca", -1, 1);
     certificates_replace("trusted.pem", "ca.pem");
     start_both("now", "trusted", "other", "other_ca");
@@ -293,17 +284,6 @@ static void changed_files_are_reloaded(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(everything_arrives),
-        cmocka_unit_test(nodes_without_tls_learn_the_reason),
-        cmocka_unit_test(untrusted_certificates_are_refused),
-        cmocka_unit_test(another_host_is_refused),
-        cmocka_unit_test(client_certificates_are_verified),
-        cmocka_unit_test(other_failures_of_a_handshake_are_told_apart),
-        cmocka_unit_test(all_three_files_are_required),
-        cmocka_unit_test(an_idle_node_checks_its_files),
-        cmocka_unit_test(changed_files_are_reloaded),
-    };
     party_log = logged_sink;
     certificates_begin();
     certificates_authority("ca");
@@ -313,5 +293,5 @@ int main(void)
     certificates_host("other", "127.0.0.1", "other_ca", -1, 1);
     certificates_host("late", "127.0.0.1", "ca", -3, -1);
     certificates_host("early", "127.0.0.1", "ca", 1, 2);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

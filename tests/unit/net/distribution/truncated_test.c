@@ -29,9 +29,8 @@ static const char *mended(const mesh_buf *whole, size_t control, size_t len)
     return text;
 }
 
-static void a_truncated_message_is_repaired(void **state)
+TEST(a_truncated_message_is_repaired)
 {
-    (void)state;
     static const struct {
         const char *message, *cut; /* the first as it is when its last bytes are missing */
     } cases[] = {
@@ -56,10 +55,9 @@ static void a_truncated_message_is_repaired(void **state)
     }
 }
 
-static void a_complete_message_that_is_too_deep_is_repaired(void **state)
+TEST(a_complete_message_that_is_too_deep_is_repaired)
 {
     static const uint8_t tuple[] = {104, 1}, map[] = {116, 0, 0, 0, 1};
-    (void)state;
     for (int in_keys = 0; in_keys < 2; in_keys++) {
         const size_t levels = in_keys ? MESH_TERM_MAX_KEY_MAPS + 2 : MESH_TERM_MAX_DEPTH;
         mesh_buf whole;
@@ -80,9 +78,8 @@ static void a_complete_message_that_is_too_deep_is_repaired(void **state)
 }
 
 /* As a peer without fragments sends it. */
-static void a_message_with_a_version_byte_is_repaired(void **state)
+TEST(a_message_with_a_version_byte_is_repaired)
 {
-    (void)state;
     mesh_buf whole;
     mesh_buf_init(&whole);
     append(&whole, "{6, :from, :\"\", :name}");
@@ -94,9 +91,8 @@ static void a_message_with_a_version_byte_is_repaired(void **state)
     mesh_buf_fini(&whole);
 }
 
-static void an_incomplete_control_term_is_an_error(void **state)
+TEST(an_incomplete_control_term_is_an_error)
 {
-    (void)state;
     mesh_buf whole, out;
     mesh_buf_init(&whole);
     mesh_buf_init(&out);
@@ -109,15 +105,4 @@ static void an_incomplete_control_term_is_an_error(void **state)
     }
     mesh_buf_fini(&whole);
     mesh_buf_fini(&out);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_truncated_message_is_repaired),
-        cmocka_unit_test(a_complete_message_that_is_too_deep_is_repaired),
-        cmocka_unit_test(a_message_with_a_version_byte_is_repaired),
-        cmocka_unit_test(an_incomplete_control_term_is_an_error),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -67,7 +67,7 @@ static enum erpc_fate fate(const struct body *b, size_t len)
     "[:res, :\"Elixir.Mesh.Actors.ActorOwner\", :call, [\"sku_1\", %{qty: 3}, :\"Elixir.MyApp.Pricer\", :pricing, "    \
     "nil]]"
 
-static void usual_requests_are_parsed(void **state)
+TEST(usual_requests_are_parsed)
 {
     static const struct {
         const char *function;
@@ -95,7 +95,6 @@ static void usual_requests_are_parsed(void **state)
         {"execute_call", 4, "[:monitor]", "[:res, :m, \"f\", []]", ERPC_LEFT},
         {"execute_call", 4, "[:monitor]", "[:res, :m, :f, [] | :a]", ERPC_LEFT},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct body b;
         make(&b, rows[i].function, rows[i].arity, rows[i].options, rows[i].message);
@@ -105,11 +104,10 @@ static void usual_requests_are_parsed(void **state)
 }
 
 /* erpc_check compares with what the patterns read, and ends the program where that differs. */
-static void corrupt_requests_are_never_misparsed(void **state)
+TEST(corrupt_requests_are_never_misparsed)
 {
     struct body b;
     size_t read = 0;
-    (void)state;
     make(&b, "execute_call", 4, "[:monitor]", REQUEST);
     for (size_t len = 0; len < b.len; len++)
         assert_int_not_equal(fate(&b, len), ERPC_REQUEST);
@@ -138,20 +136,11 @@ static void word(const char *text, enum spawn_outcome outcome, const char *resul
     mesh_buf_fini(&printed);
 }
 
-static void outcomes_are_encoded(void **state)
+TEST(outcomes_are_encoded)
 {
-    (void)state;
     word("{{:a, 1}, :return, [1]}", SPAWN_RETURN, "[1]");
     word("{{:a, 1}, :throw, :ball}", SPAWN_THROW, ":ball");
     word("{{:a, 1}, :exit, :why}", SPAWN_EXIT, ":why");
     word("{{:a, 1}, :error, :badarg, [{:m, :f, 1, []}]}", SPAWN_ERROR, ":badarg");
     word("{{:a, 1}, :error, :undef, [{:m, :f, 1, []}]}", SPAWN_UNDEF, ":undef");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(usual_requests_are_parsed),
-                                       cmocka_unit_test(corrupt_requests_are_never_misparsed),
-                                       cmocka_unit_test(outcomes_are_encoded)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

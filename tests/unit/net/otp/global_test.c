@@ -69,10 +69,9 @@ static void assert_whole(struct fabric *f, uint32_t alive, uint32_t named)
     }
 }
 
-static void two_nodes_synchronize(void **state)
+TEST(two_nodes_synchronize)
 {
     struct fabric f;
-    (void)state;
     fabric_init(&f, 1);
     const size_t a = fabric_start(&f, names[0], false), b = fabric_start(&f, names[1], false);
     give_name(&f, a, ":one");
@@ -99,9 +98,8 @@ static void two_nodes_synchronize(void **state)
 }
 
 /* Joining any member connects with all. */
-static void a_join_makes_a_full_mesh(void **state)
+TEST(a_join_makes_a_full_mesh)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 50; seed++) {
         struct fabric f;
         fabric_init(&f, seed);
@@ -119,9 +117,8 @@ static void a_join_makes_a_full_mesh(void **state)
 }
 
 /* All nodes register the same name as soon as they are linked. One succeeds, and no process is killed later. */
-static void a_name_is_registered_once(void **state)
+TEST(a_name_is_registered_once)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 50; seed++) {
         struct fabric f;
         uint64_t given = 0;
@@ -147,9 +144,8 @@ static void a_name_is_registered_once(void **state)
 }
 
 /* Nodes join, leave and crash while names are registered. */
-static void churn_leaves_no_lock(void **state)
+TEST(churn_leaves_no_lock)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 40; seed++) {
         struct fabric f;
         uint64_t dice = seed * 77 + 5;
@@ -190,9 +186,8 @@ static void churn_leaves_no_lock(void **state)
     }
 }
 
-static void a_name_clash_has_one_winner(void **state)
+TEST(a_name_clash_has_one_winner)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct fabric f;
         fabric_init(&f, seed);
@@ -216,10 +211,9 @@ static void a_name_clash_has_one_winner(void **state)
 }
 
 /* A lost connection splits the cluster into partitions that do not overlap. */
-static void a_lost_node_is_disconnected_everywhere(void **state)
+TEST(a_lost_node_is_disconnected_everywhere)
 {
     struct fabric f;
-    (void)state;
     fabric_init(&f, 3);
     for (size_t i = 0; i < 4; i++)
         fabric_start(&f, names[i], false);
@@ -236,10 +230,9 @@ static void a_lost_node_is_disconnected_everywhere(void **state)
 }
 
 /* If partitions may overlap, a lost connection affects only its two ends. */
-static void partitions_may_overlap(void **state)
+TEST(partitions_may_overlap)
 {
     struct fabric f;
-    (void)state;
     fabric_init(&f, 3);
     f.overlapping = true;
     for (size_t i = 0; i < 4; i++)
@@ -258,10 +251,9 @@ static void partitions_may_overlap(void **state)
 
 /* Two C nodes that lose each other keep all other links, and so does a C node that a BEAM node loses. A BEAM node that
  * a C node loses is disconnected. */
-static void c_nodes_stay_connected(void **state)
+TEST(c_nodes_stay_connected)
 {
     struct fabric f;
-    (void)state;
     fabric_init(&f, 3);
     for (size_t i = 0; i < 4; i++)
         f.nodes[fabric_start(&f, names[i], false)].is_mesh = i < 3;
@@ -283,9 +275,8 @@ static void c_nodes_stay_connected(void **state)
 }
 
 /* A C node joins and cannot reach one member. It never learns that member's kind, and must not announce a loss. */
-static void a_failed_dial_disconnects_nobody(void **state)
+TEST(a_failed_dial_disconnects_nobody)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 10; seed++) {
         struct fabric f;
         fabric_init(&f, seed);
@@ -305,10 +296,9 @@ static void a_failed_dial_disconnects_nobody(void **state)
     }
 }
 
-static void shutdown_disconnects_no_other_nodes(void **state)
+TEST(shutdown_disconnects_no_other_nodes)
 {
     struct fabric f;
-    (void)state;
     fabric_init(&f, 4);
     for (size_t i = 0; i < 3; i++)
         fabric_start(&f, names[i], false);
@@ -323,11 +313,10 @@ static void shutdown_disconnects_no_other_nodes(void **state)
     fabric_fini(&f);
 }
 
-static void locks_are_exclusive(void **state)
+TEST(locks_are_exclusive)
 {
     struct fabric f;
     mesh_buf first, second;
-    (void)state;
     fabric_init(&f, 5);
     for (size_t i = 0; i < 3; i++)
         fabric_start(&f, names[i], false);
@@ -354,11 +343,10 @@ static void locks_are_exclusive(void **state)
     fabric_fini(&f);
 }
 
-static void requests_are_bounded(void **state)
+TEST(requests_are_bounded)
 {
     struct fabric f;
     mesh_buf buf;
-    (void)state;
     fabric_init(&f, 6);
     struct global *g = global_of(&f, fabric_start(&f, names[0], false));
     const mesh_term name = mesh_constant(":x"), lock = mesh_constant("{:global, :me}");
@@ -489,11 +477,10 @@ static void ask(struct pair *p, const char *text, const char *value)
 }
 
 /* The peer starts the session, and is known after the exchange of names. */
-static void passive_locker_completes_a_session(void **state)
+TEST(passive_locker_completes_a_session)
 {
     struct pair p;
     mesh_buf m, pid;
-    (void)state;
     pair_make(&p);
     give_name(&p.f, p.us, ":ours");
     pair_link(&p);
@@ -531,11 +518,10 @@ static void heard_lock_set(struct pair *p, const char *set)
 }
 
 /* Every known node must be notified of a new one. So no new node is admitted while a known one has no link. */
-static void locker_waits_for_all_known_nodes(void **state)
+TEST(locker_waits_for_all_known_nodes)
 {
     struct pair p;
     mesh_buf m;
-    (void)state;
     pair_start(&p);
     struct fabric_node *other = &p.f.nodes[fabric_start(&p.f, "c@h", true)];
     other->slow = true;
@@ -553,10 +539,9 @@ static void locker_waits_for_all_known_nodes(void **state)
     pair_stop(&p);
 }
 
-static void active_locker_completes_a_session(void **state)
+TEST(active_locker_completes_a_session)
 {
     struct pair p;
-    (void)state;
     pair_start(&p);
     say_init_connect(&p, 77);
     heard(&p, "send_name {:init_connect_ack, :b@h, 77, 1}");
@@ -572,10 +557,9 @@ static void active_locker_completes_a_session(void **state)
 }
 
 /* A peer that stays silent after the lock is set is disconnected. */
-static void stalled_steps_time_out(void **state)
+TEST(stalled_steps_time_out)
 {
     struct pair p;
-    (void)state;
     pair_start(&p);
     say_init_connect(&p, 77);
     say_lock_set(&p, true);
@@ -590,11 +574,10 @@ static void stalled_steps_time_out(void **state)
     pair_stop(&p);
 }
 
-static void mismatched_sessions_restart(void **state)
+TEST(mismatched_sessions_restart)
 {
     struct pair p;
     mesh_buf m;
-    (void)state;
     pair_start(&p);
     say_init_connect(&p, 77);
     heard(&p, "send_name {:init_connect_ack, :b@h, 77, 1}");
@@ -625,11 +608,10 @@ static void mismatched_sessions_restart(void **state)
     pair_stop(&p);
 }
 
-static void locks_end_with_their_process(void **state)
+TEST(locks_end_with_their_process)
 {
     struct pair p;
     mesh_buf pid, ref, to, reason, request;
-    (void)state;
     pair_start(&p);
     parsed(&request, "{:set_lock, {:r, :me}}");
     call(&p, MESH_OK, &request);
@@ -658,11 +640,10 @@ static void locks_end_with_their_process(void **state)
     pair_stop(&p);
 }
 
-static void a_hidden_node_takes_locks(void **state)
+TEST(a_hidden_node_takes_locks)
 {
     struct pair p;
     mesh_buf request;
-    (void)state;
     pair_make(&p);
     give_name(&p.f, p.us, ":x");
     p.peer->is_hidden = true;
@@ -681,11 +662,10 @@ static void a_hidden_node_takes_locks(void **state)
 }
 
 /* A lookup waits while names may change. */
-static void whereis_waits_for_the_lock(void **state)
+TEST(whereis_waits_for_the_lock)
 {
     struct pair p;
     mesh_buf m, pid, ref;
-    (void)state;
     pair_start(&p);
     mesh_buf_init(&m);
     fabric_pid(p.peer, 3, &pid);
@@ -717,11 +697,10 @@ static void whereis_waits_for_the_lock(void **state)
     pair_stop(&p);
 }
 
-static void tables_are_bounded(void **state)
+TEST(tables_are_bounded)
 {
     struct pair p;
     mesh_buf m, ops, pid, op, ref;
-    (void)state;
     pair_start(&p);
     mesh_buf_init(&m);
     mesh_buf_init(&ops);
@@ -762,11 +741,10 @@ static void tables_are_bounded(void **state)
     pair_stop(&p);
 }
 
-static void a_registration_fails_if_the_table_fills_meanwhile(void **state)
+TEST(a_registration_fails_if_the_table_fills_meanwhile)
 {
     struct pair p;
     mesh_buf name;
-    (void)state;
     pair_make(&p);
     struct global *g = global_of(&p.f, p.us);
     const mesh_term lock = mesh_constant("{:global, :other}"), other = mesh_buf_term(&p.locker);
@@ -786,11 +764,10 @@ static void a_registration_fails_if_the_table_fills_meanwhile(void **state)
 }
 
 /* A local process that has exited, or belongs to an earlier incarnation, gets no name. */
-static void dead_processes_lose_their_names(void **state)
+TEST(dead_processes_lose_their_names)
 {
     struct pair p;
     mesh_buf m, pid;
-    (void)state;
     pair_start(&p);
     for (int i = 0; i < 3; i++) {
         struct fabric_node *us = &p.f.nodes[p.us];
@@ -806,9 +783,8 @@ static void dead_processes_lose_their_names(void **state)
     pair_stop(&p);
 }
 
-static void a_named_process_of_a_hidden_node_is_monitored(void **state)
+TEST(a_named_process_of_a_hidden_node_is_monitored)
 {
-    (void)state;
     for (int is_linked = 0; is_linked <= 1; is_linked++) {
         struct pair p;
         pair_make(&p);
@@ -827,7 +803,7 @@ static void a_named_process_of_a_hidden_node_is_monitored(void **state)
 }
 
 /* Resolves a conflict between the peer's process 3 and a local process. Checks the winner and the notifications. */
-static void otp_resolve_methods_are_supported(void **state)
+TEST(otp_resolve_methods_are_supported)
 {
     static const struct {
         const char *method;
@@ -841,7 +817,6 @@ static void otp_resolve_methods_are_supported(void **state)
     };
     struct pair p;
     mesh_buf name, theirs, ours;
-    (void)state;
     pair_start(&p);
     parsed(&name, ":x");
     fabric_pid(p.peer, 3, &theirs);
@@ -874,13 +849,12 @@ static void otp_resolve_methods_are_supported(void **state)
     pair_stop(&p);
 }
 
-static void only_a_real_clash_ends_a_process(void **state)
+TEST(only_a_real_clash_ends_a_process)
 {
     static const struct {
         bool is_hidden, is_named;
         uint64_t killed;
     } rows[] = {{false, true, 1}, {false, false, 0}, {true, true, 0}};
-    (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct pair p;
         mesh_buf m, ours;
@@ -901,7 +875,7 @@ static void only_a_real_clash_ends_a_process(void **state)
     }
 }
 
-static void invalid_messages_are_dropped(void **state)
+TEST(invalid_messages_are_dropped)
 {
     static const char *const messages[] = {
         ":x",
@@ -916,7 +890,6 @@ static void invalid_messages_are_dropped(void **state)
     };
     struct pair p;
     mesh_buf m;
-    (void)state;
     pair_start(&p);
     const struct global_summary before = counts(&p.f, p.us);
     for (size_t i = 0; i < sizeof messages / sizeof *messages; i++) {
@@ -941,7 +914,7 @@ static void invalid_messages_are_dropped(void **state)
 }
 
 /* Both lockers must choose the same lock, so pids sort as in Erlang: by serial, id, node and creation. */
-static void pids_sort_in_erlang_order(void **state)
+TEST(pids_sort_in_erlang_order)
 {
     static const mesh_pid sorted[] = {
         {.number = 1, .creation = 9, .node = "z@h"},
@@ -953,7 +926,6 @@ static void pids_sort_in_erlang_order(void **state)
         {.number = (UINT64_C(1) << 32) + 5, .creation = 1, .node = "a@h"},
     };
     const size_t count = sizeof sorted / sizeof *sorted;
-    (void)state;
     for (size_t i = 0; i < count; i++)
         for (size_t j = 0; j < count; j++) {
             mesh_buf a, b;
@@ -966,39 +938,4 @@ static void pids_sort_in_erlang_order(void **state)
             mesh_buf_fini(&a);
             mesh_buf_fini(&b);
         }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(two_nodes_synchronize),
-        cmocka_unit_test(a_join_makes_a_full_mesh),
-        cmocka_unit_test(a_name_is_registered_once),
-        cmocka_unit_test(churn_leaves_no_lock),
-        cmocka_unit_test(a_name_clash_has_one_winner),
-        cmocka_unit_test(a_lost_node_is_disconnected_everywhere),
-        cmocka_unit_test(partitions_may_overlap),
-        cmocka_unit_test(c_nodes_stay_connected),
-        cmocka_unit_test(a_failed_dial_disconnects_nobody),
-        cmocka_unit_test(shutdown_disconnects_no_other_nodes),
-        cmocka_unit_test(locks_are_exclusive),
-        cmocka_unit_test(requests_are_bounded),
-        cmocka_unit_test(passive_locker_completes_a_session),
-        cmocka_unit_test(locker_waits_for_all_known_nodes),
-        cmocka_unit_test(active_locker_completes_a_session),
-        cmocka_unit_test(stalled_steps_time_out),
-        cmocka_unit_test(mismatched_sessions_restart),
-        cmocka_unit_test(locks_end_with_their_process),
-        cmocka_unit_test(a_hidden_node_takes_locks),
-        cmocka_unit_test(whereis_waits_for_the_lock),
-        cmocka_unit_test(tables_are_bounded),
-        cmocka_unit_test(a_registration_fails_if_the_table_fills_meanwhile),
-        cmocka_unit_test(dead_processes_lose_their_names),
-        cmocka_unit_test(a_named_process_of_a_hidden_node_is_monitored),
-        cmocka_unit_test(otp_resolve_methods_are_supported),
-        cmocka_unit_test(only_a_real_clash_ends_a_process),
-        cmocka_unit_test(invalid_messages_are_dropped),
-        cmocka_unit_test(pids_sort_in_erlang_order),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

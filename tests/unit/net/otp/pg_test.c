@@ -118,6 +118,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* ---- Membership ---- */
 
 static mesh_term term(const char *text)
@@ -155,9 +157,8 @@ static void join(struct node *n, const char *group, uint64_t number)
 
 /* ---- Tests ---- */
 
-static void connected_scopes_share_all_members(void **state)
+TEST(connected_scopes_share_all_members)
 {
-    (void)state;
     start(&nodes[0]);
     join(&nodes[0], ":g", 1);
     join(&nodes[0], ":g", 1); /* a second join has no effect */
@@ -192,11 +193,10 @@ static void connected_scopes_share_all_members(void **state)
 }
 
 /* The members need several messages, and none is sent twice. */
-static void a_large_scope_sends_all_members(void **state)
+TEST(a_large_scope_sends_all_members)
 {
     enum { MANY = 10000 };
     char group[16];
-    (void)state;
     start(&nodes[0]);
     for (uint64_t i = 1; i <= MANY; i++) {
         snprintf(group, sizeof group, "%d", (int)i);
@@ -237,13 +237,12 @@ static void say(uint64_t scope, const char *pattern)
 }
 
 /* A list of small integers arrives encoded as a string. */
-static void group_names_ignore_their_encoding(void **state)
+TEST(group_names_ignore_their_encoding)
 {
     static const uint8_t one_two[] = {107, 0, 2, 1, 2};
     const mesh_term string = {one_two, sizeof one_two, NULL};
     const mesh_pid scope = service_pid(&nodes[1].service, 5), one = service_pid(&nodes[1].service, 1);
     mesh_buf message;
-    (void)state;
     start(&nodes[0]);
     say(5, "{:discover, ~p, 1}"); /* with a version, as in OTP 29 */
     say(5, "{:\"$gen_cast\", {:sync, ~p, [{%{b: 1, a: 2}, [~p]}, {1, [~p]}]}}");
@@ -259,9 +258,8 @@ static void group_names_ignore_their_encoding(void **state)
     mesh_buf_fini(&message);
 }
 
-static void a_restarted_scope_is_empty(void **state)
+TEST(a_restarted_scope_is_empty)
 {
-    (void)state;
     start(&nodes[0]);
     settle();
     say(5, "{:\"$gen_cast\", {:sync, ~p, [{:g, [~p]}]}}");
@@ -278,9 +276,8 @@ static void a_restarted_scope_is_empty(void **state)
     assert_string_equal(members(&nodes[0], ":g"), "");
 }
 
-static void members_of_peers_are_limited(void **state)
+TEST(members_of_peers_are_limited)
 {
-    (void)state;
     struct limits *limits = nodes[0].service.limits = limits_create(limits_ignore_wake, NULL);
     start(&nodes[0]);
     nodes[0].pg->remote_members = PG_MEMBERS_MAX - 1;
@@ -296,9 +293,8 @@ static void members_of_peers_are_limited(void **state)
     free(limits);
 }
 
-static void the_bytes_of_names_are_limited(void **state)
+TEST(the_bytes_of_names_are_limited)
 {
-    (void)state;
     struct limits *limits = nodes[0].service.limits = limits_create(limits_ignore_wake, NULL);
     start(&nodes[0]);
     nodes[0].shared.name_bytes = PG_NAME_BYTES_MAX - term(":g").len;
@@ -318,9 +314,8 @@ static void the_bytes_of_names_are_limited(void **state)
     free(limits);
 }
 
-static void invalid_messages_are_dropped(void **state)
+TEST(invalid_messages_are_dropped)
 {
-    (void)state;
     start(&nodes[0]);
     settle();
     const size_t sent = last;
@@ -335,16 +330,4 @@ static void invalid_messages_are_dropped(void **state)
     mesh_buf_fini(&message);
     assert_int_equal(last, sent);
     assert_int_equal(pg_count_remote_members(nodes[0].pg), 0);
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        TEST(connected_scopes_share_all_members), TEST(a_large_scope_sends_all_members),
-        TEST(group_names_ignore_their_encoding),  TEST(a_restarted_scope_is_empty),
-        TEST(members_of_peers_are_limited),       TEST(the_bytes_of_names_are_limited),
-        TEST(invalid_messages_are_dropped),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

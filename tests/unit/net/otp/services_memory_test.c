@@ -33,12 +33,11 @@ static int run_file(const char *folder, const char *name)
     return refuse_each(data, size);
 }
 
-static void every_allocation_fails_once(void **state)
+TEST(every_allocation_fails_once)
 {
     static const char folder[] = MESH_TESTS "/fuzz/corpus/dist_system";
     int allocations = 0;
     DIR *dir = opendir(folder);
-    (void)state;
     assert_non_null(dir);
     for (const struct dirent *e = readdir(dir); e; e = readdir(dir))
         if (e->d_name[0] != '.')
@@ -60,12 +59,11 @@ static void note_disconnect(void *context, mesh_bytes peer)
     *(bool *)context = true;
 }
 
-static void a_lost_group_member_ends_the_link(void **state)
+TEST(a_lost_group_member_ends_the_link)
 {
     static const struct service_actions noting = {.send = ignore_send, .disconnect = note_disconnect};
     const mesh_pid pid = {.number = 1, .creation = 1, .node = "a@h"};
     mesh_buf message;
-    (void)state;
     mesh_buf_init(&message);
     assert_int_equal(mesh_build(&message, "{:\"$gen_cast\", {:sync, ~p, [{:g, [~p]}]}}", &pid, &pid), MESH_OK);
     bool refused = true;
@@ -83,11 +81,4 @@ static void a_lost_group_member_ends_the_link(void **state)
         pg_destroy(pg);
     }
     mesh_buf_fini(&message);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_allocation_fails_once),
-                                       cmocka_unit_test(a_lost_group_member_ends_the_link)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,10 +22,9 @@ static bool finds(struct spawn_table *t, const char *module, const char *name, u
     return found;
 }
 
-static void only_added_functions_are_found(void **state)
+TEST(only_added_functions_are_found)
 {
     struct spawn_table t = {0};
-    (void)state;
     assert_false(finds(&t, "m", "f", 1, NULL));
     for (int i = 0; i < MANY; i++) {
         snprintf(names[i], sizeof names[i], "f%d", i);
@@ -45,12 +44,11 @@ static void only_added_functions_are_found(void **state)
     spawn_table_fini(&t);
 }
 
-static void all_or_none_are_added(void **state)
+TEST(all_or_none_are_added)
 {
     struct spawn_table t = {0};
     const struct spawn_function twice[] = {function_of("m", "a", 0, NULL), function_of("m", "b", 0, NULL),
                                            function_of("m", "a", 0, NULL)};
-    (void)state;
     assert_int_equal(spawn_table_add(&t, twice, 3), MESH_EEXISTS);
     assert_false(finds(&t, "m", "a", 0, NULL));
     assert_false(finds(&t, "m", "b", 0, NULL));
@@ -60,11 +58,4 @@ static void all_or_none_are_added(void **state)
     assert_false(finds(&t, "m", "b", 0, NULL));
     assert_int_equal(spawn_table_add(&t, NULL, 0), MESH_OK);
     spawn_table_fini(&t);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(only_added_functions_are_found),
-                                       cmocka_unit_test(all_or_none_are_added)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -71,7 +71,7 @@ static void heard(struct pair *p, const char *text)
     fabric_forget(p->peer);
 }
 
-static void calls_end_as_erpc_expects(void **state)
+TEST(calls_end_as_erpc_expects)
 {
     static const struct {
         const char *args, *down;
@@ -86,7 +86,6 @@ static void calls_end_as_erpc_expects(void **state)
         {"[:res, :t, :none, []]", "down {:res, :error, :undef, [{:t, :none, [], []}]}"},
     };
     struct pair p;
-    (void)state;
     pair_start(&p);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         erpc(&p, rows[i].args);
@@ -99,12 +98,11 @@ static void calls_end_as_erpc_expects(void **state)
 }
 
 /* The stack of a call that names small integers shows them, in whatever form they came. */
-static void arguments_may_be_a_string_ext(void **state)
+TEST(arguments_may_be_a_string_ext)
 {
     static const uint8_t args[] = "\154\0\0\0\4\167\3res\167\1t\167\4none\153\0\2\1\2\152";
     struct pair p;
     mesh_buf ref, from, opts;
-    (void)state;
     pair_start(&p);
     const struct control c = {.kind = CONTROL_SPAWN,
                               .ref = fabric_ref(p.peer, 1, &ref),
@@ -124,7 +122,7 @@ static void arguments_may_be_a_string_ext(void **state)
     fabric_fini(&p.f);
 }
 
-static void bad_requests_are_refused(void **state)
+TEST(bad_requests_are_refused)
 {
     static const struct {
         const char *options, *args, *reply;
@@ -142,7 +140,6 @@ static void bad_requests_are_refused(void **state)
         {"[:monitor]", ":r", "spawn_reply :badarg"},
     };
     struct pair p;
-    (void)state;
     pair_start(&p);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         spawn_mfa(&p, "erpc", "execute_call", 4, rows[i].options, rows[i].args);
@@ -157,7 +154,7 @@ static void bad_requests_are_refused(void **state)
     fabric_fini(&p.f);
 }
 
-static void plain_spawns_send_the_requested_signals(void **state)
+TEST(plain_spawns_send_the_requested_signals)
 {
     static const struct {
         const char *options, *args, *first, *second;
@@ -171,7 +168,6 @@ static void plain_spawns_send_the_requested_signals(void **state)
         {"[:monitor]", "[1]", "down {:undef, [{:t, :outcome, [1], []}]}", ""},
     };
     struct pair p;
-    (void)state;
     pair_start(&p);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         spawn_mfa(&p, "t", "outcome", 1, rows[i].options, rows[i].args);
@@ -196,10 +192,9 @@ static bool answer(struct pair *p, uint64_t token, enum spawn_outcome outcome, c
     return answered;
 }
 
-static void outcomes_can_be_deferred(void **state)
+TEST(outcomes_can_be_deferred)
 {
     struct pair p;
-    (void)state;
     pair_start(&p);
     erpc(&p, "[:one, :t, :later, []]");
     const uint64_t one = p.f.nodes[p.us].later;
@@ -223,11 +218,10 @@ static void outcomes_can_be_deferred(void **state)
     fabric_fini(&p.f);
 }
 
-static void abandoned_calls_are_dropped(void **state)
+TEST(abandoned_calls_are_dropped)
 {
     struct pair p;
     mesh_buf from, to, ref;
-    (void)state;
     pair_start(&p);
     erpc(&p, "[:one, :t, :later, []]");
     uint64_t token = p.f.nodes[p.us].later;
@@ -258,10 +252,9 @@ static void abandoned_calls_are_dropped(void **state)
     fabric_fini(&p.f);
 }
 
-static void deferred_calls_are_bounded(void **state)
+TEST(deferred_calls_are_bounded)
 {
     struct pair p;
-    (void)state;
     pair_start(&p);
     for (int i = 0; i < SPAWN_PER_PEER_MAX; i++) {
         erpc(&p, "[:r, :t, :later, []]");
@@ -302,7 +295,7 @@ static void ends_with(struct pair *p, const char *start, const char *end)
     fabric_forget(p->peer);
 }
 
-static void rex_answers_with_the_value(void **state)
+TEST(rex_answers_with_the_value)
 {
     static const struct {
         const char *request, *reply;
@@ -315,7 +308,6 @@ static void rex_answers_with_the_value(void **state)
     };
     struct pair p;
     mesh_buf message, pid;
-    (void)state;
     pair_start(&p);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         rex_call(&p, rows[i].request, false);
@@ -345,15 +337,4 @@ static void rex_answers_with_the_value(void **state)
     assert_int_equal(p.f.nodes[p.us].outcomes, before + 1);
     mesh_buf_fini(&pid);
     fabric_fini(&p.f);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(calls_end_as_erpc_expects),  cmocka_unit_test(arguments_may_be_a_string_ext),
-        cmocka_unit_test(bad_requests_are_refused),   cmocka_unit_test(plain_spawns_send_the_requested_signals),
-        cmocka_unit_test(outcomes_can_be_deferred),   cmocka_unit_test(abandoned_calls_are_dropped),
-        cmocka_unit_test(deferred_calls_are_bounded), cmocka_unit_test(rex_answers_with_the_value),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -49,11 +49,10 @@ static void silent(struct fabric_node *node)
     assert_string_equal(fabric_heard(node), "");
 }
 
-static void net_kernel_accepts_is_auth(void **state)
+TEST(net_kernel_accepts_is_auth)
 {
     struct pair p;
     mesh_buf m, pid, ref;
-    (void)state;
     pair_start(&p);
     mesh_buf_init(&m);
     const mesh_term from = fabric_pid(p.peer, 3, &pid), tag = fabric_ref(p.peer, 1, &ref);
@@ -78,11 +77,10 @@ static void net_kernel_accepts_is_auth(void **state)
     fabric_fini(&p.f);
 }
 
-static void rex_reports_its_features(void **state)
+TEST(rex_reports_its_features)
 {
     struct pair p;
     mesh_buf m, pid;
-    (void)state;
     pair_start(&p);
     mesh_buf_init(&m);
     fabric_say(&p.f, p.script, p.us, "rex", mesh_build(&m, "{~t, :features_request}", fabric_pid(p.peer, 3, &pid)), &m);
@@ -91,11 +89,10 @@ static void rex_reports_its_features(void **state)
     fabric_fini(&p.f);
 }
 
-static void rex_confirms_a_broadcast(void **state)
+TEST(rex_confirms_a_broadcast)
 {
     struct pair p;
     mesh_buf m, pid;
-    (void)state;
     pair_start(&p);
     const mesh_term from = fabric_pid(p.peer, 3, &pid);
     mesh_buf_init(&m);
@@ -109,7 +106,7 @@ static void rex_confirms_a_broadcast(void **state)
     fabric_fini(&p.f);
 }
 
-static void the_group_leader_accepts_output(void **state)
+TEST(the_group_leader_accepts_output)
 {
     static const struct {
         const char *request, *reply;
@@ -120,7 +117,6 @@ static void the_group_leader_accepts_output(void **state)
     };
     struct pair p;
     mesh_buf m, pid, to, request;
-    (void)state;
     pair_start(&p);
     const mesh_term from = fabric_pid(p.peer, 3, &pid);
     struct control c = {
@@ -169,11 +165,10 @@ static void control(struct pair *p, enum control_kind kind, const char *name, ui
     mesh_buf_fini(&message);
 }
 
-static void services_can_be_monitored_and_linked(void **state)
+TEST(services_can_be_monitored_and_linked)
 {
     static const char *const names[] = {"net_kernel", "rex", "global_name_server"};
     struct pair p;
-    (void)state;
     pair_start(&p);
     for (size_t i = 0; i < 3; i++)
         control(&p, CONTROL_MONITOR, names[i], 0);
@@ -193,10 +188,9 @@ static void services_can_be_monitored_and_linked(void **state)
     fabric_fini(&p.f);
 }
 
-static void missing_processes_get_noproc(void **state)
+TEST(missing_processes_get_noproc)
 {
     struct pair p;
-    (void)state;
     pair_start(&p);
     control(&p, CONTROL_MONITOR, "nobody", 0);
     heard(p.peer, "down :noproc", "");
@@ -221,7 +215,7 @@ static void missing_processes_get_noproc(void **state)
     fabric_fini(&p.f);
 }
 
-static void other_messages_reach_user_processes(void **state)
+TEST(other_messages_reach_user_processes)
 {
     static const enum control_kind kinds[] = {CONTROL_SEND, CONTROL_MONITOR, CONTROL_DEMONITOR,
                                               CONTROL_LINK, CONTROL_UNLINK,  CONTROL_UNLINK_ACK,
@@ -229,7 +223,6 @@ static void other_messages_reach_user_processes(void **state)
     static const char *const texts[] = {"send :m",    "monitor", "demonitor", "link",   "unlink",
                                         "unlink_ack", "exit :m", "exit2 :m",  "down :m"};
     struct pair p;
-    (void)state;
     pair_start(&p);
     control(&p, CONTROL_SEND_NAME, "mesh", 0);
     heard(p.own, "send_name :m", "");
@@ -305,7 +298,7 @@ static void beam_done(void *context, uint64_t token, bool yes)
     (void)yes;
 }
 
-static void recorded_beam_traffic_is_answered(void **state)
+TEST(recorded_beam_traffic_is_answered)
 {
     static const struct service_actions actions = {beam_send, beam_connect, beam_disconnect};
     struct beam b = {.yes = false};
@@ -325,7 +318,6 @@ static void recorded_beam_traffic_is_answered(void **state)
     struct frame frame;
     struct control c;
     enum refusal why;
-    (void)state;
     system_init(&b.system, &config);
     system_peer_up(&b.system, peer, SYSTEM_BEAM, 1000);
     assert_int_equal(b.sent[CONTROL_SEND_NAME], 1);
@@ -349,19 +341,4 @@ static void recorded_beam_traffic_is_answered(void **state)
     frame_reader_fini(&reader);
     recorded_free(&all);
     system_fini(&b.system);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(net_kernel_accepts_is_auth),
-        cmocka_unit_test(rex_reports_its_features),
-        cmocka_unit_test(rex_confirms_a_broadcast),
-        cmocka_unit_test(the_group_leader_accepts_output),
-        cmocka_unit_test(services_can_be_monitored_and_linked),
-        cmocka_unit_test(missing_processes_get_noproc),
-        cmocka_unit_test(other_messages_reach_user_processes),
-        cmocka_unit_test(recorded_beam_traffic_is_answered),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

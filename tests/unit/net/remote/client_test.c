@@ -99,9 +99,10 @@ static mesh_ref begin(struct caller *c, const mesh_pid *b, const mesh_pid *from)
     return ref;
 }
 
-static void test_reply_completes_call(void **state)
+FIXTURE(remote_set_up, remote_tear_down)
+
+TEST(test_reply_completes_call)
 {
-    (void)state;
     struct caller c;
     const mesh_pid b = beam(1), from = asking();
     label(&b, "b");
@@ -118,9 +119,8 @@ static void test_reply_completes_call(void **state)
     expect_nothing();
 }
 
-static void test_down_reason_maps_to_error(void **state)
+TEST(test_down_reason_maps_to_error)
 {
-    (void)state;
     const struct {
         const char *reason, *value;
         int error;
@@ -141,9 +141,8 @@ static void test_down_reason_maps_to_error(void **state)
     }
 }
 
-static void test_late_reply_and_lost_link(void **state)
+TEST(test_late_reply_and_lost_link)
 {
-    (void)state;
     const mesh_pid b = beam(1), from = asking();
     struct caller c;
     mesh_result result;
@@ -174,9 +173,8 @@ static void await_waiting(void)
         assert_true(now_ms() < until_ms);
 }
 
-static void test_without_a_link(void **state)
+TEST(test_without_a_link)
 {
-    (void)state;
     const mesh_pid b = far(1), from = asking();
     struct caller c;
     label(&b, "b");
@@ -217,9 +215,8 @@ static int act_gen_call(struct scene *s)
     return MESH_OK;
 }
 
-static void test_a_handler_calls_as_its_process(void **state)
+TEST(test_a_handler_calls_as_its_process)
 {
-    (void)state;
     static struct called c = {.done = GATE_INIT};
     const mesh_pid p = pid_of("p");
     c.pid = beam(1);
@@ -240,9 +237,8 @@ static void test_a_handler_calls_as_its_process(void **state)
 }
 
 /* A process of the same node, and itself. */
-static void test_local_processes(void **state)
+TEST(test_local_processes)
 {
-    (void)state;
     static struct called c = {.done = GATE_INIT};
     mesh_pid p = pid_of("p");
     mesh_result result;
@@ -272,9 +268,8 @@ static void test_local_processes(void **state)
     expect_nothing();
 }
 
-static void test_casts(void **state)
+TEST(test_casts)
 {
-    (void)state;
     const mesh_pid b = beam(1), from = asking();
     label(&b, "b");
     label(&from, "asking");
@@ -285,9 +280,8 @@ static void test_casts(void **state)
     expect("beam@host send_name asking :reg {:\"$gen_cast\", :inc}");
 }
 
-static void test_invalid_servers(void **state)
+TEST(test_invalid_servers)
 {
-    (void)state;
     const mesh_pid b = beam(1);
     mesh_result result;
     mesh_pid old = pid_of("p");
@@ -313,21 +307,4 @@ static void test_invalid_servers(void **state)
     assert_int_equal(mesh_gen_call(node, &to, inc(), 0, NULL), MESH_EINVAL);
     assert_int_equal(mesh_gen_call(NULL, &to, inc(), 0, &result), MESH_EINVAL);
     expect_nothing();
-}
-
-#define ABROAD(test) cmocka_unit_test_setup_teardown(test, remote_set_up, remote_tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        ABROAD(test_reply_completes_call),
-        ABROAD(test_down_reason_maps_to_error),
-        ABROAD(test_late_reply_and_lost_link),
-        ABROAD(test_without_a_link),
-        ABROAD(test_a_handler_calls_as_its_process),
-        ABROAD(test_local_processes),
-        ABROAD(test_casts),
-        ABROAD(test_invalid_servers),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,7 +13,7 @@
 extern mesh_node *node;
 extern struct remote *remote;
 
-/* For cmocka_unit_test_setup_teardown. The teardown checks that no relation, proxy or call remains. */
+/* The fixture. Its teardown checks that no relation, proxy or call remains. */
 int remote_set_up(void **state);
 int remote_tear_down(void **state);
 

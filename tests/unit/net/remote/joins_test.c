@@ -74,6 +74,8 @@ static int set_up(void **state)
     return mesh_register_module(node, &room);
 }
 
+FIXTURE(set_up, remote_tear_down)
+
 /* ---- The clients. Client n has the pid beam@host/n, and the reference n ---- */
 
 static void call_from(const mesh_pid *from, uint32_t n, const char *op, const char *rest)
@@ -146,9 +148,8 @@ static void exit_client(uint32_t n, const mesh_ref *monitor)
 
 /* ---- Tests ---- */
 
-static void test_join_push_and_leave(void **state)
+TEST(test_join_push_and_leave)
 {
-    (void)state;
     join(1);
     join(2);
     tell_room("one");
@@ -169,7 +170,7 @@ static void test_join_push_and_leave(void **state)
     expect_nothing();
 }
 
-static void test_invalid_requests(void **state)
+TEST(test_invalid_requests)
 {
     static const char *const cases[][3] = {
         {"join", ":test, :Room, \"den\", nil", ":exists"},
@@ -184,7 +185,6 @@ static void test_invalid_requests(void **state)
         {"leave", "nil", ":nomatch"},
     };
     char reply[100];
-    (void)state;
     join(1);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         call(1, cases[i][0], cases[i][1]);
@@ -198,9 +198,8 @@ static void test_invalid_requests(void **state)
     expect_nothing();
 }
 
-static void test_exit_and_link_loss_are_leaves(void **state)
+TEST(test_exit_and_link_loss_are_leaves)
 {
-    (void)state;
     const mesh_ref monitor = join(1);
     join(2);
     exit_client(1, &monitor);
@@ -213,9 +212,8 @@ static void test_exit_and_link_loss_are_leaves(void **state)
     expect_nothing();
 }
 
-static void test_exit_before_the_reply(void **state)
+TEST(test_exit_before_the_reply)
 {
-    (void)state;
     join(2);
     call(1, "join", ":test, :Room, \"den\", :defer");
     expect_signal("monitor", 1);
@@ -230,9 +228,8 @@ static void test_exit_before_the_reply(void **state)
     expect_nothing();
 }
 
-static void test_crash_and_stop_lose_joins(void **state)
+TEST(test_crash_and_stop_lose_joins)
 {
-    (void)state;
     call(1, "join", ":test, :Room, \"other\", :crash");
     expect_signal("monitor", 1);
     expect_message(1, "{:tag, {:error, :crashed}}");
@@ -249,10 +246,9 @@ static void test_crash_and_stop_lose_joins(void **state)
     expect_message(1, "{:tag, {:error, :stopping}}");
 }
 
-static void test_killed_endpoint_is_replaced(void **state)
+TEST(test_killed_endpoint_is_replaced)
 {
     const mesh_pid killer = beam(9);
-    (void)state;
     join(1);
     pthread_mutex_lock(&remote->joins.lock);
     const mesh_pid endpoint = remote->joins.endpoint->pid;
@@ -263,9 +259,8 @@ static void test_killed_endpoint_is_replaced(void **state)
     join(1);
 }
 
-static void test_full_link(void **state)
+TEST(test_full_link)
 {
-    (void)state;
     join(1);
     link_is_full = true;
     tell_room("one");
@@ -280,9 +275,8 @@ static void test_full_link(void **state)
     expect_nothing();
 }
 
-static void test_limit(void **state)
+TEST(test_limit)
 {
-    (void)state;
     remote->limits.joins = 2;
     join(1);
     join(2);
@@ -301,10 +295,9 @@ static bool may_call_unless_far(void *context, mesh_bytes peer, mesh_bytes capab
     return !bytes_equal_text(peer, "far@host");
 }
 
-static void test_rights(void **state)
+TEST(test_rights)
 {
     const mesh_pid stranger = far(1);
-    (void)state;
     remote->ops.may_call = may_call_unless_far;
     far_up();
     join(1);
@@ -316,21 +309,4 @@ static void test_rights(void **state)
     expect("far@host send c@host/11 far@host/1 {:tag, :ok}");
     tell_room("one");
     expect_message(1, "{:mesh_event, *, \"said\", :one}");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, remote_tear_down)
-        TEST(test_join_push_and_leave),
-        TEST(test_invalid_requests),
-        TEST(test_exit_and_link_loss_are_leaves),
-        TEST(test_exit_before_the_reply),
-        TEST(test_crash_and_stop_lose_joins),
-        TEST(test_killed_endpoint_is_replaced),
-        TEST(test_full_link),
-        TEST(test_limit),
-        TEST(test_rights),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

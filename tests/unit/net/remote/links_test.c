@@ -10,11 +10,12 @@
 #include "support/limits.h"
 #include "support/net/remote_count.h"
 
+FIXTURE(remote_set_up, remote_tear_down)
+
 /* ---- Nodes without a link ---- */
 
-static void test_link_breaks(void **state)
+TEST(test_link_breaks)
 {
-    (void)state;
     struct relation_act t = {.pid = beam(1)}, l = {.pid = beam(2)}, l3 = {.pid = beam(3)}, l4 = {.pid = beam(4)};
     mesh_pid x = pid_of("x"), y = pid_of("y"), b1 = beam(1), b2 = beam(2), b4 = beam(4);
     act_on("x", act_trap, NULL);
@@ -45,9 +46,8 @@ static void test_link_breaks(void **state)
     expect_exit(3, &b2, ":boom");
 }
 
-static void test_connects(void **state)
+TEST(test_connects)
 {
-    (void)state;
     struct relation_act t = {.pid = far(1)}, u = {.pid = far(2)};
     mesh_pid one = far(1), two = far(2);
     pid_of("x");
@@ -80,9 +80,8 @@ static void test_connects(void **state)
     assert_int_equal(connects(), 1);
 }
 
-static void test_cannot_connect(void **state)
+TEST(test_cannot_connect)
 {
-    (void)state;
     struct relation_act t = {.pid = far(1)};
     struct remote_counts counts;
     mesh_pid one = far(1);
@@ -109,9 +108,8 @@ static void test_cannot_connect(void **state)
 }
 
 /* A node without a remote layer. */
-static void test_standalone_node(void **state)
+TEST(test_standalone_node)
 {
-    (void)state;
     struct relation_act t = {.pid = beam(1)};
     mesh_pid b = beam(1);
     remote_destroy(remote);
@@ -128,9 +126,8 @@ static void test_standalone_node(void **state)
 
 /* ---- Bounds ---- */
 
-static void test_bounds(void **state)
+TEST(test_bounds)
 {
-    (void)state;
     remote_restart(&(struct remote_limits){.relations = 3, .waiting = 2, .waiting_bytes = 1000});
     struct relation_act t = {.pid = beam(1)}, f = {.pid = far(1)};
     mesh_pid x = pid_of("x"), b = beam(1);
@@ -185,9 +182,8 @@ static void test_bounds(void **state)
 }
 
 /* Ever more remote processes link and unlink at once, while the local process is blocked in a handler. */
-static void test_proxies_are_bounded(void **state)
+TEST(test_proxies_are_bounded)
 {
-    (void)state;
     remote_restart(&(struct remote_limits){.relations = 2});
     struct gate inside = GATE_INIT, go = GATE_INIT;
     struct gate *gates[] = {&inside, &go};
@@ -213,9 +209,8 @@ static void test_proxies_are_bounded(void **state)
 
 /* ---- Exit notifications for global names ---- */
 
-static void test_watch_reports_exit(void **state)
+TEST(test_watch_reports_exit)
 {
-    (void)state;
     mesh_pid x = pid_of("x");
     assert_true(remote_is_alive(remote, x.number));
     assert_true(remote_watch(remote, NULL, x.number));
@@ -311,9 +306,8 @@ static void *mix_run(void *arg)
 }
 
 /* No state of the other node remains after it goes down, whatever was in progress. */
-static void test_mix(void **state)
+TEST(test_mix)
 {
-    (void)state;
     struct mix mixes[MIX_THREADS];
     perturb_seed(3);
     for (int i = 0; i < MIX_THREADS; i++) {
@@ -325,15 +319,4 @@ static void test_mix(void **state)
     perturb_seed(0);
     beam_down();
     expect_counts(0, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, remote_set_up, remote_tear_down)
-        TEST(test_link_breaks),        TEST(test_connects), TEST(test_cannot_connect),
-        TEST(test_standalone_node),    TEST(test_bounds),   TEST(test_proxies_are_bounded),
-        TEST(test_watch_reports_exit), TEST(test_mix),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -84,9 +84,10 @@ static mesh_pid trapping(const char *id)
     return pid;
 }
 
-static void test_incoming_signals(void **state)
+FIXTURE(remote_set_up, remote_tear_down)
+
+TEST(test_incoming_signals)
 {
-    (void)state;
     int n = 0;
     for (bool refused = true; refused; n++) {
         struct coming c;
@@ -131,9 +132,8 @@ static int act_all(struct scene *s)
     return act_ok(s);
 }
 
-static void test_outgoing_signals(void **state)
+TEST(test_outgoing_signals)
 {
-    (void)state;
     const mesh_pid pids[] = {beam(1), far(1)};
     for (int i = 0; i < 2; i++) {
         struct going g = {.refused = true, .pid = pids[i]};
@@ -151,9 +151,8 @@ static void test_outgoing_signals(void **state)
 }
 
 /* Without anything that knows of other nodes, the runtime makes the answer. */
-static void test_alone(void **state)
+TEST(test_alone)
 {
-    (void)state;
     struct going g = {.refused = true, .pid = beam(1)};
     remote_destroy(remote);
     remote = node->remote = NULL;
@@ -163,15 +162,4 @@ static void test_alone(void **state)
         act_on("x", act_all, &g);
     }
     assert_true(g.n > 2);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, remote_set_up, remote_tear_down)
-        TEST(test_incoming_signals),
-        TEST(test_outgoing_signals),
-        TEST(test_alone),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,11 +3,12 @@
 
 #include <stdio.h>
 
+FIXTURE(remote_set_up, remote_tear_down)
+
 /* ---- Messages ---- */
 
-static void test_sends(void **state)
+TEST(test_sends)
 {
-    (void)state;
     struct relation_act t = {.pid = beam(1)};
     static const uint8_t kill[] = {119, 4, 'k', 'i', 'l', 'l'};
     mesh_pid b = beam(1);
@@ -27,9 +28,8 @@ static void test_sends(void **state)
     expect_nothing();
 }
 
-static void test_infos_arrive(void **state)
+TEST(test_infos_arrive)
 {
-    (void)state;
     mesh_pid x = pid_of("x"), gone = x, other_node = x, forged = x;
     assert_true(come_send(&x, "{:hello, 1}"));
     script_await(&script.infos, 1);
@@ -53,9 +53,8 @@ static void test_infos_arrive(void **state)
 
 /* ---- Monitors ---- */
 
-static void test_monitors(void **state)
+TEST(test_monitors)
 {
-    (void)state;
     struct relation_act t = {.pid = beam(1)};
     mesh_pid x = pid_of("x"), b = beam(1), other = beam(2);
     label(&b, "b");
@@ -75,9 +74,8 @@ static void test_monitors(void **state)
     expect_nothing();
 }
 
-static void test_demonitors(void **state)
+TEST(test_demonitors)
 {
-    (void)state;
     struct relation_act t = {.pid = beam(1)}, other = t;
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
@@ -98,9 +96,8 @@ static void test_demonitors(void **state)
     expect_counts(0, 0);
 }
 
-static void test_is_monitored(void **state)
+TEST(test_is_monitored)
 {
-    (void)state;
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
     assert_true(come_monitor(&b, &x, 5));
@@ -121,9 +118,8 @@ static void test_is_monitored(void **state)
 }
 
 /* The DOWN carries the monitored name, not the pid. */
-static void test_is_monitored_by_name(void **state)
+TEST(test_is_monitored_by_name)
 {
-    (void)state;
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
     assert_int_equal(mesh_register_name(node, "clock", &x), MESH_OK);
@@ -134,9 +130,8 @@ static void test_is_monitored_by_name(void **state)
     expect_counts(0, 0);
 }
 
-static void test_reasons(void **state)
+TEST(test_reasons)
 {
-    (void)state;
     mesh_pid b = beam(1);
     label(&b, "b");
     mesh_pid x = pid_of("x");
@@ -155,9 +150,8 @@ static void test_reasons(void **state)
 
 /* ---- Links ---- */
 
-static void test_links(void **state)
+TEST(test_links)
 {
-    (void)state;
     struct relation_act t = {.pid = beam(1)};
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
@@ -179,9 +173,8 @@ static void test_links(void **state)
     expect_nothing();
 }
 
-static void test_traps_exits(void **state)
+TEST(test_traps_exits)
 {
-    (void)state;
     struct relation_act t = {.pid = beam(1)};
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
@@ -202,9 +195,8 @@ static void test_traps_exits(void **state)
     assert_string_equal(script.reason, ":killed");
 }
 
-static void test_unlinks(void **state)
+TEST(test_unlinks)
 {
-    (void)state;
     struct relation_act t = {.pid = beam(1)};
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
@@ -229,9 +221,8 @@ static void test_unlinks(void **state)
 }
 
 /* If the process links again before its unlink is acknowledged, the acknowledgement is ignored. */
-static void test_links_again(void **state)
+TEST(test_links_again)
 {
-    (void)state;
     struct relation_act t = {.pid = beam(1)};
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
@@ -249,9 +240,8 @@ static void test_links_again(void **state)
     expect_counts(0, 0);
 }
 
-static void test_is_linked(void **state)
+TEST(test_is_linked)
 {
-    (void)state;
     mesh_pid x = pid_of("x"), b = beam(1), c = beam(2);
     label(&b, "b");
     label(&c, "c");
@@ -297,9 +287,8 @@ static int act_hold_and_unlink(struct scene *s)
     return act_ok(s);
 }
 
-static void test_unlinks_from_exited_process(void **state)
+TEST(test_unlinks_from_exited_process)
 {
-    (void)state;
     struct held h = {.inside = GATE_INIT, .go = GATE_INIT, .relation.pid = beam(1)};
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
@@ -317,9 +306,8 @@ static void test_unlinks_from_exited_process(void **state)
 }
 
 /* Link, unlink, link and exit all wait in the mailbox, while the handler itself links and unlinks. */
-static void test_signal_handled_late(void **state)
+TEST(test_signal_handled_late)
 {
-    (void)state;
     struct held h = {.inside = GATE_INIT, .go = GATE_INIT, .relation.pid = beam(1), .link_too = true};
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
@@ -338,26 +326,4 @@ static void test_signal_handled_late(void **state)
     expect_counts(1, 1);
     come_unlink_ack(&b, &x, id);
     expect_counts(0, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, remote_set_up, remote_tear_down)
-        TEST(test_sends),
-        TEST(test_infos_arrive),
-        TEST(test_monitors),
-        TEST(test_demonitors),
-        TEST(test_is_monitored),
-        TEST(test_is_monitored_by_name),
-        TEST(test_reasons),
-        TEST(test_links),
-        TEST(test_traps_exits),
-        TEST(test_unlinks),
-        TEST(test_links_again),
-        TEST(test_is_linked),
-        TEST(test_unlinks_from_exited_process),
-        TEST(test_signal_handled_late),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -82,11 +82,12 @@ static mesh_stats node_stats(void)
     return stats;
 }
 
+FIXTURE(remote_set_up, remote_tear_down)
+
 /* ---- To a process ---- */
 
-static void test_call(void **state)
+TEST(test_call)
 {
-    (void)state;
     mesh_pid x = pid_of("x"), b = caller();
     static const uint8_t hi[] = {119, 2, 'h', 'i'};
     const mesh_term request = {.data = hi, .len = sizeof hi}; /* agents answer what they do not know with itself */
@@ -99,9 +100,8 @@ static void test_call(void **state)
 }
 
 /* GenServer.call takes its monitor back when its time is up; what is not answered by then never has to be. */
-static void test_callers_time_out(void **state)
+TEST(test_callers_time_out)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     mesh_pid x = pid_of("x"), b = caller();
     assert_true(come_monitor(&b, &x, 1));
@@ -119,9 +119,8 @@ static void test_callers_time_out(void **state)
 }
 
 /* A long answer is sent as a block: whoever sends it need not copy it. */
-static void test_large_reply(void **state)
+TEST(test_large_reply)
 {
-    (void)state;
     mesh_pid x = pid_of("x"), b = caller();
     static uint8_t bytes[100000];
     const mesh_bytes long_bytes = {bytes, sizeof bytes};
@@ -162,9 +161,8 @@ static void expect_alias_reply(enum tag tag, const char *value)
     expect(line);
 }
 
-static void test_aliases(void **state)
+TEST(test_aliases)
 {
-    (void)state;
     mesh_pid x = pid_of("x"), b = caller();
     static const uint8_t hi[] = {119, 2, 'h', 'i'};
     const mesh_term request = {.data = hi, .len = sizeof hi};
@@ -174,9 +172,8 @@ static void test_aliases(void **state)
     expect_alias_reply(TAG_ALIAS_AND_MORE, ":hi");
 }
 
-static void test_cast_and_info(void **state)
+TEST(test_cast_and_info)
 {
-    (void)state;
     mesh_pid x = pid_of("x");
     mesh_buf act, message;
     int more = 5;
@@ -197,9 +194,8 @@ static void test_cast_and_info(void **state)
     expect_nothing();
 }
 
-static void test_monitor_reports_crash(void **state)
+TEST(test_monitor_reports_crash)
 {
-    (void)state;
     mesh_pid x = pid_of("x"), b = caller();
     assert_true(come_monitor(&b, &x, 3));
     assert_true(come_act_call(&b, &x, act_crash_boom, NULL));
@@ -211,9 +207,8 @@ static void test_monitor_reports_crash(void **state)
     expect_nothing();
 }
 
-static void test_deferred_reply(void **state)
+TEST(test_deferred_reply)
 {
-    (void)state;
     struct parked parked = PARKED_INIT;
     mesh_pid x = pid_of("x"), b = caller();
     assert_true(come_act_call(&b, &x, act_park, &parked));
@@ -236,9 +231,8 @@ static void test_deferred_reply(void **state)
 }
 
 /* {:stop, :normal, reply, state}: the caller must not see the end before the reply. */
-static void test_reply_precedes_down(void **state)
+TEST(test_reply_precedes_down)
 {
-    (void)state;
     mesh_pid b = caller();
     for (uint32_t i = 0; i < 8; i++) {
         char id[8], down[64];
@@ -253,9 +247,8 @@ static void test_reply_precedes_down(void **state)
     expect_nothing();
 }
 
-static void test_dropped_call(void **state)
+TEST(test_dropped_call)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     mesh_pid x = pid_of("x"), b = caller();
     assert_true(come_monitor(&b, &x, 1));
@@ -275,9 +268,8 @@ static int read_a_bad_id(struct scene *s)
 }
 
 /* A typed actor survives an unfit value, so no exit tells the caller. */
-static void test_failed_call_of_a_surviving_process(void **state)
+TEST(test_failed_call_of_a_surviving_process)
 {
-    (void)state;
     static const mesh_shape shape = {.kind = MESH_SHAPE_MODULE_};
     mesh_module typed = agent_module(false);
     typed.name = "Typed";
@@ -309,9 +301,8 @@ static int never_reply(struct scene *s)
 }
 
 /* Giving up normally takes less CPU time than calling. */
-static void test_many_callers_give_up(void **state)
+TEST(test_many_callers_give_up)
 {
-    (void)state;
     enum { CALLERS = 10000, BATCH = 500, SLOWDOWN_MAX = 4 };
     mesh_pid x = pid_of("x"), b = caller();
     mesh_buf act;
@@ -347,9 +338,8 @@ static int hold_and_stop(struct scene *s)
 }
 
 /* A queued monitor gets the real reason, unless it belongs to a call that the process has not handled. */
-static void test_stop_with_queued_monitors(void **state)
+TEST(test_stop_with_queued_monitors)
 {
-    (void)state;
     static struct gate inside = GATE_INIT, go = GATE_INIT;
     struct gate *gates[] = {&inside, &go};
     mesh_pid x = pid_of("x"), b = caller();
@@ -367,9 +357,8 @@ static void test_stop_with_queued_monitors(void **state)
 }
 
 /* A process that exits with deferred replies sends remote callers no reply. */
-static void test_exit_without_reply(void **state)
+TEST(test_exit_without_reply)
 {
-    (void)state;
     struct parked parked = PARKED_INIT;
     mesh_pid x = pid_of("x"), b = caller();
     assert_true(come_monitor(&b, &x, 1)); /* that of the call */
@@ -382,9 +371,8 @@ static void test_exit_without_reply(void **state)
     expect_nothing();
 }
 
-static void test_bounds(void **state)
+TEST(test_bounds)
 {
-    (void)state;
     remote_restart(&(struct remote_limits){.calls = 2});
     struct parked parked = PARKED_INIT;
     mesh_pid x = pid_of("x"), b = caller();
@@ -404,13 +392,12 @@ static void test_bounds(void **state)
 
 /* Half of the calls may wait for a disk that stands still. Whoever makes one more learns it at once, by the monitor
  * under which gen_server calls; who needs no disk is answered. */
-static void test_durable_call_limit(void **state)
+TEST(test_durable_call_limit)
 {
     enum { MOST = 4 };
     struct fake fake;
     mesh_buf message;
     mesh_result result;
-    (void)state;
     remote_restart(&(struct remote_limits){.calls = MOST});
     mesh_pid b = caller(), x = {0};
     mesh_module keeper = agent_module(true);
@@ -461,9 +448,8 @@ static void test_durable_call_limit(void **state)
     fake_fini(&fake);
 }
 
-static void test_full_mailbox(void **state)
+TEST(test_full_mailbox)
 {
-    (void)state;
     mesh_module small = agent_module(false);
     small.name = "Small";
     small.max_mailbox = 1;
@@ -498,9 +484,8 @@ static void test_full_mailbox(void **state)
 }
 
 /* A caller of this very node, whose request another node has passed on. */
-static void test_local_caller(void **state)
+TEST(test_local_caller)
 {
-    (void)state;
     mesh_pid x = pid_of("x"), y = pid_of("y");
     static const uint8_t hi[] = {119, 2, 'h', 'i'};
     assert_true(come_call(&y, &x, TAG_PLAIN, 7, (mesh_term){.data = hi, .len = sizeof hi}));
@@ -540,9 +525,8 @@ static void expect_ok(const mesh_pid *pid, const char *value)
     expect(answer("c@host/11", 7, text));
 }
 
-static void test_mesh_calls(void **state)
+TEST(test_mesh_calls)
 {
-    (void)state;
     caller();
     mesh_pid x = pid_of("x");
     int more = 3;
@@ -582,9 +566,8 @@ static void come_start(const char *id, mesh_term init_arg)
     mesh_buf_fini(&act);
 }
 
-static void test_mesh_starts(void **state)
+TEST(test_mesh_starts)
 {
-    (void)state;
     static const uint8_t seventeen[] = {97, 17}, no[] = {119, 2, 'n', 'o'};
     caller();
     mesh_pid x = pid_of("x");
@@ -601,9 +584,8 @@ static void test_mesh_starts(void **state)
     expect_nothing();
 }
 
-static void test_mesh_casts(void **state)
+TEST(test_mesh_casts)
 {
-    (void)state;
     mesh_buf act, message;
     int more = 5, none = 0;
     act_message(&act, act_add, &more);
@@ -625,9 +607,8 @@ static void test_mesh_casts(void **state)
     expect_nothing();
 }
 
-static void test_mesh_is_a_process(void **state)
+TEST(test_mesh_is_a_process)
 {
-    (void)state;
     mesh_pid b = caller(), mesh = pid_of("x");
     mesh.number = PIDS_MESH;
     assert_true(come_monitor(&b, &mesh, 1));
@@ -675,9 +656,8 @@ static void deliver_here(struct worker *w, struct poll_callback *e)
     gate_add(&o->done);
 }
 
-static void test_on_a_worker(void **state)
+TEST(test_on_a_worker)
 {
-    (void)state;
     caller();
     struct on_worker o = {.errand.run = deliver_here, .to = pid_of("x"), .done = GATE_INIT};
     worker_defer_to_poll(&node->runtime.workers[0], &o.errand);
@@ -697,7 +677,7 @@ static void come_text(const char *text)
     mesh_buf_fini(&message);
 }
 
-static void test_dropped_messages_are_reported(void **state)
+TEST(test_dropped_messages_are_reported)
 {
     static const struct {
         const char *message, *fields;
@@ -710,7 +690,6 @@ static void test_dropped_messages_are_reported(void **state)
         {":hello", "MESH_ENOMATCH"},
     };
     enum { CASES = sizeof cases / sizeof cases[0], FLOOD = 1000 };
-    (void)state;
     remote->log_dropped.per_second = CASES;
     for (size_t i = 0; i < CASES; i++) {
         come_text(cases[i].message);
@@ -724,14 +703,13 @@ static void test_dropped_messages_are_reported(void **state)
 }
 
 /* The module is not durable, so each of these may be a real argument. */
-static void test_options_as_init_arg(void **state)
+TEST(test_options_as_init_arg)
 {
     static const struct {
         const char *init_arg, *warning;
     } cases[] = {{"[size: 3]", NULL},         {"[size: 3, timeout: 5]", NULL}, {"[]", NULL},
                  {"[key: \"k\"]", "key"},     {"%{key: \"k\"}", "key"},        {"[size: 3, key: 7]", "key"},
                  {"[timeout: 5]", "timeout"}, {"[as: \"ada\"]", "as"}};
-    (void)state;
     caller();
     remote->log_misplaced.per_second = UINT16_MAX;
     script.on_init = refuse;
@@ -771,11 +749,10 @@ static void expect_key_as_init_arg(const char *module, bool is_refused)
     assert_logged("WARN options in the place of init_arg peer=beam@host module=%s option=key", module);
 }
 
-static void test_only_an_unreadable_key_is_refused(void **state)
+TEST(test_only_an_unreadable_key_is_refused)
 {
     struct fake fake;
     mesh_module reads = agent_module(true), lacks = reads, plain = reads;
-    (void)state;
     remote_restart_reloadable();
     caller();
     remote->log_misplaced.per_second = UINT16_MAX;
@@ -799,36 +776,3 @@ static void test_only_an_unreadable_key_is_refused(void **state)
 }
 
 /* ---- On a worker ---- */
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, remote_set_up, remote_tear_down)
-        TEST(test_call),
-        TEST(test_callers_time_out),
-        TEST(test_large_reply),
-        TEST(test_aliases),
-        TEST(test_cast_and_info),
-        TEST(test_monitor_reports_crash),
-        TEST(test_deferred_reply),
-        TEST(test_reply_precedes_down),
-        TEST(test_dropped_call),
-        TEST(test_failed_call_of_a_surviving_process),
-        TEST(test_many_callers_give_up),
-        TEST(test_stop_with_queued_monitors),
-        TEST(test_exit_without_reply),
-        TEST(test_bounds),
-        TEST(test_durable_call_limit),
-        TEST(test_full_mailbox),
-        TEST(test_local_caller),
-        TEST(test_mesh_calls),
-        TEST(test_mesh_starts),
-        TEST(test_mesh_casts),
-        TEST(test_mesh_is_a_process),
-        TEST(test_on_a_worker),
-        TEST(test_dropped_messages_are_reported),
-        TEST(test_options_as_init_arg),
-        TEST(test_only_an_unreadable_key_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

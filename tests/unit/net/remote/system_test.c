@@ -61,6 +61,8 @@ static void cast_add(const mesh_pid *to, int by)
     mesh_buf_fini(&message);
 }
 
+FIXTURE(remote_set_up, remote_tear_down)
+
 /* The same question with an alias of `words` words, as sys asks. */
 static void ask_by_alias(const mesh_pid *to, uint32_t words, const char *wanted)
 {
@@ -86,18 +88,16 @@ static void ask_by_alias(const mesh_pid *to, uint32_t words, const char *wanted)
 }
 
 /* OTP 26.1 changed what sys awaits. */
-static void test_older_and_newer_otp(void **state)
+TEST(test_older_and_newer_otp)
 {
-    (void)state;
     mesh_pid keeper = start_as("Keeper", NULL);
     ask_by_alias(&keeper, 3, "%{n: 0}");
     ask_by_alias(&keeper, 5, "{:ok, %{n: 0}}");
     expect_nothing();
 }
 
-static void test_state(void **state)
+TEST(test_state)
 {
-    (void)state;
     mesh_pid keeper = start_as("Keeper", NULL), plain = pid_of("x");
     cast_add(&keeper, 5);
     ask(&keeper, ":get_state");
@@ -108,9 +108,8 @@ static void test_state(void **state)
 }
 
 /* In its turn: behind the handler that runs and the message that waits. */
-static void test_busy(void **state)
+TEST(test_busy)
 {
-    (void)state;
     static struct gate inside = GATE_INIT, go = GATE_INIT;
     static struct gate *gates[] = {&inside, &go};
     mesh_pid keeper = start_as("Keeper", NULL);
@@ -140,9 +139,8 @@ static int half_a_snapshot(mesh_process *self, const void *state, mesh_buf *out)
     return mesh_put_tuple(out, 2);
 }
 
-static void test_failing_snapshot(void **state)
+TEST(test_failing_snapshot)
 {
-    (void)state;
     mesh_pid refuses = start_as("Refuses", refuse_snapshot), half = start_as("Half", half_a_snapshot);
     ask(&refuses, ":get_state");
     expect(WHO("Refuses") "{:tag, {:error, {:callback_failed, {:Refuses, :snapshot}, {:error, :MESH_ETOOBIG}}}}");
@@ -153,9 +151,8 @@ static void test_failing_snapshot(void **state)
     expect_nothing();
 }
 
-static void test_status(void **state)
+TEST(test_status)
 {
-    (void)state;
     mesh_pid keeper = start_as("Keeper", NULL);
     char line[1000], pid[100];
     mesh_buf term;
@@ -172,9 +169,8 @@ static void test_status(void **state)
     expect(line);
 }
 
-static void test_unknown(void **state)
+TEST(test_unknown)
 {
-    (void)state;
     mesh_pid x = pid_of("x");
     ask(&x, ":suspend");
     expect(WHO("x") "{:tag, {:error, {:unknown_system_msg, :suspend}}}");
@@ -193,9 +189,8 @@ static void test_unknown(void **state)
 }
 
 /* GenServer.stop: the answer first, then the end; what waits behind it finds the next life of the id. */
-static void test_terminate(void **state)
+TEST(test_terminate)
 {
-    (void)state;
     mesh_pid x = pid_of("x"), b = caller();
     assert_true(come_monitor(&b, &x, 1));
     ask(&x, "{:terminate, {:shutdown, :asked}}");
@@ -209,9 +204,8 @@ static void test_terminate(void **state)
 }
 
 /* To a life that ends before its turn: the monitor of the caller tells. */
-static void test_exit_with_request_queued(void **state)
+TEST(test_exit_with_request_queued)
 {
-    (void)state;
     static struct gate inside = GATE_INIT, go = GATE_INIT;
     static struct gate *gates[] = {&inside, &go};
     mesh_pid x = pid_of("x"), b = caller();
@@ -226,21 +220,4 @@ static void test_exit_with_request_queued(void **state)
     pid_of("x"); /* the id can be activated again */
     expect_no_open_calls();
     expect_nothing();
-}
-
-#define TEST(fn) cmocka_unit_test_setup_teardown(fn, remote_set_up, remote_tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(test_older_and_newer_otp),
-        TEST(test_state),
-        TEST(test_busy),
-        TEST(test_failing_snapshot),
-        TEST(test_status),
-        TEST(test_unknown),
-        TEST(test_terminate),
-        TEST(test_exit_with_request_queued),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

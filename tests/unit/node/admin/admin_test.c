@@ -22,11 +22,10 @@ static mesh_node *start_asker(void)
     return nodes_start("asker@127.0.0.1", &hidden, NULL);
 }
 
-static void a_hidden_node_can_call(void **state)
+TEST(a_hidden_node_can_call)
 {
     mesh_node *nodes[2];
     char reply[1024];
-    (void)state;
     nodes_begin();
     nodes[0] = nodes_start("a@127.0.0.1", NULL, NULL);
     nodes[1] = nodes_start("b@127.0.0.1", NULL, NULL);
@@ -58,10 +57,9 @@ static void a_hidden_node_can_call(void **state)
     assert_int_equal(mesh_node_stop(nodes[0]), MESH_OK);
 }
 
-static void a_hidden_node_has_no_functions(void **state)
+TEST(a_hidden_node_has_no_functions)
 {
     char reply[256];
-    (void)state;
     nodes_begin();
     mesh_node *a = nodes_start("a@127.0.0.1", NULL, NULL), *requester = start_asker();
     assert_int_equal(admin_call(a, "asker@127.0.0.1", "info", "[]", reply, sizeof reply), MESH_ECRASHED);
@@ -71,11 +69,10 @@ static void a_hidden_node_has_no_functions(void **state)
 }
 
 /* Answers that are on their way when the asker, or the asked, goes. */
-static void nodes_stop_during_pending_calls(void **state)
+TEST(nodes_stop_during_pending_calls)
 {
     const mesh_term none = {(const uint8_t *)"j", 1, NULL};
     mesh_buf value;
-    (void)state;
     nodes_begin();
     mesh_node *a = nodes_start("a@127.0.0.1", NULL, NULL), *requester = start_asker();
     mesh_buf_init(&value);
@@ -88,14 +85,4 @@ static void nodes_stop_during_pending_calls(void **state)
     mesh_buf_fini(&value);
     assert_int_equal(mesh_node_stop(requester), MESH_OK);
     assert_int_equal(mesh_node_stop(a), MESH_OK);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_hidden_node_can_call),
-        cmocka_unit_test(a_hidden_node_has_no_functions),
-        cmocka_unit_test(nodes_stop_during_pending_calls),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -42,14 +42,13 @@ static void pair_fini(struct pair *p)
 
 /* ---- what a node tells of itself and of the cluster ---- */
 
-static void info_reports_links_and_capabilities(void **state)
+TEST(info_reports_links_and_capabilities)
 {
     struct pair p;
     mesh_bytes name, version, peer;
     mesh_term capabilities, links;
     uint32_t creation, workers, peer_creation;
     bool draining, drained;
-    (void)state;
     pair_init(&p);
     mesh_term info = admin_call(&p.client, "info", "[]");
     assert_int_equal(mesh_match(info,
@@ -71,11 +70,10 @@ static void info_reports_links_and_capabilities(void **state)
     pair_fini(&p);
 }
 
-static void capabilities_cover_the_cluster(void **state)
+TEST(capabilities_cover_the_cluster)
 {
     struct pair p;
     uint32_t held;
-    (void)state;
     pair_init(&p);
     memnet_register(p.b, "only_b", 16);
     memnet_await_nodes(p.a, "only_b", 1);
@@ -91,12 +89,11 @@ static void capabilities_cover_the_cluster(void **state)
     pair_fini(&p);
 }
 
-static void ring_reports_each_shard_owner(void **state)
+TEST(ring_reports_each_shard_owner)
 {
     struct pair p;
     mesh_bytes owners;
     uint32_t of_a, of_b;
-    (void)state;
     pair_init(&p);
     mesh_term ring = admin_call(&p.client, "ring", "[\"test\"]");
     assert_int_equal(mesh_match(ring,
@@ -117,11 +114,10 @@ static void ring_reports_each_shard_owner(void **state)
     pair_fini(&p);
 }
 
-static void leave_previews_shard_moves(void **state)
+TEST(leave_previews_shard_moves)
 {
     struct pair p;
     uint32_t moved, least, of_a, of_b;
-    (void)state;
     pair_init(&p);
     mesh_term leave = admin_call(&p.client, "leave", "[:test, \"n0@test\"]");
     assert_int_equal(mesh_match(leave,
@@ -140,10 +136,9 @@ static void leave_previews_shard_moves(void **state)
     pair_fini(&p);
 }
 
-static void moving_shards_are_listed(void **state)
+TEST(moving_shards_are_listed)
 {
     struct pair p;
-    (void)state;
     pair_init(&p);
     admin_call_expect(&p.client, "moves", "[]", "[]");
     memnet_hold(p.net, true); /* the other does not answer the claim */
@@ -175,10 +170,9 @@ static void act_args(mesh_buf *out, const char *id, act_fn fn, const void *arg, 
     mesh_buf_fini(&text);
 }
 
-static void calls_are_routed_to_the_process(void **state)
+TEST(calls_are_routed_to_the_process)
 {
     struct pair p;
-    (void)state;
     pair_init(&p);
     for (int i = 0; i < 20; i++) {
         char id[16], owner[MESH_NAME_SIZE], reply[MESH_NAME_SIZE + 64];
@@ -204,12 +198,11 @@ static int crash_later(struct scene *s)
     return rc;
 }
 
-static void a_failed_call_reports_its_error(void **state)
+TEST(a_failed_call_reports_its_error)
 {
     struct pair p;
     mesh_buf args;
     static struct parked parked = PARKED_INIT;
-    (void)state;
     pair_init(&p);
     admin_call_refused(&p.client, "call", "[\"nowhere\", \"Agent\", \"x\", nil, nil, 60000]", "MESH_ENOCAPABILITY");
     admin_call_refused(&p.client, "call", "[\"test\", \"Nobody\", \"x\", nil, nil, 60000]", "MESH_ENOMODULE");
@@ -235,12 +228,11 @@ static int count_cast(struct scene *s)
     return MESH_OK;
 }
 
-static void a_cast_is_sent(void **state)
+TEST(a_cast_is_sent)
 {
     struct pair p;
     mesh_buf args;
     static struct gate came = GATE_INIT;
-    (void)state;
     pair_init(&p);
     act_args(&args, "x", count_cast, &came, ", nil]");
     admin_call_expect(&p.client, "cast", (const char *)args.data, ":ok");
@@ -252,12 +244,11 @@ static void a_cast_is_sent(void **state)
 
 /* ---- numbers ---- */
 
-static void stats_match_the_node(void **state)
+TEST(stats_match_the_node)
 {
     struct pair p;
     mesh_buf args;
     uint64_t calls, links, held;
-    (void)state;
     pair_init(&p);
     const uint32_t here = memnet_read_stats(p.a).cluster.held;
     for (int i = 0; i < 4; i++) {
@@ -311,7 +302,7 @@ static void *call_caller(void *arg)
     return (void *)(intptr_t)rc;
 }
 
-static void waits_are_listed(void **state)
+TEST(waits_are_listed)
 {
     struct memnet *net = memnet_create();
     mesh_node *node = memnet_node(net, 0, "test", SHARDS);
@@ -320,7 +311,6 @@ static void waits_are_listed(void **state)
     struct admin_client client;
     pthread_t caller;
     void *rc;
-    (void)state;
     admin_client_init(&client, node);
     memnet_await_held(node, SHARDS);
     assert_int_equal(pthread_create(&caller, NULL, call_caller, &scene), 0);
@@ -353,10 +343,9 @@ static void waits_are_listed(void **state)
 
 /* ---- drain ---- */
 
-static void drain_replies_after_the_handover(void **state)
+TEST(drain_replies_after_the_handover)
 {
     struct pair p;
-    (void)state;
     pair_init(&p);
     assert_int_equal(mesh_match(admin_call(&p.client, "progress", "[]"), "%{draining: false, drained: false}"),
                      MESH_OK);
@@ -368,10 +357,9 @@ static void drain_replies_after_the_handover(void **state)
     pair_fini(&p);
 }
 
-static void undrain_restores_a_drained_node(void **state)
+TEST(undrain_restores_a_drained_node)
 {
     struct pair p;
-    (void)state;
     pair_init(&p);
     admin_call_expect(&p.client, "drain", "[60000]", ":ok");
     memnet_await_held(p.b, SHARDS);
@@ -383,10 +371,9 @@ static void undrain_restores_a_drained_node(void **state)
     pair_fini(&p);
 }
 
-static void the_last_node_is_drained_by_force_only(void **state)
+TEST(the_last_node_is_drained_by_force_only)
 {
     struct pair p;
-    (void)state;
     pair_init(&p);
     assert_int_equal(mesh_drain(p.b, 60000), MESH_OK);
     admin_call_refused(&p.client, "drain", "[60000]", "MESH_ENOCAPABILITY");
@@ -396,10 +383,9 @@ static void the_last_node_is_drained_by_force_only(void **state)
     pair_fini(&p);
 }
 
-static void drain_continues_after_a_timeout(void **state)
+TEST(drain_continues_after_a_timeout)
 {
     struct pair p;
-    (void)state;
     pair_init(&p);
     memnet_hold(p.net, true);
     admin_call_refused(&p.client, "drain", "[20]", "MESH_ETIMEOUT");
@@ -411,11 +397,10 @@ static void drain_continues_after_a_timeout(void **state)
 
 /* ---- stores ---- */
 
-static void a_missing_store_is_reported(void **state)
+TEST(a_missing_store_is_reported)
 {
     struct memnet *net = memnet_create();
     struct admin_client client;
-    (void)state;
     mesh_node *node = memnet_node(net, 0, "test", SHARDS);
     admin_client_init(&client, node);
     memnet_await_held(node, SHARDS);
@@ -427,7 +412,7 @@ static void a_missing_store_is_reported(void **state)
 
 /* ---- what does not fit ---- */
 
-static void malformed_arguments_are_badarg(void **state)
+TEST(malformed_arguments_are_badarg)
 {
     static const char *const bad[][2] = {
         {"ring", "[1]"},
@@ -455,7 +440,6 @@ static void malformed_arguments_are_badarg(void **state)
     };
     struct memnet *net = memnet_create();
     struct admin_client client;
-    (void)state;
     mesh_node *node = memnet_node(net, 0, "test", SHARDS);
     admin_client_init(&client, node);
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
@@ -465,13 +449,12 @@ static void malformed_arguments_are_badarg(void **state)
     memnet_destroy(net);
 }
 
-static void concurrent_jobs_are_bounded(void **state)
+TEST(concurrent_jobs_are_bounded)
 {
     struct memnet *net = memnet_create();
     struct admin_client client;
     mesh_buf args;
     static struct parked parked = PARKED_INIT;
-    (void)state;
     memnet_drain_ms = 50; /* nobody answers them */
     mesh_node *node = memnet_node(net, 0, "test", SHARDS);
     memnet_drain_ms = PATIENCE_MS;
@@ -488,28 +471,4 @@ static void concurrent_jobs_are_bounded(void **state)
     gate_await(&client.answers, FUNCTIONS_JOBS_MAX);
     admin_client_fini(&client);
     memnet_destroy(net);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(info_reports_links_and_capabilities),
-        cmocka_unit_test(capabilities_cover_the_cluster),
-        cmocka_unit_test(ring_reports_each_shard_owner),
-        cmocka_unit_test(leave_previews_shard_moves),
-        cmocka_unit_test(moving_shards_are_listed),
-        cmocka_unit_test(calls_are_routed_to_the_process),
-        cmocka_unit_test(a_failed_call_reports_its_error),
-        cmocka_unit_test(a_cast_is_sent),
-        cmocka_unit_test(stats_match_the_node),
-        cmocka_unit_test(waits_are_listed),
-        cmocka_unit_test(drain_replies_after_the_handover),
-        cmocka_unit_test(undrain_restores_a_drained_node),
-        cmocka_unit_test(the_last_node_is_drained_by_force_only),
-        cmocka_unit_test(drain_continues_after_a_timeout),
-        cmocka_unit_test(a_missing_store_is_reported),
-        cmocka_unit_test(malformed_arguments_are_badarg),
-        cmocka_unit_test(concurrent_jobs_are_bounded),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

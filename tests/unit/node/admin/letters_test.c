@@ -106,6 +106,8 @@ static int bank_close(void **state)
     return folder_remove(state);
 }
 
+FIXTURE(bank_open, bank_close)
+
 static const char *say(const char *id, const char *message)
 {
     return mesh_test_call(node, "bank", "Account", id, message);
@@ -193,9 +195,8 @@ static mesh_letter_stats read_stats(void)
 
 /* ---- Tests ---- */
 
-static void a_post_is_listed_once_it_waits(void **state)
+TEST(a_post_is_listed_once_it_waits)
 {
-    (void)state;
     uint32_t pages;
     say("a", "{:lose, 1500}");
     assert_int_equal(count_letters(&pages), 0);
@@ -208,9 +209,8 @@ static void a_post_is_listed_once_it_waits(void **state)
     assert_true(stats.posts.oldest_ms > MINUTE_MS - 10000 && stats.posts.oldest_ms <= MINUTE_MS);
 }
 
-static void a_count_is_bounded_and_reused(void **state)
+TEST(a_count_is_bounded_and_reused)
 {
-    (void)state;
     say("a", "{:lose, 1}");
     mesh_test_advance(MINUTE_MS);
     assert_int_equal(read_stats().posts.count, 1);
@@ -222,9 +222,9 @@ static void a_count_is_bounded_and_reused(void **state)
 }
 
 /* Each drop comes a different number of events after the posts, so some find their post in flight or handled. */
-static void a_dropped_post_is_either_handled_or_returned(void **state)
+TEST_RUNS(a_dropped_post_is_either_handled_or_returned, RUN("", bank_open, bank_close, NULL),
+          RUN("", bank_open_short_lived, bank_close, NULL))
 {
-    (void)state;
     enum { ROUNDS = 20, POSTS = 6 };
     int found = 0;
     for (int round = 0; round < ROUNDS; round++) {
@@ -241,9 +241,9 @@ static void a_dropped_post_is_either_handled_or_returned(void **state)
     assert_true(received < ROUNDS * POSTS && ROUNDS * POSTS - received < found); /* some too late, and some in time */
 }
 
-static void the_posts_behind_a_deleted_one_are_delivered(void **state)
+TEST_RUNS(the_posts_behind_a_deleted_one_are_delivered, RUN("", bank_open, bank_close, NULL),
+          RUN("", bank_open_short_lived, bank_close, NULL))
 {
-    (void)state;
     refusing = true;
     const uint64_t last = last_post_number(0);
     say("a", "{:pay, 4}");
@@ -257,9 +257,8 @@ static void the_posts_behind_a_deleted_one_are_delivered(void **state)
     assert_string_equal(say("a", "nil"), "-4");
 }
 
-static void an_edit_spares_a_later_reminder_of_the_same_name(void **state)
+TEST(an_edit_spares_a_later_reminder_of_the_same_name)
 {
-    (void)state;
     uint32_t pages;
     refusing = true;
     say("a", ":remind");
@@ -273,9 +272,8 @@ static void an_edit_spares_a_later_reminder_of_the_same_name(void **state)
     assert_int_equal(count_letters(&pages), 0);
 }
 
-static void invalid_arguments_are_refused(void **state)
+TEST(invalid_arguments_are_refused)
 {
-    (void)state;
     static const char *const calls[][2] = {
         {"edit", "[\"bank\", \"Account\", \"a\", {:delete, [{2, \"\", 0}]}, false, 5000]"}, /* a mark */
         {"edit", "[\"bank\", \"Account\", \"a\", {:delete, [{0, \"\", 0}]}, false, 5000]"}, /* the state */
@@ -299,21 +297,4 @@ static void invalid_arguments_are_refused(void **state)
     assert_int_equal(mesh_match(mesh_buf_term(&reply), "{:error, %{error: :MESH_EINVAL}}"), MESH_OK);
     mesh_buf value;
     assert_int_equal(mesh_store_admin(store, "store", mesh_buf_term(&reply), &value, NULL), MESH_EINVAL); /* in use */
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_post_is_listed_once_it_waits, bank_open, bank_close),
-        cmocka_unit_test_setup_teardown(a_count_is_bounded_and_reused, bank_open, bank_close),
-        cmocka_unit_test_setup_teardown(a_dropped_post_is_either_handled_or_returned, bank_open, bank_close),
-        cmocka_unit_test_setup_teardown(a_dropped_post_is_either_handled_or_returned, bank_open_short_lived,
-                                        bank_close),
-        cmocka_unit_test_setup_teardown(the_posts_behind_a_deleted_one_are_delivered, bank_open, bank_close),
-        cmocka_unit_test_setup_teardown(the_posts_behind_a_deleted_one_are_delivered, bank_open_short_lived,
-                                        bank_close),
-        cmocka_unit_test_setup_teardown(an_edit_spares_a_later_reminder_of_the_same_name, bank_open, bank_close),
-        cmocka_unit_test_setup_teardown(invalid_arguments_are_refused, bank_open, bank_close),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -49,6 +49,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* Returns the first element of a list that matches a pattern, or an empty term. */
 static mesh_term find(mesh_term list, const char *pattern)
 {
@@ -84,13 +86,12 @@ static int act_wait(struct scene *s)
 }
 
 /* The load is repeated until the report shows it, since samples expire and a handler ends after its reply. */
-static void a_hot_id_and_a_waiting_one_are_found(void **state)
+TEST(a_hot_id_and_a_waiting_one_are_found)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
     mesh_term slow = {0}, first = {0};
     uint64_t mean_ns, max_ns;
     char id[16];
-    (void)state;
     while (slow.data == NULL || mesh_match(first, "%{capability: \"test\", module: \"Agent\", id: \"hot\"}") != 0) {
         assert_true(now_ms() < until_ms);
         assert_int_equal(act_call(gateway, "slow", act_wait, NULL, NULL), MESH_OK);
@@ -108,11 +109,10 @@ static void a_hot_id_and_a_waiting_one_are_found(void **state)
     assert_true(mean_ns >= SLOW_MS * UINT64_C(900000) && max_ns >= mean_ns);
 }
 
-static void a_long_id_is_whole_while_its_process_lives(void **state)
+TEST(a_long_id_is_whole_while_its_process_lives)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
     char id[MESH_ID_MAX + 1] = "";
-    (void)state;
     memset(id, 'x', MESH_ID_MAX);
     for (int ended = 0; ended <= 1; ended++) {
         mesh_term entry = {0};
@@ -154,7 +154,7 @@ static void on_emptied(void *context, void *room)
     (void)context, (void)room;
 }
 
-static void endpoints_are_neither_counted_nor_listed(void **state)
+TEST(endpoints_are_neither_counted_nor_listed)
 {
     static const char *const reports[][2] = {{"hot_ids", "[]"},  {"modules", "[]"}, {"largest", "[0]"},
                                              {"find", "[\"\"]"}, {"waits", "[]"},   {"busy", "[]"}};
@@ -164,7 +164,6 @@ static void endpoints_are_neither_counted_nor_listed(void **state)
     const mesh_request to = {.capability = "test", .module = "Nobody", .id = mesh_str("a")};
     mesh_endpoint *endpoint;
     mesh_join *join;
-    (void)state;
     assert_int_equal(act_call(server, "a", act_ok, NULL, NULL), MESH_OK);
     assert_int_equal(mesh_endpoint_open(server, &options, &endpoint), MESH_OK);
     for (int i = 1; i <= 2; i++) {
@@ -245,10 +244,9 @@ static mesh_module_stats stats_of(mesh_node *node, const char *module)
     return found;
 }
 
-static void each_error_is_counted_once_under_its_module(void **state)
+TEST(each_error_is_counted_once_under_its_module)
 {
     static struct parked parked = PARKED_INIT;
-    (void)state;
     assert_int_equal(call_from(gateway, &(struct attempt){"test", "Worker", "a", act_crash}), MESH_ECRASHED);
     assert_int_equal(call_from_task(gateway, &(struct attempt){"test", "Worker", "b", act_crash}), MESH_ECRASHED);
     crash_asynchronously(gateway, "Worker", "c");
@@ -278,11 +276,10 @@ static int act_drop(struct scene *s)
     return mesh_from_drop(s->from);
 }
 
-static void the_total_of_errors_includes_those_without_a_counter(void **state)
+TEST(the_total_of_errors_includes_those_without_a_counter)
 {
     struct stats_history *history = stats_history_create(&server->runtime);
     mesh_buf samples;
-    (void)state;
     assert_int_equal(act_call(server, "a", act_crash, NULL, NULL), MESH_ECRASHED);
     assert_int_equal(act_call(server, "b", act_drop, NULL, NULL), MESH_ENOREPLY);
     assert_int_equal(act_call(server, "c", act_drop, NULL, NULL), MESH_ENOREPLY);
@@ -296,10 +293,9 @@ static void the_total_of_errors_includes_those_without_a_counter(void **state)
     stats_history_destroy(history);
 }
 
-static void refused_casts_are_counted(void **state)
+TEST(refused_casts_are_counted)
 {
     uint64_t refused = 0;
-    (void)state;
     for (int i = 0; refused == 0; i++) { /* until the id backs off */
         assert_true(i < 1000);
         (void)act_call(server, "a", act_crash, NULL, NULL);
@@ -309,11 +305,10 @@ static void refused_casts_are_counted(void **state)
     }
 }
 
-static void the_names_of_other_nodes_modules_are_bounded(void **state)
+TEST(the_names_of_other_nodes_modules_are_bounded)
 {
     mesh_module_stats_list *list;
     char name[16];
-    (void)state;
     for (int i = 0; i < ABSENT_ERRORS_MAX + 3; i++) {
         mesh_module module = agent_module(false);
         snprintf(name, sizeof name, "M%d", i);
@@ -342,10 +337,9 @@ static int act_overdraw(struct scene *s)
     return rc;
 }
 
-static void crashes_are_grouped_by_module_and_reason(void **state)
+TEST(crashes_are_grouped_by_module_and_reason)
 {
     char id[16];
-    (void)state;
     for (int i = 1; i <= 40; i++) {
         snprintf(id, sizeof id, "a%d", i);
         assert_int_equal(act_call(gateway, id, act_overdraw, NULL, NULL), MESH_ECRASHED);
@@ -362,12 +356,11 @@ static void crashes_are_grouped_by_module_and_reason(void **state)
                      MESH_OK);
 }
 
-static void builds_name_the_object_of_each_module(void **state)
+TEST(builds_name_the_object_of_each_module)
 {
     char program[4096];
     mesh_bytes version, build, file;
     mesh_term modules;
-    (void)state;
     assert_int_equal(mesh_match(admin_call(&client, "builds", "[]"), "%{version: ~b, build: ~b, modules: ~t}", &version,
                                 &build, &modules),
                      MESH_OK);
@@ -379,9 +372,8 @@ static void builds_name_the_object_of_each_module(void **state)
     assert_memory_equal(file.data, program, file.len);
 }
 
-static void health_names_the_state_and_its_cause(void **state)
+TEST(health_names_the_state_and_its_cause)
 {
-    (void)state;
     assert_int_equal(mesh_match(admin_call(&client, "health", "[]"),
                                 "%{state: :serving, why: \"\", now_ms: _, certificate_expires_ms: 0}"),
                      MESH_OK);
@@ -395,10 +387,9 @@ static void health_names_the_state_and_its_cause(void **state)
 
 /* ---- vitals ---- */
 
-static void vitals_count_only_recent_errors(void **state)
+TEST(vitals_count_only_recent_errors)
 {
     static const char one_crash[] = "%{errors: [%{module: \"Agent\", error: :MESH_ECRASHED, count: 1}]}";
-    (void)state;
     LOCAL_BUF(reply);
     assert_int_equal(call_from(server, &(struct attempt){"test", "Agent", "a", act_crash}), MESH_ECRASHED);
     limit_reached(server->runtime.limits, LIMIT_TIMERS);
@@ -416,10 +407,9 @@ static void vitals_count_only_recent_errors(void **state)
     assert_int_equal(mesh_match(admin_call(&client, "vitals", "[]"), one_crash), MESH_OK);
 }
 
-static void reports_are_replaced_and_bounded(void **state)
+TEST(reports_are_replaced_and_bounded)
 {
     char name[16];
-    (void)state;
     assert_int_equal(mesh_report_set(NULL, "a", mesh_constant("1")), MESH_EINVAL);
     assert_int_equal(mesh_report_set(server, "", mesh_constant("1")), MESH_EBADNAME);
     assert_int_equal(mesh_report_set(server, "a", (mesh_term){(const uint8_t *)"junk", 4, NULL}), MESH_EBADTERM);
@@ -436,23 +426,4 @@ static void reports_are_replaced_and_bounded(void **state)
     assert_int_equal(mesh_report_set(server, name, mesh_constant(":last")), MESH_OK);
     assert_int_equal(mesh_match(admin_call(&client, "vitals", "[]"), "%{reports: [:last, :more | _]}"), MESH_OK);
     record_recovery("reports");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_hot_id_and_a_waiting_one_are_found, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_long_id_is_whole_while_its_process_lives, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(endpoints_are_neither_counted_nor_listed, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(each_error_is_counted_once_under_its_module, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_total_of_errors_includes_those_without_a_counter, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(refused_casts_are_counted, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_names_of_other_nodes_modules_are_bounded, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(crashes_are_grouped_by_module_and_reason, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(builds_name_the_object_of_each_module, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(health_names_the_state_and_its_cause, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(vitals_count_only_recent_errors, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(reports_are_replaced_and_bounded, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -72,10 +72,9 @@ static int64_t add(struct kept *k, const char *module, const char *id)
 
 /* ---- show ---- */
 
-static void a_process_is_shown_and_not_started(void **state)
+TEST(a_process_is_shown_and_not_started)
 {
     struct kept k;
-    (void)state;
     kept_open(&k, false);
     admin_call_expect(&k.client, "show", "[\"test\", \"Agent\", \"x\"]",
                       "{:ok, %{alive: false, busy: false, fetches: [], node: \"n0@test\", reminders: [], saved_ms: 0, "
@@ -97,11 +96,10 @@ static void a_process_is_shown_and_not_started(void **state)
     kept_close(&k);
 }
 
-static void show_reports_times_of_a_durable_process(void **state)
+TEST(show_reports_times_of_a_durable_process)
 {
     struct kept k;
     uint64_t since, saved;
-    (void)state;
     kept_open(&k, true);
     const uint64_t before = clock_wall_ms();
     assert_int_equal(add(&k, "Keeper", "x"), 1);
@@ -127,12 +125,11 @@ static int remind_and_add(struct scene *s)
     return rc == MESH_OK ? act_add(s) : rc;
 }
 
-static void reminders_are_shown(void **state)
+TEST(reminders_are_shown)
 {
     struct kept k;
     mesh_buf message;
     mesh_result result;
-    (void)state;
     kept_open(&k, true);
     act_message(&message, remind_and_add, NULL);
     mesh_request r = act_request("x", &message);
@@ -206,7 +203,7 @@ static uint32_t count_pages_of(struct kept *k, bool reverse, uint32_t limit, uin
     return total;
 }
 
-static void tables_and_tags_are_shown_without_starting_the_process(void **state)
+TEST(tables_and_tags_are_shown_without_starting_the_process)
 {
     static const char *const keys[] = {"\"\"",      "-1",         "1.0e23",      "nil",    "Alias",    ":\"a b\"",
                                        "{}",        "{1, \"a\"}", "<<2>>",       "\"42\"", "\"\\#{\"", "\"nil\"",
@@ -214,7 +211,6 @@ static void tables_and_tags_are_shown_without_starting_the_process(void **state)
     struct kept k;
     mesh_buf term, key;
     uint32_t saves = 0, pages;
-    (void)state;
     kept_open(&k, true);
     mesh_buf_init(&term);
     mesh_buf_init(&key);
@@ -245,14 +241,13 @@ static void tables_and_tags_are_shown_without_starting_the_process(void **state)
     kept_close(&k);
 }
 
-static void a_page_of_large_values_is_bounded(void **state)
+TEST(a_page_of_large_values_is_bounded)
 {
     static char text[MESH_TABLE_VALUE_MAX - 8];
     struct kept k;
     mesh_buf value;
     mesh_bytes shown;
     uint32_t pages;
-    (void)state;
     kept_open(&k, true);
     mesh_buf_init(&value);
     for (size_t i = 0; i < sizeof text; i++)
@@ -271,12 +266,11 @@ static void a_page_of_large_values_is_bounded(void **state)
 }
 
 /* The commit that confirms them must follow the reads. */
-static void tables_of_a_database_are_shown_once_they_are_confirmed(void **state)
+TEST(tables_of_a_database_are_shown_once_they_are_confirmed)
 {
     static const char *const calls[][2] = {{"show", "[\"test\", \"Keeper\", \"x\"]"},
                                            {"table", TABLE_OF "false, 1, nil]"}};
     struct kept k;
-    (void)state;
     kept_open_as(&k, true, true);
     save_table_row(&k, 1, mesh_str("k"), mesh_str("j"));
     for (uint32_t i = 0; i < 4; i++) {
@@ -293,12 +287,11 @@ static void tables_of_a_database_are_shown_once_they_are_confirmed(void **state)
 
 /* ---- Busy processes ---- */
 
-static void a_busy_process_is_shown_as_it_was_saved(void **state)
+TEST(a_busy_process_is_shown_as_it_was_saved)
 {
     struct kept k;
     struct parked parked = PARKED_INIT;
     mesh_buf message;
-    (void)state;
     kept_open(&k, true);
     assert_int_equal(add(&k, "Keeper", "x"), 1);
     act_message(&message, change_and_wait, &parked);
@@ -316,7 +309,7 @@ static void a_busy_process_is_shown_as_it_was_saved(void **state)
 
 /* ---- ids ---- */
 
-static void saved_ids_are_paginated(void **state)
+TEST(saved_ids_are_paginated)
 {
     enum { MANY = FUNCTIONS_IDS_MAX + 3 };
     struct kept k;
@@ -324,7 +317,6 @@ static void saved_ids_are_paginated(void **state)
     mesh_bytes last;
     mesh_reader r;
     uint32_t count;
-    (void)state;
     kept_open(&k, true);
     admin_call_expect(&k.client, "ids", "[\"test\", \"\", nil]", "{:ok, %{ids: [], node: \"n0@test\"}}");
     for (int i = 0; i < MANY; i++) {
@@ -369,10 +361,9 @@ static void forget_sleeping_keeper(struct kept *k)
                      MESH_OK);
 }
 
-static void forget_deletes_saved_state(void **state)
+TEST(forget_deletes_saved_state)
 {
     struct kept k;
-    (void)state;
     kept_open(&k, true);
     admin_call_expect(&k.client, "forget", forget_keeper, forget_found_none); /* there is nothing */
     for (int i = 0; i < 2; i++) {
@@ -397,13 +388,12 @@ static void forget_deletes_saved_state(void **state)
 }
 
 /* Its module refuses what is there, and it has crashed so often that it may not start. */
-static void forget_deletes_an_unreadable_state(void **state)
+TEST(forget_deletes_an_unreadable_state)
 {
     struct kept k;
     const struct store_id of = {mesh_str("test"), mesh_str("Keeper"), mesh_str("x")};
     mesh_buf message, bad;
     mesh_result result;
-    (void)state;
     kept_open(&k, true);
     mesh_buf_init(&bad);
     assert_int_equal(mesh_build(&bad, ":bad"), MESH_OK);
@@ -423,12 +413,11 @@ static void forget_deletes_an_unreadable_state(void **state)
 }
 
 /* What comes while it is forgotten is handled afterwards, and begins anew. */
-static void requests_during_forget_get_a_fresh_state(void **state)
+TEST(requests_during_forget_get_a_fresh_state)
 {
     enum { CASTS = 20 };
     struct kept k;
     mesh_buf message;
-    (void)state;
     kept_open(&k, true);
     for (int i = 1; i <= 5; i++)
         assert_int_equal(add(&k, "Keeper", "x"), i);
@@ -451,12 +440,11 @@ static void requests_during_forget_get_a_fresh_state(void **state)
 /* ---- a disk that stands still ---- */
 
 /* Half of what tools may ask for at a time may wait for it. */
-static void store_jobs_leave_room_for_other_jobs(void **state)
+TEST(store_jobs_leave_room_for_other_jobs)
 {
     struct kept k;
     mesh_buf act, text;
     char call[512];
-    (void)state;
     kept_open(&k, true);
     act_message(&act, act_add, NULL);
     mesh_buf_init(&text);
@@ -495,11 +483,10 @@ static uint32_t length_of(mesh_term list)
     return count;
 }
 
-static void active_and_passivated_processes_are_found(void **state)
+TEST(active_and_passivated_processes_are_found)
 {
     static const char ada[] = "[\"test\", \"Agent\", \"ada\"]";
     struct kept k;
-    (void)state;
     kept_open(&k, false);
     assert_int_equal(add(&k, "Agent", "ada"), 1);
     assert_int_equal(add(&k, "Agent", "bob"), 1);
@@ -517,12 +504,11 @@ static void active_and_passivated_processes_are_found(void **state)
     kept_close(&k);
 }
 
-static void an_exact_id_is_found_among_prefix_matches(void **state)
+TEST(an_exact_id_is_found_among_prefix_matches)
 {
     struct kept k;
     mesh_term others;
     char id[16];
-    (void)state;
     kept_open(&k, false);
     for (int i = 0; i <= FUNCTIONS_FOUND_MAX; i++) {
         snprintf(id, sizeof id, "u%d", i);
@@ -535,13 +521,12 @@ static void an_exact_id_is_found_among_prefix_matches(void **state)
     kept_close(&k);
 }
 
-static void pages_of_running_processes_omit_none(void **state)
+TEST(pages_of_running_processes_omit_none)
 {
     enum { RUNNING = 700 };
     struct kept k;
     char text[64];
     uint32_t from = 0, found = 0, pages = 0;
-    (void)state;
     kept_open(&k, true);
     for (int i = 0; i < RUNNING; i++) {
         snprintf(text, sizeof text, "u%d", i);
@@ -561,13 +546,12 @@ static void pages_of_running_processes_omit_none(void **state)
     kept_close(&k);
 }
 
-static void a_suspended_process_is_stopped(void **state)
+TEST(a_suspended_process_is_stopped)
 {
     static const char x[] = "[\"test\", \"Keeper\", \"x\"]";
     struct kept k;
     struct parked parked = PARKED_INIT;
     mesh_buf message;
-    (void)state;
     kept_open(&k, true);
     assert_int_equal(add(&k, "Keeper", "x"), 1);
     act_message(&message, change_and_wait, &parked);
@@ -600,11 +584,10 @@ static void crash(struct kept *k, const char *id)
     mesh_buf_fini(&message);
 }
 
-static void crashes_are_listed_and_logged(void **state)
+TEST(crashes_are_listed_and_logged)
 {
     struct kept k;
     char id[16];
-    (void)state;
     kept_open(&k, false);
     crash(&k, "x");
     crash(&k, "x");
@@ -627,11 +610,10 @@ static void crashes_are_listed_and_logged(void **state)
     kept_close(&k);
 }
 
-static void quarantined_ids_are_listed_and_lifted(void **state)
+TEST(quarantined_ids_are_listed_and_lifted)
 {
     struct kept k;
     struct class *class;
-    (void)state;
     kept_open(&k, false);
     admin_call_expect(&k.client, "quarantined", "[]", "[]");
     assert_int_equal(runtime_class_here(&k.node->runtime, "Agent", "test", &class), MESH_OK);
@@ -654,12 +636,11 @@ static int grow(struct scene *s)
     return act_add(s);
 }
 
-static void the_largest_state_comes_first(void **state)
+TEST(the_largest_state_comes_first)
 {
     struct kept k;
     mesh_buf message;
     char id[16];
-    (void)state;
     kept_open(&k, false);
     for (int i = 100; i < 300; i++) {
         snprintf(id, sizeof id, "%d", i);
@@ -680,30 +661,4 @@ static void the_largest_state_comes_first(void **state)
     matches(&k, "largest", "[1]", "%{processes: [], seen: 0}");
     admin_call_refused(&k.client, "largest", "[4294967295]", "badarg");
     kept_close(&k);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_process_is_shown_and_not_started),
-        cmocka_unit_test(show_reports_times_of_a_durable_process),
-        cmocka_unit_test(reminders_are_shown),
-        cmocka_unit_test(tables_and_tags_are_shown_without_starting_the_process),
-        cmocka_unit_test(a_page_of_large_values_is_bounded),
-        cmocka_unit_test(tables_of_a_database_are_shown_once_they_are_confirmed),
-        cmocka_unit_test(a_busy_process_is_shown_as_it_was_saved),
-        cmocka_unit_test(saved_ids_are_paginated),
-        cmocka_unit_test(forget_deletes_saved_state),
-        cmocka_unit_test(forget_deletes_an_unreadable_state),
-        cmocka_unit_test(requests_during_forget_get_a_fresh_state),
-        cmocka_unit_test(store_jobs_leave_room_for_other_jobs),
-        cmocka_unit_test(active_and_passivated_processes_are_found),
-        cmocka_unit_test(an_exact_id_is_found_among_prefix_matches),
-        cmocka_unit_test(pages_of_running_processes_omit_none),
-        cmocka_unit_test(a_suspended_process_is_stopped),
-        cmocka_unit_test(crashes_are_listed_and_logged),
-        cmocka_unit_test(quarantined_ids_are_listed_and_lifted),
-        cmocka_unit_test(the_largest_state_comes_first),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -115,9 +115,10 @@ static void check_bad_request(const mesh_request *r, const char *term, int error
     assert_int_equal(script_count(&script.inits), 0);
 }
 
-static void test_bad_terms(void **state)
+FIXTURE(set_up, tear_down)
+
+TEST(test_bad_terms)
 {
-    (void)state;
     int count = 0;
     start_logging(0);
     mesh_request r = {.module = "Agent", .capability = "test", .id = mesh_str("x")};
@@ -135,9 +136,8 @@ static void test_bad_terms(void **state)
 }
 
 /* An offset belongs to the call that it was told by: the next has none. */
-static void test_offset_is_of_this_call(void **state)
+TEST(test_offset_is_of_this_call)
 {
-    (void)state;
     mesh_request r = {.module = "Agent", .capability = "test", .id = mesh_str("x"), .init_arg = bad_terms[1].term};
     mesh_result result;
     assert_int_equal(mesh_call(node, &r, &result), MESH_EBADTERM);
@@ -179,9 +179,8 @@ static int give_badly(struct scene *s)
     return reply_number(s->from, wrong); /* the call is still open */
 }
 
-static void test_bad_terms_from_a_handler(void **state)
+TEST(test_bad_terms_from_a_handler)
 {
-    (void)state;
     int count = 0;
     start_logging(0);
     assert_int_equal(act_number(node, "x", give_badly, &count), 0);
@@ -195,9 +194,8 @@ static int crash_badly(struct scene *s)
     return mesh_crash(s->self, bad_terms[1].term);
 }
 
-static void test_bad_reason_of_a_crash(void **state)
+TEST(test_bad_reason_of_a_crash)
 {
-    (void)state;
     int count = 0;
     mesh_result result;
     start_logging(0);
@@ -207,9 +205,8 @@ static void test_bad_reason_of_a_crash(void **state)
     mesh_result_release(&result);
 }
 
-static void test_max_message(void **state)
+TEST(test_max_message)
 {
-    (void)state;
     int count = 0;
     start_logging(1000);
     static uint8_t space[1001];
@@ -239,9 +236,8 @@ static int check_deep(struct scene *s)
 }
 
 /* The deepest term that may be, and one level more, fit the check on the smallest stack of a handler. */
-static void test_check_on_a_small_stack(void **state)
+TEST(test_check_on_a_small_stack)
 {
-    (void)state;
     mesh_node_options o = {.stack_bytes = 16 << 10};
     mesh_buf deep;
     mesh_buf_init(&deep);
@@ -262,9 +258,8 @@ static int check_stack(struct scene *s)
     return reply_number(s->from, mesh_cpp_check_stack(*(const size_t *)s->arg, NULL));
 }
 
-static void test_room_for_codecs(void **state)
+TEST(test_room_for_codecs)
 {
-    (void)state;
     restart(&(mesh_node_options){.stack_bytes = 8 << 20});
     assert_int_equal(act_number(node, "x", check_stack, &(size_t){8 << 20}), MESH_ETOOBIG);
     assert_int_equal(act_number(node, "x", check_stack, &(size_t){7 << 20}), MESH_OK);
@@ -288,23 +283,12 @@ static int inspect_nested_funs(struct scene *s)
     return reply_number(s->from, error);
 }
 
-static void test_inspect_does_not_recurse(void **state)
+TEST(test_inspect_does_not_recurse)
 {
-    (void)state;
     assert_int_equal(act_number(node, "x", inspect_nested_funs, NULL), MESH_EBADTERM);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_bad_terms, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_offset_is_of_this_call, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_bad_terms_from_a_handler, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_bad_reason_of_a_crash, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_max_message, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_check_on_a_small_stack, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_room_for_codecs, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_inspect_does_not_recurse, set_up, tear_down),
-    };
-    return run_in_both_variants(tests);
+    return cases_run(variant_begin, variant_end);
 }

@@ -47,18 +47,18 @@ static int go_on(struct scene *s)
     return MESH_OK;
 }
 
-static void invalid_arguments_are_rejected(void **state)
+FIXTURE(set_up, tear_down)
+
+TEST(invalid_arguments_are_rejected)
 {
     mesh_busy_processes *busy = NULL;
-    (void)state;
     assert_int_equal(mesh_busiest(NULL, &busy), MESH_EINVAL);
     assert_int_equal(mesh_busiest(node, NULL), MESH_EINVAL);
     mesh_busiest_free(NULL);
 }
 
-static void an_idle_node_lists_no_process(void **state)
+TEST(an_idle_node_lists_no_process)
 {
-    (void)state;
     assert_int_equal(act_number(node, "a", act_add, NULL), 1);
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
     for (size_t count = 1; count > 0;) { /* its earlier work may still be listed */
@@ -69,11 +69,10 @@ static void an_idle_node_lists_no_process(void **state)
     }
 }
 
-static void a_hot_process_is_found(void **state)
+TEST(a_hot_process_is_found)
 {
     static struct gate ended = GATE_INIT;
     mesh_busy_process p;
-    (void)state;
     atomic_store(&over, false);
     assert_int_equal(act_number(node, "cool", act_add, NULL), 1);
     assert_int_equal(act_cast(node, "hot", go_on, &ended), MESH_OK);
@@ -95,12 +94,11 @@ static int call_parked(struct scene *s)
     return act_call(s->node, "callee", act_park, s->arg, NULL);
 }
 
-static void a_long_mailbox_is_found(void **state)
+TEST(a_long_mailbox_is_found)
 {
     static struct parked parked = PARKED_INIT;
     enum { MESSAGES = 41 };
     mesh_busy_process p;
-    (void)state;
     assert_int_equal(act_cast(node, "caller", call_parked, &parked), MESH_OK);
     gate_await(&parked.gate, 1);
     for (int i = 0; i < MESSAGES; i++)
@@ -138,11 +136,10 @@ static void await_stuck_handlers(uint64_t count)
     } while (stats.stuck_handlers != count);
 }
 
-static void stuck_processes_are_listed_first(void **state)
+TEST(stuck_processes_are_listed_first)
 {
     static struct gate ended = GATE_INIT;
     mesh_busy_process p;
-    (void)state;
     atomic_store(&over, false);
     assert_int_equal(act_cast(node, "blocks", block_thread, &ended), MESH_OK);
     eventually("blocks", &p, p.stuck);
@@ -177,13 +174,12 @@ static int ask_inside(mesh_node *n, void *arg)
     return mesh_busiest(n, arg);
 }
 
-static void tasks_are_listed_and_may_query(void **state)
+TEST(tasks_are_listed_and_may_query)
 {
     mesh_busy_processes *busy = NULL;
     mesh_task *computes, *asks;
     mesh_busy_process p;
     int rc = -1;
-    (void)state;
     atomic_store(&over, false);
     assert_int_equal(mesh_spawn(node, compute, NULL, &computes), MESH_OK);
     eventually("", &p, p.core_permille > 0);
@@ -206,11 +202,10 @@ static void *ask_again_and_again(void *arg)
     return NULL;
 }
 
-static void processes_start_and_end_while_sampled(void **state)
+TEST(processes_start_and_end_while_sampled)
 {
     pthread_t asker;
     char id[16];
-    (void)state;
     atomic_store(&over, false);
     assert_int_equal(pthread_create(&asker, NULL, ask_again_and_again, node), 0);
     mesh_busiest_free(ask()); /* sampling is continuous from here on */
@@ -239,12 +234,11 @@ static void check_queue(struct worker *w, uint32_t count, uint32_t step, uint32_
     assert_int_equal(seen, (count + step - 1) / step);
 }
 
-static void a_run_queue_is_sampled_in_parts(void **state)
+TEST(a_run_queue_is_sampled_in_parts)
 {
     static struct hold hold = HOLD_INIT;
     enum { COUNT = 20 };
     char id[16];
-    (void)state;
     restart(&(mesh_node_options){.workers = 1});
     struct worker *w = &node->runtime.workers[0];
     hold_begin(&hold, w);
@@ -271,17 +265,7 @@ static void a_run_queue_is_sampled_in_parts(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(invalid_arguments_are_rejected, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_idle_node_lists_no_process, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_hot_process_is_found, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_long_mailbox_is_found, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(stuck_processes_are_listed_first, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(tasks_are_listed_and_may_query, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(processes_start_and_end_while_sampled, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_run_queue_is_sampled_in_parts, set_up, tear_down),
-    };
     node_options.workers = 2;
     node_options.stuck_ms = 30;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

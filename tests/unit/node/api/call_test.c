@@ -11,9 +11,10 @@ static int call_id(const void *id, size_t len, mesh_result *result)
     return mesh_call(node, &r, result);
 }
 
-static void test_every_id_byte(void **state)
+FIXTURE(set_up, tear_down)
+
+TEST(test_every_id_byte)
 {
-    (void)state;
     for (int byte = 0; byte < 256; byte++) {
         uint8_t id[2] = {(uint8_t)byte, (uint8_t)byte};
         mesh_result result;
@@ -25,9 +26,8 @@ static void test_every_id_byte(void **state)
     assert_int_equal(script_count(&script.inits), 512);
 }
 
-static void test_id_lengths(void **state)
+TEST(test_id_lengths)
 {
-    (void)state;
     static uint8_t id[MESH_ID_MAX + 1];
     mesh_result result;
     assert_int_equal(call_id(id, 0, &result), MESH_EBADID);
@@ -45,9 +45,8 @@ static void test_id_lengths(void **state)
     assert_int_equal(script_count(&script.inits), 3);
 }
 
-static void test_module_and_capability_are_part_of_the_name(void **state)
+TEST(test_module_and_capability_are_part_of_the_name)
 {
-    (void)state;
     mesh_module other = agent_module(false);
     mesh_buf message;
     other.name = "Other";
@@ -71,9 +70,8 @@ static void test_module_and_capability_are_part_of_the_name(void **state)
 }
 
 /* Payloads around the inline size of a message, and large ones, are echoed unchanged. */
-static void test_payload_sizes(void **state)
+TEST(test_payload_sizes)
 {
-    (void)state;
     static const size_t sizes[] = {0, 1, 58, 59, 60, 1000, 100 << 10, 1 << 20};
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
         mesh_buf payload;
@@ -98,9 +96,8 @@ static bool is_nil(mesh_term term)
     return mesh_match(term, "nil") == MESH_OK;
 }
 
-static void test_no_payload_is_nil(void **state)
+TEST(test_no_payload_is_nil)
 {
-    (void)state;
     mesh_request r = {.module = "Agent", .capability = "test", .id = mesh_str("nil")};
     mesh_result result;
     assert_int_equal(mesh_call(node, &r, &result), MESH_OK);
@@ -113,9 +110,8 @@ static int reply_nothing(struct scene *s)
     return mesh_reply(s->from, (mesh_term){0});
 }
 
-static void test_no_reply_value_is_nil(void **state)
+TEST(test_no_reply_value_is_nil)
 {
-    (void)state;
     mesh_result result;
     assert_int_equal(act_call(node, "nil", reply_nothing, NULL, &result), MESH_OK);
     assert_true(is_nil(result.value));
@@ -130,9 +126,8 @@ static int check_init_arg(struct scene *s)
     return mesh_match(s->term, "~i", &s->agent->n) == MESH_OK || is_nil(s->term) ? MESH_OK : MESH_EINVAL;
 }
 
-static void test_init_arg(void **state)
+TEST(test_init_arg)
 {
-    (void)state;
     mesh_buf message, arg;
     script.on_init = check_init_arg;
     act_message(&message, act_add, NULL);
@@ -153,9 +148,8 @@ static void test_init_arg(void **state)
     mesh_buf_fini(&arg);
 }
 
-static void test_result_names_the_process(void **state)
+TEST(test_result_names_the_process)
 {
-    (void)state;
     mesh_pid self = {0};
     mesh_result result;
     assert_int_equal(act_call(node, "a", act_self, &self, &result), MESH_OK);
@@ -182,9 +176,8 @@ static void check_refused(const mesh_request *r, int expected)
     assert_int_equal(script_count(&script.inits), 0);
 }
 
-static void test_names(void **state)
+TEST(test_names)
 {
-    (void)state;
     char name[300];
     mesh_buf message;
     act_message(&message, act_ok, NULL);
@@ -218,10 +211,9 @@ static void test_names(void **state)
     mesh_buf_fini(&message);
 }
 
-static void test_max_message_above_the_default(void **state)
+TEST(test_max_message_above_the_default)
 {
     mesh_node_options o = {.max_message = 20 << 20};
-    (void)state;
     restart(&o);
     mesh_buf payload;
     size_t len = 18 << 20;
@@ -239,9 +231,8 @@ static void test_max_message_above_the_default(void **state)
     free(bytes);
 }
 
-static void test_null_arguments(void **state)
+TEST(test_null_arguments)
 {
-    (void)state;
     mesh_buf message;
     mesh_result result;
     act_message(&message, act_ok, NULL);
@@ -273,9 +264,8 @@ static int crash_with_reason(struct scene *s)
     return rc;
 }
 
-static void test_crash_reports_its_reason(void **state)
+TEST(test_crash_reports_its_reason)
 {
-    (void)state;
     mesh_result result;
     mesh_bytes detail;
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
@@ -293,9 +283,8 @@ static int refuse_by_error(struct scene *s)
     return MESH_ENOMATCH;
 }
 
-static void test_failing_init_reports_its_reason(void **state)
+TEST(test_failing_init_reports_its_reason)
 {
-    (void)state;
     mesh_result result;
     mesh_bytes detail;
     script.on_init = crash_with_reason;
@@ -316,9 +305,8 @@ static int drop(struct scene *s)
     return mesh_from_drop(s->from);
 }
 
-static void test_dropped_call(void **state)
+TEST(test_dropped_call)
 {
-    (void)state;
     mesh_result result;
     uint64_t before = now_ms();
     assert_error(act_call(node, "x", drop, NULL, &result), MESH_ENOREPLY);
@@ -328,9 +316,8 @@ static void test_dropped_call(void **state)
 }
 
 /* A module needs nothing but a name. */
-static void test_empty_module(void **state)
+TEST(test_empty_module)
 {
-    (void)state;
     mesh_module empty = {.size = sizeof empty, .name = "Empty"};
     mesh_request r = {.module = "Empty", .capability = "test", .id = mesh_str("x")};
     mesh_result result;
@@ -342,9 +329,8 @@ static void test_empty_module(void **state)
 
 /* ---- Deadlines ---- */
 
-static void test_timeout(void **state)
+TEST(test_timeout)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     mesh_buf message;
     mesh_result result;
@@ -370,9 +356,8 @@ static void test_timeout(void **state)
     mesh_buf_fini(&message);
 }
 
-static void test_default_timeout(void **state)
+TEST_WITH(test_default_timeout, set_up_clock, tear_down_clock)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     mesh_buf message;
     mesh_result result;
@@ -424,9 +409,8 @@ static int start(const char *id, act_fn fn, const void *arg, uint32_t timeout_ms
     return rc;
 }
 
-static void test_async_reply(void **state)
+TEST(test_async_reply)
 {
-    (void)state;
     static struct outcome o = {.gate = GATE_INIT};
     for (int i = 1; i <= 100; i++) {
         assert_int_equal(start("x", act_add, NULL, PATIENCE_MS, &o), MESH_OK);
@@ -440,9 +424,8 @@ static void test_async_reply(void **state)
     assert_int_equal(o.gate.count, 100);
 }
 
-static void test_async_failures(void **state)
+TEST(test_async_failures)
 {
-    (void)state;
     static struct outcome o = {.gate = GATE_INIT};
     static struct parked parked = PARKED_INIT;
     assert_int_equal(start("x", act_crash, NULL, PATIENCE_MS, &o), MESH_OK);
@@ -479,9 +462,8 @@ static void test_async_failures(void **state)
     mesh_buf_fini(&message);
 }
 
-static void test_casts_keep_their_order(void **state)
+TEST(test_casts_keep_their_order)
 {
-    (void)state;
     for (int i = 0; i < 1000; i++)
         assert_int_equal(act_cast(node, "x", act_add, NULL), MESH_OK);
     assert_int_equal(act_number(node, "x", act_add, NULL), 1001);
@@ -489,27 +471,5 @@ static void test_casts_keep_their_order(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_every_id_byte, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_id_lengths, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_module_and_capability_are_part_of_the_name, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_payload_sizes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_no_payload_is_nil, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_no_reply_value_is_nil, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_init_arg, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_result_names_the_process, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_names, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_max_message_above_the_default, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_null_arguments, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_crash_reports_its_reason, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_failing_init_reports_its_reason, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_dropped_call, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_empty_module, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_timeout, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_default_timeout, set_up_clock, tear_down_clock),
-        cmocka_unit_test_setup_teardown(test_async_reply, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_async_failures, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_casts_keep_their_order, set_up, tear_down),
-    };
-    return run_in_both_variants(tests);
+    return cases_run(variant_begin, variant_end);
 }

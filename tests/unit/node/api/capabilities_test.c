@@ -33,9 +33,10 @@ static int call_on(const char *capability)
     return rc;
 }
 
-static void test_register_adds(void **state)
+FIXTURE(set_up, tear_down)
+
+TEST(test_register_adds)
 {
-    (void)state;
     static const char *const more[] = {"chat", "game", "chat"};
     check_all("test");
     assert_int_equal(mesh_register_capabilities(node, more, 3), MESH_OK);
@@ -46,9 +47,8 @@ static void test_register_adds(void **state)
     assert_int_equal(call_on("game"), MESH_OK);
 }
 
-static void test_register_rejects_invalid_input(void **state)
+TEST(test_register_rejects_invalid_input)
 {
-    (void)state;
     mesh_capability_options few = {.size = sizeof few, .shards = 16}, bad = few;
     static const char *const conflict[] = {"new", "few"}, *const malformed[] = {"new", ""};
     assert_int_equal(mesh_register_capability(node, "few", &few), MESH_OK);
@@ -70,9 +70,8 @@ static void test_register_rejects_invalid_input(void **state)
     assert_int_equal(call_on("new"), MESH_ENOCAPABILITY);
 }
 
-static void test_unregister(void **state)
+TEST(test_unregister)
 {
-    (void)state;
     static const char *const gone[] = {"test", "never there"};
     assert_int_equal(call_on("test"), MESH_OK);
     agent_passivate(node, 1); /* so that no handler is under way */
@@ -96,9 +95,8 @@ static int unregister_own(struct scene *s)
     return reply_number(s->from, mesh_unregister_capabilities(s->node, own, 1));
 }
 
-static void test_unregister_in_a_handler(void **state)
+TEST(test_unregister_in_a_handler)
 {
-    (void)state;
     for (int i = 0; i < 5; i++) {
         char id[16];
         snprintf(id, sizeof id, "id%d", i);
@@ -109,9 +107,8 @@ static void test_unregister_in_a_handler(void **state)
     check_all("");
 }
 
-static void test_set(void **state)
+TEST(test_set)
 {
-    (void)state;
     static const char *const first[] = {"a", "b"}, *const second[] = {"b", "c"};
     assert_int_equal(mesh_set_capabilities(node, first, 2), MESH_OK);
     check_all("a b");
@@ -125,9 +122,8 @@ static void test_set(void **state)
 }
 
 /* A capability that is named again stays as it is: its options, and the processes in it. */
-static void test_set_keeps_options(void **state)
+TEST(test_set_keeps_options)
 {
-    (void)state;
     static const char *const names[] = {"few", "new"};
     mesh_capability_options few = {.size = sizeof few, .shards = 16, .strategy = MESH_MODULO};
     uint32_t shard = 99;
@@ -144,9 +140,8 @@ static void test_set_keeps_options(void **state)
     check_all("new");
 }
 
-static void test_nodes_for(void **state)
+TEST(test_nodes_for)
 {
-    (void)state;
     mesh_names *names = NULL;
     assert_int_equal(mesh_nodes_for(node, "test", &names), MESH_OK);
     assert_int_equal(names->count, 1);
@@ -163,9 +158,8 @@ static void test_nodes_for(void **state)
     assert_int_equal(mesh_all_capabilities(NULL, &names), MESH_EINVAL);
 }
 
-static void test_shards(void **state)
+TEST(test_shards)
 {
-    (void)state;
     mesh_capability_options few = {.size = sizeof few, .shards = 16, .strategy = MESH_MODULO};
     uint32_t shard = 99;
     mesh_bytes id = mesh_str("some id");
@@ -179,9 +173,8 @@ static void test_shards(void **state)
     assert_int_equal(mesh_shard_for_capability(node, "few", id, NULL), MESH_EINVAL);
 }
 
-static void test_owner_node(void **state)
+TEST(test_owner_node)
 {
-    (void)state;
     char name[MESH_NAME_SIZE] = "unchanged";
     size_t need = strlen(mesh_node_name(node)) + 1;
     assert_int_equal(mesh_owner_node(node, 4096, "test", name, sizeof name), MESH_EINVAL);
@@ -211,9 +204,8 @@ static size_t place(void *context, uint32_t shard, const mesh_bytes *nodes, size
     return asked->answer;
 }
 
-static void test_custom_placement(void **state)
+TEST(test_custom_placement)
 {
-    (void)state;
     struct asked asked = {.orderly = true, .answer = 1};
     char name[MESH_NAME_SIZE];
     mesh_capability_options own = {
@@ -229,9 +221,8 @@ static void test_custom_placement(void **state)
     assert_int_equal(call_on("own"), MESH_OK);
 }
 
-static void test_modules(void **state)
+TEST(test_modules)
 {
-    (void)state;
     mesh_module m = agent_module(false);
     char name[300];
     assert_int_equal(mesh_register_module(node, &m), MESH_OK); /* the same again */
@@ -284,9 +275,8 @@ static void *call_passing_names(void *arg)
     return NULL;
 }
 
-static void test_calls_race_with_retirement(void **state)
+THREADED_TEST(test_calls_race_with_retirement)
 {
-    (void)state;
     const mesh_capability_options options = {.size = sizeof options, .shards = 256};
     struct passing passing = {false, 0};
     pthread_t caller;
@@ -307,22 +297,5 @@ static void test_calls_race_with_retirement(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_register_adds, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_register_rejects_invalid_input, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_unregister, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_unregister_in_a_handler, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_set, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_set_keeps_options, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_nodes_for, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_shards, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_owner_node, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_custom_placement, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_modules, set_up, tear_down),
-    };
-    const struct CMUnitTest threaded[] = {
-        cmocka_unit_test_setup_teardown(test_calls_race_with_retirement, set_up, tear_down),
-    };
-    const int failed = run_in_both_variants(tests);
-    return failed + run_with_threads_only(threaded);
+    return cases_run(variant_begin, variant_end);
 }

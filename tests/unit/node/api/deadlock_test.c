@@ -148,9 +148,8 @@ static void begin(int count, uint64_t seed)
     mesh_test_advance(5000);
 }
 
-static void test_two_processes_call_each_other(void **state)
+TEST(test_two_processes_call_each_other)
 {
-    (void)state;
     begin(1, 0);
     play_ring(2, FOUND_MS);
     check_opened();
@@ -161,9 +160,8 @@ static void test_two_processes_call_each_other(void **state)
     mesh_test_end();
 }
 
-static void test_deadlocks_on_one_node(void **state)
+TEST(test_deadlocks_on_one_node)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
         begin(1, seed);
         play_ring(2 + (int)seed, FOUND_MS);
@@ -172,9 +170,8 @@ static void test_deadlocks_on_one_node(void **state)
     }
 }
 
-static void test_deadlocks_across_nodes(void **state)
+TEST(test_deadlocks_across_nodes)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 12; seed += (uint64_t)rounds_of(5, 1)) {
         begin(2 + (int)seed % 2, seed);
         mesh_test_delay(nodes[0], nodes[1], (uint32_t)seed % 3);
@@ -185,9 +182,8 @@ static void test_deadlocks_across_nodes(void **state)
 }
 
 /* Not all of it can be named. */
-static void test_a_long_deadlock_cycle(void **state)
+TEST(test_a_long_deadlock_cycle)
 {
-    (void)state;
     begin(3, 1);
     play_ring(MEMBERS_MAX, FOUND_MS);
     check_opened();
@@ -198,9 +194,8 @@ static void test_a_long_deadlock_cycle(void **state)
 }
 
 /* A handler that awaits a task waits for whom that has called. */
-static void test_deadlocks_through_tasks(void **state)
+TEST(test_deadlocks_through_tasks)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 12; seed += (uint64_t)rounds_of(5, 1)) {
         begin(1 + (int)seed % NODES_MAX, seed);
         ring.tasks = 1 + (int)seed % 2;
@@ -210,9 +205,8 @@ static void test_deadlocks_through_tasks(void **state)
     }
 }
 
-static void test_deadlocks_through_calls_by_pid(void **state)
+TEST(test_deadlocks_through_calls_by_pid)
 {
-    (void)state;
     begin(1, 1);
     ring.by_pid = true;
     for (ring.count = 5; ring.count > 1; ring.count--) {
@@ -229,9 +223,8 @@ static void test_deadlocks_through_calls_by_pid(void **state)
 
 /* A node joins, and takes shards about a second later, in which handlers wait for each other. Calls go the long way
  * round or wait for a moment, so that the ring may be found later. It is opened once even so. */
-static void test_deadlocks_while_processes_move(void **state)
+TEST(test_deadlocks_while_processes_move)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 8; seed += (uint64_t)rounds_of(3, 1)) {
         begin(2, seed);
         begin_node(2, true);
@@ -244,9 +237,8 @@ static void test_deadlocks_while_processes_move(void **state)
 }
 
 /* A ring whose calls have less time than it takes to find it ends by that, as it would without anybody looking. */
-static void test_short_calls_time_out(void **state)
+TEST(test_short_calls_time_out)
 {
-    (void)state;
     begin(1, 0);
     ring.timeout_ms = 60;
     play_ring(3, FOUND_MS);
@@ -298,9 +290,8 @@ static void start(const char *id, act_fn fn, const void *arg)
 }
 
 /* a waits for b, whose handler has returned and owes the answer; b calls a. Somebody else may answer, and does. */
-static void test_a_late_reply_is_not_a_deadlock(void **state)
+TEST(test_a_late_reply_is_not_a_deadlock)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     static const struct path park = {"b", act_park, &parked}, back = {"a", act_add, NULL};
     for (int count = 1; count <= NODES_MAX; count++) {
@@ -320,9 +311,8 @@ static void test_a_late_reply_is_not_a_deadlock(void **state)
 }
 
 /* Many wait for one that is slow, through others. */
-static void test_a_backlog_is_not_a_deadlock(void **state)
+TEST(test_a_backlog_is_not_a_deadlock)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     static const struct path park = {"slow", act_park, &parked}, through = {"a", act_through, (void *)&park};
     begin(2, 0);
@@ -340,16 +330,4 @@ static void test_a_backlog_is_not_a_deadlock(void **state)
     mesh_test_advance(10);
     assert_int_equal(outcome, MESH_OK);
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_two_processes_call_each_other),  cmocka_unit_test(test_deadlocks_on_one_node),
-        cmocka_unit_test(test_deadlocks_across_nodes),         cmocka_unit_test(test_a_long_deadlock_cycle),
-        cmocka_unit_test(test_deadlocks_through_tasks),        cmocka_unit_test(test_deadlocks_through_calls_by_pid),
-        cmocka_unit_test(test_deadlocks_while_processes_move), cmocka_unit_test(test_short_calls_time_out),
-        cmocka_unit_test(test_a_late_reply_is_not_a_deadlock), cmocka_unit_test(test_a_backlog_is_not_a_deadlock),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

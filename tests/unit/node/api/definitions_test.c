@@ -19,7 +19,7 @@ static mesh_node *start(bool reloadable)
     return node;
 }
 
-static void a_refused_definition_is_explained(void **state)
+TEST(a_refused_definition_is_explained)
 {
     static const mesh_field twice[] = {MESH_FIELD(struct counter, total), MESH_FIELD(struct counter, total), {0}};
     const size_t size = sizeof(mesh_module);
@@ -32,7 +32,6 @@ static void a_refused_definition_is_explained(void **state)
                  {{.size = size, .name = "A", .state_size = SIZE_MAX}, "*16 MiB"},
                  {{.size = size, .name = "A", .state_size = 8, .durable = true}, "*needs .fields*"}};
     mesh_node *node = start(false);
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         assert_int_equal(mesh_register_module(node, &cases[i].module), MESH_EINVAL);
         assert_logged("WARN definition refused function=mesh_register_module %swhy=\"%s\"",
@@ -71,21 +70,11 @@ static void check_undeclared(bool reloadable, int first, int second)
     assert_int_equal(logged_count("WARN *hazard=*"), first + second > 0);
 }
 
-static void a_write_to_an_undeclared_state_is_reported(void **state)
+TEST(a_write_to_an_undeclared_state_is_reported)
 {
-    (void)state;
     for (int reloadable = 0; reloadable < 2; reloadable++) {
         check_undeclared(reloadable, 1, 1);
         check_undeclared(reloadable, 0, 1);
         check_undeclared(reloadable, 0, 0);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_refused_definition_is_explained),
-        cmocka_unit_test(a_write_to_an_undeclared_state_is_reported),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

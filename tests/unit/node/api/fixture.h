@@ -1,5 +1,5 @@
-/* cmocka fixtures that give each test a new node: cmocka_unit_test_setup_teardown(test, set_up, tear_down). Tests of
- * timing use set_up_clock and tear_down_clock, which run the node on the simulated clock of mesh_test.h. */
+/* cmocka fixtures that give each test a new node: FIXTURE(set_up, tear_down). Tests of timing use set_up_clock and
+ * tear_down_clock, which run the node on the simulated clock of mesh_test.h. */
 #ifndef TESTS_UNIT_API_FIXTURE_H
 #define TESTS_UNIT_API_FIXTURE_H
 

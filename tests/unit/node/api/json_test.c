@@ -1,16 +1,14 @@
 /* Tests of mesh/json.h. None of them has a node. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
 #include <math.h>
 
 #include <mesh.h>
 
 #include "base/term/local_buf.h"
+#include "support/check.h"
 #include "support/record.h"
 
 enum status { STATUS_OPEN, STATUS_PAID };
@@ -52,11 +50,10 @@ static void assert_json(const mesh_buf *buf, const char *expected)
     assert_int_equal(buf->len, strlen(expected));
 }
 
-static void a_struct_is_read_leniently_and_written(void **state)
+TEST(a_struct_is_read_leniently_and_written)
 {
     struct invoice read = {0};
     LOCAL_BUF(json);
-    (void)state;
     const char *text = "\xef\xbb\xbf\r\n {\"object\": {\"a\": [1e30, {}]}, \"note\": null, \"status\": \"paid\", "
                        "\"default\": true, \"rate\": null, \"lines\": [{\"tax\": [], \"sku\": \"\\ud83c\\udf75\", "
                        "\"cents\": 250.0}]}\r\n";
@@ -69,19 +66,18 @@ static void a_struct_is_read_leniently_and_written(void **state)
     assert_json(&json, "{\"status\":\"paid\",\"default\":true,\"rate\":1.5,\"lines\":[]}");
 }
 
-static void only_a_rest_keeps_unknown_members(void **state)
+TEST(only_a_rest_keeps_unknown_members)
 {
     const char *text = "{\"id\":1,\"data\":{\"a\":null},\"live\":[true]}";
     struct envelope read = {0};
     LOCAL_BUF(json);
-    (void)state;
     assert_int_equal(mesh_from_json(mesh_str(text), mesh_struct(envelope_fields, &read), NULL), MESH_OK);
     assert_int_equal(mesh_to_json(&json, mesh_struct(envelope_fields, &read), MESH_JSON_OMIT_NULL, NULL), MESH_OK);
     assert_json(&json, text);
     mesh_struct_free(mesh_struct(envelope_fields, &read));
 }
 
-static void a_bad_document_is_named_and_changes_nothing(void **state)
+TEST(a_bad_document_is_named_and_changes_nothing)
 {
     static const char *const cases[][2] = {
         {"", "line 1, column 1: expected a value"},
@@ -97,7 +93,6 @@ static void a_bad_document_is_named_and_changes_nothing(void **state)
         {"{\"note\": \"\\u0000\"}", "field note: the string contains a NUL"}};
     struct invoice read = {.rate = 7};
     mesh_reason why;
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         assert_error(mesh_from_json(mesh_str(cases[i][0]), mesh_struct(invoice_fields, &read), &why), MESH_EBADJSON);
         assert_string_equal(why.text, cases[i][1]);
@@ -105,13 +100,12 @@ static void a_bad_document_is_named_and_changes_nothing(void **state)
     }
 }
 
-static void terms_are_matched_and_built(void **state)
+TEST(terms_are_matched_and_built)
 {
     const struct line tea = {"tea", 250};
     mesh_bytes id;
     LOCAL_BUF(term);
     LOCAL_BUF(json);
-    (void)state;
     assert_int_equal(mesh_term_from_json(mesh_str("{\"n\": null, \"data\": {\"id\": \":a\\\"\"}}"), &term, NULL),
                      MESH_OK);
     assert_int_equal(mesh_match(mesh_buf_term(&term), "%{\"data\" => %{\"id\" => ~b}}", &id), MESH_OK);
@@ -128,13 +122,12 @@ static void terms_are_matched_and_built(void **state)
     assert_int_equal(term.len, 0);
 }
 
-static void bad_arguments_are_refused(void **state)
+TEST(bad_arguments_are_refused)
 {
     static const struct line fixed = {"tea", 1};
     struct invoice value = {.rate = NAN};
     mesh_reason why;
     LOCAL_BUF(json);
-    (void)state;
     assert_int_equal(mesh_jsonf(&json, "1"), MESH_OK);
     assert_int_equal(mesh_to_json(&json, mesh_struct(invoice_fields, &value), 0, &why), MESH_EINVAL);
     assert_non_null(strstr(why.text, "rate"));
@@ -149,14 +142,13 @@ static void bad_arguments_are_refused(void **state)
     assert_int_equal(mesh_term_to_json(&json, (mesh_term){(const uint8_t *)"l\0", 2, NULL}, NULL), MESH_EBADTERM);
 }
 
-static void depth_is_bounded_in_both_directions(void **state)
+TEST(depth_is_bounded_in_both_directions)
 {
     char text[2 * MESH_JSON_MAX_DEPTH + 3];
     mesh_reason why;
     LOCAL_BUF(term);
     LOCAL_BUF(deeper);
     LOCAL_BUF(json);
-    (void)state;
     memset(text, '[', MESH_JSON_MAX_DEPTH + 1);
     text[MESH_JSON_MAX_DEPTH + 1] = '1';
     memset(text + MESH_JSON_MAX_DEPTH + 2, ']', MESH_JSON_MAX_DEPTH + 1);
@@ -170,12 +162,11 @@ static void depth_is_bounded_in_both_directions(void **state)
     assert_non_null(strstr(why.text, "128 levels"));
 }
 
-static void an_integer_without_decimal_digits_is_valid_json(void **state)
+TEST(an_integer_without_decimal_digits_is_valid_json)
 {
     uint8_t magnitude[1025];
     LOCAL_BUF(term);
     LOCAL_BUF(json);
-    (void)state;
     memset(magnitude, 0xff, sizeof magnitude);
     assert_int_equal(mesh_put_bigint(&term, true, (mesh_bytes){magnitude, sizeof magnitude - 1}), MESH_OK);
     assert_int_equal(mesh_term_to_json(&json, mesh_buf_term(&term), NULL), MESH_OK);
@@ -187,13 +178,12 @@ static void an_integer_without_decimal_digits_is_valid_json(void **state)
     assert_non_null(strstr((const char *)json.data, "{\"$term\":\"-0xFF"));
 }
 
-static void size_is_bounded(void **state)
+TEST(size_is_bounded)
 {
     char *text = malloc(MESH_JSON_MAX_BYTES + 1);
     const size_t end = 2 * (size_t)MESH_JSON_MAX_ELEMENTS;
     mesh_reason why;
     LOCAL_BUF(term);
-    (void)state;
     assert_non_null(text);
     memset(text, 'a', MESH_JSON_MAX_BYTES + 1);
     text[0] = text[MESH_JSON_MAX_BYTES - 1] = '"';
@@ -209,19 +199,4 @@ static void size_is_bounded(void **state)
     text[end - 2] = ']';
     assert_int_equal(mesh_term_from_json((mesh_bytes){text, end - 1}, &term, NULL), MESH_OK);
     free(text);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_struct_is_read_leniently_and_written),
-        cmocka_unit_test(only_a_rest_keeps_unknown_members),
-        cmocka_unit_test(a_bad_document_is_named_and_changes_nothing),
-        cmocka_unit_test(terms_are_matched_and_built),
-        cmocka_unit_test(bad_arguments_are_refused),
-        cmocka_unit_test(depth_is_bounded_in_both_directions),
-        cmocka_unit_test(an_integer_without_decimal_digits_is_valid_json),
-        cmocka_unit_test(size_is_bounded),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

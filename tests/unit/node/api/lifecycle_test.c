@@ -40,11 +40,12 @@ static int call_first(mesh_node *n, int round)
     return rc;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* ---- Passivation ---- */
 
-static void test_passivate(void **state)
+TEST(test_passivate)
 {
-    (void)state;
     uint64_t count = 7;
     assert_int_equal(mesh_passivate(node, "test", 0, &count), MESH_OK);
     assert_int_equal(count, 0);
@@ -62,9 +63,8 @@ static void test_passivate(void **state)
 }
 
 /* A process that owes an answer stays, but not for a caller that has given up. */
-static void test_passivate_with_deferred_replies(void **state)
+TEST(test_passivate_with_deferred_replies)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     act_abandon(node, "x", &parked);
     agent_passivate(node, 1);
@@ -72,9 +72,8 @@ static void test_passivate_with_deferred_replies(void **state)
 }
 
 /* All that were idle have ended when it returns, however many they are. */
-static void test_passivate_many(void **state)
+TEST(test_passivate_many)
 {
-    (void)state;
     enum { MANY = 5000 };
     char id[16];
     uint64_t count = 0, all = 0;
@@ -99,9 +98,8 @@ static int passivate_all(struct scene *s)
     return rc == MESH_OK ? reply_number(s->from, (int64_t)count) : rc;
 }
 
-static void test_passivate_in_a_handler(void **state)
+TEST(test_passivate_in_a_handler)
 {
-    (void)state;
     int64_t ended = 0;
     for (int i = 0; i < 10; i++) {
         char id[16];
@@ -115,9 +113,8 @@ static void test_passivate_in_a_handler(void **state)
     assert_int_equal(act_number(node, "me", act_add, NULL), 1);
 }
 
-static void test_idle_timeout(void **state)
+TEST(test_idle_timeout)
 {
-    (void)state;
     mesh_node_options o = {.idle_timeout_ms = 150};
     restart(&o);
     mesh_module never = agent_module(false);
@@ -165,9 +162,8 @@ static int note_gone(struct scene *s)
 }
 
 /* At the limit the one that has been idle for longest leaves, whatever was used first, and nobody is refused. */
-static void test_the_longest_idle_process_is_evicted(void **state)
+TEST_WITH(test_the_longest_idle_process_is_evicted, set_up_clock, tear_down_clock)
 {
-    (void)state;
     mesh_node_options o = {.max_processes = 10};
     static const char *const leaves[] = {"id1", "id2", "id4", "id5"};
     char id[16];
@@ -202,9 +198,8 @@ static int evict_with_a_stale_clock(struct scene *s)
     return act_add(s);
 }
 
-static void test_eviction_with_a_stale_clock(void **state)
+TEST_WITH(test_eviction_with_a_stale_clock, set_up_clock, tear_down_clock)
 {
-    (void)state;
     mesh_node_options o = {.max_processes = 1};
     restart(&o);
     assert_int_equal(act_number(node, "busy", evict_with_a_stale_clock, NULL), 1);
@@ -229,9 +224,8 @@ static int unsubscribe_from_news(struct scene *s)
     return rc == MESH_OK ? act_ok(s) : rc;
 }
 
-static void test_eviction_examines_a_busy_process_once(void **state)
+TEST_WITH(test_eviction_examines_a_busy_process_once, set_up_clock, tear_down_clock)
 {
-    (void)state;
     enum { SUBSCRIBERS = LRU_SCAN_MAX + 1 };
     mesh_node_options o = {.max_processes = SUBSCRIBERS + 1};
     struct runtime *rt = NULL;
@@ -249,9 +243,8 @@ static void test_eviction_examines_a_busy_process_once(void **state)
     assert_int_equal(act_number(node, "one more", act_add, NULL), 1);
 }
 
-static void test_a_deferred_reply_allows_eviction(void **state)
+TEST_WITH(test_a_deferred_reply_allows_eviction, set_up_clock, tear_down_clock)
 {
-    (void)state;
     mesh_node_options o = {.max_processes = 2};
     static struct parked parked = PARKED_INIT;
     struct runtime *rt = NULL;
@@ -273,9 +266,8 @@ static void await_rest(struct runtime *rt)
 }
 
 /* A refusal only when all are busy. */
-static void test_max_processes(void **state)
+TEST(test_max_processes)
 {
-    (void)state;
     enum { MOST = 6, WAITING = MOST - 1 }; /* and the agent that parks their calls */
     mesh_node_options o = {.max_processes = MOST};
     static struct parked parked = PARKED_INIT;
@@ -306,9 +298,8 @@ static void test_max_processes(void **state)
     record_recovery("max_processes");
 }
 
-static void test_max_shard(void **state)
+TEST(test_max_shard)
 {
-    (void)state;
     mesh_node_options o = {.max_shard = 2};
     mesh_capability_options narrow = {.size = sizeof narrow, .shards = 1};
     mesh_buf message;
@@ -338,9 +329,8 @@ static void test_max_shard(void **state)
     mesh_buf_fini(&message);
 }
 
-static void test_full_mailbox(void **state)
+TEST(test_full_mailbox)
 {
-    (void)state;
     mesh_node_options o = {.max_mailbox = 10};
     static struct parked parked = PARKED_INIT;
     mesh_pid x = {0};
@@ -368,9 +358,8 @@ static int suspend_in_task(mesh_node *n, void *arg)
     return act_call(n, "parking", act_park, arg, NULL);
 }
 
-static void test_too_many_suspended(void **state)
+TEST(test_too_many_suspended)
 {
-    (void)state;
     enum { MOST = 20, WORKERS = 2, THREADS = 4, BOUND = MOST + 2 * WORKERS + THREADS };
     mesh_node_options o = {.max_suspended = MOST, .workers = WORKERS, .max_threads = THREADS};
     static struct parked parked = PARKED_INIT;
@@ -406,9 +395,8 @@ static int wait_and_tell(struct scene *s)
     return rc == MESH_ESUSPENDED ? mesh_from_drop(s->from) : rc == MESH_OK ? act_ok(s) : rc;
 }
 
-static void test_too_many_handlers_suspended(void **state)
+TEST(test_too_many_handlers_suspended)
 {
-    (void)state;
     enum { MOST = 8, BOUND = MOST + 2 + 1, ASKED = 40 };
     mesh_node_options o = {.max_suspended = MOST, .workers = 1, .max_threads = 1};
     static struct parked parked = PARKED_INIT;
@@ -446,9 +434,8 @@ static void test_too_many_handlers_suspended(void **state)
 
 /* ---- Back-off ---- */
 
-static void test_back_off(void **state)
+TEST_WITH(test_back_off, set_up_clock, tear_down_clock)
 {
-    (void)state;
     int rc, crashes = 0;
     while ((rc = act_call(node, "x", act_crash, NULL, NULL)) == MESH_ECRASHED)
         crashes++;
@@ -464,9 +451,8 @@ static void test_back_off(void **state)
     assert_int_equal(script_count(&script.inits), crashes + 2);
 }
 
-static void test_back_off_of_init(void **state)
+TEST_WITH(test_back_off_of_init, set_up_clock, tear_down_clock)
 {
-    (void)state;
     int rc, failures = 0;
     script.on_init = act_crash;
     while ((rc = act_call(node, "x", act_add, NULL, NULL)) == MESH_EINIT)
@@ -479,9 +465,8 @@ static void test_back_off_of_init(void **state)
 /* ---- Rebirth ---- */
 
 /* Messages behind a stop are for the next life, in order: n counts from 1 again, and nothing is lost. */
-static void test_messages_behind_a_stop(void **state)
+TEST(test_messages_behind_a_stop)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     assert_int_equal(act_cast(node, "x", wait_for_answer, &parked), MESH_OK);
     gate_await(&parked.gate, 1);
@@ -499,9 +484,8 @@ static void test_messages_behind_a_stop(void **state)
 }
 
 /* What was sent to the pid of a life ends with it, and leaves no process behind. */
-static void test_infos_behind_a_stop(void **state)
+TEST(test_infos_behind_a_stop)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     mesh_pid x = {0};
     mesh_stats stats = {.size = sizeof stats};
@@ -554,9 +538,8 @@ static int64_t keeper_number(const char *id, act_fn fn)
     return keeper_act(id, fn, NULL);
 }
 
-static void test_snapshot_outlives_passivation(void **state)
+TEST(test_snapshot_outlives_passivation)
 {
-    (void)state;
     use_snapshots(NULL);
     for (int round = 1; round <= 3; round++) {
         assert_int_equal(keeper_number("x", act_add), round);
@@ -582,9 +565,8 @@ static int crash_after_checkpoint(struct scene *s)
     return rc == MESH_OK ? act_crash(s) : rc;
 }
 
-static void test_checkpoint_outlives_a_crash(void **state)
+TEST(test_checkpoint_outlives_a_crash)
 {
-    (void)state;
     use_snapshots(NULL);
     assert_int_equal(keeper_number("x", act_add), 1);
     assert_int_equal(keeper_number("x", checkpoint), 2);
@@ -651,9 +633,8 @@ static void store_restored(void *context, const mesh_store_key *key)
     store->elsewhere += mesh_node_here() != node;
 }
 
-static void test_store(void **state)
+TEST(test_store)
 {
-    (void)state;
     struct store store = {0};
     mesh_store ops = {sizeof ops, &store, store_save, store_load, store_restored, NULL, NULL};
     mesh_node_options o = {.store = &ops};
@@ -700,9 +681,8 @@ static void begin_after_each_end(void)
     assert_int_equal(keeper_number("x", act_add), 1);
 }
 
-static void test_all_stores_behave_alike(void **state)
+TEST(test_all_stores_behave_alike)
 {
-    (void)state;
     struct store store = {0};
     mesh_store ops = {sizeof ops, &store, store_save, store_load, store_restored, store_forget, NULL};
     mesh_node_options o = {.store = &ops};
@@ -717,9 +697,8 @@ static void test_all_stores_behave_alike(void **state)
 }
 
 /* Over the limit those go that were saved first; programs that know neither the option nor the numbers go on. */
-static void test_snapshots_have_a_limit(void **state)
+TEST(test_snapshots_have_a_limit)
 {
-    (void)state;
     enum { IDS = 100, BYTES = 2000 };
     mesh_node_options o = {.max_snapshot_bytes = BYTES};
     mesh_stats stats = {.size = sizeof stats}, old = {.size = offsetof(mesh_stats, snapshot_bytes)};
@@ -751,9 +730,8 @@ static void test_snapshots_have_a_limit(void **state)
     assert_int_equal(mesh_node_stop(first), MESH_OK);
 }
 
-static void test_bad_snapshots_fail_the_start(void **state)
+TEST(test_bad_snapshots_fail_the_start)
 {
-    (void)state;
     struct store store = {0};
     mesh_store ops = {sizeof ops, &store, store_save, store_load, NULL, NULL, NULL};
     mesh_node_options o = {.store = &ops};
@@ -778,9 +756,8 @@ static int restore_without_a_friend(mesh_process *self, void *state, mesh_term s
 }
 
 /* No error of restore is taken for a snapshot that is not there. */
-static void test_enoprocess_from_restore_fails_the_start(void **state)
+TEST(test_enoprocess_from_restore_fails_the_start)
 {
-    (void)state;
     restart(NULL);
     mesh_module keeper = agent_module(true);
     keeper.name = "Keeper";
@@ -812,9 +789,8 @@ static int call_all_in_task(mesh_node *n, void *arg)
     return failures;
 }
 
-static void test_first_calls_start_one_process(void **state)
+THREADED_TEST(test_first_calls_start_one_process)
 {
-    (void)state;
     struct caller callers[CALLERS];
     mesh_task *tasks[CALLERS];
     pthread_barrier_t line;
@@ -854,9 +830,8 @@ static int die_slowly(struct scene *s)
     return mesh_blocking(s->node, await_burial, NULL);
 }
 
-static void test_passivate_reports_remaining_processes(void **state)
+THREADED_TEST(test_passivate_reports_remaining_processes)
 {
-    (void)state;
     mesh_node_options o = {.drain_ms = 50};
     restart(&o);
     script.on_terminate = die_slowly;
@@ -888,9 +863,8 @@ static void *race(void *arg)
 }
 
 /* First calls to one id that meet at the limit start one process, which is not too many. */
-static void test_first_calls_at_the_limit(void **state)
+THREADED_TEST(test_first_calls_at_the_limit)
 {
-    (void)state;
     mesh_node_options o = {.max_processes = 1};
     struct caller callers[RACERS];
     pthread_barrier_t line;
@@ -921,9 +895,8 @@ static int store_save_newer(void *context, const mesh_store_key *key, uint64_t e
 }
 
 /* The clock of the machine was an hour ahead when the store was written to. */
-static void test_a_clock_that_is_behind(void **state)
+THREADED_TEST(test_a_clock_that_is_behind)
 {
-    (void)state;
     const uint64_t hour = UINT64_C(3600000) << 16;
     struct store store = {.full = true, .epoch = ((uint64_t)time(NULL) * 1000 << 16) + hour};
     const uint64_t before = store.epoch;
@@ -957,39 +930,5 @@ static void test_a_clock_that_is_behind(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_passivate, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_passivate_with_deferred_replies, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_passivate_many, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_passivate_in_a_handler, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_idle_timeout, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_the_longest_idle_process_is_evicted, set_up_clock, tear_down_clock),
-        cmocka_unit_test_setup_teardown(test_eviction_with_a_stale_clock, set_up_clock, tear_down_clock),
-        cmocka_unit_test_setup_teardown(test_eviction_examines_a_busy_process_once, set_up_clock, tear_down_clock),
-        cmocka_unit_test_setup_teardown(test_a_deferred_reply_allows_eviction, set_up_clock, tear_down_clock),
-        cmocka_unit_test_setup_teardown(test_max_processes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_max_shard, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_full_mailbox, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_too_many_suspended, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_too_many_handlers_suspended, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_back_off, set_up_clock, tear_down_clock),
-        cmocka_unit_test_setup_teardown(test_back_off_of_init, set_up_clock, tear_down_clock),
-        cmocka_unit_test_setup_teardown(test_messages_behind_a_stop, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_infos_behind_a_stop, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_snapshot_outlives_passivation, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_checkpoint_outlives_a_crash, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_store, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_all_stores_behave_alike, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_snapshots_have_a_limit, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_bad_snapshots_fail_the_start, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_enoprocess_from_restore_fails_the_start, set_up, tear_down),
-    };
-    const struct CMUnitTest threaded[] = {
-        cmocka_unit_test_setup_teardown(test_first_calls_start_one_process, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_passivate_reports_remaining_processes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_first_calls_at_the_limit, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_clock_that_is_behind, set_up, tear_down),
-    };
-    const int failed = run_in_both_variants(tests);
-    return failed + run_with_threads_only(threaded);
+    return cases_run(variant_begin, variant_end);
 }

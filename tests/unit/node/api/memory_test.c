@@ -37,9 +37,8 @@ static int stop_large(struct scene *s)
     return reply_number(s->from, rc == MESH_ENOMEM && !all);
 }
 
-static void test_reply_and_stop(void **state)
+TEST(test_reply_and_stop)
 {
-    (void)state;
     node = agent_node(NULL);
     assert_int_equal(act_number(node, "x", reply_large, NULL), 1);
     assert_int_equal(act_number(node, "x", stop_large, NULL), 1);
@@ -79,9 +78,8 @@ static int call_out(struct scene *s)
     return reply_number(s->from, n);
 }
 
-static void test_call_in_a_handler(void **state)
+TEST(test_call_in_a_handler)
 {
-    (void)state;
     static struct nested t;
     mesh_node_options o = {.workers = 1};
     act_message(&t.message, calm_echo, NULL);
@@ -155,9 +153,8 @@ static void check_crash(int n)
     agent_stop(node);
 }
 
-static void test_crash_is_reported(void **state)
+TEST(test_crash_is_reported)
 {
-    (void)state;
     for (int n = 0; n < 8; n++)
         check_crash(n);
 }
@@ -308,9 +305,8 @@ static bool refuse_nth(const struct operation *o, int n)
     return all;
 }
 
-static void test_from_threads(void **state)
+THREADED_TEST(test_from_threads)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof operations / sizeof *operations; i++) {
         int n = 0;
         while (n < STEPS_MAX && !refuse_nth(&operations[i], n))
@@ -321,14 +317,5 @@ static void test_from_threads(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_reply_and_stop),
-        cmocka_unit_test(test_call_in_a_handler),
-        cmocka_unit_test(test_crash_is_reported),
-    };
-    const struct CMUnitTest threaded[] = {
-        cmocka_unit_test(test_from_threads),
-    };
-    const int failed = run_in_both_variants(tests);
-    return failed + run_with_threads_only(threaded);
+    return cases_run(variant_begin, variant_end);
 }

@@ -12,13 +12,12 @@ static int reply_sum(struct scene *s)
     return mesh_replyf(s->from, "{:sum, ~i, ~s}", s->agent->n, "cents");
 }
 
-static void a_reply_is_built_and_sent(void **state)
+TEST(a_reply_is_built_and_sent)
 {
     const int five = 5;
     int64_t n = 0;
     mesh_bytes unit;
     mesh_result result;
-    (void)state;
     mesh_test_begin(0);
     mesh_node *node = agent_node(NULL);
     assert_int_equal(act_call(node, "a", reply_sum, &five, &result), MESH_OK);
@@ -30,13 +29,12 @@ static void a_reply_is_built_and_sent(void **state)
 }
 
 /* Processes of the module answer, or note, whatever is no act. */
-static void calls_casts_and_messages_are_built_and_sent(void **state)
+TEST(calls_casts_and_messages_are_built_and_sent)
 {
     const mesh_request to = {.module = "Agent", .capability = "test", .id = mesh_str("a")};
     int64_t n = 0;
     mesh_result result;
     mesh_pid pid;
-    (void)state;
     mesh_test_begin(0);
     mesh_node *node = agent_node(NULL);
     assert_int_equal(mesh_callf(node, &to, &result, "{:hello, ~i}", 7), MESH_OK);
@@ -87,11 +85,10 @@ static int answer_wrongly(struct scene *s)
     return mesh_replyf(s->from, "{:ok, ~i}", "text");
 }
 
-static void an_invalid_pattern_is_logged_once(void **state)
+TEST(an_invalid_pattern_is_logged_once)
 {
     struct mistakes m = {.lock = PTHREAD_MUTEX_INITIALIZER};
     const mesh_node_options options = {.size = sizeof options, .log = note_mistake, .log_context = &m};
-    (void)state;
     mesh_test_begin(0);
     mesh_node *node = agent_node(&options);
     for (int i = 0; i < 3; i++)
@@ -107,12 +104,11 @@ static void an_invalid_pattern_is_logged_once(void **state)
     mesh_test_end();
 }
 
-static void null_arguments_are_rejected(void **state)
+TEST(null_arguments_are_rejected)
 {
     const mesh_request to = {.module = "Agent", .capability = "test", .id = mesh_str("a")};
     const mesh_pid nobody = {0};
     mesh_result result;
-    (void)state;
     mesh_test_begin(0);
     mesh_node *node = agent_node(NULL);
     assert_int_equal(mesh_callf(node, NULL, &result, ":x"), MESH_EINVAL);
@@ -202,7 +198,7 @@ static void assert_replied(int rc, mesh_result *result, const char *text)
     assert_received(rc, text);
 }
 
-static void every_form_of_a_call_sends_its_pattern(void **state)
+TEST(every_form_of_a_call_sends_its_pattern)
 {
     const mesh_request to = {.capability = "c", .module = "R", .id = mesh_str("a")};
     mesh_node *node = start_recorder();
@@ -210,7 +206,6 @@ static void every_form_of_a_call_sends_its_pattern(void **state)
     mesh_queue *queue;
     mesh_result r;
     mesh_buf value;
-    (void)state;
     assert_replied(mesh_call_oncef(node, &to, (mesh_bytes){"k", 1}, &r, "{~s, ~i}", "once", 1), &r, "{\"once\", 1}");
     assert_int_equal(mesh_call_oncef(node, &to, mesh_str("k"), &r, ":other"), MESH_EINVAL);
     assert_received(mesh_call_asyncf(node, &to, record_reply, received, "~i", 2), "2");
@@ -229,13 +224,12 @@ static void every_form_of_a_call_sends_its_pattern(void **state)
     mesh_test_end();
 }
 
-static void every_other_form_sends_its_pattern(void **state)
+TEST(every_other_form_sends_its_pattern)
 {
     const mesh_request to = {.capability = "c", .module = "R", .id = mesh_str("a")};
     mesh_node *node = start_recorder();
     mesh_timer timer;
     mesh_result r;
-    (void)state;
     assert_int_equal(mesh_callf(node, &to, &r, ":crash"), MESH_ECRASHED);
     assert_replied(MESH_OK, &r, "{:crashed, 1}");
     assert_string_equal(mesh_test_call(node, "c", "R", "a", ":stop"), ":stop");
@@ -255,14 +249,13 @@ static void every_other_form_sends_its_pattern(void **state)
 }
 
 /* The preprocessor splits a literal, which moves the pattern and its arguments to other positions. */
-static void a_compound_literal_moves_no_argument(void **state)
+TEST(a_compound_literal_moves_no_argument)
 {
     const mesh_bytes id = mesh_str("a");
     mesh_node *node = start_recorder();
     char pattern[] = "{~s, 1}";
     mesh_result r;
     int n = 0;
-    (void)state;
     for (; pattern[5] < '3'; pattern[5]++) { /* a pattern that changes is not cached */
         assert_int_equal(
             mesh_callf(node, &(mesh_request){.capability = "c", .module = "R", .id = id}, &r, pattern, "x"), MESH_OK);
@@ -287,18 +280,4 @@ static void a_compound_literal_moves_no_argument(void **state)
     assert_int_equal(mesh_castf(node, &(mesh_request){.capability = "c", .module = "R", .id = id}, ":a", 1),
                      MESH_EINVAL);
     mesh_test_end();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_reply_is_built_and_sent),
-        cmocka_unit_test(calls_casts_and_messages_are_built_and_sent),
-        cmocka_unit_test(an_invalid_pattern_is_logged_once),
-        cmocka_unit_test(null_arguments_are_rejected),
-        cmocka_unit_test(every_form_of_a_call_sends_its_pattern),
-        cmocka_unit_test(every_other_form_sends_its_pattern),
-        cmocka_unit_test(a_compound_literal_moves_no_argument),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -43,34 +43,32 @@ static int follow(struct scene *s)
 
 #define IDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
-static void test_chain_of_calls(void **state)
+FIXTURE(set_up, tear_down)
+
+TEST(test_chain_of_calls)
 {
-    (void)state;
     struct path p = {.ids = IDS("b", "c", "d", "e", "f"), .fn = act_add};
     for (int i = 1; i <= 100; i++)
         assert_int_equal(act_number(node, "a", follow, &p), i);
     assert_int_equal(script_count(&script.inits), 6);
 }
 
-static void test_self_call_is_a_cycle(void **state)
+TEST(test_self_call_is_a_cycle)
 {
-    (void)state;
     struct path p = {.ids = IDS("a"), .fn = act_add};
     assert_error(-act_number(node, "a", follow, &p), MESH_ECYCLE);
     assert_int_equal(act_number(node, "a", act_add, NULL), 1); /* it had no effect */
 }
 
-static void test_cycle_of_two(void **state)
+TEST(test_cycle_of_two)
 {
-    (void)state;
     struct path p = {.ids = IDS("b", "a"), .fn = act_add};
     assert_int_equal(act_number(node, "a", follow, &p), -MESH_ECYCLE);
     assert_int_equal(act_number(node, "a", act_add, NULL), 1);
 }
 
-static void test_long_cycles(void **state)
+TEST(test_long_cycles)
 {
-    (void)state;
     struct path p = {.ids = IDS("b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n", "o", "a"),
                      .fn = act_add};
     assert_int_equal(act_number(node, "a", follow, &p), -MESH_ECYCLE);
@@ -79,9 +77,8 @@ static void test_long_cycles(void **state)
 }
 
 /* More than the 16 calls that a message carries: such a cycle is found by whom its last call has waited for. */
-static void test_cycle_longer_than_the_chain(void **state)
+TEST(test_cycle_longer_than_the_chain)
 {
-    (void)state;
     struct path p = {
         .ids = IDS("b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n", "o", "p", "q", "r", "s", "t", "a"),
         .fn = act_add};
@@ -97,9 +94,8 @@ static void pass_the_deadline(void)
 }
 
 /* b has returned, and owes a the answer, which anybody may give: so b may call a, and wait. */
-static void test_a_deferred_reply_is_not_a_cycle(void **state)
+TEST(test_a_deferred_reply_is_not_a_cycle)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     struct path park = {.ids = IDS("b"), .fn = act_park, .arg = &parked};
     mesh_buf message;
@@ -122,9 +118,8 @@ static int cast_back(struct scene *s)
     return reply_number(s->from, rc);
 }
 
-static void test_casts_start_an_empty_chain(void **state)
+TEST(test_casts_start_an_empty_chain)
 {
-    (void)state;
     static char a[] = "a";
     struct path p = {.ids = IDS("b"), .fn = cast_back, .arg = a};
     assert_int_equal(act_number(node, "a", follow, &p), MESH_OK);
@@ -133,9 +128,8 @@ static void test_casts_start_an_empty_chain(void **state)
 
 /* ---- Deadlines ---- */
 
-static void test_nested_call_ends_by_the_outer_deadline(void **state)
+TEST(test_nested_call_ends_by_the_outer_deadline)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     struct path p = {.ids = IDS("b", "c"), .fn = act_park, .arg = &parked, .timeout_ms = MESH_NEVER};
     mesh_buf message;
@@ -163,9 +157,8 @@ static void test_nested_call_ends_by_the_outer_deadline(void **state)
     mesh_buf_fini(&message);
 }
 
-static void test_nested_call_ends_by_its_own_deadline(void **state)
+TEST(test_nested_call_ends_by_its_own_deadline)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     struct path p = {.ids = IDS("b"), .fn = act_park, .arg = &parked, .timeout_ms = 20};
     for (; gate_count(&parked.gate) == 0; p.timeout_ms *= 2) { /* as act_abandon */
@@ -189,9 +182,8 @@ static void note_unanswered(void *context, const mesh_log_event *event)
 }
 
 /* So that a deadlock that nothing else shows can be found. */
-static void test_the_log_names_caller_and_callee(void **state)
+TEST(test_the_log_names_caller_and_callee)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     char text[100] = "";
     const mesh_node_options options = {.log = note_unanswered, .log_context = text};
@@ -205,9 +197,8 @@ static void test_the_log_names_caller_and_callee(void **state)
 }
 
 /* A message whose caller has given up before it was handled is not handled. */
-static void test_expired_calls_are_not_handled(void **state)
+TEST(test_expired_calls_are_not_handled)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     struct path park = {.ids = IDS("b"), .fn = act_park, .arg = &parked};
     mesh_buf message;
@@ -251,9 +242,8 @@ static int keep_across_calls(struct scene *s)
     return reply_number(s->from, same ? (int64_t)sum : -1);
 }
 
-static void test_terms_live_until_the_handler_returns(void **state)
+TEST(test_terms_live_until_the_handler_returns)
 {
-    (void)state;
     mesh_buf message;
     int64_t sum = 0;
     act_message(&message, keep_across_calls, NULL);
@@ -292,9 +282,8 @@ static int ask_for_large(struct scene *s)
     return reply_number(s->from, (int64_t)bytes);
 }
 
-static void test_large_replies_in_handlers(void **state)
+TEST(test_large_replies_in_handlers)
 {
-    (void)state;
     assert_int_equal(act_number(node, "a", ask_for_large, NULL), 20 * ((100 << 10) + 5));
 }
 
@@ -314,9 +303,8 @@ static int ask_other_node(struct scene *s)
     return rc == MESH_OK ? reply_number(s->from, n) : rc;
 }
 
-static void test_calls_between_nodes_of_a_program(void **state)
+TEST(test_calls_between_nodes_of_a_program)
 {
-    (void)state;
     other_node = agent_node(NULL);
     for (int i = 1; i <= 10; i++)
         assert_int_equal(act_number(node, "a", ask_other_node, NULL), i);
@@ -368,9 +356,8 @@ static void check_interrupted(bool pass_on)
     script_await(&script.terminates, 2);
 }
 
-static void test_exit_interrupts_a_suspended_handler(void **state)
+TEST(test_exit_interrupts_a_suspended_handler)
 {
-    (void)state;
     check_interrupted(false);
     check_interrupted(true); /* passing the error on is no crash */
 }
@@ -381,9 +368,8 @@ static int trap(struct scene *s)
     return act_ok(s);
 }
 
-static void test_trapping_handler_is_not_interrupted(void **state)
+TEST(test_trapping_handler_is_not_interrupted)
 {
-    (void)state;
     struct waits w = {.parked = PARKED_INIT, .ended = GATE_INIT};
     mesh_pid pid = {0};
     assert_int_equal(act_call(node, "a", act_self, &pid, NULL), MESH_OK);
@@ -418,18 +404,16 @@ static int exit_self_then_trap(struct scene *s)
     return rc == MESH_OK ? act_ok(s) : rc;
 }
 
-static void test_trap_after_the_signal(void **state)
+TEST(test_trap_after_the_signal)
 {
-    (void)state;
     struct path p = {.ids = IDS("b"), .fn = act_add};
     assert_int_equal(act_call(node, "a", exit_self_then_trap, NULL, NULL), MESH_OK);
     script_await(&script.infos, 1);
     assert_int_equal(act_number(node, "a", follow, &p), 1);
 }
 
-static void test_node_stop_interrupts_suspended_handlers(void **state)
+TEST(test_node_stop_interrupts_suspended_handlers)
 {
-    (void)state;
     static const char *const ids[] = {"a", "a2", "a3"};
     struct waits w[3];
     for (int i = 0; i < 3; i++) {
@@ -449,25 +433,5 @@ static void test_node_stop_interrupts_suspended_handlers(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_chain_of_calls, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_self_call_is_a_cycle, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_cycle_of_two, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_long_cycles, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_cycle_longer_than_the_chain, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_deferred_reply_is_not_a_cycle, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_casts_start_an_empty_chain, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_nested_call_ends_by_the_outer_deadline, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_nested_call_ends_by_its_own_deadline, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_the_log_names_caller_and_callee, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_expired_calls_are_not_handled, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_terms_live_until_the_handler_returns, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_large_replies_in_handlers, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_calls_between_nodes_of_a_program, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_exit_interrupts_a_suspended_handler, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_trapping_handler_is_not_interrupted, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_trap_after_the_signal, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_node_stop_interrupts_suspended_handlers, set_up, tear_down),
-    };
-    return run_in_both_variants(tests);
+    return cases_run(variant_begin, variant_end);
 }

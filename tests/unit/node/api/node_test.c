@@ -27,9 +27,8 @@ static int start(const mesh_node_options *options)
     return rc;
 }
 
-static void test_defaults(void **state)
+TEST(test_defaults)
 {
-    (void)state;
     mesh_node *node = NULL;
     assert_int_equal(mesh_node_start(NULL, &node), MESH_OK);
     assert_string_equal(mesh_node_name(node), "nonode@nohost");
@@ -41,9 +40,8 @@ static void test_defaults(void **state)
     assert_int_equal(mesh_node_stop(NULL), MESH_OK);
 }
 
-static void test_bad_options(void **state)
+TEST(test_bad_options)
 {
-    (void)state;
     mesh_store store = {.size = sizeof store};
     const mesh_node_options bad[] = {
         {.size = 0},
@@ -64,9 +62,8 @@ static void test_bad_options(void **state)
     assert_int_equal(mesh_node_start(NULL, NULL), MESH_EINVAL);
 }
 
-static void test_bad_names(void **state)
+TEST(test_bad_names)
 {
-    (void)state;
     char long_name[300];
     memset(long_name, 'a', sizeof long_name);
     memcpy(long_name + 296, "@b", 3);
@@ -77,9 +74,8 @@ static void test_bad_names(void **state)
     }
 }
 
-static void test_smallest_and_largest_values(void **state)
+TEST(test_smallest_and_largest_values)
 {
-    (void)state;
     mesh_node_options o = {.size = sizeof o,
                            .workers = 1,
                            .stack_bytes = 16 << 10,
@@ -101,9 +97,8 @@ static void test_smallest_and_largest_values(void **state)
     assert_int_equal(start(&o), MESH_OK);
 }
 
-static void test_several_nodes(void **state)
+TEST(test_several_nodes)
 {
-    (void)state;
     enum { NODES = 5 };
     static const char *const names[NODES] = {"a@h", "b@h", "c@h", "d@h", "e@h"};
     mesh_node *nodes[NODES];
@@ -120,9 +115,8 @@ static void test_several_nodes(void **state)
         agent_stop(nodes[i]);
 }
 
-static void test_pids_of_another_node(void **state)
+TEST(test_pids_of_another_node)
 {
-    (void)state;
     mesh_node *a = agent_node(NULL), *b = agent_node(NULL);
     mesh_pid pid = {0};
     assert_int_equal(act_call(a, "x", act_self, &pid, NULL), MESH_OK);
@@ -140,9 +134,8 @@ static int do_nothing(mesh_node *node, void *arg)
 }
 
 /* A stopped node's handle is recognised as long as no new node reuses its address. */
-static void test_a_stopped_node(void **state)
+TEST(test_a_stopped_node)
 {
-    (void)state;
     mesh_node *node = NULL;
     mesh_result result;
     mesh_names *names = NULL;
@@ -174,9 +167,8 @@ static int stop_own_node(struct scene *s)
     return reply_number(s->from, mesh_node_stop(s->node));
 }
 
-static void test_stop_in_a_handler(void **state)
+TEST(test_stop_in_a_handler)
 {
-    (void)state;
     mesh_node *node = agent_node(NULL);
     assert_error(act_number(node, "x", stop_own_node, NULL), MESH_ECONTEXT);
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
@@ -190,9 +182,8 @@ static int call_another(struct scene *s)
     return MESH_OK;
 }
 
-static void test_terminate_may_not_call_when_the_node_stops(void **state)
+TEST(test_terminate_may_not_call_when_the_node_stops)
 {
-    (void)state;
     mesh_node *node = agent_node(NULL);
     script.on_terminate = call_another;
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
@@ -201,7 +192,7 @@ static void test_terminate_may_not_call_when_the_node_stops(void **state)
     assert_int_equal(script.terminates, 1);
 }
 
-static void test_workers_from_the_environment(void **state)
+THREADED_TEST(test_workers_from_the_environment)
 {
     const uint32_t cores = cpus_usable() < 256 ? cpus_usable() : 256;
     const struct {
@@ -210,7 +201,6 @@ static void test_workers_from_the_environment(void **state)
         int warnings;
     } cases[] = {{"5", 0, 5, 0},     {"5", 3, 3, 0},       {"", 0, cores, 0},
                  {"0", 0, cores, 1}, {"257", 0, cores, 1}, {"5x", 0, cores, 1}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         logged_clear();
         const mesh_node_options o = {.size = sizeof o, .workers = cases[i].option, .log = logged_sink};
@@ -239,9 +229,8 @@ static int count_entries(const char *folder)
     return count;
 }
 
-static void test_stop_leaks_nothing(void **state)
+THREADED_TEST(test_stop_leaks_nothing)
 {
-    (void)state;
     assert_int_equal(start(NULL), MESH_OK); /* performs the one-time initialisation */
     int threads = count_entries("/proc/self/task"), descriptors = count_entries("/proc/self/fd");
     mesh_node *node = agent_node(NULL);
@@ -262,9 +251,8 @@ static void test_stop_leaks_nothing(void **state)
 }
 
 /* A forked child has none of the node's threads, so no function may wait for them. */
-static void test_a_forked_child_has_no_node(void **state)
+THREADED_TEST(test_a_forked_child_has_no_node)
 {
-    (void)state;
     mesh_node *node = NULL;
     mesh_result result;
     int status = -1;
@@ -281,9 +269,8 @@ static void test_a_forked_child_has_no_node(void **state)
 
 /* A start that fails for lack of descriptors is rolled back. Descriptors are not counted afterwards, because libuv 1.44
  * leaks one when uv_loop_init fails. */
-static void test_no_descriptors(void **state)
+THREADED_TEST(test_no_descriptors)
 {
-    (void)state;
     struct rlimit before, none;
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
     int descriptors = count_entries("/proc/self/fd");
@@ -318,9 +305,8 @@ static int stay(struct scene *s)
     return MESH_OK;
 }
 
-static void test_stuck_handler(void **state)
+THREADED_TEST(test_stuck_handler)
 {
-    (void)state;
     static struct stuck stuck = {.in = GATE_INIT};
     mesh_node_options o = {.drain_ms = 50, .log = logged_sink};
     mesh_node *node = agent_node(&o);
@@ -365,9 +351,8 @@ static void *wait_for_ever(void *arg)
     return NULL;
 }
 
-static void test_stop_answers_waiting_threads(void **state)
+THREADED_TEST(test_stop_answers_waiting_threads)
 {
-    (void)state;
     enum { CALLERS = 8 };
     struct caller callers[CALLERS];
     mesh_node *node = agent_node(NULL);
@@ -391,9 +376,8 @@ static void note_success(void *context, int error, const mesh_result *result)
     atomic_fetch_add((atomic_int *)context, error == MESH_OK ? 1 : 1000);
 }
 
-static void test_stop_finishes_mailboxes(void **state)
+THREADED_TEST(test_stop_finishes_mailboxes)
 {
-    (void)state;
     static struct stuck stuck = {.in = GATE_INIT};
     static atomic_int answered;
     mesh_node_options o = {.drain_ms = 20};
@@ -416,26 +400,5 @@ static void test_stop_finishes_mailboxes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_defaults),
-        cmocka_unit_test(test_bad_options),
-        cmocka_unit_test(test_bad_names),
-        cmocka_unit_test(test_smallest_and_largest_values),
-        cmocka_unit_test(test_several_nodes),
-        cmocka_unit_test(test_pids_of_another_node),
-        cmocka_unit_test(test_a_stopped_node),
-        cmocka_unit_test(test_stop_in_a_handler),
-        cmocka_unit_test(test_terminate_may_not_call_when_the_node_stops),
-    };
-    const struct CMUnitTest threaded[] = {
-        cmocka_unit_test(test_workers_from_the_environment),
-        cmocka_unit_test(test_stop_leaks_nothing),
-        cmocka_unit_test(test_a_forked_child_has_no_node),
-        cmocka_unit_test(test_no_descriptors),
-        cmocka_unit_test(test_stuck_handler),
-        cmocka_unit_test(test_stop_answers_waiting_threads),
-        cmocka_unit_test(test_stop_finishes_mailboxes),
-    };
-    const int failed = run_in_both_variants(tests);
-    return failed + run_with_threads_only(threaded);
+    return cases_run(variant_begin, variant_end);
 }

@@ -111,9 +111,8 @@ static bool has_module(mesh_node *node, const char *name)
 
 /* ---- Tests ---- */
 
-static void loaded_modules_serve_calls(void **state)
+TEST(loaded_modules_serve_calls)
 {
-    (void)state;
     mesh_node *node = start(), *second = start();
     mesh_plugin_problem problem = MESH_PLUGIN_TRUNCATED;
     mesh_reason reason = {"x"};
@@ -137,9 +136,8 @@ static void loaded_modules_serve_calls(void **state)
     assert_int_equal(mesh_node_stop(second), MESH_OK);
 }
 
-static void several_plugins_can_be_loaded(void **state)
+TEST(several_plugins_can_be_loaded)
 {
-    (void)state;
     mesh_node *node = start();
     struct file f;
     take(&f);
@@ -153,9 +151,8 @@ static void several_plugins_can_be_loaded(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void a_loaded_path_is_not_read_again(void **state)
+TEST(a_loaded_path_is_not_read_again)
 {
-    (void)state;
     mesh_node *node = start();
     struct file f;
     take(&f);
@@ -165,9 +162,8 @@ static void a_loaded_path_is_not_read_again(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void a_path_without_a_file_is_not_found(void **state)
+TEST(a_path_without_a_file_is_not_found)
 {
-    (void)state;
     mesh_node *node = start();
     refused(node, "/nonexistent/game.so", MESH_EPLUGIN, MESH_PLUGIN_NOT_FOUND, "No such file");
     refused(node, "game.so", MESH_EPLUGIN, MESH_PLUGIN_NOT_FOUND, "No such file");
@@ -182,9 +178,8 @@ static void a_path_without_a_file_is_not_found(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void every_truncation_is_detected(void **state)
+TEST(every_truncation_is_detected)
 {
-    (void)state;
     mesh_node *node = start();
     struct file f;
     take(&f);
@@ -199,9 +194,8 @@ static void every_truncation_is_detected(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void other_file_types_are_rejected(void **state)
+TEST(other_file_types_are_rejected)
 {
-    (void)state;
     mesh_node *node = start();
     struct file f;
     take(&f);
@@ -216,9 +210,8 @@ static void other_file_types_are_rejected(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void missing_symbols_are_reported(void **state)
+TEST(missing_symbols_are_reported)
 {
-    (void)state;
     mesh_node *node = start();
     struct file f;
     take(&f);
@@ -229,9 +222,8 @@ static void missing_symbols_are_reported(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void wrong_versions_and_sizes_are_reported(void **state)
+TEST(wrong_versions_and_sizes_are_reported)
 {
-    (void)state;
     mesh_node *node = start();
     struct file f;
     char words[64];
@@ -253,9 +245,8 @@ static void wrong_versions_and_sizes_are_reported(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void all_modules_are_registered_or_none(void **state)
+TEST(all_modules_are_registered_or_none)
 {
-    (void)state;
     mesh_node *node = start();
     struct file f;
     const uint64_t none = 0, many = MESH_PLUGIN_MODULES_MAX + 1;
@@ -294,9 +285,8 @@ static void resize_module(struct file *f, size_t to)
     memcpy(at, &to, sizeof to);
 }
 
-static void modules_of_a_wrong_size_are_reported(void **state)
+TEST(modules_of_a_wrong_size_are_reported)
 {
-    (void)state;
     mesh_node *node = start();
     struct file f;
     char words[64];
@@ -310,9 +300,8 @@ static void modules_of_a_wrong_size_are_reported(void **state)
 }
 
 /* What was built with the first version's headers. */
-static void modules_of_the_first_release_are_accepted(void **state)
+TEST(modules_of_the_first_release_are_accepted)
 {
-    (void)state;
     mesh_node *node = start();
     struct file f;
     mesh_reason reason = {""};
@@ -338,18 +327,5 @@ static int remove_dir(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(loaded_modules_serve_calls),
-        cmocka_unit_test(several_plugins_can_be_loaded),
-        cmocka_unit_test(a_loaded_path_is_not_read_again),
-        cmocka_unit_test(a_path_without_a_file_is_not_found),
-        cmocka_unit_test(every_truncation_is_detected),
-        cmocka_unit_test(other_file_types_are_rejected),
-        cmocka_unit_test(missing_symbols_are_reported),
-        cmocka_unit_test(wrong_versions_and_sizes_are_reported),
-        cmocka_unit_test(all_modules_are_registered_or_none),
-        cmocka_unit_test(modules_of_a_wrong_size_are_reported),
-        cmocka_unit_test(modules_of_the_first_release_are_accepted),
-    };
-    return cmocka_run_group_tests(tests, make_dir, remove_dir);
+    return cases_run(make_dir, remove_dir);
 }

@@ -28,6 +28,8 @@ struct self {
     mesh_node *node;
 };
 
+FIXTURE(set_up, tear_down)
+
 static int describe(struct scene *s)
 {
     struct self *self = s->arg;
@@ -41,9 +43,8 @@ static int describe(struct scene *s)
     return act_ok(s);
 }
 
-static void test_self(void **state)
+TEST(test_self)
 {
-    (void)state;
     struct self a = {0}, again = a, b = a;
     assert_int_equal(act_call(node, "some id", describe, &a, NULL), MESH_OK);
     assert_int_equal(act_call(node, "some id", describe, &again, NULL), MESH_OK);
@@ -69,9 +70,8 @@ static int stop_with_reason(struct scene *s)
     return rc == MESH_OK ? mesh_stop(s->self, ATOM(boom)) : rc;
 }
 
-static void test_stop_with_reason(void **state)
+TEST(test_stop_with_reason)
 {
-    (void)state;
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
     assert_int_equal(act_call(node, "x", stop_with_reason, NULL, NULL), MESH_OK);
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
@@ -90,9 +90,8 @@ static int stop_badly(struct scene *s)
     return reply_number(s->from, good);
 }
 
-static void test_stop_with_a_bad_reason(void **state)
+TEST(test_stop_with_a_bad_reason)
 {
-    (void)state;
     assert_int_equal(act_number(node, "x", stop_badly, NULL), 1);
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
     assert_int_equal(script_count(&script.terminates), 0);
@@ -122,9 +121,8 @@ static int watch(struct scene *s)
     return rc == MESH_OK ? act_ok(s) : rc;
 }
 
-static void test_terminate_cannot_change_the_reason(void **state)
+TEST(test_terminate_cannot_change_the_reason)
 {
-    (void)state;
     mesh_bytes bytes = {0};
     mesh_pid x = pid_of("x");
     assert_int_equal(act_call(node, "watcher", watch, &x, NULL), MESH_OK);
@@ -136,9 +134,8 @@ static void test_terminate_cannot_change_the_reason(void **state)
     script.on_terminate = NULL;
 }
 
-static void test_exit(void **state)
+TEST(test_exit)
 {
-    (void)state;
     mesh_pid x = pid_of("x");
     assert_int_equal(mesh_exit(node, &x, ATOM(normal)), MESH_OK); /* ignored */
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
@@ -172,9 +169,8 @@ static int trap(struct scene *s)
     return act_ok(s);
 }
 
-static void test_trapped_exit(void **state)
+TEST(test_trapped_exit)
 {
-    (void)state;
     mesh_pid x = pid_of("x");
     assert_int_equal(act_call(node, "x", trap, &x, NULL), MESH_OK);
     assert_int_equal(mesh_exit(node, &x, ATOM(boom)), MESH_OK);
@@ -269,9 +265,8 @@ static void check_calls_around_an_exit(const char *id, mesh_term reason, const c
     assert_int_equal(mesh_exit(node, &x, reason), MESH_ENOPROCESS);
 }
 
-static void test_calls_around_an_exit(void **state)
+TEST(test_calls_around_an_exit)
 {
-    (void)state;
     check_calls_around_an_exit("x", ATOM(boom), ":boom");
     check_calls_around_an_exit("y", ATOM(kill), ":killed");
 }
@@ -310,9 +305,8 @@ static void check_down(int index, const struct watched *w, const char *reason)
     assert_string_equal(mesh_inspect_text(why, text, sizeof text), reason);
 }
 
-static void test_monitor(void **state)
+TEST(test_monitor)
 {
-    (void)state;
     struct watched w = {.pid = pid_of("x")};
     assert_int_equal(act_call(node, "watcher", monitor, &w, NULL), MESH_OK);
     assert_int_equal(act_call(node, "x", act_stop, NULL, NULL), MESH_OK);
@@ -330,18 +324,16 @@ static void test_monitor(void **state)
     assert_int_equal(script_count(&script.infos), 4);
 }
 
-static void test_monitor_of_a_missing_process(void **state)
+TEST(test_monitor_of_a_missing_process)
 {
-    (void)state;
     struct watched w = {.pid = pid_of("x")};
     w.pid.number = UINT64_C(5) << 32 | 123456;
     assert_int_equal(act_call(node, "watcher", monitor, &w, NULL), MESH_OK);
     check_down(0, &w, ":noproc");
 }
 
-static void test_two_monitors_are_two_messages(void **state)
+TEST(test_two_monitors_are_two_messages)
 {
-    (void)state;
     struct watched a = {.pid = pid_of("x")}, b = a;
     assert_int_equal(act_call(node, "watcher", monitor, &a, NULL), MESH_OK);
     assert_int_equal(act_call(node, "watcher", monitor, &b, NULL), MESH_OK);
@@ -351,9 +343,8 @@ static void test_two_monitors_are_two_messages(void **state)
     check_down(1, &b, ":normal");
 }
 
-static void test_demonitor(void **state)
+TEST(test_demonitor)
 {
-    (void)state;
     struct watched a = {.pid = pid_of("x")}, b = a;
     assert_int_equal(act_call(node, "watcher", monitor, &a, NULL), MESH_OK);
     assert_int_equal(act_call(node, "watcher", monitor, &b, NULL), MESH_OK);
@@ -366,9 +357,8 @@ static void test_demonitor(void **state)
 }
 
 /* Many watchers of one process, some of which end before it. */
-static void test_many_monitors(void **state)
+TEST(test_many_monitors)
 {
-    (void)state;
     enum { WATCHERS = 40 };
     static struct watched w[WATCHERS];
     mesh_pid x = pid_of("x");
@@ -406,9 +396,8 @@ static int part(struct scene *s)
     return rc == MESH_OK ? act_ok(s) : rc;
 }
 
-static void test_link(void **state)
+TEST(test_link)
 {
-    (void)state;
     mesh_pid b = pid_of("b");
     assert_int_equal(act_call(node, "a", join, &b, NULL), MESH_OK);
     assert_int_equal(act_call(node, "a", join, &b, NULL), MESH_OK); /* once is enough */
@@ -417,18 +406,16 @@ static void test_link(void **state)
     assert_string_equal(script.reason, ":MESH_EINVAL");
 }
 
-static void test_link_works_both_ways(void **state)
+TEST(test_link_works_both_ways)
 {
-    (void)state;
     mesh_pid b = pid_of("b");
     assert_int_equal(act_call(node, "a", join, &b, NULL), MESH_OK);
     assert_int_equal(act_call(node, "a", act_crash, NULL, NULL), MESH_ECRASHED);
     script_await(&script.terminates, 2);
 }
 
-static void test_normal_end_of_a_link(void **state)
+TEST(test_normal_end_of_a_link)
 {
-    (void)state;
     mesh_pid b = pid_of("b");
     assert_int_equal(act_number(node, "a", act_add, NULL), 1);
     assert_int_equal(act_call(node, "a", join, &b, NULL), MESH_OK);
@@ -446,12 +433,11 @@ static int wait_and_stop(struct scene *s)
 }
 
 /* A pass over the mailbox at each stop would take minutes. */
-static void test_stops_with_a_long_mailbox(void **state)
+TEST(test_stops_with_a_long_mailbox)
 {
     enum { CASTS = 100000 };
     static struct parked parked = PARKED_INIT;
     static struct outcome busy = {.gate = GATE_INIT};
-    (void)state;
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     node = agent_node(&(mesh_node_options){.max_mailbox = 2 * CASTS});
     call_later("b", wait_and_stop, &parked, &busy);
@@ -464,9 +450,8 @@ static void test_stops_with_a_long_mailbox(void **state)
 }
 
 /* The link and the monitor are still in the mailbox when the process stops. */
-static void test_normal_end_of_a_busy_process(void **state)
+TEST(test_normal_end_of_a_busy_process)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     static struct outcome busy = {.gate = GATE_INIT};
     mesh_pid b = pid_of("b");
@@ -484,9 +469,8 @@ static void test_normal_end_of_a_busy_process(void **state)
     assert_int_equal(act_number(node, "a", act_add, NULL), 2);
 }
 
-static void test_trapped_link(void **state)
+TEST(test_trapped_link)
 {
-    (void)state;
     mesh_pid b = pid_of("b"), from = {0};
     assert_int_equal(act_call(node, "a", trap, &b, NULL), MESH_OK);
     assert_int_equal(act_call(node, "a", join, &b, NULL), MESH_OK);
@@ -496,9 +480,8 @@ static void test_trapped_link(void **state)
     assert_true(mesh_pid_equal(&from, &b));
 }
 
-static void test_unlink(void **state)
+TEST(test_unlink)
 {
-    (void)state;
     mesh_pid b = pid_of("b");
     assert_int_equal(act_call(node, "a", join, &b, NULL), MESH_OK);
     assert_int_equal(act_call(node, "a", part, &b, NULL), MESH_OK);
@@ -542,21 +525,18 @@ static void expect_calls_after_late_change(bool traps)
     assert_int_equal(act_number(node, "a", act_add, NULL), 2);
 }
 
-static void test_unlink_ends_an_interruption(void **state)
+TEST(test_unlink_ends_an_interruption)
 {
-    (void)state;
     expect_calls_after_late_change(false);
 }
 
-static void test_trapping_ends_an_interruption(void **state)
+TEST(test_trapping_ends_an_interruption)
 {
-    (void)state;
     expect_calls_after_late_change(true);
 }
 
-static void test_link_to_a_missing_process(void **state)
+TEST(test_link_to_a_missing_process)
 {
-    (void)state;
     mesh_pid nobody = pid_of("b");
     nobody.number = UINT64_C(9) << 32 | 5000;
     assert_int_equal(act_call(node, "a", join, &nobody, NULL), MESH_OK);
@@ -566,9 +546,8 @@ static void test_link_to_a_missing_process(void **state)
 
 /* ---- Infos and timers ---- */
 
-static void test_send(void **state)
+TEST(test_send)
 {
-    (void)state;
     mesh_pid x = pid_of("x");
     for (int i = 0; i < 100; i++)
         assert_int_equal(act_send(node, &x, act_add, NULL), MESH_OK);
@@ -584,9 +563,8 @@ static void test_send(void **state)
     assert_int_equal(mesh_send(node, &x, ATOM(boom)), MESH_ENOPROCESS); /* not the new life */
 }
 
-static void test_timer(void **state)
+TEST(test_timer)
 {
-    (void)state;
     mesh_pid x = pid_of("x");
     mesh_timer timer;
     uint64_t before = now_ms();
@@ -599,9 +577,8 @@ static void test_timer(void **state)
     script_await(&script.infos, 2);
 }
 
-static void test_cancelled_timer(void **state)
+TEST(test_cancelled_timer)
 {
-    (void)state;
     mesh_pid x = pid_of("x");
     mesh_timer timer, other;
     assert_int_equal(mesh_send_after(node, 60000, &x, ATOM(boom), &timer), MESH_OK);
@@ -632,18 +609,16 @@ static int set_timer(struct scene *s)
     return rc == MESH_OK ? act_ok(s) : rc;
 }
 
-static void test_timers_in_handlers(void **state)
+TEST(test_timers_in_handlers)
 {
-    (void)state;
     for (int i = 1; i <= 5; i++) {
         assert_int_equal(act_call(node, "x", set_timer, NULL, NULL), MESH_OK);
         script_await(&script.infos, i);
     }
 }
 
-static void test_timer_arguments(void **state)
+TEST(test_timer_arguments)
 {
-    (void)state;
     mesh_pid x = pid_of("x");
     assert_int_equal(mesh_send_after(NULL, 1, &x, ATOM(boom), NULL), MESH_EINVAL);
     assert_int_equal(mesh_send_after(node, 1, NULL, ATOM(boom), NULL), MESH_EINVAL);
@@ -653,34 +628,5 @@ static void test_timer_arguments(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_self, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_stop_with_reason, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_stop_with_a_bad_reason, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_terminate_cannot_change_the_reason, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_exit, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_trapped_exit, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_calls_around_an_exit, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_monitor, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_monitor_of_a_missing_process, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_two_monitors_are_two_messages, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_demonitor, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_many_monitors, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_link, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_link_works_both_ways, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_normal_end_of_a_link, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_stops_with_a_long_mailbox, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_normal_end_of_a_busy_process, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_trapped_link, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_unlink, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_unlink_ends_an_interruption, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_trapping_ends_an_interruption, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_link_to_a_missing_process, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_send, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_timer, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_cancelled_timer, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_timers_in_handlers, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_timer_arguments, set_up, tear_down),
-    };
-    return run_in_both_variants(tests);
+    return cases_run(variant_begin, variant_end);
 }

@@ -48,6 +48,8 @@ static int tear_down(void **state)
     return public_room_crashes != 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 static const char *request(const char *id, const char *name, const char *payload, const char *key)
 {
     return mesh_test_client_request(eve, "app", "Room", id, name, payload, key);
@@ -67,9 +69,8 @@ static size_t rows_of(const char *id)
     return public_room_rows(store, "Room", mesh_str(id));
 }
 
-static void a_key_that_cannot_exist_is_not_found(void **state)
+TEST(a_key_that_cannot_exist_is_not_found)
 {
-    (void)state;
     assert_string_equal(request("den", "put", "\"a\"", NULL), DONE);
     assert_string_equal(request("den", "put", "\"z\"", NULL), DONE);
     assert_string_equal(request("den", "look", too_long, NULL), "{:ok, [0, 0, 1, 1, 0, 0, 1, 0, 0, 1]}");
@@ -78,7 +79,8 @@ static void a_key_that_cannot_exist_is_not_found(void **state)
     assert_string_equal(request("den", "look", too_long, NULL), "{:ok, [0, 0, 2, 0, 0, 0, 2, 0, 1, 0]}");
 }
 
-static void a_failed_step_is_undone_and_others_keep_their_joins(void **state)
+TEST_RUNS(a_failed_step_is_undone_and_others_keep_their_joins, RUN("", set_up, tear_down, NULL),
+          RUN("", set_up_reloadable, tear_down, NULL))
 {
     static const char *const cases[][3] = {{"put", too_long, TOO_BIG},
                                            {"order", too_long, TOO_BIG},
@@ -93,7 +95,6 @@ static void a_failed_step_is_undone_and_others_keep_their_joins(void **state)
                                            {"delay", "9223372036854775807", REFUSAL(400, "MESH_EINVAL")},
                                            {"divide", "0", REFUSAL(400, "MESH_EINVAL")},
                                            {"invert", "0", REFUSAL(400, "bad_result")}};
-    (void)state;
     mesh_test_client *banker = mesh_test_connect(node, "bob", NULL);
     assert_string_equal(mesh_test_client_join(banker, "app", "Room", "bank", NULL), DONE);
     assert_string_equal(mesh_test_client_push(ada, "put", "\"a\""), DONE);
@@ -126,11 +127,11 @@ static void on_done(void *context, int error, const mesh_result *result)
     (void)context, (void)error, (void)result;
 }
 
-static void an_unchanged_state_keeps_what_is_not_saved(void **state)
+TEST_RUNS(an_unchanged_state_keeps_what_is_not_saved, RUN("", set_up, tear_down, NULL),
+          RUN("", set_up_reloadable, tear_down, NULL))
 {
     const mesh_request wait = {
         .capability = "app", .module = "Room", .id = mesh_str("den"), .payload = mesh_constant(":wait")};
-    (void)state;
     assert_int_equal(mesh_call_async(node, &wait, on_done, NULL), MESH_OK);
     mesh_test_settle();
     assert_string_equal(request("den", "claim", too_long, NULL), TOO_BIG);
@@ -141,9 +142,9 @@ static void an_unchanged_state_keeps_what_is_not_saved(void **state)
     assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{0, 0, 0.0, 0, 0, []}\"");
 }
 
-static void a_task_cannot_write_to_the_restored_state(void **state)
+TEST_RUNS(a_task_cannot_write_to_the_restored_state, RUN("", set_up, tear_down, NULL),
+          RUN("", set_up_reloadable, tear_down, NULL))
 {
-    (void)state;
     assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":start_task"), ":ok");
     assert_string_equal(request("den", "put", too_long, NULL), TOO_BIG);
     mesh_test_settle();
@@ -152,9 +153,8 @@ static void a_task_cannot_write_to_the_restored_state(void **state)
     assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{1, 1, 0.0, 0, 1, [1]}\"");
 }
 
-static void a_temporary_failure_does_not_use_up_its_key(void **state)
+TEST(a_temporary_failure_does_not_use_up_its_key)
 {
-    (void)state;
     assert_string_equal(request("den", "forward", too_long, "key"), REFUSAL(500, "MESH_ECRASHED"));
     assert_int_equal(rows_of("den"), 1);
     assert_string_equal(request("den", "ask", NULL, "key"), REFUSAL(500, "MESH_ENOREPLY"));
@@ -163,9 +163,8 @@ static void a_temporary_failure_does_not_use_up_its_key(void **state)
     assert_int_equal(public_room_charges, 2);
 }
 
-static void a_non_durable_process_survives_a_bad_value(void **state)
+TEST(a_non_durable_process_survives_a_bad_value)
 {
-    (void)state;
     assert_string_equal(mesh_test_client_join(ada, "app", "Lobby", "hall", NULL), DONE);
     assert_string_equal(mesh_test_client_push(ada, "invert", "0"), REFUSAL(400, "bad_result"));
     assert_string_equal(mesh_test_client_push(ada, "invert", "2"), "{:ok, 0.5}");
@@ -189,11 +188,10 @@ static void a_non_durable_process_survives_a_bad_value(void **state)
     assert_string_equal(mesh_test_client_push(ada, "invite", "\"a\""), "{:ok, 1}");
 }
 
-static void refusals_without_an_effect_store_nothing(void **state)
+TEST(refusals_without_an_effect_store_nothing)
 {
     static const char *const cases[][2] = {
         {"nosuch", "1"}, {"put", "1"}, {"deny", "false"}, {"put", too_long}, {"divide", "0"}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         assert_memory_equal(request("den", cases[i][0], cases[i][1], new_key()), "{:error, 4", 10);
         assert_memory_equal(request("new", cases[i][0], cases[i][1], new_key()), "{:error, 4", 10);
@@ -208,9 +206,8 @@ static void refusals_without_an_effect_store_nothing(void **state)
     assert_int_equal(public_room_rows(store, "Lobby", mesh_str("checkpoint")), 0);
 }
 
-static void a_refusal_with_an_effect_runs_once(void **state)
+TEST(a_refusal_with_an_effect_runs_once)
 {
-    (void)state;
     for (int i = 0; i < 2; i++) {
         assert_string_equal(request("den", "deny", "true", "counted"), "{:error, 403, 1}");
         assert_string_equal(request("den", "buy", too_long, "running"), TOO_BIG);
@@ -223,10 +220,9 @@ static void a_refusal_with_an_effect_runs_once(void **state)
     assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{1, 1, 0.0, 0, 0, []}\"");
 }
 
-static void stored_refusals_are_limited_for_each_subject(void **state)
+TEST(stored_refusals_are_limited_for_each_subject)
 {
     const char *const later = "{:error, 403, \"later\"}";
-    (void)state;
     for (int i = 0; i < 100; i++)
         assert_string_equal(request("den", "defer", NULL, i == 0 ? "first" : new_key()), later);
     assert_string_equal(request("den", "defer", NULL, new_key()), "MESH_EBUSY");
@@ -240,17 +236,15 @@ static void stored_refusals_are_limited_for_each_subject(void **state)
     record_recovery("refused_keys");
 }
 
-static void dropped_requests_count_as_refusals(void **state)
+TEST(dropped_requests_count_as_refusals)
 {
-    (void)state;
     for (int i = 0; i < 100; i++)
         assert_string_equal(request("den", "ignore", NULL, new_key()), "MESH_ENOREPLY");
     assert_string_equal(request("den", "ignore", NULL, new_key()), "MESH_EBUSY");
 }
 
-static void a_failed_step_erases_no_state_that_has_had_an_effect(void **state)
+TEST(a_failed_step_erases_no_state_that_has_had_an_effect)
 {
-    (void)state;
     assert_string_equal(request("new", "apply", "\"refused\"", NULL), REFUSAL(400, "refused"));
     assert_string_equal(request("den", "apply", "\"refused\"", NULL), REFUSAL(400, "refused"));
     assert_string_equal(request("poster", "apply", "\"refused\"", NULL), REFUSAL(400, "refused"));
@@ -260,11 +254,10 @@ static void a_failed_step_erases_no_state_that_has_had_an_effect(void **state)
         assert_string_equal(mesh_test_call(node, "app", "Room", kept[i], ":dump"), "\"{1, 1, 0.0, 0, 0, [1]}\"");
 }
 
-static void a_deferred_request_leaves_a_state_only_if_a_failure_drops_it(void **state)
+TEST(a_deferred_request_leaves_a_state_only_if_a_failure_drops_it)
 {
     const mesh_request to = {.capability = "app", .module = "Room", .id = mesh_str("new")};
     const mesh_identity who = {.subject = mesh_str("eve")};
-    (void)state;
     for (int changes = 0; changes < 2; changes++) {
         assert_int_equal(mesh_public_request(node, &to, &who, mesh_str("ignore"), mesh_str(new_key()), on_done, NULL),
                          MESH_OK);
@@ -273,28 +266,4 @@ static void a_deferred_request_leaves_a_state_only_if_a_failure_drops_it(void **
         mesh_test_advance(1000);
         assert_int_equal(rows_of("new") > 0, changes);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_key_that_cannot_exist_is_not_found, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_failed_step_is_undone_and_others_keep_their_joins, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_failed_step_is_undone_and_others_keep_their_joins, set_up_reloadable,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(an_unchanged_state_keeps_what_is_not_saved, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_unchanged_state_keeps_what_is_not_saved, set_up_reloadable, tear_down),
-        cmocka_unit_test_setup_teardown(a_task_cannot_write_to_the_restored_state, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_task_cannot_write_to_the_restored_state, set_up_reloadable, tear_down),
-        cmocka_unit_test_setup_teardown(a_temporary_failure_does_not_use_up_its_key, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_non_durable_process_survives_a_bad_value, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(refusals_without_an_effect_store_nothing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_refusal_with_an_effect_runs_once, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(stored_refusals_are_limited_for_each_subject, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(dropped_requests_count_as_refusals, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_failed_step_erases_no_state_that_has_had_an_effect, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_deferred_request_leaves_a_state_only_if_a_failure_drops_it, set_up,
-                                        tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

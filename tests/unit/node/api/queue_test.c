@@ -45,10 +45,11 @@ static mesh_completion take(mesh_queue *queue)
     return c;
 }
 
-static void invalid_arguments_are_rejected(void **state)
+FIXTURE(probe_start, probe_stop)
+
+TEST(invalid_arguments_are_rejected)
 {
     mesh_completion c;
-    (void)state;
     mesh_queue *queue = new_queue();
     assert_int_equal(mesh_queue_create(NULL, &queue), MESH_EINVAL);
     assert_int_equal(mesh_queue_create(probe.node, NULL), MESH_EINVAL);
@@ -64,9 +65,8 @@ static void invalid_arguments_are_rejected(void **state)
     mesh_queue_destroy(NULL);
 }
 
-static void another_nodes_queue_is_rejected(void **state)
+TEST(another_nodes_queue_is_rejected)
 {
-    (void)state;
     mesh_node *mine = probe.node, *other;
     mesh_queue *queue = new_queue();
     assert_int_equal(mesh_node_start(NULL, &other), MESH_OK);
@@ -77,9 +77,8 @@ static void another_nodes_queue_is_rejected(void **state)
     mesh_queue_destroy(queue);
 }
 
-static void the_fd_is_readable_only_while_completions_are_queued(void **state)
+TEST(the_fd_is_readable_only_while_completions_are_queued)
 {
-    (void)state;
     mesh_queue *queue = new_queue();
     assert_false(readable(queue, 0));
     for (int i = 0; i < 3; i++)
@@ -105,9 +104,8 @@ static void the_fd_is_readable_only_while_completions_are_queued(void **state)
     mesh_queue_destroy(queue);
 }
 
-static void large_replies_outlive_the_queue(void **state)
+TEST(large_replies_outlive_the_queue)
 {
-    (void)state;
     mesh_queue *queue = new_queue();
     assert_int_equal(call_queued(queue, "a", "{:text, 100000}", 0, NULL), MESH_OK);
     mesh_completion c = take(queue);
@@ -119,9 +117,8 @@ static void large_replies_outlive_the_queue(void **state)
     mesh_result_release(&c.result);
 }
 
-static void errors_are_completions_too(void **state)
+TEST(errors_are_completions_too)
 {
-    (void)state;
     mesh_queue *queue = new_queue();
     assert_int_equal(call_queued(queue, "a", ":crash", 0, &tags[0]), MESH_OK);
     mesh_completion c = take(queue);
@@ -138,9 +135,8 @@ static void errors_are_completions_too(void **state)
     mesh_queue_destroy(queue);
 }
 
-static void a_queue_can_be_destroyed_with_calls_in_flight(void **state)
+TEST(a_queue_can_be_destroyed_with_calls_in_flight)
 {
-    (void)state;
     mesh_queue *queue = new_queue();
     for (int i = 0; i < 4; i++) {
         char id[8];
@@ -173,9 +169,8 @@ static void *drain(void *arg)
     return (void *)sum;
 }
 
-static void completions_are_taken_on_any_thread(void **state)
+TEST(completions_are_taken_on_any_thread)
 {
-    (void)state;
     mesh_queue *queue = new_queue();
     pthread_t thread;
     assert_int_equal(mesh_queue_waiting(NULL), 0);
@@ -197,18 +192,4 @@ static void completions_are_taken_on_any_thread(void **state)
     assert_int_equal((uintptr_t)sum, 64 * 63 / 2);
     assert_false(readable(queue, 0));
     mesh_queue_destroy(queue);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(invalid_arguments_are_rejected, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(another_nodes_queue_is_rejected, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(the_fd_is_readable_only_while_completions_are_queued, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(large_replies_outlive_the_queue, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(errors_are_completions_too, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(a_queue_can_be_destroyed_with_calls_in_flight, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(completions_are_taken_on_any_thread, probe_start, probe_stop),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -37,6 +37,8 @@ static void join_caller(struct caller *c)
     assert_int_equal(pthread_join(c->thread, NULL), 0);
 }
 
+FIXTURE(set_up, tear_down)
+
 static int reply_twice(struct scene *s)
 {
     reply_number(s->from, 0);
@@ -45,9 +47,8 @@ static int reply_twice(struct scene *s)
     return second; /* no crash: below, the state is still there */
 }
 
-static void test_reply_twice(void **state)
+TEST(test_reply_twice)
 {
-    (void)state;
     assert_int_equal(act_number(node, "x", reply_twice, NULL), 0);
     assert_int_equal(act_number(node, "x", act_add, NULL), 2);
 }
@@ -58,17 +59,15 @@ static int drop_then_reply(struct scene *s)
     return MESH_OK;
 }
 
-static void test_drop_then_reply(void **state)
+TEST(test_drop_then_reply)
 {
-    (void)state;
     assert_int_equal(act_call(node, "x", drop_then_reply, NULL, NULL), MESH_ENOREPLY);
     assert_int_equal(act_number(node, "x", act_add, NULL), 2);
 }
 
 /* An answer that comes when the caller's time is over is no error, and frees the debtor. */
-static void test_reply_after_the_timeout(void **state)
+TEST(test_reply_after_the_timeout)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     static uint8_t large[100 << 10];
     mesh_buf answer;
@@ -103,7 +102,7 @@ static void ask_mirror(const mesh_buf *message, mesh_result *result)
 }
 
 /* They last when the process has handled other messages, and has ended. */
-static void test_large_replies_outlive_the_request(void **state)
+TEST(test_large_replies_outlive_the_request)
 {
     static const mesh_module mirror = {.size = sizeof mirror, .name = "Mirror", .handle_call = handle_mirror};
     static uint8_t bytes[LONG];
@@ -111,7 +110,6 @@ static void test_large_replies_outlive_the_request(void **state)
     mesh_buf message[3];
     mesh_result result[3];
     mesh_bytes back;
-    (void)state;
     assert_int_equal(mesh_register_module(node, &mirror), MESH_OK);
     for (size_t i = 0; i < LONG; i++)
         bytes[i] = (uint8_t)(i * 7);
@@ -137,9 +135,8 @@ static void test_large_replies_outlive_the_request(void **state)
         mesh_result_release(&result[i]);
 }
 
-static void test_reply_from_a_thread(void **state)
+THREADED_TEST(test_reply_from_a_thread)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     struct caller c;
     start_caller(&c, "x", act_park, &parked);
@@ -160,9 +157,8 @@ static int answer_parked(struct scene *s)
     return rc == MESH_OK ? reply_number(s->from, 6) : rc;
 }
 
-static void test_reply_from_another_handler(void **state)
+THREADED_TEST(test_reply_from_another_handler)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     struct caller c;
     start_caller(&c, "x", act_park, &parked);
@@ -173,9 +169,8 @@ static void test_reply_from_another_handler(void **state)
     assert_int_equal(c.value, 5);
 }
 
-static void test_drop_from_a_thread(void **state)
+THREADED_TEST(test_drop_from_a_thread)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     struct caller c;
     start_caller(&c, "x", act_park, &parked);
@@ -203,9 +198,8 @@ static void *race(void *arg)
     return NULL;
 }
 
-static void test_only_one_of_many_replies_succeeds(void **state)
+THREADED_TEST(test_only_one_of_many_replies_succeeds)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     pthread_barrier_t line;
     assert_int_equal(pthread_barrier_init(&line, NULL, RACERS), 0);
@@ -248,21 +242,18 @@ static void check_ends_owing(act_fn end, int end_rc)
     }
 }
 
-static void test_stop_with_a_deferred_reply(void **state)
+THREADED_TEST(test_stop_with_a_deferred_reply)
 {
-    (void)state;
     check_ends_owing(act_stop, MESH_OK);
 }
 
-static void test_crash_with_a_deferred_reply(void **state)
+THREADED_TEST(test_crash_with_a_deferred_reply)
 {
-    (void)state;
     check_ends_owing(act_crash, MESH_ECRASHED);
 }
 
-static void test_exit_with_a_deferred_reply(void **state)
+THREADED_TEST(test_exit_with_a_deferred_reply)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     static const uint8_t kill[] = {119, 4, 'k', 'i', 'l', 'l'};
     mesh_pid pid = {0};
@@ -275,9 +266,8 @@ static void test_exit_with_a_deferred_reply(void **state)
     assert_int_equal(c.rc, MESH_ENOREPLY);
 }
 
-static void test_node_stop_with_a_deferred_reply(void **state)
+THREADED_TEST(test_node_stop_with_a_deferred_reply)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     struct caller c;
     start_caller(&c, "x", act_park, &parked);
@@ -288,9 +278,8 @@ static void test_node_stop_with_a_deferred_reply(void **state)
     node = agent_node(NULL);
 }
 
-static void test_a_deferred_reply_prevents_passivation(void **state)
+THREADED_TEST(test_a_deferred_reply_prevents_passivation)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     struct caller c;
     uint64_t count = 99;
@@ -374,9 +363,8 @@ static void end_while_answered(void)
     mesh_buf_fini(&message);
 }
 
-static void test_replies_race_with_the_process_ending(void **state)
+THREADED_TEST(test_replies_race_with_the_process_ending)
 {
-    (void)state;
     perturb_seed(1);
     for (int i = 0; i < ENDS; i++)
         end_while_answered();
@@ -387,24 +375,5 @@ static void test_replies_race_with_the_process_ending(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_reply_twice, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_drop_then_reply, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_reply_after_the_timeout, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_large_replies_outlive_the_request, set_up, tear_down),
-    };
-    const struct CMUnitTest threaded[] = {
-        cmocka_unit_test_setup_teardown(test_reply_from_a_thread, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_reply_from_another_handler, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_drop_from_a_thread, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_only_one_of_many_replies_succeeds, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_stop_with_a_deferred_reply, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_crash_with_a_deferred_reply, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_exit_with_a_deferred_reply, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_node_stop_with_a_deferred_reply, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_deferred_reply_prevents_passivation, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_replies_race_with_the_process_ending, set_up, tear_down),
-    };
-    const int failed = run_in_both_variants(tests);
-    return failed + run_with_threads_only(threaded);
+    return cases_run(variant_begin, variant_end);
 }

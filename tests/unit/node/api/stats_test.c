@@ -8,9 +8,10 @@ static mesh_stats read_stats(const char *capability, const char *module)
     return stats;
 }
 
-static void invalid_arguments_are_rejected(void **state)
+FIXTURE(probe_start, probe_stop)
+
+TEST(invalid_arguments_are_rejected)
 {
-    (void)state;
     mesh_stats stats = {.size = sizeof stats - 1, .calls = 77};
     assert_int_equal(mesh_stats_read(probe.node, NULL, NULL, &stats), MESH_EINVAL);
     stats.size = sizeof stats;
@@ -21,16 +22,14 @@ static void invalid_arguments_are_rejected(void **state)
     assert_int_equal(stats.calls, 77);
 }
 
-static void a_new_node_has_zero_counters(void **state)
+TEST(a_new_node_has_zero_counters)
 {
-    (void)state;
     mesh_stats stats = read_stats(NULL, NULL), zero = {.size = sizeof zero};
     assert_memory_equal(&stats, &zero, sizeof zero);
 }
 
-static void ordinary_threads_count_timeouts_and_replies(void **state)
+TEST(ordinary_threads_count_timeouts_and_replies)
 {
-    (void)state;
     mesh_request request = probe_request("c");
     mesh_result result;
     mesh_buf hold;
@@ -59,9 +58,8 @@ static void on_done(void *context, int error, const mesh_result *result)
     atomic_store(&block_done, error == MESH_OK);
 }
 
-static void ordinary_threads_count_refusals(void **state)
+TEST(ordinary_threads_count_refusals)
 {
-    (void)state;
     mesh_request request = probe_request("c");
     mesh_buf block;
     mesh_buf_init(&block);
@@ -88,9 +86,8 @@ static void ordinary_threads_count_refusals(void **state)
     eventually(atomic_load(&block_done));
 }
 
-static void crashes_are_counted(void **state)
+TEST(crashes_are_counted)
 {
-    (void)state;
     assert_int_equal(probe_run("d", ":crash", NULL), MESH_ECRASHED);
     eventually(read_stats(NULL, NULL).processes == 0);
     mesh_stats stats = read_stats("probes", "Probe");
@@ -99,9 +96,8 @@ static void crashes_are_counted(void **state)
     assert_int_equal(read_stats("probes", NULL).shards, 0);
 }
 
-static void calls_processes_and_latencies_are_counted(void **state)
+THREADED_TEST(calls_processes_and_latencies_are_counted)
 {
-    (void)state;
     int64_t n;
     for (int i = 0; i < 20; i++)
         assert_int_equal(probe_run(i % 2 == 0 ? "a" : "b", "{:add, 5}", &n), MESH_OK);
@@ -121,9 +117,8 @@ static void calls_processes_and_latencies_are_counted(void **state)
     assert_int_equal(read_stats(NULL, "Probe").processes, 2);
 }
 
-static void filters_separate_capabilities_and_modules(void **state)
+THREADED_TEST(filters_separate_capabilities_and_modules)
 {
-    (void)state;
     mesh_module other = {.size = sizeof other, .name = "Other", .handle_call = probe_call};
     assert_int_equal(mesh_register_module(probe.node, &other), MESH_OK);
     assert_int_equal(mesh_register_capability(probe.node, "others", NULL), MESH_OK);
@@ -161,17 +156,5 @@ static void filters_separate_capabilities_and_modules(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(invalid_arguments_are_rejected, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(a_new_node_has_zero_counters, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(ordinary_threads_count_timeouts_and_replies, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(ordinary_threads_count_refusals, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(crashes_are_counted, probe_start, probe_stop),
-    };
-    const struct CMUnitTest threaded[] = {
-        cmocka_unit_test_setup_teardown(calls_processes_and_latencies_are_counted, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(filters_separate_capabilities_and_modules, probe_start, probe_stop),
-    };
-    const int failed = run_in_both_variants(tests);
-    return failed + run_with_threads_only(threaded);
+    return cases_run(variant_begin, variant_end);
 }

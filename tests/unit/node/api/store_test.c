@@ -93,9 +93,10 @@ static int64_t call(mesh_node *node, const char *module, const char *id, int n)
     return sum;
 }
 
-static void processes_outlive_their_node(void **state)
+FIXTURE(folder_make, folder_remove)
+
+TEST(processes_outlive_their_node)
 {
-    (void)state;
     int64_t sum = 0;
     for (int n = 1; n <= 4; n++) {
         mesh_store *store = open_store("a.db");
@@ -111,9 +112,8 @@ static void processes_outlive_their_node(void **state)
     }
 }
 
-static void many_processes_are_passivated_and_restored(void **state)
+TEST(many_processes_are_passivated_and_restored)
 {
-    (void)state;
     enum { MANY = 2000 };
     mesh_store *store = open_store("a.db");
     mesh_node *node = start(store, 0);
@@ -142,9 +142,8 @@ static void sleep_all(mesh_node *node, uint64_t wanted)
 }
 
 /* The next one begins with init, as with every store. */
-static void mesh_stop_forgets_a_snapshot(void **state)
+TEST(mesh_stop_forgets_a_snapshot)
 {
-    (void)state;
     mesh_store *store = open_store("a.db");
     mesh_node *node = start(store, 0);
     assert_int_equal(call(node, "Plain", "x", 5), 5);
@@ -159,9 +158,8 @@ static void mesh_stop_forgets_a_snapshot(void **state)
 }
 
 /* A disk that takes nothing more holds up neither the end of a node nor that of its store. */
-static void a_node_stops_although_saves_fail(void **state)
+TEST(a_node_stops_although_saves_fail)
 {
-    (void)state;
     mesh_store *store = open_store("a.db");
     const mesh_node_options options = {.size = sizeof options, .store = store, .drain_ms = 100};
     mesh_node *node;
@@ -182,9 +180,8 @@ static void a_node_stops_although_saves_fail(void **state)
     assert_int_equal(mesh_store_close(store), MESH_OK);
 }
 
-static void a_simulated_node_has_a_real_store(void **state)
+TEST(a_simulated_node_has_a_real_store)
 {
-    (void)state;
     for (int n = 1; n <= 2; n++) {
         mesh_test_begin(7);
         mesh_store *store = open_store("a.db");
@@ -198,9 +195,8 @@ static void a_simulated_node_has_a_real_store(void **state)
     }
 }
 
-static void copied_and_rescued_stores_are_usable(void **state)
+TEST(copied_and_rescued_stores_are_usable)
 {
-    (void)state;
     mesh_store *store = open_store("a.db");
     mesh_node *node = start(store, 0);
     assert_int_equal(call(node, "Durable", "x", 5), 5);
@@ -223,9 +219,8 @@ static void copied_and_rescued_stores_are_usable(void **state)
     }
 }
 
-static void errors_are_explained(void **state)
+TEST(errors_are_explained)
 {
-    (void)state;
     mesh_store *store = NULL, own = {.size = sizeof own};
     mesh_reason why = {""};
     assert_int_equal(mesh_store_open(folder_path("none/a.db"), &store, &why), MESH_EINVAL);
@@ -240,14 +235,5 @@ static void errors_are_explained(void **state)
 int main(void)
 {
     disk_install();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(processes_outlive_their_node, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(many_processes_are_passivated_and_restored, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(mesh_stop_forgets_a_snapshot, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_node_stops_although_saves_fail, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_simulated_node_has_a_real_store, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(copied_and_rescued_stores_are_usable, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(errors_are_explained, folder_make, folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

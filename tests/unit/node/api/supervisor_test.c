@@ -138,6 +138,8 @@ static int tear_down_workers(void **state)
     return tear_down(state);
 }
 
+FIXTURE(set_up_workers, tear_down_workers)
+
 static mesh_pid start(void)
 {
     mesh_pid pid = {.number = 0};
@@ -174,9 +176,8 @@ static void crash(const char *name)
 
 /* ---- Tests ---- */
 
-static void test_starts_in_order_and_stops_backwards(void **state)
+TEST(test_starts_in_order_and_stops_backwards)
 {
-    (void)state;
     mesh_pid pid = start(), found;
     journal_await("+a+b+c");
     assert_int_equal(tell("b", ":hello"), MESH_OK);
@@ -186,9 +187,8 @@ static void test_starts_in_order_and_stops_backwards(void **state)
     assert_int_equal(mesh_supervisor_stop(node, &pid, PATIENCE_MS), MESH_ENOPROCESS);
 }
 
-static void test_restarts_one(void **state)
+TEST(test_restarts_one)
 {
-    (void)state;
     mesh_pid pid = start();
     crash("b");
     journal_await("+a+b+cxb+b");
@@ -196,9 +196,8 @@ static void test_restarts_one(void **state)
     journal_await("+a+b+cxb+b-c-b-a");
 }
 
-static void test_restarts_all(void **state)
+TEST(test_restarts_all)
 {
-    (void)state;
     options.strategy = MESH_ONE_FOR_ALL;
     children[2].restart = MESH_TEMPORARY;
     mesh_pid pid = start();
@@ -207,9 +206,8 @@ static void test_restarts_all(void **state)
     stop(&pid);
 }
 
-static void test_restarts_rest(void **state)
+TEST(test_restarts_rest)
 {
-    (void)state;
     options.strategy = MESH_REST_FOR_ONE;
     mesh_pid pid = start();
     crash("b");
@@ -217,9 +215,8 @@ static void test_restarts_rest(void **state)
     stop(&pid);
 }
 
-static void test_transient_may_end(void **state)
+TEST(test_transient_may_end)
 {
-    (void)state;
     children[1].restart = MESH_TRANSIENT;
     mesh_pid pid = start();
     crash("b");
@@ -244,21 +241,18 @@ static void expect_crash_after_stop(const char *stop_reason, const char *exit_re
     stop(&pid);
 }
 
-static void test_a_failure_after_a_stop_is_no_normal_end(void **state)
+TEST(test_a_failure_after_a_stop_is_no_normal_end)
 {
-    (void)state;
     expect_crash_after_stop("normal", ":MESH_EBUSY");
 }
 
-static void test_a_failure_keeps_the_abnormal_reason_of_a_stop(void **state)
+TEST(test_a_failure_keeps_the_abnormal_reason_of_a_stop)
 {
-    (void)state;
     expect_crash_after_stop("overdrawn", ":overdrawn");
 }
 
-static void test_restart_limit(void **state)
+TEST(test_restart_limit)
 {
-    (void)state;
     mesh_pid pid = start();
     refuses = true; /* the attempts to start it again count as well */
     crash("b");
@@ -266,9 +260,8 @@ static void test_restart_limit(void **state)
     (void)pid;
 }
 
-static void test_first_start_fails(void **state)
+TEST(test_first_start_fails)
 {
-    (void)state;
     mesh_pid pid;
     refuses = true;
     assert_int_equal(mesh_supervisor_start(node, &options, &pid), MESH_EINIT);
@@ -279,9 +272,8 @@ static void test_first_start_fails(void **state)
     journal_await("+a!b-a+a+b-b-a");
 }
 
-static void test_trapping_worker_is_stopped(void **state)
+TEST(test_trapping_worker_is_stopped)
 {
-    (void)state;
     mesh_buf_clear(&args[1]);
     assert_int_equal(mesh_build(&args[1], "{~s, :true}", "b"), MESH_OK);
     children[1].init_arg = mesh_buf_term(&args[1]);
@@ -290,9 +282,8 @@ static void test_trapping_worker_is_stopped(void **state)
     journal_await("+a+b+c-c-b-a");
 }
 
-static void test_stops_in_order_at_the_limit_on_timers(void **state)
+TEST(test_stops_in_order_at_the_limit_on_timers)
 {
-    (void)state;
     static struct shortage shortage = {.kind = SHORTAGE_TIMER, .count = SHORTAGE_LASTING};
     mesh_pid pid = start();
     shortage_begin(&shortage);
@@ -319,9 +310,8 @@ static int crowding_init(mesh_process *self, void *state, mesh_term init_arg)
     return worker_init(self, state, init_arg);
 }
 
-static void test_restarts_at_the_limit_on_processes(void **state)
+TEST(test_restarts_at_the_limit_on_processes)
 {
-    (void)state;
     mesh_node_options limited = node_options;
     mesh_module crowding = worker_module;
     limited.max_processes = 4;
@@ -340,18 +330,16 @@ static void test_restarts_at_the_limit_on_processes(void **state)
     stop(&pid);
 }
 
-static void test_kills_at_once(void **state)
+TEST(test_kills_at_once)
 {
-    (void)state;
     children[1].shutdown_ms = MESH_SHUTDOWN_KILL;
     mesh_pid pid = start();
     stop(&pid);
     journal_await("+a+b+c-c/b-a");
 }
 
-static void test_tree(void **state)
+TEST(test_tree)
 {
-    (void)state;
     mesh_child top[] = {children[0], {.id = "below", .name = "below"}, children[3]};
     mesh_supervisor below = {
         .size = sizeof below, .strategy = MESH_ONE_FOR_ALL, .children = &children[1], .count = 2, .no_restarts = true};
@@ -365,9 +353,8 @@ static void test_tree(void **state)
     journal_await("+a+b+c+dxc-b+b+c-d-c-b-a");
 }
 
-static void test_killing_a_supervisor_ends_its_children(void **state)
+TEST(test_killing_a_supervisor_ends_its_children)
 {
-    (void)state;
     static const uint8_t kill[] = {119, 4, 'k', 'i', 'l', 'l'};
     options.count = 1;
     mesh_pid pid = start();
@@ -381,9 +368,8 @@ static int act_start(struct scene *s)
     return reply_number(s->from, rc);
 }
 
-static void test_linked_to_starting_process(void **state)
+TEST(test_linked_to_starting_process)
 {
-    (void)state;
     mesh_pid pid = {.number = 0};
     options.count = 2;
     assert_int_equal(act_number(node, "parent", act_start, &pid), MESH_OK);
@@ -392,9 +378,8 @@ static void test_linked_to_starting_process(void **state)
     journal_await("+a+b-b-a");
 }
 
-static void test_only_the_supervisor_starts_its_children(void **state)
+TEST(test_only_the_supervisor_starts_its_children)
 {
-    (void)state;
     mesh_pid pid = start();
     mesh_request r = {.module = "Worker", .id = mesh_str("a"), .capability = "mesh_supervised"};
     mesh_result result;
@@ -404,9 +389,8 @@ static void test_only_the_supervisor_starts_its_children(void **state)
     journal_await("+a+b+c-c-b-a");
 }
 
-static void test_node_stops_with_supervisors(void **state)
+TEST(test_node_stops_with_supervisors)
 {
-    (void)state;
     start();
     restart(&node_options); /* all end */
     pthread_mutex_lock(&journal.lock);
@@ -415,9 +399,8 @@ static void test_node_stops_with_supervisors(void **state)
     assert_int_equal(len, strlen("+a+b+c-a-b-c"));
 }
 
-static void test_names(void **state)
+TEST(test_names)
 {
-    (void)state;
     mesh_pid pid = start(), a = {.number = 0}, b;
     assert_int_equal(mesh_whereis(node, "a", &a), MESH_OK);
     assert_int_equal(mesh_whereis(node, "b", &b), MESH_OK);
@@ -437,9 +420,8 @@ static void test_names(void **state)
     assert_int_equal(mesh_register_name(node, "other", &a), MESH_ENOPROCESS);
 }
 
-static void test_reserved_names(void **state)
+TEST(test_reserved_names)
 {
-    (void)state;
     static const char *const names[] = {"mesh_supervised", "mesh_supervisor"};
     mesh_module module = worker_module;
     for (int i = 0; i < 2; i++) {
@@ -453,9 +435,8 @@ static void test_reserved_names(void **state)
     stop(&pid);
 }
 
-static void test_stops_only_supervisors(void **state)
+TEST(test_stops_only_supervisors)
 {
-    (void)state;
     mesh_pid pid = start(), worker;
     assert_int_equal(mesh_whereis(node, "a", &worker), MESH_OK);
     assert_int_equal(mesh_supervisor_stop(node, &worker, PATIENCE_MS), MESH_EINVAL);
@@ -464,9 +445,8 @@ static void test_stops_only_supervisors(void **state)
     assert_int_equal(mesh_supervisor_stop(node, &(mesh_pid){.number = 0}, PATIENCE_MS), MESH_ENOPROCESS);
 }
 
-static void test_rejects_invalid_arguments(void **state)
+TEST(test_rejects_invalid_arguments)
 {
-    (void)state;
     mesh_pid pid;
     assert_int_equal(mesh_supervisor_start(node, NULL, &pid), MESH_EINVAL);
     children[1].id = "a";
@@ -498,9 +478,8 @@ static void *stop_beside(void *pid)
     return mesh_supervisor_stop(node, pid, PATIENCE_MS) == MESH_OK ? NULL : pid;
 }
 
-static void test_busy_worker_is_waited_for(void **state)
+THREADED_TEST(test_busy_worker_is_waited_for)
 {
-    (void)state;
     pthread_t thread;
     void *failed;
     children[1].module = "Busy";
@@ -516,37 +495,7 @@ static void test_busy_worker_is_waited_for(void **state)
     journal_await("+a+b+c-c-b-a");
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up_workers, tear_down_workers)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_starts_in_order_and_stops_backwards),
-        TEST(test_restarts_one),
-        TEST(test_restarts_all),
-        TEST(test_restarts_rest),
-        TEST(test_transient_may_end),
-        TEST(test_a_failure_after_a_stop_is_no_normal_end),
-        TEST(test_a_failure_keeps_the_abnormal_reason_of_a_stop),
-        TEST(test_restart_limit),
-        TEST(test_first_start_fails),
-        TEST(test_trapping_worker_is_stopped),
-        TEST(test_stops_in_order_at_the_limit_on_timers),
-        TEST(test_restarts_at_the_limit_on_processes),
-        TEST(test_kills_at_once),
-        TEST(test_tree),
-        TEST(test_killing_a_supervisor_ends_its_children),
-        TEST(test_linked_to_starting_process),
-        TEST(test_only_the_supervisor_starts_its_children),
-        TEST(test_node_stops_with_supervisors),
-        TEST(test_names),
-        TEST(test_reserved_names),
-        TEST(test_stops_only_supervisors),
-        TEST(test_rejects_invalid_arguments),
-    };
-    const struct CMUnitTest threaded[] = {
-        TEST(test_busy_worker_is_waited_for),
-    };
-    const int failed = run_in_both_variants(tests);
-    return failed + run_with_threads_only(threaded);
+    return cases_run(variant_begin, variant_end);
 }

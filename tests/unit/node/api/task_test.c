@@ -17,9 +17,10 @@ static int call_in_task(mesh_node *n, void *arg)
     return rc == MESH_OK && mesh_match(result.value, "~i", &value) == MESH_OK ? (int)value : -rc;
 }
 
-static void test_spawn_and_await(void **state)
+FIXTURE(set_up, tear_down)
+
+TEST(test_spawn_and_await)
 {
-    (void)state;
     static char id[] = "x";
     mesh_task *task;
     int value = 0;
@@ -45,9 +46,8 @@ static int wait_parked(mesh_node *n, void *arg)
     return act_call(n, "parking", act_park, arg, NULL);
 }
 
-static void test_await_times_out(void **state)
+TEST(test_await_times_out)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     mesh_task *task;
     int value = 7;
@@ -83,9 +83,8 @@ static int spawn_and_await(struct scene *s)
     return reply_number(s->from, sum);
 }
 
-static void test_await_in_a_handler(void **state)
+TEST(test_await_in_a_handler)
 {
-    (void)state;
     assert_int_equal(act_number(node, "x", spawn_and_await, NULL), 5 * 42 + 1 + 2 + 3 + 4 + 5);
 }
 
@@ -106,9 +105,8 @@ static int await_with_timeouts(struct scene *s)
     return rc == MESH_OK ? reply_number(s->from, value) : rc;
 }
 
-static void test_await_in_a_handler_times_out(void **state)
+TEST(test_await_in_a_handler_times_out)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     assert_int_equal(act_number(node, "x", await_with_timeouts, &parked), MESH_OK);
 }
@@ -128,9 +126,8 @@ static int race_with_the_deadline(struct scene *s)
     return act_ok(s);
 }
 
-static void test_tasks_that_end_at_the_deadline(void **state)
+TEST(test_tasks_that_end_at_the_deadline)
 {
-    (void)state;
     assert_int_equal(act_call(node, "x", race_with_the_deadline, NULL, NULL), MESH_OK);
 }
 
@@ -146,9 +143,8 @@ static int nest(mesh_node *n, void *arg)
     return rc == MESH_OK ? value + 1 : -1000;
 }
 
-static void test_tasks_in_tasks(void **state)
+TEST(test_tasks_in_tasks)
 {
-    (void)state;
     int depth = 50, value = 0;
     mesh_task *task;
     assert_int_equal(mesh_spawn(node, nest, &depth, &task), MESH_OK);
@@ -200,21 +196,18 @@ static void check_interrupted(bool signal_first)
     assert_string_equal(script.reason, ":boom");
 }
 
-static void test_end_while_awaiting(void **state)
+TEST(test_end_while_awaiting)
 {
-    (void)state;
     check_interrupted(false);
 }
 
-static void test_end_before_awaiting(void **state)
+TEST(test_end_before_awaiting)
 {
-    (void)state;
     check_interrupted(true);
 }
 
-static void test_node_stops_with_tasks(void **state)
+TEST(test_node_stops_with_tasks)
 {
-    (void)state;
     static struct parked parked = PARKED_INIT;
     mesh_task *task;
     int value = -1;
@@ -241,9 +234,8 @@ static void block(void *arg)
     w->runs++;
 }
 
-static void test_blocking_in_a_thread(void **state)
+TEST(test_blocking_in_a_thread)
 {
-    (void)state;
     struct work work = {.begun = GATE_INIT, .leave = GATE_INIT};
     gate_add(&work.leave);
     assert_int_equal(mesh_blocking(node, block, &work), MESH_OK);
@@ -264,9 +256,8 @@ static void ignore(void *context, int error, const mesh_result *result)
     gate_add(&((struct gate *)context)[error != MESH_OK]);
 }
 
-static void test_blocking(void **state)
+THREADED_TEST(test_blocking)
 {
-    (void)state;
     enum { BLOCKED = 8 };
     static struct work work[BLOCKED];
     static struct gate outcomes[2] = {GATE_INIT, GATE_INIT};
@@ -295,9 +286,8 @@ static int block_in_task(mesh_node *n, void *work)
     return mesh_blocking(n, block, work);
 }
 
-static void test_no_thread_left_to_block(void **state)
+THREADED_TEST(test_no_thread_left_to_block)
 {
-    (void)state;
     enum { TASKS = 4 };
     mesh_node_options o = {.workers = 1, .max_threads = 1};
     static struct work work = {.begun = GATE_INIT, .leave = GATE_INIT};
@@ -319,22 +309,5 @@ static void test_no_thread_left_to_block(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_spawn_and_await, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_await_times_out, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_await_in_a_handler, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_await_in_a_handler_times_out, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_tasks_that_end_at_the_deadline, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_tasks_in_tasks, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_end_while_awaiting, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_end_before_awaiting, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_node_stops_with_tasks, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_blocking_in_a_thread, set_up, tear_down),
-    };
-    const struct CMUnitTest threaded[] = {
-        cmocka_unit_test_setup_teardown(test_blocking, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_no_thread_left_to_block, set_up, tear_down),
-    };
-    const int failed = run_in_both_variants(tests);
-    return failed + run_with_threads_only(threaded);
+    return cases_run(variant_begin, variant_end);
 }

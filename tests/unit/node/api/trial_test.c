@@ -87,28 +87,19 @@ static void count_values_of_missing_modules(void)
     trial_close(&t);
 }
 
-static void killed_children_leave_exact_tallies(void **state)
+TEST(killed_children_leave_exact_tallies)
 {
-    (void)state;
     for (int round = 0; round < KILLS && kills < KILLS; round++)
         count_values_of_missing_modules();
     assert_true(kills > 0);
 }
 
-static void options_of_release_0_4_end_before_strict(void **state)
+TEST(options_of_release_0_4_end_before_strict)
 {
-    (void)state;
     LOCAL_BUF(report);
     mesh_check_options options = {.size = offsetof(mesh_check_options, strict), .file = "/nonexistent.so"};
     memset((char *)&options + options.size, 0xff, sizeof options - options.size);
     assert_int_equal(mesh_check_types(&options, &report, NULL), MESH_EPLUGIN);
     options.size++;
     assert_int_equal(mesh_check_types(&options, &report, NULL), MESH_EINVAL);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(killed_children_leave_exact_tallies),
-                                       cmocka_unit_test(options_of_release_0_4_end_before_strict)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,7 @@
 #define ON_KIT 0
 #endif
 
+/* The group fixture, for cases_run. */
 static inline int variant_begin(void **state)
 {
     (void)state;
@@ -28,8 +29,11 @@ static inline int variant_end(void **state)
     return 0;
 }
 
-/* Both return the number of cases that have failed. */
-#define run_in_both_variants(tests) cmocka_run_group_tests(tests, variant_begin, variant_end)
-#define run_with_threads_only(tests) (ON_KIT ? 0 : cmocka_run_group_tests(tests, NULL, NULL))
+/* A TEST that needs real threads. On the kit it is compiled, but does not run. */
+#if ON_KIT
+#define THREADED_TEST(name) __attribute__((unused)) static void name(__attribute__((unused)) void **state)
+#else
+#define THREADED_TEST(name) TEST(name)
+#endif
 
 #endif

@@ -55,26 +55,25 @@ static const mesh_wait *find(const mesh_waits *waits, const char *id, const char
     return NULL;
 }
 
-static void invalid_arguments_are_rejected(void **state)
+FIXTURE(probe_start, probe_stop)
+
+TEST(invalid_arguments_are_rejected)
 {
     mesh_waits *waits = NULL;
-    (void)state;
     assert_int_equal(mesh_waiting(NULL, &waits), MESH_EINVAL);
     assert_int_equal(mesh_waiting(probe.node, NULL), MESH_EINVAL);
     mesh_waits_free(NULL);
 }
 
-static void an_idle_node_lists_no_process(void **state)
+TEST(an_idle_node_lists_no_process)
 {
-    (void)state;
     assert_int_equal(probe_run("a", "{:add, 1}", NULL), MESH_OK);
     assert_int_equal(count_waits(), 0);
 }
 
-static void only_the_callees_id_is_truncated(void **state)
+TEST(only_the_callees_id_is_truncated)
 {
     char id[101] = {0}, text[128];
-    (void)state;
     atomic_store(&done_count, 0);
     memset(id, 'x', 100);
     snprintf(text, sizeof text, "{:ask, \"%s\"}", id);
@@ -98,12 +97,11 @@ static int ask_inside(mesh_node *node, void *arg)
     return mesh_waiting(node, waits);
 }
 
-static void a_querying_handler_lists_itself(void **state)
+TEST(a_querying_handler_lists_itself)
 {
     mesh_task *task;
     mesh_waits *waits = NULL;
     int rc = -1;
-    (void)state;
     assert_int_equal(mesh_spawn(probe.node, ask_inside, &waits, &task), MESH_OK);
     assert_int_equal(mesh_await(task, PATIENCE_MS, &rc), MESH_OK);
     assert_int_equal(rc, MESH_OK);
@@ -113,9 +111,8 @@ static void a_querying_handler_lists_itself(void **state)
     mesh_waits_free(waits);
 }
 
-static void calls_awaits_and_blocking_are_distinguished(void **state)
+THREADED_TEST(calls_awaits_and_blocking_are_distinguished)
 {
-    (void)state;
     atomic_store(&done_count, 0);
     atomic_store(&done_error, 0);
     start_call(mesh_str("caller"), "{:ask, \"callee\"}");
@@ -157,10 +154,9 @@ static int keep_thread(mesh_node *node, void *arg)
     return 0;
 }
 
-static void overrunning_handlers_do_not_delay_the_list(void **state)
+THREADED_TEST(overrunning_handlers_do_not_delay_the_list)
 {
     mesh_task *tasks[3];
-    (void)state;
     atomic_store(&done_count, 0);
     for (int i = 0; i < 3; i++) /* one more than workers */
         assert_int_equal(mesh_spawn(probe.node, keep_thread, NULL, &tasks[i]), MESH_OK);
@@ -173,16 +169,5 @@ static void overrunning_handlers_do_not_delay_the_list(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(invalid_arguments_are_rejected, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(an_idle_node_lists_no_process, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(only_the_callees_id_is_truncated, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(a_querying_handler_lists_itself, probe_start, probe_stop),
-    };
-    const struct CMUnitTest threaded[] = {
-        cmocka_unit_test_setup_teardown(calls_awaits_and_blocking_are_distinguished, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(overrunning_handlers_do_not_delay_the_list, probe_start, probe_stop),
-    };
-    const int failed = run_in_both_variants(tests);
-    return failed + run_with_threads_only(threaded);
+    return cases_run(variant_begin, variant_end);
 }

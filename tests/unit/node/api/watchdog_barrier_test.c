@@ -71,9 +71,10 @@ static void call_later(const char *id, act_fn fn, const void *arg, struct gate *
     mesh_buf_fini(&message);
 }
 
-static void test_missing_membarrier_is_logged(void **state)
+FIXTURE(set_up, tear_down)
+
+TEST(test_missing_membarrier_is_logged)
 {
-    (void)state;
     assert_int_equal(gate_count(&warned), 1);
     assert_int_equal(atomic_load(&asked), 1); /* at the start */
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
@@ -93,9 +94,8 @@ static int call_within(const char *id, uint32_t timeout_ms)
 }
 
 /* Nobody else is served while a handler keeps the only worker; afterwards everybody is. */
-static void test_an_overrunning_handler_keeps_its_worker(void **state)
+TEST(test_an_overrunning_handler_keeps_its_worker)
 {
-    (void)state;
     static struct late late = {.in = GATE_INIT};
     static struct gate first[2] = {GATE_INIT, GATE_INIT}, second[2] = {GATE_INIT, GATE_INIT};
     const int before = gate_count(&reported);
@@ -120,10 +120,6 @@ static void test_an_overrunning_handler_keeps_its_worker(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_missing_membarrier_is_logged, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_an_overrunning_handler_keeps_its_worker, set_up, tear_down),
-    };
     node_options = (mesh_node_options){.workers = 1, .stuck_ms = 20, .log = note, .log_level = MESH_LOG_WARN};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

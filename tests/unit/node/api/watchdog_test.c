@@ -74,9 +74,10 @@ static void check_late(act_fn first, act_fn then, bool answers)
     mesh_buf_fini(&message);
 }
 
-static void test_reply_after_overrun(void **state)
+FIXTURE(set_up, tear_down)
+
+TEST(test_reply_after_overrun)
 {
-    (void)state;
     for (int i = 0; i < 5; i++)
         check_late(spin, act_ok, true);
 }
@@ -91,9 +92,8 @@ static int call_other(struct scene *s)
     return act_ok(s);
 }
 
-static void test_call_after_overrun(void **state)
+TEST(test_call_after_overrun)
 {
-    (void)state;
     for (int i = 0; i < 5; i++)
         check_late(spin, call_other, true);
 }
@@ -109,9 +109,8 @@ static int release_under_lock(struct scene *s)
     return pthread_mutex_unlock(&lock) == 0 ? act_ok(s) : MESH_ECONTEXT;
 }
 
-static void test_release_after_overrun_stays_on_the_thread(void **state)
+TEST(test_release_after_overrun_stays_on_the_thread)
 {
-    (void)state;
     for (int i = 0; i < 3; i++)
         check_late(call_and_spin, release_under_lock, true);
 }
@@ -131,9 +130,8 @@ static int cast_and_send(struct scene *s)
     return rc == MESH_OK ? act_ok(s) : rc;
 }
 
-static void test_cast_after_overrun(void **state)
+TEST(test_cast_after_overrun)
 {
-    (void)state;
     for (int i = 0; i < 5; i++)
         check_late(spin, cast_and_send, true);
 }
@@ -143,9 +141,8 @@ static int return_only(struct scene *s)
     return mesh_from_drop(s->from);
 }
 
-static void test_return_after_overrun(void **state)
+TEST(test_return_after_overrun)
 {
-    (void)state;
     check_late(spin, return_only, false);
 }
 
@@ -172,9 +169,8 @@ static int block_and_await(struct scene *s)
     return rc == MESH_OK ? act_ok(s) : rc;
 }
 
-static void test_blocking_and_await_after_overrun(void **state)
+TEST(test_blocking_and_await_after_overrun)
 {
-    (void)state;
     for (int i = 0; i < 3; i++)
         check_late(spin, block_and_await, true);
 }
@@ -189,9 +185,8 @@ static int spin_300_ms(struct scene *s)
     return MESH_OK;
 }
 
-static void test_delay(void **state)
+TEST(test_delay)
 {
-    (void)state;
     static struct gate in = GATE_INIT;
     const uint64_t until = now_ms() + PATIENCE_MS;
     uint64_t took = UINT64_MAX;
@@ -250,9 +245,8 @@ static int nice_of(const struct computer *c)
 
 /* The lack of a spare thread keeps the worker from polling, as a crowded processor would. The watchdog counts the
  * newest threads first, so the oldest three are beyond the number of CPUs. */
-static void test_surplus_thread_is_lowered_and_exits(void **state)
+TEST(test_surplus_thread_is_lowered_and_exits)
 {
-    (void)state;
     const unsigned spares = cpus_usable() + 3;
     const int usual = getpriority(PRIO_PROCESS, 0);
     if (usual == THREADS_LOWEST_NICE)
@@ -275,16 +269,6 @@ static void test_surplus_thread_is_lowered_and_exits(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_reply_after_overrun, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_call_after_overrun, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_release_after_overrun_stays_on_the_thread, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_cast_after_overrun, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_return_after_overrun, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_blocking_and_await_after_overrun, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_delay, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_surplus_thread_is_lowered_and_exits, set_up, tear_down),
-    };
     node_options.workers = 1;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

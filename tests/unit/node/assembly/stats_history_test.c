@@ -33,9 +33,8 @@ static int ask_history(mesh_node *node, const char *of, const char *args, mesh_b
     return rc;
 }
 
-static void history_covers_one_hour(void **state)
+TEST(history_covers_one_hour)
 {
-    (void)state;
     nodes_begin();
     mesh_node *nodes[] = {nodes_start("a@127.0.0.1", NULL, NULL), nodes_start("b@127.0.0.1", NULL, NULL)};
     uint64_t now_ns = clock_now_ns(), at_ms, number;
@@ -65,10 +64,4 @@ static void history_covers_one_hour(void **state)
     }
     for (size_t i = 0; i < 2; i++)
         assert_int_equal(mesh_node_stop(nodes[i]), MESH_OK);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(history_covers_one_hour)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

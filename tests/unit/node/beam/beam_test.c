@@ -275,6 +275,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+FIXTURE(set_up, tear_down)
+
 /* ---- calls ---- */
 
 struct call {
@@ -328,9 +330,8 @@ static const struct said *get_known(const char *id, uint64_t number)
     return monitor;
 }
 
-static void test_the_owner_first_then_the_process(void **state)
+TEST(test_the_owner_first_then_the_process)
 {
-    (void)state;
     struct call a, b;
     mesh_bytes module, capability, id;
     mesh_term mark;
@@ -413,16 +414,14 @@ static void end_while_called(struct worker *w)
         assert_true(now_ms() < late_ms && sched_yield() == 0);
 }
 
-static void test_replies_come_before_the_end(void **state)
+TEST(test_replies_come_before_the_end)
 {
-    (void)state;
     for (uint32_t i = 0; i < node->runtime.worker_count; i++)
         end_while_called(&node->runtime.workers[i]);
 }
 
-static void test_a_process_that_ends(void **state)
+TEST(test_a_process_that_ends)
 {
-    (void)state;
     struct call a;
     const struct said *monitor = get_known("x", 5);
     call(&a, "x", PATIENCE_MS);
@@ -446,9 +445,8 @@ static void test_a_process_that_ends(void **state)
     expect_end(&a, MESH_OK, 8);
 }
 
-static void test_owner_results(void **state)
+TEST(test_owner_results)
 {
-    (void)state;
     const struct {
         const char *said, *text;
         int error;
@@ -496,9 +494,8 @@ static void await_no_requests(void)
     } while (stats.requests > 0);
 }
 
-static void test_deadlines_and_refusals(void **state)
+TEST(test_deadlines_and_refusals)
 {
-    (void)state;
     struct call a, b;
     const struct said *s = NULL;
     for (uint32_t timeout_ms = 50; s == NULL; timeout_ms *= 2) { /* it may be over before anything is sent */
@@ -521,9 +518,8 @@ static void test_deadlines_and_refusals(void **state)
     peer.refuse = MESH_OK;
 }
 
-static void test_a_link_that_breaks(void **state)
+TEST(test_a_link_that_breaks)
 {
-    (void)state;
     struct call a, b, c;
     (void)get_known("x", 5);
     call(&a, "x", PATIENCE_MS);
@@ -550,9 +546,8 @@ static void cast(const char *id)
     assert_int_equal(mesh_cast(node, &r), MESH_OK);
 }
 
-static void test_casts(void **state)
+TEST(test_casts)
 {
-    (void)state;
     struct call a;
     mesh_term payload;
     mesh_buf ok;
@@ -626,9 +621,8 @@ static void deliver_numbers(int first, int end)
         (void)expect_number(CONTROL_SEND, i);
 }
 
-static void test_a_single_cast_needs_no_pid(void **state)
+TEST(test_a_single_cast_needs_no_pid)
 {
-    (void)state;
     cast_numbers(1);
     assert_int_equal(beam_count_casts(node->membership), 1);
     come_text(expect_number(CONTROL_SPAWN, 0), "{1, :return, :ok}");
@@ -637,9 +631,8 @@ static void test_a_single_cast_needs_no_pid(void **state)
     assert_int_equal(counts().actors, 0);
 }
 
-static void test_a_full_link_refuses_only_new_requests(void **state)
+TEST(test_a_full_link_refuses_only_new_requests)
 {
-    (void)state;
     cast_numbers(100);
     assert_int_equal(beam_count_casts(node->membership), 100);
     peer.refuse = MESH_EBUSY;
@@ -650,9 +643,8 @@ static void test_a_full_link_refuses_only_new_requests(void **state)
     assert_int_equal(counts().known, 1);
 }
 
-static void test_a_full_table_refuses_only_new_requests(void **state)
+TEST(test_a_full_table_refuses_only_new_requests)
 {
-    (void)state;
     struct membership *m = node->membership;
     pthread_mutex_lock(&m->lock);
     m->max_requests = 10;
@@ -667,9 +659,8 @@ static void test_a_full_table_refuses_only_new_requests(void **state)
     deliver_numbers(0, 10);
 }
 
-static void test_casts_keep_their_order_through_a_back_off_and_an_eviction(void **state)
+TEST(test_casts_keep_their_order_through_a_back_off_and_an_eviction)
 {
-    (void)state;
     cast_numbers(10);
     come_text(expect_number(CONTROL_SPAWN, 0), "{1, :return, {:error, {:rebalancing, :counter}}}");
     come_text(expect_number(CONTROL_SPAWN, 0), "{1, :return, :ok}");
@@ -691,9 +682,8 @@ static void expect_cast_to(int number, const struct said **s)
     assert_memory_equal(id.data, wanted, 3);
 }
 
-static void test_casts_to_many_ids_have_a_window(void **state)
+TEST(test_casts_to_many_ids_have_a_window)
 {
-    (void)state;
     enum { COUNT = 3 * BEAM_WINDOW_CASTS };
     const struct said *sent[COUNT];
     struct call last;
@@ -718,9 +708,8 @@ static void test_casts_to_many_ids_have_a_window(void **state)
     assert_int_equal(counts().actors, 0);
 }
 
-static void test_queued_requests_follow_their_shard(void **state)
+TEST(test_queued_requests_follow_their_shard)
 {
-    (void)state;
     struct call a;
     call(&a, "x", PATIENCE_MS);
     const struct said *s = expect(CONTROL_SPAWN);
@@ -729,9 +718,8 @@ static void test_queued_requests_follow_their_shard(void **state)
     expect_end(&a, MESH_ENOCAPABILITY, -1);
 }
 
-static void test_pid_cache_is_bounded(void **state)
+TEST(test_pid_cache_is_bounded)
 {
-    (void)state;
     agent_stop(node);
     begin(2);
     (void)get_known("a", 1);
@@ -800,9 +788,8 @@ static void *use(void *arg)
     return NULL;
 }
 
-static void test_concurrent_requests(void **state)
+TEST(test_concurrent_requests)
 {
-    (void)state;
     static _Atomic int ended;
     pthread_t server, users[THREADS];
     over = false;
@@ -818,28 +805,4 @@ static void test_concurrent_requests(void **state)
     assert_int_equal(ended, THREADS * ROUNDS);
     lose_link();
     assert_int_equal(counts().known, 0);
-}
-
-#define BEAM_TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        BEAM_TEST(test_the_owner_first_then_the_process),
-        BEAM_TEST(test_replies_come_before_the_end),
-        BEAM_TEST(test_a_process_that_ends),
-        BEAM_TEST(test_owner_results),
-        BEAM_TEST(test_deadlines_and_refusals),
-        BEAM_TEST(test_a_link_that_breaks),
-        BEAM_TEST(test_casts),
-        BEAM_TEST(test_a_single_cast_needs_no_pid),
-        BEAM_TEST(test_a_full_link_refuses_only_new_requests),
-        BEAM_TEST(test_a_full_table_refuses_only_new_requests),
-        BEAM_TEST(test_casts_keep_their_order_through_a_back_off_and_an_eviction),
-        BEAM_TEST(test_casts_to_many_ids_have_a_window),
-        BEAM_TEST(test_queued_requests_follow_their_shard),
-        BEAM_TEST(test_pid_cache_is_bounded),
-        BEAM_TEST(test_concurrent_requests),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -43,9 +43,8 @@ static int64_t add(mesh_node *node, const char *id)
     return n;
 }
 
-static void test_single_node_serves(void **state)
+TEST(test_single_node_serves)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *a = memnet_node(net, 0, "test", SHARDS);
     memnet_await_held(a, SHARDS);
@@ -55,9 +54,8 @@ static void test_single_node_serves(void **state)
     memnet_destroy(net);
 }
 
-static void test_calls_reach_the_holder(void **state)
+TEST(test_calls_reach_the_holder)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
     mesh_result result;
@@ -78,9 +76,8 @@ static void test_calls_reach_the_holder(void **state)
 
 /* ---- Errors ---- */
 
-static void test_errors_come_back(void **state)
+TEST(test_errors_come_back)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
     mesh_result result;
@@ -112,9 +109,8 @@ static void test_errors_come_back(void **state)
     memnet_destroy(net);
 }
 
-static void test_a_full_queue_is_busy(void **state)
+TEST(test_a_full_queue_is_busy)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
     mesh_result result;
@@ -158,9 +154,8 @@ static void hold_runner(mesh_node *node, bool held)
 }
 
 /* A cast that exceeds a limit is refused at once, and never dropped after MESH_OK. */
-static void test_accepted_casts_are_sent(void **state)
+TEST(test_accepted_casts_are_sent)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
     memnet_link(net, a, b);
@@ -203,9 +198,8 @@ static uint64_t add_event_bytes(mesh_node *node, int64_t more)
     return sum;
 }
 
-static void test_queued_events_are_limited(void **state)
+TEST(test_queued_events_are_limited)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
     const int64_t max = EVENT_BYTES_MAX + (int64_t)a->runtime.options.max_message;
@@ -253,9 +247,8 @@ static bool has_links(const struct membership_stats *stats, uint64_t n)
     return stats->links == n;
 }
 
-static void test_requests_are_limited(void **state)
+TEST(test_requests_are_limited)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
     static struct parked parked = PARKED_INIT;
@@ -288,9 +281,8 @@ static bool has_no_requests(const struct membership_stats *stats, uint64_t n)
 }
 
 /* A call that has timed out is removed, whether or not it is answered. */
-static void test_expired_calls_are_removed(void **state)
+TEST(test_expired_calls_are_removed)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
     static struct parked parked = PARKED_INIT;
@@ -309,9 +301,8 @@ static void test_expired_calls_are_removed(void **state)
     memnet_destroy(net);
 }
 
-static void test_link_loss_fails_calls(void **state)
+TEST(test_link_loss_fails_calls)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
     static struct parked parked = PARKED_INIT;
@@ -360,9 +351,8 @@ static void await_split(mesh_node *nodes[2])
     assert_int_equal(memnet_read_stats(nodes[0]).cluster.held + memnet_read_stats(nodes[1]).cluster.held, SHARDS);
 }
 
-static void test_a_caller_becomes_a_holder(void **state)
+TEST(test_a_caller_becomes_a_holder)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *nodes[2] = {memnet_node(net, 0, "test", SHARDS), memnet_node(net, 1, NULL, 0)};
     memnet_link(net, nodes[0], nodes[1]);
@@ -399,9 +389,8 @@ static void two(struct memnet *net, mesh_node *nodes[2])
     memnet_register(nodes[1], "test", SHARDS);
 }
 
-static void test_ids_are_spread(void **state)
+TEST(test_ids_are_spread)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *nodes[2];
     mesh_result result;
@@ -437,9 +426,8 @@ static void test_ids_are_spread(void **state)
 }
 
 /* A large message delays only later messages to the same process (net/distribution/outbox.h). */
-static void test_order_is_per_process(void **state)
+TEST(test_order_is_per_process)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *nodes[2] = {memnet_node(net, 0, "test", SHARDS), memnet_node(net, 1, NULL, 0)};
     memnet_link(net, nodes[0], nodes[1]);
@@ -529,9 +517,8 @@ static void check_counts(mesh_node *node, struct load loads[CALLERS])
     }
 }
 
-static void test_a_join_under_load(void **state)
+TEST(test_a_join_under_load)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     struct load loads[CALLERS];
     pthread_t threads[CALLERS];
@@ -560,9 +547,8 @@ static void test_a_join_under_load(void **state)
     memnet_destroy(net);
 }
 
-static void test_a_drain_under_load(void **state)
+TEST(test_a_drain_under_load)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     struct load loads[CALLERS];
     pthread_t threads[CALLERS];
@@ -586,9 +572,8 @@ static void test_a_drain_under_load(void **state)
     memnet_destroy(net);
 }
 
-static void test_passivated_processes_move(void **state)
+TEST(test_passivated_processes_move)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *nodes[2] = {memnet_node(net, 0, "test", SHARDS), NULL};
     memnet_await_held(nodes[0], SHARDS);
@@ -660,9 +645,8 @@ static bool releases_nothing(const struct membership_stats *s, uint64_t linked)
     return s->cluster.linked == linked && s->cluster.claiming == 0 && s->cluster.releasing == 0;
 }
 
-static void test_busy_processes_move_later(void **state)
+TEST(test_busy_processes_move_later)
 {
-    (void)state;
     enum { BUSY = 8 };
     struct memnet *net = memnet_create();
     struct parked *parked = calloc(1, sizeof *parked);
@@ -712,9 +696,8 @@ static bool awaits(const struct membership_stats *s, uint64_t n)
 }
 
 /* The new holder loses its link to their node, and learns of them again when it reconnects. */
-static void test_busy_processes_outlive_a_link(void **state)
+TEST(test_busy_processes_outlive_a_link)
 {
-    (void)state;
     enum { BUSY = 8 };
     struct memnet *net = memnet_create();
     struct parked *parked = calloc(1, sizeof *parked);
@@ -762,9 +745,8 @@ static void test_busy_processes_outlive_a_link(void **state)
 }
 
 /* A process with a deferred reply moves only after replying, so a move fails no call. */
-static void test_deferred_reply_delays_move(void **state)
+TEST(test_deferred_reply_delays_move)
 {
-    (void)state;
     enum { DEBTORS = 8 };
     struct memnet *net = memnet_create();
     struct parked *parked = calloc(1, sizeof *parked);
@@ -820,9 +802,8 @@ static bool has_all(const struct membership_stats *s, uint64_t held)
 }
 
 /* A deferred reply does not delay a move once its remote caller has timed out. */
-static void test_expired_deferred_reply_allows_move(void **state)
+TEST(test_expired_deferred_reply_allows_move)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     static struct parked parked = PARKED_INIT;
     mesh_node *nodes[2] = {memnet_node(net, 0, "test", SHARDS), memnet_node(net, 1, NULL, 0)};
@@ -842,9 +823,8 @@ static void test_expired_deferred_reply_allows_move(void **state)
     memnet_destroy(net);
 }
 
-static void test_unregister_moves_all(void **state)
+TEST(test_unregister_moves_all)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *nodes[2];
     two(net, nodes);
@@ -878,9 +858,8 @@ static void test_unregister_moves_all(void **state)
     memnet_destroy(net);
 }
 
-static void test_partition_heals(void **state)
+TEST(test_partition_heals)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *nodes[2];
     two(net, nodes);
@@ -903,9 +882,8 @@ static void test_partition_heals(void **state)
 }
 
 /* Both sides of a partition increment the counter. A module that merges states loses no increment. */
-static void test_partitioned_state_is_merged(void **state)
+TEST(test_partitioned_state_is_merged)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *nodes[2];
     two(net, nodes);
@@ -943,9 +921,8 @@ static int64_t add_to(mesh_node *node, int i)
 
 /* Two nodes that were never linked have processes with the same ids. The older node's states win, whether active or
  * passivated, although the others were changed last. */
-static void test_new_node_replaces_no_state(void **state)
+TEST(test_new_node_replaces_no_state)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *nodes[2] = {memnet_node(net, 0, "test", SHARDS)};
     const uint64_t later_ms = now_ms() + UINT64_C(3) * MEMNET_QUIET_MS;
@@ -995,9 +972,8 @@ static int act_around(struct scene *s)
     return reply_number(s->from, rc);
 }
 
-static void test_a_cycle_across_nodes(void **state)
+TEST(test_a_cycle_across_nodes)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     static struct chain chain = {.capability = {"zero", "one", "two"}};
     mesh_node *nodes[3];
@@ -1039,9 +1015,8 @@ static int act_in_order(struct scene *s)
     return MESH_OK;
 }
 
-static void test_casts_keep_their_order(void **state)
+TEST(test_casts_keep_their_order)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
     memnet_link(net, a, b);
@@ -1064,9 +1039,8 @@ static void test_casts_keep_their_order(void **state)
 
 /* ---- Stopping ---- */
 
-static void test_stop_with_calls_in_flight(void **state)
+TEST(test_stop_with_calls_in_flight)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
     static struct parked parked = PARKED_INIT;
@@ -1088,9 +1062,8 @@ static void test_stop_with_calls_in_flight(void **state)
     memnet_destroy(net);
 }
 
-static void test_stop_of_the_server(void **state)
+TEST(test_stop_of_the_server)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     memnet_drain_ms = 100; /* the deferred reply is never sent */
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
@@ -1151,9 +1124,8 @@ static int take_late(void *context, struct worker *w, const struct route *r)
     return relay_send(m, w, r, phash2_binary(r->id), old_calls, routes_state(&m->routes));
 }
 
-static void test_call_after_drain_is_rerouted(void **state)
+TEST(test_call_after_drain_is_rerouted)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     static struct chore chore = {GATE_INIT, GATE_INIT};
     mesh_node *client = memnet_node(net, 2, NULL, 0), *nodes[2];
@@ -1212,9 +1184,8 @@ static void quiet(void *context, const mesh_log_event *event)
 }
 
 /* Once the program has seen the link, a new capability's shards are claimed from the peer, however soon. */
-static void test_link_up_precedes_later_events(void **state)
+TEST(test_link_up_precedes_later_events)
 {
-    (void)state;
     static const struct transport_ops mute = {
         .send = mute_send, .close = mute_end, .release = mute_end, .stop = mute_stop};
     const mesh_node_options options = {
@@ -1236,9 +1207,8 @@ static void test_link_up_precedes_later_events(void **state)
 
 /* ---- Peers that break the protocol ---- */
 
-static void test_malformed_messages(void **state)
+TEST(test_malformed_messages)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
     mesh_buf message;
@@ -1258,41 +1228,4 @@ static void test_malformed_messages(void **state)
     stop(b);
     stop(a);
     memnet_destroy(net);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_single_node_serves),
-        cmocka_unit_test(test_calls_reach_the_holder),
-        cmocka_unit_test(test_errors_come_back),
-        cmocka_unit_test(test_a_full_queue_is_busy),
-        cmocka_unit_test(test_accepted_casts_are_sent),
-        cmocka_unit_test(test_queued_events_are_limited),
-        cmocka_unit_test(test_requests_are_limited),
-        cmocka_unit_test(test_expired_calls_are_removed),
-        cmocka_unit_test(test_link_loss_fails_calls),
-        cmocka_unit_test(test_a_caller_becomes_a_holder),
-        cmocka_unit_test(test_ids_are_spread),
-        cmocka_unit_test(test_order_is_per_process),
-        cmocka_unit_test(test_a_join_under_load),
-        cmocka_unit_test(test_a_drain_under_load),
-        cmocka_unit_test(test_passivated_processes_move),
-        cmocka_unit_test(test_busy_processes_move_later),
-        cmocka_unit_test(test_busy_processes_outlive_a_link),
-        cmocka_unit_test(test_deferred_reply_delays_move),
-        cmocka_unit_test(test_expired_deferred_reply_allows_move),
-        cmocka_unit_test(test_unregister_moves_all),
-        cmocka_unit_test(test_partition_heals),
-        cmocka_unit_test(test_partitioned_state_is_merged),
-        cmocka_unit_test(test_new_node_replaces_no_state),
-        cmocka_unit_test(test_a_cycle_across_nodes),
-        cmocka_unit_test(test_casts_keep_their_order),
-        cmocka_unit_test(test_stop_with_calls_in_flight),
-        cmocka_unit_test(test_stop_of_the_server),
-        cmocka_unit_test(test_call_after_drain_is_rerouted),
-        cmocka_unit_test(test_link_up_precedes_later_events),
-        cmocka_unit_test(test_malformed_messages),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

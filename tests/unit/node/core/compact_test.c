@@ -57,9 +57,8 @@ static void assert_bytes(mesh_bytes is, mesh_bytes expected)
     assert_memory_equal(is.data, expected.data, is.len);
 }
 
-static void test_call_round_trip(void **state)
+TEST(test_call_round_trip)
 {
-    (void)state;
     uint8_t bytes[COMPACT_MAX_BYTES];
     const struct compact_request r = a_request();
     struct envelope e;
@@ -76,9 +75,8 @@ static void test_call_round_trip(void **state)
     assert_int_equal(compact_reply_number(BYTES(a_call)), 0);
 }
 
-static void test_cast_with_nil_payload(void **state)
+TEST(test_cast_with_nil_payload)
 {
-    (void)state;
     uint8_t bytes[COMPACT_MAX_BYTES];
     struct compact_request r = a_request();
     struct envelope e;
@@ -90,9 +88,8 @@ static void test_cast_with_nil_payload(void **state)
     assert_true(e.payload.data == NULL && e.init_arg.data == NULL);
 }
 
-static void test_reply_round_trip(void **state)
+TEST(test_reply_round_trip)
 {
-    (void)state;
     uint8_t bytes[COMPACT_MAX_BYTES];
     const uint64_t pid = UINT64_C(1) << 32 | 64;
     struct envelope e;
@@ -104,9 +101,8 @@ static void test_reply_round_trip(void **state)
     assert_int_equal(compact_reply_number(BYTES(a_reply)), 256);
 }
 
-static void test_long_message_does_not_fit(void **state)
+TEST(test_long_message_does_not_fit)
 {
-    (void)state;
     static const uint8_t zeros[COMPACT_MAX_BYTES];
     uint8_t *bytes = malloc(COMPACT_MAX_BYTES); /* a sanitizer sees its end */
     struct compact_request r = a_request();
@@ -132,9 +128,8 @@ static int read_changed(mesh_bytes frame, size_t at, size_t count, uint8_t value
     return rc;
 }
 
-static void test_malformed_is_rejected(void **state)
+TEST(test_malformed_is_rejected)
 {
-    (void)state;
     static const struct {
         size_t at, count;
         uint8_t value;
@@ -159,14 +154,4 @@ static void test_malformed_is_rejected(void **state)
         assert_int_equal(read_changed((mesh_bytes){a_call, len}, 0, 0, 0), len == 56 ? MESH_OK : MESH_EBADTERM);
     for (size_t len = 0; len < BYTES(a_reply).len; len++)
         assert_int_equal(read_changed((mesh_bytes){a_reply, len}, 0, 0, 0), len == 25 ? MESH_OK : MESH_EBADTERM);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_call_round_trip),       cmocka_unit_test(test_cast_with_nil_payload),
-        cmocka_unit_test(test_reply_round_trip),      cmocka_unit_test(test_long_message_does_not_fit),
-        cmocka_unit_test(test_malformed_is_rejected),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

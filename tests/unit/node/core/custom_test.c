@@ -38,9 +38,8 @@ static void check_call(mesh_node *from, const char *id)
     mesh_buf_fini(&message);
 }
 
-static void test_processes_follow_custom_placement(void **state)
+TEST(test_processes_follow_custom_placement)
 {
-    (void)state;
     struct memnet *net = memnet_create();
     mesh_node *nodes[3];
     for (int i = 0; i < 3; i++)
@@ -75,10 +74,4 @@ static void test_processes_follow_custom_placement(void **state)
     for (int i = 3; i-- > 0;)
         assert_int_equal(mesh_node_stop(nodes[i]), MESH_OK);
     memnet_destroy(net);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_processes_follow_custom_placement)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -57,9 +57,8 @@ static struct envelope again(const struct envelope *e, struct encoded_message *e
     return out;
 }
 
-static void test_a_call(void **state)
+TEST(test_a_call)
 {
-    (void)state;
     mesh_buf one, two;
     struct encoded_message encoded;
     struct envelope e = a_call(term_of(&one, "%{action: :join}"), term_of(&two, "[1, 2]"));
@@ -77,13 +76,12 @@ static void test_a_call(void **state)
 }
 
 /* Each kind is read as a call, but has its own operation name, so older nodes do not run it. */
-static void test_exactly_once_calls(void **state)
+TEST(test_exactly_once_calls)
 {
     static const enum message_once kinds[] = {MESSAGE_ONCE_NONE, MESSAGE_ONCE_POST, MESSAGE_ONCE_KEY};
     static const char *const names[] = {"call", "post", "once"};
     struct encoded_message encoded;
     struct envelope e = a_call((mesh_term){0}, (mesh_term){0});
-    (void)state;
     for (int i = 0; i < 3; i++) {
         mesh_bytes op;
         e.once = (uint8_t)kinds[i];
@@ -97,9 +95,8 @@ static void test_exactly_once_calls(void **state)
     }
 }
 
-static void test_a_reply(void **state)
+TEST(test_a_reply)
 {
-    (void)state;
     mesh_buf buf;
     struct encoded_message encoded;
     struct envelope e = {.op = ENVELOPE_REPLY,
@@ -120,9 +117,8 @@ static void test_a_reply(void **state)
     mesh_buf_fini(&buf);
 }
 
-static void test_recalls(void **state)
+TEST(test_recalls)
 {
-    (void)state;
     struct encoded_message encoded;
     struct envelope e = a_call((mesh_term){0}, (mesh_term){0}), out;
     e.op = ENVELOPE_CAST;
@@ -144,9 +140,8 @@ static void test_recalls(void **state)
 
 #define CALL "number: 1, clock: 1, hops: 1, capability: \"c\", module: \"m\", id: \"i\""
 
-static void test_accepted_variants(void **state)
+TEST(test_accepted_variants)
 {
-    (void)state;
     struct envelope e;
     assert_int_equal(read_text("{:mesh, 1, :call, %{" CALL ", later: [:x], \"text\" => 1}}", &e), MESH_OK);
     assert_true(e.op == ENVELOPE_CALL && e.left_ms == 0 && e.payload.data == NULL);
@@ -158,9 +153,8 @@ static void test_accepted_variants(void **state)
     assert_int_equal(e.op, ENVELOPE_OTHER);
 }
 
-static void test_malformed_messages(void **state)
+TEST(test_malformed_messages)
 {
-    (void)state;
     static const char *const texts[] = {
         "{:mesh, 0, :call, %{" CALL "}}",
         "{:mesh, 2, :call, %{" CALL "}}",
@@ -217,9 +211,8 @@ static void must_read_alike(mesh_bytes bytes, int rc, const struct envelope *e)
 }
 
 /* Truncated or corrupted input may be rejected or accepted, but is never read past its end. */
-static void test_broken_bytes(void **state)
+TEST(test_broken_bytes)
 {
-    (void)state;
     mesh_buf one, two;
     struct encoded_message encoded;
     struct envelope e = a_call(term_of(&one, "%{action: :join}"), term_of(&two, "[1, 2]")), out;
@@ -264,9 +257,8 @@ static void change_each(const struct envelope *e)
     encoded_fini(&encoded);
 }
 
-static void test_both_readers_agree(void **state)
+TEST(test_both_readers_agree)
 {
-    (void)state;
     mesh_buf one, two;
     mesh_term payload = term_of(&one, "%{action: :join, n: -1}"), value = term_of(&two, "[1, \"two\", {3.0, nil}]");
     struct envelope call = a_call(payload, value), plain = a_call(payload, (mesh_term){0});
@@ -287,9 +279,8 @@ static void test_both_readers_agree(void **state)
 }
 
 /* Releases up to 0.4 send the key `trace`. */
-static void test_trace_number_is_ignored(void **state)
+TEST(test_trace_number_is_ignored)
 {
-    (void)state;
     static const char trace[] = "w\5tracea\7";
     uint8_t bytes[ENCODED_INLINE_BYTES];
     struct encoded_message encoded;
@@ -308,9 +299,8 @@ static void test_trace_number_is_ignored(void **state)
 }
 
 /* A long envelope is written to a block, and reads back unchanged. */
-static void test_long_message(void **state)
+TEST(test_long_message)
 {
-    (void)state;
     mesh_buf buf;
     struct encoded_message encoded;
     mesh_buf_init(&buf);
@@ -322,21 +312,4 @@ static void test_long_message(void **state)
     assert_true(mesh_term_equal(out.payload, e.payload));
     encoded_fini(&encoded);
     mesh_buf_fini(&buf);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_call),
-        cmocka_unit_test(test_exactly_once_calls),
-        cmocka_unit_test(test_a_reply),
-        cmocka_unit_test(test_recalls),
-        cmocka_unit_test(test_accepted_variants),
-        cmocka_unit_test(test_malformed_messages),
-        cmocka_unit_test(test_broken_bytes),
-        cmocka_unit_test(test_both_readers_agree),
-        cmocka_unit_test(test_trace_number_is_ignored),
-        cmocka_unit_test(test_long_message),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

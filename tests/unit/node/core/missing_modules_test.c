@@ -53,10 +53,9 @@ static mesh_node *start(mesh_store *store, const char *capability, const char *o
     return node;
 }
 
-static void states_under_former_names_are_reported(void **state)
+TEST_WITH(states_under_former_names_are_reported, folder_make, folder_remove)
 {
     mesh_store *store;
-    (void)state;
     assert_int_equal(mesh_store_open(folder_path("s.db"), &store, NULL), MESH_OK);
     mesh_node *node = start(store, "test", NULL);
     add_module(node, "Cart2", NULL);
@@ -88,9 +87,8 @@ static void states_under_former_names_are_reported(void **state)
     assert_int_equal(mesh_store_close(store), MESH_OK);
 }
 
-static void a_module_that_a_peer_serves_is_reported(void **state)
+TEST(a_module_that_a_peer_serves_is_reported)
 {
-    (void)state;
     logged_clear();
     nodes_begin();
     nodes_log = logged_sink;
@@ -117,10 +115,6 @@ static void a_module_that_a_peer_serves_is_reported(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(states_under_former_names_are_reported, folder_make, folder_remove),
-        cmocka_unit_test(a_module_that_a_peer_serves_is_reported),
-    };
     script_reset();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

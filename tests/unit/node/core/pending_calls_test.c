@@ -98,9 +98,8 @@ static uint64_t waiting(struct fixture *f)
     return stats.requests;
 }
 
-static void test_a_call_is_taken_once(void **state)
+TEST(test_a_call_is_taken_once)
 {
-    (void)state;
     struct fixture f = begin();
     struct request *one = a_request(0), *two = a_request(0);
     struct reservation first = keep(&f, one), second = keep(&f, two), cast = enter(&f, false);
@@ -123,9 +122,8 @@ static void test_a_call_is_taken_once(void **state)
     end(&f);
 }
 
-static void test_cancelled_reservation(void **state)
+TEST(test_cancelled_reservation)
 {
-    (void)state;
     struct fixture f = begin();
     struct reservation res = enter(&f, true);
     assert_null(pending_take(f.table, res.number)); /* an answer to what was not sent */
@@ -135,9 +133,8 @@ static void test_cancelled_reservation(void **state)
     end(&f);
 }
 
-static void test_the_limit(void **state)
+TEST(test_the_limit)
 {
-    (void)state;
     struct fixture f = begin();
     static struct reservation passes[MOST];
     struct reservation more;
@@ -162,9 +159,8 @@ static void test_the_limit(void **state)
     end(&f);
 }
 
-static void test_a_link_that_ends(void **state)
+TEST(test_a_link_that_ends)
 {
-    (void)state;
     struct fixture f = begin();
     struct request *q = a_request(5);
     struct reservation kept = keep(&f, q), written = enter(&f, true), more;
@@ -191,9 +187,8 @@ static void test_a_link_that_ends(void **state)
     end(&f);
 }
 
-static void test_expired_calls(void **state)
+TEST(test_expired_calls)
 {
-    (void)state;
     struct fixture f = begin();
     struct request *never = a_request(0), *soon = a_request(1000), *later = a_request(UINT64_C(1) << 40);
     struct reservation n = keep(&f, never), s = enter(&f, true), l;
@@ -221,9 +216,8 @@ static void test_expired_calls(void **state)
 }
 
 /* What began here leaves its message; what is passed on is given back whole. */
-static void test_replies(void **state)
+TEST(test_replies)
 {
-    (void)state;
     struct fixture f = begin();
     struct message message = {0}, *answered;
     struct request *own = a_request(0), *passed = a_request(0);
@@ -267,9 +261,8 @@ static void assert_is_request_of(struct request *q, const struct class *class, c
 }
 
 /* One is answered, one is to go elsewhere, one is late, and the link of the last ends. */
-static void test_calls_without_a_request(void **state)
+TEST(test_calls_without_a_request)
 {
-    (void)state;
     struct fixture f = begin();
     struct class class = {.index = 1};
     struct message calls[] = {{.deadline_ns = 0}, {.deadline_ns = 90}, {.deadline_ns = 50}, {.waiter = WAITER_PEER}},
@@ -301,11 +294,10 @@ static void test_calls_without_a_request(void **state)
 
 /* ---- Routes ---- */
 
-static void test_reservations_are_awaited(void **state)
+TEST(test_reservations_are_awaited)
 {
     struct fixture f = begin();
     struct reservation res;
-    (void)state;
     assert_true(link_await_reservations(f.link));
     assert_int_equal(pending_reserve(f.table, NULL, false, MOST, &res), MESH_OK);
     assert_false(link_await_reservations(f.link));
@@ -314,9 +306,8 @@ static void test_reservations_are_awaited(void **state)
     end(&f);
 }
 
-static void test_routes(void **state)
+TEST(test_routes)
 {
-    (void)state;
     struct routes *routes = must_calloc(1, sizeof *routes);
     struct class a = {.index = 0}, b = {.index = 3}, last = {.index = CLASS_INDEXES - 1};
     routes_store(routes, &a, 10, 4, 1); /* no view is open */
@@ -343,20 +334,4 @@ static void test_routes(void **state)
     routes_store(routes, &a, 11, 4, 2);
     assert_int_equal(routes_find(routes, &a, 15), 2);
     free(routes);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_call_is_taken_once),
-        cmocka_unit_test(test_cancelled_reservation),
-        cmocka_unit_test(test_the_limit),
-        cmocka_unit_test(test_a_link_that_ends),
-        cmocka_unit_test(test_expired_calls),
-        cmocka_unit_test(test_replies),
-        cmocka_unit_test(test_calls_without_a_request),
-        cmocka_unit_test(test_reservations_are_awaited),
-        cmocka_unit_test(test_routes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

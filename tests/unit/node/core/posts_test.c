@@ -66,10 +66,9 @@ static void ask(mesh_node *node, const char *what)
     mesh_buf_fini(&message);
 }
 
-static void test_no_posts_to_unsupporting_node(void **state)
+TEST(test_no_posts_to_unsupporting_node)
 {
     struct fake fake;
-    (void)state;
     script_reset();
     struct memnet *net = memnet_create();
     memnet_hide_knows(net, true);
@@ -117,13 +116,12 @@ static void count_answer(void *context, int error, const mesh_result *result)
     gate_add(error == MESH_OK ? &a->ok : error == MESH_EBUSY ? &a->busy : &a->other);
 }
 
-static void test_durable_calls_leave_capacity(void **state)
+TEST(test_durable_calls_leave_capacity)
 {
     enum { MOST = 8 };
     struct fake fake;
     struct answers answers = {GATE_INIT, GATE_INIT, GATE_INIT};
     char id[16];
-    (void)state;
     script_reset();
     struct memnet *net = memnet_create();
     fake_init(&fake);
@@ -159,11 +157,4 @@ static void test_durable_calls_leave_capacity(void **state)
     memnet_destroy(net);
     store_close(store, PATIENCE_MS);
     fake_fini(&fake);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_no_posts_to_unsupporting_node),
-                                       cmocka_unit_test(test_durable_calls_leave_capacity)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -28,9 +28,8 @@ static void name(struct deadlock_probe *q, const char *id)
     mesh_buf_fini(&buf);
 }
 
-static void test_round_trip(void **state)
+TEST(test_round_trip)
 {
-    (void)state;
     struct probe_message m = example(), read;
     mesh_buf out;
     mesh_buf_init(&out);
@@ -51,9 +50,8 @@ static void test_round_trip(void **state)
     mesh_buf_fini(&out);
 }
 
-static void test_by_pid(void **state)
+TEST(test_by_pid)
 {
-    (void)state;
     struct probe_message m = example(), read;
     mesh_buf out;
     mesh_buf_init(&out);
@@ -89,9 +87,8 @@ static int read_pattern(const char *ring, uint32_t stage, uint32_t left)
     return rc;
 }
 
-static void test_malformed_is_rejected(void **state)
+TEST(test_malformed_is_rejected)
 {
-    (void)state;
     struct probe_message read;
     assert_int_equal(read_pattern("[]", 0, 1), MESH_OK); /* with a key that it does not know */
     assert_int_equal(read_pattern("[{\"M\", \"i\"}]", 2, 1), MESH_OK);
@@ -100,14 +97,4 @@ static void test_malformed_is_rejected(void **state)
     assert_int_equal(read_pattern("[]", 3, 1), MESH_EBADTERM);
     assert_int_equal(read_pattern("[]", 0, UINT32_MAX), MESH_EBADTERM);
     assert_int_equal(probe_message_read(mesh_str("h"), &read), MESH_ENOMATCH);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_round_trip),
-        cmocka_unit_test(test_by_pid),
-        cmocka_unit_test(test_malformed_is_rejected),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

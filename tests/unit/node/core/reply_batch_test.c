@@ -96,9 +96,8 @@ static bool leave(struct fixture *f, struct worker *reader, uint64_t number, enu
     return left;
 }
 
-static void test_replies_go_to_calling_worker(void **state)
+TEST(test_replies_go_to_calling_worker)
 {
-    (void)state;
     struct fixture f = begin();
     struct worker *w = f.rt->workers;
     uint64_t own = call(&f, &w[0]), other = call(&f, &w[2]), nobodys = call(&f, NULL);
@@ -124,9 +123,8 @@ static void test_replies_go_to_calling_worker(void **state)
 }
 
 /* Replies received before a link goes down are delivered, however late the caller's worker runs. */
-static void test_a_link_that_ends(void **state)
+TEST(test_a_link_that_ends)
 {
-    (void)state;
     struct fixture f = begin();
     struct worker *w = f.rt->workers;
     assert_true(leave(&f, &w[0], call(&f, &w[1]), ENVELOPE_REPLY));
@@ -145,9 +143,8 @@ static void test_a_link_that_ends(void **state)
 }
 
 /* A full batch refuses further replies. */
-static void test_full_batch(void **state)
+TEST(test_full_batch)
 {
-    (void)state;
     struct fixture f = begin();
     struct worker *w = f.rt->workers;
     uint64_t numbers[MOST];
@@ -164,11 +161,4 @@ static void test_full_batch(void **state)
     assert_int_equal(more, 1);
     assert_int_equal(sent, left + 1);
     end(&f);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_replies_go_to_calling_worker),
-                                       cmocka_unit_test(test_a_link_that_ends), cmocka_unit_test(test_full_batch)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -124,25 +124,14 @@ static void play(bool runner_casts)
 }
 
 /* Each event of the cluster that arrives meanwhile lets one more cast queue. */
-static void the_runner_catches_up_with_a_sustained_load(void **state)
+TEST(the_runner_catches_up_with_a_sustained_load)
 {
-    (void)state;
     play(false);
     assert_in_range(load.by_runner, 1, CASTS / 4);
 }
 
-static void the_runner_does_not_wait_for_itself(void **state)
+TEST(the_runner_does_not_wait_for_itself)
 {
-    (void)state;
     play(true);
     assert_int_equal(load.by_runner, CASTS);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_runner_catches_up_with_a_sustained_load),
-        cmocka_unit_test(the_runner_does_not_wait_for_itself),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

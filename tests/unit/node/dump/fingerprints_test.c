@@ -20,9 +20,8 @@ static void add_all(struct fingerprints *set, bool are_new)
     }
 }
 
-static void hashes_are_found_again_after_the_table_has_moved_to_a_file(void **state)
+TEST(hashes_are_found_again_after_the_table_has_moved_to_a_file)
 {
-    (void)state;
     struct fingerprints set = {0};
     fingerprints_memory_bytes = 4096;
     add_all(&set, true);
@@ -31,9 +30,8 @@ static void hashes_are_found_again_after_the_table_has_moved_to_a_file(void **st
     fingerprints_fini(&set);
 }
 
-static void an_unusable_directory_is_named(void **state)
+TEST(an_unusable_directory_is_named)
 {
-    (void)state;
     struct fingerprints set = {0};
     mesh_reason why;
     bool is_new;
@@ -42,13 +40,4 @@ static void an_unusable_directory_is_named(void **state)
     assert_int_equal(fingerprints_add(&set, 1, &is_new, &why), MESH_ESYSTEM);
     assert_non_null(strstr(why.text, "in /dev/null: Not a directory; set TMPDIR"));
     fingerprints_fini(&set);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(hashes_are_found_again_after_the_table_has_moved_to_a_file),
-        cmocka_unit_test(an_unusable_directory_is_named),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -48,9 +48,8 @@ static void converts(const struct store_row *row, const char *members)
 
 static const mesh_term five = {(const uint8_t *)"a\5", 2, NULL};
 
-static void states_are_terms_or_bytes(void **state)
+TEST(states_are_terms_or_bytes)
 {
-    (void)state;
     converts(&(struct store_row){.value = mesh_str("a\5"), .due_ms = 9},
              "kind: \"state\", version: 7, saved_ms: 9, state: 5");
     converts(&(struct store_row){.value = mesh_str("text")}, "kind: \"raw_state\", version: 7, value: \"text\"");
@@ -60,9 +59,8 @@ static void states_are_terms_or_bytes(void **state)
     converts(&(struct store_row){.part = STORE_STATE}, "kind: \"stateless\", version: 7");
 }
 
-static void a_state_may_exceed_the_limits_of_a_message(void **state)
+TEST(a_state_may_exceed_the_limits_of_a_message)
 {
-    (void)state;
     const uint32_t items = (uint32_t)rounds_of(MESH_TERM_MAX_ELEMENTS, 80 << 20);
     struct records_space space;
     struct records_row read;
@@ -85,9 +83,8 @@ static void a_state_may_exceed_the_limits_of_a_message(void **state)
     records_space_fini(&space);
 }
 
-static void posts_and_marks_have_named_members(void **state)
+TEST(posts_and_marks_have_named_members)
 {
-    (void)state;
     struct rows *rows = rows_create((struct siphash_key){1, 2});
     const mesh_trace trace = {.trace_id = {1}};
     struct posts_view post = {mesh_str("d"), mesh_str("N"), mesh_str("j"), 2, five, five, .trace = NULL};
@@ -119,9 +116,8 @@ static void posts_and_marks_have_named_members(void **state)
     rows_free(rows);
 }
 
-static void letters_and_awake_beacons_have_named_members(void **state)
+TEST(letters_and_awake_beacons_have_named_members)
 {
-    (void)state;
     const struct letter_attempt attempt = {1, 2, {3, 4, {5}, true, 6, 7, 8}, LETTER_TOO_BIG, "why"};
     const struct letter_dead dead = {five, mesh_str("0123456789abcdef"), mesh_constant("1"), 2, 3, mesh_str("why")};
     mesh_buf value;
@@ -141,9 +137,8 @@ static void letters_and_awake_beacons_have_named_members(void **state)
     mesh_buf_fini(&value);
 }
 
-static void a_key_may_lack_its_reply(void **state)
+TEST(a_key_may_lack_its_reply)
 {
-    (void)state;
     converts(&(struct store_row){STORE_KEY, mesh_str("k"), mesh_str("12345678a\5"), 9},
              "kind: \"key\", key: \"k\", expires_ms: 9, payload_hash: \"12345678\", reply: 5");
     converts(&(struct store_row){STORE_KEY, mesh_str("k"), mesh_str("12345678"), 9},
@@ -161,9 +156,8 @@ static void converts_key(mesh_bytes key, const char *text)
     converts(&(struct store_row){STORE_TAG, mesh_str("t"), key, 0}, text != NULL ? members : NULL);
 }
 
-static void keys_and_tags_are_terms_or_bytes(void **state)
+TEST(keys_and_tags_are_terms_or_bytes)
 {
-    (void)state;
     uint64_t seed = 1;
     mesh_buf key;
     mesh_buf_init(&key);
@@ -181,9 +175,8 @@ static void keys_and_tags_are_terms_or_bytes(void **state)
     mesh_buf_fini(&key);
 }
 
-static void a_table_row_of_the_greatest_depth_survives(void **state)
+TEST(a_table_row_of_the_greatest_depth_survives)
 {
-    (void)state;
     mesh_buf value;
     mesh_buf_init(&value);
     for (uint32_t depth = 0; depth < MESH_TERM_MAX_DEPTH; depth++)
@@ -214,9 +207,8 @@ static int decode_table_row(size_t name_len, size_t key_len, size_t value_len, m
     return rc;
 }
 
-static void a_table_row_has_the_limits_of_a_handler(void **state)
+TEST(a_table_row_has_the_limits_of_a_handler)
 {
-    (void)state;
     mesh_reason why;
     assert_int_equal(decode_table_row(255, MESH_TABLE_KEY_MAX, MESH_TABLE_VALUE_MAX, &why), MESH_OK);
     assert_int_equal(decode_table_row(256, 1, 9, &why), MESH_EBADTERM);
@@ -227,9 +219,8 @@ static void a_table_row_has_the_limits_of_a_handler(void **state)
     assert_non_null(strstr(why.text, "\"value\": expected a term of at most 1048576 bytes"));
 }
 
-static void rows_of_an_unknown_part_or_form_are_raw(void **state)
+TEST(rows_of_an_unknown_part_or_form_are_raw)
 {
-    (void)state;
     converts(&(struct store_row){99, mesh_str("n"), mesh_str("v"), 3},
              "kind: \"row\", part: 99, name: \"n\", value: \"v\", due_ms: 3");
     converts(&(struct store_row){STORE_REMINDER, mesh_str("n"), mesh_str("h\3a\1a\2a\3"), 3},
@@ -248,9 +239,8 @@ static void rows_of_an_unknown_part_or_form_are_raw(void **state)
     }
 }
 
-static void invalid_records_are_explained(void **state)
+TEST(invalid_records_are_explained)
 {
-    (void)state;
     static const char *const cases[][2] = {
         {"[]", "expected a record"},
         {"%{" OF "}", "\"kind\" is missing"},
@@ -295,21 +285,4 @@ static void invalid_records_are_explained(void **state)
     }
     mesh_buf_fini(&record);
     records_space_fini(&space);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(states_are_terms_or_bytes),
-        cmocka_unit_test(a_state_may_exceed_the_limits_of_a_message),
-        cmocka_unit_test(posts_and_marks_have_named_members),
-        cmocka_unit_test(letters_and_awake_beacons_have_named_members),
-        cmocka_unit_test(a_key_may_lack_its_reply),
-        cmocka_unit_test(keys_and_tags_are_terms_or_bytes),
-        cmocka_unit_test(a_table_row_of_the_greatest_depth_survives),
-        cmocka_unit_test(a_table_row_has_the_limits_of_a_handler),
-        cmocka_unit_test(rows_of_an_unknown_part_or_form_are_raw),
-        cmocka_unit_test(invalid_records_are_explained),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

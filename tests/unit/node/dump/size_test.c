@@ -83,9 +83,10 @@ static void move_there_and_back(void)
     export_and_compare("second.db");
 }
 
-static void many_states_go_there_and_back(void **state)
+FIXTURE(folder_make, folder_remove)
+
+TEST(many_states_go_there_and_back)
 {
-    (void)state;
     const int count = rounds_of(4500, 1000000);
     FILE *to = begin_file("given.jsonl");
     for (int i = 0; i < count; i++)
@@ -97,9 +98,8 @@ static void many_states_go_there_and_back(void **state)
     move_there_and_back();
 }
 
-static void a_process_with_many_keys_goes_there_and_back_and_is_replaced(void **state)
+TEST(a_process_with_many_keys_goes_there_and_back_and_is_replaced)
 {
-    (void)state;
     static const char process[] = "{\"kind\":\"state\"," OF "\"bank\",\"version\":%d,\"state\":1}\n";
     const int count = rounds_of(100, 1000000);
     FILE *to = begin_file("given.jsonl");
@@ -133,9 +133,8 @@ static void move_table(int count, int value_bytes)
     move_there_and_back();
 }
 
-static void a_table_goes_there_and_back(void **state)
+TEST(a_table_goes_there_and_back)
 {
-    (void)state;
     move_table(rounds_of(100, 1000000), 100);
     remove_store("second.db", "second.db.journal");
     move_table(rounds_of(2, 1000), 1000000);
@@ -143,15 +142,9 @@ static void a_table_goes_there_and_back(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(many_states_go_there_and_back, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_process_with_many_keys_goes_there_and_back_and_is_replaced, folder_make,
-                                        folder_remove),
-        cmocka_unit_test_setup_teardown(a_table_goes_there_and_back, folder_make, folder_remove),
-    };
     if (!server_start())
         skip_program("PostgreSQL is not installed");
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cases_run(NULL, NULL);
     server_remove();
     return failed;
 }

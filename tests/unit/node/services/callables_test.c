@@ -144,12 +144,11 @@ static int call_in(void *context, mesh_node *node, mesh_from from, mesh_term arg
 
 /* ---- tests ---- */
 
-static void test_names_are_validated(void **state)
+TEST(test_names_are_validated)
 {
     mesh_node *node = agent_node(NULL);
     int one = 1;
     char name[300];
-    (void)state;
     memset(name, 'x', 256);
     name[256] = '\0';
     assert_int_equal(mesh_export(NULL, "m", "f", 1, echo, &one), MESH_EINVAL);
@@ -174,12 +173,11 @@ static void test_names_are_validated(void **state)
 }
 
 /* A name that was exported once counts for good. */
-static void test_export_limit(void **state)
+TEST(test_export_limit)
 {
     mesh_node *node = agent_node(NULL);
     int one = 1;
     char name[16];
-    (void)state;
     for (int i = 0; i < CALLABLES_MAX; i++) {
         snprintf(name, sizeof name, "f%d", i);
         assert_int_equal(mesh_export(node, "m", name, 1, echo, &one), MESH_OK);
@@ -205,13 +203,12 @@ static void test_export_limit(void **state)
     agent_stop(node);
 }
 
-static void test_call_outcomes(void **state)
+TEST(test_call_outcomes)
 {
     struct requester a = ASKER_INIT;
     struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
     mesh_node *node = agent_node(NULL);
     int seven = 7;
-    (void)state;
     assert_int_equal(mesh_export(node, "m", "echo", 1, echo, &seven), MESH_OK);
     assert_int_equal(mesh_export(node, "m", "refuse", 1, refuse, NULL), MESH_OK);
     assert_int_equal(mesh_export(node, "m", "keep", 1, keep, &p), MESH_OK);
@@ -238,12 +235,11 @@ static void test_call_outcomes(void **state)
     assert_int_equal(gate_count(&a.gate), 5);
 }
 
-static void test_unexport_waits_for_running_calls(void **state)
+TEST(test_unexport_waits_for_running_calls)
 {
     struct requester a = ASKER_INIT;
     struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
     mesh_node *node = agent_node(NULL);
-    (void)state;
     assert_int_equal(mesh_export(node, "m", "linger", 1, linger, &p), MESH_OK);
     assert_int_equal(ask(node, &a, "linger", 1, "[1]"), SPAWN_LATER);
     gate_await(&p.entered, 1);
@@ -259,13 +255,12 @@ static void test_unexport_waits_for_running_calls(void **state)
     agent_stop(node);
 }
 
-static void test_shutdown_fails_unanswered_calls(void **state)
+TEST(test_shutdown_fails_unanswered_calls)
 {
     struct requester a = ASKER_INIT;
     struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
     mesh_node *node = agent_node(&(mesh_node_options){.size = sizeof(mesh_node_options), .drain_ms = 100});
     uint64_t lost;
-    (void)state;
     assert_int_equal(mesh_export(node, "m", "never_answer", 1, never_answer, &p), MESH_OK);
     for (uint64_t i = 1; i <= 10; i++)
         assert_int_equal(ask(node, &a, "never_answer", i, "[1]"), SPAWN_LATER);
@@ -287,14 +282,13 @@ static int fail_when_stopping(void *context, mesh_node *node, mesh_from from, me
     return MESH_ESTOPPING;
 }
 
-static void test_a_call_that_fails_after_the_deadline_of_a_stop_is_a_loss(void **state)
+TEST(test_a_call_that_fails_after_the_deadline_of_a_stop_is_a_loss)
 {
     struct requester a = ASKER_INIT;
     struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
     mesh_node *node = agent_node(&(mesh_node_options){.size = sizeof(mesh_node_options), .drain_ms = 100});
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
     uint64_t lost;
-    (void)state;
     assert_int_equal(mesh_export(node, "m", "fail", 1, fail_when_stopping, &p), MESH_OK);
     assert_int_equal(ask(node, &a, "fail", 1, "[1]"), SPAWN_LATER);
     gate_await(&p.entered, 1);
@@ -309,7 +303,7 @@ static void *stop_without_loss(void *node)
     return mesh_node_finish_stop(node, &lost) == MESH_OK && lost == 0 ? node : NULL;
 }
 
-static void test_a_stop_waits_for_running_and_deferred_calls(void **state)
+TEST(test_a_stop_waits_for_running_and_deferred_calls)
 {
     struct requester a = ASKER_INIT;
     struct place running = {.entered = GATE_INIT, .leave = GATE_INIT},
@@ -317,7 +311,6 @@ static void test_a_stop_waits_for_running_and_deferred_calls(void **state)
     mesh_node *node = agent_node(&(mesh_node_options){.size = sizeof(mesh_node_options), .drain_ms = PATIENCE_MS});
     pthread_t thread;
     void *stopped;
-    (void)state;
     assert_int_equal(mesh_export(node, "m", "linger", 1, linger, &running), MESH_OK);
     assert_int_equal(mesh_export(node, "m", "keep", 1, keep, &kept), MESH_OK);
     assert_int_equal(ask(node, &a, "linger", 1, "[1]"), SPAWN_LATER);
@@ -350,11 +343,10 @@ static void *ask_on(void *arg)
     return NULL;
 }
 
-static void test_concurrent_calls_and_changes(void **state)
+TEST(test_concurrent_calls_and_changes)
 {
     struct crowd c = {.requester = ASKER_INIT, .one = 1};
     pthread_t threads[3];
-    (void)state;
     c.node = agent_node(NULL);
     for (int i = 0; i < 3; i++)
         assert_int_equal(pthread_create(&threads[i], NULL, ask_on, &c), 0);
@@ -367,17 +359,4 @@ static void test_concurrent_calls_and_changes(void **state)
     gate_await(&c.requester.gate, atomic_load(&c.later));
     agent_stop(c.node);
     assert_int_equal(gate_count(&c.requester.gate), atomic_load(&c.later));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_names_are_validated),
-                                       cmocka_unit_test(test_export_limit),
-                                       cmocka_unit_test(test_call_outcomes),
-                                       cmocka_unit_test(test_unexport_waits_for_running_calls),
-                                       cmocka_unit_test(test_shutdown_fails_unanswered_calls),
-                                       cmocka_unit_test(test_a_call_that_fails_after_the_deadline_of_a_stop_is_a_loss),
-                                       cmocka_unit_test(test_a_stop_waits_for_running_and_deferred_calls),
-                                       cmocka_unit_test(test_concurrent_calls_and_changes)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,9 +10,8 @@ static const struct mesh_node *number(uintptr_t n)
     return (const struct mesh_node *)(((n + 1) * RUNNING_SETS) << 12);
 }
 
-static void test_single_node(void **state)
+TEST(test_single_node)
 {
-    (void)state;
     assert_false(running_nodes_contains(number(0)));
     running_nodes_add(number(0));
     assert_true(running_nodes_contains(number(0)));
@@ -21,9 +20,8 @@ static void test_single_node(void **state)
     assert_false(running_nodes_contains(number(0)));
 }
 
-static void test_set_overflow(void **state)
+TEST(test_set_overflow)
 {
-    (void)state;
     for (uintptr_t i = 0; i < COUNT; i++)
         running_nodes_add(number(i));
     for (uintptr_t i = 0; i < COUNT; i++)
@@ -33,13 +31,4 @@ static void test_set_overflow(void **state)
         running_nodes_remove(number(i));
     for (uintptr_t i = 0; i <= COUNT; i++)
         assert_false(running_nodes_contains(number(i)));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_single_node),
-        cmocka_unit_test(test_set_overflow),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -134,17 +134,15 @@ static void check_second_node_waits(mesh_cluster_options of_a, mesh_cluster_opti
     stop(a);
 }
 
-static void a_refused_node_waits_and_its_peer_serves(void **state)
+TEST(a_refused_node_waits_and_its_peer_serves)
 {
-    (void)state;
     check_second_node_waits(with_cookie("old"), with_cookie("new"), "a@127.0.0.1 refuses this node: the peer closed");
     check_second_node_waits(with_cookie(NULL), with_tls(B), "this node requires TLS");
     check_second_node_waits(with_tls(A), with_cookie(NULL), "the peer requires TLS");
 }
 
-static void a_refusal_ends_when_the_peer_is_gone_or_is_overridden(void **state)
+TEST(a_refusal_ends_when_the_peer_is_gone_or_is_overridden)
 {
-    (void)state;
     mesh_node *a = start(A, with_cookie("old"));
     assert_int_equal(add(a), 1);
     mesh_node *c = start(C, (mesh_cluster_options){.cookie = "other", .serve_when_refused = true});
@@ -186,20 +184,18 @@ static void check_changed_nodes_wait(mesh_cluster_options of_a, mesh_cluster_opt
     stop(c);
 }
 
-static void refused_nodes_do_not_form_a_second_cluster(void **state)
+TEST(refused_nodes_do_not_form_a_second_cluster)
 {
-    (void)state;
     check_changed_nodes_wait(with_cookie("new"), with_cookie("new"), with_cookie("new"));
     check_changed_nodes_wait(with_tls(A), with_tls(B), with_tls(C));
 }
 
 /* TLS fails before the handshake in which nodes state their standing. */
-static void nodes_with_rejected_certificates_do_not_form_a_second_cluster(void **state)
+TEST(nodes_with_rejected_certificates_do_not_form_a_second_cluster)
 {
     const mesh_epmd_list_options only_a = {.hosts = &names[A], .count = 1};
     const mesh_discovery discovery = {"epmd", &only_a};
     mesh_cluster_options of_c = with_tls(C);
-    (void)state;
     of_c.discovery = &discovery;
     mesh_node *c = start(C, of_c), *a = start(A, with_tls(A));
     assert_int_equal(mesh_wait_for(c, 2, PATIENCE_MS), MESH_OK);
@@ -219,11 +215,10 @@ static void nodes_with_rejected_certificates_do_not_form_a_second_cluster(void *
 }
 
 /* c is misconfigured and waits for a. It stops neither a node that joins a, nor one that can reach only c. */
-static void a_misconfigured_node_stops_nobody(void **state)
+TEST(a_misconfigured_node_stops_nobody)
 {
     const mesh_epmd_list_options only_c = {.hosts = &names[C], .count = 1, .timeout_ms = 50};
     const mesh_discovery discovery = {"epmd", &only_c};
-    (void)state;
     mesh_node *a = start(A, (mesh_cluster_options){.discovery = &discovery});
     assert_int_equal(add(a), 1);
     mesh_node *c = start(C, with_cookie("wrong"));
@@ -240,10 +235,9 @@ static void a_misconfigured_node_stops_nobody(void **state)
 }
 
 /* a has found its peers down, so it is the first node, whatever they do later. */
-static void a_later_cluster_does_not_stop_the_first_node(void **state)
+TEST(a_later_cluster_does_not_stop_the_first_node)
 {
     mesh_cluster_options wrong = {.cookie = "wrong", .serve_when_refused = true};
-    (void)state;
     mesh_node *a = start(A, with_cookie(NULL));
     assert_int_equal(add(a), 1);
     mesh_node *b = start(B, wrong), *c = start(C, wrong);
@@ -260,9 +254,8 @@ static void a_later_cluster_does_not_stop_the_first_node(void **state)
     stop(a);
 }
 
-static void refusals_by_nodes_in_an_epmd_listing_do_not_count(void **state)
+TEST(refusals_by_nodes_in_an_epmd_listing_do_not_count)
 {
-    (void)state;
     nodes_begin();
     const mesh_local_epmd_options local = {.epmd_port = nodes_epmd_port()};
     const mesh_discovery discovery = {"local_epmd", &local};
@@ -277,9 +270,8 @@ static void refusals_by_nodes_in_an_epmd_listing_do_not_count(void **state)
 }
 
 /* Each node lists both under another host than they have. */
-static void a_peer_with_another_host_name_refuses_but_an_alias_of_this_node_does_not(void **state)
+TEST(a_peer_with_another_host_name_refuses_but_an_alias_of_this_node_does_not)
 {
-    (void)state;
     nodes_begin();
     const mesh_epmd_list_options list = {.hosts = (const char *[]){"a@localhost", "b@localhost"}, .count = 2};
     const mesh_discovery discovery = {"epmd", &list};
@@ -298,9 +290,8 @@ static void a_peer_with_another_host_name_refuses_but_an_alias_of_this_node_does
     stop(a);
 }
 
-static void a_peer_that_keeps_dialling_with_a_wrong_cookie_is_logged_once(void **state)
+TEST(a_peer_that_keeps_dialling_with_a_wrong_cookie_is_logged_once)
 {
-    (void)state;
     logged_clear();
     nodes_log = logged_sink;
     mesh_node *a = start(A, with_cookie("old"));
@@ -332,10 +323,9 @@ static void assert_health_matches(mesh_node *from, mesh_node *of, const mesh_clu
     mesh_buf_fini(&none);
 }
 
-static void statistics_show_the_links_that_have_not_changed(void **state)
+TEST(statistics_show_the_links_that_have_not_changed)
 {
     mesh_cluster_options changing = with_tls(A);
-    (void)state;
     changing.cookie = "new";
     changing.old_cookie = COOKIE;
     changing.allow_plain = true;
@@ -360,12 +350,11 @@ static void statistics_show_the_links_that_have_not_changed(void **state)
     stop(a);
 }
 
-static void options_are_checked_and_earlier_sizes_are_accepted(void **state)
+TEST(options_are_checked_and_earlier_sizes_are_accepted)
 {
     mesh_cluster_options o = {.size = sizeof o, .no_epmd = true, .port = port, .allow_plain = true};
     mesh_cluster_stats stats = {.size = offsetof(mesh_cluster_stats, certificate_expires_ms), .refusing_peers = 7};
     int rc;
-    (void)state;
     stop(nodes_start(names[A], &o, &rc));
     assert_int_equal(rc, MESH_EINVAL);
     o.allow_plain = false;
@@ -387,19 +376,6 @@ static void options_are_checked_and_earlier_sizes_are_accepted(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_refused_node_waits_and_its_peer_serves),
-        cmocka_unit_test(a_refusal_ends_when_the_peer_is_gone_or_is_overridden),
-        cmocka_unit_test(refused_nodes_do_not_form_a_second_cluster),
-        cmocka_unit_test(nodes_with_rejected_certificates_do_not_form_a_second_cluster),
-        cmocka_unit_test(a_misconfigured_node_stops_nobody),
-        cmocka_unit_test(a_later_cluster_does_not_stop_the_first_node),
-        cmocka_unit_test(refusals_by_nodes_in_an_epmd_listing_do_not_count),
-        cmocka_unit_test(a_peer_with_another_host_name_refuses_but_an_alias_of_this_node_does_not),
-        cmocka_unit_test(a_peer_that_keeps_dialling_with_a_wrong_cookie_is_logged_once),
-        cmocka_unit_test(statistics_show_the_links_that_have_not_changed),
-        cmocka_unit_test(options_are_checked_and_earlier_sizes_are_accepted),
-    };
     port = free_port();
     certificates_begin();
     certificates_authority("ca");
@@ -408,5 +384,5 @@ int main(void)
     certificates_host("other_b", host_of(B), "other_ca", -1, 1);
     for (int i = 0; i < NODES; i++)
         certificates_host(host_of(i), host_of(i), "ca", -1, 1);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

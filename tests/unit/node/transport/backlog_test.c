@@ -80,9 +80,8 @@ static int start_with_queued_cast(uint32_t drain_ms)
     return listener;
 }
 
-static void a_full_link_to_a_beam_node_refuses_casts_but_not_calls(void **state)
+TEST(a_full_link_to_a_beam_node_refuses_casts_but_not_calls)
 {
-    (void)state;
     const mesh_server to = mesh_server_named("x", PEER);
     mesh_result result;
     node_start((mesh_cluster_options){0});
@@ -98,9 +97,8 @@ static void a_full_link_to_a_beam_node_refuses_casts_but_not_calls(void **state)
     node_stop();
 }
 
-static void a_table_overtakes_the_backlog(void **state)
+TEST(a_table_overtakes_the_backlog)
 {
-    (void)state;
     node_start((mesh_cluster_options){0});
     peer_connect(&peer, DIST_MESH);
     read_casts_until("hello");
@@ -115,9 +113,8 @@ static void a_table_overtakes_the_backlog(void **state)
     node_stop();
 }
 
-static void a_stop_awaits_the_connection_for_a_cast(void **state)
+TEST(a_stop_awaits_the_connection_for_a_cast)
 {
-    (void)state;
     const struct handshake_config config = {.name = mesh_str(PEER),
                                             .cookie = mesh_str("mesh"),
                                             .flags = DIST_OFFERED & ~DIST_PUBLISHED,
@@ -141,18 +138,16 @@ static void a_stop_awaits_the_connection_for_a_cast(void **state)
     close(listener);
 }
 
-static void a_stop_reports_a_cast_without_a_connection(void **state)
+TEST(a_stop_reports_a_cast_without_a_connection)
 {
-    (void)state;
     const int listener = start_with_queued_cast(1);
     stop_with_retries(node);
     assert_logged(LOSS);
     close(listener);
 }
 
-static void a_stop_reports_the_backlog_of_a_link_that_fails(void **state)
+TEST(a_stop_reports_the_backlog_of_a_link_that_fails)
 {
-    (void)state;
     node_drain_ms = 60000;
     node_start((mesh_cluster_options){0});
     peer_connect(&peer, 0);
@@ -166,9 +161,8 @@ static void a_stop_reports_the_backlog_of_a_link_that_fails(void **state)
     assert_logged(LOSS);
 }
 
-static void a_stop_reports_casts_that_are_still_in_the_socket(void **state)
+TEST(a_stop_reports_casts_that_are_still_in_the_socket)
 {
-    (void)state;
     node_drain_ms = 1;
     node_start((mesh_cluster_options){0});
     peer_connect(&peer, 0);
@@ -177,17 +171,4 @@ static void a_stop_reports_casts_that_are_still_in_the_socket(void **state)
     stop_with_retries(node);
     assert_logged(LOSS);
     link_close(&peer);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_full_link_to_a_beam_node_refuses_casts_but_not_calls),
-        cmocka_unit_test(a_table_overtakes_the_backlog),
-        cmocka_unit_test(a_stop_awaits_the_connection_for_a_cast),
-        cmocka_unit_test(a_stop_reports_a_cast_without_a_connection),
-        cmocka_unit_test(a_stop_reports_the_backlog_of_a_link_that_fails),
-        cmocka_unit_test(a_stop_reports_casts_that_are_still_in_the_socket),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

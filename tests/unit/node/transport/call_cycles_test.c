@@ -62,10 +62,9 @@ static void play(mesh_node **nodes, struct ring *ring)
     assert_int_equal(answered, ring->count - 1);
 }
 
-static void call_cycles_across_connections(void **state)
+TEST(call_cycles_across_connections)
 {
     mesh_node *nodes[NODES];
-    (void)state;
     nodes_begin();
     script_reset();
     for (int i = 0; i < NODES; i++) {
@@ -92,12 +91,4 @@ static void call_cycles_across_connections(void **state)
     }
     for (int i = 0; i < NODES; i++)
         agent_stop(nodes[i]);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(call_cycles_across_connections),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,6 +25,8 @@ static int stop(void **state)
     return 0;
 }
 
+FIXTURE(start, stop)
+
 /* Starts a supervisor on `here` whose child is an agent on `there`, with these arguments. */
 static int start_agent(const char *args, mesh_pid *supervisor)
 {
@@ -65,9 +67,8 @@ static void end_with(mesh_node *node, const mesh_pid *pid, const char *reason)
     mesh_buf_fini(&term);
 }
 
-static void a_child_is_restarted_and_stopped(void **state)
+TEST(a_child_is_restarted_and_stopped)
 {
-    (void)state;
     const mesh_pid none = {.number = 0};
     mesh_pid supervisor = none, first, second;
     assert_int_equal(start_agent("[\"Agent\", nil, [name: :x]]", &supervisor), MESH_OK);
@@ -88,9 +89,8 @@ static int act_trap(struct scene *s)
     return MESH_OK;
 }
 
-static void a_child_ends_with_its_supervisor(void **state)
+TEST(a_child_ends_with_its_supervisor)
 {
-    (void)state;
     const mesh_pid none = {.number = 0};
     mesh_pid supervisor = none;
     script.on_init = act_trap; /* the parent's exit signal is not delivered as an info */
@@ -100,9 +100,8 @@ static void a_child_ends_with_its_supervisor(void **state)
     assert_int_equal(script_count(&script.infos), 0);
 }
 
-static void invalid_starts_are_rejected(void **state)
+TEST(invalid_starts_are_rejected)
 {
-    (void)state;
     static const char *const wrong[] = {"[\"Nobody\", nil]", "[\"Agent\"]", "[\"Agent\", nil, [:x]]",
                                         "[\"Agent\", nil, [name: \"x\"]]"};
     mesh_pid supervisor, other;
@@ -114,9 +113,8 @@ static void invalid_starts_are_rejected(void **state)
     assert_int_equal(script_count(&script.inits), 1);
 }
 
-static void a_lost_node_counts_as_an_exit(void **state)
+TEST(a_lost_node_counts_as_an_exit)
 {
-    (void)state;
     const struct timespec moment = {0, 2000000}; /* the polling interval */
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
     mesh_pid supervisor;
@@ -127,13 +125,4 @@ static void a_lost_node_counts_as_an_exit(void **state)
     for (; (rc = mesh_send(here, &supervisor, (mesh_term){0})) == MESH_OK; nanosleep(&moment, NULL))
         assert_true(now_ms() < until_ms);
     assert_int_equal(rc, MESH_ENOPROCESS);
-}
-
-#define TEST(test) cmocka_unit_test_setup_teardown(test, start, stop)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {TEST(a_child_is_restarted_and_stopped), TEST(a_child_ends_with_its_supervisor),
-                                       TEST(invalid_starts_are_rejected), TEST(a_lost_node_counts_as_an_exit)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

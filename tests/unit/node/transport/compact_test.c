@@ -70,11 +70,10 @@ static int end(void **state)
     return 0;
 }
 
-static void every_size_is_delivered(void **state)
+TEST(every_size_is_delivered)
 {
     mesh_task *task;
     int wrong = -1;
-    (void)state;
     assert_int_equal(call_all_sizes(caller, NULL), 0);
     assert_int_equal(mesh_spawn(caller, call_all_sizes, NULL, &task), MESH_OK);
     assert_int_equal(mesh_await(task, PATIENCE_MS, &wrong), MESH_OK);
@@ -89,9 +88,8 @@ static uint64_t bytes_in(mesh_node *node)
 }
 
 /* As a term a reply has over 150 bytes. A call goes as one, too, while the cluster is at work. */
-static void short_replies_use_compact_frames(void **state)
+TEST(short_replies_use_compact_frames)
 {
-    (void)state;
     assert_true(is_echoed(3, 3));
     const uint64_t before = bytes_in(caller);
     for (int i = 0; i < SHORT_CALLS; i++)
@@ -101,7 +99,5 @@ static void short_replies_use_compact_frames(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_size_is_delivered),
-                                       cmocka_unit_test(short_replies_use_compact_frames)};
-    return cmocka_run_group_tests(tests, begin, end);
+    return cases_run(begin, end);
 }

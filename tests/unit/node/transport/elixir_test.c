@@ -64,7 +64,7 @@ static void refused(const struct two *t, const char *module, const char *functio
     mesh_buf_fini(&list);
 }
 
-static void queries_return_node_data(void **state)
+TEST(queries_return_node_data)
 {
     const struct two *t = *state;
     expect(t, "Elixir.Process", "whereis", "[Mesh.Nowhere]", "nil");
@@ -81,7 +81,7 @@ static void queries_return_node_data(void **state)
     expect(t, "Elixir.Mesh.Actors.ActorOwnerSupervisor", "sync_shards", "[]", ":ok");
 }
 
-static void bad_arguments_are_rejected(void **state)
+TEST(bad_arguments_are_rejected)
 {
     const struct two *t = *state;
     refused(t, "Elixir.Process", "whereis", "[\"Mesh\"]");
@@ -96,7 +96,7 @@ static void bad_arguments_are_rejected(void **state)
 }
 
 /* A C node has a table of its own: what is said about it in this way counts for nothing. */
-static void updates_about_c_nodes_are_ignored(void **state)
+TEST(updates_about_c_nodes_are_ignored)
 {
     const struct two *t = *state;
     expect(t, CAPABILITIES, "update_capabilities_from_remote", "[:\"b@127.0.0.1\", [:test]]", ":ok");
@@ -135,7 +135,7 @@ static bool stops(const struct two *t, uint32_t first, uint32_t step)
 }
 
 /* They have ended when the answer comes. The next call to one waits until it is clear that nobody takes them. */
-static void actors_of_yielded_shards_stop(void **state)
+TEST(actors_of_yielded_shards_stop)
 {
     const struct two *t = *state;
     int odd = 0;
@@ -184,7 +184,7 @@ static uint64_t count_held(mesh_node *node)
 }
 
 /* What runs is waited for, and answers its caller. */
-static void stop_waits_for_a_running_handler(void **state)
+TEST(stop_waits_for_a_running_handler)
 {
     struct two *t = *state;
     pthread_t stopper, holder;
@@ -208,7 +208,7 @@ static void stop_waits_for_a_running_handler(void **state)
 }
 
 /* The node that joins changes the view, so this one claims shards again while the stop is waiting for the handler. */
-static void stop_succeeds_although_a_node_joins_meanwhile(void **state)
+TEST(stop_succeeds_although_a_node_joins_meanwhile)
 {
     struct two *t = *state;
     pthread_t stopper, holder;
@@ -232,13 +232,5 @@ static void stop_succeeds_although_a_node_joins_meanwhile(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(queries_return_node_data),
-        cmocka_unit_test(bad_arguments_are_rejected),
-        cmocka_unit_test(updates_about_c_nodes_are_ignored),
-        cmocka_unit_test(actors_of_yielded_shards_stop),
-        cmocka_unit_test(stop_waits_for_a_running_handler),
-        cmocka_unit_test(stop_succeeds_although_a_node_joins_meanwhile),
-    };
-    return cmocka_run_group_tests(tests, begin, end);
+    return cases_run(begin, end);
 }

@@ -11,12 +11,11 @@
 #include "net/distribution/epmd/epmd.h"
 #include "support/net/beam.h"
 
-static void registered_nodes_are_listed(void **state)
+TEST(registered_nodes_are_listed)
 {
     mesh_names *names = NULL;
     mesh_reason reason;
     const uint16_t port = free_port();
-    (void)state;
     /* Nobody is there. */
     assert_int_equal(mesh_epmd_names(NULL, port, &names, &reason), MESH_ESYSTEM);
     assert_string_not_equal(reason.text, "");
@@ -33,11 +32,10 @@ static void registered_nodes_are_listed(void **state)
     assert_int_equal(mesh_node_stop(b), MESH_OK);
 }
 
-static void an_invalid_port_is_rejected(void **state)
+TEST(an_invalid_port_is_rejected)
 {
     mesh_names *names;
     mesh_reason reason;
-    (void)state;
     assert_int_equal(mesh_epmd_names(NULL, 1, NULL, NULL), MESH_EINVAL);
     assert_int_equal(setenv("ERL_EPMD_PORT", "x", 1), 0);
     assert_int_equal(mesh_epmd_names(NULL, 0, &names, &reason), MESH_EINVAL);
@@ -65,14 +63,13 @@ static int register_another(uint16_t port)
 }
 
 /* Where a program with the library finds none it starts one, which goes on without it: others are registered there. */
-static void epmd_outlives_the_node_that_started_it(void **state)
+TEST(epmd_outlives_the_node_that_started_it)
 {
     const uint16_t port = free_port();
     const mesh_node_options options = {.size = sizeof options, .name = "a@127.0.0.1", .log_level = MESH_LOG_ERROR};
     const mesh_cluster_options cluster = {.size = sizeof cluster, .cookie = COOKIE, .epmd_port = port};
     mesh_names *names;
     mesh_node *node;
-    (void)state;
     assert_int_equal(setenv("ERL_EPMD_ADDRESS", "127.0.0.1", 1), 0);
     assert_int_equal(setenv("PATH", MESH_PROGRAMS, 1), 0);
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
@@ -84,14 +81,4 @@ static void epmd_outlives_the_node_that_started_it(void **state)
     assert_string_equal(names->name[names->count - 1], "beam"); /* a may be there for a moment more */
     mesh_names_free(names);
     close(fd); /* the last one: it ends */
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(registered_nodes_are_listed),
-        cmocka_unit_test(an_invalid_port_is_rejected),
-        cmocka_unit_test(epmd_outlives_the_node_that_started_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

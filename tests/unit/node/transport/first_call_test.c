@@ -23,6 +23,8 @@ static int begin(void **state)
     return 0;
 }
 
+FIXTURE(begin, NULL)
+
 static void note_reply(void *context, int error, const mesh_result *result)
 {
     int64_t sum = -1;
@@ -31,14 +33,13 @@ static void note_reply(void *context, int error, const mesh_result *result)
     atomic_store((_Atomic int64_t *)context, sum);
 }
 
-static void first_requests_arrive_in_order(void **state)
+TEST(first_requests_arrive_in_order)
 {
     const mesh_local_epmd_options local = {.epmd_port = nodes_epmd_port()};
     const mesh_gossip_options gossip = {.port = free_port(), .multicast_if = "127.0.0.1"};
     const mesh_discovery strategies[] = {{"gossip", &gossip}, by_list, {"local_epmd", &local}};
     mesh_node *a = start("a@127.0.0.1", &strategies[0], 1);
     mesh_buf message;
-    (void)state;
     nodes_give(&a, 1);
     act_message(&message, act_add, NULL);
     for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
@@ -57,10 +58,9 @@ static void first_requests_arrive_in_order(void **state)
     agent_stop(a);
 }
 
-static void a_capability_behind_the_listed_node_is_found(void **state)
+TEST(a_capability_behind_the_listed_node_is_found)
 {
     mesh_node *a = nodes_start("a@127.0.0.1", NULL, NULL), *b = nodes_start("b@127.0.0.1", NULL, NULL);
-    (void)state;
     nodes_connect(a, b);
     nodes_give(&b, 1);
     mesh_node *client = start("c@127.0.0.1", &by_list, PATIENCE_MS);
@@ -71,12 +71,11 @@ static void a_capability_behind_the_listed_node_is_found(void **state)
 }
 
 /* A cast that waited in vain could only be dropped. One that comes while the runner is busy is queued all the same. */
-static void a_cast_is_refused_instead_of_waiting(void **state)
+TEST(a_cast_is_refused_instead_of_waiting)
 {
     mesh_node *client = start("c@127.0.0.1", &by_list, PATIENCE_MS);
     const uint64_t until_ms = mesh_now_ms() + PATIENCE_MS / 2;
     int rc = MESH_OK;
-    (void)state;
     while (rc == MESH_OK && mesh_now_ms() < until_ms) {
         (void)mesh_wait_for(client, 2, 10);
         rc = act_cast(client, "x", act_add, NULL);
@@ -85,40 +84,26 @@ static void a_cast_is_refused_instead_of_waiting(void **state)
     agent_stop(client);
 }
 
-static void requests_keep_their_timeouts(void **state)
+TEST(requests_keep_their_timeouts)
 {
     const mesh_request request = {.capability = "test", .module = "M", .id = mesh_str("x"), .timeout_ms = 20};
     const mesh_query query = {.capability = "test", .module = "M", .tag = "t", .timeout_ms = 20};
     mesh_node *client = start("c@127.0.0.1", &by_list, PATIENCE_MS);
     mesh_result result;
     mesh_found found;
-    (void)state;
     assert_int_equal(mesh_callf(client, &request, &result, "nil"), MESH_ETIMEOUT);
     mesh_result_release(&result);
     assert_int_equal(mesh_find(client, &query, &found), MESH_ETIMEOUT);
     agent_stop(client);
 }
 
-static void requests_fail_once_the_discovery_has_ended(void **state)
+TEST(requests_fail_once_the_discovery_has_ended)
 {
     mesh_node *alone = start("a@127.0.0.1", &by_list, 50);
-    (void)state;
     assert_int_equal(act_call(alone, "x", act_add, NULL, NULL), MESH_ENOCAPABILITY);
     assert_int_equal(act_cast(alone, "x", act_add, NULL), MESH_ENOCAPABILITY);
     mesh_node *client = start("c@127.0.0.1", &by_list, PATIENCE_MS);
     assert_int_equal(act_call(client, "x", act_add, NULL, NULL), MESH_ENOCAPABILITY);
     agent_stop(client);
     agent_stop(alone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(first_requests_arrive_in_order, begin),
-        cmocka_unit_test_setup(a_capability_behind_the_listed_node_is_found, begin),
-        cmocka_unit_test_setup(a_cast_is_refused_instead_of_waiting, begin),
-        cmocka_unit_test_setup(requests_keep_their_timeouts, begin),
-        cmocka_unit_test_setup(requests_fail_once_the_discovery_has_ended, begin),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -223,10 +223,9 @@ static void silence(struct stage *s)
 
 /* ---- tests ---- */
 
-static void a_call_begins_and_ends(void **state)
+TEST(a_call_begins_and_ends)
 {
     static struct stage s;
-    (void)state;
     begin(&s);
     uint32_t ref = spawn(&s, false, "[{1, :res}, :m, :echo, [[:a]]]");
     mesh_pid pid = begun(&s, ref);
@@ -253,14 +252,13 @@ static void a_call_begins_and_ends(void **state)
 }
 
 /* Each call gets its own pid, and its SPAWN_REPLY precedes its DOWN. */
-static void concurrent_calls_are_distinguished(void **state)
+TEST(concurrent_calls_are_distinguished)
 {
     enum { CALLS = 1000 };
     static struct stage s;
     static mesh_pid pids[CALLS + 1];
     static bool over[CALLS + 1];
     char text[64];
-    (void)state;
     begin(&s);
     memset(pids, 0, sizeof pids);
     memset(over, 0, sizeof over);
@@ -291,10 +289,9 @@ static void concurrent_calls_are_distinguished(void **state)
     finish(&s);
 }
 
-static void an_abandoned_call_gets_no_reply(void **state)
+TEST(an_abandoned_call_gets_no_reply)
 {
     static struct stage s;
-    (void)state;
     begin(&s);
     const uint32_t one = spawn(&s, false, "[:r, :m, :keep, [1]]");
     const mesh_pid first = begun(&s, one);
@@ -317,11 +314,10 @@ static void an_abandoned_call_gets_no_reply(void **state)
     finish(&s);
 }
 
-static void an_unanswered_call_times_out(void **state)
+TEST(an_unanswered_call_times_out)
 {
     static struct stage s;
     static struct parked parked = PARKED_INIT;
-    (void)state;
     begin(&s);
     assert_int_equal(mesh_register_capability(s.node, "test", NULL), MESH_OK);
     const mesh_pid pid = begun(&s, call_process(&s, "Agent", act_park, &parked));
@@ -335,14 +331,13 @@ static void an_unanswered_call_times_out(void **state)
     finish(&s);
 }
 
-static void a_crash_with_a_large_payload_keeps_the_link(void **state)
+TEST(a_crash_with_a_large_payload_keeps_the_link)
 {
     static struct stage s;
     static uint8_t payload[30000];
     struct control c;
     mesh_buf act, message;
     mesh_bytes head;
-    (void)state;
     nodes_limit(32768);
     begin(&s);
     nodes_limit(64 << 20);
@@ -406,11 +401,10 @@ static void expect_large_state(struct stage *s, enum control_kind kind)
     assert_int_equal(bytes.len, LARGE_STATE_BYTES);
 }
 
-static void an_oversized_outcome_keeps_the_link(void **state)
+TEST(an_oversized_outcome_keeps_the_link)
 {
     static struct stage s;
     mesh_buf message;
-    (void)state;
     const mesh_pid pid = begin_with_large_state(&s);
     mesh_buf_init(&message);
     assert_int_equal(mesh_build(&message, "[:r, :sys, :get_state, [~p]]", &pid), MESH_OK);
@@ -420,11 +414,10 @@ static void an_oversized_outcome_keeps_the_link(void **state)
     finish(&s);
 }
 
-static void an_oversized_sys_reply_keeps_the_link(void **state)
+TEST(an_oversized_sys_reply_keeps_the_link)
 {
     static struct stage s;
     mesh_buf from, to, ref, message;
-    (void)state;
     const mesh_pid pid = begin_with_large_state(&s);
     put_from(&from);
     put_ref(&ref, ++s.last_ref);
@@ -447,14 +440,13 @@ static void an_oversized_sys_reply_keeps_the_link(void **state)
 }
 
 /* The reply exceeds the buffer of the peer's socket, which is not read. */
-static void a_stop_waits_for_the_replies_of_rex(void **state)
+TEST(a_stop_waits_for_the_replies_of_rex)
 {
     static struct stage s;
     static uint8_t zeros[8 << 20];
     uint8_t beginning[1024];
     char peer[MESH_NAME_SIZE];
     mesh_buf from, message;
-    (void)state;
     begin(&s);
     put_from(&from);
     mesh_buf_init(&message);
@@ -477,11 +469,10 @@ static void a_stop_waits_for_the_replies_of_rex(void **state)
     finish(&s);
 }
 
-static void a_closed_link_frees_its_calls(void **state)
+TEST(a_closed_link_frees_its_calls)
 {
     enum { CALLS = 100 };
     static struct stage s;
-    (void)state;
     begin(&s);
     for (int i = 0; i < CALLS; i++)
         begun(&s, spawn(&s, false, "[:r, :m, :keep, [1]]"));
@@ -496,11 +487,10 @@ static void a_closed_link_frees_its_calls(void **state)
 }
 
 /* The reply to a cast is not sent, but marks its work as finished. */
-static void a_stop_waits_for_deferred_casts(void **state)
+TEST(a_stop_waits_for_deferred_casts)
 {
     enum { CASTS = 100 };
     static struct stage s;
-    (void)state;
     begin(&s);
     for (int i = 0; i < CASTS; i++)
         spawn(&s, true, "[:m, :keep, [1]]");
@@ -511,11 +501,10 @@ static void a_stop_waits_for_deferred_casts(void **state)
     finish(&s);
 }
 
-static void calls_in_flight_are_bounded(void **state)
+TEST(calls_in_flight_are_bounded)
 {
     static struct stage s;
     struct control c;
-    (void)state;
     begin(&s);
     for (uint32_t i = 0; i < INCOMING_CALLS_MAX; i += 64) {
         for (int k = 0; k < 64; k++)
@@ -552,13 +541,12 @@ static void answered(struct stage *s, const char *module, const char *outcome)
 }
 
 /* Calls that wait for a stalled disk may take only half of a peer's limit. */
-static void durable_calls_leave_room_for_other_calls(void **state)
+TEST(durable_calls_leave_room_for_other_calls)
 {
     enum { MOST = 8 };
     static struct stage s;
     struct fake fake;
     struct control c;
-    (void)state;
     begin(&s);
     mesh_module keeper = agent_module(true);
     keeper.name = "Keeper";
@@ -584,21 +572,4 @@ static void durable_calls_leave_room_for_other_calls(void **state)
     finish(&s);
     store_close(store, PATIENCE_MS);
     fake_fini(&fake);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_call_begins_and_ends),
-                                       cmocka_unit_test(concurrent_calls_are_distinguished),
-                                       cmocka_unit_test(an_abandoned_call_gets_no_reply),
-                                       cmocka_unit_test(an_unanswered_call_times_out),
-                                       cmocka_unit_test(a_crash_with_a_large_payload_keeps_the_link),
-                                       cmocka_unit_test(an_oversized_outcome_keeps_the_link),
-                                       cmocka_unit_test(an_oversized_sys_reply_keeps_the_link),
-                                       cmocka_unit_test(a_stop_waits_for_the_replies_of_rex),
-                                       cmocka_unit_test(a_closed_link_frees_its_calls),
-                                       cmocka_unit_test(a_stop_waits_for_deferred_casts),
-                                       cmocka_unit_test(calls_in_flight_are_bounded),
-                                       cmocka_unit_test(durable_calls_leave_room_for_other_calls)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -35,10 +35,9 @@ static int count_all(mesh_node *node, int64_t expected)
     return here;
 }
 
-static void two_nodes_share_shards(void **state)
+TEST(two_nodes_share_shards)
 {
     mesh_node *nodes[2];
-    (void)state;
     nodes_begin();
     script_reset();
     nodes[0] = nodes_start("a@127.0.0.1", NULL, NULL);
@@ -86,14 +85,13 @@ static int note_own_pid(struct scene *s)
     return mesh_register_name(s->node, "child", &pid);
 }
 
-static void pids_from_before_the_join_stay_valid(void **state)
+TEST(pids_from_before_the_join_stay_valid)
 {
     const mesh_node_options options = {.size = sizeof options, .name = "a@127.0.0.1", .log_level = MESH_LOG_ERROR};
     const mesh_module module = agent_module(false);
     const mesh_child child = {.id = "child", .module = "Agent"};
     mesh_node *node;
     mesh_pid supervisor, before, after;
-    (void)state;
     nodes_begin();
     script_reset();
     script.on_init = note_own_pid;
@@ -116,11 +114,10 @@ static void pids_from_before_the_join_stay_valid(void **state)
     agent_stop(node);
 }
 
-static void large_messages_are_delivered(void **state)
+TEST(large_messages_are_delivered)
 {
     enum { LARGE = 3 << 20 };
     mesh_node *nodes[2];
-    (void)state;
     nodes_begin();
     script_reset();
     nodes[0] = nodes_start("a@127.0.0.1", NULL, NULL);
@@ -172,12 +169,11 @@ static int act_answer_large(struct scene *s)
 }
 
 /* A message over either node's limit is refused, its caller gets an error, and the link stays up. */
-static void an_oversized_message_fails_only_its_call(void **state)
+TEST(an_oversized_message_fails_only_its_call)
 {
     enum { LARGE = 2 << 20 };
     mesh_node *nodes[2];
     mesh_result result;
-    (void)state;
     nodes_begin();
     script_reset();
     nodes[0] = nodes_start("a@127.0.0.1", NULL, NULL);
@@ -259,13 +255,12 @@ static int put_oversized_snapshot(mesh_process *self, const void *state, mesh_bu
     return mesh_put_binary(out, oversized);
 }
 
-static void an_oversized_reply_of_rex_fails_only_its_call(void **state)
+TEST(an_oversized_reply_of_rex_fails_only_its_call)
 {
     mesh_module module = agent_module(true);
     mesh_node *a, *b;
     mesh_buf message;
     mesh_result result;
-    (void)state;
     start_limited_pair(&a, SMALL_LIMIT, &b);
     module.name = "Large";
     module.snapshot = put_oversized_snapshot;
@@ -283,11 +278,10 @@ static void an_oversized_reply_of_rex_fails_only_its_call(void **state)
     agent_stop(b);
 }
 
-static void an_oversized_rpc_is_answered(void **state)
+TEST(an_oversized_rpc_is_answered)
 {
     mesh_node *a, *b;
     mesh_buf args;
-    (void)state;
     start_limited_pair(&a, 1 << 20, &b);
     mesh_buf_init(&args);
     assert_int_equal(mesh_build(&args, "[~b]", oversized), MESH_OK);
@@ -305,13 +299,12 @@ static uint64_t dropped_by(mesh_node *node)
 }
 
 /* Each call arrives after the message before it. */
-static void oversized_casts_and_infos_are_counted(void **state)
+TEST(oversized_casts_and_infos_are_counted)
 {
     mesh_node *a, *b;
     mesh_buf message;
     mesh_result result;
     mesh_pid pid;
-    (void)state;
     start_limited_pair(&a, 1 << 20, &b);
     mesh_buf_init(&message);
     assert_int_equal(mesh_build(&message, "~b", oversized), MESH_OK);
@@ -331,13 +324,12 @@ static void oversized_casts_and_infos_are_counted(void **state)
     agent_stop(b);
 }
 
-static void an_oversized_call_to_the_longest_id_keeps_the_link(void **state)
+TEST(an_oversized_call_to_the_longest_id_keeps_the_link)
 {
     static char id[MESH_ID_MAX + 1];
     mesh_node *a, *b;
     mesh_buf message;
     mesh_result result;
-    (void)state;
     start_limited_pair(&a, 1 << 20, &b);
     memset(id, 'x', MESH_ID_MAX);
     mesh_buf_init(&message);
@@ -349,11 +341,10 @@ static void an_oversized_call_to_the_longest_id_keeps_the_link(void **state)
     agent_stop(b);
 }
 
-static void a_failed_join_leaves_the_node_unchanged(void **state)
+TEST(a_failed_join_leaves_the_node_unchanged)
 {
     int rc;
     mesh_reason reason;
-    (void)state;
     nodes_begin();
     mesh_node *a = nodes_start("a@127.0.0.1", NULL, NULL);
 
@@ -408,10 +399,9 @@ static bool answers_at(const char *address, uint16_t port)
 }
 
 /* A name with a loopback address can be dialled only locally, so by default the node listens only there. */
-static void a_node_on_loopback_listens_there(void **state)
+TEST(a_node_on_loopback_listens_there)
 {
     static const char *const listen[] = {NULL, "0.0.0.0"};
-    (void)state;
     for (size_t i = 0; i < 2; i++) {
         const mesh_node_options options = {.size = sizeof options, .name = "a@127.0.0.1", .workers = 1};
         const mesh_cluster_options cluster = {
@@ -426,14 +416,13 @@ static void a_node_on_loopback_listens_there(void **state)
 }
 
 /* A registration that exceeds the limit is refused as a whole, and changes nothing. */
-static void capabilities_per_node_are_bounded(void **state)
+TEST(capabilities_per_node_are_bounded)
 {
     enum { MOST = MESH_CLUSTER_CAPABILITIES_MAX };
     static char texts[MOST + 1][8];
     const char *names[MOST + 1];
     const mesh_capability_options small = {.size = sizeof small, .shards = 1};
     mesh_names *all;
-    (void)state;
     nodes_begin();
     mesh_node *a = nodes_start("a@127.0.0.1", NULL, NULL);
     for (int i = 0; i <= MOST; i++) {
@@ -455,10 +444,9 @@ static void capabilities_per_node_are_bounded(void **state)
     agent_stop(a);
 }
 
-static void remote_functions_are_called(void **state)
+TEST(remote_functions_are_called)
 {
     mesh_buf args, value;
-    (void)state;
     nodes_begin();
     mesh_node *a = nodes_start("a@127.0.0.1", NULL, NULL);
     mesh_node *ask = nodes_start("ask@127.0.0.1",
@@ -500,12 +488,11 @@ static int twice(void *context, mesh_node *node, mesh_from from, mesh_term args)
 }
 
 /* A node can call the same functions on itself as its peers can: exported and built-in ones. */
-static void a_node_calls_itself(void **state)
+TEST(a_node_calls_itself)
 {
     static const char self[] = "a@127.0.0.1";
     mesh_buf args, value;
     int64_t n = 0;
-    (void)state;
     nodes_begin();
     mesh_node *a = nodes_start(self, NULL, NULL);
     assert_int_equal(mesh_export(a, "numbers", "twice", 1, twice, NULL), MESH_OK);
@@ -549,11 +536,10 @@ static int ask_in_vain(mesh_node *node, void *arg)
 }
 
 /* A stop does not wait for other nodes' replies: their callers get MESH_ESTOPPING. */
-static void stopping_fails_pending_rpcs(void **state)
+TEST(stopping_fails_pending_rpcs)
 {
     struct gate asked = GATE_INIT;
     int rc = MESH_OK;
-    (void)state;
     nodes_begin();
     mesh_node *a = nodes_start("a@127.0.0.1", NULL, NULL), *b = nodes_start("b@127.0.0.1", NULL, NULL);
     assert_int_equal(mesh_export(b, "numbers", "none", 0, keep_silent, &asked), MESH_OK);
@@ -567,11 +553,10 @@ static void stopping_fails_pending_rpcs(void **state)
     script_reset();
 }
 
-static void a_cast_to_the_name_mesh_ends_no_link(void **state)
+TEST(a_cast_to_the_name_mesh_ends_no_link)
 {
     const mesh_server library = mesh_server_named("mesh", "b@127.0.0.1");
     mesh_node *nodes[2];
-    (void)state;
     nodes_begin();
     script_reset();
     nodes[0] = nodes_start("a@127.0.0.1", NULL, NULL);
@@ -585,14 +570,13 @@ static void a_cast_to_the_name_mesh_ends_no_link(void **state)
     agent_stop(nodes[1]);
 }
 
-static void discovery_connects_and_reconnects(void **state)
+TEST(discovery_connects_and_reconnects)
 {
     static const char *const hosts[] = {"a@127.0.0.1", "b@127.0.0.1", "c@127.0.0.1"};
     const mesh_epmd_list_options list = {.hosts = hosts, .count = 3, .timeout_ms = 50};
     const mesh_discovery epmd = {"epmd", &list};
     const mesh_cluster_options options = {.size = sizeof options, .discovery = &epmd, .discovery_count = 1};
     mesh_node *nodes[3];
-    (void)state;
     nodes_begin();
     script_reset();
     for (int i = 0; i < 3; i++)
@@ -612,27 +596,4 @@ static void discovery_connects_and_reconnects(void **state)
     nodes_await(nodes[1], 2);
     for (int i = 0; i < 3; i++)
         agent_stop(nodes[i]);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(two_nodes_share_shards),
-        cmocka_unit_test(pids_from_before_the_join_stay_valid),
-        cmocka_unit_test(large_messages_are_delivered),
-        cmocka_unit_test(an_oversized_message_fails_only_its_call),
-        cmocka_unit_test(an_oversized_reply_of_rex_fails_only_its_call),
-        cmocka_unit_test(an_oversized_rpc_is_answered),
-        cmocka_unit_test(oversized_casts_and_infos_are_counted),
-        cmocka_unit_test(an_oversized_call_to_the_longest_id_keeps_the_link),
-        cmocka_unit_test(a_failed_join_leaves_the_node_unchanged),
-        cmocka_unit_test(a_node_on_loopback_listens_there),
-        cmocka_unit_test(capabilities_per_node_are_bounded),
-        cmocka_unit_test(remote_functions_are_called),
-        cmocka_unit_test(a_node_calls_itself),
-        cmocka_unit_test(stopping_fails_pending_rpcs),
-        cmocka_unit_test(a_cast_to_the_name_mesh_ends_no_link),
-        cmocka_unit_test(discovery_connects_and_reconnects),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -77,11 +77,12 @@ static int stop(void **state)
     return 0;
 }
 
+FIXTURE(start, stop)
+
 /* ---- Tests ---- */
 
-static void all_nodes_share_names(void **state)
+TEST(all_nodes_share_names)
 {
-    (void)state;
     const mesh_term name = mesh_buf_term(&room);
     mesh_pid x = start_agent(nodes[0], "x", (mesh_term){0}), y = start_agent(nodes[1], "y", (mesh_term){0}), found;
     mesh_buf message, other;
@@ -113,9 +114,8 @@ static void all_nodes_share_names(void **state)
     mesh_buf_fini(&other);
 }
 
-static void supervised_processes_have_names(void **state)
+TEST(supervised_processes_have_names)
 {
-    (void)state;
     const mesh_term name = mesh_buf_term(&room);
     mesh_pid x = start_agent(nodes[0], "x", name), next = x;
     name_await(nodes[1], name, &x);
@@ -146,9 +146,8 @@ static int act_register(struct scene *s)
 }
 
 /* The lock that all changes need is held by somebody. */
-static void a_blocked_registration_times_out(void **state)
+TEST(a_blocked_registration_times_out)
 {
-    (void)state;
     struct junction *j = junction_of(nodes[0]);
     struct gate waits = GATE_INIT;
     mesh_buf message;
@@ -197,21 +196,18 @@ static void assert_scope_and_name_work(const char *scope, const char *name)
     assert_int_equal(count, 1);
 }
 
-static void a_scope_may_be_named_mesh(void **state)
+TEST(a_scope_may_be_named_mesh)
 {
-    (void)state;
     assert_scope_and_name_work("mesh", "chat");
 }
 
-static void a_scope_does_not_hide_a_process_of_its_name(void **state)
+TEST(a_scope_does_not_hide_a_process_of_its_name)
 {
-    (void)state;
     assert_scope_and_name_work("chat", "chat");
 }
 
-static void some_nodes_have_no_global_names(void **state)
+TEST(some_nodes_have_no_global_names)
 {
-    (void)state;
     const mesh_cluster_options hidden = {.size = sizeof hidden, .hidden = true};
     const mesh_term name = mesh_buf_term(&room);
     mesh_pid x = start_agent(nodes[0], "x", (mesh_term){0}), found;
@@ -242,7 +238,7 @@ static int save_nil(mesh_process *self, const void *state, mesh_buf *out)
     return mesh_put_nil(out);
 }
 
-static void the_restore_of_a_reload_can_register_its_name_again(void **state)
+TEST(the_restore_of_a_reload_can_register_its_name_again)
 {
     mesh_module module = {
         .size = sizeof module, .name = "Room", .init = register_room, .snapshot = save_nil, .restore = register_room};
@@ -250,7 +246,6 @@ static void the_restore_of_a_reload_can_register_its_name_again(void **state)
     const mesh_supervisor options = {.size = sizeof options, .children = &child, .count = 1};
     mesh_reload_report report = {.size = sizeof report};
     mesh_pid supervisor;
-    (void)state;
     nodes_are_reloadable = true;
     mesh_node *node = nodes_start("r@127.0.0.1", NULL, NULL);
     nodes_are_reloadable = false;
@@ -275,9 +270,8 @@ static int hall_init(mesh_process *self, void *state, mesh_term init_arg)
     return mesh_register_global(mesh_process_node(self), mesh_buf_term(&room), &pid, PATIENCE_MS);
 }
 
-static void a_name_that_only_init_registers_is_a_hazard(void **state)
+TEST(a_name_that_only_init_registers_is_a_hazard)
 {
-    (void)state;
     static const mesh_field fields[] = {MESH_FIELD(struct hall, guests), {0}};
     const mesh_module module = {.size = sizeof module, .name = "Hall", .init = hall_init, .fields = fields};
     const mesh_request to = {.capability = "halls", .module = "Hall", .id = mesh_str("a"), .timeout_ms = PATIENCE_MS};
@@ -291,19 +285,4 @@ static void a_name_that_only_init_registers_is_a_hazard(void **state)
     mesh_result_release(&result);
     agent_stop(node);
     assert_int_equal(logged_count("WARN * hazard=only_in_init *"), 1);
-}
-
-#define TEST(test) cmocka_unit_test_setup_teardown(test, start, stop)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {TEST(all_nodes_share_names),
-                                       TEST(supervised_processes_have_names),
-                                       TEST(a_blocked_registration_times_out),
-                                       TEST(a_scope_may_be_named_mesh),
-                                       TEST(a_scope_does_not_hide_a_process_of_its_name),
-                                       TEST(some_nodes_have_no_global_names),
-                                       TEST(the_restore_of_a_reload_can_register_its_name_again),
-                                       TEST(a_name_that_only_init_registers_is_a_hazard)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

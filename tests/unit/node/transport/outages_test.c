@@ -108,9 +108,8 @@ static int connect_socket(int fd, uint16_t port)
     return fd;
 }
 
-static void a_rejected_peer_is_named_after_it_has_reset_the_connection(void **state)
+TEST(a_rejected_peer_is_named_after_it_has_reset_the_connection)
 {
-    (void)state;
     node_start((mesh_cluster_options){0});
     resets = true;
     link_connect(&peer, node_port);
@@ -123,11 +122,10 @@ static void a_rejected_peer_is_named_after_it_has_reset_the_connection(void **st
 
 /* ---- epmd ---- */
 
-static void the_embedded_epmd_logs_its_clients(void **state)
+TEST(the_embedded_epmd_logs_its_clients)
 {
     const uint16_t port = free_port();
     uint32_t creation;
-    (void)state;
     node_start((mesh_cluster_options){.epmd_port = port});
     assert_logged("INFO epmd listening *port=%u*", port);
     assert_int_equal(mesh_connect(node, PEER, 60000), MESH_ELOST);
@@ -146,14 +144,13 @@ static void the_embedded_epmd_logs_its_clients(void **state)
     assert_logged("INFO epmd stopping");
 }
 
-static void a_full_epmd_logs_its_refusal(void **state)
+TEST(a_full_epmd_logs_its_refusal)
 {
     static int registrations[EPMD_NODES_MAX - 1]; /* the node has one too */
     const uint16_t port = free_port();
     char name[16];
     uint32_t creation;
     mesh_buf request;
-    (void)state;
     node_start((mesh_cluster_options){.epmd_port = port});
     for (size_t i = 0; i < sizeof registrations / sizeof *registrations; i++) {
         snprintf(name, sizeof name, "n%zu", i);
@@ -172,11 +169,10 @@ static void a_full_epmd_logs_its_refusal(void **state)
         close(registrations[i]);
 }
 
-static void an_outage_of_epmd_and_its_end_are_logged(void **state)
+TEST(an_outage_of_epmd_and_its_end_are_logged)
 {
     const uint16_t port = free_port();
     const mesh_local_epmd_options often = {.timeout_ms = 10, .epmd_port = port};
-    (void)state;
     pid_t epmd = epmd_loop_start(port);
     node_start((mesh_cluster_options){.epmd_port = port,
                                       .no_epmd_start = true,
@@ -194,11 +190,10 @@ static void an_outage_of_epmd_and_its_end_are_logged(void **state)
 
 /* ---- Limits ---- */
 
-static void a_lack_of_descriptors_is_logged(void **state)
+TEST(a_lack_of_descriptors_is_logged)
 {
     const uint16_t port = free_port();
     const int to_node = open_socket(), to_epmd = open_socket();
-    (void)state;
     node_start((mesh_cluster_options){.epmd_port = port});
     const rlim_t before = limit_descriptors(3);
     connect_socket(to_node, node_port);
@@ -214,10 +209,9 @@ static void a_lack_of_descriptors_is_logged(void **state)
     close(to_epmd);
 }
 
-static void too_many_handshakes_are_logged(void **state)
+TEST(too_many_handshakes_are_logged)
 {
     static int idle[PEERS_HALF_OPEN_MAX + 1];
-    (void)state;
     node_start((mesh_cluster_options){0});
     for (size_t i = 0; i < sizeof idle / sizeof *idle; i++)
         idle[i] = connect_socket(open_socket(), node_port);
@@ -229,11 +223,10 @@ static void too_many_handshakes_are_logged(void **state)
         close(idle[i]);
 }
 
-static void a_lack_of_memory_ends_the_link(void **state)
+TEST(a_lack_of_memory_ends_the_link)
 {
     /* A header with 255 atom references, whose list is a large allocation. */
     static const uint8_t packet[4 + 200] = {0, 0, 0, 200, 0x83, 0x44, 255};
-    (void)state;
     node_start((mesh_cluster_options){0});
     peer_connect(&peer, DIST_HDR_ATOM_CACHE);
     starved = true;
@@ -244,9 +237,8 @@ static void a_lack_of_memory_ends_the_link(void **state)
     node_stop();
 }
 
-static void a_peer_that_does_not_read_is_sent_a_bounded_number_of_events(void **state)
+TEST(a_peer_that_does_not_read_is_sent_a_bounded_number_of_events)
 {
-    (void)state;
     static uint8_t event[1 << 20] = {109, 0, 0x0f, 0xff, 0xfb}; /* a binary */
     const mesh_pid endpoint = {.number = 1, .creation = 7, .node = PEER};
     const struct signal info = {.kind = MESSAGE_INFO, .term = {event, sizeof event, NULL}};
@@ -265,11 +257,10 @@ static void a_peer_that_does_not_read_is_sent_a_bounded_number_of_events(void **
 
 /* ---- Discovery and deadlines ---- */
 
-static void a_failed_heartbeat_is_logged(void **state)
+TEST(a_failed_heartbeat_is_logged)
 {
     const mesh_gossip_options loopback = {
         .port = free_port(), .if_addr = "127.0.0.1", .multicast_addr = "127.255.255.255", .broadcast_only = true};
-    (void)state;
     node_start((mesh_cluster_options){.discovery = &(mesh_discovery){"gossip", &loopback}, .discovery_count = 1});
     assert_logged("WARN cannot send gossip heartbeat why=\"network is unreachable\"");
     node_stop();
@@ -284,13 +275,12 @@ static int never_reply(mesh_process *self, void *state, mesh_from from, mesh_ter
     return MESH_OK;
 }
 
-static void a_pending_call_of_a_tool_is_logged_at_a_stop(void **state)
+TEST(a_pending_call_of_a_tool_is_logged_at_a_stop)
 {
     const mesh_module module = {.size = sizeof module, .name = "Agent", .handle_call = never_reply};
     const mesh_pid from = {.node = PEER, .number = 1, .creation = 7};
     const uint64_t until_ms = beam_now_ms() + BEAM_DEADLINE_MS;
     mesh_buf call, rex;
-    (void)state;
     node_drain_ms = 50;
     node_start((mesh_cluster_options){0});
     node_drain_ms = 60000;
@@ -320,10 +310,9 @@ static void a_pending_call_of_a_tool_is_logged_at_a_stop(void **state)
 }
 
 /* As when a pod returns at a new address. Of two attempts that have connected, this node's would win by its name. */
-static void a_hanging_dial_does_not_keep_the_peer_out(void **state)
+TEST(a_hanging_dial_does_not_keep_the_peer_out)
 {
     uint16_t port;
-    (void)state;
     const int listener = link_listen(&port);
     assert_int_equal(listen(listener, 0), 0);
     const int queued = connect_socket(open_socket(), port); /* the listener now ignores further connections */
@@ -337,11 +326,11 @@ static void a_hanging_dial_does_not_keep_the_peer_out(void **state)
     close(listener);
 }
 
-static void a_silent_handshake_times_out(void **state)
+/* Last, because timed waits are longer by the time that is skipped. */
+TEST(a_silent_handshake_times_out)
 {
     uint16_t port;
     char first;
-    (void)state;
     const int listener = link_listen(&port);
     node_start((mesh_cluster_options){.dial_port = port});
     assert_int_equal(mesh_connect(node, PEER, 0), MESH_OK);
@@ -367,9 +356,8 @@ static int open_dns(char server[32])
     return fd;
 }
 
-static void a_wait_for_discovery_is_logged_and_ends(void **state)
+TEST(a_wait_for_discovery_is_logged_and_ends)
 {
-    (void)state;
     char server[32];
     const int silent = open_dns(server);
     const mesh_dns_poll_options dns = {.query = "nodes.test", .node_basename = "a", .server = server};
@@ -399,9 +387,8 @@ static void answer_dns(int fd, uint8_t host)
     assert_true(sendto(fd, packet, end + (host != 0 ? sizeof record : 0), 0, (struct sockaddr *)&from, len) > 0);
 }
 
-static void a_pod_outwaits_stale_addresses_before_it_serves_alone(void **state)
+TEST(a_pod_outwaits_stale_addresses_before_it_serves_alone)
 {
-    (void)state;
     char server[32];
     const int fd = open_dns(server);
     const mesh_kubernetes_dns_options dns = {.service = "pods.test.", .application_name = "a", .server = server};
@@ -439,9 +426,8 @@ static int start_unlisted(bool waits)
     return fd;
 }
 
-static void a_pod_serves_only_once_dns_lists_it(void **state)
+TEST(a_pod_serves_only_once_dns_lists_it)
 {
-    (void)state;
     const int fd = start_unlisted(true);
     assert_logged("INFO DNS name has no records *");
     skipped_s += 5;
@@ -457,9 +443,8 @@ static void a_pod_serves_only_once_dns_lists_it(void **state)
     close(fd);
 }
 
-static void a_service_of_ready_pods_lets_the_first_one_serve(void **state)
+TEST(a_service_of_ready_pods_lets_the_first_one_serve)
 {
-    (void)state;
     const int fd = start_unlisted(false);
     assert_int_equal(mesh_wait_for(node, 1, 60000), MESH_OK);
     assert_int_equal(logged_count("*discovery timed out*"), 0);
@@ -477,9 +462,8 @@ static void a_service_of_ready_pods_lets_the_first_one_serve(void **state)
         assert_true(tries < 6000);                                                                                     \
     }
 
-static void a_listed_node_is_missing_until_it_connects(void **state)
+TEST(a_listed_node_is_missing_until_it_connects)
 {
-    (void)state;
     const mesh_epmd_list_options list = {.hosts = (const char *[]){PEER}, .count = 1, .timeout_ms = 100};
     node_start((mesh_cluster_options){
         .discovery = &(mesh_discovery){"epmd", &list}, .discovery_count = 1, .dial_port = free_port()});
@@ -496,9 +480,8 @@ static void a_listed_node_is_missing_until_it_connects(void **state)
     node_stop();
 }
 
-static void a_dns_name_without_records_is_reported(void **state)
+TEST(a_dns_name_without_records_is_reported)
 {
-    (void)state;
     char server[32];
     const int fd = open_dns(server);
     const mesh_dns_poll_options dns = {.query = "nodes.test.", .node_basename = "a", .server = server};
@@ -514,9 +497,8 @@ static void a_dns_name_without_records_is_reported(void **state)
 }
 
 /* The peer's port accepts connections, as that of a paused node does. */
-static void a_hung_peer_delays_the_start_and_is_reported_afterwards(void **state)
+TEST(a_hung_peer_delays_the_start_and_is_reported_afterwards)
 {
-    (void)state;
     union socket_address address;
     assert_true(socket_parse("127.0.0.1", 0, &address));
     const int listener = socket_listen(&address);
@@ -544,9 +526,8 @@ static void a_hung_peer_delays_the_start_and_is_reported_afterwards(void **state
     close(listener);
 }
 
-static void a_twin_that_gossips_is_reported_and_delays_the_start(void **state)
+TEST(a_twin_that_gossips_is_reported_and_delays_the_start)
 {
-    (void)state;
     struct gossip_codec codec;
     uint8_t packet[GOSSIP_PACKET_MAX_BYTES];
     const mesh_gossip_options gossip = {
@@ -575,31 +556,8 @@ static void a_twin_that_gossips_is_reported_and_delays_the_start(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_rejected_peer_is_named_after_it_has_reset_the_connection),
-        cmocka_unit_test(the_embedded_epmd_logs_its_clients),
-        cmocka_unit_test(a_full_epmd_logs_its_refusal),
-        cmocka_unit_test(an_outage_of_epmd_and_its_end_are_logged),
-        cmocka_unit_test(a_lack_of_descriptors_is_logged),
-        cmocka_unit_test(too_many_handshakes_are_logged),
-        cmocka_unit_test(a_lack_of_memory_ends_the_link),
-        cmocka_unit_test(a_peer_that_does_not_read_is_sent_a_bounded_number_of_events),
-        cmocka_unit_test(a_failed_heartbeat_is_logged),
-        cmocka_unit_test(a_pending_call_of_a_tool_is_logged_at_a_stop),
-        cmocka_unit_test(a_hanging_dial_does_not_keep_the_peer_out),
-        /* Last, because timed waits are longer by the time that is skipped. */
-        cmocka_unit_test(a_silent_handshake_times_out),
-        cmocka_unit_test(a_wait_for_discovery_is_logged_and_ends),
-        cmocka_unit_test(a_pod_outwaits_stale_addresses_before_it_serves_alone),
-        cmocka_unit_test(a_pod_serves_only_once_dns_lists_it),
-        cmocka_unit_test(a_service_of_ready_pods_lets_the_first_one_serve),
-        cmocka_unit_test(a_listed_node_is_missing_until_it_connects),
-        cmocka_unit_test(a_dns_name_without_records_is_reported),
-        cmocka_unit_test(a_hung_peer_delays_the_start_and_is_reported_afterwards),
-        cmocka_unit_test(a_twin_that_gossips_is_reported_and_delays_the_start),
-    };
     setenv("ERL_EPMD_ADDRESS", "127.0.0.1", 1);
     setenv("PATH", "/nowhere", 1); /* so that the node serves epmd itself */
     limit_descriptors(2 * EPMD_NODES_MAX + 200);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -63,7 +63,7 @@ static void finish(void)
 
 /* ---- Handshakes that the peer begins ---- */
 
-static void an_invalid_first_message_is_logged_with_the_address(void **state)
+TEST(an_invalid_first_message_is_logged_with_the_address)
 {
     static const struct input cases[] = {
         {BYTES("\0\0"), "length out of range"},
@@ -72,7 +72,6 @@ static void an_invalid_first_message_is_logged_with_the_address(void **state)
         {BYTES("\0\1N"), "malformed message"},
         {BYTES("\x16\x03"), "the peer requires TLS, but this node has no certificate"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         node_start((mesh_cluster_options){0});
         link_connect(&peer, node_port);
@@ -82,9 +81,8 @@ static void an_invalid_first_message_is_logged_with_the_address(void **state)
     }
 }
 
-static void an_unacceptable_peer_is_logged(void **state)
+TEST(an_unacceptable_peer_is_logged)
 {
-    (void)state;
     node_start((mesh_cluster_options){0});
     send_name(&peer, DIST_OFFERED, "b");
     assert_logged("WARN peer rejected peer=\"127.0.0.1*\" why=\"invalid node name\"");
@@ -110,9 +108,8 @@ static void answer_challenge(uint32_t offset, const char *why)
     link_close(&peer);
 }
 
-static void a_failed_challenge_is_logged(void **state)
+TEST(a_failed_challenge_is_logged)
 {
-    (void)state;
     node_start((mesh_cluster_options){0});
     answer_challenge(1, "the cookies differ");
     answer_challenge(0, "the peer reflected this node's challenge");
@@ -122,9 +119,8 @@ static void a_failed_challenge_is_logged(void **state)
     node_stop();
 }
 
-static void a_second_connection_is_abandoned_or_replaces_the_link(void **state)
+TEST(a_second_connection_is_abandoned_or_replaces_the_link)
 {
-    (void)state;
     node_start((mesh_cluster_options){0});
     peer_connect(&peer, 0);
     send_name(&second, DIST_OFFERED, PEER);
@@ -145,9 +141,8 @@ static void assert_dial_fails(const char *name, const char *why)
     assert_logged("WARN cannot connect to node peer=%s why=\"%s\"", name, why);
 }
 
-static void a_failed_dial_is_logged(void **state)
+TEST(a_failed_dial_is_logged)
 {
-    (void)state;
     node_start((mesh_cluster_options){.dial_port = free_port()});
     assert_dial_fails(PEER, "the peer's port is unreachable");
     assert_dial_fails("b@a..b", "the peer's host name does not resolve"); /* refused without a query */
@@ -166,7 +161,7 @@ static void a_failed_dial_is_logged(void **state)
     node_stop();
 }
 
-static void an_unusable_answer_is_logged(void **state)
+TEST(an_unusable_answer_is_logged)
 {
     static const struct input cases[] = {
         {BYTES(""), "the peer closed the handshake; maybe the cookies differ"},
@@ -177,7 +172,6 @@ static void an_unusable_answer_is_logged(void **state)
     };
     uint8_t message[256];
     uint16_t port;
-    (void)state;
     const int listener = link_listen(&port);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         node_start((mesh_cluster_options){.dial_port = port});
@@ -192,10 +186,9 @@ static void an_unusable_answer_is_logged(void **state)
     close(listener);
 }
 
-static void another_creation_is_logged(void **state)
+TEST(another_creation_is_logged)
 {
     struct party other;
-    (void)state;
     party_start(&other, PEER, &(struct net_options){.no_epmd = true, .listen = "127.0.0.1"});
     node_start((mesh_cluster_options){.dial_port = net_port(other.net)});
     const struct net_dial_options options = {.creation = ~net_creation(other.net)};
@@ -212,9 +205,8 @@ static void assert_disconnected(const char *why)
     assert_logged("INFO disconnected peer=" PEER " why=\"%s\"", why);
 }
 
-static void the_end_of_a_link_is_logged(void **state)
+TEST(the_end_of_a_link_is_logged)
 {
-    (void)state;
     node_start((mesh_cluster_options){0});
     peer_connect(&peer, 0);
     assert_int_equal(mesh_disconnect(node, PEER), MESH_OK);
@@ -254,7 +246,7 @@ static void assert_link_refused(const char *why)
     finish();
 }
 
-static void an_invalid_packet_ends_the_link(void **state)
+TEST(an_invalid_packet_ends_the_link)
 {
     static const struct input cases[] = {
         {BYTES("\x83\x01"), "unknown packet header"},
@@ -268,7 +260,6 @@ static void an_invalid_packet_ends_the_link(void **state)
         {BYTES(WHOLE "\x68\3\x61\1" PID_OF(PEER) PID_OF(NODE) "\x6a"), "control operation has an unexpected message"},
         {BYTES(WHOLE "\x68\3\x61\x16" PID_OF(PEER) PID_OF(NODE)), "control operation lacks its message"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         node_start((mesh_cluster_options){0});
         peer_connect(&peer, DIST_HDR_ATOM_CACHE);
@@ -298,11 +289,10 @@ static uint64_t casts_lost_at_limits(void)
     return 0;
 }
 
-static void messages_beyond_the_unfinished_ones_are_skipped_and_counted(void **state)
+TEST(messages_beyond_the_unfinished_ones_are_skipped_and_counted)
 {
     uint64_t sequence = 0;
     struct control down;
-    (void)state;
     node_start((mesh_cluster_options){0});
     peer_connect(&peer, 0);
     while (sequence <= FRAME_MAX_UNFINISHED) /* the last is skipped, and unreadable */
@@ -322,12 +312,11 @@ static void messages_beyond_the_unfinished_ones_are_skipped_and_counted(void **s
     finish();
 }
 
-static void an_oversized_message_is_skipped(void **state)
+TEST(an_oversized_message_is_skipped)
 {
     enum { LEVELS = 600, FRAGMENTS = 300 };
     static const char control[] = WHOLE "\x68\3\x61\x16" PID_OF(PEER) PID_OF(NODE);
     uint8_t packet[sizeof control + (size_t)2 * LEVELS];
-    (void)state;
     node_start((mesh_cluster_options){0});
     peer_connect(&peer, 0);
     memcpy(packet, control, sizeof control - 1);
@@ -387,9 +376,8 @@ static bool answer_rpc(const char *row, const char *wanted)
     return is_wanted;
 }
 
-static void a_refused_update_of_elixir_mesh_is_logged(void **state)
+TEST(a_refused_update_of_elixir_mesh_is_logged)
 {
-    (void)state;
     node_start((mesh_cluster_options){0});
     assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
     peer_connect(&peer, 0);
@@ -408,10 +396,9 @@ static uint64_t count_differing_views(void)
 }
 
 /* The peer has registered the capability, and ignores the requests to announce that. In the end it is frozen. */
-static void a_differing_view_of_elixir_mesh_is_reported(void **state)
+TEST(a_differing_view_of_elixir_mesh_is_reported)
 {
     static const char differs[] = "WARN view of Elixir Mesh node differs peer=" PEER " capability=test";
-    (void)state;
     node_start((mesh_cluster_options){0});
     assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
     peer_connect(&peer, 0);
@@ -430,24 +417,4 @@ static void a_differing_view_of_elixir_mesh_is_reported(void **state)
     assert_int_equal(mesh_drain(node, 60000), MESH_OK);
     assert_logged("WARN Elixir Mesh node has not confirmed the drain peer=" PEER);
     finish();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_invalid_first_message_is_logged_with_the_address),
-        cmocka_unit_test(an_unacceptable_peer_is_logged),
-        cmocka_unit_test(a_failed_challenge_is_logged),
-        cmocka_unit_test(a_second_connection_is_abandoned_or_replaces_the_link),
-        cmocka_unit_test(a_failed_dial_is_logged),
-        cmocka_unit_test(an_unusable_answer_is_logged),
-        cmocka_unit_test(another_creation_is_logged),
-        cmocka_unit_test(the_end_of_a_link_is_logged),
-        cmocka_unit_test(an_invalid_packet_ends_the_link),
-        cmocka_unit_test(messages_beyond_the_unfinished_ones_are_skipped_and_counted),
-        cmocka_unit_test(an_oversized_message_is_skipped),
-        cmocka_unit_test(a_refused_update_of_elixir_mesh_is_logged),
-        cmocka_unit_test(a_differing_view_of_elixir_mesh_is_reported),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

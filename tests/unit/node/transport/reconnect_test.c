@@ -43,13 +43,12 @@ static void *count_up(void *arg)
     return NULL;
 }
 
-static void nothing_is_lost_when_connections_are_reset(void **state)
+TEST(nothing_is_lost_when_connections_are_reset)
 {
     mesh_node *nodes[NODES];
     struct counter counters[NODES];
     pthread_t threads[NODES];
     _Atomic int answers = 0;
-    (void)state;
     nodes_begin();
     script_reset();
     nodes[0] = nodes_start("a@127.0.0.1", NULL, NULL);
@@ -77,12 +76,4 @@ static void nothing_is_lost_when_connections_are_reset(void **state)
     assert_int_equal(script_count(&script.terminates), 0);
     for (int i = 0; i < NODES; i++)
         agent_stop(nodes[i]);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nothing_is_lost_when_connections_are_reset),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -29,6 +29,8 @@ static int stop_nodes(void **state)
     return 0;
 }
 
+FIXTURE(start_nodes, stop_nodes)
+
 static uint64_t count_connections(int i)
 {
     mesh_cluster_stats stats = {.size = sizeof stats};
@@ -50,18 +52,16 @@ static void lose_link(int from, int to)
     }
 }
 
-static void a_lost_link_returns(void **state)
+TEST(a_lost_link_returns)
 {
-    (void)state;
     lose_link(B, C);
     for (int i = 0; i < NODES; i++)
         assert_int_equal(mesh_wait_for(nodes[i], NODES, PATIENCE_MS), MESH_OK);
 }
 
 /* a keeps telling each of the other, which would cause a dial within a second. */
-static void disconnected_nodes_stay_apart_until_they_are_connected(void **state)
+TEST(disconnected_nodes_stay_apart_until_they_are_connected)
 {
-    (void)state;
     assert_int_equal(mesh_disconnect(nodes[B], mesh_node_name(nodes[C])), MESH_OK);
     nodes_await(nodes[C], 1);
     const uint64_t before = count_connections(C);
@@ -69,14 +69,4 @@ static void disconnected_nodes_stay_apart_until_they_are_connected(void **state)
     assert_int_equal(count_connections(C), before);
     assert_int_equal(mesh_connect(nodes[C], mesh_node_name(nodes[B]), PATIENCE_MS), MESH_OK);
     lose_link(C, B);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_lost_link_returns, start_nodes, stop_nodes),
-        cmocka_unit_test_setup_teardown(disconnected_nodes_stay_apart_until_they_are_connected, start_nodes,
-                                        stop_nodes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

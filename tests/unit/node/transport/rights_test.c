@@ -63,12 +63,11 @@ static void await_server(mesh_node *node)
     assert_int_equal(count, 1);
 }
 
-static void unauthorized_peers_cannot_call(void **state)
+TEST(unauthorized_peers_cannot_call)
 {
     mesh_pid pid;
     mesh_result result;
     mesh_buf list, value;
-    (void)state;
     await_server(nodes[FRIEND]);
     await_server(nodes[STRANGER]);
     assert_int_equal(act_number(nodes[FRIEND], "a", act_add, NULL), 1);
@@ -102,11 +101,10 @@ static bool server_grants(mesh_node *from, const char *module, const char *funct
 }
 
 /* mesh_rpc and rpc:block_call use the server rex instead of erpc. */
-static void unauthorized_peers_cannot_call_through_rex(void **state)
+TEST(unauthorized_peers_cannot_call_through_rex)
 {
     static const char owner[] = "Elixir.Mesh.Actors.ActorOwner";
     mesh_buf add, args, value;
-    (void)state;
     act_message(&add, act_add, NULL);
     mesh_buf_init(&args);
     assert_int_equal(mesh_build(&args, "[\"c\", ~t, Agent, :test]", mesh_buf_term(&add)), MESH_OK);
@@ -122,11 +120,10 @@ static void unauthorized_peers_cannot_call_through_rex(void **state)
     mesh_buf_fini(&add);
 }
 
-static void a_child_needs_the_right_to_call_its_node(void **state)
+TEST(a_child_needs_the_right_to_call_its_node)
 {
     const mesh_term args = mesh_constant("[Agent, nil]");
     mesh_buf value;
-    (void)state;
     assert_false(server_grants(nodes[STRANGER], "mesh", "start_link", args));
     assert_true(server_grants(nodes[FRIEND], "mesh", "start_link", args));
 
@@ -165,14 +162,13 @@ static void *ask_friend(void *answer)
     return NULL;
 }
 
-static void only_the_called_node_answers_an_rpc(void **state)
+TEST(only_the_called_node_answers_an_rpc)
 {
     static struct parked parked = PARKED_INIT;
     pthread_t thread;
     mesh_pid caller = {.number = 0};
     mesh_buf value;
     int64_t answer = 0;
-    (void)state;
     assert_int_equal(act_call(nodes[SERVER], "a", act_self, &caller, NULL), MESH_OK);
     assert_int_equal(mesh_export(nodes[FRIEND], "m", "park", 0, park_rpc, &parked), MESH_OK);
     assert_int_equal(pthread_create(&thread, NULL, ask_friend, &answer), 0);
@@ -190,10 +186,9 @@ static void only_the_called_node_answers_an_rpc(void **state)
 }
 
 /* Elixir Mesh asks for this before it takes over shards. The right to call is not enough. */
-static void unauthorized_peers_cannot_stop_processes(void **state)
+TEST(unauthorized_peers_cannot_stop_processes)
 {
     mesh_buf value;
-    (void)state;
     assert_int_equal(act_number(nodes[SERVER], "b", act_add, NULL), 1);
     for (int i = FRIEND; i <= STRANGER; i++) {
         assert_int_equal(mesh_rpcf(nodes[i], "server@127.0.0.1", "Elixir.Mesh.Cluster.Rebalancing",
@@ -206,9 +201,8 @@ static void unauthorized_peers_cannot_stop_processes(void **state)
     assert_int_equal(act_number(nodes[SERVER], "b", act_add, NULL), 2);
 }
 
-static void unauthorized_servers_are_ignored(void **state)
+TEST(unauthorized_servers_are_ignored)
 {
-    (void)state;
     nodes_await(nodes[SERVER], 2);
     assert_int_equal(mesh_register_capability(nodes[FRIEND], "test", NULL), MESH_EDENIED);
     assert_int_equal(mesh_register_capability(nodes[STRANGER], "test", NULL), MESH_OK);
@@ -219,12 +213,11 @@ static void unauthorized_servers_are_ignored(void **state)
     assert_int_equal(act_number(nodes[FRIEND], "a", act_add, NULL), 3);
 }
 
-static void rules_need_valid_syntax_and_tls(void **state)
+TEST(rules_need_valid_syntax_and_tls)
 {
     static const char *const rules[] = {"test=web"}, *const wrong[] = {"test="};
     struct net_options files;
     int rc;
-    (void)state;
     mesh_cluster_options o = {.size = sizeof o, .may_call = rules, .may_call_count = 1};
     agent_stop(nodes_start("x@127.0.0.1", &o, &rc));
     assert_int_equal(rc, MESH_EINVAL);
@@ -238,11 +231,10 @@ static void rules_need_valid_syntax_and_tls(void **state)
 }
 
 /* What a program did not know of when it was built is not looked at. */
-static void first_version_options_are_accepted(void **state)
+TEST(first_version_options_are_accepted)
 {
     static const char *const rules[] = {"test=web"};
     int rc;
-    (void)state;
     const mesh_cluster_options o = {
         .size = offsetof(mesh_cluster_options, tls_cert), .may_call = rules, .may_call_count = 1};
     agent_stop(nodes_start("x@127.0.0.1", &o, &rc));
@@ -251,19 +243,11 @@ static void first_version_options_are_accepted(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(unauthorized_peers_cannot_call),
-                                       cmocka_unit_test(unauthorized_peers_cannot_call_through_rex),
-                                       cmocka_unit_test(a_child_needs_the_right_to_call_its_node),
-                                       cmocka_unit_test(only_the_called_node_answers_an_rpc),
-                                       cmocka_unit_test(unauthorized_peers_cannot_stop_processes),
-                                       cmocka_unit_test(unauthorized_servers_are_ignored),
-                                       cmocka_unit_test(rules_need_valid_syntax_and_tls),
-                                       cmocka_unit_test(first_version_options_are_accepted)};
     certificates_begin();
     certificates_authority("ca");
     certificates_named("bank", "127.0.0.1", "bank", "ca", -1, 1);
     certificates_named("web", "127.0.0.1", "web", "ca", -1, 1);
     certificates_host("plain", "127.0.0.1", "ca", -1, 1);
     nodes_log = logged_sink;
-    return cmocka_run_group_tests(tests, start_all, stop_all);
+    return cases_run(start_all, stop_all);
 }

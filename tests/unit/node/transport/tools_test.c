@@ -51,9 +51,8 @@ static void assert_answer(const char *module, const char *function, const char *
     mesh_buf_fini(&list);
 }
 
-static void tools_report_node_data(void **state)
+TEST(tools_report_node_data)
 {
-    (void)state;
     assert_answer("erlang", "system_info", "[:process_count]", "10");
     assert_answer("erlang", "node", "[]", ":\"a@127.0.0.1\"");
     assert_answer("Elixir.Node", "list", "[]", "[:\"b@127.0.0.1\"]");
@@ -67,13 +66,12 @@ static void tools_report_node_data(void **state)
 }
 
 /* The pids of all processes, by the list and by the pages of LiveDashboard. */
-static void every_process_is_found(void **state)
+TEST(every_process_is_found)
 {
     mesh_buf args, value;
     mesh_term all, one, info;
     mesh_pid pid;
     uint32_t count, found;
-    (void)state;
     mesh_buf_init(&args);
     mesh_buf_init(&value);
     assert_int_equal(mesh_build(&args, "[\"test\", :memory, :desc, 4, nil]"), MESH_OK);
@@ -108,14 +106,13 @@ static void every_process_is_found(void **state)
 
 /* Whatever the arguments are, each function answers, and the node goes on. Those that would go on for ever end with the
  * link, or with the node. */
-static void invalid_arguments_are_harmless(void **state)
+TEST(invalid_arguments_are_harmless)
 {
     static const char *const odd[] = {"nil", "-1", "\"\"", "[]", "[[], 1]", "{:a, %{}}", "18446744073709551616"};
     const struct tools *tools = junction_of(a)->tools;
     size_t count;
     const struct spawn_function *f = tools_table(tools, &count);
     mesh_buf args, value;
-    (void)state;
     mesh_buf_init(&args);
     mesh_buf_init(&value);
     assert_true(count > 100);
@@ -136,11 +133,10 @@ static void invalid_arguments_are_harmless(void **state)
 }
 
 /* Each feed holds a thread of the node, which must still be able to stop. */
-static void feeds_are_limited_and_end_with_the_node(void **state)
+TEST(feeds_are_limited_and_end_with_the_node)
 {
     mesh_result result;
     mesh_buf args, value;
-    (void)state;
     assert_int_equal(act_call(a, "0", act_add, NULL, &result), MESH_OK);
     mesh_buf_init(&args);
     mesh_buf_init(&value);
@@ -157,8 +153,5 @@ static void feeds_are_limited_and_end_with_the_node(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(tools_report_node_data), cmocka_unit_test(every_process_is_found),
-        cmocka_unit_test(invalid_arguments_are_harmless), cmocka_unit_test(feeds_are_limited_and_end_with_the_node)};
-    return cmocka_run_group_tests(tests, start, stop);
+    return cases_run(start, stop);
 }

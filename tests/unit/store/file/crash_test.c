@@ -123,17 +123,17 @@ static void prepare_store(size_t saves)
     disk_promise(saves);
 }
 
-static void creation_survives_crashes(void **state)
+FIXTURE(set_up, folder_remove)
+
+TEST(creation_survives_crashes)
 {
-    (void)state;
     crash_at_each_step(run(0, 1));
 }
 
 /* The journal's tables are committed by zeroing the header of its -journal file, which the next start reuses. */
-static void an_unsynced_end_of_the_creation_survives_a_power_cut(void **state)
+TEST(an_unsynced_end_of_the_creation_survives_a_power_cut)
 {
     enum { ZEROED_BYTES = 28, REUSE_STEPS = 16 };
-    (void)state;
     struct history h = run(0, 0);
     size_t step = h.count;
     while (h.steps[step - 1].kind != HISTORY_WRITE || h.steps[step - 1].len != ZEROED_BYTES)
@@ -147,9 +147,8 @@ static void an_unsynced_end_of_the_creation_survives_a_power_cut(void **state)
     history_fini(&h);
 }
 
-static void merges_survive_crashes(void **state)
+TEST(merges_survive_crashes)
 {
-    (void)state;
     prepare_store(1);
     crash_at_each_step(run(1, (size_t)rounds_of(1, 2) * SAVES_PER_MERGE + 2));
 }
@@ -168,9 +167,8 @@ static void upgrade_with_crashes(const char *vector)
     crash_at_some_steps(h, 0);
 }
 
-static void an_upgrade_survives_crashes(void **state)
+TEST(an_upgrade_survives_crashes)
 {
-    (void)state;
     upgrade_with_crashes("2-killed.db");
     if (rounds_of(false, true)) {
         upgrade_with_crashes("2-closed.db");
@@ -178,18 +176,16 @@ static void an_upgrade_survives_crashes(void **state)
     }
 }
 
-static void a_command_on_an_older_store_survives_crashes(void **state)
+TEST(a_command_on_an_older_store_survives_crashes)
 {
-    (void)state;
     folder_copy_vector("2-killed.db", "a.db");
     has_old_saves = keeps_format = true;
     disk_reset();
     crash_at_some_steps(run(0, 1), 0);
 }
 
-static void the_shrinking_of_the_journal_survives_crashes(void **state)
+TEST(the_shrinking_of_the_journal_survives_crashes)
 {
-    (void)state;
     prepare_store(1);
     journal_shrink_bytes = 0;
     const struct history h = run(1, 2);
@@ -219,9 +215,8 @@ static struct history save_large(const char *id, uint8_t byte, size_t len)
 
 /* A page of this state differs from the zeros in the -wal file only by the number of the next page, which may be a
  * single bit. */
-static void a_kill_within_a_large_commit_is_no_damage(void **state)
+TEST(a_kill_within_a_large_commit_is_no_damage)
 {
-    (void)state;
     struct history h = save_large("large", 0, LARGE_BYTES);
     for (size_t step = last_promise(&h); step <= h.count; step++)
         crash_once(&h, step, HISTORY_KILL);
@@ -229,9 +224,8 @@ static void a_kill_within_a_large_commit_is_no_damage(void **state)
 }
 
 /* Each power cut may leave the end of a commit behind a gap, and the second commit does not cover the first. */
-static void two_torn_commits_are_no_damage(void **state)
+TEST(two_torn_commits_are_no_damage)
 {
-    (void)state;
     struct history first = save_large("long", 'x', LARGE_BYTES);
     for (int i = 0; i < rounds_of(8, 200); i++) {
         const size_t len = restart(&first, first.count - 1, draw() + 1);
@@ -255,9 +249,8 @@ static void run_sql(const char *name, const char *statements)
 }
 
 /* Earlier versions, if killed during the creation, went on to use a database without a -wal file. */
-static void a_store_in_rollback_mode_survives_crashes(void **state)
+TEST(a_store_in_rollback_mode_survives_crashes)
 {
-    (void)state;
     struct file *f = open_store("a.db");
     save_nth(f, 0);
     disk_copy_crashed(HISTORY_KILL);
@@ -291,9 +284,8 @@ static void inspect_at_each_step(const struct history *h)
     }
 }
 
-static void a_killed_store_opens_after_sqlite3_has_read_it(void **state)
+TEST(a_killed_store_opens_after_sqlite3_has_read_it)
 {
-    (void)state;
     struct history first = run(0, SAVES_PER_MERGE + 2);
     inspect_at_each_step(&first);
     disk_restart(&first, last_promise(&first), HISTORY_KILL);
@@ -304,9 +296,8 @@ static void a_killed_store_opens_after_sqlite3_has_read_it(void **state)
 }
 
 /* As when a backup is restored with cp. */
-static void an_unsynced_copy_is_synced_before_it_is_used(void **state)
+TEST(an_unsynced_copy_is_synced_before_it_is_used)
 {
-    (void)state;
     prepare_store(IDS);
     assert_int_equal(rename(folder_path("a.db"), folder_path("b.db")), 0);
     assert_int_equal(unlink(folder_path("a.db.journal")), 0);
@@ -343,9 +334,8 @@ static void cut_recovery(const struct history *h, size_t step)
 }
 
 /* Each sync of a run fails in turn. The program goes on, or is restarted and finds the unsaved writes in the cache. */
-static void a_failed_sync_survives_crashes(void **state)
+TEST(a_failed_sync_survives_crashes)
 {
-    (void)state;
     prepare_store(1);
     struct history start = disk_take_history();
     if (rounds_of(false, true)) /* the creation, too */
@@ -387,9 +377,8 @@ static struct database_reader *begin_reading(struct file *f)
 }
 
 /* SQLite does not sync a checkpoint that a reader cuts short, and does not repeat it if the next sync fails. */
-static void a_failed_sync_after_a_slow_reader_loses_nothing(void **state)
+TEST(a_failed_sync_after_a_slow_reader_loses_nothing)
 {
-    (void)state;
     struct file *f = open_store("a.db");
     struct database_reader *reader = begin_reading(f);
     const size_t saves = save_and_merge(f, 0);
@@ -467,9 +456,8 @@ static int back_up(void *from)
     return file_copy(from, folder_path("a.db"), &(store_reason){0});
 }
 
-static void a_backup_is_complete_or_absent(void **state)
+TEST(a_backup_is_complete_or_absent)
 {
-    (void)state;
     struct file *f = open_store("source.db");
     for (size_t n = 0; n < COPIED_SAVES; n++)
         save_nth(f, n);
@@ -483,9 +471,8 @@ static int rescue(void *from)
     return store_rescue(folder_path("source.db"), folder_path("a.db"), &(struct store_rescued){0}, &(mesh_reason){""});
 }
 
-static void a_rescued_store_is_complete_or_absent(void **state)
+TEST(a_rescued_store_is_complete_or_absent)
 {
-    (void)state;
     struct file *f = open_store("source.db");
     for (size_t n = 0; n < COPIED_SAVES; n++)
         save_nth(f, n);
@@ -498,22 +485,5 @@ int main(void)
     mallopt(M_MMAP_THRESHOLD, 1 << 20); /* else calloc clears megabytes each time a store is opened */
     mallopt(M_TRIM_THRESHOLD, 64 << 20);
     disk_install();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(creation_survives_crashes, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(an_unsynced_end_of_the_creation_survives_a_power_cut, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(merges_survive_crashes, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(an_upgrade_survives_crashes, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_command_on_an_older_store_survives_crashes, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(the_shrinking_of_the_journal_survives_crashes, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_kill_within_a_large_commit_is_no_damage, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(two_torn_commits_are_no_damage, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_store_in_rollback_mode_survives_crashes, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_killed_store_opens_after_sqlite3_has_read_it, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(an_unsynced_copy_is_synced_before_it_is_used, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_failed_sync_survives_crashes, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_failed_sync_after_a_slow_reader_loses_nothing, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_backup_is_complete_or_absent, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_rescued_store_is_complete_or_absent, set_up, folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -146,9 +146,10 @@ static void flip_bits(const char *name, int times, int *refused, int *unread)
     }
 }
 
-static void a_bit_in_the_table_is_found(void **state)
+FIXTURE(folder_make, folder_remove)
+
+TEST(a_bit_in_the_table_is_found)
 {
-    (void)state;
     const int flips = rounds_of(30, 400);
     int refused = 0, unread = 0;
     make_store(SAVES);
@@ -156,9 +157,8 @@ static void a_bit_in_the_table_is_found(void **state)
     assert_true(refused + unread > flips / 4); /* the others were in the empty trees of tables */
 }
 
-static void a_bit_in_the_journal_is_found(void **state)
+TEST(a_bit_in_the_journal_is_found)
 {
-    (void)state;
     const int flips = rounds_of(30, 400);
     int refused = 0, unread = 0;
     make_store(0);
@@ -212,10 +212,9 @@ static int rescue(void)
 }
 
 /* SQLite would begin a journal anew whose head is damaged, and leave a last commit out that does not fit. */
-static void a_bit_at_either_end_of_the_journal_is_found(void **state)
+TEST(a_bit_at_either_end_of_the_journal_is_found)
 {
     enum { HEAD = 32, FRAME = 24 + 4096 };
-    (void)state;
     make_store(0);
     const long last = HEAD + (used_of(folder_path("a.db.journal-wal")) - HEAD - 1) / FRAME * FRAME;
     for (long at = 0; at < last + FRAME; at += at >= last + 24 ? rounds_of(999, 99) : rounds_of(4, 1)) {
@@ -231,10 +230,9 @@ static void a_bit_at_either_end_of_the_journal_is_found(void **state)
 }
 
 /* Some end of the journal is missing, as after a crash: so is some end of what was saved, and nothing else. */
-static void a_truncated_journal_opens(void **state)
+TEST(a_truncated_journal_opens)
 {
     enum { START_BYTES = 32 + 24 + 4096 }; /* the header, and the frame that is synced before the store is open */
-    (void)state;
     make_store(0);
     const uint64_t size = size_of(folder_path("a.db.journal-wal"));
     assert_int_equal(truncate(folder_path("a.db.journal-wal"), 0), 0); /* no crash does that */
@@ -274,16 +272,14 @@ static void rescue_after_flips(const char *name, int times)
     }
 }
 
-static void rescue_recovers_intact_commits(void **state)
+TEST(rescue_recovers_intact_commits)
 {
-    (void)state;
     make_store(0);
     rescue_after_flips("a.db.journal-wal", rounds_of(6, 100));
 }
 
-static void rescue_recovers_intact_rows(void **state)
+TEST(rescue_recovers_intact_rows)
 {
-    (void)state;
     make_store(SAVES);
     rescue_after_flips("a.db", rounds_of(6, 100));
 }
@@ -299,9 +295,8 @@ static void assert_refused(const char *words)
         fail_msg("\"%s\" lacks \"%s\"", why.text, words);
 }
 
-static void one_file_without_the_other_is_refused(void **state)
+TEST(one_file_without_the_other_is_refused)
 {
-    (void)state;
     make_store(0);
     unlink(folder_path("a.db.journal"));
     assert_refused("a.db.journal is missing");
@@ -330,9 +325,8 @@ static void one_file_without_the_other_is_refused(void **state)
 }
 
 /* Each -wal file is whole, and as long as the other. */
-static void a_journal_of_two_stores_is_refused(void **state)
+TEST(a_journal_of_two_stores_is_refused)
 {
-    (void)state;
     make_store(0);
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
         unlink(folder_path(files[i]));
@@ -367,9 +361,8 @@ static uint64_t count_damaged_commits(void)
     return found.damaged_commits;
 }
 
-static void rescue_counts_missing_commits(void **state)
+TEST(rescue_counts_missing_commits)
 {
-    (void)state;
     make_store(0);
     assert_int_equal(count_damaged_commits(), 0);
     run_sql("a.db.journal", "DELETE FROM commits WHERE n<(SELECT min(n)+19 FROM commits) OR"
@@ -388,9 +381,8 @@ static void rescue_counts_missing_commits(void **state)
 }
 
 /* A journal that looks half-created does not excuse the loss of a file. */
-static void a_lost_file_is_not_taken_for_an_interrupted_creation(void **state)
+TEST(a_lost_file_is_not_taken_for_an_interrupted_creation)
 {
-    (void)state;
     make_store(0);
     run_sql("a.db.journal", "PRAGMA journal_mode=DELETE");
     unlink(folder_path("a.db"));
@@ -425,11 +417,10 @@ static int ignore_scanned(void *context, const struct store_scanned *scanned)
 }
 
 /* As if the row had been damaged in memory, before its page was written. */
-static void a_damaged_row_in_an_intact_page_is_not_served(void **state)
+TEST(a_damaged_row_in_an_intact_page_is_not_served)
 {
     struct store *store;
     mesh_reason why = {""};
-    (void)state;
     make_store(SAVES);
     edit_database("a.db", "UPDATE states SET value=CAST('other' AS BLOB) WHERE id=CAST('7' AS BLOB)");
     assert_int_equal(try_open(&store), MESH_OK);
@@ -463,13 +454,12 @@ static void make_store_with_damaged_page(void)
     flip_bit(folder_path("a.db"), found - file, 0);
 }
 
-static void damage_fails_only_the_saves_of_its_page(void **state)
+TEST(damage_fails_only_the_saves_of_its_page)
 {
     static struct store_step steps[IDS];
     struct store *store;
     mesh_reason why;
     int failed = 0;
-    (void)state;
     make_store_with_damaged_page();
     assert_int_equal(try_open(&store), MESH_OK);
     for (int i = 0; i < IDS; i++) {
@@ -501,12 +491,11 @@ static struct file *fail_first_write(struct store_save *batch)
     return f;
 }
 
-static void damage_does_not_stop_the_retry_of_a_failed_write(void **state)
+TEST(damage_does_not_stop_the_retry_of_a_failed_write)
 {
     struct store_save sound = {.of = step_id("7"), .expected = step_version(1), .version = step_version(2)};
     struct store_save damaged = {
         .next = &sound, .of = step_id("42"), .expected = step_version(1), .version = step_version(2)};
-    (void)state;
     struct file *f = fail_first_write(&damaged);
     const int error = file_commit(f, &damaged, true, &(store_reason){0});
     file_engine.close(f);
@@ -517,10 +506,9 @@ static void damage_does_not_stop_the_retry_of_a_failed_write(void **state)
 
 /* The change of the id stands for damage that appears between two attempts. An attempt can also fail after its write
  * has succeeded. */
-static void a_save_that_the_journal_may_have_is_not_failed_for_damage(void **state)
+TEST(a_save_that_the_journal_may_have_is_not_failed_for_damage)
 {
     struct store_save save = {.of = step_id("7"), .expected = step_version(1), .version = step_version(2)};
-    (void)state;
     struct file *f = fail_first_write(&save);
     f->journal.failed = false;
     save.of = step_id("42");
@@ -529,26 +517,23 @@ static void a_save_that_the_journal_may_have_is_not_failed_for_damage(void **sta
     file_engine.close(f);
 }
 
-static void a_side_file_that_cannot_be_read_is_not_taken_for_absent(void **state)
+TEST(a_side_file_that_cannot_be_read_is_not_taken_for_absent)
 {
-    (void)state;
     make_store(SAVES);
     assert_int_equal(symlink("a.db-wal", folder_path("a.db-wal")), 0);
     assert_refused("a.db-wal cannot be read");
 }
 
-static void a_newer_format_is_refused(void **state)
+TEST(a_newer_format_is_refused)
 {
-    (void)state;
     make_store(SAVES);
     flip_bit(folder_path("a.db"), 63, 2); /* 3 becomes 7 */
     assert_refused("newer version of Mesh");
 }
 
 /* SQLite reads overflow pages in parts since version 3.45. The test does so itself, to fail with any version. */
-static void a_read_of_any_size_verifies_its_pages(void **state)
+TEST(a_read_of_any_size_verifies_its_pages)
 {
-    (void)state;
     enum { PAGE = VFS_PAGE_BYTES, DAMAGED = 3 * PAGE };
     static const struct {
         int offset, len;
@@ -572,9 +557,8 @@ static void a_read_of_any_size_verifies_its_pages(void **state)
     sql.close(db);
 }
 
-static void a_backup_names_the_damaged_store(void **state)
+TEST(a_backup_names_the_damaged_store)
 {
-    (void)state;
     struct store *store;
     mesh_reason why = {""};
     make_store(SAVES);
@@ -595,9 +579,8 @@ static void zero_sector(const char *name, long offset)
 }
 
 /* The last sector of a page has its checksum, so the page looks as if another program had written it. */
-static void a_zeroed_sector_hides_no_state(void **state)
+TEST(a_zeroed_sector_hides_no_state)
 {
-    (void)state;
     int unread = 0;
     make_store(SAVES);
     for (long end = (long)size_of(folder_path("a.db")); end > 0; end -= VFS_PAGE_BYTES) {
@@ -613,18 +596,16 @@ static void a_zeroed_sector_hides_no_state(void **state)
 }
 
 /* SQLite notices only the loss of whole pages, and fills a partial one with zeros. */
-static void a_truncated_page_is_refused(void **state)
+TEST(a_truncated_page_is_refused)
 {
-    (void)state;
     make_store(SAVES);
     assert_int_equal(truncate(folder_path("a.db"), (off_t)size_of(folder_path("a.db")) - 20), 0);
     assert_refused("a.db is damaged: its end is missing");
     (void)rescue();
 }
 
-static void intact_pages_may_lack_checksums_and_end_in_zeros(void **state)
+TEST(intact_pages_may_lack_checksums_and_end_in_zeros)
 {
-    (void)state;
     uint8_t page[VFS_PAGE_BYTES];
     make_store(SAVES);
     edit_database("a.db", "PRAGMA secure_delete=FAST; DELETE FROM states WHERE id<CAST('3' AS BLOB);"
@@ -639,9 +620,8 @@ static void intact_pages_may_lack_checksums_and_end_in_zeros(void **state)
 }
 
 /* An overflow page begins with the number of the next. Beyond 128 GiB, its first byte can be a b-tree page's type. */
-static void an_overflow_page_of_a_huge_file_may_end_in_zeros(void **state)
+TEST_WITH(an_overflow_page_of_a_huge_file_may_end_in_zeros, NULL, NULL)
 {
-    (void)state;
     uint64_t random = 1;
     for (unsigned i = 0; i < 4096; i++) {
         uint8_t page[VFS_PAGE_BYTES] = {(uint8_t)(i / 256), 0, 0, (uint8_t)i};
@@ -654,9 +634,8 @@ static void an_overflow_page_of_a_huge_file_may_end_in_zeros(void **state)
 }
 
 /* The first sector has the salts of both the header and the first frame. */
-static void rescue_recovers_the_commits_after_a_zeroed_header(void **state)
+TEST(rescue_recovers_the_commits_after_a_zeroed_header)
 {
-    (void)state;
     make_store(0);
     zero_sector("a.db.journal-wal", 0);
     assert_refused("a.db.journal-wal");
@@ -738,22 +717,19 @@ static void assert_damage_is_found(size_t state_bytes)
         }
 }
 
-static void damage_before_a_small_last_commit_is_found(void **state)
+TEST(damage_before_a_small_last_commit_is_found)
 {
-    (void)state;
     assert_damage_is_found(10);
 }
 
-static void damage_before_a_large_last_commit_is_found(void **state)
+TEST(damage_before_a_large_last_commit_is_found)
 {
-    (void)state;
     assert_damage_is_found((size_t)2 * VFS_PAGE_BYTES);
 }
 
 /* The frame headers that remain could be those of one torn commit. */
-static void rescue_recovers_the_commit_after_a_lost_frame_header(void **state)
+TEST(rescue_recovers_the_commit_after_a_lost_frame_header)
 {
-    (void)state;
     long ends[LAST_SAVES];
     make_killed_store(10, ends);
     overwrite_journal(ends[LAST_SAVES - 2] - WAL_FRAME, ends[LAST_SAVES - 2] - VFS_PAGE_BYTES, 0);
@@ -764,18 +740,16 @@ static void rescue_recovers_the_commit_after_a_lost_frame_header(void **state)
 }
 
 /* Only the end of the last page shows that the commit before it was complete. */
-static void damage_across_the_last_two_commits_is_found(void **state)
+TEST(damage_across_the_last_two_commits_is_found)
 {
-    (void)state;
     long ends[LAST_SAVES];
     make_killed_store(10, ends);
     overwrite_journal(ends[LAST_SAVES - 2] - SECTOR, ends[LAST_SAVES - 1] - SECTOR, 0);
     assert_refused("a.db.journal-wal: the file is damaged");
 }
 
-static void a_last_commit_may_lack_any_sector(void **state)
+TEST(a_last_commit_may_lack_any_sector)
 {
-    (void)state;
     long ends[LAST_SAVES];
     make_killed_store(VFS_PAGE_BYTES, ends);
     const long last = ends[LAST_SAVES - 2], end = ends[LAST_SAVES - 1];
@@ -786,11 +760,10 @@ static void a_last_commit_may_lack_any_sector(void **state)
 }
 
 /* A sector begins at the salts of this frame. The sector before it still has the fields of an older frame. */
-static void an_old_commit_field_in_a_torn_header_ends_no_commit(void **state)
+TEST(an_old_commit_field_in_a_torn_header_ends_no_commit)
 {
     enum { HEADER = 32 + 41 * WAL_FRAME, SALTS = HEADER + 8 };
     static_assert(SALTS % SECTOR == 0, "the header is split");
-    (void)state;
     long ends[LAST_SAVES];
     make_killed_store((size_t)5 * VFS_PAGE_BYTES, ends);
     uint64_t saves = 0;
@@ -805,41 +778,5 @@ static void an_old_commit_field_in_a_torn_header_ends_no_commit(void **state)
 int main(void)
 {
     journal_preallocate_bytes = 0; /* a bit there says nothing */
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_bit_in_the_table_is_found, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_bit_in_the_journal_is_found, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_bit_at_either_end_of_the_journal_is_found, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_truncated_journal_opens, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(rescue_recovers_intact_commits, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(rescue_recovers_intact_rows, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(one_file_without_the_other_is_refused, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_journal_of_two_stores_is_refused, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(rescue_counts_missing_commits, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_lost_file_is_not_taken_for_an_interrupted_creation, folder_make,
-                                        folder_remove),
-        cmocka_unit_test_setup_teardown(a_damaged_row_in_an_intact_page_is_not_served, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(damage_fails_only_the_saves_of_its_page, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(damage_does_not_stop_the_retry_of_a_failed_write, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_save_that_the_journal_may_have_is_not_failed_for_damage, folder_make,
-                                        folder_remove),
-        cmocka_unit_test_setup_teardown(a_side_file_that_cannot_be_read_is_not_taken_for_absent, folder_make,
-                                        folder_remove),
-        cmocka_unit_test_setup_teardown(a_newer_format_is_refused, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_read_of_any_size_verifies_its_pages, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_backup_names_the_damaged_store, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_zeroed_sector_hides_no_state, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_truncated_page_is_refused, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(intact_pages_may_lack_checksums_and_end_in_zeros, folder_make, folder_remove),
-        cmocka_unit_test(an_overflow_page_of_a_huge_file_may_end_in_zeros),
-        cmocka_unit_test_setup_teardown(rescue_recovers_the_commits_after_a_zeroed_header, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(damage_before_a_small_last_commit_is_found, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(damage_before_a_large_last_commit_is_found, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(rescue_recovers_the_commit_after_a_lost_frame_header, folder_make,
-                                        folder_remove),
-        cmocka_unit_test_setup_teardown(damage_across_the_last_two_commits_is_found, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_last_commit_may_lack_any_sector, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(an_old_commit_field_in_a_torn_header_ends_no_commit, folder_make,
-                                        folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

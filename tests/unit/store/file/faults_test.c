@@ -24,6 +24,8 @@ static int make_disk(void **state)
     return error;
 }
 
+FIXTURE(make_disk, folder_remove)
+
 static struct store *open_at(const char *name)
 {
     struct store *store = NULL;
@@ -77,9 +79,8 @@ static int count_saves(const char *name)
     return all;
 }
 
-static void acknowledged_saves_survive_a_power_cut(void **state)
+TEST(acknowledged_saves_survive_a_power_cut)
 {
-    (void)state;
     struct store *store = open_at("a.db");
     const int saves = rounds_of(150, 600);
     for (int n = 0; n < saves; n++) {
@@ -113,9 +114,8 @@ static const char *await_failures(struct store *store, uint64_t failures)
     return health.why.text;
 }
 
-static void a_full_disk_only_delays_saves(void **state)
+TEST(a_full_disk_only_delays_saves)
 {
-    (void)state;
     struct store *store = open_at("a.db");
     int n = 0;
     for (int round = 1; round <= 3; round++) {
@@ -142,9 +142,8 @@ static void a_full_disk_only_delays_saves(void **state)
     store_close(store, LONG_MS);
 }
 
-static void the_error_names_the_file_and_a_remedy(void **state)
+TEST(the_error_names_the_file_and_a_remedy)
 {
-    (void)state;
     struct store *store = open_at("a.db");
     save_nth(store, 0);
     char large[200000];
@@ -161,9 +160,8 @@ static void the_error_names_the_file_and_a_remedy(void **state)
     store_close(store, LONG_MS);
 }
 
-static void creation_fails_on_a_full_disk(void **state)
+TEST(creation_fails_on_a_full_disk)
 {
-    (void)state;
     struct store *store = NULL;
     mesh_reason why = {""};
     disk.full = true;
@@ -175,9 +173,8 @@ static void creation_fails_on_a_full_disk(void **state)
 }
 
 /* Linux tells of an error once, and counts the pages as written from then on. */
-static void a_failed_sync_is_not_acknowledged(void **state)
+TEST(a_failed_sync_is_not_acknowledged)
 {
-    (void)state;
     struct store *store = open_at("a.db");
     for (int n = 0; n < rounds_of(60, 300); n++) {
         disk.sync_fails = n % 10 == 5 ? 1 + (uint32_t)n % 3 : 0;
@@ -190,9 +187,8 @@ static void a_failed_sync_is_not_acknowledged(void **state)
     store_close(store, LONG_MS);
 }
 
-static void an_unwritable_store_does_not_open(void **state)
+TEST(an_unwritable_store_does_not_open)
 {
-    (void)state;
     struct store *store = NULL;
     mesh_reason why = {""};
     disk.read_only = true;
@@ -233,9 +229,8 @@ static int commit_large(struct file *file, int n, bool deletes, store_reason *wh
     return error ? error : save.outcome;
 }
 
-static void a_store_that_has_filled_its_disk_can_free_space(void **state)
+TEST(a_store_that_has_filled_its_disk_can_free_space)
 {
-    (void)state;
     const int frames = journal_checkpoint_frames;
     store_reason why = {0};
     int count = 0;
@@ -259,9 +254,8 @@ static void a_store_that_has_filled_its_disk_can_free_space(void **state)
 }
 
 /* An import flushes each batch, and may add processes without a state. */
-static void a_flush_does_not_save_into_the_reserve(void **state)
+TEST(a_flush_does_not_save_into_the_reserve)
 {
-    (void)state;
     const struct store_row rows[] = {{.part = STORE_STATE}, {STORE_MARK, mesh_str("sender"), mesh_str("1"), 0}};
     struct store_step step,
         stateless = {.save = {.of = step_id("x"), .version = step_version(1), .rows = rows, .row_count = 2}};
@@ -276,9 +270,8 @@ static void a_flush_does_not_save_into_the_reserve(void **state)
     store_close(store, LONG_MS);
 }
 
-static void a_stop_saves_into_the_reserve(void **state)
+TEST(a_stop_saves_into_the_reserve)
 {
-    (void)state;
     struct store_step step;
     struct store *store = open_at("a.db");
     disk.capacity = 200000; /* the empty store takes over three quarters */
@@ -294,9 +287,8 @@ static int count_scanned(void *context, const struct store_scanned *found)
     return MESH_OK;
 }
 
-static void a_store_is_exported_from_a_disk_without_any_space(void **state)
+TEST(a_store_is_exported_from_a_disk_without_any_space)
 {
-    (void)state;
     struct store *store = NULL;
     mesh_reason why = {""};
     int count = 0;
@@ -324,17 +316,5 @@ int main(void)
 {
     store_stall_ms = UINT32_MAX; /* a slow commit must not pass for the failure that a test waits for */
     disk_install();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(acknowledged_saves_survive_a_power_cut, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(a_full_disk_only_delays_saves, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(the_error_names_the_file_and_a_remedy, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(creation_fails_on_a_full_disk, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(a_failed_sync_is_not_acknowledged, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(an_unwritable_store_does_not_open, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(a_store_that_has_filled_its_disk_can_free_space, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(a_flush_does_not_save_into_the_reserve, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(a_stop_saves_into_the_reserve, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(a_store_is_exported_from_a_disk_without_any_space, make_disk, folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

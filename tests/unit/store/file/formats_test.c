@@ -260,9 +260,10 @@ static void open_kept(const char *name, int format)
     }
 }
 
-static void a_store_of_format_1_opens(void **state)
+FIXTURE(folder_make, folder_remove)
+
+TEST(a_store_of_format_1_opens)
 {
-    (void)state;
     static const struct store_row rows[] = {{STORE_REMINDER, {"b", 1}, {"2", 1}, 200},
                                             {STORE_POST, {"c", 1}, {"3", 1}, 300},
                                             {STORE_MARK, {"d", 1}, {"4", 1}, 0}};
@@ -278,9 +279,8 @@ static void a_store_of_format_1_opens(void **state)
     }
 }
 
-static void stores_of_format_2_open(void **state)
+TEST(stores_of_format_2_open)
 {
-    (void)state;
     open_kept("2.db", 2);
     open_kept("2-killed.db", 2);
     open_kept("2-closed.db", 2);
@@ -293,9 +293,8 @@ static void assert_complete(const char *name)
     store_close(store, LONG_MS);
 }
 
-static void a_store_of_format_3_opens(void **state)
+TEST(a_store_of_format_3_opens)
 {
-    (void)state;
     folder_copy_vector("3.db", "a.db");
     assert_complete("a.db");
     assert_complete("a.db");
@@ -308,9 +307,8 @@ static void rescue_whole(const char *from, const char *to)
     assert_int_equal(found.damaged_rows + found.damaged_commits, 0);
 }
 
-static void rescue_and_export_read_format_2_without_an_upgrade(void **state)
+TEST(rescue_and_export_read_format_2_without_an_upgrade)
 {
-    (void)state;
     struct store *store = NULL;
     folder_copy_vector("2-killed.db", "a.db");
     rescue_whole("a.db", "b.db");
@@ -327,9 +325,8 @@ static void rescue_and_export_read_format_2_without_an_upgrade(void **state)
     assert_format(folder_path("a.db"), 2);
 }
 
-static void commands_leave_format_2_as_it_is(void **state)
+TEST(commands_leave_format_2_as_it_is)
 {
-    (void)state;
     struct store *store = NULL;
     const struct store_id of = step_id("large");
     const struct store_row row = {STORE_STATE, TEXT(""), large_value('t'), 0};
@@ -354,13 +351,12 @@ static void commands_leave_format_2_as_it_is(void **state)
     store_close(store, LONG_MS);
 }
 
-static void a_save_with_tables_fails_alone_in_format_2(void **state)
+TEST(a_save_with_tables_fails_alone_in_format_2)
 {
     static struct store_step steps[100];
     const struct store_row row = {STORE_TABLE_ROW, TEXT("t\0a"), TEXT("1"), 0};
     struct store *store = NULL;
     mesh_reason why;
-    (void)state;
     folder_copy_vector("2-closed.db", "a.db");
     assert_int_equal(store_open_existing(folder_path("a.db"), &store, &why), MESH_OK);
     steps[42].save = (struct store_save){
@@ -382,9 +378,8 @@ static void a_save_with_tables_fails_alone_in_format_2(void **state)
     store_close(store, LONG_MS);
 }
 
-static void an_upgrade_is_logged_and_keeps_the_permissions(void **state)
+TEST(an_upgrade_is_logged_and_keeps_the_permissions)
 {
-    (void)state;
     struct stat file;
     mesh_store *store = NULL;
     mesh_node *node = NULL;
@@ -401,16 +396,14 @@ static void an_upgrade_is_logged_and_keeps_the_permissions(void **state)
     assert_int_not_equal(access(folder_path("a.db" DATABASE_UPGRADE_SUFFIX), F_OK), 0);
 }
 
-static void a_newly_written_store_opens(void **state)
+TEST(a_newly_written_store_opens)
 {
-    (void)state;
     write_files(folder_path("a.db"));
     assert_complete("a.db");
 }
 
-static void copies_have_every_row(void **state)
+TEST(copies_have_every_row)
 {
-    (void)state;
     write_files(folder_path("a.db"));
     rescue_whole("a.db", "b.db");
     struct store *store = open_at(folder_path("a.db"));
@@ -426,16 +419,5 @@ int main(int argc, char **argv)
         write_files("new.db");
         return 0;
     }
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_store_of_format_1_opens, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(stores_of_format_2_open, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_store_of_format_3_opens, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(rescue_and_export_read_format_2_without_an_upgrade, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(commands_leave_format_2_as_it_is, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_save_with_tables_fails_alone_in_format_2, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(an_upgrade_is_logged_and_keeps_the_permissions, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_newly_written_store_opens, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(copies_have_every_row, folder_make, folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

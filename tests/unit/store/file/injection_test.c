@@ -97,15 +97,15 @@ static void fail_each(uint32_t failures)
     assert_true(n > 200);
 }
 
-static void each_write_or_sync_fails_once(void **state)
+FIXTURE(set_up, folder_remove)
+
+TEST(each_write_or_sync_fails_once)
 {
-    (void)state;
     fail_each(1);
 }
 
-static void the_disk_fails_from_each_write_or_sync_on(void **state)
+TEST(the_disk_fails_from_each_write_or_sync_on)
 {
-    (void)state;
     fail_each(UINT32_MAX);
 }
 
@@ -154,9 +154,8 @@ static bool fail_nth_of_upgrade(uint32_t n, uint32_t failures)
     return has_failed;
 }
 
-static void each_write_or_sync_of_an_upgrade_fails(void **state)
+TEST(each_write_or_sync_of_an_upgrade_fails)
 {
-    (void)state;
     const uint32_t stride = (uint32_t)rounds_of(29, 1);
     uint32_t n = (uint32_t)(draw() % stride);
     while (fail_nth_of_upgrade(n, 1) && fail_nth_of_upgrade(n, UINT32_MAX))
@@ -164,9 +163,8 @@ static void each_write_or_sync_of_an_upgrade_fails(void **state)
     assert_true(n > 100);
 }
 
-static void an_upgrade_on_a_full_disk_says_what_it_needs(void **state)
+TEST(an_upgrade_on_a_full_disk_says_what_it_needs)
 {
-    (void)state;
     void *f = NULL;
     store_reason why = {0};
     lay_out_older_store();
@@ -179,9 +177,8 @@ static void an_upgrade_on_a_full_disk_says_what_it_needs(void **state)
     assert_saves("a.db", 0);
 }
 
-static void the_name_of_a_store_is_not_taken_for_damage(void **state)
+TEST(the_name_of_a_store_is_not_taken_for_damage)
 {
-    (void)state;
     void *f = NULL;
     store_reason why = {0};
     disk_restart(&(struct history){0}, 0, HISTORY_CUT_ALL);
@@ -199,12 +196,5 @@ int main(void)
     mallopt(M_MMAP_THRESHOLD, 1 << 20); /* else calloc clears megabytes each time a store is opened */
     mallopt(M_TRIM_THRESHOLD, 64 << 20);
     disk_install();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_write_or_sync_fails_once, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(the_disk_fails_from_each_write_or_sync_on, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(each_write_or_sync_of_an_upgrade_fails, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(an_upgrade_on_a_full_disk_says_what_it_needs, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(the_name_of_a_store_is_not_taken_for_damage, set_up, folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

@@ -79,6 +79,8 @@ static void expect_states_after_a_power_cut(void)
     store_close(store, LONG_MS);
 }
 
+FIXTURE(folder_make, folder_remove)
+
 static int count_descriptors(void)
 {
     DIR *directory = opendir("/proc/self/fd");
@@ -90,9 +92,8 @@ static int count_descriptors(void)
     return count;
 }
 
-static void a_merge_paces_both_files_of_the_table(void **state)
+TEST(a_merge_paces_both_files_of_the_table)
 {
-    (void)state;
     const int descriptors = count_descriptors();
     struct file *file = open_and_commit();
     assert_int_equal(file_settle(file, &(store_reason){0}), MESH_OK);
@@ -103,7 +104,7 @@ static void a_merge_paces_both_files_of_the_table(void **state)
     assert_int_equal(count_descriptors(), descriptors);
 }
 
-static void a_system_without_the_call_merges_unpaced(void **state)
+TEST(a_system_without_the_call_merges_unpaced)
 {
     static const int errors[] = {ENOSYS, EINVAL, ESPIPE, EOPNOTSUPP, EPERM};
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
@@ -116,10 +117,9 @@ static void a_system_without_the_call_merges_unpaced(void **state)
     }
 }
 
-static void an_error_fails_the_merge(void **state)
+TEST(an_error_fails_the_merge)
 {
     store_reason why = {0};
-    (void)state;
     struct file *file = open_and_commit();
     paces.errors[TABLE_WAL] = ENOSPC;
     assert_int_equal(file_settle(file, &why), MESH_ESYSTEM);
@@ -128,10 +128,9 @@ static void an_error_fails_the_merge(void **state)
     expect_states_after_a_power_cut();
 }
 
-static void an_error_leaves_the_checkpoint_unfinished(void **state)
+TEST(an_error_leaves_the_checkpoint_unfinished)
 {
     struct stat wal;
-    (void)state;
     struct file *file = open_and_commit();
     paces.errors[TABLE] = EIO;
     assert_int_equal(file_settle(file, &(store_reason){0}), MESH_OK);
@@ -146,11 +145,5 @@ int main(void)
 {
     file_idle_ms = UINT32_MAX; /* only the test begins a merge */
     disk_install();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_merge_paces_both_files_of_the_table, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_system_without_the_call_merges_unpaced, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(an_error_fails_the_merge, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(an_error_leaves_the_checkpoint_unfinished, folder_make, folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

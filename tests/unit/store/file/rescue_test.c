@@ -103,6 +103,8 @@ static int make_stores(void **state)
     return error;
 }
 
+FIXTURE(make_stores, folder_remove)
+
 static long count_pages(const char *name)
 {
     struct stat s;
@@ -192,15 +194,13 @@ static void destroy_pages(const char *store, const char *file)
     }
 }
 
-static void rows_outside_damaged_pages_are_rescued(void **state)
+TEST(rows_outside_damaged_pages_are_rescued)
 {
-    (void)state;
     destroy_pages("table.db", "a.db");
 }
 
-static void commits_outside_damaged_pages_are_rescued(void **state)
+TEST(commits_outside_damaged_pages_are_rescued)
 {
-    (void)state;
     sqlite3 *db = NULL; /* moves all pages to the main file */
     assert_int_equal(sql.open_v2(folder_path("killed.db.journal"), &db, SQLITE_OPEN_READWRITE, NULL), SQLITE_OK);
     assert_int_equal(sqlite_run(db, "PRAGMA integrity_check"), SQLITE_OK);
@@ -209,9 +209,8 @@ static void commits_outside_damaged_pages_are_rescued(void **state)
 }
 
 /* A free page keeps its rows. Only older formats have such pages, or this one with the following settings. */
-static void deleted_rows_do_not_return(void **state)
+TEST(deleted_rows_do_not_return)
 {
-    (void)state;
     sqlite3 *db = NULL;
     bool hit[ROWS] = {false}, found[ROWS] = {false};
     assert_int_equal(sqlite_open(folder_path("table.db"), SQLITE_OPEN_READWRITE, &db, &(store_reason){0}), MESH_OK);
@@ -226,9 +225,8 @@ static void deleted_rows_do_not_return(void **state)
         assert_true(n >= ROWS / 2 ? !found[n] : found[n] || hit[n]);
 }
 
-static void symbolic_links_are_followed(void **state)
+TEST(symbolic_links_are_followed)
 {
-    (void)state;
     const bool hit[ROWS] = {false};
     assert_int_equal(symlink("killed.db", folder_path("link.db")), 0);
     assert_int_equal(assert_rescued("link.db", hit), 0);
@@ -240,16 +238,14 @@ static void symbolic_links_are_followed(void **state)
     assert_int_equal(assert_rescued("link.db", hit), 0);
 }
 
-static void a_journal_is_rescued_without_its_table(void **state)
+TEST(a_journal_is_rescued_without_its_table)
 {
-    (void)state;
     assert_int_equal(unlink(folder_path("killed.db")), 0);
     assert_true(assert_rescued("killed.db", (bool[ROWS]){false}) > 0);
 }
 
-static void the_source_is_not_overwritten(void **state)
+TEST(the_source_is_not_overwritten)
 {
-    (void)state;
     struct store_rescued counts;
     mesh_reason why;
     copy_store("killed.db", "b.db.part");
@@ -259,27 +255,12 @@ static void the_source_is_not_overwritten(void **state)
     assert_int_equal(store_rescue(folder_path("killed.db"), folder_path("killed.db"), &counts, &why), MESH_EINVAL);
 }
 
-static void an_open_store_is_not_rescued(void **state)
+TEST(an_open_store_is_not_rescued)
 {
-    (void)state;
     mesh_reason why = {""};
     struct file *f = open_at("table.db");
     assert_int_equal(store_rescue(folder_path("table.db"), folder_path("new.db"), &(struct store_rescued){0}, &why),
                      MESH_ESYSTEM);
     assert_non_null(strstr(why.text, "already open"));
     file_engine.close(f);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(rows_outside_damaged_pages_are_rescued, make_stores, folder_remove),
-        cmocka_unit_test_setup_teardown(commits_outside_damaged_pages_are_rescued, make_stores, folder_remove),
-        cmocka_unit_test_setup_teardown(deleted_rows_do_not_return, make_stores, folder_remove),
-        cmocka_unit_test_setup_teardown(symbolic_links_are_followed, make_stores, folder_remove),
-        cmocka_unit_test_setup_teardown(a_journal_is_rescued_without_its_table, make_stores, folder_remove),
-        cmocka_unit_test_setup_teardown(the_source_is_not_overwritten, make_stores, folder_remove),
-        cmocka_unit_test_setup_teardown(an_open_store_is_not_rescued, make_stores, folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

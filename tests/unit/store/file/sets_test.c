@@ -250,9 +250,10 @@ static bool judge(const struct moment *m, bool rescues)
     return true;
 }
 
-static void every_combination_is_complete_or_refused(void **state)
+FIXTURE(set_up, folder_remove)
+
+TEST(every_combination_is_complete_or_refused)
 {
-    (void)state;
     make_moments();
     for (size_t i = 0; i < moment_count; i += (size_t)rounds_of(5, 1))
         assert_true(judge(&moments[i], false));
@@ -296,9 +297,8 @@ static size_t find_last_page(const struct version *wal)
 }
 
 /* A power cut during a merge can leave the same checksum error, so the store opens if the journal can repeat it. */
-static void a_wrong_bit_in_the_last_merge_loses_nothing(void **state)
+TEST(a_wrong_bit_in_the_last_merge_loses_nothing)
 {
-    (void)state;
     size_t opened = 0, refused = 0;
     make_moments();
     for (size_t i = 0; i < moment_count; i++) {
@@ -338,9 +338,8 @@ static void make_killed_store(size_t more)
     disk_stop_recording();
 }
 
-static void the_two_databases_alone_are_refused(void **state)
+TEST(the_two_databases_alone_are_refused)
 {
-    (void)state;
     make_killed_store(1);
     assert_int_equal(unlink(folder_path("a.db-wal")), 0);
     assert_int_equal(unlink(folder_path("a.db.journal-wal")), 0);
@@ -353,9 +352,8 @@ static void the_two_databases_alone_are_refused(void **state)
     assert_refused("a.db.journal is missing");
 }
 
-static void a_backup_opens_only_without_the_old_files(void **state)
+TEST(a_backup_opens_only_without_the_old_files)
 {
-    (void)state;
     uint64_t damaged;
     make_killed_store(1);
     folder_copy(folder_path("backup.db"), folder_path("a.db"));
@@ -370,9 +368,8 @@ static void a_backup_opens_only_without_the_old_files(void **state)
 }
 
 /* A backup begins by removing its temporary file. */
-static void a_backup_does_not_remove_its_source(void **state)
+TEST(a_backup_does_not_remove_its_source)
 {
-    (void)state;
     disk_stop_recording();
     struct file *f = open_store("b.part");
     save_nth(f, 0);
@@ -384,9 +381,8 @@ static void a_backup_does_not_remove_its_source(void **state)
 }
 
 /* SQLite would undo the first start, and so cut the backup to nothing. */
-static void a_backup_beside_an_interrupted_first_start_is_not_erased(void **state)
+TEST(a_backup_beside_an_interrupted_first_start_is_not_erased)
 {
-    (void)state;
     struct history h = run(0, FIRST_RUN);
     struct file *f = open_store("a.db");
     assert_int_equal(file_copy(f, folder_path("backup.db"), &(store_reason){0}), MESH_OK);
@@ -416,9 +412,8 @@ static void lay_out_vector(void)
     folder_copy_vector("2.db", "a.db");
 }
 
-static void a_store_without_stamps_is_verified_too(void **state)
+TEST(a_store_without_stamps_is_verified_too)
 {
-    (void)state;
     disk_stop_recording();
     has_old_saves = true;
     lay_out_vector();
@@ -450,9 +445,8 @@ static sqlite3 *run_sql(const char *name, const char *statements)
 }
 
 /* VACUUM removes all page checksums, so their absence does not prove that sqlite3 has checkpointed the -wal file. */
-static void a_vacuum_does_not_hide_a_lost_wal_file(void **state)
+TEST(a_vacuum_does_not_hide_a_lost_wal_file)
 {
-    (void)state;
     disk_stop_recording();
     has_old_saves = true;
     lay_out_vector();
@@ -465,9 +459,8 @@ static void a_vacuum_does_not_hide_a_lost_wal_file(void **state)
 }
 
 /* Such a -wal file, as from an earlier version of Mesh, has neither a store id nor a stamp to compare. */
-static void a_wal_file_without_the_store_row_is_refused(void **state)
+TEST(a_wal_file_without_the_store_row_is_refused)
 {
-    (void)state;
     make_killed_store(SAVES_PER_MERGE + 2); /* after a checkpoint of the journal */
     assert_int_equal(unlink(folder_path("a.db.journal-wal")), 0);
     sqlite3 *db = run_sql("a.db.journal", "PRAGMA user_version=3");
@@ -487,9 +480,8 @@ static int unlock_instead_of_sleeping(sqlite3_vfs *vfs, int us)
 }
 
 /* Any reader has an exclusive lock while it closes the database. */
-static void a_start_waits_for_a_reader_of_the_table(void **state)
+TEST(a_start_waits_for_a_reader_of_the_table)
 {
-    (void)state;
     make_killed_store(1);
     lock_holder = run_sql("a.db", "PRAGMA locking_mode=EXCLUSIVE; SELECT id FROM store");
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
@@ -512,9 +504,8 @@ static void assert_mode(const char *name, mode_t mode)
         fail_msg("%s has the mode %o, not %o", name, s.st_mode & 0777, mode);
 }
 
-static void no_file_is_more_accessible_than_the_table(void **state)
+TEST(no_file_is_more_accessible_than_the_table)
 {
-    (void)state;
     uint64_t damaged;
     umask(022);
     make_killed_store(1);
@@ -545,9 +536,8 @@ static void *run_backup(void *arg)
     return NULL;
 }
 
-static void a_backup_in_progress_keeps_its_file(void **state)
+TEST(a_backup_in_progress_keeps_its_file)
 {
-    (void)state;
     pthread_t thread;
     store_reason why = {0};
     file_engine.close(open_store("c.db"));
@@ -576,20 +566,5 @@ int main(void)
     mallopt(M_MMAP_THRESHOLD, 1 << 20); /* else calloc clears megabytes each time a store is opened */
     mallopt(M_TRIM_THRESHOLD, 64 << 20);
     disk_install();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(every_combination_is_complete_or_refused, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_wrong_bit_in_the_last_merge_loses_nothing, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(the_two_databases_alone_are_refused, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_backup_opens_only_without_the_old_files, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_backup_does_not_remove_its_source, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_backup_beside_an_interrupted_first_start_is_not_erased, set_up,
-                                        folder_remove),
-        cmocka_unit_test_setup_teardown(a_store_without_stamps_is_verified_too, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_vacuum_does_not_hide_a_lost_wal_file, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_wal_file_without_the_store_row_is_refused, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_start_waits_for_a_reader_of_the_table, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(no_file_is_more_accessible_than_the_table, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_backup_in_progress_keeps_its_file, set_up, folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cases_run(NULL, NULL);
 }

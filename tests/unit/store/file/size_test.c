@@ -103,9 +103,10 @@ static int set_up(void **state)
     return folder_make(state);
 }
 
-static void an_idle_store_returns_the_memory_of_its_ids(void **state)
+FIXTURE(set_up, folder_remove)
+
+TEST(an_idle_store_returns_the_memory_of_its_ids)
 {
-    (void)state;
     enum { COUNT = 60000, CACHE_BYTES = 12 << 20 }; /* of versions, of the journal, and of malloc */
     struct store *store = open_store("a.db");
     malloc_trim(0);
@@ -133,9 +134,8 @@ static size_t unmerged_bytes(const struct store *store)
     return bytes;
 }
 
-static void the_limit_counts_the_index_and_is_kept(void **state)
+TEST(the_limit_counts_the_index_and_is_kept)
 {
-    (void)state;
     enum { LIMIT = 4 << 20, COMMIT_BYTES = 1000 * 500, JOURNAL_CACHE_BYTES = 2 << 20 };
     file_idle_ms = LONG_MS;
     struct store *store = open_store("a.db");
@@ -172,9 +172,8 @@ static void save_again(struct store *store, uint64_t round)
     save_all(store, steps, COUNT);
 }
 
-static void saving_the_same_states_again_adds_no_memory(void **state)
+TEST(saving_the_same_states_again_adds_no_memory)
 {
-    (void)state;
     enum { ROUNDS = 20 };
     file_idle_ms = LONG_MS;
     struct store *store = open_store("a.db");
@@ -208,9 +207,8 @@ static uint64_t bytes_until_merge(const char *name, uint64_t max_memory)
     return written;
 }
 
-static void more_memory_allows_a_longer_journal(void **state)
+TEST(more_memory_allows_a_longer_journal)
 {
-    (void)state;
     enum { MERGE_BYTES = 100000, ROUND_BYTES = 50000 };
     const size_t usual = file_merge_bytes;
     file_idle_ms = LONG_MS;
@@ -249,9 +247,8 @@ static bool merges_early(const char *name, uint64_t times, uint64_t repeats)
     return merges;
 }
 
-static void a_merge_begins_early_only_if_that_spares_commits_a_delay(void **state)
+TEST(a_merge_begins_early_only_if_that_spares_commits_a_delay)
 {
-    (void)state;
     file_idle_ms = LONG_MS;
     assert_false(merges_early("saturated.db", 1, 0));
     assert_true(merges_early("steady.db", 2, 0));
@@ -271,9 +268,8 @@ static void start_merge(struct file *f)
     pthread_mutex_unlock(&f->lock);
 }
 
-static void the_journal_is_bounded_while_a_merge_hangs(void **state)
+TEST(the_journal_is_bounded_while_a_merge_hangs)
 {
-    (void)state;
     enum { LIMIT = 1 << 20, ROUND_BYTES = 50000 };
     sqlite3 *other;
     store_reason why;
@@ -294,9 +290,8 @@ static void the_journal_is_bounded_while_a_merge_hangs(void **state)
     store_close(store, LONG_MS);
 }
 
-static void a_stop_saves_while_a_merge_hangs(void **state)
+TEST(a_stop_saves_while_a_merge_hangs)
 {
-    (void)state;
     sqlite3 *other;
     store_reason why;
     file_idle_ms = LONG_MS;
@@ -408,17 +403,15 @@ static uint64_t work_of(void (*list)(struct store *store, int count), const char
     return work;
 }
 
-static void listing_unmerged_ids_is_linear(void **state)
+TEST(listing_unmerged_ids_is_linear)
 {
-    (void)state;
     file_idle_ms = LONG_MS;
     const uint64_t few = work_of(list_ids, "a.db", FEW);
     assert_in_range(work_of(list_ids, "b.db", MANY), few + 1, GROWTH_MAX * few);
 }
 
-static void listing_unmerged_reminders_is_linear(void **state)
+TEST(listing_unmerged_reminders_is_linear)
 {
-    (void)state;
     file_idle_ms = LONG_MS;
     const uint64_t few = work_of(fire_reminders, "a.db", FEW);
     assert_in_range(work_of(fire_reminders, "b.db", MANY), few + 1, GROWTH_MAX * few);
@@ -474,9 +467,8 @@ static uint64_t work_of_listing_posts(const char *name, int count)
     return work;
 }
 
-static void listing_the_posts_of_one_sender_is_linear(void **state)
+TEST(listing_the_posts_of_one_sender_is_linear)
 {
-    (void)state;
     const uint64_t few = work_of_listing_posts("a.db", FEW);
     assert_in_range(work_of_listing_posts("b.db", MANY), few + 1, GROWTH_MAX * few);
 }
@@ -503,9 +495,8 @@ static uint64_t work_of_expiry(const char *name, int keys, int reminders)
     return work;
 }
 
-static void key_expiry_passes_neither_a_backlog_nor_many_keys(void **state)
+TEST(key_expiry_passes_neither_a_backlog_nor_many_keys)
 {
-    (void)state;
     const uint64_t small = work_of_expiry("a.db", FEW / 2, FEW / 2);
     assert_in_range(work_of_expiry("b.db", FEW / 2, MANY), 1, 2 * small);
     assert_in_range(work_of_expiry("c.db", MANY, PAGE), 1, 2 * small);
@@ -588,9 +579,8 @@ static void wake_and_let_sleep(mesh_node *node, int from, int count)
         assert_int_equal(mesh_passivate(node, "notes", 0, &now), MESH_OK);
 }
 
-static void passivated_processes_use_no_memory(void **state)
+TEST(passivated_processes_use_no_memory)
 {
-    (void)state;
     enum { COUNT = 15000, ROUNDS = 5 };
     mesh_store *store = NULL;
     mesh_node *node = NULL;
@@ -608,24 +598,4 @@ static void passivated_processes_use_no_memory(void **state)
     await_memory_below(before + (uint64_t)NOTE_BYTES * COUNT / 3);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_int_equal(mesh_store_close(store), MESH_OK);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(an_idle_store_returns_the_memory_of_its_ids, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(the_limit_counts_the_index_and_is_kept, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(saving_the_same_states_again_adds_no_memory, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(more_memory_allows_a_longer_journal, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_merge_begins_early_only_if_that_spares_commits_a_delay, set_up,
-                                        folder_remove),
-        cmocka_unit_test_setup_teardown(the_journal_is_bounded_while_a_merge_hangs, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(a_stop_saves_while_a_merge_hangs, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(listing_unmerged_ids_is_linear, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(listing_unmerged_reminders_is_linear, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(listing_the_posts_of_one_sender_is_linear, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(key_expiry_passes_neither_a_backlog_nor_many_keys, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(passivated_processes_use_no_memory, set_up, folder_remove),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

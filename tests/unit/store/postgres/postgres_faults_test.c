@@ -514,21 +514,19 @@ static void play_cases(const struct workload *workload, unsigned short_form)
     }
 }
 
-static void any_call_may_fail_while_a_store_opens(void **state)
+/* First, since it creates the tables. */
+TEST(any_call_may_fail_while_a_store_opens)
 {
-    (void)state;
     play_cases(&opening, 1);
 }
 
-static void any_call_may_fail_during_commits(void **state)
+TEST(any_call_may_fail_during_commits)
 {
-    (void)state;
     play_cases(&committing, 3);
 }
 
-static void any_call_may_fail_during_reads(void **state)
+TEST(any_call_may_fail_during_reads)
 {
-    (void)state;
     play(&committing, "no fault", variants[0].plan, UINT_MAX);
     play_cases(&reading, 2);
     assert_true(play(&reading, "every call fails", (struct pq_plan){.fault = PQ_FAULT_BEFORE, .lasts = true}, 1));
@@ -542,12 +540,7 @@ int main(void)
     control = pq.connectdbParams((const char *[]){"dbname", NULL}, (const char *[]){address, NULL}, 1);
     /* A sweep, or closing an idle connection, would take a call's number at a random moment. */
     postgres_default_times.sweep_ms = postgres_default_times.idle_ms = UINT32_MAX;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(any_call_may_fail_while_a_store_opens), /* first, since it creates the tables */
-        cmocka_unit_test(any_call_may_fail_during_commits),
-        cmocka_unit_test(any_call_may_fail_during_reads),
-    };
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cases_run(NULL, NULL);
     pq.finish(control);
     server_remove();
     return failed;

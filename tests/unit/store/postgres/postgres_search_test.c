@@ -29,9 +29,8 @@ static const struct {
     {"the address in use", POSTGRES_WRITABLE, {HERE, PRIMARY, .started_us = 5}, {THERE, PRIMARY, .started_us = 5}},
 };
 
-static void each_rule_outweighs_the_later_ones(void **state)
+TEST(each_rule_outweighs_the_later_ones)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof choices / sizeof *choices; i++) {
         const struct postgres_server *better = &choices[i].better, *worse = &choices[i].worse;
         const struct postgres_expected expected = {{HERE, PRIMARY, .timeline = 1, .started_us = 5},
@@ -42,7 +41,7 @@ static void each_rule_outweighs_the_later_ones(void **state)
     }
 }
 
-static void what_cannot_be_recognized_counts_as_replaced(void **state)
+TEST(what_cannot_be_recognized_counts_as_replaced)
 {
     static const struct {
         struct postgres_server before, now;
@@ -56,15 +55,7 @@ static void what_cannot_be_recognized_counts_as_replaced(void **state)
         {{HERE, PRIMARY}, {HERE, .system = 2, .started_us = 5}, true},
         {{HERE}, {HERE, .started_us = 5}, true},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof moves / sizeof *moves; i++)
         if (postgres_is_replaced(&moves[i].before, &moves[i].now) != moves[i].is_replaced)
             fail_msg("move %zu", i);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_rule_outweighs_the_later_ones),
-                                       cmocka_unit_test(what_cannot_be_recognized_counts_as_replaced)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

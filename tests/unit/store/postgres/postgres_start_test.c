@@ -42,6 +42,8 @@ static int reset(void **state)
     return 0;
 }
 
+FIXTURE(reset, NULL)
+
 static struct store *open_store(void)
 {
     struct store *store = NULL;
@@ -121,7 +123,7 @@ static PGconn *begin_transaction(const char *statements)
 
 /* ---- Settings ---- */
 
-static void a_publication_may_include_all_tables(void **state)
+TEST(a_publication_may_include_all_tables)
 {
     server_ask("SET client_min_messages=error; CREATE PUBLICATION everything FOR ALL TABLES");
     assert_works(0);
@@ -168,7 +170,7 @@ static void start_together(const char *waited)
     assert_string_equal(server_ask("SELECT count(*) FROM mesh_store"), "1");
 }
 
-static void nodes_start_together_at_any_isolation_level(void **state)
+TEST(nodes_start_together_at_any_isolation_level)
 {
     server_ask("ALTER ROLE app SET default_transaction_isolation='serializable'");
     start_together("0s");
@@ -179,9 +181,8 @@ static void nodes_start_together_at_any_isolation_level(void **state)
     assert_works(1);
 }
 
-static void a_direct_connection_has_its_own_isolation_level_and_may_be_idle(void **state)
+TEST(a_direct_connection_has_its_own_isolation_level_and_may_be_idle)
 {
-    (void)state;
     store_close(open_store(), LONG_MS);
     server_ask("ALTER ROLE app SET default_transaction_isolation='serializable';"
                "ALTER ROLE app SET idle_session_timeout='1h'; ALTER TABLE mesh_states ADD COLUMN settings text"
@@ -191,9 +192,8 @@ static void a_direct_connection_has_its_own_isolation_level_and_may_be_idle(void
 }
 
 /* Behind a pooler the role's level applies, and a serializable read can be the victim of two writers. */
-static void a_read_is_repeated_after_a_serialization_failure(void **state)
+TEST(a_read_is_repeated_after_a_serialization_failure)
 {
-    (void)state;
     assert_works(0);
     server_ask("CREATE SEQUENCE reads; GRANT ALL ON reads TO app;"
                "CREATE FUNCTION conflict() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN"
@@ -209,9 +209,8 @@ static void a_read_is_repeated_after_a_serialization_failure(void **state)
 
 /* ---- Row-level security ---- */
 
-static void a_store_that_may_hide_rows_is_refused(void **state)
+TEST(a_store_that_may_hide_rows_is_refused)
 {
-    (void)state;
     assert_works(0);
     server_ask("ALTER TABLE mesh_tags ENABLE ROW LEVEL SECURITY");
     assert_works(1); /* the owner is exempt */
@@ -238,9 +237,8 @@ static void skip_loaded(void *context, const struct store_row *row)
     (void)context, (void)row;
 }
 
-static void rows_that_are_hidden_later_fail_the_reads(void **state)
+TEST(rows_that_are_hidden_later_fail_the_reads)
 {
-    (void)state;
     const struct store_id of = step_id("a");
     mesh_reason why = {""};
     assert_works(0);
@@ -254,11 +252,10 @@ static void rows_that_are_hidden_later_fail_the_reads(void **state)
     store_close(store, LONG_MS);
 }
 
-static void a_policy_fails_only_the_save_that_violates_it(void **state)
+TEST(a_policy_fails_only_the_save_that_violates_it)
 {
     static struct store_step steps[100];
     mesh_reason why;
-    (void)state;
     struct store *store = open_store();
     server_ask("CREATE POLICY most ON mesh_states USING (true) WITH CHECK (id<>'42');"
                "ALTER TABLE mesh_states ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY");
@@ -277,9 +274,8 @@ static void a_policy_fails_only_the_save_that_violates_it(void **state)
 
 /* ---- Schemas ---- */
 
-static void tables_are_upgraded_where_they_are(void **state)
+TEST(tables_are_upgraded_where_they_are)
 {
-    (void)state;
     server_ask("CREATE SCHEMA \"Bank's \"\"data\"\"\" AUTHORIZATION app; CREATE SCHEMA app AUTHORIZATION app;"
                "ALTER ROLE app SET search_path=\"$user\", \"Bank's \"\"data\"\"\";"
                "SET ROLE app; SET search_path=\"Bank's \"\"data\"\"\";" FORMAT_1);
@@ -289,9 +285,8 @@ static void tables_are_upgraded_where_they_are(void **state)
     server_ask("DROP SCHEMA app"); /* fails unless it is empty */
 }
 
-static void tables_and_functions_may_be_in_different_schemas(void **state)
+TEST(tables_and_functions_may_be_in_different_schemas)
 {
-    (void)state;
     server_ask("SET ROLE app;" FORMAT_1 "RESET ROLE; CREATE SCHEMA app AUTHORIZATION app;"
                "ALTER TABLE public.mesh_states SET SCHEMA app");
     assert_works(1);
@@ -299,9 +294,8 @@ static void tables_and_functions_may_be_in_different_schemas(void **state)
     assert_string_equal(log_of_a_start(), "");
 }
 
-static void a_database_may_have_two_stores(void **state)
+TEST(a_database_may_have_two_stores)
 {
-    (void)state;
     assert_works(0);
     server_ask("CREATE SCHEMA other AUTHORIZATION app; ALTER ROLE app SET search_path=other");
     assert_contains(log_of_a_start(), "created a new, empty store in schema other; schema public has one");
@@ -314,9 +308,8 @@ static void a_database_may_have_two_stores(void **state)
 }
 
 /* This is what an earlier release has made of an upgrade. */
-static void empty_tables_that_hide_a_store_are_refused(void **state)
+TEST(empty_tables_that_hide_a_store_are_refused)
 {
-    (void)state;
     server_ask("CREATE SCHEMA app AUTHORIZATION app");
     store_close(open_store(), LONG_MS);
     server_ask("SET ROLE app; SET search_path=public;" FORMAT_1);
@@ -327,9 +320,8 @@ static void empty_tables_that_hide_a_store_are_refused(void **state)
     assert_works(1);
 }
 
-static void a_missing_table_is_created_unless_it_had_data(void **state)
+TEST(a_missing_table_is_created_unless_it_had_data)
 {
-    (void)state;
     assert_works(0);
     server_ask("DROP TABLE mesh_writers");
     assert_works(1);
@@ -339,9 +331,8 @@ static void a_missing_table_is_created_unless_it_had_data(void **state)
 
 /* ---- Rights ---- */
 
-static void a_role_without_create_is_told_what_it_needs(void **state)
+TEST(a_role_without_create_is_told_what_it_needs)
 {
-    (void)state;
     server_ask("REVOKE CREATE ON SCHEMA public FROM app");
     assert_refused("CREATE SCHEMA AUTHORIZATION");
     server_ask("ALTER ROLE app SET search_path=absent");
@@ -350,9 +341,8 @@ static void a_role_without_create_is_told_what_it_needs(void **state)
     assert_works(0);
 }
 
-static void the_sources_of_functions_may_be_hidden(void **state)
+TEST(the_sources_of_functions_may_be_hidden)
 {
-    (void)state;
     server_ask("REVOKE SELECT ON pg_proc FROM PUBLIC");
     assert_works(0);
     assert_works(1);
@@ -362,10 +352,9 @@ static void the_sources_of_functions_may_be_hidden(void **state)
 }
 
 /* In a commit, this error would be a permanent one. */
-static void a_managed_service_may_not_support_a_view(void **state)
+TEST(a_managed_service_may_not_support_a_view)
 {
     struct store_clients clients;
-    (void)state;
     server_ask("CREATE FUNCTION unsupported() RETURNS bool IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN"
                " RAISE feature_not_supported; END $$;"
                "CREATE VIEW public.pg_stat_replication AS SELECT * FROM pg_stat_replication WHERE unsupported();"
@@ -387,7 +376,7 @@ static void set_hidden(const char *objects, bool hidden)
 }
 
 /* Without the system's identifier, a restart cannot be told from a move to a restored dump. */
-static void a_managed_service_may_hide_its_internals(void **state)
+TEST_WITH(a_managed_service_may_hide_its_internals, NULL, NULL)
 {
     static const struct {
         const char *objects;
@@ -418,9 +407,8 @@ static void a_managed_service_may_hide_its_internals(void **state)
     set_hidden("FUNCTION pg_postmaster_start_time", false);
 }
 
-static void a_ready_store_needs_no_ddl(void **state)
+TEST(a_ready_store_needs_no_ddl)
 {
-    (void)state;
     assert_works(0);
     server_ask("REASSIGN OWNED BY app TO postgres; REVOKE CREATE ON SCHEMA public FROM app;"
                "GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO app;"
@@ -436,9 +424,8 @@ static void a_ready_store_needs_no_ddl(void **state)
 
 /* ---- Optional indexes ---- */
 
-static void a_missing_index_is_built_or_reported(void **state)
+TEST(a_missing_index_is_built_or_reported)
 {
-    (void)state;
     assert_string_equal(log_of_a_start(), "");
     server_ask("UPDATE pg_index SET indisvalid=false WHERE indexrelid='mesh_rows_others'::regclass");
     assert_contains(log_of_a_start(), "the index is invalid");
@@ -488,10 +475,9 @@ static long rows_read_while_idle(void)
 }
 
 /* The planner has no statistics at first. Later it has old ones, according to which all keys are due by now. */
-static void an_idle_node_reads_no_keys(void **state)
+TEST(an_idle_node_reads_no_keys)
 {
     char keys[512];
-    (void)state;
     store_close(open_store(), LONG_MS);
     snprintf(keys, sizeof keys,
              "ALTER TABLE mesh_rows SET (autovacuum_enabled=off); INSERT INTO mesh_rows SELECT sha256(int4send(i)),"
@@ -508,9 +494,8 @@ static void an_idle_node_reads_no_keys(void **state)
 }
 
 /* Half of the rows are reminders, and half are posts of another capability that are due at once. */
-static void the_search_for_dated_posts_reads_no_other_rows(void **state)
+TEST(the_search_for_dated_posts_reads_no_other_rows)
 {
-    (void)state;
     store_close(open_store(), LONG_MS);
     server_ask("ALTER TABLE mesh_rows SET (autovacuum_enabled=off); INSERT INTO mesh_rows SELECT sha256(int4send(i)),"
                " sha256(int4send(i)), 1+i%2*2, 'name', 'value', 1+i%2*2000, 7, i%100 FROM generate_series(1, 5000) i");
@@ -519,19 +504,17 @@ static void the_search_for_dated_posts_reads_no_other_rows(void **state)
     assert_in_range(rows_read_while_idle(), 0, 10);
 }
 
-static void the_lock_timeout_of_the_role_does_not_end_a_start(void **state)
+TEST(the_lock_timeout_of_the_role_does_not_end_a_start)
 {
-    (void)state;
     server_ask("ALTER ROLE app SET lock_timeout='50ms'");
     start_together("100ms");
 }
 
 /* The lock stands in for a server that freezes after the login. */
-static void a_start_gives_up_on_a_silent_server(void **state)
+TEST(a_start_gives_up_on_a_silent_server)
 {
     const struct postgres_times usual = postgres_default_times;
     struct starting_node node = {0};
-    (void)state;
     assert_works(0);
     PGconn *holder = begin_transaction("LOCK mesh_store");
     postgres_default_times.silent_ms = 100;
@@ -548,31 +531,7 @@ int main(void)
         skip_program("PostgreSQL is not installed");
     snprintf(address, sizeof address, "user=app dbname=postgres host='%s'", server_ask("SHOW unix_socket_directories"));
     server_ask("CREATE ROLE app LOGIN");
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(a_publication_may_include_all_tables, reset),
-        cmocka_unit_test_setup(nodes_start_together_at_any_isolation_level, reset),
-        cmocka_unit_test_setup(a_direct_connection_has_its_own_isolation_level_and_may_be_idle, reset),
-        cmocka_unit_test_setup(a_read_is_repeated_after_a_serialization_failure, reset),
-        cmocka_unit_test_setup(a_store_that_may_hide_rows_is_refused, reset),
-        cmocka_unit_test_setup(rows_that_are_hidden_later_fail_the_reads, reset),
-        cmocka_unit_test_setup(a_policy_fails_only_the_save_that_violates_it, reset),
-        cmocka_unit_test_setup(tables_are_upgraded_where_they_are, reset),
-        cmocka_unit_test_setup(tables_and_functions_may_be_in_different_schemas, reset),
-        cmocka_unit_test_setup(a_database_may_have_two_stores, reset),
-        cmocka_unit_test_setup(empty_tables_that_hide_a_store_are_refused, reset),
-        cmocka_unit_test_setup(a_missing_table_is_created_unless_it_had_data, reset),
-        cmocka_unit_test_setup(a_role_without_create_is_told_what_it_needs, reset),
-        cmocka_unit_test_setup(the_sources_of_functions_may_be_hidden, reset),
-        cmocka_unit_test_setup(a_managed_service_may_not_support_a_view, reset),
-        cmocka_unit_test(a_managed_service_may_hide_its_internals),
-        cmocka_unit_test_setup(a_ready_store_needs_no_ddl, reset),
-        cmocka_unit_test_setup(a_missing_index_is_built_or_reported, reset),
-        cmocka_unit_test_setup(an_idle_node_reads_no_keys, reset),
-        cmocka_unit_test_setup(the_search_for_dated_posts_reads_no_other_rows, reset),
-        cmocka_unit_test_setup(the_lock_timeout_of_the_role_does_not_end_a_start, reset),
-        cmocka_unit_test_setup(a_start_gives_up_on_a_silent_server, reset),
-    };
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cases_run(NULL, NULL);
     server_remove();
     return failed;
 }
