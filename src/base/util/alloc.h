@@ -5,13 +5,13 @@
 
 #include <stddef.h>
 
-/* Returns the result of an allocation of count times size bytes. If that is NULL, prints one line and aborts. */
+/* Returns p, the result of allocating count times size bytes. If p is NULL, prints one line and aborts. */
 void *alloc_must(void *p, size_t count, size_t size);
 
-/* Like calloc, but aborts in that way instead of returning NULL. Release the result with free. */
+/* Like calloc, but aborts instead of returning NULL. Release the result with free. */
 void *must_calloc(size_t count, size_t size);
 
-/* The same for malloc and realloc. size must not be 0. */
+/* Like malloc and realloc, but they abort instead of returning NULL. size must not be 0. */
 void *must_malloc(size_t size);
 void *must_realloc(void *memory, size_t size);
 

@@ -63,7 +63,7 @@ static bool build_id_read_note(const struct dl_phdr_info *object, const Elf64_Ph
     return false;
 }
 
-/* The loader has no name for the program itself. */
+/* Returns a copy of the object's path. The loader has no name for the program itself, so /proc supplies that one. */
 static char *build_id_copy_path(const struct dl_phdr_info *object)
 {
     if (object->dlpi_name[0] != '\0')

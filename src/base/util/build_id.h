@@ -4,13 +4,13 @@
 
 #include <stdint.h>
 
-enum { BUILD_ID_MAX = 32 }; /* bytes of a build id that are printed */
+enum { BUILD_ID_MAX = 32 }; /* the most bytes of a build id that are printed */
 
-/* hash and id are the same in every program that loads the object. */
+/* Identifies an executable or shared object. hash and id are the same in every program that loads the object. */
 struct build {
-    uint64_t hash;                 /* of the GNU build id; if it was linked without one, of its code and constants */
+    uint64_t hash;                 /* hash of the GNU build id or, without one, of the object's code and constants */
     char id[2 * BUILD_ID_MAX + 1]; /* in hexadecimal: the build id as `readelf -n` prints it, or else the hash */
-    char *file;                    /* the path by which it was loaded */
+    char *file;                    /* the path by which the object was loaded */
 };
 
 /* Describes the loaded object that contains address. If there is none, hash is 0 and both texts are empty. Hashing an

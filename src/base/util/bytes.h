@@ -49,7 +49,7 @@ static inline bool bytes_text_is_among(const char *text, const char *const *text
     return false;
 }
 
-/* Consumes len bytes of *rest, and returns them; or NULL if there are fewer. */
+/* Consumes and returns the first len bytes of *rest. Returns NULL if *rest is shorter. */
 static inline const uint8_t *bytes_take(mesh_bytes *rest, uint64_t len)
 {
     const uint8_t *taken = rest->data;
@@ -111,7 +111,7 @@ static ON_PATH void copy_few(void *to, const void *from, size_t len)
     }
 }
 
-/* Inline memcmp for short runs. */
+/* Whether two runs of n bytes are equal. Inline, and faster than memcmp for short runs. */
 static ON_PATH bool bytes_equal_few(const uint8_t *a, const uint8_t *b, size_t n)
 {
     if (n < 4)

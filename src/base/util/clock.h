@@ -36,15 +36,15 @@ uint64_t clock_from_system_ms(uint64_t system_ms);
  * which also recalibrates the rate, and extrapolates in between. Without a constant-rate counter, cycles_now is
  * clock_now_ns. Not thread-safe. A zeroed struct falls back to clock_now_ns. */
 struct cycles {
-    uint64_t ns, count;               /* at the last sync */
-    uint64_t anchor_ns, anchor_count; /* start of the rate measurement */
+    uint64_t ns, count;               /* the time and the counter at the last cycles_sync */
+    uint64_t anchor_ns, anchor_count; /* the same pair at the start of the rate measurement */
     uint64_t rate;                    /* ns per count, times 2^32; 0 until measured */
     bool usable;
 };
 
 void cycles_init(struct cycles *c);
 
-/* Recalibrates and returns the exact time. cycles_now is fast for about a millisecond after it. */
+/* Recalibrates and returns the exact time. cycles_now is fast for about a millisecond after this call. */
 uint64_t cycles_sync(struct cycles *c);
 
 #if defined(__x86_64__)

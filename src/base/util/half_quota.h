@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Takes a slot if fewer than half of max are taken; pair it with half_quota_release. Relaxed: the count orders
- * nothing. */
+/* Takes a slot if fewer than half of max are taken; release it with half_quota_release. The accesses are relaxed,
+ * because the count publishes no other data. */
 static inline bool half_quota_acquire(_Atomic uint32_t *count, uint32_t max)
 {
     if (atomic_fetch_add_explicit(count, 1, memory_order_relaxed) < max - max / 2)

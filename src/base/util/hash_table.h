@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Embedded in each element. The caller sets hash before adding it. */
+/* Embedded in each element. The caller sets hash before it adds the element to a table. */
 struct hash_node {
     struct hash_node *next;
     uint64_t hash;
@@ -23,11 +23,11 @@ struct hash_table {
     uint32_t size, count; /* size is 0 or a power of two */
 };
 
-/* Adds a node in front of any others with its hash. Returns false if memory is exhausted; the second form aborts. */
+/* Adds a node before any others with its hash. If memory is exhausted, returns false; hash_table_must_add aborts. */
 bool hash_table_add(struct hash_table *table, struct hash_node *node);
 void hash_table_must_add(struct hash_table *table, struct hash_node *node);
 
-/* The node must be in the table. */
+/* Removes a node, which must be in the table. */
 void hash_table_remove(struct hash_table *table, struct hash_node *node);
 
 /* Returns the node after `node` in bucket order, the first for NULL, or NULL at the end. */
@@ -40,13 +40,13 @@ struct hash_node **hash_table_rehash(struct hash_table *table, struct hash_node 
 /* Returns the size that fits the table's nodes if it has far more buckets, and otherwise its current size. */
 uint32_t hash_table_fitting_size(const struct hash_table *table);
 
-/* Rehashes to that size, unless memory is exhausted. It ends an iteration. */
+/* Rehashes to hash_table_fitting_size, unless memory is exhausted. An iteration cannot continue afterwards. */
 void hash_table_shrink(struct hash_table *table);
 
 /* Passes each node to destroy, unless that is NULL, and leaves an empty table. */
 void hash_table_fini(struct hash_table *table, void (*destroy)(struct hash_node *node));
 
-/* The table's size must not be 0. */
+/* Returns the bucket for a hash. The table's size must not be 0. */
 static inline struct hash_node **hash_table_bucket(const struct hash_table *table, uint64_t hash)
 {
     return &table->buckets[hash & (table->size - 1)];

@@ -28,7 +28,7 @@ struct histogram_snapshot {
     uint64_t counts[HISTOGRAM_BUCKETS];
     uint64_t count; /* sum of counts */
     uint64_t sum_ns;
-    uint64_t max_ns; /* exact */
+    uint64_t max_ns; /* exact, not rounded to a bucket */
 };
 
 /* Returns the bucket of a value. Converted to a double, its exponent and top three mantissa bits are the bucket number

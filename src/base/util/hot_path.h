@@ -9,7 +9,7 @@
  * callers, and move their rare cases to OFF_PATH functions to keep stack frames small. */
 #if defined(MESH_PERTURB) || !defined(__OPTIMIZE__) /* inlining would only cost compile time and stack */
 #define ON_PATH inline
-#define CHECKED_BUILD 1 /* it may keep books for assertions on the hot path */
+#define CHECKED_BUILD 1 /* 1: the hot path keeps extra state for assertions */
 #else
 #define ON_PATH __attribute__((always_inline)) inline
 #define CHECKED_BUILD 0

@@ -8,11 +8,11 @@
 
 struct index_set {
     uint64_t *numbers; /* unordered; NULL if empty */
-    uint32_t *index;   /* 2 * capacity slots of position + 1; NULL while the set is small */
+    uint32_t *index;   /* hash table of 2 * capacity slots, each a position + 1; NULL while the set is small */
     uint32_t count, capacity;
 };
 
-/* Returns false if memory is exhausted. */
+/* Adds a number, even if the set has it already. Returns false if memory is exhausted. */
 bool index_set_add(struct index_set *set, uint64_t number);
 
 bool index_set_contains(const struct index_set *set, uint64_t number);
@@ -20,7 +20,6 @@ bool index_set_contains(const struct index_set *set, uint64_t number);
 /* Removes one occurrence. Returns whether there was one. A set that is mostly empty shrinks. */
 bool index_set_remove(struct index_set *set, uint64_t number);
 
-/* Frees the memory and leaves an empty set. */
 void index_set_fini(struct index_set *set);
 
 #endif

@@ -27,7 +27,7 @@ static inline void list_append(struct list *list, struct list *link)
     list->prev = link;
 }
 
-/* Removes an element that is in a list. */
+/* Removes an element, which must be in a list. */
 static inline void list_unlink(struct list *link)
 {
     link->prev->next = link->next;
@@ -35,7 +35,7 @@ static inline void list_unlink(struct list *link)
     link->prev = link->next = NULL;
 }
 
-/* Removes an element if it is in a list. */
+/* Removes an element from its list. Does nothing if it is in no list. */
 static inline void list_remove(struct list *link)
 {
     if (link->next != NULL)
@@ -69,7 +69,7 @@ static inline void *list_element(const struct list *list, struct list *link, siz
     for (type *each = LIST_AFTER(list, list, type, member); each != NULL;                                              \
          each = LIST_AFTER(&each->member, list, type, member))
 
-/* The same, but the statement may remove and free `each`. It must not remove the element after it. */
+/* Like LIST_FOR_EACH, but the statement may remove and free `each`. It must not remove the next element. */
 #define LIST_FOR_EACH_SAFE(type, each, list, member)                                                                   \
     for (type *each = LIST_AFTER(list, list, type, member), *after_##each = NULL;                                      \
          each != NULL && (after_##each = LIST_AFTER(&each->member, list, type, member), true); each = after_##each)

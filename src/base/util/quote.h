@@ -16,8 +16,8 @@ enum quote_style {
 
 enum { QUOTE_ESCAPE_SIZE = 12 };
 
-/* Consumes the beginning of a text that is not empty, and returns what stands for it in a JSON string: either a run of
- * its own characters, or one escape, which is stored in `escape`. The result is empty for an error. */
+/* Consumes the beginning of a text that is not empty, and returns its form in a JSON string: either a run of its own
+ * characters, or one escape, which is stored in `escape`. An empty result means invalid UTF-8. */
 mesh_bytes quote_next(enum quote_style style, mesh_bytes *text, char escape[QUOTE_ESCAPE_SIZE]);
 
 /* Buffer size that fits the JSON string of any len bytes. */
@@ -27,7 +27,7 @@ mesh_bytes quote_next(enum quote_style style, mesh_bytes *text, char escape[QUOT
  * must be at least QUOTE_JSON_SIZE(0), it is truncated at a character boundary and ends in "...". */
 size_t quote_json(mesh_bytes text, char *out, size_t size);
 
-/* Writes 2 * len digits, without a NUL, and returns them. */
+/* Writes len bytes as 2 * len hexadecimal digits, without a NUL, and returns the digits. */
 mesh_bytes quote_hex(const uint8_t *id, size_t len, char *digits);
 
 #endif

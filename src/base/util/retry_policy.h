@@ -7,8 +7,8 @@
 #include "base/util/minmax.h"
 
 struct retry_policy {
-    uint32_t first_ms;      /* after the first failure; each further one doubles the delay */
-    uint32_t max_ms;        /* where the doubling ends. A longer first_ms stays as it is */
+    uint32_t first_ms;      /* the delay after the first failure; each further failure doubles it */
+    uint32_t max_ms;        /* the limit of the doubling; it does not shorten a longer first_ms */
     uint8_t jitter_percent; /* up to this share of a delay is subtracted at random */
 };
 

@@ -58,7 +58,7 @@ static inline uint64_t siphash_last(const unsigned char *rest, size_t len)
     return load_le_part(rest, len % 8) | (uint64_t)len << 56;
 }
 
-/* data may be NULL if len is 0. */
+/* Returns the SipHash-1-3 of len bytes. data may be NULL if len is 0. */
 static inline uint64_t siphash13(struct siphash_key key, const void *data, size_t len)
 {
     const unsigned char *p = (const unsigned char *)data;
@@ -81,7 +81,7 @@ static inline uint64_t siphash13(struct siphash_key key, const void *data, size_
     return s.v0 ^ s.v1 ^ s.v2 ^ s.v3;
 }
 
-/* data may be NULL if len is 0. */
+/* Returns the SipHash-2-4 of len bytes. data may be NULL if len is 0. */
 uint64_t siphash24(struct siphash_key key, const void *data, size_t len);
 
 #endif

@@ -3,8 +3,6 @@
 
 #include <assert.h>
 
-/* ---- Searches ---- */
-
 struct tree_node *tree_find(const struct tree *tree, const void *key, tree_compare_fn compare)
 {
     struct tree_node *node = tree->root;
@@ -70,8 +68,6 @@ struct tree_node *tree_previous(const struct tree_node *node)
 {
     return tree_neighbour(node, 0);
 }
-
-/* ---- Changes ---- */
 
 static int tree_height(const struct tree_node *node)
 {

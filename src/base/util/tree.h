@@ -6,7 +6,7 @@
 #include <stddef.h>
 
 struct tree_node {
-    struct tree_node *child[2], *parent; /* child[0] is the lesser */
+    struct tree_node *child[2], *parent; /* child[0] has the smaller keys */
     int height;
 };
 

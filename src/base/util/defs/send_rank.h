@@ -5,11 +5,11 @@
 #define BASE_UTIL_DEFS_SEND_RANK_H
 
 enum send_rank {
-    SEND_ONE_WAY,    /* a cast, info or published message, whose sender learns of a refusal */
-    SEND_OF_HANDLER, /* the same by pid, by name or to a topic, from a handler, which cannot wait for room */
-    SEND_ACCEPTED,   /* any of those after its sender has been told MESH_OK, so that a refusal drops it */
+    SEND_ONE_WAY,    /* a cast, info or published message, whose sender is told if the queue refuses it */
+    SEND_OF_HANDLER, /* a handler's message by pid, by name or to a topic; a handler cannot wait for room */
+    SEND_ACCEPTED,   /* a one-way message whose sender already got MESH_OK, so a refusal loses it */
     SEND_CALL,
-    SEND_FORCED, /* never refused: admitted already, or a reply, a signal or a message of the cluster */
+    SEND_FORCED, /* never refused: an admitted message, a reply, a signal or a message of the cluster */
 };
 
 #endif

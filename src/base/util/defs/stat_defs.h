@@ -73,7 +73,7 @@ enum counter { STAT_LIST(STAT_ENUMERATOR, STAT_IGNORE) COUNTERS };
 struct stat_def {
     size_t offset;
     const char *key;
-    const char *metric; /* Prometheus name without "mesh_"; a counter's ends in _total. NULL: exported separately */
+    const char *metric; /* Prometheus name without "mesh_" (counters end in _total); NULL: exported separately */
     const char *help;
 };
 
@@ -86,7 +86,7 @@ enum { STAT_DEFS_COUNT = (sizeof(mesh_stats) - offsetof(mesh_stats, processes)) 
 
 extern const struct stat_def stat_defs[];
 
-/* Reads the field from a struct of the type that its definition names. */
+/* Returns the field that def describes. stats points to the type of struct that was passed to STAT_DEF. */
 uint64_t stat_value(const void *stats, const struct stat_def *def);
 
 #endif

@@ -9,12 +9,12 @@
 struct limits {
     void (*wake)(void *context);
     void *context;
-    /* Set after a count, and cleared before the counts are read. Sequentially consistent like the counts, so that
-     * limits_report sees a count or leaves the flag set. */
+    /* Whether limits_report has work. Set after a count is raised, and cleared before the counts are read. Sequentially
+     * consistent like the counts, so that limits_report sees a count or leaves the flag set. */
     _Atomic bool unreported;
     _Atomic uint64_t count[LIMITS_COUNT];
 
-    /* Only for limits_report. */
+    /* Only limits_report uses the fields below. */
     uint64_t reported[LIMITS_COUNT];
     uint64_t next_report_ns[LIMITS_COUNT];
 };

@@ -96,13 +96,13 @@ enum limit { LIMITS(LIMITS_ENUMERATOR) LIMITS_COUNT };
 
 #define LIMITS_REPORT_NS UINT64_C(10000000000) /* the minimum time between two log lines about one limit */
 
-/* wake is called by limit_reached, possibly under a lock, when limits_report has new work. Release with free. */
+/* Creates the counters; release them with free. limit_reached calls wake, possibly under a lock, when limits_report has
+ * new work. */
 struct limits *limits_create(void (*wake)(void *context), void *context);
 
 /* Counts one refusal, drop or eviction. Any thread, under any lock. limits may be NULL, for a part without a node. */
 void limit_reached(struct limits *limits, enum limit limit);
 
-/* Calls limit_reached and returns error. */
 int limit_refuse(struct limits *limits, enum limit limit, int error);
 
 /* Returns how often a limit was reached. Thread-safe. */
@@ -113,8 +113,8 @@ const char *limit_name(enum limit limit);
 /* Whether limits_report has something to log, now or later. Thread-safe. */
 bool limits_are_unreported(const struct limits *limits);
 
-/* Logs each limit that was reached since its last line, unless that line is recent. With UINT64_MAX as the time, it
- * logs them all. One thread at a time, without a lock. */
+/* Logs each limit that was reached since its last log line, unless that line is recent. If now_ns is UINT64_MAX, recent
+ * lines delay nothing. Call it from one thread at a time, with no lock held. */
 void limits_report(struct limits *limits, struct logger *log, uint64_t now_ns);
 
 #endif

@@ -37,7 +37,7 @@ static void log_write_line(void *context, const mesh_log_event *event)
         limit_reached(logger->limits, LIMIT_LOG_QUEUE);
 }
 
-/* Only a program calls it: log_init replaces it by log_write_line. */
+/* Runs only if a program calls it directly: as a node's sink, log_init replaces it with log_write_line. */
 void mesh_log_json(void *context, const mesh_log_event *event)
 {
     char room[JOURNAL_PREFIX_BYTES + LOG_JSON_MAX_BYTES], *line = room + JOURNAL_PREFIX_BYTES;
@@ -99,7 +99,7 @@ void log_forward(struct logger *logger, mesh_log_level level, const char *messag
     logger->sink(logger->context, &event);
 }
 
-/* A killed node has the level 0. */
+/* A node that a test has killed has the log level 0, and its messages are not checked. */
 bool log_is_checked(struct logger *logger, mesh_log_level level)
 {
     const struct simulation *test = level <= MESH_LOG_WARN ? simulation_here() : NULL;
@@ -133,7 +133,7 @@ bool log_limit_pass(struct log_limit *limit, uint64_t now_ns)
 {
     const uint64_t second = now_ns / LOG_SECOND_NS & UINT32_MAX;
     uint64_t old = atomic_load_explicit(&limit->window, memory_order_relaxed), next;
-    /* Relaxed: this word is the whole state. */
+    /* Relaxed, because `window` is the limit's whole state. */
     do {
         /* A thread with a slightly stale clock reading counts towards the later second. */
         if ((uint32_t)(second - (old >> 32)) - 1 < UINT32_MAX / 2)

@@ -3,7 +3,7 @@
  *    log_write(logger, MESH_LOG_WARN, "the process crashed", log_name("module", module), log_bytes("id", id));
  *
  * Each node has its own logger. All functions are thread-safe after log_init. Logging does not allocate, and takes no
- * lock except those of the tail and the queue (log_queue.h). */
+ * lock except those of log_tail.h and log_queue.h. */
 #ifndef BASE_UTIL_LOG_LOG_H
 #define BASE_UTIL_LOG_LOG_H
 
@@ -33,17 +33,17 @@ struct log_suppressed {
 
 struct logger {
     atomic_int level; /* a mesh_log_level; relaxed, since it orders nothing */
-    mesh_log_fn sink; /* from here on: constant after initialization */
+    mesh_log_fn sink; /* this field and those below are constant after initialization */
     void *context;
-    bool is_json, colour;                    /* of the built-in sink */
+    bool is_json, colour;                    /* how the built-in sink formats a line */
     struct log_tail *tail;                   /* optional, also receives every message; set before the first one */
     const struct mesh_trace *(*trace)(void); /* optional, returns the caller's trace or NULL; set like tail */
     void (*wake)(void *context);             /* optional, called when log_report has new work; set like tail */
     void *wake_context;
     struct limits *limits; /* optional, counts the lines that the built-in sink drops; set like tail */
 
-    /* When log_report logs the counts; 0: there are none. Set after a count, and cleared before the counts are read.
-     * Sequentially consistent like the counts, so that log_report sees a count or leaves this set. */
+    /* The time at which log_report logs the counts in `suppressed`; 0: there are none. Set after counting, and cleared
+     * before reading. Sequentially consistent, so that log_report sees a count or leaves this set. */
     _Atomic uint64_t report_ns;
     struct log_suppressed suppressed[LOG_LIMITED_MAX];
 };
@@ -71,11 +71,11 @@ void log_forward(struct logger *logger, mesh_log_level level, const char *messag
  * since programs may read them by position. */
 mesh_log_field log_unused_if(bool is_unused, mesh_log_field field);
 
-/* Like log_forward, for a message of Mesh, which may fail a strict test. Its empty fields are unused. */
+/* Like log_forward, for Mesh's own messages, which may fail a strict test. Marks empty fields with log_unused_if. */
 void log_emit(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
               size_t count);
 
-/* The same without the empty texts after the first field, which it removes from the array. */
+/* Like log_emit, but first removes the fields with empty text from the array, except the first field. */
 void log_emit_filled(struct logger *logger, mesh_log_level level, const char *message, mesh_log_field *fields,
                      size_t count);
 
@@ -117,7 +117,7 @@ static inline mesh_log_field log_number(const char *key, int64_t number)
 /* Rate limit for one kind of message, per second of the clock. Initialize it with LOG_LIMIT(per_second). */
 struct log_limit {
     uint32_t per_second;
-    _Atomic uint64_t window; /* high half: the second; low half: messages attempted in it */
+    _Atomic uint64_t window; /* high 32 bits: the current second; low 32 bits: messages attempted in that second */
 };
 
 #define LOG_LIMIT(n)                                                                                                   \
@@ -128,8 +128,8 @@ struct log_limit {
 /* Returns whether a message may be logged at now_ns (from clock_now_ns). */
 bool log_limit_pass(struct log_limit *limit, uint64_t now_ns);
 
-/* Like log_limit_pass, but counts a message that is suppressed, and logs that count before one that passes. `message`
- * must be a string literal. */
+/* Like log_limit_pass, but counts each suppressed message, and logs that count before the next message that passes.
+ * `message` must be a string literal. */
 bool log_admit(struct logger *logger, struct log_limit *limit, uint64_t now_ns, mesh_log_level level,
                const char *message);
 
@@ -143,8 +143,8 @@ bool log_admit(struct logger *logger, struct log_limit *limit, uint64_t now_ns, 
 /* Whether log_report has something to log, now or later. */
 bool log_has_unreported(const struct logger *logger);
 
-/* Logs the counts of suppressed messages a second after the first of them, so that the end of a burst is reported too.
- * With UINT64_MAX as the time, it does not wait. */
+/* Logs the counts of suppressed messages a second after the first was suppressed, so that the end of a burst is
+ * reported too. If now_ns is UINT64_MAX, it logs them at once. */
 void log_report(struct logger *logger, uint64_t now_ns);
 
 /* Formats a message for the default sink and returns its length. The line ends in a newline, without a NUL. size must

@@ -81,7 +81,7 @@ static bool log_line_is_printable(uint32_t c)
     return c > 0xA0 && !utf8_is_invisible(c) && (c < 0xE000 || c > 0xF8FF) && c < 0xE0000;
 }
 
-/* Invalid UTF-8 is escaped byte by byte. */
+/* Appends bytes in quotes. Invalid UTF-8 is escaped byte by byte. */
 static void log_line_put_quoted(struct log_line_writer *l, mesh_bytes bytes)
 {
     const uint8_t *text = bytes.data;
@@ -141,7 +141,7 @@ static const struct {
     [MESH_LOG_DEBUG] = {"DEBUG", "\033[2m"},
 };
 
-static const char log_unused_mark[] = ""; /* its address marks a field */
+static const char log_unused_mark[] = ""; /* a field that points here is unused */
 
 mesh_log_field log_unused_if(bool is_unused, mesh_log_field field)
 {
@@ -194,7 +194,7 @@ static size_t log_json_put_head(const mesh_log_event *event, char line[LOG_JSON_
                             levels[event->level]);
 }
 
-/* size is at least LOG_JSON_FIELD_BYTES. */
+/* Writes `,"key":value` and returns its length. size is at least LOG_JSON_FIELD_BYTES. */
 static size_t log_json_put_field(const mesh_log_field *field, char *out, size_t size)
 {
     size_t len = 0;

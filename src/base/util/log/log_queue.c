@@ -26,26 +26,26 @@
 #include "base/util/threads/wait.h"
 
 static struct {
-    _Atomic pid_t pid; /* of the process that has the writer, or 0; cleared under the lock */
+    _Atomic pid_t pid; /* the OS process that has the writer thread, or 0; cleared under the lock */
     _Atomic bool is_json, must_end;
 
-    /* Counts of bytes, which wrap. Sequentially consistent: a waiter that sees its count also sees the write. */
+    /* Byte totals, which wrap. Sequentially consistent, so a waiter that sees its count also sees the write. */
     _Atomic uint32_t queued, written;
-    _Atomic uint32_t wakes;    /* the writer waits for it to change */
-    _Atomic bool is_behind;    /* a wait has failed since the queue was last empty */
+    _Atomic uint32_t wakes;    /* futex word: changed to wake the writer */
+    _Atomic bool is_behind;    /* a line timed out or was dropped since the queue was last empty */
     _Atomic bool is_abandoned; /* a flush has failed since the last write */
     struct wait_budget budget;
 
     struct spin lock; /* leaf lock for the fields below */
     size_t filling;   /* the index of the callers' buffer */
     size_t len;
-    uint64_t dropped; /* since that buffer became full */
+    uint64_t dropped; /* lines dropped since the callers' buffer became full */
 } log_queue;
 
 static char log_queue_buffers[2][LOG_QUEUE_BYTES];
 
 static struct {
-    pthread_mutex_t lock; /* comes before the queue's */
+    pthread_mutex_t lock; /* taken before log_queue.lock */
     size_t count;
     pthread_t writer;
 } log_queue_users = {.lock = PTHREAD_MUTEX_INITIALIZER};
@@ -92,7 +92,7 @@ static void log_queue_write_buffer(const char *text, size_t len)
     }
 }
 
-/* The line joins the queue. A drop has set is_behind, so the writer does not wait for itself. */
+/* Logs the number of dropped lines. Each drop has set is_behind, so the writer does not wait for its own line. */
 static void log_queue_report(uint64_t dropped)
 {
     struct logger logger;
@@ -156,14 +156,14 @@ static void log_queue_await_line(uint32_t count)
         return;
     if (!log_queue_await(count, start_ns + LOG_QUEUE_WAIT_MS * NS_PER_MS)) {
         log_queue.is_behind = true;
-        log_queue_wake_writer(); /* it may have just caught up, and then clears the flag */
+        log_queue_wake_writer(); /* the writer may have just caught up, and must then clear the flag */
     }
     wait_budget_spend(&log_queue.budget, start_ns);
 }
 
 enum log_queue_outcome { LOG_QUEUE_ADDED, LOG_QUEUE_FULL, LOG_QUEUE_UNUSED };
 
-/* Sets *count to `queued` with the line. A full buffer takes no shorter line either, so that the log has one gap. */
+/* Queues a line, and sets *count to the new `queued`. After a drop, even short lines are dropped, to leave one gap. */
 static enum log_queue_outcome log_queue_add(const char *line, size_t len, uint32_t *count)
 {
     enum log_queue_outcome outcome = LOG_QUEUE_ADDED;
@@ -235,7 +235,7 @@ void log_queue_flush_briefly(void)
 
 /* ---- Users ---- */
 
-/* A forked child has no writer, and its parent writes the queued lines. */
+/* Resets the queue in a forked child, which has no writer thread. The parent writes the queued lines. */
 static void log_queue_reset(void)
 {
     memset(&log_queue, 0, sizeof log_queue);
@@ -243,7 +243,7 @@ static void log_queue_reset(void)
     log_queue_users.count = 0;
 }
 
-/* Both fail only if out of memory. */
+/* The results are ignored, because both calls fail only if memory is exhausted. */
 static void log_queue_install(void)
 {
     (void)pthread_atfork(NULL, NULL, log_queue_reset);

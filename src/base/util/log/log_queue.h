@@ -11,14 +11,14 @@
 #include "base/util/os/must_check.h"
 
 enum {
-    LOG_QUEUE_BYTES = 512 * 1024, /* besides as many that the writer has taken */
-    LOG_QUEUE_WAIT_MS = 50,       /* for one line */
+    LOG_QUEUE_BYTES = 512 * 1024, /* the size of each of the two buffers */
+    LOG_QUEUE_WAIT_MS = 50,       /* the longest that a caller waits for its line */
     LOG_QUEUE_FLUSH_MS = 1000,
     LOG_QUEUE_FLUSH_MAX_MS = 10000,
 };
 
-/* Starts the writer for the first user. is_json selects the format of the line that reports dropped ones. Returns false
- * if the system has no thread. Otherwise the queue is flushed at exit, or by the matching log_queue_close. */
+/* Starts the writer thread for the first user. is_json selects the format of the report of dropped lines. Returns false
+ * if no thread can be created. The queue is flushed at exit, or by the matching log_queue_close. */
 MUST_CHECK bool log_queue_open(bool is_json);
 
 /* Flushes the queue. The last user also ends the writer, unless lines remain. */
@@ -32,9 +32,9 @@ bool log_queue_write(const char *line, size_t len);
 /* Writes a line on the calling thread, which may block. Keeps errno. */
 void log_queue_bypass(const char *line, size_t len);
 
-/* Waits for the queued lines until the reader has paused for LOG_QUEUE_FLUSH_MS, or for LOG_QUEUE_FLUSH_MAX_MS in all.
- * The second function, for a crash, waits for LOG_QUEUE_FLUSH_MS in all. Neither waits if nothing was written since
- * such a wait failed. Async-signal-safe. */
+/* Wait until the queued lines are written. log_queue_flush gives up after LOG_QUEUE_FLUSH_MS without progress, or
+ * LOG_QUEUE_FLUSH_MAX_MS in all; log_queue_flush_briefly, for a crash, after LOG_QUEUE_FLUSH_MS in all. Neither waits
+ * if nothing was written since a flush last gave up. Async-signal-safe. */
 void log_queue_flush(void);
 void log_queue_flush_briefly(void);
 

@@ -6,7 +6,7 @@
 #include <mesh/log.h>
 
 enum {
-    LOG_TAIL_LINES = 100,     /* per level */
+    LOG_TAIL_LINES = 100,     /* lines kept for each level */
     LOG_TAIL_LINE_BYTES = 640 /* longer lines end in "..." */
 };
 
@@ -22,7 +22,7 @@ struct log_tail_line {
 
 struct log_tail *log_tail_create(void);
 
-/* tail may be NULL. */
+/* Frees the lines. tail may be NULL. */
 void log_tail_destroy(struct log_tail *tail);
 
 /* Stores a message, overwriting the oldest of its level. Does not allocate. */

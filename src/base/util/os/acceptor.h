@@ -12,13 +12,13 @@ struct acceptor_fns {
     /* Returns a new non-blocking socket, or a negative errno. The owner may inject shortages here. */
     int (*accept)(int listener);
 
-    /* The callback owns fd. */
+    /* Called for each new connection. The callback owns fd. */
     void (*accepted)(void *context, int fd);
 
-    /* Accepting pauses for lack of descriptors or memory; error is a positive errno. */
+    /* Called when accepting pauses for lack of descriptors or memory; error is a positive errno. */
     void (*paused)(void *context, int error);
 
-    /* All handles have closed. May be NULL. */
+    /* Called when all libuv handles have closed. May be NULL. */
     void (*closed)(void *context);
 };
 
@@ -39,7 +39,7 @@ int acceptor_open(struct acceptor *a, uv_loop_t *loop, int fd, const struct acce
 /* Accepts up to max queued connections now. */
 void acceptor_take(struct acceptor *a, unsigned max);
 
-/* Closes the socket immediately, and the handles asynchronously (`closed`). Call once. */
+/* Closes the socket at once, and the libuv handles later, which fns->closed reports. Call it only once. */
 void acceptor_close(struct acceptor *a);
 
 #endif

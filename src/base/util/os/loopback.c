@@ -1,5 +1,5 @@
-/* Finds a loopback address among those of the interfaces. Trying it would not tell: Linux lets a socket bind to an
- * address whose interface is down, and a connection may then follow the default route. */
+/* Finds a loopback address among those of the interfaces. Trying an address would prove nothing: Linux lets a socket
+ * bind to an address whose interface is down, and a connection may then follow the default route. */
 #include "base/util/os/loopback.h"
 
 #include <arpa/inet.h>

@@ -6,7 +6,7 @@
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_thread.h"
 
-enum { OFFLOAD_ABANDON_MS = 1000 }; /* so that a healthy call does not outlive its owner */
+enum { OFFLOAD_ABANDON_MS = 1000 }; /* offload_abandon waits this long, so that a healthy call ends first */
 
 static void offload_discard(struct offload *call)
 {
@@ -20,7 +20,7 @@ static void *offload_run(void *arg)
     pthread_setname_np(pthread_self(), "mesh-files");
     call->run(call);
     sem_post(&call->ended);
-    /* Sequentially consistent: pairs with offload_abandon, so that the second sees all writes of the first. */
+    /* Sequentially consistent: pairs with offload_abandon, so the side that comes second sees the other's writes. */
     if (atomic_exchange(&call->is_released, true))
         offload_discard(call);
     return NULL;

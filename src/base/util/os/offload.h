@@ -1,5 +1,5 @@
-/* A call that may block on a file system, on a thread of its own. Its owner waits only for a limited time, and can
- * abandon it, so that a file system that hangs stops neither the owner nor its end.
+/* Runs a call that may block on a file system on a thread of its own. The owner waits only for a limited time, and can
+ * abandon the call, so that a hanging file system neither blocks the owner nor delays its shutdown.
  *
  * Embed the struct in a heap object that has all of the call's input and output. One owner at a time calls the
  * functions. They use the real clock and a real thread, so a simulation must not call them. */
@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { OFFLOAD_STALLED_MS = 5000 }; /* a call that takes longer is reported */
+enum { OFFLOAD_STALLED_MS = 5000 }; /* a call that takes longer counts as stalled */
 
 #define OFFLOAD_STALLED_TEXT "the file system does not answer"
 
@@ -20,23 +20,23 @@ struct offload {
     void (*run)(struct offload *call);
     void (*discard)(struct offload *call); /* frees an abandoned call, on any thread */
 
-    /* Private. */
+    /* The fields below are private to offload.c. */
     pthread_t thread;
     bool has_thread;
     uint64_t started_ns;
     sem_t ended;
-    _Atomic bool is_released; /* by the thread or the owner; whichever is second discards the call */
+    _Atomic bool is_released; /* set by the thread and by offload_abandon; the second one discards the call */
 };
 
-/* Starts `run`. If the system has no thread, it runs here. */
+/* Starts call->run on a new thread. If no thread can be created, runs it on the calling thread. */
 void offload_start(struct offload *call);
 
-/* Waits until `run` has returned, at most until timeout_ms after its start. After true, the object is the caller's. */
+/* Waits for call->run, until at most timeout_ms after its start. True: it has ended, and the caller owns the call. */
 bool offload_await(struct offload *call, uint32_t timeout_ms);
 
 bool offload_is_stalled(const struct offload *call);
 
-/* Gives up a call that offload_await has not returned. Waits at most until a second after its start. */
+/* Gives up a call that offload_await has not seen end. First waits for it, until at most a second after its start. */
 void offload_abandon(struct offload *call);
 
 #endif

@@ -31,7 +31,7 @@ static inline struct timespec os_timespec(uint64_t ns)
     return (struct timespec){.tv_sec = (time_t)(ns / 1000000000U), .tv_nsec = (long)(ns % 1000000000U)};
 }
 
-/* A signal ends the sleep early. */
+/* Sleeps for ns nanoseconds. A signal ends the sleep early. */
 static inline void os_sleep_ns(uint64_t ns)
 {
     const struct timespec duration = os_timespec(ns);

@@ -13,12 +13,12 @@
 #include "base/util/bytes.h"
 #include "base/util/os/os_file.h"
 
-/* The last good readings. Relaxed: each stands alone. */
+/* The last successful readings. Relaxed, because they are independent of each other. */
 static struct {
     _Atomic uint64_t mapped, resident, code, files, limit, start;
 } os_last;
 
-/* Returns a reading, or for 0 the last one that was not. */
+/* Saves and returns a reading. If the reading is 0, which means that it failed, returns the last saved one. */
 static uint64_t os_remember(_Atomic uint64_t *last, uint64_t reading)
 {
     if (reading != 0)
@@ -154,7 +154,7 @@ uint64_t os_group_lowest(const char *root, const char *self, const char *control
     return os_lower(v2, os_group_climb(root_v1, os_group_path(groups, controller), false, read));
 }
 
-/* "max" reads as 0. Beyond memory.high the kernel throttles a process until it barely runs. */
+/* Returns a group's memory limit; "max" reads as 0. memory.high counts, since a process above it barely runs. */
 uint64_t os_group_memory(const char *directory, bool v2)
 {
     char hard[OS_GROUP_FILE_BYTES], high[OS_GROUP_FILE_BYTES];
@@ -163,7 +163,7 @@ uint64_t os_group_memory(const char *directory, bool v2)
     return os_lower(strtoull(hard, NULL, 10), strtoull(high, NULL, 10));
 }
 
-/* A file that cannot be opened looks like a group without a limit, so a reading counts only if one can be. */
+/* An unopenable file looks like a group without a limit, so a reading is remembered only if files can be opened. */
 uint64_t os_memory_limit(void)
 {
     char first;

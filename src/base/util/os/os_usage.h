@@ -10,7 +10,7 @@
 
 #include <mesh/bytes.h>
 
-/* Takes the first readings, once. Call it at a start, while descriptors are available. */
+/* Takes the first readings; later calls do nothing. Call it at startup, while descriptors are available. */
 void os_usage_prepare(void);
 
 struct os_memory {
@@ -23,7 +23,7 @@ uint64_t os_resident_bytes(void);
 /* Returns the clock ticks between the machine's boot and the start of this process. */
 uint64_t os_start_ticks(void);
 
-/* Returns the number of open descriptors, also when it has reached the limit. */
+/* Returns the number of open descriptors. It works even if they have reached their limit. */
 uint64_t os_open_files(void);
 
 /* Returns the lowest memory limit of the control groups, or the machine's memory if that is less. */
@@ -37,7 +37,7 @@ typedef uint64_t os_group_limit_fn(const char *directory, bool v2);
  * because a container may see its own group as the root while self names the host's path. */
 uint64_t os_group_lowest(const char *root, const char *self, const char *controller, os_group_limit_fn *read);
 
-/* Reads a small file of a group into buffer. The result is empty if the file cannot be read. */
+/* os_group_read reads a small file of a control group into buffer. The result is empty if it cannot be read. */
 enum { OS_GROUP_FILE_BYTES = 128 };
 mesh_bytes os_group_read(const char *directory, const char *name, char buffer[OS_GROUP_FILE_BYTES]);
 

@@ -1,6 +1,6 @@
 /* A file with secrets, which is read once or again and again. A file that is being written may hold a part of a secret,
- * so a change has to settle before it is used. Comparing the contents notices a write in place, a rename and a replaced
- * symbolic link alike. Not thread-safe. A failed allocation aborts. */
+ * so new contents are used only once they stop changing. Comparing the contents notices a write in place, a rename and
+ * a replaced symbolic link alike. Not thread-safe. A failed allocation aborts. */
 #ifndef BASE_UTIL_OS_SECRET_FILE_H
 #define BASE_UTIL_OS_SECRET_FILE_H
 
@@ -12,19 +12,19 @@
 
 enum {
     SECRET_FILE_MAX_BYTES = 65536,
-    SECRET_WAIT_MS = 2000,    /* of secret_file_refresh, for a file that hangs */
+    SECRET_WAIT_MS = 2000,    /* the longest that secret_file_refresh waits for a read */
     SECRET_SETTLE_MS = 500,   /* a changed file is used once it has stayed the same for this time */
     SECRET_REMIND_MS = 60000, /* interval at which the same unusable file is reported again */
 };
 
-/* Who may access a file. The second rule lets the group read a file of root if this process is not root's, as in a
- * Kubernetes secret. */
+/* Who may access a secret's file. SECRET_OWNER_OR_MOUNTED also lets the group read a file that root owns, as in a
+ * Kubernetes secret, unless this process runs as root. */
 enum secret_access { SECRET_OWNER, SECRET_OWNER_OR_MOUNTED };
 
 /* The result of one read. The reasons start with the path. */
 struct secret_reading {
     mesh_reason failure; /* "" if the file is regular, and was read completely */
-    mesh_reason exposed; /* "" unless its mode breaks the rule of access */
+    mesh_reason exposed; /* "" unless the file's permissions violate the secret_access rule */
     size_t len;
     char bytes[SECRET_FILE_MAX_BYTES + 1];
 };
@@ -38,7 +38,7 @@ const char *secret_shown_path(const char *path);
 struct secret_reading *secret_read(const char *path, enum secret_access rule);
 void secret_reading_destroy(struct secret_reading *r);
 
-/* Whether the file was read and is not exposed. Otherwise sets *reason. */
+/* Whether the file was read, and its permissions obey the access rule. Otherwise sets *reason. */
 bool secret_reading_is_private(const struct secret_reading *r, mesh_reason *reason);
 
 /* Reads a file again on another thread (offload.h). A zeroed struct is ready. */
@@ -46,8 +46,8 @@ struct secret_reader {
     struct secret_call *call; /* the read in progress, or NULL */
 };
 
-/* Like secret_read with SECRET_OWNER_OR_MOUNTED, but waits at most wait_ms. A later call then gets the result.
- * Meanwhile it returns NULL at once, or a failure once the read has stalled. */
+/* Like secret_read with SECRET_OWNER_OR_MOUNTED, but waits at most wait_ms. Until a slower read ends, calls return
+ * NULL, or a failure once the read has stalled; a later call gets its result. */
 struct secret_reading *secret_reader_read(struct secret_reader *reader, const char *path, uint32_t wait_ms);
 void secret_reader_fini(struct secret_reader *reader);
 
@@ -55,21 +55,21 @@ struct secret_file {
     char *path;
     struct secret_reader reader;
     struct secret_reading *last;
-    uint64_t due_ms; /* when `last` is used or reported; UINT64_MAX: it is in use */
+    uint64_t due_ms; /* when `last` is to be adopted or reported; UINT64_MAX: it is adopted already */
 };
 
 enum secret_change {
     SECRET_UNCHANGED,
     SECRET_RELOADED, /* the file has changed, and its contents are in use */
-    SECRET_KEPT,     /* the file is unusable, and *reason says why */
+    SECRET_KEPT,     /* the file is unusable, so the old contents stay in use; *reason says why */
 };
 
 /* Copies the path, and reads the file with SECRET_OWNER_OR_MOUNTED. A zeroed struct may be finalized too. */
 void secret_file_init(struct secret_file *file, const char *path);
 void secret_file_fini(struct secret_file *file);
 
-/* Reads the file again; call it about once a second, with a monotonic time. Once a change has settled, `adopt` puts
- * file->last to use, or returns false with a reason. */
+/* Reads the file again; call it about once a second, with a monotonic time. Once new contents have stayed the same for
+ * SECRET_SETTLE_MS, `adopt` puts file->last to use, or returns false with a reason. */
 enum secret_change secret_file_refresh(struct secret_file *file, uint64_t now_ms,
                                        bool (*adopt)(struct secret_file *file, mesh_reason *reason),
                                        mesh_reason *reason);

@@ -12,7 +12,7 @@
 enum { WAIT_BUDGET_MS_PER_SECOND = 250 };
 
 struct wait_budget {
-    _Atomic uint64_t second, waited_ms; /* of the clock, and in that second */
+    _Atomic uint64_t second, waited_ms; /* the clock's current second, and the time waited in it */
 };
 
 /* Whether a wait may begin at now_ns, a time of os_now_ns. */
@@ -24,7 +24,7 @@ static inline bool wait_budget_allows(struct wait_budget *budget, uint64_t now_n
     return budget->waited_ms < WAIT_BUDGET_MS_PER_SECOND;
 }
 
-/* Counts a wait that ends now. */
+/* Adds a wait that began at start_ns, and ends now, to the time waited in this second. */
 static inline void wait_budget_spend(struct wait_budget *budget, uint64_t start_ns)
 {
     budget->waited_ms += duration_ms_between(start_ns, os_now_ns());

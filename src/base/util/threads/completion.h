@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 struct completion {
-    pthread_mutex_t lock; /* a leaf; guards the counts */
+    pthread_mutex_t lock; /* leaf lock for pending and refs */
     pthread_cond_t finished;
     size_t pending, refs;
     void (*destroy)(void *object);
@@ -24,7 +24,7 @@ void completion_init(struct completion *c, size_t pending, void (*destroy)(void 
 /* Ends an operation, also one that could not be started, and releases its reference. */
 void completion_finish(struct completion *c);
 
-/* True: all operations have ended, and their writes are visible. False: until_ns (see wait.h) has passed. */
+/* Returns true once all operations have ended, whose writes are then visible, or false at until_ns (see wait.h). */
 bool completion_wait(struct completion *c, uint64_t until_ns);
 
 /* Add and drop a reference. The waiter drops its own when it has read the results, or gives up. */

@@ -10,8 +10,8 @@
 
 #include "base/util/threads/shortage.h"
 
-/* Maximum descriptors of a loop with an async handle: epoll, a signal pipe, an eventfd and, since libuv 1.45, an
- * io_uring. */
+/* The most descriptors that a libuv loop with an async handle uses: epoll, a signal pipe, an eventfd and, since libuv
+ * 1.45, an io_uring. */
 enum { DESCRIPTORS_PER_LOOP = 5 };
 
 enum { DESCRIPTORS_PROBED_MAX = 32 };

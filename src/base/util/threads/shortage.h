@@ -21,7 +21,7 @@ enum shortage_kind {
  * of the request, under any lock, and one call at a time. Thread-safe: on return, the previous hook no longer runs. */
 void shortage_set_hook(bool (*fails)(void *context, enum shortage_kind kind), void *context);
 
-/* Whether this request must fail. Thread-safe. Not for the path of a local call. */
+/* Whether a test makes this request for a resource fail. Thread-safe. Keep it off the hot path of a local call. */
 bool shortage_strikes(enum shortage_kind kind);
 
 #endif

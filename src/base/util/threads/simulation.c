@@ -14,7 +14,7 @@ __attribute__((noinline)) void simulation_set(struct simulation *s)
     simulation_of_thread = s;
 }
 
-/* splitmix64, which accepts any seed. */
+/* The algorithm is splitmix64, which accepts any seed. */
 uint64_t simulation_random(struct simulation *s)
 {
     uint64_t x = s->random += 0x9e3779b97f4a7c15U;

@@ -17,8 +17,8 @@ struct simulation {
     int64_t skew_ms; /* offset of the running node's wall clock */
     uint16_t origin; /* the number of the node whose code or job runs; 0: the test itself */
     uint64_t random; /* state of the random generator */
-    /* Runs one pending step or, if there is none, advances the clock to the next, at most to until_ns (UINT64_MAX for
-     * no limit). Waiters call it in a loop, holding no lock. for_event is false for a plain sleep. */
+    /* Runs one pending step or, if there is none, advances the clock to the next step, at most to until_ns (UINT64_MAX
+     * for no limit). Waiters call it in a loop, holding no lock. for_event is false for a plain sleep. */
     void (*turn)(struct simulation *s, uint64_t until_ns, bool for_event);
     /* Schedules fn(arg) in place of starting a thread. */
     void (*run)(struct simulation *s, void (*fn)(void *arg), void *arg);

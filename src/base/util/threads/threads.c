@@ -45,8 +45,8 @@ __attribute__((noinline)) void threads_set_worker(bool is_worker)
     threads_runs_worker = is_worker;
 }
 
-/* With nice alone, hundreds of such threads still take their turns in a row, for seconds. A sandbox may refuse either.
- */
+/* Sets SCHED_IDLE too: with only a high nice value, hundreds of such threads still run in a row, for seconds. Errors
+ * are ignored, because a sandbox may refuse either call. */
 void threads_lower(pid_t tid)
 {
     (void)setpriority(PRIO_PROCESS, (id_t)tid, THREADS_LOWEST_NICE);
@@ -148,7 +148,7 @@ static void *threads_main(void *arg)
     if (pool->name[0] != '\0')
         pthread_setname_np(self->id, pool->name);
     if (pool->nice != THREADS_LOWEST_NICE && getpriority(PRIO_PROCESS, 0) == THREADS_LOWEST_NICE)
-        threads_retire(); /* it has inherited the priority of a surplus thread */
+        threads_retire(); /* the thread has inherited its priority from one that threads_lower lowered */
 
     pthread_mutex_lock(&pool->lock);
     do {
@@ -202,7 +202,7 @@ static void threads_main_simulated(void *arg)
     free(self);
 }
 
-/* A simulation has one thread, so it needs no lock. */
+/* Runs a job in a simulation. That has only one thread, so the pool's lock is not needed. */
 static int threads_run_simulated(struct simulation *s, struct threads *pool, void (*fn)(void *arg), void *arg)
 {
     if (!s->bounds_pools) {

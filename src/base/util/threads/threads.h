@@ -19,8 +19,8 @@ enum { THREADS_NAME_BYTES = 16, THREADS_DEFAULT_IDLE_MS = 10000, THREADS_LOWEST_
 struct threads_options {
     const char *name;   /* thread name, copied and cut to 15 bytes; NULL to inherit */
     size_t max;         /* maximum number of threads; at least 1 */
-    size_t keep;        /* threads that never exit when idle */
-    unsigned idle_ms;   /* idle timeout of the others; 0 for THREADS_DEFAULT_IDLE_MS */
+    size_t keep;        /* the number of idle threads that never exit */
+    unsigned idle_ms;   /* when further idle threads exit; 0 for THREADS_DEFAULT_IDLE_MS */
     size_t stack_bytes; /* 0 for the system default, usually 8 MiB of address space */
 };
 
@@ -39,9 +39,9 @@ struct threads {
     pthread_cond_t all_exited; /* signalled when count reaches 0 */
     size_t count;
     size_t idle_count;
-    size_t simulated_count;       /* unfinished jobs of a simulation that bounds pools */
-    uint16_t simulated_origin;    /* the node that such jobs belong to; 0: whoever starts them */
-    struct threads_thread *idle;  /* LIFO, so that warm threads are reused and cold ones time out */
+    size_t simulated_count;       /* unfinished simulated jobs; counted only with simulation.bounds_pools */
+    uint16_t simulated_origin;    /* the node that simulated jobs belong to; 0: the node that starts them */
+    struct threads_thread *idle;  /* LIFO, so that recently used threads are reused and the others time out */
     struct threads_thread *ended; /* the last thread to exit, not joined yet, or NULL */
     bool stopping;
 };
@@ -62,7 +62,7 @@ MUST_CHECK int threads_run(struct threads *pool, void (*fn)(void *arg), void *ar
  * can be created. */
 void threads_call(void (*fn)(void *arg), void *arg);
 
-/* Gives a thread the lowest priority for good. A pool thread that inherits it exits after its first job. */
+/* Gives a thread the lowest priority permanently. A pool thread that inherits it exits after its first job. */
 void threads_lower(pid_t tid);
 
 /* Makes the calling pool thread exit after its job. */
@@ -73,7 +73,7 @@ bool threads_is_worker(void);
 void threads_set_worker(bool is_worker);
 
 /* Creates a thread outside any pool, with the same signals blocked, even in a simulation. attr may be NULL. The caller
- * joins or detaches it. False: the system has no thread. */
+ * joins or detaches it. Returns false if no thread can be created. */
 MUST_CHECK bool threads_start(pthread_t *id, const pthread_attr_t *attr, void *(*run)(void *arg), void *arg);
 
 #endif
