@@ -13,7 +13,7 @@ struct arena {
     _Alignas(max_align_t) uint8_t bytes[];
 };
 
-/* Returns uninitialized memory that is aligned for any type, or NULL without memory. The second form aborts. */
+/* Returns uninitialized memory, aligned for any type, or NULL if out of memory; arena_must_allocate then aborts. */
 void *arena_allocate(struct arena **arena, size_t size);
 void *arena_must_allocate(struct arena **arena, size_t size);
 

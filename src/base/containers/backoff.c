@@ -70,7 +70,7 @@ static uint64_t backoff_delay_of(const struct backoff_entry *e)
     return e->crashes > BACKOFF_FREE ? retry_delay_ms(&retry, e->crashes - BACKOFF_FREE, 0) * NS_PER_MS : 0;
 }
 
-/* max_crashes caps the count of consecutive crashes, and thus the delay. */
+/* Counts a crash of an id. max_crashes caps the count of consecutive crashes, and thus the delay. */
 static void backoff_count(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns, uint32_t max_crashes)
 {
     uint64_t hash = backoff_hash_of(b, class_index, id);
@@ -121,7 +121,7 @@ bool backoff_refuses(struct backoff *b, uint32_t class_index, mesh_bytes id, uin
     spin_lock(&b->lock);
     struct backoff_entry *set = backoff_set_of(b, hash);
     for (int i = 0; i < BACKOFF_WAYS; i++)
-        if (set[i].hash == hash && set[i].crashes > BACKOFF_FREE) /* now_ns may be earlier than a free crash */
+        if (set[i].hash == hash && set[i].crashes > BACKOFF_FREE) /* now_ns may precede a crash that has no delay */
             refuses = now_ns < set[i].last_ns + backoff_delay_of(&set[i]);
     spin_unlock(&b->lock);
     return refuses;

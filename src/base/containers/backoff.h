@@ -22,41 +22,40 @@ enum { BACKOFF_ENTRIES = 1 << 14, BACKOFF_WAYS = 4, BACKOFF_FREE = 3, BACKOFF_CU
 #define BACKOFF_WINDOW_NS UINT64_C(5000000000)
 
 struct backoff_entry {
-    uint64_t hash;    /* of class and id; 0 if unused */
+    uint64_t hash;    /* hash of the class and the id; 0 if the entry is unused */
     uint64_t last_ns; /* time of the last crash */
-    uint32_t crashes; /* consecutive */
+    uint32_t crashes; /* consecutive crashes */
     uint32_t class_index;
 };
 
 /* One of the last BACKOFF_CULPRITS ids to crash, whose text is kept for operators. */
 struct backoff_culprit {
     uint64_t hash, last_ns;
-    uint64_t crashes; /* since the id entered the list; 0 if unused */
+    uint64_t crashes; /* crashes since the id entered the list; 0 if the entry is unused */
     uint32_t class_index;
     size_t id_len;
 };
 
 /* A set-associative cache with BACKOFF_WAYS entries per set, which evicts the oldest. */
 struct backoff {
-    struct siphash_key key;    /* constant */
+    struct siphash_key key;    /* the key of the hashes; constant */
     _Atomic uint64_t noted;    /* total crashes */
-    _Atomic uint64_t until_ns; /* no delay ends later, so later lookups skip the lock. Written under it; relaxed */
+    _Atomic uint64_t until_ns; /* end of the latest delay; lookups after it skip the lock. Set under the lock */
     struct spin lock;
     struct backoff_entry *entries;
     struct backoff_culprit culprits[BACKOFF_CULPRITS];
-    char (*culprit_ids)[MESH_ID_MAX]; /* parallel to culprits */
+    char (*culprit_ids)[MESH_ID_MAX]; /* the id of each entry of `culprits` */
 };
 
 void backoff_init(struct backoff *b, struct siphash_key key);
 void backoff_fini(struct backoff *b);
 
-/* Records a crash. */
 void backoff_note(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns);
 
 /* Records a failure to load the state. The delay stays short, so that processes restart soon after a store outage. */
 void backoff_note_unloaded(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns);
 
-/* Whether the id's delay is still running. */
+/* Whether the id may not start yet, because its delay is still running. */
 bool backoff_refuses(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns);
 
 /* Clears the id's delay and crash count. */

@@ -111,7 +111,7 @@ _Noreturn void context_exit(struct context *from, struct context *to, void *data
     to->peer = from;
     to->data = data;
 #if !defined(CONTEXT_TSAN)
-    from->fake_stack = NULL; /* the switch frees it */
+    from->fake_stack = NULL; /* ASan frees the fake stack at this last switch */
 #endif
     context_leave(from, to, true);
     switch_stack(&from->point, &to->point, pc);

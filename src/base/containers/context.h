@@ -70,14 +70,14 @@ typedef void context_entry(void *arg, void *data);
 struct context {
     struct switch_point point; /* must be first; pc is NULL while the context runs */
     struct context *peer;      /* the context that last switched to this one; NULL if none has since context_trim */
-    void *data;                /* passed by that switch */
+    void *data;                /* the value that `peer` passed in that switch */
     context_entry *entry;
     void *arg;
     struct stack *stack; /* NULL for a thread's original stack */
 #if defined(CONTEXT_TSAN)
     void *fiber;
 #else
-    void *fake_stack; /* ASan's */
+    void *fake_stack; /* where ASan keeps this context's local variables */
     const void *low;
     size_t size_bytes;
     unsigned valgrind; /* valgrind's stack id */
@@ -96,8 +96,8 @@ void context_init_thread(struct context *ctx);
  * own no resources. Any thread may destroy a coroutine's context; a thread destroys its own. */
 void context_fini(struct context *ctx);
 
-/* Calls stack_trim for a suspended coroutine, if it has run since the last call. Its frames must be within the part of
- * the stack that is kept. */
+/* Calls stack_trim for a suspended coroutine, if it has run since the last call. Its frames must lie within the top
+ * STACK_WARM_BYTES of the stack, which keep their pages. */
 void context_trim(struct context *ctx, const struct stack_pool *pool);
 
 /* Announces a switch to the sanitizers; last means that `from` is never resumed. Must be inlined: a function entered on

@@ -45,7 +45,7 @@ uint32_t fair_queue_held(struct fair_queue *q, uint64_t tenant)
     return first != NULL ? first->length : 0;
 }
 
-/* Removes the first item of a line, whose rest goes to the end of the rotation. */
+/* Removes a tenant's first item. The tenant's other items move to the end of the round robin. */
 static struct fair_item *fair_queue_take(struct fair_queue *q, struct fair_item *first)
 {
     struct fair_item **link = fair_queue_find(q, first->tenant);

@@ -1,8 +1,8 @@
-/* An intrusive queue in which one tenant's flood of items does not delay the items of others.
+/* An intrusive queue in which many items of one tenant (a user or client) do not delay the items of others.
  *
- * The items of a tenant form a *line*, and keep their order. The queue alternates between its oldest item and the lines
- * in rotation. So a short line is served soon, and no item waits more than twice as long as in the order of arrival.
- * It allocates nothing, and the caller serializes all calls. */
+ * The items of a tenant form a *line*, and keep their order. Pops alternate between the oldest item of all and the
+ * first item of the next line, round robin. So a short line is served soon, and no item waits more than twice as long
+ * as in the order of arrival. It allocates nothing, and the caller serializes all calls. */
 #ifndef BASE_CONTAINERS_FAIR_QUEUE_H
 #define BASE_CONTAINERS_FAIR_QUEUE_H
 
@@ -12,12 +12,12 @@
 
 enum { FAIR_QUEUE_CHAINS = 128 };
 
-/* Set `tenant` to a keyed hash. The rest is private. */
+/* Embedded in each element. The caller sets `tenant` to a keyed hash of the tenant; the other fields are private. */
 struct fair_item {
     uint64_t tenant;
-    struct list by_age, line; /* the line is a ring without a head */
+    struct list by_age, line; /* links among all items, and among the tenant's items (a ring without a head) */
 
-    /* Only in the first item of a line. */
+    /* The fields below are valid only in a tenant's first item. */
     uint32_t length;
     struct list turn;
     struct fair_item *chained;
@@ -25,10 +25,10 @@ struct fair_item {
 
 /* A zeroed queue is empty. */
 struct fair_queue {
-    uint32_t count; /* callers may read it */
-    bool rotates;   /* at the next pop */
+    uint32_t count; /* the number of items; callers may read it */
+    bool rotates;   /* the next pop serves the tenant whose turn it is, and not the oldest item */
     struct list by_age, turns;
-    struct fair_item *chains[FAIR_QUEUE_CHAINS]; /* the first items of the lines, by tenant */
+    struct fair_item *chains[FAIR_QUEUE_CHAINS]; /* hash table of each tenant's first item */
 };
 
 void fair_queue_push(struct fair_queue *q, struct fair_item *item);

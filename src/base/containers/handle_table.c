@@ -35,7 +35,7 @@ static bool handle_table_grow(struct handle_table *table)
     return true;
 }
 
-/* One item in a high slot makes this fail, so the attempts are spaced to cost a few steps per removal. */
+/* Tries to shrink the table. One item in a high slot prevents that, so attempts are spaced to keep removals cheap. */
 static void handle_table_shrink(struct handle_table *table)
 {
     uint32_t end = table->capacity, capacity = table->capacity;

@@ -5,30 +5,30 @@
 
 #include <stdint.h>
 
-enum { HANDLE_TABLE_KEPT = 1024 }; /* slots; a table shrinks no further */
+enum { HANDLE_TABLE_KEPT = 1024 }; /* a table never shrinks below this many slots */
 
 struct handle_slot {
     void *item; /* NULL if free */
     uint32_t serial;
-    uint32_t next; /* in the free list */
+    uint32_t next; /* the next slot in the free list */
 };
 
 struct handle_table {
     struct handle_slot *slots;
     uint32_t capacity, used;
     uint32_t free;         /* the first free slot, or 0 */
-    uint32_t last_serial;  /* the greatest of all slots that were cut off; new slots continue from it */
-    uint32_t shrink_used;  /* the next attempt to shrink is due when `used` has fallen to this, */
-    uint32_t shrink_after; /* or after this many removals */
+    uint32_t last_serial;  /* the highest serial of the slots removed by shrinking; new slots continue from it */
+    uint32_t shrink_used;  /* the table next tries to shrink when `used` has fallen to this number */
+    uint32_t shrink_after; /* the table also tries to shrink after this many removals */
 };
 
 /* Returns a handle for item, or 0 if out of memory. The caller keeps the number of items far below 2^31. */
 uint64_t handle_table_add(struct handle_table *table, void *item);
 
-/* Returns NULL for a stale or invalid handle. Bit 31 is ignored. */
+/* Returns the item of a handle, or NULL for a stale or invalid handle. Bit 31 of the handle is ignored. */
 void *handle_table_at(const struct handle_table *table, uint64_t handle);
 
-/* The handle must be valid. Free slots at the end of a mostly empty table are cut off; the others keep their index. */
+/* Removes the item of a valid handle. A mostly empty table drops the free slots at its end; no item moves. */
 void handle_table_remove(struct handle_table *table, uint64_t handle);
 
 void handle_table_fini(struct handle_table *table);

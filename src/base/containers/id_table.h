@@ -41,12 +41,12 @@ struct id_table_entry {
     uint32_t check;
 };
 
-/* Half a cache line. The lock protects all fields; count may also be read without it. */
+/* One part of the table, in half a cache line. The lock protects all fields; count may also be read without it. */
 struct id_table_stripe {
     _Alignas(32) struct spin lock;
     _Atomic uint32_t count; /* relaxed, since it orders nothing */
     uint32_t capacity;      /* 0 before the first insertion; stored atomically for id_table_prefetch */
-    uint64_t *slots;        /* tag << 48 | address, or 0 if free; never full; stored like capacity */
+    uint64_t *slots;        /* each is tag << 48 | address, or 0 if free; never full; stored atomically too */
 };
 
 struct id_table {

@@ -19,7 +19,7 @@ struct actor;
 
 enum { PIDS_SEGMENT = 1 << 14, PIDS_SEGMENTS = 1 << 16 };
 
-/* Slots of pseudo-processes. The serial is 0 unless a use is given. */
+/* Slots of pseudo-processes. The serial of their pids is 0, unless a comment gives it a meaning. */
 enum pids_reserved {
     PIDS_CALLS = 8,       /* function calls that peers started here; the serial counts them */
     PIDS_CALLERS = 9,     /* callers of functions on peers; the serial counts them */
@@ -37,7 +37,7 @@ enum pids_reserved {
 
 #define PIDS_REMOTE (UINT64_C(1) << 31)
 
-#define PIDS_FREE (UINT32_C(1) << 31) /* so that a link is never taken for a stripe */
+#define PIDS_FREE (UINT32_C(1) << 31) /* marks a free slot in pid_slot.stripe */
 
 static inline bool pids_is_remote(uint64_t number)
 {
@@ -47,7 +47,7 @@ static inline bool pids_is_remote(uint64_t number)
 struct pid_slot {
     _Atomic(struct actor *) actor; /* NULL if free, or between activations */
     _Atomic uint32_t serial;
-    _Atomic uint32_t stripe; /* while free: PIDS_FREE, and the index + 1 of the next free slot */
+    _Atomic uint32_t stripe; /* its actor's stripe; if free, PIDS_FREE | the index + 1 of the next free slot */
 };
 
 struct pids {
@@ -65,18 +65,18 @@ enum { PIDS_BATCH = 64 }; /* slots that a worker takes or returns under one acqu
 
 /* A worker's own slots, which avoid contention on the lock and false sharing. A zeroed struct is empty. */
 struct pids_cache {
-    uint32_t next, end;   /* slots that were never used */
-    uint32_t free, count; /* freed ones, listed like pids.free; fewer than 2 * PIDS_BATCH */
+    uint32_t next, end;   /* the range of slots that were never used */
+    uint32_t free, count; /* a list of freed slots, like pids.free, and its length (< 2 * PIDS_BATCH) */
 };
 
 /* Allocates a slot whose serial no actor has had. cache is the running worker's, or NULL. Returns MESH_ENOMEM or
  * MESH_ELIMIT on failure. */
 int pids_acquire_slot(struct pids *pids, struct pids_cache *cache, uint32_t *slot);
 
-/* Frees a slot that has no actor. If it had one, the caller has already incremented the serial. cache: as above. */
+/* Frees a slot without an actor. If it had one, the caller has raised the serial. cache is the worker's, or NULL. */
 void pids_release_slot(struct pids *pids, struct pids_cache *cache, uint32_t slot);
 
-/* Returns NULL if the slot's segment was never allocated. */
+/* Returns the slot with this index, or NULL if its segment was never allocated. */
 struct pid_slot *pids_slot(const struct pids *pids, uint32_t slot);
 
 #endif

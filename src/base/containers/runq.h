@@ -33,9 +33,9 @@ struct runq_ring {
 /* The owning worker pushes and takes; other threads push and steal. A zeroed struct is empty. */
 struct runq {
     struct spin lock;       /* protects all fields */
-    _Atomic uint32_t count; /* of both rings; may be read without the lock */
+    _Atomic uint32_t count; /* the entries in both rings; may be read without the lock */
     struct runq_ring fifo, children;
-    uint32_t turns; /* that were taken while a child waited */
+    uint32_t turns; /* entries dequeued while `children` was not empty */
 };
 
 void runq_push(struct runq *q, struct work work);
@@ -62,17 +62,17 @@ void runq_fini(struct runq *q);
 uint32_t runq_position(struct runq *q);
 bool runq_has_passed(struct runq *q, uint32_t position);
 
-/* Swaps the entry of the FIFO that a random number selects to the front, for simulations. */
+/* For simulations: swaps an entry of the FIFO, which `random` selects, with the first entry. */
 void runq_choose_next(struct runq *q, uint64_t random);
 
-/* Relaxed: see runq_synchronize. */
+/* Returns the number of entries. The load is relaxed; call runq_synchronize first to order it with pushes. */
 static inline uint32_t runq_count(const struct runq *q)
 {
     return atomic_load_explicit(&q->count, memory_order_relaxed);
 }
 
-/* Orders the caller with every push: either runq_count now includes it, or the pushing thread sees the caller's earlier
- * writes. A worker that goes to sleep thus pays for the barrier, and not each push. */
+/* Orders the caller with every push: either runq_count now includes the push, or the pushing thread sees the caller's
+ * earlier writes. So the barrier costs only a worker that goes to sleep, and not each push. */
 static inline void runq_synchronize(struct runq *q)
 {
     spin_lock(&q->lock);

@@ -175,7 +175,7 @@ static bool slab_has_fresh(const struct slab_pool *pool, const struct slab_chunk
     return chunk->fresh + chunk->cell_bytes <= pool->chunk_bytes;
 }
 
-/* Requires a successful slab_ensure_cells. */
+/* Takes a free cell from a chunk. Requires a successful slab_ensure_cells. */
 static void *slab_take(struct slab_pool *pool, size_t bytes)
 {
     struct slab_chunk *chunk = pool->open[slab_size_index(bytes)];
@@ -204,7 +204,7 @@ static void slab_empty_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
     if (chunk->kept)
         return;
     slab_unpoison(chunk, pool->chunk_bytes);
-    /* Otherwise the kernel refills the hole within minutes to form a huge page. */
+    /* Without this advice, the kernel refills the released pages within minutes, to form a huge page. */
     (void)madvise((char *)chunk - (uintptr_t)chunk % SLAB_HUGE_PAGE, SLAB_HUGE_PAGE, MADV_NOHUGEPAGE);
     const size_t page = pages_bytes();
     /* The first page stays mapped; its cells' state words are already 0. */
@@ -225,8 +225,6 @@ static void slab_return(struct slab_pool *pool, void *cell)
     if (--chunk->used == 0)
         slab_empty_chunk(pool, chunk);
 }
-
-/* ---- Cells ---- */
 
 static bool slab_refill(struct slab_pool *pool, struct slab_cache *cache, uint32_t index, size_t bytes)
 {
@@ -258,7 +256,7 @@ void *slab_get(struct slab_pool *pool, struct slab_cache *cache, size_t bytes)
         cache->count[index]--;
     }
     if (cell != NULL) {
-        slab_poison(pool, cell, slab_cell_bytes(bytes)); /* the slack stays poisoned */
+        slab_poison(pool, cell, slab_cell_bytes(bytes)); /* the cell's bytes beyond `bytes` stay poisoned */
         slab_unpoison(cell, bytes);
     }
     return cell;
@@ -279,7 +277,7 @@ static void slab_return_cached(struct slab_pool *pool, struct slab_cache *cache,
 void slab_put(struct slab_pool *pool, struct slab_cache *cache, void *cell, size_t bytes)
 {
     uint32_t index = slab_size_index(bytes);
-    /* Relaxed: a worker following a stale hint sees either 0 or the previous value, and both reject it. */
+    /* Relaxed: a worker with a stale pointer to the cell sees 0 or the previous value, and rejects it either way. */
     atomic_store_explicit((_Atomic uintptr_t *)(void *)((char *)cell + pool->word), 0, memory_order_relaxed);
     slab_poison(pool, cell, slab_cell_bytes(bytes));
     if (cache == NULL) {

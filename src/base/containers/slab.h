@@ -19,7 +19,7 @@
 
 enum {
     SLAB_GRAIN_BYTES = 16,
-    SLAB_FINE_MAX_BYTES = 512, /* up to here, each multiple of the grain is a size class */
+    SLAB_FINE_MAX_BYTES = 512, /* up to this size, each multiple of SLAB_GRAIN_BYTES is a size class */
     SLAB_MAX_BYTES = 8192,
     SLAB_SIZES = SLAB_FINE_MAX_BYTES / SLAB_GRAIN_BYTES + 1 + 8,
 };
@@ -30,10 +30,10 @@ struct slab_region;
 /* A pool serves one type of object. */
 struct slab_pool {
     size_t word;                         /* offset of a cell's state word */
-    size_t link;                         /* offset of a free cell's link */
+    size_t link;                         /* offset of the pointer that links a free cell to the next */
     uint32_t chunk_bytes;                /* a power of two; constant */
     struct slab_chunk *open[SLAB_SIZES]; /* chunks with free cells */
-    struct spin lock; /* protects the pool and its chunks; far from `link`, which every slab_get reads */
+    struct spin lock; /* protects the pool and its chunks; kept apart from `link`, which slab_get reads */
     struct slab_region *regions;
     uint32_t carved; /* chunks in use in the newest region */
     uint32_t empty;  /* empty chunks that keep their pages */
@@ -45,7 +45,7 @@ struct slab_cache {
     uint32_t count[SLAB_SIZES];
 };
 
-/* word and link are the offsets of two distinct pointer-sized fields in every cell. */
+/* Initializes an empty pool. word and link are the offsets of two distinct pointer-sized fields in every cell. */
 void slab_init(struct slab_pool *pool, size_t word, size_t link);
 /* Unmaps all memory. No cell may be in use. */
 void slab_fini(struct slab_pool *pool);

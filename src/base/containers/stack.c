@@ -129,7 +129,7 @@ void stack_pool_fini(struct stack_pool *pool)
     pthread_mutex_destroy(&pool->lock);
 }
 
-/* Maps inaccessible memory, which replaces that at `at` unless that is NULL. Returns MAP_FAILED on failure. */
+/* Maps len bytes of inaccessible memory, replacing the mapping at `at` unless that is NULL. May return MAP_FAILED. */
 static void *stack_reserve(void *at, size_t len)
 {
     void *base =
@@ -166,7 +166,7 @@ static struct stack_chunk *stack_map_chunk(const struct stack_pool *pool, size_t
 static bool stack_open(const struct stack_pool *pool, const struct stack *stack)
 {
     char *guard = stack->low - pool->guard_bytes;
-    /* The advice fails if the program has locked its memory since the probe. */
+    /* madvise fails if the program has locked its memory since stack_has_guard_advice ran. */
     bool marked = pool->guard_by_advice && madvise(guard, pool->guard_bytes, ADVICE_GUARD_INSTALL) == 0;
     char *from = marked ? guard : stack->low;
     return mprotect(from, (size_t)(stack->low - from) + pool->size_bytes, PROT_READ | PROT_WRITE) == 0;
@@ -240,7 +240,7 @@ void stack_pool_put(struct stack_pool *pool, struct stack *stack)
     if (keep)
         return;
 
-    /* No other thread can get the stack until it is pushed. Unlike a new mapping, mprotect would stay charged. */
+    /* Only this thread has the stack. It is mapped anew, because after mprotect its memory would stay committed. */
     if (!pool->closes_clean || stack_reserve(stack->low - pool->guard_bytes, stack_stride(pool)) == MAP_FAILED)
         (void)madvise(stack->low, pool->size_bytes, MADV_DONTNEED);
     pthread_mutex_lock(&pool->lock);
@@ -252,7 +252,7 @@ void stack_pool_put(struct stack_pool *pool, struct stack *stack)
 void stack_trim(const struct stack_pool *pool, const struct stack *stack)
 {
     size_t cold_bytes = pool->size_bytes > STACK_WARM_BYTES ? pool->size_bytes - STACK_WARM_BYTES : 0;
-    (void)madvise(stack->low, cold_bytes - cold_bytes % pool->page_bytes, MADV_DONTNEED); /* locked pages stay */
+    (void)madvise(stack->low, cold_bytes - cold_bytes % pool->page_bytes, MADV_DONTNEED); /* fails if they are locked */
 }
 
 void stack_pool_trim(struct stack_pool *pool)

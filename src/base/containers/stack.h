@@ -15,8 +15,8 @@
 enum {
     STACK_MIN_BYTES = 16 * 1024,
     STACK_MAX_BYTES = 64 * 1024 * 1024,
-    STACK_GUARD_BYTES = (1024 + 64) * 1024, /* at least: for an array of 1 MiB and the rest of its frame */
-    STACK_WARM_BYTES = 64 * 1024,           /* at the top, which stack_trim keeps */
+    STACK_GUARD_BYTES = (1024 + 64) * 1024, /* the minimum: covers a frame with an array of 1 MiB */
+    STACK_WARM_BYTES = 64 * 1024,           /* stack_trim keeps the pages of this many bytes at the top */
     STACK_LIMIT_MAX = 1 << 20,
     STACK_DEFAULT_MAX_CACHED = 256,
 };
@@ -28,20 +28,20 @@ struct stack {
     char *top;    /* one past the last usable byte, 64-byte aligned */
     size_t index; /* 0, 1, 2 … in the order of first use */
     struct stack *next;
-    bool trimmed; /* since it was cached */
+    bool trimmed; /* stack_trim has run since the stack was cached */
 };
 
 struct stack_options {
-    size_t size_bytes; /* per stack, rounded up to pages, less < 2 KiB for colouring; 0: DEFAULT_STACK_BYTES */
+    size_t size_bytes; /* per stack; rounded up to pages, less up to 2 KiB of offset; 0: DEFAULT_STACK_BYTES */
     size_t max;        /* maximum stacks in use; 0: DEFAULT_MAX_SUSPENDED */
     size_t max_cached; /* free stacks that keep their memory; 0: STACK_DEFAULT_MAX_CACHED */
     bool no_advice;    /* for tests: guard with mprotect even if MADV_GUARD_INSTALL works */
 };
 
 struct stack_stats {
-    size_t live;   /* in use */
-    size_t cached; /* free, with their pages */
-    size_t carved; /* ever allocated: live + cached + clean */
+    size_t live;   /* stacks in use */
+    size_t cached; /* free stacks that still have their pages */
+    size_t carved; /* stacks ever allocated: live, cached, and free ones without pages */
 };
 
 struct stack_chunk;
@@ -54,7 +54,7 @@ struct stack_pool {
     size_t max;
     size_t max_cached;
     bool guard_by_advice;
-    bool closes_clean; /* clean stacks are inaccessible */
+    bool closes_clean; /* the stacks in `clean` are made inaccessible */
 
     /* Written under the lock, with release order. stack_guard_owner reads it without the lock. */
     _Atomic(struct stack_chunk *) *chunks;
@@ -64,7 +64,7 @@ struct stack_pool {
     size_t live;
     size_t cached_count;
     struct stack *cached;
-    struct stack *clean; /* free, with their pages released */
+    struct stack *clean; /* free stacks whose pages were released */
 };
 
 /* Initializes a pool without mapping memory. options may be NULL for the defaults. Returns MESH_ENOMEM, or MESH_EINVAL
@@ -81,20 +81,20 @@ MUST_CHECK struct stack *stack_pool_get(struct stack_pool *pool);
 /* Returns an unused stack to the pool. Any thread may call it. */
 void stack_pool_put(struct stack_pool *pool, struct stack *stack);
 
-/* Releases the pages of the caller's stack below the top STACK_WARM_BYTES. They must hold no frame. */
+/* Releases the pages of a stack that the caller owns, below its top STACK_WARM_BYTES. They must hold no frame. */
 void stack_trim(const struct stack_pool *pool, const struct stack *stack);
 
 /* Trims the stacks that were cached since the last call. Thread-safe. */
 void stack_pool_trim(struct stack_pool *pool);
 
-/* Reads a consistent snapshot. Thread-safe. */
+/* Copies the pool's counts, which are consistent with each other. Thread-safe. */
 void stack_pool_stats(struct stack_pool *pool, struct stack_stats *stats);
 
 /* Returns the stack whose guard contains addr, or NULL. A SIGSEGV handler, running on a sigaltstack, passes
  * si_addr to detect a stack overflow. Async-signal-safe and lock-free; linear in the number of chunks. */
 const struct stack *stack_guard_owner(const struct stack_pool *pool, const void *addr);
 
-/* Returns the calling thread's original stack. Only low and top are set, to NULL if the system does not tell them. */
+/* Returns the calling thread's original stack. Only low and top are set; they are NULL if the bounds are unknown. */
 const struct stack *stack_of_thread(void);
 
 #endif

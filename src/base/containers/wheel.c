@@ -173,7 +173,7 @@ static uint64_t wheel_search(const struct wheel *wheel)
         if (first < next)
             next = first;
         if (next <= base + i)
-            break; /* it is in this revolution, so later slots cannot be earlier */
+            break; /* that tick is in this revolution, so later slots cannot be earlier */
     }
     return next;
 }

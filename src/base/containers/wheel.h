@@ -16,7 +16,7 @@
 /* The width of a slot, as a power of two of nanoseconds. */
 enum wheel_resolution {
     WHEEL_FINE = 20,   /* 1.05 ms; a revolution takes 1.07 s */
-    WHEEL_COARSE = 24, /* 16.8 ms; 17.2 s */
+    WHEEL_COARSE = 24, /* 16.8 ms; a revolution takes 17.2 s */
 };
 
 enum { WHEEL_SLOTS = 1024, WHEEL_WORDS = WHEEL_SLOTS / 64 };
