@@ -17,13 +17,13 @@ struct block {
 /* Allocates len uninitialized bytes with one reference. Returns NULL if out of memory (len may be untrusted). */
 struct block *block_create(size_t len);
 
-/* block_create, with a copy of these bytes. */
+/* Like block_create, but fills the block with a copy of len bytes. */
 struct block *block_copy(const void *bytes, size_t len);
 
 /* Resizes an unshared block like realloc. Returns NULL if out of memory, and leaves block unchanged. */
 struct block *block_resize(struct block *block, size_t len);
 
-/* Whether the caller has the only reference. True stays valid until the block is shared; false may be stale. */
+/* Whether the caller has the only reference. True holds until the caller shares the block; false may be outdated. */
 bool block_is_unique(struct block *block);
 
 /* Adds a reference; the caller must already have one. Thread-safe. Returns block. */

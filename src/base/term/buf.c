@@ -19,7 +19,7 @@ int mesh_buf_reserve(mesh_buf *buf, size_t more)
         return MESH_OK;
     if (more > MESH_BUF_MAX_BYTES || buf->len > MESH_BUF_MAX_BYTES - more)
         return MESH_ETOOBIG;
-    if (buf->data == NULL) /* zeroed, without mesh_buf_init */
+    if (buf->data == NULL) /* the buffer was zeroed instead of passed to mesh_buf_init */
         mesh_buf_init(buf);
     size_t cap = buf->cap;
     while (cap < buf->len + more)

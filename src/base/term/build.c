@@ -14,7 +14,7 @@
 
 #define BUILD_SLACK 16
 
-/* The type of an argument for ~m whose struct has been encoded; as.bytes is the map. */
+/* The type of a ~m argument after its struct has been encoded as a map, which is then in as.bytes. */
 #define BUILD_ARG_ENCODED ((enum mesh_arg_type)(MESH_ARG_MESSAGE + 1))
 
 static inline uint8_t *build_copy(uint8_t *to, const uint8_t *from, size_t len)
@@ -159,7 +159,7 @@ static ON_PATH uint8_t *build_write_hole(uint8_t *p, uint8_t hole, const mesh_ar
     }
 }
 
-/* Encodes a term from a compiled pattern. args has one element per hole. */
+/* Encodes a term from a compiled pattern. args has one element for each placeholder ("hole"). */
 static OFF_PATH int build_term(const struct mesh_pattern *p, const uint8_t *code, size_t len, size_t *column,
                                mesh_buf *buf, const mesh_arg *args)
 {
@@ -171,7 +171,7 @@ static OFF_PATH int build_term(const struct mesh_pattern *p, const uint8_t *code
         size_t size = build_size_of(hole, &args[i]);
         if (size == 0)
             return pattern_reject_argument(p, column, i);
-        sound = sound && hole != HOLE_TERM && hole != HOLE_STRUCT; /* these are not validated here */
+        sound = sound && hole != HOLE_TERM && hole != HOLE_STRUCT; /* ~t and ~m are not validated here */
         need += size;
     }
     if (need > buf->cap) {
@@ -276,7 +276,7 @@ static inline bool build_is_usual_int(uint8_t hole, const mesh_arg *arg)
     return hole <= HOLE_UINT && (arg->type == MESH_ARG_INT || arg->type == MESH_ARG_UINT) && arg->as.u <= INT32_MAX;
 }
 
-/* Builds in one pass a pattern that ends with all its holes, into a buffer that has room for the part before them. */
+/* The one-pass build, for a pattern whose placeholders all come last. buf has room for the bytes before them. */
 static OFF_PATH int build_flat(const struct mesh_pattern *site, size_t *column, mesh_buf *buf, const mesh_arg *args)
 {
     const uint8_t *hole = site->code + site->holes_at, *last = site->code + site->len, *end = buf->data + buf->cap;
@@ -308,7 +308,7 @@ int mesh_build_compiled(struct mesh_pattern *site, size_t *column, mesh_buf *buf
     if (at > sizeof buf->local - BUILD_SLACK || buf->cap < sizeof buf->local)
         return site->flags == 0 ? build_term(site, site->code, site->len, column, buf, args)
                                 : build_general(site, column, buf, pattern, args, count);
-    /* The most common messages need no stack frame: a constant, which one integer may follow. */
+    /* Fast path, without a stack frame, for the most common messages: a constant, followed by at most one integer. */
     if (count > 1 || (count == 1 && !build_is_usual_int(site->code[at], args)))
         return build_flat(site, column, buf, args);
     const int64_t value = count == 0 ? 0 : args->as.i;

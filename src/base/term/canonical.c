@@ -11,17 +11,17 @@
 #include "base/term/order.h"
 #include "base/util/array.h"
 
-enum { CANONICAL_FUN_BYTES = 30 /* of a local fun, up to its terms */, CANONICAL_RECORD_BYTES = 6 };
+enum { CANONICAL_FUN_BYTES = 30 /* a local fun's bytes before its terms */, CANONICAL_RECORD_BYTES = 6 };
 
 /* A container whose children are being read. */
 struct canonical_open {
     uint8_t tag;          /* TAG_LIST, TAG_MAP, TAG_NEW_FUN, or any other for a container that needs no closing */
     uint32_t left;        /* unread children, with a list's tail */
     uint32_t count_at;    /* list, fun: the offset of its count or size in the output */
-    uint32_t first_entry; /* map */
+    uint32_t first_entry; /* map: the index of its first entry in canonical.entries */
 };
 
-/* Output from `at` to the start of the span with the following index. */
+/* A piece of the output, from `at` to the start of the next span in the array. `next` gives the sorted order. */
 struct canonical_span {
     uint32_t at;
     uint32_t next;
@@ -33,11 +33,9 @@ struct canonical {
     mesh_buf *out;
     struct canonical_open *open;
     struct canonical_span *spans;
-    struct entry *entries; /* of the open maps; `value` is the index of the entry's first span */
+    struct entry *entries; /* the entries of the open maps; `value` is the index of an entry's first span */
     uint32_t depth, open_cap, span_count, span_cap, entry_count, entry_cap;
 };
-
-/* ---- Maps ---- */
 
 static int canonical_begin_span(struct canonical *c, size_t at)
 {
@@ -87,8 +85,6 @@ static int canonical_join_spans(const struct canonical *c)
     }
     return rc;
 }
-
-/* ---- Scalars ---- */
 
 static int canonical_put_port(mesh_buf *out, const mesh_pid *port)
 {
@@ -151,7 +147,7 @@ static int canonical_push(struct canonical *c, uint8_t tag, uint64_t children)
     return MESH_OK;
 }
 
-/* Writes a list or an Erlang string. If it is the tail of the open list, it continues that one. */
+/* Writes a list or an Erlang string. If it is the tail of the open list, its elements are added to that list. */
 static int canonical_put_list(struct canonical *c, const struct head *h, bool is_tail)
 {
     int rc = is_tail ? MESH_OK : canonical_push(c, TAG_LIST, 1);
@@ -194,7 +190,7 @@ static int canonical_put_head(struct canonical *c, bool is_tail)
     case MESH_TYPE_RECORD:
         rc = canonical_put_prefix(c, start, CANONICAL_RECORD_BYTES, head_children(&h));
         if (rc == MESH_OK)
-            c->out->data[c->out->len - 1] = 0; /* comparisons ignore whether it is exported */
+            c->out->data[c->out->len - 1] = 0; /* clears the record's "exported" flag, which comparisons ignore */
         return rc;
     case MESH_TYPE_FUN:
         return h.tag == TAG_EXPORT ? canonical_put_prefix(c, start, 1, 3)

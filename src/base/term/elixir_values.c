@@ -9,8 +9,6 @@
 
 enum { ELIXIR_VALUES_YEAR_MAX = 99999, ELIXIR_VALUES_DAY_S = 86400, ELIXIR_VALUES_SECOND_US = 1000000 };
 
-/* ---- Keyword lists ---- */
-
 int elixir_values_enter_keyword(mesh_reader *r, mesh_reason *why)
 {
     mesh_reader ahead = *r;
@@ -45,8 +43,6 @@ int elixir_values_read_keywords(mesh_reader *r, mesh_buf *out, mesh_reason *why)
         *r = ahead;
     return rc;
 }
-
-/* ---- Structs ---- */
 
 /* Returns the value of an atom key in a map, or an empty term. */
 static mesh_term elixir_values_field(mesh_term map, const char *name)
@@ -93,8 +89,6 @@ int elixir_values_read_set(mesh_reader *r, bool takes_bare, mesh_reader *members
     *count = pairs;
     return MESH_OK;
 }
-
-/* ---- Times ---- */
 
 /* A struct that is being read as a number of microseconds. */
 struct elixir_values_time {
@@ -143,7 +137,7 @@ static void elixir_values_add_date(struct elixir_values_time *t)
     t->sum_us += (day - (int64_t)CYCLES * CYCLE_DAYS) * ELIXIR_VALUES_DAY_S * ELIXIR_VALUES_SECOND_US;
 }
 
-/* is_free: the members are those of a Duration, which have any size and sign. */
+/* Adds the members from hour to microsecond. is_free: they belong to a Duration, and may have any size and sign. */
 static void elixir_values_add_clock(struct elixir_values_time *t, bool is_free)
 {
     const int64_t min = is_free ? INT64_MIN : 0, second_us = ELIXIR_VALUES_SECOND_US;

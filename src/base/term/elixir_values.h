@@ -1,7 +1,7 @@
-/* The terms of Elixir's own values: keyword lists, sets, and the structs of its calendar.
+/* Readers for Elixir's own kinds of values: keyword lists, sets, dates and times.
  *
  * These pure functions accept any bytes, and advance the reader only on success. They return MESH_ENOMATCH for a term
- * of another kind, and also for a malformed value of their kind. Only then do they set `why`, which may be NULL. */
+ * of another kind, and for a malformed value of their own kind, in which case they also set `why` (may be NULL). */
 #ifndef BASE_TERM_ELIXIR_VALUES_H
 #define BASE_TERM_ELIXIR_VALUES_H
 
@@ -18,7 +18,7 @@ int elixir_values_read_keywords(mesh_reader *r, mesh_buf *out, mesh_reason *why)
  * Sets *members to the first of *count pairs, whose keys are the elements. */
 int elixir_values_read_set(mesh_reader *r, bool takes_bare, mesh_reader *members, uint32_t *count);
 
-/* Reads a DateTime, or a NaiveDateTime or Date in UTC, as the time since 1970, if is_point is true. Otherwise reads a
+/* If is_point is true, reads a DateTime, or a NaiveDateTime or Date in UTC, as the time since 1970. Otherwise reads a
  * Time as the time since midnight, or a Duration without months and years. */
 int elixir_values_read_time(mesh_reader *r, bool is_point, int64_t *time_us, mesh_reason *why);
 

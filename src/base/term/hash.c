@@ -49,7 +49,7 @@ static uint64_t hash_float(struct siphash_key key, const struct head *h)
     return hash_number(key, MESH_TYPE_FLOAT, bits);
 }
 
-/* The node is omitted: the number is selective enough. */
+/* Hashes a pid or a port without its node name, because the number alone rarely collides. */
 static uint64_t hash_pid(struct siphash_key key, const struct head *h)
 {
     mesh_pid pid = {.number = 0};

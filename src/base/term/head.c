@@ -365,7 +365,7 @@ bool head_uint64(const struct head *h, uint64_t *out)
 bool head_double(const struct head *h, double *out)
 {
     if (h->tag == TAG_FLOAT)
-        return number_float((const char *)h->data, strnlen((const char *)h->data, 31), out); /* padded with NULs */
+        return number_float((const char *)h->data, strnlen((const char *)h->data, 31), out); /* text, NUL-padded */
     *out = wire_double(h->data);
     return isfinite(*out) != 0;
 }

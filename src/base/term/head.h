@@ -23,7 +23,7 @@ struct head {
  * remaining bytes. A STRING_EXT is one scalar of type LIST, and a fun is one scalar. */
 int head_read(const uint8_t *at, const uint8_t *end, struct head *h);
 
-/* Returns the number of terms that belong to the head, including a list's tail and a map's keys and values. */
+/* Returns the number of terms directly inside a container, including a list's tail and a map's keys and values. */
 static inline uint64_t head_children(const struct head *h)
 {
     switch (h->type) {
@@ -52,8 +52,8 @@ const uint8_t *head_character_term(uint8_t c);
 /* Advances *at past one term. On MESH_EBADTERM, *at is unchanged. */
 int head_skip(const uint8_t **at, const uint8_t *end);
 
-/* Whether a valid term is far within the default limits on depth and elements, so that it remains valid inside a
- * message. This is several times faster than mesh_term_check, which decides the other cases. */
+/* head_is_shallow tells whether a valid term is far within the default limits on depth and elements, and so stays valid
+ * inside a message. It is several times faster than mesh_term_check, which decides the other cases. */
 #define HEAD_SHALLOW_DEPTH 64
 bool head_is_shallow(mesh_term term);
 

@@ -35,7 +35,7 @@ struct item_cursor {
     int rc; /* the error of mesh_read_list or mesh_read_term that has ended the iteration */
 };
 
-/* Returns a cursor at the first element. A term that is no list has no elements, and sets rc. */
+/* Returns a cursor at the first element. For a term that is not a list, the cursor has no elements, and rc is set. */
 struct item_cursor items_of(mesh_term list);
 
 /* Sets *item to a view of the next element. False: there is none, or rc is set.

@@ -25,7 +25,7 @@ enum { KEY_DEPTH_MAX = 16, KEY_ARITY_MAX = 255 };
 
 /* ---- Encoding ---- */
 
-/* Counts the bytes beyond the limit without storing them. */
+/* The output of the encoder. Bytes that do not fit are counted in len, but not stored. */
 struct key_writer {
     size_t len;
     uint8_t bytes[MESH_TABLE_KEY_MAX + 1];
@@ -86,7 +86,7 @@ static int key_put_float(struct key_writer *w, mesh_reader *r)
     if (mesh_read_float(r, &value) != MESH_OK)
         return MESH_EBADTERM;
     memcpy(&bits, &value, sizeof bits);
-    bits = bits > KEY_SIGN ? ~bits : bits | KEY_SIGN; /* -0.0 is KEY_SIGN, and becomes what 0.0 does */
+    bits = bits > KEY_SIGN ? ~bits : bits | KEY_SIGN; /* -0.0 gets the same bytes as 0.0 */
     key_put(w, KEY_FLOAT);
     for (int shift = 56; shift >= 0; shift -= 8)
         key_put(w, (uint8_t)(bits >> shift));
@@ -190,7 +190,7 @@ mesh_bytes mesh_key_uint_in(mesh_key_space *space, uint64_t value)
     return key_of_int(space, false, value);
 }
 
-/* ---- Decoding. MESH_ENOMATCH and MESH_EINVAL: the bytes are not an encoding ---- */
+/* ---- Decoding. MESH_ENOMATCH and MESH_EINVAL mean that the bytes encode no term ---- */
 
 static int key_read_int(mesh_bytes *rest, mesh_buf *term)
 {
@@ -289,7 +289,7 @@ int mesh_key_to_term(mesh_bytes key, mesh_buf *term)
 
 int mesh_key_to_int(mesh_bytes key, int64_t *value)
 {
-    mesh_buf term; /* an integer fits without an allocation */
+    mesh_buf term; /* needs no mesh_buf_fini: an integer fits the inline storage */
     if (value == NULL || (key.data == NULL && key.len > 0))
         return MESH_EINVAL;
     mesh_buf_init(&term);

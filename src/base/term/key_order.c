@@ -22,8 +22,6 @@ void key_bound_set(struct key_bound *bound, mesh_bytes key)
     key_bound_append(bound, key.data, key.len);
 }
 
-/* ---- Tokens ---- */
-
 /* Returns the number or text at an offset; empty if there is none. */
 static mesh_bytes key_scalar_at(mesh_bytes key, size_t at)
 {
@@ -172,8 +170,8 @@ static mesh_bytes key_write_count(uint8_t *out, bool is_float, bool negative, co
     return (mesh_bytes){out, head + len};
 }
 
-/* Appends a quantity in the encoding of `like`. If that has no equal value, appends the position between the nearest
- * two and returns false. A binary search finds the count, rounded toward zero, and cannot overflow. */
+/* Appends a quantity in the type and unit of `like`. If those cannot express it, appends a position between the two
+ * nearest values and returns false. A binary search finds the count, rounded toward zero, without overflow. */
 static bool key_convert_quantity(const struct key_token *t, struct key_token like, struct key_bound *bound)
 {
     const bool is_float = key_byte_at(like.count, 0) == KEY_FLOAT, negative = key_is_negative(t->count);
@@ -198,8 +196,6 @@ static bool key_convert_quantity(const struct key_token *t, struct key_token lik
         key_bound_append(bound, "\xff", 1);
     return order == 0;
 }
-
-/* ---- Keys ---- */
 
 int key_compare(mesh_bytes a, mesh_bytes b)
 {
@@ -253,7 +249,7 @@ bool key_convert(mesh_bytes key, mesh_bytes sample, struct key_bound *bound)
     for (size_t i = 0, j = 0; goes_on && i < key.len;) {
         const struct key_token t = key_token_at(key, i), like = key_token_at(sample, j);
         goes_on = t.kind == like.kind;
-        if (t.kind == KEY_INT && !goes_on) /* a time precedes atoms and tuples, unlike its bytes */
+        if (t.kind == KEY_INT && !goes_on) /* a time sorts before atoms and tuples, although its bytes do not */
             key_bound_append(bound, t.count.data, t.count.len);
         else if (like.unit.len > 0 && (t.kind == KEY_ATOM || t.kind == KEY_TUPLE))
             key_bound_append(bound, (uint8_t[]){KEY_TUPLE, KEY_ATOM}, 2);

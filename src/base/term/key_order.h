@@ -15,7 +15,7 @@ enum { KEY_INT_ZERO = 128, KEY_INT_BYTES_MAX = 32 };
 
 #define KEY_TOO_MANY_FORMS "the tag has too many types and units: set it in restore, and run `mesh activate`"
 
-/* A position among keys. Further bytes would not change it, and are dropped. */
+/* A position in the byte order of keys. Bytes beyond the longest key would not change it, and are dropped. */
 struct key_bound {
     size_t len;
     uint8_t bytes[MESH_TABLE_KEY_MAX + 1];
@@ -29,7 +29,7 @@ static inline mesh_bytes key_bound_bytes(const struct key_bound *bound)
     return (mesh_bytes){bound->bytes, bound->len};
 }
 
-/* Returns -1 beyond the end. */
+/* Returns the byte at an offset of the key, or -1 beyond its end. */
 static inline int key_byte_at(mesh_bytes key, size_t at)
 {
     return at < key.len ? ((const uint8_t *)key.data)[at] : -1;
@@ -37,16 +37,16 @@ static inline int key_byte_at(mesh_bytes key, size_t at)
 
 /* A quantity, an atom, a string, or the beginning or end of a tuple. */
 struct key_token {
-    unsigned kind; /* KEY_INT for every quantity. KEY_ESCAPE: all remaining bytes, which encode nothing */
+    unsigned kind; /* KEY_INT for any quantity; KEY_ESCAPE for remaining bytes that encode nothing */
     mesh_bytes bytes;
-    mesh_bytes count, unit; /* of a quantity. A number has no unit, and counts as milliseconds */
-    uint64_t num, den;      /* the unit in seconds */
+    mesh_bytes count, unit; /* a quantity's parts; a plain number has no unit, and counts as milliseconds */
+    uint64_t num, den;      /* the unit is num / den seconds */
 };
 
 /* Returns the token that begins at an offset, or an empty KEY_END at the end of the key. */
 struct key_token key_token_at(mesh_bytes key, size_t at);
 
-/* Returns < 0, 0 or > 0. */
+/* Compares two keys by value. Returns < 0, 0 or > 0. */
 int key_compare(mesh_bytes a, mesh_bytes b);
 
 bool key_has_quantity(mesh_bytes key);
@@ -55,8 +55,8 @@ bool key_same_form(mesh_bytes a, mesh_bytes b);
 /* Whether the elements that both keys have are of the same kinds. */
 bool key_same_kinds(mesh_bytes a, mesh_bytes b);
 
-/* Sets `bound` so that the keys of the sample's form compare with it by bytes as they do with `key` by value.
- * Returns false if it had to round or met another kind: then `bound` is only the position before the greater keys. */
+/* Sets `bound` so that keys of the sample's form compare with it by bytes as they compare with `key` by value. Returns
+ * false if it had to round, or the kinds differ: `bound` is then only the position before all greater keys. */
 bool key_convert(mesh_bytes key, mesh_bytes sample, struct key_bound *bound);
 
 #endif

@@ -13,7 +13,7 @@
 #include <float.h>
 #include <math.h>
 
-/* Whether the argument is a valid destination for the hole. */
+/* Whether the argument is a valid destination for a placeholder ("hole") of this kind. */
 static inline bool match_fits(uint8_t hole, const mesh_arg *arg)
 {
     if (hole <= HOLE_UINT)
@@ -118,14 +118,14 @@ static OFF_PATH const uint8_t *match_capture_scalar(struct capture *f, const uin
     }
 }
 
-/* Captures a scalar in its usual encoding without a call. Returns its size, or 0 for anything else. */
+/* Inline fast path: captures a scalar in its usual encoding. Returns its size, or 0 for anything else. */
 static ON_PATH size_t match_capture_usual(struct capture *f, uint8_t hole, enum mesh_arg_type type, const uint8_t *t,
                                           size_t left)
 {
     size_t size = 0;
     if (hole <= HOLE_UINT && mesh_take_int_(t, left, &size, type, hole, &f->as.i))
         return size;
-    if (hole <= HOLE_UINT) { /* timestamps */
+    if (hole <= HOLE_UINT) { /* a large integer, such as a timestamp */
         const bool is_wide = type == MESH_ARG_TO_INT64 || type == MESH_ARG_TO_UINT64;
         if (!is_wide || left < 3 || t[0] != TAG_SMALL_BIG || t[1] > 7 || t[2] != 0 || t[1] > left - 3)
             return 0;
@@ -255,8 +255,8 @@ static int match_stage(const struct match *m, uint32_t i, size_t *column, struct
     return fields_stage(&m->args[i], (mesh_term){f->as.bytes.data, f->as.bytes.len, NULL}, &staged->copy, &fault);
 }
 
-/* Writes all captures. List tails and structs are staged first, so that a failure changes no argument. Structs are
- * written before the others, which may point to their unlisted members. */
+/* Writes all captures to the arguments. List tails and structs are allocated first, so that a failure changes no
+ * argument. Structs are written before the other arguments, which may point to their unlisted members. */
 static int match_write_staged(const struct match *m, size_t *column)
 {
     struct match_staged staged[MESH_PATTERN_MAX_HOLES];
@@ -333,7 +333,7 @@ static OFF_PATH int match_general(struct mesh_pattern *site, size_t *column, con
         error = pattern_reject(&at, p->flag_column);
     if (!error && count != p->count)
         error = pattern_reject(&at, count < p->count ? p->hole[count].column : (uint32_t)strlen(pattern) + 1);
-    bool has_text = false; /* ~s is staged, and takes no faster path */
+    bool has_text = false; /* ~s must be checked before any write, so it takes the slow path */
     for (uint32_t i = 0; !error && i < count; i++) {
         has_text |= args[i].type == MESH_ARG_TO_CHARS;
         if (!match_fits(program.code[p->hole[i].at], &args[i]))
@@ -372,7 +372,7 @@ static ON_PATH int match_short(struct mesh_pattern *site, size_t *column, const 
 int mesh_match_compiled(struct mesh_pattern *site, size_t *column, const mesh_term *term, const char *pattern,
                         const mesh_arg *args, size_t count)
 {
-    /* A constant count removes the loops. */
+    /* Each call with a constant count is inlined without its loops. */
     return count == 0   ? match_short(site, column, term, pattern, args, 0)
            : count == 1 ? match_short(site, column, term, pattern, args, 1)
            : count == 2 ? match_short(site, column, term, pattern, args, 2)

@@ -4,7 +4,7 @@
 
 #include "base/term/pattern.h"
 
-/* The value matched by a hole. It is written to the argument once the whole pattern has matched. */
+/* The value matched by a placeholder ("hole") such as ~i. It is written to the argument once all has matched. */
 struct capture {
     union {
         int64_t i; /* a bool, or an integer in the destination's signedness */
@@ -12,8 +12,8 @@ struct capture {
         mesh_bytes bytes;  /* a binary, an atom's name or a term */
         const uint8_t *at; /* a pid, a reference or the rest of a list */
     } as;
-    const uint8_t *end; /* end of the term at as.at */
-    bool rest;          /* the rest of a list: `left` elements at as.at, untagged if `string` */
+    const uint8_t *end; /* the end of the term at as.at */
+    bool rest;          /* the value is a list's rest: `left` elements at as.at, untagged if `string` */
     bool string;
     uint32_t left;
 };
@@ -22,13 +22,13 @@ struct match {
     const struct mesh_pattern *pattern;
     const uint8_t *code_end;
     const mesh_arg *args;
-    uint32_t next; /* index of the next hole */
+    uint32_t next; /* index of the next placeholder */
     int error;     /* MESH_OK or MESH_ENOMEM */
     struct capture capture[MESH_PATTERN_MAX_HOLES];
 };
 
-/* Captures the term at t for a hole and its type of argument. Returns its end, or NULL if its type or range is wrong.
- */
+/* Captures the term at t for a placeholder whose argument has this type. Returns the term's end, or NULL if its type or
+ * range is wrong. */
 const uint8_t *match_capture(struct capture *f, uint8_t hole, enum mesh_arg_type type, const uint8_t *t,
                              const uint8_t *end);
 

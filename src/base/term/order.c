@@ -15,7 +15,7 @@ struct order_frame {
     enum order_frame_kind kind;
     uint32_t left; /* tuple, map: elements or values not yet compared */
     struct list_iterator list_a, list_b;
-    struct entries *maps; /* two: for a and for b */
+    struct entries *maps; /* the sorted entries of a's map and of b's map */
 };
 
 struct order_walk {

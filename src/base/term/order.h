@@ -4,7 +4,7 @@
 
 #include "base/term/head.h"
 
-/* Work limit and error state of a comparison. One unit of budget is a scalar or 16 bytes. */
+/* Work limit and error state of a comparison. Comparing a scalar, or 16 bytes, costs one unit of budget. */
 struct order {
     uint64_t budget;
     int error; /* MESH_ETOOBIG (budget exhausted) or MESH_ENOMEM; results are then meaningless */

@@ -35,7 +35,7 @@ void pattern_report_error(const struct mesh_pattern *site, const char *literal, 
     /* Acquire: pairs with the release in pattern_set_error_callback. */
     const pattern_error_fn callback = atomic_load_explicit(&pattern_callback, memory_order_acquire);
     const struct simulation *test = simulation_here();
-    if (callback != NULL && test != NULL && test->is_strict) { /* an earlier test may have reported the site */
+    if (callback != NULL && test != NULL && test->is_strict) { /* an earlier test may have reported this site */
         callback(literal, column);
         return;
     }
@@ -58,7 +58,7 @@ int pattern_reject_argument(const struct mesh_pattern *p, size_t *column, uint32
     return pattern_reject(column, p->hole[hole].column);
 }
 
-/* Compiles text into code, and describes its holes in *p. */
+/* Compiles text into code, and describes its placeholders ("holes") in *p. */
 static int pattern_compile(struct mesh_pattern *p, mesh_buf *code, const char *text, size_t *column)
 {
     struct holes holes = {.count = 0};
@@ -85,14 +85,14 @@ static int pattern_compile(struct mesh_pattern *p, mesh_buf *code, const char *t
     return MESH_OK;
 }
 
-/* Returns a bit for each byte of the site's code before `at`, as far as the fast path compares it. */
+/* Returns a mask with a bit for each byte of the site's code before `at`, as far as the fast path compares. */
 static uint32_t pattern_bits_before(const struct mesh_pattern *site, const uint8_t *at)
 {
     return at - site->code < MESH_SHORT_BYTES_ ? (UINT32_C(1) << (at - site->code)) - 1 : UINT32_MAX;
 }
 
-/* Marks the bytes of the term at *at in which a first difference rules out a match, and advances *at. Those are not the
- * size and keys of a map, nor numbers that have several encodings under one tag. Returns false at a hole or a list. */
+/* Marks the bytes of the term at *at in which a first difference rules out a match, and advances *at. A map's size and
+ * keys are not marked, nor numbers with several encodings. Returns false at a placeholder or a list. */
 static bool pattern_mark(struct mesh_pattern *site, const uint8_t **at)
 {
     const uint8_t *end = site->code + site->len;
@@ -192,7 +192,7 @@ struct pattern_constant {
     uint8_t bytes[];
 };
 
-/* All of them. The release of a push pairs with the acquire in pattern_is_constant. */
+/* The list of all constants. The release of a push pairs with the acquire in pattern_is_constant. */
 static _Atomic(const struct pattern_constant *) pattern_constants;
 
 static struct pattern_constant *pattern_parse_constant(const char *literal)
@@ -214,7 +214,7 @@ static struct pattern_constant *pattern_parse_constant(const char *literal)
     return constant;
 }
 
-/* Threads that meet at a new site each make a term, and the site keeps the last. */
+/* Threads that reach a new call site together each parse the term, and the cache keeps the last one. */
 mesh_term mesh_constant_at(void **cache, const char *literal)
 {
     static const uint8_t malformed[] = {0};

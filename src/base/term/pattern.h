@@ -1,4 +1,4 @@
-/* Compiled patterns of mesh_build and mesh_match: an encoded term with one marker byte for each hole, such as ~i. */
+/* Compiled patterns of mesh_build and mesh_match: an encoded term with one byte per *hole* (a placeholder like ~i). */
 #ifndef BASE_TERM_PATTERN_H
 #define BASE_TERM_PATTERN_H
 
@@ -11,8 +11,8 @@
 
 /* The flags of a compiled pattern. */
 enum {
-    PATTERN_HAS_ANY = 1,      /* contains `_`: cannot build */
-    PATTERN_HAS_KEY_HOLE = 2, /* has a hole in a map key: cannot match */
+    PATTERN_HAS_ANY = 1,      /* contains `_`, so mesh_build rejects it */
+    PATTERN_HAS_KEY_HOLE = 2, /* has a placeholder in a map key, so mesh_match rejects it */
     PATTERN_HAS_STRUCT = 4,   /* contains ~m: takes no fast path */
     PATTERN_HAS_TAIL = 8,     /* contains `|`: a build joins the segments of its lists */
 };
@@ -28,14 +28,14 @@ struct program {
     mesh_buf long_code;
 };
 
-/* Whether the call site has this text compiled. */
+/* Whether the call site's cache holds the compiled form of this text. */
 static inline bool pattern_is_ready(const struct mesh_pattern *site, const char *text)
 {
     /* Acquire: pairs with the release in pattern_publish, and makes the compiled code visible. */
     return site && __atomic_load_n(&site->state, __ATOMIC_ACQUIRE) == PATTERN_READY && site->text == text;
 }
 
-/* Returns the type of argument that a match fills for a hole, or MESH_ARG_NONE. One integer type stands for all. */
+/* Returns the argument type that mesh_match fills for a placeholder, or MESH_ARG_NONE. All integers count as int64. */
 static inline enum mesh_arg_type pattern_target_of(uint8_t hole)
 {
     static const uint8_t targets[HOLE_END] = {
@@ -52,13 +52,13 @@ static inline enum mesh_arg_type pattern_target_of(uint8_t hole)
 int pattern_open(struct program *program, struct mesh_pattern *site, const char *text, size_t *column);
 void pattern_close(struct program *program);
 
-/* Whether an address is in the term of a mesh_constant. It takes time in proportion to their number. */
+/* Whether an address is in the term of a mesh_constant. Takes time linear in the number of constants. */
 bool pattern_is_constant(const void *address);
 
 /* Stores `at` in *column (may be NULL), and returns MESH_EINVAL. */
 int pattern_reject(size_t *column, uint32_t at);
 
-/* Reports an argument that is invalid for its hole. Returns MESH_EINVAL. */
+/* Reports an argument that is invalid for the placeholder with the index `hole`. Returns MESH_EINVAL. */
 int pattern_reject_argument(const struct mesh_pattern *p, size_t *column, uint32_t hole);
 
 /* A malformed pattern or wrong argument is a bug that would look like a failed match, so it is reported to a callback:

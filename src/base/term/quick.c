@@ -10,7 +10,7 @@
 
 enum { KEYS_MAX = 8 };
 
-/* Like quick_ascii_atom, whatever the byte before the length is. left is at least 2. */
+/* Like quick_ascii_atom, but does not check the tag in p[0]. left is at least 2. */
 static ON_PATH size_t quick_ascii_name(const uint8_t *p, size_t left)
 {
     if (left - 2 < p[1])
@@ -41,7 +41,7 @@ static ON_PATH size_t quick_scalar(const uint8_t *p, size_t left)
         return left >= 2 ? 2 : 0;
     case TAG_INTEGER:
         return left >= 5 ? 5 : 0;
-    case TAG_SMALL_BIG: /* timestamps and hashes */
+    case TAG_SMALL_BIG: /* large integers, such as timestamps and hashes */
         return left >= 3 && left - 3 >= p[1] && p[2] <= 1 ? 3 + (size_t)p[1] : 0;
     case TAG_NEW_FLOAT: /* must be finite */
         return left >= 9 && ((p[1] & 0x7f) != 0x7f || (p[2] & 0xf0) != 0xf0) ? 9 : 0;
@@ -61,7 +61,7 @@ static ON_PATH size_t quick_flat_pairs(const uint8_t *p, size_t left, uint32_t p
     size_t at = 0;
     for (uint32_t i = 0; i < pairs; i++) {
         size_t len = at < left ? quick_ascii_atom(p + at, left - at) : 0;
-        if (len == 0 && at < left && p[at] == TAG_BINARY) /* the keys of plain JSON */
+        if (len == 0 && at < left && p[at] == TAG_BINARY) /* JSON objects may have binary keys */
             len = quick_scalar(p + at, left - at);
         if (len == 0)
             return 0;
@@ -115,7 +115,7 @@ size_t quick_length(const uint8_t *data, size_t len)
         } else if (p[0] == TAG_LIST && left >= 5 && load_be32(p + 1) - 1 < QUICK_ELEMENTS_MAX) {
             step = 5;
             remaining += load_be32(p + 1) + 1;
-        } else if (p[0] == TAG_ATOM_UTF8 && left >= 3 && p[1] == 0) { /* base/json/annotation.h */
+        } else if (p[0] == TAG_ATOM_UTF8 && left >= 3 && p[1] == 0) { /* an annotated atom: base/json/annotation.h */
             step = quick_ascii_name(p + 1, left - 1) != 0 ? 3u + p[2] : 0;
         } else {
             step = quick_scalar(p, left);

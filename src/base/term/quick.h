@@ -1,5 +1,5 @@
 /* Fast, conservative validation of terms. Most messages are small and flat, and mesh_term_check is too slow for every
- * call. It accepts every term that is accepted here; a term not accepted here may still be valid. */
+ * call. A term that is accepted here is valid; one that is not may still be valid. */
 #ifndef BASE_TERM_QUICK_H
 #define BASE_TERM_QUICK_H
 

@@ -104,7 +104,7 @@ static bool term_sort_merge_all(const struct term_sort *s, struct entry *list, s
     return true;
 }
 
-/* Most maps from a BEAM are short or already sorted. */
+/* Skips the sort if the keys are in order, and the allocation if they are few, as in most maps from a BEAM. */
 bool order_unique(struct order *o, const uint8_t *data, const uint8_t *end, struct entry *list, uint32_t n)
 {
     const struct term_sort s = {o, data, end};
@@ -204,7 +204,7 @@ static int term_sort_put_characters(mesh_buf *out, const struct head *h)
 int list_join(mesh_buf *buf)
 {
     struct {
-        size_t count_at; /* in out */
+        size_t count_at; /* the offset of the list's count in `out` */
         uint64_t after;  /* the value of `unread` at the list's tail */
     } open[LIST_JOIN_DEPTH];
     const uint8_t *at = buf->data, *end = at + buf->len;

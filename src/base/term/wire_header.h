@@ -13,7 +13,7 @@ struct wire_header {
     mesh_reader map; /* at the fourth element */
 };
 
-/* False: the bytes begin differently. They need not be validated yet, because the reader is bounds-checked. */
+/* Reads the header, or returns false if there is none. The bytes need not be validated: reads are bounds-checked. */
 static inline bool wire_header_read(mesh_bytes bytes, struct wire_header *h)
 {
     uint32_t arity;

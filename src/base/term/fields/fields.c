@@ -101,7 +101,7 @@ bool fields_read_name(mesh_reader *r, mesh_bytes *name)
     return mesh_read_atom(r, name) == MESH_OK || mesh_read_binary(r, name) == MESH_OK;
 }
 
-/* Both supported architectures are little-endian. */
+/* Copies into the low bytes of the value, which works because both supported architectures are little-endian. */
 uint64_t fields_load(const void *at, size_t size, bool is_signed)
 {
     const uint64_t sign = is_signed ? UINT64_C(1) << (8 * size - 1) : 0;
@@ -145,7 +145,7 @@ static const mesh_field *fields_scalar_at(const mesh_field *fields, size_t offse
 
 /* ---- Validation ---- */
 
-/* Returns the problem of a row, without its nested table, or NULL. */
+/* Returns a text that says why a row is invalid, or NULL if it is valid. Does not check the row's nested table. */
 static const char *fields_row_problem(const mesh_field *fields, const mesh_field *row, size_t size)
 {
     if (row - fields == MESH_FIELDS_MAX_ROWS)
@@ -169,7 +169,7 @@ static const char *fields_row_problem(const mesh_field *fields, const mesh_field
     return NULL;
 }
 
-/* A conversion may have the name of a member. */
+/* Whether an earlier row has this row's name. A conversion and a member may share a name. */
 static bool fields_repeats_name(const mesh_field *fields, const mesh_field *row)
 {
     for (const mesh_field *other = fields; other < row && fields_has_key(row); other++)

@@ -15,8 +15,8 @@
 
 enum {
     FIELDS_ALIGN = _Alignof(max_align_t),
-    FIELDS_SHRINK_BYTES = 4096, /* a larger block is tested for garbage … */
-    FIELDS_SHRINK_EVERY = 16,   /* … after so many handlers */
+    FIELDS_SHRINK_BYTES = 4096, /* a larger block is checked for unused space periodically */
+    FIELDS_SHRINK_EVERY = 16,   /* the number of handlers between two such checks */
 };
 
 static size_t fields_round_up(size_t size, size_t multiple)
@@ -26,12 +26,12 @@ static size_t fields_round_up(size_t size, size_t multiple)
 
 /* ---- Values that a struct owns ---- */
 
-/* Their addresses, which tell them from literals and views. Like malloc, the table grows only with what the program has
- * not freed. It has only hashes, so that a leak checker finds a value that is lost. */
+/* The addresses of owned values, which tell them from literals and views. The table grows only with what the program
+ * has not freed. It stores only hashes, so that a leak checker still finds a lost value. */
 static struct hash_table fields_owned_table;
-static struct spin fields_owned_lock; /* a leaf */
+static struct spin fields_owned_lock; /* leaf lock for fields_owned_table */
 
-/* A bijection, so the hash identifies the address. */
+/* The function is a bijection, so equal hashes mean equal addresses. */
 static uint64_t fields_owned_hash(const void *address)
 {
     return __builtin_bswap64((uintptr_t)address * UINT64_C(0x9e3779b97f4a7c15));
@@ -77,8 +77,6 @@ void fields_release_owned(const mesh_field *fields, void *object)
                        &(struct fields_visitor){.visit = fields_release_value, .wanted = FIELDS_COPIED});
 }
 
-/* ---- Lists ---- */
-
 /* Precedes the elements that the library has allocated with spare room. */
 struct fields_header {
     _Alignas(FIELDS_ALIGN) const struct fields_list *owner;
@@ -93,7 +91,7 @@ static size_t fields_capacity(const struct fields_list *list)
     return header != NULL && header + 1 == list->items && header->owner == list ? header->capacity : 0;
 }
 
-/* Copies the elements of a list to behind a header. */
+/* Copies a list's elements into the memory that follows header, and makes the list point there. */
 static void fields_adopt(struct fields_list *list, struct fields_header *header, size_t capacity, size_t element_size)
 {
     *header = (struct fields_header){list, capacity};
@@ -119,8 +117,6 @@ void *mesh_list_append(void *any_list, size_t element_size)
     return (char *)list->items + list->count++ * element_size;
 }
 
-/* ---- Walking ---- */
-
 void fields_visit(const mesh_field *fields, void *object, struct fields_visitor *v)
 {
     const char *outer = v->member;
@@ -131,7 +127,7 @@ void fields_visit(const mesh_field *fields, void *object, struct fields_visitor 
         if ((pointers & v->wanted) == 0)
             continue;
         char *at = fields_values(row, object, &count);
-        if (row->count_size != 0 && count > row->capacity) /* the snapshot reports it */
+        if (row->count_size != 0 && count > row->capacity) /* invalid; writing the snapshot reports it */
             continue;
         v->member = fields_is_list(row) ? outer : row->name;
         for (; count > 0; count--, at += row->size)
@@ -158,10 +154,10 @@ struct fields_mover {
     struct fields_visitor visitor; /* must be first */
     uint8_t *low, *high;           /* the free memory */
     size_t missing;                /* the bytes that did not fit */
-    mesh_bytes lists;              /* those that may stay */
+    mesh_bytes lists;              /* lists in this range need no copy */
     mesh_bytes dead;
     const char *dangling;
-    bool owns; /* each value gets its own allocation instead */
+    bool owns; /* each value gets its own allocation, instead of the free memory */
 };
 
 static bool fields_may_write(const struct fields_mover *m)
@@ -169,7 +165,7 @@ static bool fields_may_write(const struct fields_mover *m)
     return m->owns || (m->missing == 0 && m->low != NULL);
 }
 
-/* Returns memory, or NULL if there is none. */
+/* Takes size bytes for a list or a string. Returns NULL, and counts them as missing, if they do not fit. */
 static void *fields_take(struct fields_mover *m, size_t size, bool is_list)
 {
     if (m->owns)
@@ -205,7 +201,7 @@ static bool fields_move_list(struct fields_mover *m, const mesh_field *row, stru
     return true;
 }
 
-/* All three kinds begin with their pointer, and those with a length go on with that. */
+/* Copies one value. A const char *, mesh_bytes and mesh_term all begin with a pointer, which any length follows. */
 static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *at)
 {
     struct fields_mover *m = (struct fields_mover *)v;
@@ -226,7 +222,7 @@ static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *a
     return false;
 }
 
-/* memory: NULL only to measure. */
+/* Returns a mover that copies into memory, or that only measures if memory is NULL. */
 static struct fields_mover fields_mover_to(uint8_t *memory, size_t size, mesh_bytes dead)
 {
     return (struct fields_mover){.visitor = {.visit = fields_move, .wanted = FIELDS_COPIED},
@@ -264,7 +260,7 @@ struct fields_block {
     _Alignas(FIELDS_ALIGN) uint8_t bytes[];
 };
 
-/* The sum keeps the alignment that the struct's size implies. */
+/* The result keeps the alignment that the struct's size implies. */
 size_t fields_size_with_tail(size_t size)
 {
     return fields_round_up(size, sizeof(void *)) + (size % FIELDS_ALIGN == 0 ? FIELDS_ALIGN : sizeof(void *));
@@ -275,7 +271,7 @@ void *fields_tail(const mesh_field *fields, void *object)
     return (char *)object + fields_round_up(fields_size(fields), sizeof(void *));
 }
 
-/* Copies what is not in the block yet. False: that does not fit. */
+/* Copies the values of a state that are not in its block yet. Returns false if they do not fit. */
 static bool fields_fill(const mesh_field *fields, void *state, struct fields_block *b, mesh_bytes dead,
                         const char **dangling)
 {

@@ -1,9 +1,9 @@
-/* The memory behind the members that are assigned and never freed: a const char *, mesh_bytes, a list, and a mesh_term
- * of MESH_FIELDS.
+/* The memory behind the members that a program assigns and never frees: a const char *, mesh_bytes, a list, and a
+ * mesh_term of MESH_FIELDS.
  *
- * While a handler runs, they point anywhere, and new values go to its arena. After it, what a state points to is copied
- * into one block, unless it is there already. So a state takes one allocation, and a handler pays for the values that
- * it has changed, and for a walk over the pointers. Elsewhere a struct owns its new values, until mesh_struct_free. */
+ * While a handler runs, they may point anywhere, and new values go to its arena. Afterwards, what the state points to
+ * is copied into one block, unless it is there already. So a state takes one allocation, and a handler costs a walk
+ * over the pointers and a copy of what changed. Elsewhere a struct owns its new values, until mesh_struct_free. */
 #ifndef BASE_TERM_FIELDS_MEMORY_H
 #define BASE_TERM_FIELDS_MEMORY_H
 
@@ -11,20 +11,20 @@
 
 /* ---- Values that a struct owns. Any thread ---- */
 
-/* Replaces each value of a struct or a list by a copy that it owns. Aborts without memory. */
+/* Replaces each value that a struct or a list points to with a copy that it owns. Aborts if out of memory. */
 void fields_own(const mesh_field *fields, void *object);
 
-/* Frees the values that it owns, and leaves the members as they are. */
+/* Frees the values that a struct owns, without clearing its members. */
 void fields_release_owned(const mesh_field *fields, void *object);
 
 /* ---- Walking the pointers of a value ---- */
 
 struct fields_visitor {
-    /* Gets each list, and each other value with a pointer. Returns whether to go on into the elements of a list. */
+    /* Called for each list, and each other value with a pointer. Returns whether to visit a list's elements. */
     bool (*visit)(struct fields_visitor *v, const mesh_field *row, void *at);
     unsigned wanted;    /* the kinds of pointers, such as FIELDS_COPIED */
     mesh_bytes skipped; /* strings and terms that begin in this range are not visited */
-    const char *member; /* the name of the visited one. Left as it is outside a struct */
+    const char *member; /* the name of the member being visited; unchanged outside a struct */
 };
 
 void fields_visit_value(const mesh_field *row, void *at, struct fields_visitor *v);
@@ -37,18 +37,18 @@ static inline bool fields_is_within(mesh_bytes range, const void *address)
 
 /* ---- Copying. The table is checked ---- */
 
-/* Returns the size of a struct that a pointer follows, and the address of that pointer. */
+/* The *tail* is a pointer stored after a struct. These return the size of both together, and the tail's address. */
 size_t fields_size_with_tail(size_t size);
 void *fields_tail(const mesh_field *fields, void *object);
 
-/* Copies what a state points to into the block in its tail. A member that points into `dead` is emptied instead, and
- * *dangling set to its name. MESH_ENOMEM: all listed members are cleared. */
+/* Copies what a state points to into the block that its tail points to. A member that points into `dead` is emptied
+ * instead, and *dangling is set to its name. On MESH_ENOMEM, all listed members are cleared. */
 int fields_keep_state(const mesh_field *fields, void *state, mesh_bytes dead, const char **dangling);
 
 /* Frees what a state owns, and its block if it has a tail. */
 void fields_release_state(const mesh_field *fields, void *state);
 
-/* The first returns the size of all that a value points to. The second copies it to aligned memory of that size. */
+/* fields_measure returns the size of all that a value points to; fields_relocate copies that to aligned memory. */
 size_t fields_measure(const mesh_field *row, void *at);
 void fields_relocate(const mesh_field *row, void *at, uint8_t *memory, size_t size);
 

@@ -31,8 +31,6 @@ int method_check(const mesh_typed_method_ *type, struct fields_fault *fault)
     return error == MESH_OK ? error : fields_fail_in(fault, error, type->name);
 }
 
-/* ---- Writing ---- */
-
 /* Appends a const char * or a mesh_bytes if it is short and the buffer has room. */
 static ON_PATH bool method_write_short(const mesh_field *row, const void *at, mesh_buf *out)
 {
@@ -78,8 +76,6 @@ ON_PATH int method_write_message(const mesh_frame_ *frame, mesh_buf *out, struct
     return MESH_OK;
 }
 
-/* ---- Reading ---- */
-
 bool method_open_message(mesh_term message, bool takes_string, struct method_message *out)
 {
     mesh_reader *r = &out->arguments;
@@ -104,7 +100,7 @@ static int method_read_argument(const mesh_field *row, void *at, mesh_reader *r,
     if ((row->kind == MESH_FIELD_BYTES_ && mesh_read_binary(r, at) == MESH_OK) ||
         (row->kind == MESH_FIELD_VIEW_ && mesh_read_element(r, at) == MESH_OK))
         return MESH_OK;
-    if (row->kind == MESH_FIELD_STRUCT_) /* it owns no memory, so this cannot fail */
+    if (row->kind == MESH_FIELD_STRUCT_) /* the struct owns no memory, so setting its defaults cannot fail */
         (void)fields_set_defaults(row->details, memset(at, 0, row->size));
     return fields_read_value(row, at, r, in, fault);
 }

@@ -1,5 +1,5 @@
 /* The messages of typed methods (mesh/actor.h): {:add, Item}, or :total without arguments. A list and a string are read
- * too, as JSON sends them. The arguments are members of a frame, and are converted like those of any struct.
+ * too, as JSON sends them. The arguments are stored in a struct, the *frame*, and are converted like any members.
  *
  * Most arguments and results are small integers or short strings, which have inline shortcuts. */
 #ifndef BASE_TERM_FIELDS_METHOD_H
@@ -23,16 +23,16 @@ static inline const mesh_typed_method_ *method_type_of(const mesh_method *method
     return method->reserved[0];
 }
 
-/* Whether a parameter is a client, which makes its method public if it is the first. */
+/* Whether a parameter is a live client. If the first parameter is one, the method is public. */
 static inline bool method_is_client(const mesh_field *parameter)
 {
     return parameter->kind >= MESH_FIELD_CLIENT_;
 }
 
-/* Validates the types of a method. MESH_EINVAL. */
+/* Validates the types of a method's parameters and result. Returns MESH_EINVAL if one is invalid. */
 int method_check(const mesh_typed_method_ *type, struct fields_fault *fault);
 
-/* Replaces the content of out with the message of a frame. Errors: those of fields_write. */
+/* Replaces the content of out with the message that carries a frame's arguments. Errors: those of fields_write. */
 int method_write_message(const mesh_frame_ *frame, mesh_buf *out, struct fields_fault *fault);
 
 /* A message whose name has been read. */
@@ -43,10 +43,10 @@ struct method_message {
     bool is_list;
 };
 
-/* Reads the name of a message. False: it has none. */
+/* Reads the method's name from a message, and stops at the arguments. Returns false if there is no name. */
 bool method_open_message(mesh_term message, bool takes_string, struct method_message *out);
 
-/* Returns the method that has a name, or NULL. */
+/* Returns the method with this name, or NULL. */
 const mesh_method *method_find(const mesh_method *methods, mesh_bytes name);
 
 /* Reads all arguments into a frame, from the parameter `first` on. Errors: MESH_ENOMATCH, with the problem in *why;
@@ -60,7 +60,7 @@ static ON_PATH bool method_is_word(const mesh_field *row)
     return (uint8_t)(row->kind - MESH_FIELD_INT_) <= MESH_FIELD_UINT_ - MESH_FIELD_INT_ && row->size >= 4;
 }
 
-/* Reads an integer from 0 to INT32_MAX in a valid term into such a value, and returns its end. NULL: it is another. */
+/* Reads a valid term into a 4- or 8-byte integer, and returns the term's end. NULL: it is not 0 to INT32_MAX. */
 static ON_PATH const uint8_t *method_read_word(const mesh_field *row, const uint8_t *term, void *at)
 {
     uint32_t value = 0;
@@ -75,7 +75,7 @@ static ON_PATH const uint8_t *method_read_word(const mesh_field *row, const uint
     return term + (term[0] == TAG_SMALL_INTEGER ? 2 : 5);
 }
 
-/* Writes such a value into WIRE_INT_MAX bytes, and returns its end. */
+/* Encodes a 4- or 8-byte integer at `to`, which has room for WIRE_INT_MAX bytes. Returns the end of the term. */
 static ON_PATH uint8_t *method_write_word(const mesh_field *row, const void *at, uint8_t *to)
 {
     uint32_t half;

@@ -19,7 +19,7 @@
 #include "base/util/bytes.h"
 #include "base/util/load.h"
 
-enum { FIELDS_SHOWN_BYTES = 80, FIELDS_TYPED_SHOWN_BYTES = 64 }; /* of a term in a fault's text */
+enum { FIELDS_SHOWN_BYTES = 80, FIELDS_TYPED_SHOWN_BYTES = 64 }; /* bytes of a term that a fault's text shows */
 
 void (*fields_on_unknown)(mesh_reader key);
 
@@ -74,7 +74,7 @@ static bool fields_is_saved(const struct fields_input *in, const void *at)
     return host != NULL && host->is_in_row != NULL && host->is_in_row(at);
 }
 
-/* Prints the reader's next term. */
+/* Prints the reader's next term into `shown`, for an error text. */
 static const char *fields_show(mesh_reader r, char *shown, size_t size)
 {
     mesh_term term;
@@ -88,7 +88,7 @@ __attribute__((noinline, cold)) static int fields_refuse(struct fields_fault *fa
     return fields_fail(fault, MESH_ENOMATCH, "%s %s", text, fields_show(r, shown, sizeof shown));
 }
 
-/* Refuses a term of another type, which has a description for ~m and a name for typed methods. */
+/* Fails with "expected X, got TERM". X is `name` for a typed method, and otherwise `description`. */
 __attribute__((noinline, cold)) static int fields_expect(const struct fields_input *in, struct fields_fault *fault,
                                                          const char *description, const char *name, mesh_reader r)
 {
@@ -112,7 +112,7 @@ static int fields_no_memory(struct fields_fault *fault)
     return fields_fail(fault, MESH_ENOMEM, "%s", mesh_strerror(MESH_ENOMEM));
 }
 
-/* Counts memory for a copy. A short list of empty maps can stand for many large structs. */
+/* Counts size bytes against the limit on copies, since a short list of empty maps can expand to large structs. */
 static int fields_charge(struct fields_input *in, uint64_t size, struct fields_fault *fault)
 {
     if (size > MESH_BUF_MAX_BYTES - in->allocated)
@@ -121,7 +121,7 @@ static int fields_charge(struct fields_input *in, uint64_t size, struct fields_f
     return MESH_OK;
 }
 
-/* Replaces a view with a copy, which a NUL follows. */
+/* Replaces a view with a NUL-terminated copy. */
 static int fields_copy(struct fields_input *in, mesh_bytes *view, struct fields_fault *fault)
 {
     if (fields_charge(in, view->len + 1, fault) != MESH_OK)
@@ -134,7 +134,7 @@ static int fields_copy(struct fields_input *in, mesh_bytes *view, struct fields_
     return MESH_OK;
 }
 
-/* Sets a member to a term. owned: it is kept, and not copied. */
+/* Sets a member to a term: with mesh_term_keep if `owned` is true, and otherwise as a copy in in->memory. */
 static int fields_set_term(struct fields_input *in, bool owned, mesh_term term, mesh_term *at,
                            struct fields_fault *fault)
 {
@@ -217,7 +217,7 @@ static int fields_store_string(const mesh_field *row, void *at, mesh_bytes text,
         return fields_no_memory(fault);
     bytes_to_text(copy, text);
     if (owned) {
-        free(*(char **)at); /* the default */
+        free(*(char **)at); /* frees the default string */
         *(char **)at = copy;
     }
     return MESH_OK;
@@ -253,7 +253,7 @@ static int fields_read_term(const mesh_field *row, mesh_term *at, mesh_reader *r
     return fields_set_term(in, row->kind == MESH_FIELD_TERM_, view, at, fault);
 }
 
-/* It is a parameter, so its views last as long as the message. */
+/* Reads a mesh_client. It can only be a parameter, so it may point into the message, which outlasts it. */
 static int fields_read_client(void *at, mesh_reader *r, struct fields_input *in, struct fields_fault *fault)
 {
     const mesh_reader start = *r;
@@ -357,7 +357,7 @@ static int fields_open_counted(const struct fields_map *map, const mesh_field *r
     return fields_set_count(map, row, count) == MESH_OK ? MESH_OK : fields_no_memory(fault);
 }
 
-/* A saved list may be shorter, so that a later version can enlarge the array. */
+/* Checks the length of a fixed array's list. A saved one may be shorter, so a later build can enlarge the array. */
 static int fields_open_fixed(const struct fields_map *map, const mesh_field *row, uint32_t count, const void *at,
                              struct fields_fault *fault)
 {
@@ -407,7 +407,7 @@ static const mesh_field *fields_read_key(struct fields_map *map, mesh_reader *r)
 {
     mesh_bytes name;
     if (!fields_read_name(r, &name)) {
-        (void)mesh_read_skip(r); /* if it is malformed, so is the value */
+        (void)mesh_read_skip(r); /* if the key is malformed, reading the value fails too */
         return NULL;
     }
     const mesh_field *found = !map->has_conversions && fields_is_named(map->next, name) ? map->next : NULL;
@@ -424,8 +424,8 @@ static const mesh_field *fields_read_key(struct fields_map *map, mesh_reader *r)
     return found;
 }
 
-/* A build that renamed a member without MESH_RENAMED has saved its default before the old field. Returns whether the
- * pair at r is such a default. `later` counts the pairs after it. */
+/* Whether the pair at r is only a default, saved before the field with the old name by a build that renamed the member
+ * without MESH_RENAMED. `later` counts the pairs after it. */
 __attribute__((noinline)) static bool fields_is_superseded(struct fields_map *map, const mesh_field *row, mesh_reader r,
                                                            uint32_t later, struct fields_fault *fault)
 {
@@ -520,8 +520,8 @@ static bool fields_converts_again(const struct fields_map *map, const mesh_field
     return error == MESH_OK && !mesh_term_equal(mesh_buf_term(&once), mesh_buf_term(&again));
 }
 
-/* Reports the conversions that would compound. Only a final state is refused: elsewhere the module may yet raise a
- * version number that stops them. r is at the first key. */
+/* Reports conversions that would change a value again at each load. Only a FIELDS_FINAL state is refused, since
+ * otherwise the module may yet raise a version number that stops them. r is at the first key. */
 __attribute__((noinline)) static int fields_check_conversions(struct fields_map *map, mesh_reader r, uint32_t pairs,
                                                               struct fields_fault *fault)
 {
@@ -548,7 +548,7 @@ __attribute__((noinline)) static int fields_read_others(struct fields_map *map, 
 {
     uint32_t unknown = 0;
     LOCAL_BUF(kept);
-    int error = mesh_put_map(&kept, 0); /* fits into the buffer itself */
+    int error = mesh_put_map(&kept, 0); /* the header fits the buffer's inline storage */
     for (uint32_t i = 0; i < pairs && error == MESH_OK; i++) {
         const uint8_t *pair = r.at;
         const mesh_field *row = fields_read_key(map, &r);
@@ -556,7 +556,7 @@ __attribute__((noinline)) static int fields_read_others(struct fields_map *map, 
             error = fields_convert(row, map->object, &r, fault);
             continue;
         }
-        (void)mesh_read_skip(&r); /* the first pass has read it */
+        (void)mesh_read_skip(&r); /* cannot fail: the first pass has read this value */
         if (row != NULL || map->rest == NULL)
             continue;
         unknown++;
@@ -569,8 +569,8 @@ __attribute__((noinline)) static int fields_read_others(struct fields_map *map, 
     return error;
 }
 
-/* Reads a term that is no map. A message may have a keyword list in its place. Patterns also tell the forms of messages
- * apart, so they do not take [] for one. */
+/* Reads a struct from a term that is not a map: a message may have a keyword list instead. A pattern does not accept []
+ * for a struct, because patterns also serve to tell different messages apart. */
 __attribute__((noinline)) static int fields_read_keywords(const struct fields_map *map, mesh_reader *r,
                                                           struct fields_fault *fault)
 {
@@ -643,7 +643,7 @@ static int fields_read_copy(const mesh_arg *value, mesh_term term, enum fields_s
         return fields_no_memory(fault);
     struct fields_input in = {.source = source, .memory = fields_tail(fields, object)};
     *in.memory = NULL;
-    memcpy(object, value->as.object.data, size); /* for the members that are not listed */
+    memcpy(object, value->as.object.data, size); /* keeps the members that the table does not list */
     fields_clear(fields, object, false);
     mesh_reader r = mesh_reader_of(term);
     const int error = fields_set_defaults(fields, object) == MESH_OK

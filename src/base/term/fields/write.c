@@ -11,13 +11,13 @@
 #include "base/util/load.h"
 #include "base/util/minmax.h"
 
-/* Passes on the result of a mesh_put function. */
+/* Returns the result of a mesh_put function, and records it in the fault if it is an error. */
 static int fields_wrote(struct fields_fault *fault, int error)
 {
     return error == MESH_OK ? MESH_OK : fields_fail(fault, error, "%s", mesh_strerror(error));
 }
 
-/* Names are half of the terms, and nearly always short ASCII. */
+/* Writes a name as an atom. Has a fast path, because half of all terms are names, nearly always short and ASCII. */
 static int fields_write_name(const char *name, mesh_buf *out, struct fields_fault *fault)
 {
     uint8_t *to = out->data + out->len;
@@ -50,7 +50,7 @@ static int fields_write_float(const mesh_field *row, const void *at, mesh_buf *o
     return fields_wrote(fault, mesh_put_float(out, value));
 }
 
-/* Its claims are left out, so that other clients cannot learn them. */
+/* Writes a client's id and subject. Its claims are left out, so that other clients cannot learn them. */
 static int fields_write_client(const mesh_client *who, mesh_buf *out, struct fields_fault *fault)
 {
     int error = mesh_put_map(out, 2);

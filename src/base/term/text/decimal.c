@@ -9,8 +9,8 @@ __extension__ typedef unsigned __int128 decimal_wide;
 
 enum {
     DECIMAL_STEP = 28,                 /* 5^27 is the last power that fits 64 bits */
-    DECIMAL_RANGE = 12 * DECIMAL_STEP, /* of the powers, in both directions */
-    DECIMAL_ERROR = 16,                /* exceeds that of any product, in units of its last bit */
+    DECIMAL_RANGE = 12 * DECIMAL_STEP, /* the largest power of ten, positive or negative */
+    DECIMAL_ERROR = 16,                /* a bound on the error of any product, in units of its last bit */
 };
 
 #define DECIMAL_HIDDEN_BIT (UINT64_C(1) << 52)
@@ -104,7 +104,7 @@ bool decimal_of_double(double value, struct decimal *out)
 {
     uint64_t bits;
     int log2;
-    if (value <= DBL_MIN) /* its neighbours are spaced differently */
+    if (value <= DBL_MIN) /* subnormal doubles are spaced differently */
         return false;
     memcpy(&bits, &value, sizeof bits);
     const uint64_t mantissa = bits % DECIMAL_HIDDEN_BIT + DECIMAL_HIDDEN_BIT;

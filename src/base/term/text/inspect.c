@@ -256,7 +256,7 @@ static bool inspect_open_set(struct inspect_printer *p, struct inspect_frame *f,
 /* Prints the opening of the struct at start, or its whole literal. Returns false if the map is not a struct. */
 static bool inspect_open_struct(struct inspect_printer *p, struct inspect_frame *f, const uint8_t *start)
 {
-    static const char key[] = "w\12__struct__", exception[] = "w\15__exception__w\4true"; /* ETF */
+    static const char key[] = "w\12__struct__", exception[] = "w\15__exception__w\4true"; /* encoded terms */
     char scratch[HEAD_ATOM_SCRATCH];
     mesh_bytes name;
     const uint32_t at = inspect_find_entry(p, f->map, key, sizeof key - 1);

@@ -10,8 +10,6 @@
 #include "base/util/bytes.h"
 #include "base/util/utf8.h"
 
-/* ---- ranges ------------------------------------------------------------------------------------------------------ */
-
 static bool literal_is_integer(mesh_term term)
 {
     const mesh_reader r = mesh_reader_of(term);
@@ -188,8 +186,6 @@ static bool literal_print_datetime(struct print *p, mesh_term map)
     return true;
 }
 
-/* ---- sigils ------------------------------------------------------------------------------------------------------ */
-
 /* Parses exactly `digits` decimal digits. */
 static bool literal_scan_digits(struct scan *s, int digits, int *value)
 {
@@ -276,7 +272,7 @@ int literal_scan_sigil(struct scan *s, mesh_buf *out)
 /* Returns the escape letter of a control character, or 0. */
 static char literal_space_letter(uint32_t c)
 {
-    static const char letters[] = "a\0tnvfr"; /* 7 to 13 */
+    static const char letters[] = "a\0tnvfr"; /* the letters of the codes 7 to 13 */
     return c >= 7 && c <= 13 ? letters[c - 7] : '\0';
 }
 
@@ -330,8 +326,6 @@ static bool literal_print_regex(struct print *p, mesh_term map)
     print_bytes(p, options.data, options.len);
     return true;
 }
-
-/* ---- dispatch ---- */
 
 bool literal_print(struct print *p, mesh_bytes name, mesh_term map, uint32_t count)
 {

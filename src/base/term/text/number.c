@@ -13,8 +13,8 @@
 #include "base/term/text/decimal.h"
 #include "base/util/utf8.h"
 
-/* Does what decimal_of_double has declined. The search starts at DBL_DIG digits, which a normal double always
- * preserves; a shorter result appears there with trailing zeros. */
+/* The slow path, for a value on which decimal_of_double gives up. The search starts at DBL_DIG digits, which a normal
+ * double always preserves; a shorter result appears there with trailing zeros. */
 static struct decimal number_search_digits(double value)
 {
     for (int precision = isnormal(value) ? DBL_DIG - 1 : 0;; precision++) {

@@ -100,7 +100,7 @@ static int parse_widen_tuple(struct term_parser *p, struct parse_frame *f)
     return MESH_OK;
 }
 
-/* Like head_skip, for compiled patterns. Sets *hole if the term contains one. */
+/* Like head_skip, for compiled patterns. Sets *hole if the term contains a placeholder. */
 static const uint8_t *parse_skip_code(const uint8_t *at, const uint8_t *end, bool *hole)
 {
     for (uint64_t left = 1; left > 0; left--) {
@@ -118,7 +118,7 @@ static const uint8_t *parse_skip_code(const uint8_t *at, const uint8_t *end, boo
     return at;
 }
 
-/* Rejects a map with duplicate keys. Keys that contain holes are checked by mesh_build. */
+/* Rejects a map with duplicate keys. Keys that contain placeholders are checked by mesh_build. */
 static int parse_check_keys(struct term_parser *p, const struct parse_frame *f)
 {
     const uint8_t *data = p->out->data;

@@ -6,7 +6,7 @@
 
 /* A hole is a placeholder such as ~i. In a compiled pattern it is one of these bytes; none of them is an ETF tag. */
 enum hole {
-    HOLE_INT = 1, /* MESH_HOLE_INT_ of mesh/pattern.h */
+    HOLE_INT = 1, /* must equal MESH_HOLE_INT_ of mesh/pattern.h */
     HOLE_UINT,
     HOLE_FLOAT,
     HOLE_BINARY,
@@ -23,7 +23,7 @@ enum hole {
 
 #define PARSE_MAX_HOLES 16
 
-/* The holes of a pattern in order, excluding `_`. Columns start at 1. */
+/* The placeholders (holes) of a pattern in order, excluding `_`. Columns start at 1. */
 struct holes {
     uint32_t count;
     bool any;            /* the pattern contains `_` */
@@ -33,8 +33,8 @@ struct holes {
     uint32_t column[PARSE_MAX_HOLES];
 };
 
-/* Parses text and appends the term, nested at most max_depth deep (up to MESH_TERM_MAX_DEPTH). holes is filled for a
- * pattern, and NULL for a plain term. Errors and *column are as in mesh_parse, but column is required. */
+/* Parses text and appends the term, nested at most max_depth (up to MESH_TERM_MAX_DEPTH) deep. holes receives a
+ * pattern's placeholders; NULL forbids them. Errors and *column are as in mesh_parse, but column is required. */
 int parse_text(const char *text, size_t len, uint32_t max_depth, struct holes *holes, mesh_buf *out, size_t *column);
 
 #endif

@@ -23,7 +23,7 @@ void print_text(struct print *p, const char *text)
 /* Returns the escape letter of a control character, or 0. */
 static char print_escape_letter(uint32_t c)
 {
-    static const char letters[] = "abtnvfr"; /* 7 to 13 */
+    static const char letters[] = "abtnvfr"; /* the letters of the codes 7 to 13 */
     if (c >= 7 && c <= 13)
         return letters[c - 7];
     return c == 27 ? 'e' : c == 127 ? 'd' : 0;
@@ -207,7 +207,7 @@ static void print_ref(struct print *p, const struct head *h)
     print_identifier(p, "#Reference<", ref.node, numbers);
 }
 
-/* Prints the next scalar inside a fun, and returns its end. A fun there is invalid, and would recurse. */
+/* Prints the next scalar inside a fun, and returns its end. Rejects a nested fun, which would recurse. */
 static const uint8_t *print_next(struct print *p, const uint8_t *at, const uint8_t *end)
 {
     struct head h;
