@@ -1,4 +1,4 @@
-/* The annotation by which the status of mesh::refuse reaches a typed route, and no other caller.
+/* A mark on an atom, by which the status of mesh::refuse reaches a typed route, and no other caller.
  *
  * An *annotated* atom is a short one in the encoding for long ones, which neither Mesh nor a BEAM writes. It equals the
  * usual atom, so handlers and earlier releases see no difference, and it passes between nodes without a new field.

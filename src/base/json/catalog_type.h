@@ -9,23 +9,24 @@
 
 #include "base/util/bytes.h"
 
-/* A mesh_shape. Its texts are UTF-8, it has the parts that its kind requires, and every cycle passes a struct. */
+/* The description of one type, like a mesh_shape. Its texts are UTF-8, it has the parts that its kind requires, and
+ * every cycle of types includes a struct. */
 struct catalog_type {
     enum mesh_shape_kind kind;
     uint32_t count;
     struct catalog_part {
         const char *label;
         struct catalog_type *type;
-        const char *declared; /* only in a schema: the name in the source, or "" if no member writes this label */
+        const char *declared; /* only in a schema: the name in the source; "" if the part is only read */
     } * parts;
     const char *name;
     int64_t min;
     uint64_t max;
-    uint32_t weight, depth; /* only in a catalog */
-    uint32_t flags;         /* only in a schema: those of a mesh_shape_details */
+    uint32_t weight, depth; /* set only in a gateway's catalog */
+    uint32_t flags;         /* only in a schema: the flags of a mesh_shape_details */
 };
 
-/* Returns NULL if there is none. The search begins at the part `at`, and wraps around. */
+/* Returns the part with this name (label), or NULL. The search begins at the index `at`, and wraps around. */
 static inline const struct catalog_part *catalog_find_from(const struct catalog_type *type, mesh_bytes label, size_t at)
 {
     for (uint32_t left = label.len > 0 ? type->count : 0; left > 0; left--, at++) {

@@ -42,19 +42,18 @@
 struct catalog_type;
 
 enum {
-    CONVERT_MAX_BYTES = 1 << 20,    /* of the JSON text */
-    CONVERT_MAX_ELEMENTS = 1 << 16, /* values and keys */
+    CONVERT_MAX_BYTES = 1 << 20,    /* the size of the JSON text */
+    CONVERT_MAX_ELEMENTS = 1 << 16, /* the number of values and keys */
     CONVERT_MAX_DEPTH = MESH_TERM_MAX_DEPTH,
     CONVERT_CLIENT_DEPTH = 128, /* leaves a handler room to put a payload into its events and state */
     CONVERT_EXACT_MAX_BYTES = MESH_SNAPSHOT_MAX_BYTES / 2 * 3, /* holds the largest snapshot as base64 */
     CONVERT_EXACT_MAX_ELEMENTS = 1 << 18,
 };
 
-/* Parses JSON and replaces the content of out with the term. It is marked as sound, so that calls do not validate it
- * again, unless it has a form that begins with $. On failure, out is empty and reason describes the error and its
- * position, in ASCII.
- * Errors: MESH_EBADTERM (invalid JSON or UTF-8, duplicate or unknown key, number too large), MESH_ETOOBIG,
- * MESH_ENOMEM. */
+/* Parses JSON and replaces the content of out with the term. The term is marked as validated (out->sound), so that
+ * calls do not check it again, unless it has an object such as {"$term": …}. On failure, out is empty and reason
+ * describes the error and its position, in ASCII. Errors: MESH_EBADTERM (invalid JSON or UTF-8, duplicate or unknown
+ * key, number too large), MESH_ETOOBIG, MESH_ENOMEM. */
 int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
 /* Like convert_read, with the members of each object sorted by name. Sets *reordered if that changed the term. */
@@ -83,7 +82,7 @@ int convert_write_typed(const struct catalog_type *type, mesh_term term, mesh_bu
 /* Like convert_write_typed, without the fields of structs that are nil. */
 int convert_write_without_nulls(const struct catalog_type *type, mesh_term term, mesh_buf *out);
 
-/* Appends the milliseconds of a duration as a term, or the term itself if it is no {count, unit}. */
+/* Appends a duration {count, unit} as a term in milliseconds. Any other term is appended unchanged. */
 int convert_put_milliseconds(mesh_term duration, mesh_buf *out);
 
 /* Like convert_write_plain, with the instructions, spacing and errors that print.h describes. */
@@ -101,18 +100,18 @@ int convert_read_client_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reas
 /* Like convert_read_plain, with the limits of mesh/json.h. */
 int convert_read_document(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
-/* The first step of the other mappings. Like convert_read_plain, but it rejects integers beyond int64_t, lone
- * surrogates and NUL in keys. The caller limits the size, and words the reason for MESH_ETOOBIG. Other reasons name the
- * offending token, and have hints for common mistakes. */
+/* The first step of the mappings other than the plain one. Like convert_read_plain, but rejects integers beyond
+ * int64_t, lone surrogates and NUL in keys. The caller limits the size, and writes the reason for MESH_ETOOBIG. Other
+ * reasons name the offending token, and have hints for common mistakes. */
 int convert_read_strict(mesh_bytes json, size_t max_elements, mesh_buf *out, mesh_reason *reason);
 
 /* Appends a term of the plain mapping, with the members of each object sorted by name. Recurses to its depth. */
 int convert_sort_plain(mesh_term term, mesh_buf *out);
 
-/* Never returns 0. */
+/* Returns the hash of an object's key, for convert_pop_distinct_hashes. It is never 0. */
 uint64_t convert_hash_key(const uint8_t *key, size_t len);
 
-/* Removes the last count hashes, at least one. Returns true if they are distinct, and false if that is not certain. */
+/* Removes the last count (> 0) hashes from the buffer. Returns true if they are distinct, and false if in doubt. */
 bool convert_pop_distinct_hashes(mesh_buf *hashes, uint32_t count);
 
 /* Returns the first key of the next map that equals an earlier one. NULL: there is none, or memory is exhausted. */
@@ -131,8 +130,8 @@ bool convert_decode_base64(mesh_bytes text, uint8_t *out, size_t *len);
 /* Whether convert_read_exact's limits admit this text. */
 bool convert_fits_exact(mesh_bytes json);
 
-/* Append prefix and text as one JSON string, with the errors of convert_text; {"FORM":"BASE64"}; and {"$term":"TEXT"}.
- */
+/* These append, in order: prefix and text as one JSON string, with the errors of convert_text; {"FORM":"BASE64"}; and
+ * {"$term":"TEXT"}. */
 int convert_put_prefixed(mesh_buf *out, const char *prefix, mesh_bytes text);
 int convert_put_base64(mesh_buf *out, const char *form, mesh_bytes bytes);
 int convert_put_inspected(mesh_buf *out, mesh_bytes text);

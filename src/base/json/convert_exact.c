@@ -9,8 +9,8 @@
 #include "base/json/convert.h"
 
 enum {
-    /* Deeper containers become $etf. A level takes up to four of the 256 that jq can parse, and bounds the cost of
-     * finding each subterm's end. */
+    /* Deeper containers are written as $etf. jq parses only 256 levels, and one level of a term takes up to four. The
+     * limit also bounds the cost of finding each subterm's end. */
     CONVERT_EXACT_DEPTH = 48,
     CONVERT_EXACT_TERM_BYTES = 4096, /* larger subterms are not tried as $term */
 };
@@ -22,7 +22,7 @@ struct convert_exact {
     mesh_buf again; /* the decoder's encoding of what is being written */
     mesh_buf text;
     int max_depth;
-    size_t values; /* written in this attempt */
+    size_t values; /* values written in this attempt */
 };
 
 static mesh_buf *convert_exact_again(struct convert_exact *w)
@@ -31,7 +31,7 @@ static mesh_buf *convert_exact_again(struct convert_exact *w)
     return &w->again;
 }
 
-/* Whether a term begins with what has just been encoded, with the result rc. */
+/* Whether w->again was encoded successfully (rc is MESH_OK), and the term begins with the same bytes. */
 static bool convert_exact_agrees(const struct convert_exact *w, int rc, mesh_term term)
 {
     return rc == MESH_OK && w->again.len <= term.len && memcmp(w->again.data, term.data, w->again.len) == 0;
@@ -56,8 +56,6 @@ static int convert_exact_other(struct convert_exact *w, mesh_term term)
     return convert_put_inspected(w->out, mesh_buf_bytes(&w->text));
 }
 
-/* ---- Scalars ---- */
-
 static int convert_exact_integer(struct convert_exact *w, mesh_term term)
 {
     mesh_reader r = mesh_reader_of(term);
@@ -68,7 +66,7 @@ static int convert_exact_integer(struct convert_exact *w, mesh_term term)
     return convert_write(term, w->out);
 }
 
-/* Other tools print a whole float as an integer. */
+/* Writes a whole float as $term, because other JSON tools would turn it into an integer. */
 static int convert_exact_float(struct convert_exact *w, mesh_term term)
 {
     mesh_reader r = mesh_reader_of(term);
@@ -104,7 +102,7 @@ static bool convert_exact_is_text(mesh_bytes bytes)
     return true;
 }
 
-/* A bitstring of whole bytes reads as a binary too, but has a longer header. */
+/* Compares the tag too, because a bitstring of whole bytes also reads as a binary, but has a longer header. */
 static int convert_exact_binary(struct convert_exact *w, mesh_term term)
 {
     mesh_reader r = mesh_reader_of(term);
@@ -114,8 +112,6 @@ static int convert_exact_binary(struct convert_exact *w, mesh_term term)
         return convert_exact_other(w, term);
     return convert_exact_is_text(bytes) ? convert_write(term, w->out) : convert_put_base64(w->out, "$base64", bytes);
 }
-
-/* ---- Containers ---- */
 
 static int convert_exact_value(struct convert_exact *w, mesh_term term, int depth);
 

@@ -23,7 +23,7 @@
 #include "base/util/utf8.h"
 
 enum { CONVERT_PLAIN_HEADER_BYTES = 5, CONVERT_PLAIN_MAX_EXPONENT = 100000000, CONVERT_PLAIN_SHOWN_BYTES = 20 };
-enum { CONVERT_PLAIN_EXACT_DIGITS = 19 /* fit uint64_t; one fewer fit int64_t */ };
+enum { CONVERT_PLAIN_EXACT_DIGITS = 19 /* so many digits always fit uint64_t; one fewer fit int64_t */ };
 
 enum convert_plain_place { CONVERT_PLAIN_VALUE, CONVERT_PLAIN_KEY, CONVERT_PLAIN_AFTER };
 
@@ -35,7 +35,7 @@ struct convert_plain_limits {
 struct convert_plain {
     const uint8_t *begin, *at, *end;
     mesh_buf *out;
-    mesh_buf *keys; /* the hashes of those in the open objects */
+    mesh_buf *keys; /* the hashes of the keys in the open objects */
     mesh_reason *reason;
     size_t depth, max_depth, elements, max_elements;
     size_t repeated_at; /* the offset in out of a key that an earlier pass has found repeated, or 0 */
@@ -109,8 +109,6 @@ static void convert_plain_set_count(struct convert_plain *p, size_t header_at, s
 {
     store_be32(p->out->data + header_at + 1, (uint32_t)count);
 }
-
-/* ---- Strings ---- */
 
 /* Reads \uXXXX. Returns -1, without advancing, for anything else. */
 static long convert_plain_code_unit(struct convert_plain *p)
@@ -220,8 +218,6 @@ static ON_PATH int convert_plain_string(struct convert_plain *p)
     return rc != MESH_OK || convert_plain_accept(p, '"') ? rc : convert_plain_escapes(p, header_at);
 }
 
-/* ---- Numbers ---- */
-
 /* Appends the digits to *value, modulo 2^64. */
 static ON_PATH mesh_bytes convert_plain_digits(struct convert_plain *p, uint64_t *value)
 {
@@ -241,7 +237,7 @@ static bool convert_plain_is_short(mesh_bytes whole, mesh_bytes part)
     return len <= CONVERT_PLAIN_EXACT_DIGITS;
 }
 
-/* strtod gets the digits without a decimal point, which depends on the locale. */
+/* The slow path for a float. strtod gets the digits without a decimal point, since that depends on the locale. */
 static OFF_PATH int convert_plain_float(struct convert_plain *p, bool negative, mesh_bytes whole, mesh_bytes part,
                                         long exponent)
 {
@@ -258,7 +254,7 @@ static OFF_PATH int convert_plain_float(struct convert_plain *p, bool negative, 
     return rc ? rc : mesh_put_float(p->out, negative ? -value : value);
 }
 
-/* Reads the rest of a number that is no short integer. digits: the value of `whole`. */
+/* Reads the rest of a number that is not a short integer. digits is the value of the digits in `whole`. */
 static OFF_PATH int convert_plain_fraction(struct convert_plain *p, bool negative, mesh_bytes whole, uint64_t digits)
 {
     uint64_t n, places = 0;
@@ -286,7 +282,7 @@ static OFF_PATH int convert_plain_fraction(struct convert_plain *p, bool negativ
     return convert_plain_float(p, negative, whole, part, exponent);
 }
 
-/* If is_strict, a malformed number is MESH_ENOMATCH, without a reason. */
+/* Reads a number. If p->is_strict, a malformed one returns MESH_ENOMATCH without setting the reason. */
 static ON_PATH int convert_plain_number(struct convert_plain *p)
 {
     uint64_t n = 0;
@@ -386,7 +382,7 @@ static int convert_plain_open(struct convert_plain *p, bool is_object)
                                   p->depth == CONVERT_MAX_DEPTH ? CONVERT_MAX_DEPTH : CONVERT_CLIENT_DEPTH);
     convert_plain_skip_blanks(p);
     if (convert_plain_accept(p, is_object ? '}' : ']')) {
-        if (p->is_strict && ++p->elements > p->max_elements) /* as convert_read.c counts them */
+        if (p->is_strict && ++p->elements > p->max_elements) /* convert_read.c also counts an empty one twice */
             return MESH_ETOOBIG;
         return is_object ? cursor_put_header(p->out, TAG_MAP, 0) : cursor_put_byte(p->out, TAG_NIL);
     }
@@ -417,7 +413,7 @@ static ON_PATH int convert_plain_advance(struct convert_plain *p)
     return rc;
 }
 
-/* Returns MESH_ENOMATCH, without a reason, if no literal is next. */
+/* Reads true, false or null. Returns MESH_ENOMATCH, without setting the reason, if none of them is next. */
 static int convert_plain_literal(struct convert_plain *p, int first)
 {
     if (!convert_plain_accept_word(p, "true") && !convert_plain_accept_word(p, "false") &&
@@ -489,7 +485,7 @@ static int convert_plain_document(struct convert_plain *p, size_t max_bytes)
 {
     if ((size_t)(p->end - p->at) > max_bytes)
         return convert_plain_fail(p, MESH_ETOOBIG, "expected at most %zu bytes of JSON", max_bytes);
-    if (convert_plain_accept_word(p, "\xef\xbb\xbf") && p->is_strict) /* a byte order mark is no character */
+    if (convert_plain_accept_word(p, "\xef\xbb\xbf") && p->is_strict) /* columns do not count a byte order mark */
         p->begin = p->at;
     const int rc = convert_plain_values(p);
     return rc == MESH_OK && p->may_repeat_keys ? convert_plain_check_keys(p) : rc;

@@ -13,11 +13,11 @@
 #include "base/util/reason.h"
 
 struct convert_reader {
-    mesh_reader *in; /* of the plain term */
+    mesh_reader *in; /* reads the term that the plain mapping has produced */
     mesh_buf *out;
     mesh_reason *reason;
     bool exact;
-    bool *is_sound; /* cleared by a special object, whose term may exceed a limit */
+    bool *is_sound; /* cleared by an object such as {"$term": …}, whose term needs validation */
 };
 
 /* ---- Limits ---- */
@@ -96,7 +96,7 @@ bool convert_decode_base64(mesh_bytes text, uint8_t *out, size_t *len)
     return true;
 }
 
-/* Decodes the text of a form, and passes the bytes to `put`. */
+/* Decodes the base64 text of an object such as {"$base64": …}, and passes the bytes to `put`. */
 static int convert_read_encoded(mesh_bytes text, const char *form, int (*put)(mesh_buf *out, mesh_bytes bytes),
                                 const struct convert_reader *r)
 {
@@ -293,7 +293,7 @@ static int convert_read_translate_sorted(const mesh_buf *plain, bool *reordered,
     return rc ? rc : convert_read_translate(&sorted, false, out, reason);
 }
 
-/* reordered is NULL unless members are sorted. */
+/* Reads JSON into a term. If reordered is not NULL, the members of each object are sorted by name. */
 static int convert_read_with(mesh_bytes json, bool exact, bool *reordered, mesh_buf *out, mesh_reason *reason)
 {
     LOCAL_BUF(plain);

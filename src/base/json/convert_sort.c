@@ -7,7 +7,7 @@
 
 struct convert_member {
     mesh_term name;
-    size_t at, len; /* of its name and value in the output */
+    size_t at, len; /* the offset and length of its name and value in the output */
 };
 
 static int convert_compare_members(const void *a, const void *b)
@@ -86,7 +86,7 @@ uint64_t convert_hash_key(const uint8_t *key, size_t len)
     return (hash ^ load_le_part(key, len)) * factor | 1;
 }
 
-/* The hash has no secret, so the number of probes is bounded. */
+/* The hash has no secret key, so input could force collisions. Therefore the number of probes is limited. */
 bool convert_pop_distinct_hashes(mesh_buf *hashes, uint32_t count)
 {
     uint64_t local[64];

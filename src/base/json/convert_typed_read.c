@@ -12,13 +12,13 @@
 #include "base/util/reason.h"
 #include "base/util/utf8.h"
 
-enum { CONVERT_TYPED_SHOWN_BYTES = 40 /* of a key or value in a reason */ };
+enum { CONVERT_TYPED_SHOWN_BYTES = 40 /* bytes of a key or value that a reason shows */ };
 
 struct convert_typed {
     mesh_buf *out;
-    const char *name; /* of the method, to begin its message; NULL for the arguments of a live client */
-    uint32_t depth;   /* of the open containers, also those in the JSON of a key */
-    char path[200];   /* built from the inside out, as a mismatch returns; a long one keeps its inner end */
+    const char *name; /* the method's name, which begins its message; NULL for a live client's arguments */
+    uint32_t depth;   /* the number of open containers, including those in the JSON of a key */
+    char path[200];   /* where the mismatch is; built as the error returns; a long path keeps its end */
     char problem[200];
     bool is_cut;
     bool is_document; /* see convert_typed_document; `name` is then empty */
@@ -27,7 +27,7 @@ struct convert_typed {
 
 /* ---- Reasons ---- */
 
-/* Drops a character that snprintf has cut. */
+/* Removes an incomplete UTF-8 character that truncation has left at the end of text. */
 static void convert_typed_trim(char *text)
 {
     for (size_t len = strlen(text); !convert_is_utf8((mesh_bytes){text, len});)
@@ -90,7 +90,7 @@ static int convert_typed_copy(struct convert_typed *t, mesh_reader *r)
                                                : convert_typed_fail(t, *r, "expected a value of JSON");
 }
 
-/* The test kit and `mesh call --as` may send an atom where JSON has a string. */
+/* Reads a string or an atom: the test kit and `mesh call --as` may send an atom where JSON has a string. */
 static ON_PATH bool convert_typed_name(mesh_reader *r, mesh_bytes *name)
 {
     return cursor_read_binary(r, name) == MESH_OK || mesh_read_atom(r, name) == MESH_OK;
@@ -295,12 +295,12 @@ static bool convert_typed_is_skipped(const struct catalog_type *type, const stru
     return !convert_typed_is_nullable(field->type);
 }
 
-/* Fields usually come in their order, so the search begins at *next. A skipped member appends nothing. */
+/* Converts one member of an object, unless it is skipped. The search begins at *next: fields are usually in order. */
 static int convert_typed_field(struct convert_typed *t, const struct catalog_type *type, size_t *next, mesh_reader *r)
 {
     const mesh_reader key = *r;
     mesh_bytes name;
-    t->needs_check |= !cursor_begins(r, TAG_BINARY, 1); /* an atom may repeat a string */
+    t->needs_check |= !cursor_begins(r, TAG_BINARY, 1); /* an atom key may duplicate a string key */
     if (!convert_typed_name(r, &name))
         return convert_typed_fail(t, key, "expected the name of a field, got");
     const struct catalog_part *field = catalog_find_from(type, name, *next);
@@ -318,7 +318,7 @@ static int convert_typed_field(struct convert_typed *t, const struct catalog_typ
     return rc ? convert_typed_in(t, rc, ".%s", field->label) : rc;
 }
 
-/* The JSON in a client's key counts toward the depth of its payload. */
+/* Parses a key's text as JSON. For a live client, that JSON counts toward the depth limit of the payload. */
 static bool convert_typed_read_key(const struct convert_typed *t, mesh_bytes text, mesh_buf *out)
 {
     mesh_reason ignored;
@@ -519,8 +519,8 @@ int convert_typed_document(const struct catalog_type *type, mesh_term document, 
 
 /* ---- Messages ---- */
 
-/* Reads up to the first argument, and sets their count. A first argument may stand alone even after the method has
- * gained optional parameters, so that its clients keep working. */
+/* Advances to the first argument, and sets *count to the number of arguments. A first argument may come without a list
+ * even after the method has gained optional parameters, so that its clients keep working. */
 static int convert_typed_count(struct convert_typed *t, const struct catalog_type *method, mesh_reader *r,
                                uint32_t *count)
 {
@@ -542,7 +542,7 @@ static int convert_typed_count(struct convert_typed *t, const struct catalog_typ
                                            min, max);
 }
 
-/* Reads a body as it stands. name: as in struct convert_typed. */
+/* Converts a body without unwrapping {"value": x}. name is the method's, or NULL for a live client. */
 static int convert_typed_body(const struct catalog_type *method, const char *name, mesh_term body, mesh_buf *out,
                               mesh_reason *reason)
 {
@@ -557,7 +557,7 @@ static int convert_typed_body(const struct catalog_type *method, const char *nam
         rc = mesh_put_atom(out, mesh_str(name));
     while (rc == MESH_OK && done < count)
         rc = convert_typed_value(&t, method->parts[++done].type, &r);
-    if (rc == MESH_OK && !t.needs_check && out->len <= MESH_TERM_MAX_ELEMENTS) /* each takes a byte or more */
+    if (rc == MESH_OK && !t.needs_check && out->len <= MESH_TERM_MAX_ELEMENTS) /* bounds the element count too */
         out->sound = out->len;
     reason->text[0] = '\0';
     if (rc == MESH_ENOMATCH && done > 0)
@@ -574,7 +574,7 @@ bool convert_typed_unwrap(mesh_term body, mesh_term *value)
            bytes_equal_text(key, "value") && mesh_read_term(&r, value) == MESH_OK;
 }
 
-/* Returns the type that reads a body which is an object as it stands, or NULL. */
+/* Returns the type of the first parameter if a body that is an object can be that argument, and otherwise NULL. */
 static const struct catalog_type *convert_typed_object_of(const struct catalog_type *method)
 {
     if (method->count == 1 || catalog_required(method) > 1)
@@ -584,7 +584,7 @@ static const struct catalog_type *convert_typed_object_of(const struct catalog_t
                                                                                                                  : NULL;
 }
 
-/* Tells the sender of another object about {"value": x}. {} never stands for a zero: it may be a forgotten argument. */
+/* Adds a hint about {"value": x} to the reason. {} is never read as a zero: it may be a forgotten argument. */
 static void convert_typed_advise(const struct catalog_type *method, mesh_term body, mesh_reason *reason)
 {
     mesh_reader r = mesh_reader_of(body);
@@ -596,7 +596,7 @@ static void convert_typed_advise(const struct catalog_type *method, mesh_term bo
                  pairs == 0 ? ", because phoenix.js turns false, 0, \"\" and null into {}" : "");
 }
 
-/* Reads a body that has not fitted as it stands. If neither reading fits, the reason is that of the likelier one. */
+/* Retries a body that did not fit, as {"value": x}. If that fails too, the reason is that of the likelier form. */
 static int convert_typed_wrapped(const struct catalog_type *method, const char *name, mesh_term body, mesh_buf *out,
                                  mesh_reason *reason)
 {

@@ -20,9 +20,9 @@
 
 #include "base/json/catalog_type.h"
 
-/* Replaces the content of out with the message of a method. It is marked as sound, unless its keys or its size still
- * need mesh_term_check.
- * Errors: MESH_ENOMATCH, with a reason in UTF-8 that names the argument and field; MESH_ENOMEM. */
+/* Replaces the content of out with the message of a method. It is marked as validated (out->sound), unless its keys or
+ * its size still need mesh_term_check. Errors: MESH_ENOMATCH, with a reason in UTF-8 that names the argument and field;
+ * MESH_ENOMEM. */
 int convert_typed_message(const struct catalog_part *method, mesh_term body, mesh_buf *out, mesh_reason *reason);
 
 /* Like convert_typed_message for a live client, whose strings never become atoms unless the type lists them. out gets
@@ -30,9 +30,9 @@ int convert_typed_message(const struct catalog_part *method, mesh_term body, mes
 int convert_typed_arguments(const struct catalog_type *method, mesh_term body, mesh_buf *out, mesh_reason *reason);
 
 /* Replaces the content of out with a value of the type, which must be from a schema, since its flags are used. The
- * document was written for another program (docs/reference/json.md): unknown members are skipped, so are those that are
- * null against their type, and no variant needs a tag.
- * Errors: MESH_ENOMATCH, with a reason in UTF-8 that names the place; MESH_ENOMEM. */
+ * document was written for another program (docs/reference/json.md): unknown members are skipped, as are nulls that
+ * their type does not allow, and no variant needs a tag. Errors: MESH_ENOMATCH, with a reason in UTF-8 that names the
+ * place; MESH_ENOMEM. */
 int convert_typed_document(const struct catalog_type *type, mesh_term document, mesh_buf *out, mesh_reason *reason);
 
 /* Whether a body is {"value": x}. If so, sets *value to a view of x. */

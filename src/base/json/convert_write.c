@@ -26,7 +26,7 @@ struct convert_writer {
     size_t budget; /* remaining look-ahead, in bytes */
     bool plain;
     bool is_template; /* see print.h; implies plain */
-    bool omits_nulls; /* among the fields of a struct */
+    bool omits_nulls; /* struct fields that are nil are left out */
     enum quote_style style;
 };
 
@@ -73,7 +73,7 @@ static OFF_PATH int convert_write_escaped(mesh_buf *out, enum quote_style style,
     return rc;
 }
 
-/* Most strings are short names that need no escape. */
+/* Appends a JSON string. Has a fast path, because most strings are short names that need no escape. */
 static ON_PATH int convert_write_string(mesh_buf *out, enum quote_style style, const char *prefix, mesh_bytes text)
 {
     bool is_ascii;
@@ -414,7 +414,7 @@ static OFF_PATH int convert_write_map(struct convert_writer *writer, const struc
     return rc ? rc : convert_write_object(writer, type, r, pairs, false);
 }
 
-/* Follows a tuple of a template. */
+/* Writes a tuple of a template, which is an instruction such as {:json, ~b}: see print.h. */
 static OFF_PATH int convert_write_instruction(struct convert_writer *writer, mesh_reader *r)
 {
     mesh_bytes name, json;

@@ -14,7 +14,7 @@ static ON_PATH bool cursor_begins(const mesh_reader *r, enum tag tag, size_t len
     return (size_t)(r->end - r->at) >= len && r->at[0] == tag && r->chars == 0;
 }
 
-/* Unlike mesh_read_type, it leaves it to the read to notice a truncated term. */
+/* Like mesh_read_type, but a truncated term is only noticed when it is read. */
 static ON_PATH enum mesh_type cursor_type(const mesh_reader *r)
 {
     static const uint8_t types[256] = {[TAG_SMALL_INTEGER] = MESH_TYPE_INT,
@@ -106,7 +106,7 @@ static ON_PATH int cursor_put_binary(mesh_buf *out, mesh_bytes bytes)
     return MESH_OK;
 }
 
-/* name must be UTF-8. */
+/* Like mesh_put_atom, but name must be valid UTF-8. */
 static ON_PATH int cursor_put_atom(mesh_buf *out, mesh_bytes name)
 {
     if (name.len > UINT8_MAX || 2 + name.len > out->cap - out->len)
@@ -133,7 +133,7 @@ static ON_PATH size_t cursor_unescaped_len(const uint8_t *at, size_t len, bool *
 {
     const uint64_t ones = UINT64_MAX / 255, high_bits = ones * 0x80;
     for (uint64_t n = 0, before = 0;; n += 8) {
-        const uint64_t word = len - n >= 8 ? load_le64(at + n) : load_le_part(at + n, len - n); /* zeros follow */
+        const uint64_t word = len - n >= 8 ? load_le64(at + n) : load_le_part(at + n, len - n); /* zero-padded */
         const uint64_t borrows = (word - ones * ' ') | ((word ^ ones * '"') - ones) | ((word ^ ones * '\\') - ones);
         const uint64_t stops = borrows & ~word & high_bits;
         before |= word & (stops ^ (stops - 1));
