@@ -10,7 +10,7 @@
 #include "base/util/alloc.h"
 #include "base/util/siphash.h"
 
-enum { COMPARE_MAX_STEPS = 1 << 24, COMPARE_PAIR_STEPS = 256 /* the price of a pair or a difference */ };
+enum { COMPARE_MAX_STEPS = 1 << 24, COMPARE_PAIR_STEPS = 256 /* the steps charged for one pair or difference */ };
 
 bool compare_spend(struct comparison *c, size_t steps)
 {
@@ -54,7 +54,7 @@ struct compare_pair *compare_queue(struct comparison *c, const struct catalog_pa
 
 /* ---- Messages ---- */
 
-/* A path that is too long loses its middle. */
+/* Writes the path of the current pair, followed by the field `label` if not NULL. A long path loses its middle. */
 static void compare_path(const struct comparison *c, const char *label, mesh_reason *path)
 {
     char root[sizeof path->text];
@@ -143,7 +143,7 @@ static bool compare_has_nil(const struct catalog_type *type)
     return FIT_IS(type, OPTIONAL, NIL) || type->kind == MESH_SHAPE_ANY_;
 }
 
-/* Returns false if no other values remain to be compared. */
+/* Judges how the two types treat nil. Returns false if no other values remain to be compared. */
 static bool compare_nil(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
 {
     if (saved->kind == MESH_SHAPE_OPTIONAL_ && next->kind == saved->kind) {
@@ -175,7 +175,7 @@ static bool compare_is_library_type(const char *name)
            strncmp(name, "mesh::http::", strlen("mesh::http::")) == 0;
 }
 
-/* One of the types is a term, or has a codec of its own. */
+/* Judges a pair in which one type is an arbitrary term, or has a hand-written codec. */
 static void compare_opaque(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
 {
     const struct catalog_type *coded = next->flags & MESH_SHAPE_HAND_WRITTEN_ ? next : saved;
@@ -198,7 +198,7 @@ static bool compare_shares_label(struct comparison *c, const struct catalog_type
     return false;
 }
 
-/* A scalar without a tag becomes the first alternative that reads it. */
+/* Judges a type that has become a variant. A scalar without a tag is read as the first alternative that fits. */
 static void compare_untagged(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
 {
     const struct catalog_type *first = NULL, *own = NULL;
@@ -221,7 +221,7 @@ static void compare_untagged(struct comparison *c, const struct catalog_type *sa
     }
 }
 
-/* Returns whether positions have exchanged their types, and each reads what the other wrote. */
+/* Whether positions have only exchanged their types, and each can still read what the other wrote. */
 static bool compare_is_reordered(struct comparison *c, const struct catalog_type *saved,
                                  const struct catalog_type *next)
 {
@@ -240,7 +240,7 @@ static bool compare_is_reordered(struct comparison *c, const struct catalog_type
     return has_moved && balance == 0;
 }
 
-/* The types fit each other. */
+/* Compares or queues the elements of two types that fit each other (fit_of). */
 static void compare_elements(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
 {
     const bool is_same = saved->kind == next->kind,

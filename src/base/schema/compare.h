@@ -1,4 +1,4 @@
-/* The state of a comparison. Private to this folder. */
+/* The state of a comparison between saved types and a new build's types. Private to this folder. */
 #ifndef BASE_SCHEMA_COMPARE_H
 #define BASE_SCHEMA_COMPARE_H
 
@@ -11,10 +11,10 @@
 #define COMPARE_OLDER_REFUSES "the older build may refuse what this one saves"
 #define COMPARE_WRONG_ROWS "lookups miss the saved rows, and ranges select the wrong ones"
 
-/* Where a pair of types is. Its elements inherit this. */
+/* Flags for compare_pair.mode, which say where a pair of types occurs. The pairs of its elements inherit them. */
 enum { COMPARE_IN_KEY = 1, COMPARE_CONVERTED = 2 /* the module's own code sees the term first */ };
 
-/* A type that wrote, and the type that reads in its place. */
+/* The type that wrote saved data (saved), and the type that reads that data in the new build (next). */
 struct compare_pair {
     const struct catalog_type *saved, *next;
     const struct catalog_part *place; /* the nearest saved field, alternative or position; NULL at the root */
@@ -22,7 +22,7 @@ struct compare_pair {
     bool is_map_key;
     const struct compare_pair *parent;
     struct compare_pair *queued;
-    char step[96]; /* of the path */
+    char step[96]; /* this pair's step in the path, such as ".price" */
 };
 
 struct comparison {
@@ -31,13 +31,13 @@ struct comparison {
     bool advises;   /* only advice is reported */
     bool is_strict; /* a conversion excuses no difference */
     enum schema_verdict worst;
-    bool loses_facts; /* the next part does not subsume the saved one */
+    bool loses_facts; /* `next` could not have written all that `saved` did: see schema_subsumes */
     struct hash_table reported, visited;
     struct schema_part saved, next;
     struct compare_pair *at, *last;
     size_t steps;
-    mesh_reason remedy; /* of the next difference */
-    mesh_reason unread; /* the names for the one MESH_DROPPED_FIELDS of the current struct, each after a comma */
+    mesh_reason remedy; /* the remedy that the next compare_report prints */
+    mesh_reason unread; /* the current struct's names for a suggested MESH_DROPPED_FIELDS, comma-prefixed */
 };
 
 /* Compares the open parts c->saved and c->next. */
@@ -49,7 +49,7 @@ __attribute__((format(printf, 4, 5))) struct compare_pair *compare_queue(struct 
                                                                          const struct catalog_type *next,
                                                                          const char *format, ...);
 
-/* Reports a difference of the current pair, or of its field `label` unless that is NULL, and clears c->remedy. */
+/* Reports a difference in the current pair, or in its field named `label` unless that is NULL. Clears c->remedy. */
 __attribute__((format(printf, 4, 5))) void compare_report(struct comparison *c, enum schema_verdict verdict,
                                                           const char *label, const char *format, ...);
 
@@ -58,7 +58,7 @@ void compare_suggest_conversion(struct comparison *c, const char *otherwise);
 
 void compare_free_node(struct hash_node *node);
 
-/* Accounts for work. False: the comparison has reached its bound. */
+/* Adds to the count of steps. Returns false once the comparison has exceeded its limit on steps. */
 bool compare_spend(struct comparison *c, size_t steps);
 
 /* These compare the current pair, which is two structs or two enums, or two variants. */

@@ -1,4 +1,4 @@
-/* The rules for what is saved by name: fields, enum values and alternatives. A part's label is its name in terms, and
+/* The rules for what is saved by name: fields, enum values and alternatives. A part's `label` is its saved name, and
  * `declared` its name in the source. Data is misread if the same label now stands for something else. */
 #include <ctype.h>
 #include <stdlib.h>
@@ -8,7 +8,7 @@
 
 /* ---- Fields and enum values ---- */
 
-/* Returns the part that reads a label, or NULL. A conversion takes precedence, and then a member. */
+/* Returns the part that reads the saved name `label`, or NULL. A conversion takes precedence over a member. */
 static const struct catalog_part *compare_reader(const struct catalog_type *type, const char *label)
 {
     const struct catalog_part *found = NULL;
@@ -63,7 +63,7 @@ static void compare_gone(struct comparison *c, const struct catalog_part *gone, 
     const bool in_c = c->next.flags & SCHEMA_IN_C, keeps = next->flags & MESH_SHAPE_KEEPS_;
     const bool moves_rows = heir != NULL && c->at->mode & COMPARE_IN_KEY;
     mesh_reason *remedy = &c->remedy;
-    if (heir != NULL && keeps && strcmp(heir->declared, gone->label) == 0) /* MESH_SAVED_AS came a build late */
+    if (heir != NULL && keeps && strcmp(heir->declared, gone->label) == 0) /* MESH_SAVED_AS was added one build late */
         reason_write(remedy, "if no build has saved %s, remove that MESH_SAVED_AS; else merge %s in upgrade_fields",
                      heir->label, gone->label);
     else if (heir != NULL && fit_of(catalog_unwrap(gone->type), catalog_unwrap(heir->type)) == FIT_ALL)
@@ -177,8 +177,6 @@ void compare_members(struct comparison *c)
     }
 }
 
-/* ---- Alternatives ---- */
-
 enum { COMPARE_SAME_TYPE = 1 << 20, COMPARE_TAG_BYTES = 12 };
 
 static const char *compare_tag(const struct catalog_type *variant, const struct catalog_part *p, char *index)
@@ -197,8 +195,8 @@ static const struct catalog_part *compare_tagged(const struct catalog_type *vari
                                                                                              : named;
 }
 
-/* Returns at least COMPARE_SAME_TYPE for the same type, and otherwise how many trailing components their qualified
- * names share, so that an alternative is recognized in a renamed namespace. b may be NULL. */
+/* Scores how alike two alternatives are: at least COMPARE_SAME_TYPE for one type, otherwise the number of trailing
+ * components that their qualified names share, which survive a renamed namespace. b may be NULL. */
 static unsigned compare_likeness(const struct catalog_part *a, const struct catalog_part *b)
 {
     if (b == NULL)
@@ -227,7 +225,7 @@ static const struct catalog_part *compare_counterpart(const struct compare_pair 
     return best;
 }
 
-/* A type that occurs twice is selected by its position. */
+/* Sets the remedy: give an alternative the tag `tag`. A type that occurs twice is selected by its position. */
 static void compare_suggest_tag(struct comparison *c, const struct catalog_part *p, const char *tag)
 {
     char position[COMPARE_TAG_BYTES];
@@ -240,7 +238,7 @@ static void compare_suggest_tag(struct comparison *c, const struct catalog_part 
                      is_repeated ? position : p->declared, tag);
 }
 
-/* Judges a tag that has passed to another type. If a new namesake could have had it too, only their order chose. */
+/* Judges a tag that has passed to another type. If a new type of the same name exists too, only their order decided. */
 static void compare_renamed(struct comparison *c, const struct catalog_part *writer, const struct catalog_part *reader,
                             const char *tag, const bool *is_new)
 {

@@ -1,7 +1,7 @@
 /* What the reader of one type does with the terms of another, without regard to their elements or fields. These rules
  * mirror the codecs of mesh/cpp/, base/term/fields/read.c and base/term/key.c. No argument is an optional.
  *
- * The values of Elixir, such as a keyword list for a struct, do not count: saved data is not read in those forms. */
+ * Elixir's forms, such as a keyword list for a struct, do not count, because saved data is not read in them. */
 #ifndef BASE_SCHEMA_FIT_H
 #define BASE_SCHEMA_FIT_H
 
@@ -9,7 +9,7 @@
 
 #include "base/json/catalog_type.h"
 
-/* How many of the writer's values are read. */
+/* How many of the values that one type writes the other type can read. */
 enum fit { FIT_NONE, FIT_SOME, FIT_ALL };
 
 enum fit fit_of(const struct catalog_type *writer, const struct catalog_type *reader);
@@ -17,7 +17,7 @@ enum fit fit_of(const struct catalog_type *writer, const struct catalog_type *re
 /* Returns whether equal values of the two types have the same bytes in a table's key. */
 bool fit_as_key(const struct catalog_type *a, const struct catalog_type *b);
 
-/* Returns the type of the count for milliseconds, which are saved as a plain number, and any other type itself. */
+/* For a duration or time in milliseconds, which is saved as a number, returns that number's type; otherwise `type`. */
 const struct catalog_type *fit_plain(const struct catalog_type *type);
 
 /* Names a type for a message, and returns the text. */

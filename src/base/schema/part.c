@@ -15,7 +15,7 @@
 #include "base/util/alloc.h"
 #include "base/util/siphash.h"
 
-enum { SCHEMA_VERSION = 1, SCHEMA_MAX_WRAPPERS = 8 /* the containers through which a hash sees, and optionals */ };
+enum { SCHEMA_VERSION = 1, SCHEMA_MAX_WRAPPERS = 8 /* the nesting that a type's hash covers; also limits optionals */ };
 
 /* ---- Encoding ---- */
 
@@ -32,7 +32,7 @@ static int schema_encode_type(const struct catalog_type *type, mesh_buf *out)
                            type->flags, list);
 }
 
-/* source: the root, in this form, or NULL for a part without types. */
+/* Encodes a part. source is its root type, in the given form, or NULL for a part without types. */
 static int schema_encode(uint32_t kind, mesh_bytes name, uint32_t flags, enum type_graph_form form, const void *source,
                          mesh_buf *out)
 {
@@ -41,7 +41,7 @@ static int schema_encode(uint32_t kind, mesh_bytes name, uint32_t flags, enum ty
     if (source != NULL) {
         struct type_graph graph;
         type_graph_init_schema(&graph, form, source);
-        if (form == TYPE_GRAPH_TABLE) /* a state */
+        if (form == TYPE_GRAPH_TABLE) /* a state keeps its unknown fields */
             graph.root.type.flags |= MESH_SHAPE_KEEPS_;
         for (const struct type_graph_node *n = &graph.root; n != NULL && graph.problem == NULL; n = n->next)
             items_add_built(&types, schema_encode_type(&n->type, &types.one));
@@ -132,7 +132,7 @@ bool schema_part_open(struct schema_part *part, mesh_term term)
     return true;
 }
 
-/* There is room, because a binary's header is longer than a NUL. */
+/* Copies a text into part->texts. There is room, because the binary's header in the term is longer than a NUL. */
 static const char *schema_keep_text(struct schema_part *part, mesh_bytes bytes)
 {
     char *text = part->texts_end;
@@ -168,7 +168,7 @@ static bool schema_decode_type(struct schema_part *part, mesh_term term, struct 
     return items_ended(at);
 }
 
-/* Each round lets the hashes see one level deeper. */
+/* Computes the hash of each type. Each round includes one more level of nested types. */
 static void schema_hash_types(struct schema_part *part)
 {
     uint64_t *hashes = must_calloc(part->count, sizeof *hashes);

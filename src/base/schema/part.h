@@ -1,19 +1,19 @@
-/* A part of a schema, decoded. Private to this folder. */
+/* A decoded part of a schema: the types of a state, a method or a table. Private to this folder. */
 #ifndef BASE_SCHEMA_PART_H
 #define BASE_SCHEMA_PART_H
 
 #include "base/schema/schema.h"
 #include "base/schema/type_graph.h"
 
-/* The flags of a part. The numbers are stored. */
+/* The flags of a part. Stores hold these numbers, so they never change. */
 enum {
     SCHEMA_LISTED = 1,
     SCHEMA_DROPPED = 2,
     SCHEMA_IN_C = 4,
     SCHEMA_OWN_RESTORE = 8,   /* the module's own code reads the state */
-    SCHEMA_OWN_HANDLERS = 16, /* and the messages that name no method */
+    SCHEMA_OWN_HANDLERS = 16, /* the module's own code reads the messages that name no method */
     SCHEMA_OLD_BINARY = 32,
-    SCHEMA_SHORT_ROWS = 64, /* it is in C, and uses MESH_FIELDS */
+    SCHEMA_SHORT_ROWS = 64, /* the module is in C, and uses MESH_FIELDS */
 };
 
 struct schema_part {
@@ -21,13 +21,13 @@ struct schema_part {
     uint32_t version, flags, count;
     mesh_term encoded_types;
     struct schema_type {
-        struct catalog_type type; /* first. A cycle need not pass a struct, but never has only optionals */
+        struct catalog_type type; /* must be first. A cycle may lack a struct, but never has only optionals */
         uint64_t hash;
-    } * types; /* begins with the root */
+    } * types; /* the root type is first */
     char *texts, *texts_end;
 };
 
-/* Reads all but the types, and allocates nothing. Returns false as schema_identify does. */
+/* Reads a part's header without its types, and allocates nothing. Returns false where schema_identify does. */
 bool schema_part_open(struct schema_part *part, mesh_term term);
 
 /* Decodes the types of an open part, which then needs schema_part_fini. False: they are missing or malformed. */

@@ -28,9 +28,9 @@ static bool schema_have_same_types(const struct schema_part *a, const struct sch
 
 /* What a schema says about a part that it lacks. */
 struct schema_survey {
-    uint32_t flags;      /* of all its parts */
-    mesh_reason owner;   /* the module's class */
-    mesh_reason heir;    /* a new part of the same types */
+    uint32_t flags;      /* the flags of all its parts */
+    mesh_reason owner;   /* the name of the module's class */
+    mesh_reason heir;    /* the name of a new part with the same types */
     mesh_reason dropped; /* the arguments of its MESH_DROPPED_TABLES, each after a comma */
 };
 
@@ -140,8 +140,6 @@ bool schema_subsumes(mesh_term next, mesh_term saved)
         compare_walk(&c);
     return !c.loses_facts;
 }
-
-/* ---- Text ---- */
 
 const char *schema_path(const struct schema_id *id, char *text, size_t size)
 {

@@ -14,21 +14,21 @@ enum {
     SCHEMA_TEXT_BYTES = 2048, /* holds any result of schema_format */
 };
 
-/* The numbers are stored. */
+/* What a part describes. Stores hold these numbers, so they never change. */
 enum schema_kind { SCHEMA_STATE, SCHEMA_METHOD, SCHEMA_TABLE };
 
 /* Parts with the same kind and name describe the same data. */
 struct schema_id {
     enum schema_kind kind;
     mesh_bytes name; /* empty for the state; points into the part */
-    bool is_listed;  /* a schema that lacks the part has removed it; false for a table outside MESH_TABLES */
+    bool is_listed;  /* a schema without this part has removed it; false for a table not in MESH_TABLES */
     bool is_dropped; /* the part only says that its table is gone on purpose, and describes no data */
 };
 
-/* In order of severity. */
+/* What a change of types does to saved data, in order of severity. */
 enum schema_verdict {
     SCHEMA_SAFE,
-    SCHEMA_ADVICE,    /* nothing has changed, but an innocent change would misread */
+    SCHEMA_ADVICE,    /* nothing has changed, but a harmless-looking change would misread data */
     SCHEMA_UNCHECKED, /* the module's own code reads the data, or the types are unknown */
     SCHEMA_ONE_WAY,
     SCHEMA_ORPHANS,
@@ -36,14 +36,14 @@ enum schema_verdict {
     SCHEMA_MISREADS,
 };
 
-/* Its texts are valid during the callback. */
+/* One difference between two schemas. Its texts are valid only during the callback. */
 struct schema_difference {
     enum schema_verdict verdict;
     struct schema_id part;
-    bool in_key;        /* of a table */
+    bool in_key;        /* the difference is in a table's key */
     const char *path;   /* state.items[].price, tables.orders.key, tables.orders.value.total, methods.add[0] */
-    const char *effect; /* what would happen */
-    const char *remedy; /* what to write; may be empty */
+    const char *effect; /* what would happen to the saved data */
+    const char *remedy; /* what to write in the source to avoid that; may be empty */
 };
 
 typedef void schema_report_fn(void *context, const struct schema_difference *difference);
@@ -73,17 +73,15 @@ enum schema_verdict schema_compare_parts(mesh_term saved, mesh_term next, schema
  * `next`. Equal differences are reported once. */
 enum schema_verdict schema_compare(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
 
-/* Like schema_compare, but a harmful difference behind a conversion keeps its verdict. */
+/* Like schema_compare, but a harmful difference keeps its verdict even if the module converts the value. */
 enum schema_verdict schema_compare_strictly(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
 
 /* Reports the variants of a schema whose tags depend on the order of their alternatives. */
 enum schema_verdict schema_advise(mesh_term schema, schema_report_fn *report, void *context);
 
-/* Returns whether `next` could have written all that `saved` wrote, apart from missing fields, and with the same
- * meaning. A record of `next` then makes that of `saved` redundant. */
+/* Whether `next` could have written all that `saved` wrote, apart from missing fields, and with the same meaning. If
+ * so, a store that records `next` no longer needs its record of `saved`. */
 bool schema_subsumes(mesh_term next, mesh_term saved);
-
-/* ---- Text ---- */
 
 /* Returns "safe", "advice", "unchecked", "one-way", "orphans data", "unreadable" or "misreads". */
 const char *schema_verdict_name(enum schema_verdict verdict);

@@ -20,7 +20,7 @@ static const struct {
   type_graph_string = {.shape.kind = MESH_SHAPE_STRING_},
   type_graph_converted = {.details = {.flags = MESH_SHAPE_HAND_WRITTEN_, .type_name = "MESH_CONVERT"}};
 
-/* A C++ class has one shape as a state and another as a value. Only a schema has the flag in which they differ. */
+/* Whether n has this source. A C++ class has a state shape and a value shape, which only a schema separates. */
 static bool type_graph_is_node(const struct type_graph *g, const struct type_graph_node *n, enum type_graph_form form,
                                const void *data)
 {
@@ -58,7 +58,7 @@ static void type_graph_declare(struct type_graph *g, const char *name)
 
 /* ---- C++ ---- */
 
-/* An alternative whose tag an earlier one has is tagged with its index. */
+/* Returns the name of a shape's part, or "". An alternative that repeats an earlier tag gets "": its index is used. */
 static const char *type_graph_label(const mesh_shape *shape, uint32_t at)
 {
     if (shape->labels == NULL || shape->labels[at] == NULL)
@@ -131,7 +131,7 @@ static void type_graph_field(struct type_graph *g, const char *label, const mesh
         type_graph_member(g, label, row);
 }
 
-/* Gives the shape that a method of C++ has. Registration has checked its tables. */
+/* Returns the shape that the same method would have in C++. Registration has checked its field tables. */
 static mesh_shape type_graph_typed_method(struct type_graph *g, const mesh_typed_method_ *type)
 {
     const bool is_public = method_is_client(type->parameters);
@@ -173,7 +173,7 @@ static void type_graph_version_row(struct type_graph *g, const mesh_field *row)
         g->current->type.flags |= TYPE_GRAPH_CONVERTS_WHOLE;
 }
 
-/* A field has the name under which it is written, which is its oldest. */
+/* Describes a field table. Each field gets its oldest name, which is the one under which it is written. */
 static mesh_shape type_graph_table(struct type_graph *g, const mesh_field *fields, const char *name)
 {
     bool is_open = false;
@@ -302,7 +302,7 @@ int type_graph_convert_payload(enum type_graph_form form, const void *method, me
                                    : convert_typed_arguments(&graph.root.type, payload, out, why);
     type_graph_fini(&graph);
     if (rc == MESH_OK && out->sound != out->len)
-        rc = mesh_term_check(out->data, out->len, NULL, NULL); /* the keys "1" and "1.0" have become equal */
+        rc = mesh_term_check(out->data, out->len, NULL, NULL); /* keys such as "1" and "1.0" may have become equal */
     if (rc == MESH_OK || rc == MESH_ENOMATCH)
         return rc;
     return rc == MESH_ENOMEM ? reason_set(why, rc, "%s", mesh_strerror(rc))

@@ -5,14 +5,14 @@
 
 #include "base/json/catalog_type.h"
 
-/* What the source of a type is. */
+/* The kind of description that a node's `data` points to. */
 enum type_graph_form {
     TYPE_GRAPH_SHAPE,   /* a mesh_shape */
     TYPE_GRAPH_MODULE,  /* a mesh_module of C */
     TYPE_GRAPH_METHOD,  /* a mesh_method */
     TYPE_GRAPH_TABLE,   /* a field table */
-    TYPE_GRAPH_ARRAY,   /* a row, as a list */
-    TYPE_GRAPH_ELEMENT, /* a row, or an element of its array */
+    TYPE_GRAPH_ARRAY,   /* a field table's row, taken as a list */
+    TYPE_GRAPH_ELEMENT, /* a field table's row, or one element if it is an array */
     TYPE_GRAPH_ROW,     /* two pointers to shapes: a table's key and value */
 };
 
@@ -20,9 +20,9 @@ enum type_graph_form {
 enum { TYPE_GRAPH_CONVERTS_WHOLE = 1 << 30 };
 
 struct type_graph_node {
-    struct catalog_type type; /* first; each of its parts is the type of a node */
+    struct catalog_type type; /* must be first; each of its parts points to the type of another node */
     struct type_graph_node *next;
-    uint32_t index, capacity; /* its place in the list; of type.parts */
+    uint32_t index, capacity; /* the node's position in the list; the capacity of type.parts */
     enum type_graph_form form;
     const void *data;
 };
