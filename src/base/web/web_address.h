@@ -16,7 +16,7 @@ struct web_address {
 
 struct web_range {
     struct web_address first;
-    uint8_t prefix_bits; /* of the 128 */
+    uint8_t prefix_bits; /* counted in the 128 bits, also for IPv4 */
 };
 
 struct web_ranges {

@@ -12,16 +12,14 @@ bool web_client_load(void)
     return web_curl_load();
 }
 
-/* ---- Preparing the requests ---- */
-
 struct web_client {
     void *easy;
     struct curl_slist *headers;
     mesh_buf body;
-    struct web_options options; /* its texts are not valid */
+    struct web_options options; /* its strings are not copied, and must not be used */
 };
 
-/* Any other result than the chunk's size ends the transfer. */
+/* libcurl's write callback. Any result other than the chunk's size ends the transfer. */
 static size_t web_client_on_body(const char *data, size_t size, size_t count, void *client)
 {
     struct web_client *c = client;
@@ -83,8 +81,6 @@ void web_client_destroy(struct web_client *client)
     free(client);
 }
 
-/* ---- Sending ---- */
-
 static struct web_response web_client_send(struct web_client *c)
 {
     const char *type = NULL;
@@ -107,7 +103,7 @@ static struct web_response web_client_send(struct web_client *c)
 
 struct web_response web_client_get(struct web_client *client)
 {
-    (void)libcurl.easy_setopt(client->easy, CURLOPT_HTTPGET, 1L); /* like those of a POST, it allocates nothing */
+    (void)libcurl.easy_setopt(client->easy, CURLOPT_HTTPGET, 1L); /* allocates nothing, so it cannot fail */
     return web_client_send(client);
 }
 

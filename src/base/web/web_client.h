@@ -6,7 +6,7 @@
 
 #include <mesh/term.h>
 
-/* The end of a sentence that says what is missing. */
+/* Names the missing library, for the end of an error message. */
 #define WEB_CLIENT_LIBRARY "libcurl.so.4: install Debian's libcurl4 or its equivalent"
 
 struct web_client;
@@ -15,28 +15,28 @@ struct web_options {
     const char *url; /* the caller checks its scheme */
     const char *agent;
     const char *ca_file;                 /* replaces the system's CAs; may be NULL */
-    const char *cert_file, *key_file;    /* of the client; may be NULL */
+    const char *cert_file, *key_file;    /* the client's certificate and key; may be NULL */
     bool ignores_proxy;                  /* otherwise libcurl's proxy variables apply */
-    uint32_t timeout_ms;                 /* of a whole request */
+    uint32_t timeout_ms;                 /* the limit for a whole request */
     size_t max_body_bytes;               /* a longer response fails */
     bool (*is_cancelled)(void *context); /* asked at least once a second during a request */
     void *context;
 };
 
 enum web_outcome {
-    WEB_COMPLETE, /* with any status */
+    WEB_COMPLETE, /* the response is complete, with any HTTP status */
     WEB_BROKEN,   /* the connection has failed or timed out */
     WEB_CANCELLED,
-    WEB_FAILED, /* for a reason that a retry does not change, such as a refused certificate */
+    WEB_FAILED, /* failed for a reason that a retry does not change, such as a refused certificate */
 };
 
 /* As much of a response as has arrived. Its views last until the client's next request. */
 struct web_response {
     enum web_outcome outcome;
-    const char *failure;     /* unless it is complete: a constant text */
-    unsigned status;         /* or 0 */
+    const char *failure;     /* a constant text that says why the response is not complete */
+    unsigned status;         /* the HTTP status, or 0 if none has arrived */
     const char *type;        /* Content-Type, or "" */
-    uint64_t retry_after_ms; /* or 0 */
+    uint64_t retry_after_ms; /* from Retry-After, or 0 */
     mesh_bytes body;
 };
 
@@ -46,7 +46,7 @@ bool web_client_load(void);
 /* Copies the options, and does not connect yet. Errors: MESH_EINVAL (the URL), MESH_ENOMEM. */
 int web_client_create(const struct web_options *options, struct web_client **client);
 
-/* NULL is allowed. */
+/* Closes the connection and frees the client. client may be NULL. */
 void web_client_destroy(struct web_client *client);
 
 /* Adds a header, which the caller has checked, to all later requests. Returns false if memory is exhausted. */

@@ -56,7 +56,7 @@ bool web_curl_configure(void *easy, const char *agent, const char *ca_file, cons
            libcurl.easy_setopt(easy, CURLOPT_KEYPASSWD, "") == 0; /* or OpenSSL would ask at the terminal */
 }
 
-/* For libcurl, "Name;" is an empty header, and "Name:" none. */
+/* For libcurl, "Name;" sends an empty header, and "Name:" sends none. */
 bool web_curl_add_header(void *easy, struct curl_slist **list, mesh_bytes name, mesh_bytes value)
 {
     const char *separator = value.len > 0 ? ": " : value.data != NULL ? ";" : ":";
@@ -73,7 +73,7 @@ bool web_curl_add_header(void *easy, struct curl_slist **list, mesh_bytes name, 
 
 uint64_t web_curl_retry_after_ms(void *easy)
 {
-    int64_t seconds = 0; /* libcurl converts a date */
+    int64_t seconds = 0; /* libcurl also converts a date to seconds */
     (void)libcurl.easy_getinfo(easy, CURLINFO_RETRY_AFTER, &seconds);
     return seconds > 0 ? min_u64((uint64_t)seconds, INT32_MAX) * 1000 : 0;
 }

@@ -1,9 +1,9 @@
 /* The engine's thread, its sockets and timers, and the reuse of connections: see web_engine.h.
  *
- * Each job has a libcurl handle with a connection cache of its own, because libcurl scans a cache in every transfer.
- * A job that has succeeded stays idle for a while, and the next one with the same key takes over its handle. So routes
- * never share a connection or a TLS session, and libcurl can repeat a request only on a new socket, which is refused.
- * A connection has one transfer at a time, also with HTTP/2, so ending a transfer affects no other.
+ * Each job has a libcurl handle with a connection cache of its own, because libcurl scans a cache in every transfer. A
+ * job that has succeeded stays idle for a while, and the next one with the same key takes over its handle. So requests
+ * with different keys never share a connection or a TLS session, and libcurl can repeat a request only on a new socket,
+ * which is refused. A connection has one transfer at a time, also with HTTP/2, so ending a transfer affects no other.
  *
  * An idle connection is closed once it is readable. libcurl 7.88 takes a TLS close_notify for a sign of life, and would
  * send a request after it. An HTTP/2 PING looks the same from outside TLS; session tickets precede the first response.
@@ -43,10 +43,10 @@ struct web_multi {
 
 /* libcurl may wait for a socket after its transfer has ended: from 8.9 on, it closes TLS gracefully. */
 struct web_socket {
-    struct web_multi *multi; /* NULL unless libcurl waits for it */
-    struct web_job *job;     /* whose silence its events end, or whose idle connection it is; or NULL */
-    struct list link;        /* in the job */
-    uint32_t events;         /* for which it is in the epoll set; or 0 */
+    struct web_multi *multi; /* NULL unless libcurl waits for the socket */
+    struct web_job *job;     /* the job that uses the socket or keeps it idle; or NULL */
+    struct list link;        /* in job->sockets */
+    uint32_t events;         /* the events that epoll watches; 0: not in the epoll set */
     int fd;
     uint32_t wanted; /* the events that libcurl last asked for */
 };
@@ -58,13 +58,13 @@ struct web_engine {
     atomic_bool is_stopping;
     atomic_bool is_asleep; /* set under the lock while the queue is empty; whoever clears it first ends the sleep */
 
-    pthread_mutex_t lock; /* a leaf, for these fields and the `job` of each transfer */
+    pthread_mutex_t lock; /* leaf lock for `queue` and for the `job` of each transfer */
     struct list queue;    /* jobs to begin, resume or cancel */
 
-    struct web_multi multis[2];       /* by is_untrusted */
+    struct web_multi multis[2];       /* indexed by web_route.is_untrusted */
     struct list all, resolving, idle; /* idle: the oldest first */
     size_t idle_count, socket_count;
-    struct web_socket **sockets; /* by descriptor; NULL before its first use */
+    struct web_socket **sockets; /* indexed by descriptor; an entry is NULL before its first use */
     uint64_t now_ns;
     struct wheel wheel;
 };
@@ -89,7 +89,7 @@ void web_engine_start(void *engine, struct web_transfer *t)
 {
     struct web_job *job = must_malloc(sizeof *job);
     *job = (struct web_job){.engine = engine, .transfer = t, .end.detail = ""};
-    /* libcurl 7.88 spins if a server answers with 2xx while the body waits for more than the initial window. */
+    /* libcurl 7.88 spins if a 2xx arrives while a body waits for HTTP/2 flow control, so large ones avoid it. */
     job->offers_http2 = t->request.allows_http2 && t->request.body.len <= UINT16_MAX;
     mesh_buf_init(&job->key);
     mesh_buf_init(&job->head);
@@ -140,7 +140,7 @@ static void web_socket_assign(struct web_socket *s, struct web_job *job)
         list_append(&job->sockets, &s->link);
 }
 
-/* If epoll refuses a socket, its transfer times out. */
+/* Sets the events that epoll watches on a socket. If epoll refuses, the socket's transfer times out. */
 static void web_engine_watch(struct web_engine *e, int fd, uint32_t events)
 {
     struct web_socket *s = web_engine_socket(e, fd);
@@ -160,7 +160,7 @@ static int web_engine_on_close(void *engine, int fd)
 static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, void *unused)
 {
     struct web_multi *multi = context;
-    struct web_job *job = NULL; /* libcurl's internal handles have none */
+    struct web_job *job = NULL; /* stays NULL for libcurl's internal handles */
     (void)unused;
     (void)libcurl.easy_getinfo(easy, CURLINFO_PRIVATE, &job);
     struct web_socket *s = web_engine_socket(multi->engine, fd);
@@ -185,7 +185,7 @@ static int web_engine_on_lookup(void *resolver, void *reserved, void *context)
     return 0;
 }
 
-/* Queues the jobs that have waited for this one's lookup. They share its failure, unless that is NULL. */
+/* Queues the jobs that have waited for this job's name lookup. If failure is not NULL, they fail with that text. */
 static void web_engine_end_lookup(struct web_job *job, const char *failure)
 {
     list_remove(&job->link);
@@ -228,15 +228,15 @@ static int web_engine_on_connect(void *context, int purpose, const struct web_cu
         return -1;
     }
     job->has_socket = true;
-    job->is_refused = false; /* by the GOAWAY of an idle connection */
+    job->is_refused = false; /* the GOAWAY of an idle connection may have set it */
     job->served = 0;
     return socket(to->family, to->type | SOCK_CLOEXEC, to->protocol);
 }
 
 /* ---- The life of a job ---- */
 
-/* libcurl closes a socket that is still connecting before it says so, and another thread may get its descriptor. So a
- * job without a response is not watched while it is removed. The sockets that it still has afterwards are shared. */
+/* Stops or resumes watching the sockets of a job without a response, around its removal: libcurl closes a connecting
+ * socket before it reports that, and another thread may reuse the descriptor. The sockets that remain are shared. */
 static void web_engine_watch_unanswered(struct web_job *job, bool watches)
 {
     if (!job->has_head)
@@ -338,7 +338,7 @@ static void web_engine_drive(struct web_multi *multi, int fd, int events)
         if (job->transfer == NULL) {
             web_engine_discard(multi->engine, job);
         } else if (job->is_refused && job->head_bytes == 0 && job->refusals++ < WEB_REFUSALS_MAX) {
-            web_engine_detach(job, false); /* it begins again, on a new connection */
+            web_engine_detach(job, false); /* the transfer restarts on a new connection */
             job->is_refused = job->has_socket = false;
             job->end = (struct web_end){.detail = ""};
             web_engine_resume(multi->engine, job->transfer);
@@ -369,7 +369,7 @@ static struct web_job *web_engine_find(struct list *jobs, const struct web_job *
     return NULL;
 }
 
-/* Activity does not move a job's timer, so an expired one is checked against this. */
+/* Returns a job's current deadline. Activity does not move the job's timer, so an expired one is checked against it. */
 static uint64_t web_engine_deadline_ns(const struct web_job *job)
 {
     const uint64_t silence_ns = (uint64_t)job->transfer->request.silence_ms * NS_PER_MS;
@@ -427,7 +427,7 @@ static void web_engine_serve(struct web_engine *e, struct web_job *job)
         web_engine_begin(e, job);
 }
 
-/* After an address has failed, libcurl 7.88 waits without a socket or a timer. The end of a pause makes it continue. */
+/* After an address has failed, libcurl 7.88 waits without a socket or a timer. Pausing and resuming wakes it. */
 static void web_engine_try_next_address(struct web_job *job)
 {
     if (job->multi != NULL && list_is_empty(&job->sockets) && !web_job_has_sent(job) &&
@@ -435,7 +435,7 @@ static void web_engine_try_next_address(struct web_job *job)
         (void)libcurl.easy_pause(job->easy, 0);
 }
 
-/* Asks the kernel for activity without an event: libcurl also reads on its timers, and this thread may have stalled. */
+/* Asks the kernel about recent activity, since libcurl also reads on its timers, and this thread may have stalled. */
 static bool web_engine_is_overdue(const struct web_engine *e, struct web_job *job)
 {
     LIST_FOR_EACH (const struct web_socket, s, &job->sockets, link) {
@@ -466,7 +466,7 @@ static void web_engine_expire(struct web_engine *e, struct web_job *job)
 
 /* ---- The thread ---- */
 
-/* Returns the first job of the queue, or NULL. */
+/* Removes and returns the first job of the queue, or NULL. */
 static struct web_job *web_engine_take(struct web_engine *e)
 {
     pthread_mutex_lock(&e->lock);
@@ -514,7 +514,7 @@ static void web_engine_poll(struct web_engine *e)
         web_engine_expire(e, container_of(timer, struct web_job, timer));
 }
 
-/* The thread blocks SIGPIPE, so it also closes the connections. */
+/* The engine's thread. It also closes the connections at the end, because it has SIGPIPE blocked. */
 static void *web_engine_run(void *engine)
 {
     struct web_engine *e = engine;
@@ -549,7 +549,7 @@ static void web_engine_free(struct web_engine *e)
 static bool web_engine_init_multi(struct web_engine *e, struct web_multi *multi)
 {
     *multi = (struct web_multi){.engine = e, .handle = libcurl.multi_init(), .due_ns = UINT64_MAX};
-    /* From libcurl 8.20 on, lookups share 20 threads, which silent names would fill, and the cleanup joins them. */
+    /* From libcurl 8.20 on, lookups share 20 threads. Hanging ones would use them up, and block the cleanup. */
     (void)libcurl.multi_setopt(multi->handle, CURLMOPT_RESOLVE_THREADS_MAX, (long)INT32_MAX);
     (void)libcurl.multi_setopt(multi->handle, CURLMOPT_QUICK_EXIT, 1L);
     return multi->handle != NULL &&
@@ -574,7 +574,7 @@ int web_engine_create(const char *agent, struct web_engine **engine, mesh_reason
     list_init(&e->resolving);
     list_init(&e->idle);
     wheel_init(&e->wheel, WHEEL_FINE, e->now_ns);
-    struct epoll_event wakeup = {.events = EPOLLIN | EPOLLET, .data.fd = e->wakeup}; /* so it needs no read */
+    struct epoll_event wakeup = {.events = EPOLLIN | EPOLLET, .data.fd = e->wakeup}; /* edge-triggered: never read */
     if (epoll_ctl(e->epoll, EPOLL_CTL_ADD, e->wakeup, &wakeup) != 0 || !web_engine_init_multi(e, &e->multis[0]) ||
         !web_engine_init_multi(e, &e->multis[1]) || !threads_start(&e->thread, NULL, web_engine_run, e)) {
         web_engine_free(e);

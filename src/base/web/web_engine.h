@@ -15,14 +15,14 @@ struct web_job;
 struct web_ranges;
 struct web_transfer;
 
-enum { WEB_HEAD_BYTES_MAX = 64 << 10 }; /* of the headers of a response */
+enum { WEB_HEAD_BYTES_MAX = 64 << 10 }; /* the limit on the headers of a response */
 
 /* How a request reaches its server. Each pointer may be NULL. */
 struct web_route {
     const char *ca_file;              /* replaces the system's CAs */
-    const char *cert_file, *key_file; /* of the client */
-    /* Connects only to addresses that web_address_is_allowed accepts with `allowed`, ignores proxy variables, and
-     * shares no connection with a trusted route. */
+    const char *cert_file, *key_file; /* the client's certificate and key */
+    /* If true, the request connects only to addresses that web_address_is_allowed accepts with `allowed`, ignores proxy
+     * variables, and shares no connection with a trusted route. */
     bool is_untrusted;
     const struct web_ranges *allowed;
 };
@@ -33,9 +33,9 @@ struct web_request {
     mesh_term headers; /* a list of {Name, Value}, which are binaries */
     mesh_bytes body;   /* not sent with HEAD */
     struct web_route route;
-    uint32_t timeout_ms; /* of the whole transfer; not 0 */
-    uint32_t silence_ms; /* without a byte in either direction, unless the transfer is paused; not 0 */
-    bool allows_http2;   /* over TLS. Only for a transfer that is not paused, since libcurl would keep buffering */
+    uint32_t timeout_ms; /* the limit for the whole transfer; not 0 */
+    uint32_t silence_ms; /* the longest time without a byte in either direction, unless paused; not 0 */
+    bool allows_http2;   /* only over TLS; not for a transfer that pauses, as libcurl would keep buffering */
 };
 
 enum web_error {
@@ -45,8 +45,8 @@ enum web_error {
     WEB_ERROR_ADDRESS,  /* an untrusted route has led to an address that is not allowed; nothing was sent */
     WEB_ERROR_TIMEOUT,  /* timeout_ms or silence_ms has passed */
     WEB_ERROR_BROKEN,   /* the connection has ended early, or the response is malformed */
-    WEB_ERROR_TOO_BIG,  /* the head exceeds WEB_HEAD_BYTES_MAX */
-    WEB_ERROR_CANCELLED /* by web_engine_cancel or web_engine_destroy */
+    WEB_ERROR_TOO_BIG,  /* the response's headers exceed WEB_HEAD_BYTES_MAX */
+    WEB_ERROR_CANCELLED /* web_engine_cancel or web_engine_destroy has ended the transfer */
 };
 
 struct web_end {
@@ -57,23 +57,23 @@ struct web_end {
 /* These run on the engine's thread without its lock, and must not block. They may call the functions below, except
  * web_engine_destroy. The arguments are valid during the call. */
 struct web_callbacks {
-    /* At most once, for the final head. headers: a list of {Name, Value} in their order, with names in lower case.
-     * retry_after_ms: from its Retry-After; or 0. */
+    /* Called at most once, with the final response's status and headers: a list of {Name, Value} in their order, with
+     * names in lower case. retry_after_ms is from Retry-After, or 0. */
     void (*on_head)(struct web_transfer *t, unsigned status, mesh_term headers, uint64_t retry_after_ms);
-    /* The next bytes of the decoded body. False leaves them with the engine, and pauses until web_engine_resume. */
+    /* Gets the next bytes of the decoded body. Returning false refuses them, and pauses until web_engine_resume. */
     bool (*on_data)(struct web_transfer *t, mesh_bytes data);
-    /* Exactly once, and last. Afterwards the engine uses t only in web_engine_cancel and web_engine_resume. */
+    /* Called exactly once, and last. Afterwards the engine uses t only in web_engine_cancel and web_engine_resume. */
     void (*on_end)(struct web_transfer *t, const struct web_end *end);
 };
 
-/* The caller owns it. */
+/* One request with its callbacks. The caller owns the struct. */
 struct web_transfer {
     struct web_request request;
     const struct web_callbacks *callbacks;
     struct web_job *job; /* private to the engine; NULL at the start */
 };
 
-/* Loads libcurl, and starts the thread. MESH_ESYSTEM fills why. agent: the default User-Agent; copied. */
+/* Loads libcurl, and starts the thread. Copies agent, the default User-Agent. On MESH_ESYSTEM, sets *why. */
 int web_engine_create(const char *agent, struct web_engine **engine, mesh_reason *why);
 
 /* Ends the open transfers with WEB_ERROR_CANCELLED, and joins the thread. */

@@ -33,8 +33,8 @@ struct web_inflater {
     int (*init)(void *z, int window, const char *version, int size), (*run)(void *z, int flush);
     int (*reset)(void *z), (*end)(void *z);
     bool has_ended;
-    size_t consumed; /* of the input that libcurl repeats after a pause */
-    size_t out_len;  /* not delivered yet */
+    size_t consumed; /* input bytes already inflated, which libcurl passes again after a pause */
+    size_t out_len;  /* bytes in `out` that are not delivered yet */
     uint8_t out[4096];
 };
 
@@ -121,7 +121,7 @@ static void web_job_report_head(struct web_job *job, unsigned status)
         char *colon = line;
         for (; colon < next && *colon != ':'; colon++)
             *colon = (char)web_text_lower((uint8_t)*colon);
-        if (line == (char *)job->head.data || colon == next) /* the status line, or no header */
+        if (line == (char *)job->head.data || colon == next) /* the status line, or a line without a colon */
             continue;
         const mesh_bytes name = web_job_trim(line, colon), value = web_job_trim(colon + 1, next);
         ITEMS_ADD(&items, "{~b, ~b}", name, value);
@@ -146,7 +146,7 @@ static size_t web_job_on_line(const char *data, size_t size, size_t count, void 
     job->head_bytes += len;
     if (job->head_bytes > WEB_HEAD_BYTES_MAX || mesh_buf_reserve(&job->head, len + 1) != MESH_OK)
         return web_job_fail(job, WEB_ERROR_TOO_BIG, "the head of the response is too large");
-    if (job->has_head) /* a trailer */
+    if (job->has_head) /* a trailer, which is ignored */
         return len;
     if (data[0] == '\n' || (data[0] == '\r' && len > 1)) { /* libcurl 8.23 also passes a line that is cut */
         long status = 0;
@@ -208,11 +208,11 @@ static bool web_job_create_handle(struct web_job *job, const char *agent)
     if (!is_set || strncasecmp(job->transfer->request.url, "https:", 6) != 0)
         return is_set;
     web_trust_attach(easy);
-    /* TLS buffers a record anyway, so this size adds no system call. A paused transfer holds twice as much. */
+    /* TLS buffers a whole record anyway, so a small buffer adds no system call. A paused transfer holds two. */
     if (!job->offers_http2)
         return libcurl.easy_setopt(easy, CURLOPT_BUFFERSIZE, 2048L) == 0;
     (void)libcurl.easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS); /* if libcurl has it */
-    /* Without this, libcurl logs a refusal on a reused connection as a cut. It has no other effect on HTTP. */
+    /* Without this option, libcurl logs a refusal on a reused connection as a disconnect. HTTP is not affected. */
     (void)libcurl.easy_setopt(easy, CURLOPT_RTSP_REQUEST, (long)CURL_RTSPREQ_RECEIVE);
     return libcurl.easy_setopt(easy, CURLOPT_DEBUGFUNCTION, web_job_on_log) == 0 &&
            libcurl.easy_setopt(easy, CURLOPT_VERBOSE, 1L) == 0;
@@ -223,7 +223,7 @@ bool web_job_prepare(struct web_job *job, const char *agent)
     static const int contexts[] = {CURLOPT_PRIVATE,      CURLOPT_HEADERDATA,     CURLOPT_WRITEDATA,
                                    CURLOPT_SSL_CTX_DATA, CURLOPT_OPENSOCKETDATA, CURLOPT_RESOLVER_START_DATA,
                                    CURLOPT_DEBUGDATA};
-    static const char *const with_length[] = {"POST", "PUT", "PATCH"}; /* even if it is 0 */
+    static const char *const with_length[] = {"POST", "PUT", "PATCH"}; /* these send a Content-Length even if it is 0 */
     const struct web_request *r = &job->transfer->request;
     if (job->easy == NULL && !web_job_create_handle(job, agent))
         return false;
@@ -258,7 +258,7 @@ bool web_job_has_sent(const struct web_job *job)
     return job->multi != NULL && (libcurl.easy_getinfo(job->easy, CURLINFO_REQUEST_SIZE, &bytes) != 0 || bytes > 0);
 }
 
-static char web_job_proxy_details[600][40]; /* by status, because a detail outlives its job; immutable once written */
+static char web_job_proxy_details[600][40]; /* error texts by status; static, since they outlive a job */
 
 static void web_job_write_proxy_details(void)
 {

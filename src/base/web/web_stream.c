@@ -12,7 +12,7 @@
 #define WEB_STREAM_BOM "\xEF\xBB\xBF"
 #define WEB_STREAM_REPLACEMENT "\xEF\xBF\xBD"
 
-enum { WEB_STREAM_ID_MAX = 4096 };   /* every later event repeats it */
+enum { WEB_STREAM_ID_MAX = 4096 };   /* limited, because every later event repeats the id */
 enum { WEB_STREAM_LINE_SLACK = 16 }; /* beyond max_bytes: a byte order mark, the name of a field, and a CR */
 
 struct web_stream {
@@ -21,10 +21,10 @@ struct web_stream {
     bool is_past_first_line;
     bool is_after_cr;       /* an LF that follows belongs to the previous line */
     bool has_line;          /* `line` is complete, and has been used */
-    bool has_event;         /* likewise for `data` and `name` */
+    bool has_event;         /* `data` and `name` are complete, and have been used */
     mesh_buf line;          /* the part of the current line that came with earlier inputs */
     mesh_buf data;          /* with an LF after each field */
-    mesh_buf name, last_id; /* of the current event; the id carries over */
+    mesh_buf name, last_id; /* the current event's name, and the last id of any event */
 };
 
 struct web_stream *web_stream_create(enum web_framing framing, size_t max_bytes)

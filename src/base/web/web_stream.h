@@ -13,17 +13,17 @@ enum web_framing {
     WEB_STREAM_CHUNKS,     /* whatever has arrived */
 };
 
-/* The views are valid until the stream's next call, and as long as the input. None has a NULL data. */
+/* One event, line or chunk. Its views, never NULL, last until the next call, and no longer than the input. */
 struct web_event {
     mesh_bytes data;
-    mesh_bytes name; /* of a server-sent event, by default "message"; otherwise empty */
+    mesh_bytes name; /* a server-sent event's type, by default "message"; otherwise empty */
     mesh_bytes id;   /* the last event id of the stream, or empty */
 };
 
 enum web_stream_result {
     WEB_STREAM_EVENT,   /* *event is set */
     WEB_STREAM_EMPTY,   /* the input is consumed, and has no further event */
-    WEB_STREAM_TOO_BIG, /* an event exceeds max_bytes, its id 4 KiB, or memory; the stream is unusable */
+    WEB_STREAM_TOO_BIG, /* an event exceeds max_bytes, an id 4 KiB, or memory ran out; the stream is unusable */
     WEB_STREAM_CUT,     /* the body has ended within a line of a server-sent event */
 };
 
@@ -31,7 +31,7 @@ struct web_stream;
 
 struct web_stream *web_stream_create(enum web_framing framing, size_t max_bytes);
 
-/* NULL is allowed. */
+/* Frees the stream. stream may be NULL. */
 void web_stream_destroy(struct web_stream *stream);
 
 /* Consumes *input up to the end of the next event. is_last: the body ends with this input, so a final line needs no

@@ -19,7 +19,7 @@ static struct web_trust {
     struct timespec changed;
     X509_STORE *store; /* NULL if the file was unreadable */
 } * web_trusts;
-static pthread_mutex_t web_trust_lock = PTHREAD_MUTEX_INITIALIZER; /* a leaf */
+static pthread_mutex_t web_trust_lock = PTHREAD_MUTEX_INITIALIZER; /* leaf lock for web_trusts */
 
 static X509_STORE *web_trust_find(const char *file)
 {
@@ -51,7 +51,7 @@ static int web_trust_on_context(void *easy, void *context, void *job)
 {
     const char *file = ((struct web_job *)job)->transfer->request.route.ca_file;
     (void)easy;
-    SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS); /* 33 KB less for a quiet connection */
+    SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS); /* saves 33 KB per quiet connection */
     pthread_mutex_lock(&web_trust_lock);
     X509_STORE *store = web_trust_find(file != NULL ? file : "");
     const bool is_set = store != NULL && SSL_CTX_set1_verify_cert_store(context, store) == 1;

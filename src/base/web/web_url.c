@@ -134,7 +134,7 @@ bool web_is_token(mesh_bytes text)
     return text.len > 0;
 }
 
-/* The response to TRACE would repeat the credentials. */
+/* TRACE is refused because its response would repeat the request's credentials. */
 const char *web_check_method(mesh_bytes method)
 {
     if (!web_is_token(method) || method.len > WEB_METHOD_MAX)
