@@ -10,7 +10,7 @@ enum { CIVIL_DAY_S = 86400 };
 #define CIVIL_END_S INT64_C(253402300800) /* 1 January 10000 */
 #define CIVIL_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
-/* Returns the first day of a month, from 1. The month 13 is the next January. */
+/* Returns the first day of a month, in days since 1970. Months count from 1; month 13 is the next January. */
 static inline int64_t civil_first_day(int year, int month)
 {
     /* A year that begins in March ends with its leap day, and every five of its months have 153 days. */
@@ -31,7 +31,7 @@ static inline int civil_year_of(int64_t day)
     return year;
 }
 
-/* Sunday is 0. */
+/* Returns the day of the week, from 0 for Sunday. */
 static inline int civil_weekday(int64_t day)
 {
     return (int)((day % 7 + 11) % 7);
@@ -44,7 +44,7 @@ static inline bool civil_skip(const char **at, char c)
     return found;
 }
 
-/* Returns -1 for anything but a number from min to max. */
+/* Reads a decimal number at *at, and advances. Returns -1 for anything but a number from min to max. */
 static inline int civil_read_number(const char **at, int min, int max)
 {
     const char *start = *at;

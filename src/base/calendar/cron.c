@@ -10,12 +10,10 @@
 #include "base/calendar/zones.h"
 #include "base/util/reason.h"
 
-/* ---- Parsing ---- */
-
 static const struct cron_range {
     const char *name;
     int min, max;
-    const char *words[13]; /* for the values from min on */
+    const char *words[13]; /* the names of the values, starting at min */
 } cron_ranges[CRON_FIELDS] = {
     {"minute", 0, 59, {NULL}},
     {"hour", 0, 23, {NULL}},
@@ -76,7 +74,7 @@ static bool cron_has(const struct cron *cron, enum cron_field field, int64_t val
     return (cron->bits[field] >> value & 1) != 0;
 }
 
-/* Every date of a leap year falls on every day of the week in some year. */
+/* Whether any date matches. It suffices to test a leap year: each date falls on every weekday in some year. */
 static bool cron_has_date(const struct cron *cron)
 {
     for (int month = 1; month <= 12; month++)
@@ -123,8 +121,6 @@ int cron_parse(mesh_bytes text, struct cron *cron, mesh_reason *why)
     }
     return reason_set(why, MESH_EBADCRON, "expected @yearly, @monthly, @weekly, @daily or @hourly");
 }
-
-/* ---- Times ---- */
 
 /* Returns the first matching minute of a day from `minute` on, or -1. */
 static int64_t cron_find_minute(const struct cron *cron, int64_t minute)

@@ -12,18 +12,19 @@ enum { CRON_TEXT_MAX = 1024, CRON_MISSED_MAX = 10000, CRON_SHIFT_MAX_S = 3 * 360
 enum cron_field { CRON_MINUTE, CRON_HOUR, CRON_DAY, CRON_MONTH, CRON_WEEKDAY, CRON_FIELDS };
 
 struct cron {
-    uint64_t bits[CRON_FIELDS]; /* by value; Sunday is 0 */
+    uint64_t bits[CRON_FIELDS]; /* for each field, bit n is set if the value n matches; Sunday is 0 */
     bool either_day;            /* a date needs to match only one of CRON_DAY and CRON_WEEKDAY */
 };
 
-/* Errors: MESH_EBADCRON. */
+/* Parses an expression. Returns MESH_EBADCRON, and sets *why, if it is invalid. */
 int cron_parse(mesh_bytes text, struct cron *cron, mesh_reason *why);
 
-/* Returns the first Unix time after after_s, which is not negative; or CIVIL_END_S if there is none before that. */
+/* Returns the schedule's first Unix time after after_s (>= 0), or CIVIL_END_S if none comes before the year 10000. */
 int64_t cron_next(const struct cron *cron, const struct tzif *zone, int64_t after_s);
 
-/* Sets *next_ms to the first time after now_ms. due_ms: the saved time that fires, or 0. *missed counts the later
- * times up to now_ms, but at most CRON_MISSED_MAX. Errors: MESH_EBADCRON, MESH_ENOMEM, those of zones_read. */
+/* Sets *next_ms to the schedule's first time after now_ms. due_ms is the saved time that fires now, or 0; *missed
+ * counts the later times up to now_ms, at most CRON_MISSED_MAX. Errors: MESH_EBADCRON, MESH_ENOMEM, and
+ * zones_read's. */
 int cron_advance(mesh_bytes text, mesh_bytes zone_name, uint64_t due_ms, uint64_t now_ms, uint64_t *next_ms,
                  uint64_t *missed, mesh_reason *why);
 

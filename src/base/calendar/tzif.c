@@ -71,13 +71,13 @@ static int64_t tzif_local_time_of(const struct tzif_change *c, int year)
     } else if (c->month > 0) {
         day = civil_first_day(year, c->month);
         day += (c->day - civil_weekday(day) + 7) % 7 + (c->week - 1) * 7;
-        day -= day >= civil_first_day(year, c->month + 1) ? 7 : 0; /* the week 5 is the last */
+        day -= day >= civil_first_day(year, c->month + 1) ? 7 : 0; /* week 5 means the last week */
     }
     return day * CIVIL_DAY_S + c->time_s;
 }
 
-/* A change may fall into a neighbouring year. Of two at one time the later year's wins, which is how a rule expresses
- * permanent summer time. */
+/* Returns the period of a time by the TZ string's rule. A change may fall into a neighbouring year. Of two changes at
+ * one time the later year's wins, which is how a rule expresses permanent summer time. */
 static struct tzif_period tzif_apply_rule(const struct tzif *z, int64_t time_s)
 {
     struct tzif_period period = {z->standard_s, INT64_MAX};
@@ -141,7 +141,7 @@ bool tzif_parse(mesh_bytes file, struct tzif *zone)
 
 struct tzif_period tzif_period_at(const struct tzif *zone, int64_t time_s)
 {
-    uint32_t passed = 0; /* the transitions up to time_s */
+    uint32_t passed = 0; /* counts the transitions up to time_s */
     for (uint32_t end = zone->count; passed < end;) {
         const uint32_t middle = passed + (end - passed) / 2;
         if (tzif_time(zone, middle) <= time_s)

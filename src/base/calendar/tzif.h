@@ -10,21 +10,21 @@
 
 #include <mesh/bytes.h>
 
-enum { TZIF_OFFSET_MAX_S = 26 * 3600 }; /* in either direction */
+enum { TZIF_OFFSET_MAX_S = 26 * 3600 }; /* the largest offset from UTC, in either direction */
 
 /* A yearly change of the clock. */
 struct tzif_change {
     int32_t month, week, day, time_s; /* with a month, `day` is a weekday; otherwise a day of the year, from 0 */
-    bool is_julian;                   /* that day counts from 1, and omits 29 February */
+    bool is_julian;                   /* the day of the year counts from 1 instead, and omits 29 February */
 };
 
 /* A zeroed zone is UTC. The pointers are views into the file. */
 struct tzif {
     const uint8_t *times, *indices, *types;
-    uint32_t count, time_bytes; /* of the transitions */
-    bool has_rule, has_summer;  /* the rule applies from the last transition on */
+    uint32_t count, time_bytes; /* the number of transitions, and the size of each one's time */
+    bool has_rule, has_summer;  /* the TZ string's rule applies from the last transition on */
     int32_t standard_s, summer_s;
-    struct tzif_change start, end; /* of summer time */
+    struct tzif_change start, end; /* the start and end of summer time */
 };
 
 /* A period with one offset. Local time is UTC plus offset_s. */
@@ -33,7 +33,7 @@ struct tzif_period {
     int64_t until_s; /* exclusive; INT64_MAX: forever */
 };
 
-/* Returns false, and *zone is unusable, if the file is malformed or counts leap seconds, as Unix time does not. */
+/* Returns false, leaving *zone unusable, if the file is malformed or counts leap seconds, which Unix time omits. */
 bool tzif_parse(mesh_bytes file, struct tzif *zone);
 
 /* Returns the period that contains a Unix time in the years 1969 to 10000. */

@@ -27,12 +27,12 @@ enum { ZONES_WAIT_MS = 1000 };
 struct zones_entry {
     uint64_t read_ms;
     size_t len;
-    char path[]; /* followed by the file */
+    char path[]; /* the file's contents follow the path's NUL */
 };
 
 static struct spin zones_lock; /* no other lock is taken under it */
 static struct zones_entry *zones_cache[ZONES_SLOTS], *zones_links;
-static atomic_uint zones_abandoned; /* reads that hang */
+static atomic_uint zones_abandoned; /* the number of reads that timed out and still hang */
 
 /* A name has no dot, so it cannot leave the directory. "localtime" is a link out of it, and differs between nodes. */
 static bool zones_is_name(mesh_bytes name)
@@ -46,7 +46,7 @@ static bool zones_is_name(mesh_bytes name)
 
 /* ---- The cache ---- */
 
-/* Copies the slot's file and returns its length, or -1 if it is another one or too old. */
+/* Copies the file in a cache slot and returns its length, or -1 if the slot has another file or is too old. */
 static ssize_t zones_recall(struct zones_entry *const *slot, const char *path, uint64_t max_age_ms,
                             char file[ZONES_FILE_MAX])
 {

@@ -8,10 +8,10 @@
 
 #include "base/calendar/tzif.h"
 
-enum { ZONES_NAME_MAX = 255, ZONES_FILE_MAX = 65536, ZONES_FRESH_MS = 60000 /* then a file is read again */ };
+enum { ZONES_NAME_MAX = 255, ZONES_FILE_MAX = 65536, ZONES_FRESH_MS = 60000 /* the lifetime of a cached file */ };
 
-/* Copies a zone's file, into which *zone points. "UTC" needs none. why may be NULL.
- * Errors: MESH_ENOZONE, MESH_ESYSTEM. */
+/* Copies a zone's file into `file`, and parses it into *zone, which points into that copy. "UTC" needs no file. why may
+ * be NULL. Returns MESH_ENOZONE for an unknown zone, or MESH_ESYSTEM if the file cannot be read. */
 int zones_read(mesh_bytes name, char file[ZONES_FILE_MAX], struct tzif *zone, mesh_reason *why);
 
 #endif
