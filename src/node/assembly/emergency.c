@@ -1,8 +1,8 @@
-/* The steps of the emergency drain after a fatal signal (crash_drain.h). The crashed process is already blamed.
+/* The steps of the emergency drain after a fatal signal (crash_drain.h). The crashed id is already in quarantine.
  *
- * They are those of a normal stop (leaving.c), with two differences. Any step may hang on a lock that a crashed thread
- * holds, so each runs on a thread of its own, and the next begins at a fixed time. And a handover that fails cannot be
- * waited out: suspended handlers are interrupted, and at last the states go to this node's store
+ * The steps are those of a normal stop (leaving.c), with two differences. Any step may hang on a lock that a crashed
+ * thread holds, so each runs on a thread of its own, and the next begins at a fixed time. And there is no time to wait
+ * for a failing handover: suspended handlers are interrupted, and finally the states go to this node's store
  * (actor/state/spares.h). */
 #include "node/assembly/node.h"
 
@@ -33,7 +33,7 @@ static bool emergency_step(struct mesh_node *node, void (*step)(void *node), enu
 
 /* ---- Leaving the cluster ---- */
 
-/* Returns before its deadline only if the handover succeeds, is pointless, or a normal stop has given it up. */
+/* Hands the processes to peers. Returns early only on success, if that is pointless, or if a normal stop gave up. */
 static void emergency_hand_over(void *arg)
 {
     struct mesh_node *node = arg;
@@ -53,7 +53,7 @@ static void emergency_interrupt(void *arg)
     emergency_hand_over(node);
 }
 
-/* Lets the calls that this node's own clients have begun end on their new nodes. */
+/* Waits for the calls that this node's clients have begun, which their processes answer from their new nodes. */
 static void emergency_finish_calls(void *arg)
 {
     struct mesh_node *node = arg;
@@ -80,14 +80,14 @@ static void emergency_leave_cluster(struct mesh_node *node)
     (void)emergency_step(node, drained ? emergency_finish_calls : emergency_give_up, CRASH_CLOSED);
 }
 
-/* ---- The rest ---- */
+/* ---- Saving, reporting and flushing ---- */
 
 static void emergency_save(void *arg)
 {
     struct mesh_node *node = arg;
     remote_close(node->remote);
     runtime_end_processes(&node->runtime, emergency_ms_until(node, CRASH_SAVED));
-    /* A slow store may still lack the blame, without which the next start would crash again. */
+    /* A slow store may still lack the quarantine record, without which the next start would crash again. */
     (void)quarantine_store_await(node->quarantine_store, crash_deadline_ns(&node->runtime, CRASH_SAVED));
 }
 
@@ -102,7 +102,7 @@ static void emergency_flush_program(void *arg)
     options->crash_flush(options->crash_context);
 }
 
-/* Peers learn of the end at once, also if the core dump keeps the sockets open for long. */
+/* Closes the links, so that peers learn of the node's end even while a long core dump keeps the sockets open. */
 static void emergency_flush_links(void *arg)
 {
     struct mesh_node *node = arg;

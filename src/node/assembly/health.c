@@ -1,7 +1,7 @@
 /* Decides whether a node can serve calls.
  *
  * Each check looks at one part of the node, and the first that finds a fault names the state. A cause is checked before
- * its effects: a node without a majority has no lease either, and one that cannot reach its database proves nothing. */
+ * its effects: for example, a node without a majority has no lease either. */
 #include "node/assembly/node.h"
 
 #include <inttypes.h>
@@ -24,7 +24,7 @@ static enum mesh_health_state health_explain(enum mesh_health_state state, mesh_
     return state;
 }
 
-/* The first check, because it takes no lock, which a crashed thread might hold. */
+/* This check comes first because it takes no lock; a crashed thread might hold one that the others need. */
 static enum mesh_health_state health_check_crash(struct mesh_node *node, mesh_reason *why)
 {
     if (!crash_has_happened(&node->runtime))
@@ -55,7 +55,7 @@ static enum mesh_health_state health_check_refusal(struct mesh_node *node, mesh_
     return refusal.peers > 0 ? health_explain(MESH_HEALTH_REFUSED, why, refusal.why.text) : MESH_HEALTH_SERVING;
 }
 
-/* Requires the lock. */
+/* Checks the node's standing in its cluster. The caller holds the membership's lock. */
 static enum mesh_health_state health_judge_cluster(const struct membership *m, const struct cluster_health *c,
                                                    mesh_reason *why)
 {
@@ -113,7 +113,7 @@ static enum mesh_health_state health_check_store(struct mesh_node *node, mesh_re
     return states[store_read_condition(store, why)];
 }
 
-/* This also notices the failures of a store that the program implements. */
+/* Checks for unsaved snapshots. This also notices the failures of a store that the program implements. */
 static enum mesh_health_state health_check_snapshots(struct mesh_node *node, mesh_reason *why)
 {
     int error = MESH_OK;

@@ -184,7 +184,7 @@ int node_destroy(struct mesh_node *node, uint64_t *unsaved)
         return rc;
     /* The last handlers have sent their replies, and the workers, which the transport needs, still run. */
     *unsaved += leaving_finish_output(node);
-    *unsaved += *unsaved == 0 && node->is_unconfirmed; /* casts that never arrive cannot be counted */
+    *unsaved += *unsaved == 0 && node->is_unconfirmed; /* lost casts cannot be counted, so report one */
     if (node->membership != NULL)
         membership_unlink(node->membership);
     result_check_released(&node->runtime);

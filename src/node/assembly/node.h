@@ -8,7 +8,7 @@
 
 struct membership_options;
 
-/* Creates and starts a node. The options are already validated; 0 selects a default. */
+/* Creates and starts a node. The options are already validated; an option that is 0 gets its default. */
 int node_create(const mesh_node_options *options, struct mesh_node **node);
 
 /* Attaches a transport, which node_destroy stops. This alone does not join a cluster. */
@@ -24,23 +24,23 @@ int node_join_cluster(struct mesh_node *node, const struct membership_options *o
 /* Like stats_read. Without a filter, adds the fields that only the whole node has. */
 int node_read_stats(struct mesh_node *node, const char *capability, const char *module, mesh_stats *stats);
 
-/* Implements mesh_trace_export. Returns the errors of exporter_start, and MESH_EEXISTS. */
+/* Implements mesh_trace_export. Returns the errors of exporter_start, or MESH_EEXISTS if the node exports already. */
 int node_export(struct mesh_node *node, const mesh_trace_options *options, mesh_reason *why);
 
-/* Takes the samples that are due for the history and the vitals. now_ns is from clock_now_ns. */
+/* Takes the samples that are due for stats_history.h and vitals.h. now_ns is from clock_now_ns. */
 void node_tick(struct mesh_node *node, uint64_t now_ns);
 
 /* Stops and frees a node. On MESH_ESTUCK a handler has not returned: nothing is freed, and the call may be repeated.
  * *unsaved is set in both cases: see mesh_node_finish_stop. */
 int node_destroy(struct mesh_node *node, uint64_t *unsaved);
 
-/* health.c: implements mesh_health_read. Fills `why` unless the node serves. Any thread, without a lock. */
+/* Implements mesh_health_read (health.c). Sets *why unless the node is serving. Call it with no lock held. */
 enum mesh_health_state health_decide(struct mesh_node *node, mesh_reason *why);
 const char *health_name(enum mesh_health_state state); /* implements mesh_health_name */
 extern const struct background_type health_probe;
 
-/* emergency.c: hands the processes to peers, saves those that are left, and sends the last replies. It frees nothing,
- * and returns by the drain's last deadline. For crash_state.drain. */
+/* Drains a node after a fatal signal: hands the processes to peers, saves the remaining ones, and sends the last
+ * replies. Frees nothing, and returns by the drain's last deadline. Installed as crash_state.drain (emergency.c). */
 void emergency_drain(struct runtime *rt);
 
 #endif

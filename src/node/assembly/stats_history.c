@@ -50,12 +50,10 @@ struct stats_history {
     pthread_mutex_t lock; /* guards the fields below */
     uint64_t last_ns;     /* time of the last sample, or of creation */
     uint64_t calls, errors;
-    struct stats_histograms times; /* with calls and errors: the totals at last_ns */
+    struct stats_histograms times; /* calls, errors and times are the totals at last_ns */
     size_t count;                  /* samples ever taken; indexes the ring */
     struct stats_sample samples[STATS_HISTORY_SAMPLES];
 };
-
-/* ---- sampling ---- */
 
 static uint64_t stats_history_read_unsaved(const struct runtime *rt)
 {
@@ -108,8 +106,6 @@ static void stats_history_take(struct stats_history *p, uint64_t now_ns)
     p->last_ns = now_ns;
     p->count++;
 }
-
-/* ---- reporting ---- */
 
 static const struct stats_sample *stats_history_at(const struct stats_history *p, size_t number)
 {

@@ -1,4 +1,4 @@
-/* The vitals of a node: see vitals.h. A recent count is the difference from the oldest of a few samples. */
+/* Data on a node's recent trouble: see vitals.h. A recent count is the difference from the oldest kept sample. */
 #include "node/assembly/vitals.h"
 
 #include <stdatomic.h>
@@ -34,30 +34,30 @@ struct vitals_rare {
 struct vitals_sample {
     uint64_t at_ns, limits[LIMITS_COUNT];
     struct vitals_rare lost_states, schema_refusals;
-    struct vitals_rare discards[DISCARD_KINDS * DISCARD_CAUSES]; /* by the index of discard_read */
+    struct vitals_rare discards[DISCARD_KINDS * DISCARD_CAUSES]; /* indexed as in discard_read */
     uint64_t calls, slow_calls, commits, commit_ns;
     mesh_trace_stats spans;
-    mesh_module_stats_list *modules; /* NULL in the sample of the start */
+    mesh_module_stats_list *modules; /* NULL in the initial sample, taken at the node's start */
 };
 
 struct vitals {
     struct mesh_node *node;
-    atomic_bool is_partitioned; /* relaxed */
+    atomic_bool is_partitioned; /* relaxed, since it publishes no other data */
 
     pthread_mutex_t samples_lock;                 /* taken before the runtime's locks */
     struct vitals_sample samples[VITALS_SAMPLES]; /* the newest first */
 
     pthread_mutex_t lock; /* a leaf; guards the fields below */
-    size_t loss_count;    /* ever recorded; indexes the ring */
+    size_t loss_count;    /* lost peers ever recorded; indexes the ring */
     struct vitals_loss {
         char node[MESH_NAME_SIZE];
         uint32_t creation;
         uint64_t at_ns;
         bool is_back;
     } losses[VITALS_LOSSES];
-    mesh_buf missing, apart; /* each empty, or a list */
+    mesh_buf missing, apart; /* the reply's lists of these names; each may be empty */
     struct vitals_report {
-        char name[MESH_NAME_SIZE]; /* "": unused */
+        char name[MESH_NAME_SIZE]; /* "" if the entry is unused */
         mesh_buf term;
     } reports[MESH_REPORTS_MAX];
 };
@@ -111,7 +111,7 @@ static void vitals_read_times(struct mesh_node *node, struct vitals_sample *samp
     sample->commit_ns = health.commit_times.sum_ns;
 }
 
-/* Requires samples_lock. */
+/* Reads the node's current counters into *sample. The caller holds samples_lock. */
 static int vitals_read_sample(struct vitals *v, uint64_t now_ns, struct vitals_sample *sample)
 {
     struct mesh_node *node = v->node;
@@ -170,7 +170,7 @@ void vitals_note_separation(struct vitals *v, mesh_term missing, mesh_term apart
     pthread_mutex_lock(&v->lock);
     mesh_buf_clear(&v->missing);
     mesh_buf_clear(&v->apart);
-    (void)mesh_put_term(&v->missing, missing); /* without memory, each is empty until the next call */
+    (void)mesh_put_term(&v->missing, missing); /* if out of memory, a list is empty until the next call */
     (void)mesh_put_term(&v->apart, apart);
     pthread_mutex_unlock(&v->lock);
 }
@@ -199,7 +199,7 @@ int vitals_set_report(struct vitals *v, const char *name, mesh_term report)
 
 /* ---- The reply ---- */
 
-/* The names of a class keep their addresses. The search begins at `hint`, since both lists have the same order. */
+/* Returns a class's error count in an earlier list. Names are compared by address; the search starts at *hint. */
 static uint64_t vitals_errors_before(const mesh_module_stats_list *then, const mesh_module_stats *s, int error,
                                      size_t *hint)
 {
@@ -244,13 +244,13 @@ static int vitals_put_lost_data(const struct runtime *rt, const struct vitals_sa
     return items_finish(&items, out);
 }
 
-/* The counters of a capability that is removed no longer count, so a total can fall. */
+/* Returns how much a total has risen, or 0: a total can fall, since a removed capability's counters leave it. */
 static uint64_t vitals_increase(uint64_t then, uint64_t now)
 {
     return now > then ? now - then : 0;
 }
 
-/* Requires the lock, like the next function. */
+/* Appends the list of lost peers, newest first. The caller holds v->lock, as for vitals_put_reports. */
 static int vitals_put_losses(const struct vitals *v, uint64_t now_ns, mesh_buf *out)
 {
     LOCAL_ITEMS(losses);

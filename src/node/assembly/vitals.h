@@ -38,15 +38,15 @@ enum { VITALS_SLOW_CALL_NS = 1 << 30 }; /* 1.07 s, as in the alert MeshCallsSlow
 struct vitals *vitals_create(struct mesh_node *node);
 void vitals_destroy(struct vitals *v);
 
-/* Samples the counters if that is due; call it more often than VITALS_EVERY_MS. now_ns is from clock_now_ns. */
+/* Samples the counters if a sample is due; call it more often than VITALS_EVERY_MS. now_ns is from clock_now_ns. */
 void vitals_tick(struct vitals *v, uint64_t now_ns);
 
-/* Record that a peer has crashed, or has left while it had capabilities; and that one has connected. May be called
- * under any lock. */
+/* vitals_note_loss records that a peer has crashed, or has left while it had capabilities; vitals_note_link, that a
+ * peer has connected. Both may be called under any lock. */
 void vitals_note_loss(struct vitals *v, const char *node, uint32_t creation);
 void vitals_note_link(struct vitals *v, const char *node);
 
-/* Replaces these two lists with copies. */
+/* Replaces the reply's lists `missing` and `apart` with copies of these terms. */
 void vitals_note_separation(struct vitals *v, mesh_term missing, mesh_term apart);
 
 /* Records that a partial partition has begun or has healed. May be called under any lock. */
@@ -55,7 +55,7 @@ void vitals_note_partition(struct vitals *v, bool is_partial);
 /* Implements mesh_report_set for valid arguments. */
 int vitals_set_report(struct vitals *v, const char *name, mesh_term report);
 
-/* Builds the reply in an empty buffer. Reads files. Errors: MESH_ENOMEM. */
+/* Builds the reply of mesh_admin:vitals() in an empty buffer. Reads files. May return MESH_ENOMEM. */
 int vitals_build(struct vitals *v, uint64_t now_ns, mesh_buf *out);
 
 #endif
