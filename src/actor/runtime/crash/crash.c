@@ -37,7 +37,7 @@
 
 enum { TRACE_IDLE, TRACE_WANTED, TRACE_WRITING, TRACE_DONE };
 enum { CRASH_SIGNALS = 5, HANDLER_FRAMES = 2 }; /* frames to skip: our handler and the kernel's trampoline */
-enum { CRASH_WALKED = CRASH_FRAMES + 8 };       /* with room for the frames of the report itself */
+enum { CRASH_WALKED = CRASH_FRAMES + 8 };       /* frames to walk, including those of the report itself */
 
 static const struct {
     int number;
@@ -53,7 +53,7 @@ static struct {
     struct sigaction before[CRASH_SIGNALS];
     bool traces;          /* our handler for CRASH_TRACE_SIGNAL is installed */
     _Atomic bool crashed; /* a thread has got a fatal signal, and will end the program */
-    _Atomic bool ending;  /* the crashed thread has passed the signal on. Both flags are relaxed */
+    _Atomic bool ending;  /* the crashed thread has passed the signal on; relaxed, like `crashed` */
 } crash_installed = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static _Thread_local struct coroutine *crash_blocked; /* the coroutine whose blocking function runs here, or NULL */
@@ -83,7 +83,7 @@ static void crash_put_hex(struct crash_line *line, uint64_t number)
     crash_put(line, digits + at);
 }
 
-/* Appends a quoted string. Other than printable ASCII is escaped as \xHH, so an id cannot control the terminal. */
+/* Appends a quoted string. All but printable ASCII is escaped as \xHH, so an id cannot control the terminal. */
 static void crash_put_quoted(struct crash_line *line, const char *bytes, size_t len)
 {
     crash_put(line, "\"");
@@ -152,7 +152,7 @@ static void crash_put_thread(struct crash_line *line, const void *address)
         crash_put(line, c != NULL && c->stack == stack ? ": stack overflow" : ": in the guard of another stack");
 }
 
-/* Runs fn(arg) until it returns or faults. Overwritten return addresses or lists must not prevent the drain. */
+/* Runs fn(arg) until it returns or faults, so that a corrupt stack or list cannot prevent the drain. */
 static void crash_try(void (*fn)(void *arg), void *arg)
 {
     sigjmp_buf escape;
@@ -279,7 +279,7 @@ static struct coroutine *crash_culprit(const struct thread_slot *thread, int num
     return runs && (overflowed == NULL || overflowed == c->stack) ? c : NULL;
 }
 
-/* The first crashed thread ends the program after its drain. Later ones must not cut that short, whatever they are. */
+/* The first crashed thread waits for the drain, then ends the program. Later ones wait, so as not to end it early. */
 static void crash_await_turn(const struct coroutine *culprit, bool first)
 {
     const uint64_t until_ns = clock_now_ns() + (uint64_t)(CRASH_DRAIN_MS + 2 * CRASH_GRACE_MS) * 1000000;
@@ -340,8 +340,8 @@ static void crash_on_trace(int number, siginfo_t *info, void *context)
     struct thread_slot *thread = thread_slot_current();
     struct crash_trace *trace = thread != NULL ? &thread->trace : NULL;
     uint32_t wanted = TRACE_WANTED;
-    /* `running` is cleared before a stack switch, during which no stack can be walked. Acquire and release: the frames
-     * belong to the thread that last changed the state. */
+    /* `running` is cleared before a stack switch, during which no stack can be walked. Acquire and release on
+     * trace->state hand the frames over between this thread and the requester. */
     if (trace != NULL && thread->running != NULL &&
         atomic_load_explicit(&thread->taken, memory_order_relaxed) == SLOT_TAKEN &&
         atomic_compare_exchange_strong_explicit(&trace->state, &wanted, TRACE_WRITING, memory_order_acquire,
@@ -395,7 +395,7 @@ static size_t crash_frame_text(uintptr_t address, char *text, size_t size)
     return n > 0 ? (size_t)n : 0;
 }
 
-/* A job that names frames, off the watchdog: that needs the loader's lock, which dlopen may hold for a long time. */
+/* Names frames on a thread other than the watchdog, since that takes the loader's lock, which dlopen may hold long. */
 struct crash_naming {
     struct offload call;
     void *frame[CRASH_FRAMES];

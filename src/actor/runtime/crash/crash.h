@@ -29,7 +29,7 @@ struct thread_slot;
 /* The buffer for one stack trace, in each thread slot. */
 struct crash_trace {
     _Atomic uint32_t state; /* TRACE_… in crash.c; also the requester's futex word */
-    uint32_t turn;          /* the slot's turn when the trace was taken */
+    uint32_t turn;          /* thread_slot.turn when the trace was taken, which identifies the handler */
     int count;
     void *frame[CRASH_FRAMES];
 };
@@ -38,7 +38,7 @@ struct crash_trace {
 struct crash_stack {
     void *memory;    /* CRASH_STACK_BYTES, kept for the slot's next thread; NULL: no reports */
     stack_t before;  /* the thread's previous alternate stack */
-    sigset_t masked; /* its previous signal mask */
+    sigset_t masked; /* the thread's previous signal mask */
 };
 
 /* Installs the handlers, which are reference-counted. Thread-safe. */
@@ -51,7 +51,7 @@ void crash_enter(struct thread_slot *thread);
 void crash_leave(struct thread_slot *thread);
 void crash_thread_fini(struct thread_slot *thread);
 
-/* Runs fn(arg), the blocking function of c, on a helper thread, so that a fatal signal in it counts as one of c. */
+/* Runs fn(arg), the blocking function of coroutine c, on this helper thread. A fatal signal in it is blamed on c. */
 void crash_run_blocking(struct coroutine *c, void (*fn)(void *arg), void *arg);
 
 /* Formats the stack of the handler that a slot's thread has run since `turn`, innermost first, as "name+0x12 <

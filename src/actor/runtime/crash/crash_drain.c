@@ -44,7 +44,7 @@ uint64_t crash_deadline_ns(struct runtime *rt, enum crash_deadline which)
     return atomic_load_explicit(&rt->crash.since_ns, memory_order_relaxed) + drain_ms * (uint64_t)which * 10000;
 }
 
-/* Release: pairs with crash_await_flag. */
+/* Release: pairs with the acquire in crash_await_flag. */
 void crash_set_flag(_Atomic uint32_t *flag)
 {
     atomic_store_explicit(flag, 1, memory_order_release);
@@ -61,7 +61,7 @@ bool crash_await_flag(_Atomic uint32_t *flag, uint64_t until_ns)
     return true;
 }
 
-/* Never freed: the program is about to end. */
+/* A job of crash_run_until. It is never freed, because the program is about to end. */
 struct crash_job {
     void (*fn)(void *arg);
     void *arg;
@@ -138,7 +138,7 @@ static void crash_replace_thread(struct runtime *rt, struct thread_slot *thread)
 static void crash_drain(void *arg)
 {
     struct runtime *rt = arg;
-    /* The blame has the same deadline. The 1 % more lets the caller get the signal's name before the next step. */
+    /* Quarantining the id may last until CRASH_BLAMED. The extra 1 % lets its caller get the error first. */
     (void)crash_await_flag(&rt->crash.crashes[0].settled, crash_deadline_ns(rt, CRASH_BLAMED + 1));
     rt->crash.drain(rt);
     crash_set_flag(&rt->crash.drain_done);

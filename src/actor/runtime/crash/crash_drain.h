@@ -17,16 +17,16 @@ struct thread_slot;
 
 enum {
     CRASH_DRAIN_MS = 5000, /* the longest that the drain takes, unless drain_ms is less */
-    CRASH_GRACE_MS = 250,  /* extra time, to notice the crash and to finish */
-    CRASH_MAX = 512,       /* signals that one drain handles; the worker of a later one is not replaced */
+    CRASH_GRACE_MS = 250,  /* time beyond the drain, to notice the crash and to finish */
+    CRASH_MAX = 512,       /* signals that one drain handles; a worker that crashes later is not replaced */
 };
 
 /* Points in time, in percent of the drain's duration. Each step may hang, so each has its own deadline. */
 enum crash_deadline {
-    CRASH_BLAMED = 10,      /* the peers and the store know which id has crashed */
-    CRASH_HANDED_OVER = 62, /* after the 3 s in which a silent peer counts as down, so that another takes its place */
+    CRASH_BLAMED = 10,      /* the peers and the store have the crashed id's quarantine record */
+    CRASH_HANDED_OVER = 62, /* processes are handed over; allows 3 s for a silent peer to be replaced */
     CRASH_INTERRUPTED = 72, /* suspended handlers have been interrupted, and their processes handed over too */
-    CRASH_CLOSED = 76,      /* pending calls have ended, and the cluster is left */
+    CRASH_CLOSED = 76,      /* pending calls have ended, and the node has left the cluster */
     CRASH_SAVED = 96,       /* the remaining processes have ended */
     CRASH_REPORTED = 98,    /* the log names the states that are lost */
     CRASH_FLUSHED = 100,    /* the last replies are sent */
@@ -38,21 +38,21 @@ struct crash {
     struct thread_slot *thread;  /* NULL: a helper thread has crashed, in the coroutine's blocking function */
     const char *signal;          /* the signal's name */
     _Atomic bool filled;
-    _Atomic uint32_t settled; /* futex word: 1 when the id is blamed and the caller has its error */
+    _Atomic uint32_t settled; /* futex word: 1 once the id is quarantined and the caller has its error */
 };
 
-/* One per node, used once. */
+/* The state of a node's emergency drain, which runs at most once. */
 struct crash_state {
     /* Constant after the node's start. */
     struct crash *crashes;             /* CRASH_MAX entries; NULL without crash_reports */
     struct threads threads;            /* for the drain alone, because the node's own pool may be exhausted */
     void (*drain)(struct runtime *rt); /* runs the steps, on a plain thread */
 
-    _Atomic uint64_t since_ns;   /* the time of the first signal; 0: none */
+    _Atomic uint64_t since_ns;   /* the time of the first fatal signal; 0: none */
     _Atomic uint32_t count;      /* signals so far; may exceed CRASH_MAX */
     _Atomic uint32_t lost;       /* processes that have crashed and ended, but stay in the tables */
     _Atomic uint32_t drain_done; /* futex word: 1 when the drain is done */
-    uint32_t noticed;            /* the signals that have been acted on; watchdog only */
+    uint32_t noticed;            /* the signals that crash_notice has handled; watchdog only */
 };
 
 void crash_state_init(struct runtime *rt);
@@ -72,7 +72,7 @@ void crash_notice(struct runtime *rt);
 /* Returns a deadline of the drain, as a time of clock_now_ns. */
 uint64_t crash_deadline_ns(struct runtime *rt, enum crash_deadline which);
 
-/* Set a futex word to 1, and wait for that. False: until_ns has passed. */
+/* crash_set_flag sets a futex word to 1. crash_await_flag waits for that, and returns false at until_ns. */
 void crash_set_flag(_Atomic uint32_t *flag);
 bool crash_await_flag(_Atomic uint32_t *flag, uint64_t until_ns);
 

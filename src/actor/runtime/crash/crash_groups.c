@@ -14,7 +14,7 @@
 struct crash_groups {
     pthread_mutex_t lock;
     uint32_t count;
-    struct crash_group *at[CRASH_GROUPS_MAX]; /* each owns its id */
+    struct crash_group *at[CRASH_GROUPS_MAX]; /* each group owns the bytes of its id */
 };
 
 /* ---- Patterns ---- */
@@ -109,7 +109,7 @@ static struct crash_group *crash_groups_find(struct crash_groups *groups, const 
     return NULL;
 }
 
-/* Returns the group that has been quiet for longest among the patterns of a module, or among all for NULL. */
+/* Returns the group with the oldest last crash among a module's patterns, or among all groups if module is NULL. */
 static struct crash_group *crash_groups_quietest(struct crash_groups *groups, const struct module *module,
                                                  uint32_t *count)
 {
@@ -126,7 +126,7 @@ static struct crash_group *crash_groups_quietest(struct crash_groups *groups, co
     return quietest;
 }
 
-/* Returns a new group, or the quietest one if the table is full. NULL: no memory. */
+/* Returns a new group or, if the table is full, the one whose last crash is oldest. NULL: out of memory. */
 static struct crash_group *crash_groups_take_place(struct crash_groups *groups)
 {
     uint32_t count;
@@ -163,8 +163,6 @@ static struct crash_group *crash_groups_choose(struct crash_groups *groups, cons
     g = crash_groups_find(groups, module, "");
     return g != NULL ? g : crash_group_reset(crash_groups_take_place(groups), "");
 }
-
-/* ---- Entry points ---- */
 
 struct crash_groups *crash_groups_create(void)
 {

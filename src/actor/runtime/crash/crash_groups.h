@@ -15,13 +15,13 @@ struct crash_groups;
 
 enum { CRASH_GROUPS_MAX = 128, CRASH_GROUPS_PER_MODULE = 16, CRASH_REASON_SIZE = 256 };
 
-#define CRASH_GROUP_QUIET_NS UINT64_C(600000000000) /* after this long, a pattern gives way to a new one */
+#define CRASH_GROUP_QUIET_NS UINT64_C(600000000000) /* a pattern this long without a crash may be replaced */
 
 struct crash_group {
     uint64_t crashes;
-    char pattern[CRASH_REASON_SIZE]; /* "" for the other reasons of a module */
+    char pattern[CRASH_REASON_SIZE]; /* "" in the group for a module's remaining reasons */
 
-    /* The latest crash. */
+    /* The fields below describe the group's latest crash. */
     const struct class *class;
     uint64_t last_ns;
     mesh_bytes id;
@@ -32,8 +32,8 @@ struct crash_groups *crash_groups_create(void);
 /* Frees the table. NULL is allowed. */
 void crash_groups_destroy(struct crash_groups *groups);
 
-/* Counts a crash. class is not absent. reason is a printed term of 1 to CRASH_REASON_SIZE - 1 bytes. Without
- * memory the crash is left out here; the log and the counters still have it. */
+/* Counts a crash. The node must have the class's module and capability. reason is a printed term of 1 to
+ * CRASH_REASON_SIZE - 1 bytes. If memory is exhausted, only the log and the counters have the crash. */
 void crash_groups_note(struct crash_groups *groups, const struct class *class, mesh_bytes id, const char *reason,
                        uint64_t now_ns);
 

@@ -26,11 +26,11 @@ enum {
     CRASH_REPEATS_MAX = 8,   /* see crash_limit_repeats */
 };
 
-/* On the stack of crash_end_process, which never returns. */
+/* The process or task that has crashed. It lives on the stack of crash_end_process. */
 struct crash_victim {
     struct runtime *runtime;
     struct crash *crash;
-    struct coroutine *coroutine; /* the crashed one, or that of the handler that awaits the crashed task */
+    struct coroutine *coroutine; /* the crashed coroutine, or the handler that awaits the crashed task */
     mesh_term reason;
     uint64_t report_ns; /* the deadline of the report */
     _Atomic uint32_t ended;
@@ -63,7 +63,7 @@ static struct coroutine *crash_end_task(struct crash_victim *v)
     struct coroutine *waiter = NULL;
     atomic_fetch_sub_explicit(c->must_not_suspend ? &v->runtime->async : &v->runtime->tasks, 1, memory_order_release);
     while (c->task != NULL && (waiter = task_freeze_waiter(c->task)) == NULL) {
-        crash_set_flag(&v->crash->settled); /* the drain does not wait for a handler that may never await it */
+        crash_set_flag(&v->crash->settled); /* the drain must not wait: perhaps no handler awaits the task */
         wait_ns(CRASH_POLL_NS);
     }
     return waiter;
@@ -87,7 +87,7 @@ static void crash_fail_calls(const struct crash_victim *v)
 static void crash_finish_release(const struct crash_victim *v)
 {
     const struct coroutine *c = v->coroutine;
-    if (c->current != NULL && c->current->kind == MESSAGE_RELEASE) /* it crashed while starting */
+    if (c->current != NULL && c->current->kind == MESSAGE_RELEASE) /* the process crashed while starting */
         process_refuse(v->runtime, NULL, c->self.actor->class, c->current, MESH_ECRASHED, v->reason);
     if (c->ending != NULL && c->ending->before_removal != NULL) {
         c->ending->before_removal(c->ending);
@@ -110,7 +110,7 @@ static int crash_flush(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* Messages that arrive after the crash were not handled, and their id is in quarantine. */
+/* Refuses all of the process's messages until the program ends: they were not handled, and the id is quarantined. */
 _Noreturn static void crash_refuse_messages(const struct crash_victim *v)
 {
     struct actor *a = v->coroutine->self.actor;
@@ -142,7 +142,7 @@ void crash_end_process(void *arg)
     crash_fail_calls(&v);
     crash_set_flag(&crash->settled);
     task_start(rt, crash_flush, &v);
-    (void)crash_await_flag(&v.ended, UINT64_MAX); /* the end of the program is the deadline */
+    (void)crash_await_flag(&v.ended, UINT64_MAX); /* no deadline: the program ends soon anyway */
     process_lost(rt, v.coroutine->self.actor, v.reason);
     crash_finish_release(&v);
     atomic_fetch_add_explicit(&rt->crash.lost, 1, memory_order_release); /* pairs with runtime_is_quiet */

@@ -24,7 +24,7 @@ struct quarantine {
     /* Written under the lock. Relaxed, like runtime->quarantine_records: a start that must see a record is ordered
      * after it by the handover of its shard. */
     _Atomic uint64_t filter[QUARANTINE_FILTER_WORDS];
-    _Atomic int64_t unclean_ms; /* the time of the latest unclean end; INT64_MIN: none */
+    _Atomic int64_t unclean_ms; /* when a node's crash or kill was last noticed; INT64_MIN: never */
 
     pthread_mutex_t lock; /* a leaf lock; guards the fields below */
     struct quarantine_table table;
@@ -182,7 +182,7 @@ static void quarantine_log(struct runtime *rt, const struct quarantine_record *r
                   log_name("from", mesh_str(from)));
 }
 
-/* Passes on and logs a merge, without the lock. The log comes last, because a crashed thread may hold its lock. */
+/* Passes a merge to the hook and logs it, without the lock. Logs last, since a crashed thread may block the log. */
 static void quarantine_announce(struct runtime *rt, const struct quarantine_record *r, enum quarantine_change change,
                                 enum quarantine_source source, const char *from)
 {
@@ -256,11 +256,11 @@ void quarantine_blame(struct runtime *rt, const struct class *class, mesh_bytes 
                   log_number("waited_ms", wait_ms));
 }
 
-/* ---- Unclean ends, and statistics ---- */
+/* ---- Nodes that ended uncleanly, and statistics ---- */
 
 uint64_t quarantine_since_unclean_ms(struct runtime *rt)
 {
-    /* Acquire: pairs with quarantine_learn_unclean, so that the clock is read after that one's. */
+    /* Acquire: pairs with quarantine_learn_unclean, so that the clock is read later here than there. */
     const int64_t noted_ms = atomic_load_explicit(&rt->quarantine->unclean_ms, memory_order_acquire);
     return noted_ms != INT64_MIN ? (uint64_t)(quarantine_now_ms() - noted_ms) : UINT64_MAX;
 }

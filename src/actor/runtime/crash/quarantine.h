@@ -22,8 +22,8 @@ struct message;
 struct runtime;
 
 struct quarantine_status {
-    uint64_t remaining_ms; /* 0: the id may run user code */
-    uint32_t signals;      /* signals that the saved message was blamed for; kept until the quarantine is lifted */
+    uint64_t remaining_ms; /* the time until the quarantine ends; 0: the id may run user code */
+    uint32_t signals;      /* fatal signals blamed on the saved message; kept until the quarantine is lifted */
     const char *signal;    /* the name of the id's latest signal, valid as long as the runtime; NULL if there is none */
 };
 
@@ -47,15 +47,15 @@ const char *quarantine_refusal(struct runtime *rt, const struct class *class, me
 void quarantine_blame(struct runtime *rt, const struct class *class, mesh_bytes id, uint64_t saved_message,
                       const char *signal, uint32_t wait_ms);
 
-/* Returns the time since a node last found that another had ended uncleanly, or UINT64_MAX if none is known: it opened
- * a store that was not closed, or took over shards that were not handed over. This is current before the first durable
- * process of those shards runs. A clean start, join, drain or restart does not count. */
+/* Returns the time since any node last noticed that a node had ended uncleanly, or UINT64_MAX if none has. A node
+ * notices that when it opens a store that was not closed, or takes over shards that were not handed over, before any
+ * durable process of those shards runs. A clean start, join, drain or restart does not count. */
 uint64_t quarantine_since_unclean_ms(struct runtime *rt);
 
-/* Records that this node has just found an unclean end. May be called under any lock. */
+/* Records that this node has just noticed that a node ended without a clean stop. May be called under any lock. */
 void quarantine_note_unclean(struct runtime *rt);
 
-/* Records an unclean end that another node found age_ms ago, unless a later one is known. */
+/* Records that a peer noticed age_ms ago that a node ended without a clean stop, unless a later case is known. */
 void quarantine_learn_unclean(struct runtime *rt, uint64_t age_ms);
 
 /* Fills the quarantine's fields of the statistics. */
@@ -84,11 +84,11 @@ struct quarantine_time quarantine_now(void);
 /* Merges a record from the named peer, or from the store if that is NULL. */
 void quarantine_learn(struct runtime *rt, const struct quarantine_record *r, const char *peer);
 
-/* Lifts an id's quarantine in all builds, and waits like quarantine_blame. MESH_ENOPROCESS: the id has no signals.
- * MESH_ETIMEOUT. */
+/* Lifts an id's quarantine in all builds, and waits like quarantine_blame. Returns MESH_ENOPROCESS if no signal is
+ * recorded for the id, or MESH_ETIMEOUT if the peers or the store lack the change after wait_ms. */
 int quarantine_lift(struct runtime *rt, const struct quarantine_key *key, uint32_t wait_ms);
 
-/* Copies the records. The caller ends the copy with quarantine_table_fini. */
+/* Copies the records. The caller frees the copy with quarantine_table_fini. */
 void quarantine_copy(struct runtime *rt, struct quarantine_table *copy);
 
 #endif

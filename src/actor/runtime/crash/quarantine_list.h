@@ -8,7 +8,7 @@
 
 struct runtime;
 
-/* List the records of a table, or of a node, whose quarantine has not ended. Release with free. MESH_ENOMEM. */
+/* List the active quarantines of a table, or of a node. Release *ids with free. May return MESH_ENOMEM. */
 int quarantine_list_table(const struct quarantine_table *t, int64_t now_ms, mesh_quarantined_ids **ids);
 int quarantine_list(struct runtime *rt, mesh_quarantined_ids **ids);
 

@@ -47,7 +47,7 @@ static bool quarantine_blame_outranks(const struct quarantine_suspect *a, const 
     return a->signals != b->signals ? a->signals > b->signals : a->message > b->message;
 }
 
-/* Keeps the highest-ranking blame of each message, and of those the first QUARANTINE_MESSAGES_MAX. False: no change. */
+/* Adds a blamed message. Keeps each message's best entry, and the top QUARANTINE_MESSAGES_MAX. False: no change. */
 static bool quarantine_add_blame(struct quarantine_record *r, const struct quarantine_suspect *blame)
 {
     uint32_t at = 0;
@@ -95,7 +95,7 @@ static bool quarantine_join(struct quarantine_record *into, const struct quarant
     return changed;
 }
 
-/* Returns a record of a key that loses every merge. */
+/* Allocates an empty record with a copy of the key. Any record that is merged into it replaces its contents. */
 static struct quarantine_record *quarantine_create_record(const struct quarantine_key *key)
 {
     struct quarantine_record *r = must_calloc(1, sizeof *r + key->capability.len + key->module.len + key->id.len);

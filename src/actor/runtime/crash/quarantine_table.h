@@ -4,8 +4,8 @@
  * a day after its quarantine has ended.
  *
  * Every node, and the store, has a copy of each record. Merging two copies is idempotent, commutative and associative,
- * so they may be exchanged in any order and any number of times. The higher era wins, then the higher count of signals,
- * then the later end. A lift is a record of a new era that has no signals.
+ * so they may be exchanged in any order and any number of times. The higher *era* (a version number) wins, then the
+ * higher count of signals, then the later end. A *lift*, which ends a quarantine, starts a new era without signals.
  *
  * Times are those of the owner's monotonic clock, and travel as ages. The wall clock only numbers eras, and an era
  * always exceeds the one that it replaces, so a skewed or stepped clock neither undoes a lift nor hides a signal. */
@@ -18,11 +18,11 @@
 #include <mesh/bytes.h>
 
 enum {
-    QUARANTINE_RECORDS_MAX = 256,   /* beyond it, the record whose quarantine ends first is evicted */
+    QUARANTINE_RECORDS_MAX = 256,   /* when full, the record whose quarantine ends first is evicted */
     QUARANTINE_MESSAGES_MAX = 8,    /* per record; beyond it, the message that was blamed longest ago is forgotten */
     QUARANTINE_SIGNAL_SIZE = 24,    /* bytes for a signal's name, with its NUL */
     QUARANTINE_MAX_MS = 3600000,    /* the limit of doubling */
-    QUARANTINE_QUIET_MS = 86400000, /* from the end of a quarantine until its record is forgotten */
+    QUARANTINE_QUIET_MS = 86400000, /* the time from a quarantine's end until its record is forgotten */
 };
 
 struct quarantine_key {
@@ -34,14 +34,14 @@ struct quarantine_key {
 struct quarantine_suspect {
     uint64_t message; /* coroutine->saved_message; not 0 */
     uint32_t signals;
-    uint32_t latest; /* the record's count of signals after the latest of them */
+    uint32_t latest; /* the record's count of signals when this message was last blamed */
 };
 
 struct quarantine_record {
     struct quarantine_key key;
     uint64_t era;
     int64_t since_ms;   /* the time of the latest signal, or of the lift; it may precede the clock's origin */
-    uint32_t length_ms; /* the length of the quarantine; for a lift, the time that it had left */
+    uint32_t length_ms; /* the length of the quarantine; after a lift, the time that was left */
     uint32_t signals;   /* the number of signals in this era; 0 if lifted */
     char signal[QUARANTINE_SIGNAL_SIZE];
     uint32_t blame_count;
@@ -84,13 +84,13 @@ enum quarantine_change quarantine_table_merge(struct quarantine_table *t, const 
 /* Frees the forgotten records. */
 void quarantine_table_prune(struct quarantine_table *t, int64_t now_ms);
 
-/* Returns the record that follows a signal, which the caller merges. It borrows the key.
- * message: the saved message that was being delivered, or 0. */
+/* Returns a key's record as it is after one more fatal signal, for the caller to merge. The record borrows the key.
+ * message is the saved message that was being delivered, or 0. */
 struct quarantine_record quarantine_after_signal(const struct quarantine_table *t, const struct quarantine_key *key,
                                                  const char *signal, uint64_t message, uint32_t first_ms,
                                                  struct quarantine_time time);
 
-/* Sets *lift to the record that lifts one build in which the id has signals, ignoring key->build. False: none has. */
+/* Sets *lift to a record that ends the id's quarantine in one build, ignoring key->build. False: none is left. */
 bool quarantine_after_lift(const struct quarantine_table *t, const struct quarantine_key *key,
                            struct quarantine_time time, struct quarantine_record *lift);
 
