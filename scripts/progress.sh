@@ -1,8 +1,8 @@
 #!/bin/sh
 # Runs a command that prints a line for each step, and shows short progress instead: one updated line on a terminal, and
-# in a log a line for each quarter and after three ticks without output. Other output, such as warnings and failed tests,
-# passes through. The steps are those of ninja and ctest, and lines that begin with "progress DONE/TOTAL ". The exit
-# status is the command's.
+# in a log a line for each quarter and after three ticks without output. Other output, such as warnings and failed
+# tests, passes through. The steps are those of ninja and ctest, and lines that begin with "progress DONE/TOTAL ". The
+# exit status is the command's.
 #   progress.sh TITLE COMMAND…
 set -u
 title="$1"
