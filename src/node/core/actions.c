@@ -29,7 +29,7 @@
 
 /* ---- releasing ---- */
 
-enum { ACTION_GATHER_NS = 2000000 }; /* how long idle processes' snapshots are batched */
+enum { ACTION_GATHER_NS = 2000000 }; /* how long a release collects snapshots before the cluster sends them */
 
 /* Context for the callbacks of release_shard. */
 struct action_releasing {
@@ -75,7 +75,7 @@ static void action_on_snapshot(void *context, const mesh_store_key *key, const s
     membership_update_clocks(r->m);
     if (cluster_snapshot(r->m->cluster, &k, &state))
         runner_wake_for_cluster(r->m);
-    else /* batch the snapshots: a cluster run costs more than ending a process, and the release ends with one anyway */
+    else /* batch the snapshots, since a run of the cluster costs more than ending a process */
         runner_wake_at(r->m, clock_now_ns() + ACTION_GATHER_NS);
     pthread_mutex_unlock(&r->m->lock);
 }
@@ -112,7 +112,7 @@ static bool action_has_ended(void *context, const mesh_store_key *key)
     return !shard_has_process(cap, phash2_range(key->id, cap->shards), key);
 }
 
-/* Hands over the states stored here for a shard under a different shard count. This node never holds such a shard. */
+/* Hands over the states stored here for a shard that a peer numbers by another shard count than this node does. */
 static void action_release_foreign(struct membership *m, struct capability *cap, uint32_t shard, uint32_t shards)
 {
     struct action_releasing r = {m, cap, shard};
@@ -124,7 +124,7 @@ static void action_release_foreign(struct membership *m, struct capability *cap,
 static void action_release(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
-    const bool is_here = cap != NULL && a->number == cap->shards; /* otherwise no process of the shard is here */
+    const bool is_here = cap != NULL && a->number == cap->shards; /* if not, the shard has no process here */
     if (cap != NULL && !is_here)
         action_release_foreign(m, cap, a->shard, (uint32_t)a->number);
     pthread_mutex_lock(&m->lock);
@@ -146,7 +146,7 @@ static void action_release(struct membership *m, const struct cluster_action *a)
 
 /* ---- holding ---- */
 
-/* Records a guarded shard for action_settle. */
+/* Adds a shard to the list of guarded ones, whose guards action_settle lifts later. */
 static void action_add_guarded(struct membership *m, struct capability *cap, uint32_t shard)
 {
     pthread_mutex_lock(&m->lock);
@@ -156,7 +156,8 @@ static void action_add_guarded(struct membership *m, struct capability *cap, uin
     pthread_mutex_unlock(&m->lock);
 }
 
-/* The shard stays guarded until all actions have run, when it is known whether any process is still busy elsewhere. */
+/* Takes the hold of a shard. Starts in it need the cluster's consent until all actions have run, because only then is
+ * it known whether one of its processes is still busy on another node. */
 static void action_hold(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
@@ -169,7 +170,8 @@ static void action_hold(struct membership *m, const struct cluster_action *a)
     action_add_guarded(m, cap, a->shard);
 }
 
-/* A node that was cut off may have saved states of these shards. If it has restarted since, no heal reports them. */
+/* Renews a capability's fencing tokens. After the loss of a peer it also compares the shards with the store, because
+ * that peer may have saved states while it was cut off, and does not report them if it has restarted since. */
 static void action_renew(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
@@ -233,7 +235,7 @@ void action_on_unmerged(void *context, const struct class *class, mesh_bytes id,
     pthread_mutex_unlock(&m->lock);
 }
 
-/* Stops handling messages in the shard until it is held again. */
+/* Stops the handling of messages in a shard, until the cluster lets the shard resume. */
 static void action_pause(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
@@ -261,7 +263,8 @@ bool action_store_key(const struct cluster_key *key, struct action_names *names,
     return true;
 }
 
-/* Guards the shard before checking for the process, so that it cannot start unnoticed in between. */
+/* Pauses the shard if a process that is busy on another node also runs here. The shard is guarded before the check, so
+ * that the process cannot start unnoticed in between. */
 static void action_absent(struct membership *m, const struct cluster_action *a)
 {
     struct action_names names;
@@ -324,7 +327,7 @@ void action_send_message(const struct node_link *link, struct block *block)
         ops->close(link->peer);
 }
 
-/* After a fatal signal, snapshots are not adopted into a store, which has them already (actor/state/spares.h). */
+/* After a fatal signal, a node with a store adopts no snapshots: it saves its own spare copies (spares.h). */
 bool action_outlasts_close(const struct membership *m, const struct cluster_action *a)
 {
     if (a->kind == CLUSTER_ADOPT || a->kind == CLUSTER_CONFLICT)
@@ -391,6 +394,6 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         handover_on_drained(m);
         break;
     case CLUSTER_WAKE:
-        break; /* done under the lock, in runner_take_action */
+        break; /* runner_take_action has already woken the requests, under the lock */
     }
 }

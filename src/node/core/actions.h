@@ -25,19 +25,19 @@ struct guarded_shard {
 
 /* State of the actions in progress. Guarded by membership->lock. */
 struct action_state {
-    struct capability *last; /* the last one looked up, as actions come in long runs; runner only */
-    uint32_t releasing;      /* shards being released whose idle processes have not all ended */
+    struct capability *last; /* caches the last lookup, since one capability has many actions; runner only */
+    uint32_t releasing;      /* the number of shards under release whose idle processes have not all ended */
     struct guarded_shard *guarded;
     uint32_t guarded_count, guarded_capacity;
     bool cluster_ran; /* the cluster has run since action_settle, so guarded shards need another check */
     struct log_limit adopt_limit;
-    uint64_t partitioned_ms; /* the cluster_partitioned_ms last passed to the runtime */
+    uint64_t partitioned_ms; /* the value of cluster_partitioned_ms that the runtime was last given */
 };
 
-/* Executes an action. link leads to the action's peer, or is NULL. Call without the lock. */
+/* Executes an action. `link` is the link to the action's peer, or NULL. Call without the lock. */
 void action_perform(struct membership *m, const struct cluster_action *a, struct node_link *link);
 
-/* Sends the block of a CLUSTER_SEND, or else closes the link. Thread-safe; call without the lock. */
+/* Sends the message of a CLUSTER_SEND, and closes the link if that fails. Thread-safe; call without the lock. */
 void action_send_message(const struct node_link *link, struct block *block);
 
 /* Returns the local capability with this name, or NULL. Runner only. */
@@ -53,25 +53,26 @@ bool action_store_key(const struct cluster_key *key, struct action_names *names,
 /* Converts a saved state to the cluster's form. The result points into the snapshot. */
 struct cluster_state action_state_of(const struct saved_state *saved);
 
-/* The runtime's callback for a conflicting snapshot that was not merged. context is the membership. Takes the lock. */
+/* The runtime's callback that gives the cluster a conflicting snapshot which its process could not merge. `context` is
+ * the membership. Takes the lock. */
 void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct saved_state *saved);
 
-/* Unguards the shards that have no busy process left on a previous holder, and updates the lease. Call with the lock,
- * once all actions have been executed. */
+/* Lets processes start freely again in the shards that have no busy process left on a previous holder, and updates the
+ * lease. Call with the lock, once all actions have been executed. */
 void action_settle(struct membership *m);
 
-/* Whether a closed membership performs an action. It answers peers and keeps states, but moves no shard. */
+/* Whether an action is still executed after membership_close: the node then answers peers, but moves no shard. */
 bool action_outlasts_close(const struct membership *m, const struct cluster_action *a);
 
-/* ---- adoption.c. Call without the lock; link leads to the action's peer, or is NULL ---- */
+/* ---- adoption.c. Call without the lock; `link` is the link to the action's peer, or NULL ---- */
 
-/* Saves the snapshot, or queues it for a merge. Never waits for a store. */
+/* Saves a snapshot that a peer has handed over, or queues it for a merge. Never waits for a store. */
 void adoption_perform(struct membership *m, const struct cluster_action *a, const struct node_link *link);
 
-/* Passes the snapshot to its process, or saves it if no process has to merge it. */
+/* Sends a conflicting snapshot to its process for a merge, or saves it if no process has to merge it. */
 void adoption_resolve_conflict(struct membership *m, const struct cluster_action *a, const struct node_link *link);
 
-/* Sends the message of a CLUSTER_SEND that acknowledges snapshots, once they are saved. link is not NULL. */
+/* Sends a peer the acknowledgement of its snapshots, once they are saved. `link` must not be NULL. */
 void adoption_acknowledge(struct membership *m, const struct cluster_action *a, struct node_link *link);
 
 #endif

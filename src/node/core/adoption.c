@@ -1,8 +1,8 @@
 /* Adoption of the snapshots that other nodes hand over: the actions CLUSTER_ADOPT and CLUSTER_CONFLICT.
  *
- * In the node's memory, a snapshot is saved at once. With a store, actor/state/arrivals.h saves it in the background,
- * and its acknowledgement waits for that. If there are two states, the later one is saved. If the module has
- * `conflict`, the other waits in the cluster until its process can merge it. */
+ * A node without a store saves a snapshot in its memory at once. With a store, actor/state/arrivals.h saves it in the
+ * background, and the acknowledgement waits for the save. If there are two states, the later one is saved. If the
+ * module has a `conflict` callback, the other state waits in the cluster until its process can merge it. */
 
 #include <stdlib.h>
 
@@ -48,7 +48,7 @@ struct adoption {
     struct action_names names;
     uint32_t shard;
     bool merges;      /* the module's `conflict` callback must receive the state that loses */
-    bool is_conflict; /* a CLUSTER_CONFLICT that no process has taken; otherwise the saved state may be its ancestor */
+    bool is_conflict; /* the action is a CLUSTER_CONFLICT, so the saved state is a rival and not an ancestor */
 };
 
 static bool adoption_init(struct adoption *adoption, struct membership *m, const struct cluster_action *a)
@@ -74,7 +74,7 @@ static void adoption_report_failure(const struct adoption *adoption, int rc)
                 log_name("error", mesh_str(mesh_error_name(rc))));
 }
 
-/* Queues a state of the process for a merge, and returns whether it could. */
+/* Queues a state in the cluster until its process can merge it. Returns false if it cannot be queued. */
 static bool adoption_queue(const struct adoption *adoption, const struct saved_state *saved)
 {
     struct membership *m = adoption->m;
@@ -90,7 +90,8 @@ static bool adoption_queue(const struct adoption *adoption, const struct saved_s
     return queued;
 }
 
-/* Like state_adopt, but if the losing state can be queued for a merge, that is neither an error nor a conflict. */
+/* Saves the later of the received and the saved state. The loser is queued for a merge if its module wants it, and then
+ * counts neither as an error nor in *conflict. */
 static int adoption_save_winner(const struct adoption *adoption, bool *conflict)
 {
     struct runtime *rt = adoption->m->runtime;
@@ -148,7 +149,7 @@ struct adoption_ack {
     struct block *block;
 };
 
-/* Whether the node has left the cluster, and may give up snapshots that their sender could still save. */
+/* Whether the node has left the cluster with unsaved snapshots. It then acknowledges none, so peers keep theirs. */
 static bool adoption_may_lose_snapshots(struct membership *m)
 {
     const struct runtime *rt = m->runtime;
@@ -204,14 +205,15 @@ static void adoption_save(struct membership *m, const struct cluster_action *a, 
 {
     if (!m->runtime->kinds.snapshots->in_memory)
         adoption_save_in_store(m, a);
-    else if (!a->state.deleted) /* a deletion is meant for the sender's store */
+    else if (!a->state.deleted) /* a deletion applies only to a store, and this node has none */
         adoption_save_in_memory(m, a, link);
     struct capability *cap = a->state.awake ? action_capability(m, a->capability) : NULL;
     if (cap != NULL && a->shard < cap->shards)
-        awake_start(m->runtime, cap, a->shard); /* the process was busy when the shard moved, so it is late */
+        awake_start(m->runtime, cap, a->shard); /* the state may arrive after the hold, if its process was busy */
 }
 
-/* Queues a snapshot whose process has another state in memory, and a `conflict` callback. Returns whether it did. */
+/* Queues a snapshot for a merge if its process has another state in memory and a `conflict` callback. Returns whether
+ * it was queued. */
 static bool adoption_queue_merge(struct membership *m, const struct cluster_action *a)
 {
     const struct saved_state saved = adoption_state(a);
@@ -267,7 +269,7 @@ void adoption_resolve_conflict(struct membership *m, const struct cluster_action
     pthread_mutex_unlock(&m->lock);
     if (!action_store_key(&a->key, &names, &key))
         return;
-    /* A running process is not sent a deletion, which it outlives, or a beacon, which it does not need. */
+    /* A deletion or a beacon is not sent to a running process, which survives the one and does not need the other. */
     if (!adoption_needs_process(m, a, &key, &saved) ||
         (adoption_has_snapshot(a) && merge_send(m->runtime, &key, &saved, adoption_sender(m, link)) != MESH_OK))
         adoption_save(m, a, link);

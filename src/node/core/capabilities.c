@@ -26,7 +26,7 @@ struct capability_entry {
     struct capability *capability;
     mesh_capability_options options;
     struct ring *ring; /* NULL after the capability was removed */
-    uint64_t removal;  /* the value of caps->removals after its removal */
+    uint64_t removal;  /* orders the removed entries: the value of caps->removals after this removal */
 };
 
 void capabilities_init(struct capabilities *caps, struct runtime *rt)
@@ -46,7 +46,7 @@ void capabilities_fini(struct capabilities *caps)
     pthread_mutex_destroy(&caps->lock);
 }
 
-/* Returns the list link that points to the entry, or at which to insert it. Requires the lock. */
+/* Returns the list pointer that leads to the entry of `name`, or at which to insert one. Requires the lock. */
 static struct capability_entry **capabilities_find(struct capabilities *caps, const char *name, bool *found)
 {
     struct capability_entry **at = &caps->entries;
@@ -71,7 +71,7 @@ static bool capabilities_same_options(const mesh_capability_options *a, const me
            a->place_context == b->place_context;
 }
 
-/* Requires the lock. */
+/* Adds a capability to the runtime, and inserts its entry at `at`. Requires the lock. */
 static int capabilities_insert(struct capabilities *caps, struct capability_entry **at, const char *name,
                                const mesh_capability_options *options, struct capability_entry **entry)
 {
@@ -99,7 +99,7 @@ static void capabilities_hold_all(struct capabilities *caps, struct capability *
     due_poll_soon(caps->runtime);
 }
 
-/* Requires the lock, and a successful capabilities_may_add. */
+/* Adds a capability that capabilities_may_add has accepted, unless it exists. Requires the lock. */
 static int capabilities_add_one(struct capabilities *caps, const char *name, const mesh_capability_options *options,
                                 struct ring *ring)
 {
@@ -121,7 +121,7 @@ static int capabilities_add_one(struct capabilities *caps, const char *name, con
     return MESH_OK;
 }
 
-/* Validates a capability for capabilities_add_one. Requires the lock. */
+/* Returns the error with which adding a capability is refused, or MESH_OK. Requires the lock. */
 static int capabilities_may_add(struct capabilities *caps, const char *name, const mesh_capability_options *options,
                                 bool keep)
 {
@@ -135,8 +135,8 @@ static int capabilities_may_add(struct capabilities *caps, const char *name, con
     return earlier == NULL || earlier->shards == options->shards ? MESH_OK : MESH_EEXISTS;
 }
 
-/* Retires the older removed capabilities, or all of them if classes are scarce. One that still has processes, or that
- * another node has, is left to a later call. Requires the lock. */
+/* Frees the older removed capabilities, or all of them if over half of the class table is in use. One that still has
+ * processes, or that another node has, is left to a later call. Requires the lock. */
 static void capabilities_retire_removed(struct capabilities *caps)
 {
     const struct mesh_node *node = caps->runtime->owner;
@@ -176,7 +176,7 @@ static int capabilities_have_room(struct capabilities *caps, const char *const *
 int capabilities_add(struct capabilities *caps, const char *const *names, size_t count,
                      const mesh_capability_options *options, bool keep)
 {
-    /* The capabilities share one ring. Build it unlocked, because that may call the user's placement function. */
+    /* All the capabilities share one ring. It is built without the lock, since it may call the user's placement. */
     struct ring *ring = NULL;
     const mesh_bytes self = mesh_str(caps->runtime->name);
     int rc = ring_create(options->strategy, &self, &options->weight, 1, options->shards, options->place,

@@ -1,8 +1,8 @@
 /* The capabilities (named groups of shards) that this node serves.
  *
  * A standalone node holds all shards, and each capability's ring names only that node. In a cluster, the membership
- * decides the holders. Calls use none of this. All functions are thread-safe; call them without any of the node's
- * locks. */
+ * decides the holders. The routing of calls does not use this table. All functions are thread-safe; call them without
+ * any of the node's locks. */
 #ifndef NODE_CORE_CAPABILITIES_H
 #define NODE_CORE_CAPABILITIES_H
 
@@ -16,8 +16,7 @@
 struct capability_entry;
 struct membership;
 
-/* The latest removed capabilities keep their statistics and memory. Older ones are retired (actor/runtime/classes.h).
- */
+/* The number of removed capabilities that keep their statistics and memory. Older ones are freed for reuse. */
 enum { CAPABILITIES_REMOVED_KEPT = 16 };
 
 struct capabilities {
@@ -31,10 +30,10 @@ struct capabilities {
 void capabilities_init(struct capabilities *caps, struct runtime *rt);
 void capabilities_fini(struct capabilities *caps);
 
-/* Adds capabilities with the same options, whose defaults are filled in. One that exists with other options is
- * MESH_EEXISTS, or is left unchanged with `keep`. MESH_EINVAL: the strategy rejects the options. MESH_EDENIED: this
- * node may not serve one. MESH_ELIMIT: too many for a cluster. These errors add none of the capabilities; after an
- * error of runtime_add_capability, the earlier ones remain. */
+/* Adds capabilities that share `options`, in which the defaults must be filled in. Errors: MESH_EEXISTS (one exists
+ * with other options; `keep` leaves it unchanged instead), MESH_EINVAL (the strategy rejects the options), MESH_EDENIED
+ * (this node may not serve one), MESH_ELIMIT (too many for a cluster). These errors add none of the capabilities. After
+ * an error of runtime_add_capability, those before the failed one remain. */
 int capabilities_add(struct capabilities *caps, const char *const *names, size_t count,
                      const mesh_capability_options *options, bool keep);
 
@@ -46,13 +45,13 @@ int capabilities_remove(struct capabilities *caps, const char *name);
 
 bool capabilities_has(struct capabilities *caps, const char *name);
 
-/* Returns the current capabilities, sorted. Errors: MESH_ENOMEM. */
+/* Returns the sorted names of the current capabilities. Errors: MESH_ENOMEM. */
 int capabilities_names(struct capabilities *caps, mesh_names **out);
 
 /* Returns a capability's shard count. Errors: MESH_ENOCAPABILITY. */
 int capabilities_shards(struct capabilities *caps, const char *name, uint32_t *shards);
 
-/* Returns a capability's ring, which the caller releases, and its strategy. NULL if the node lacks it. */
+/* Returns a capability's ring, which the caller releases, and its strategy. NULL: the node lacks the capability. */
 struct ring *capabilities_ring(struct capabilities *caps, const char *name, enum mesh_strategy *strategy);
 
 /* Copies the name of a shard's owner. Errors: MESH_ENOCAPABILITY, MESH_EINVAL (no such shard), MESH_ETOOBIG. */

@@ -109,7 +109,8 @@ static void event_apply_down(struct membership *m, struct link_event *event)
     assert(m->links[link->slot] == link && m->stats.links > 0);
     event->drops_link = true;
     event->is_unclean = !m->closed && cluster_may_share_capability(m->cluster, link->slot);
-    if (event->is_unclean) /* now, because the peer's busy processes may start here as soon as the lock is released */
+    /* Note the loss now, because the peer's busy processes may start here as soon as the lock is released. */
+    if (event->is_unclean)
         quarantine_note_unclean(m->runtime);
     if (cluster_peer_serves(m->cluster, link->slot) || atomic_load_explicit(&link->has_crashed, memory_order_relaxed))
         vitals_note_loss(m->node->vitals, link->self.node, link->self.creation);
@@ -187,7 +188,7 @@ void event_finish(struct membership *m, struct link_event *event)
         relay_send_sync(m, link, event->number, true);
     }
     if (event->kind == EVENT_SEND_RECALL) {
-        (void)link_await_reservations(link); /* requests on the old route go first */
+        (void)link_await_reservations(link); /* requests that took the old route must be sent before the recall */
         relay_send_recall_op(link, ENVELOPE_RECALL, event_capability(event), event->shard, event->number);
     }
     if (event->kind == EVENT_SEND_REDIRECT)

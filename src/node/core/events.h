@@ -20,8 +20,8 @@ enum event_kind {
     EVENT_UP,
     EVENT_DOWN,
     EVENT_MESSAGE,      /* block: a cluster message */
-    EVENT_CAPABILITIES, /* from a BEAM node; block: NUL-terminated names; number: shard count */
-    EVENT_SYNC,         /* a draining peer awaits the acknowledgement of its earlier messages */
+    EVENT_CAPABILITIES, /* a BEAM node's capabilities: block has the NUL-terminated names, number the shards */
+    EVENT_SYNC,         /* a draining peer asks for confirmation that its earlier messages have taken effect */
 
     /* Recall events (recalls.h), which do not go to the cluster. */
     EVENT_RECALL,        /* the peer recalls its requests */
@@ -41,11 +41,11 @@ struct link_event {
 
     /* Set by event_apply. */
     int error;            /* on an error, event_finish closes the link */
-    bool drops_link;      /* event_finish drops the reference of membership->links */
+    bool drops_link;      /* event_finish must drop the reference that membership->links had to the link */
     bool is_unclean;      /* the lost peer may have been running processes that this node can take over */
-    struct list returned; /* EVENT_RECALL: requests, by item.in */
+    struct list returned; /* for EVENT_RECALL: the requests to send back to the peer, linked by item.in */
 
-    char capability[]; /* recall events only */
+    char capability[]; /* the name of the capability; only recall events have one */
 };
 
 static inline mesh_bytes event_capability(const struct link_event *event)
@@ -53,28 +53,28 @@ static inline mesh_bytes event_capability(const struct link_event *event)
     return (mesh_bytes){event->capability, event->capability_len};
 }
 
-enum { EVENT_BYTES_MAX = 256 << 20 }; /* limit on queued events per link, plus one message of the maximum size */
+enum { EVENT_BYTES_MAX = 256 << 20 }; /* the most bytes of queued events per link, not counting one largest message */
 
-/* Call this before enqueueing an event that a peer has sent. MESH_ELIMIT: the link has too many queued events, and must
- * be closed, because the protocol tolerates no lost message. Snapshots are sent with flow control, so only a faulty
- * peer or a runner that hangs can cause that. Requires the lock. */
+/* Checks that a link's queue has room for an event that its peer has sent. After MESH_ELIMIT the link must be closed,
+ * because the protocol tolerates no lost message. Snapshots are sent with flow control, so only a faulty peer or a hung
+ * runner fills the queue. Requires the lock. */
 int event_check_room(const struct node_link *link);
 
-/* Enqueues an event, unless the membership is closed. Always takes ownership of block. Requires the lock. */
+/* Enqueues an event, or drops it after membership_end. Always takes ownership of `block`. Requires the lock. */
 void event_enqueue(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number);
 
-/* Like event_enqueue, for a recall event. Copies the name. */
+/* Enqueues a recall event for a shard, or drops it after membership_end. Copies the name. Requires the lock. */
 void event_enqueue_shard(struct node_link *link, enum event_kind kind, mesh_bytes capability, uint32_t shard,
                          uint64_t number);
 
 /* Applies a dequeued event; event_finish must follow. Requires the lock. */
 void event_apply(struct membership *m, struct link_event *event);
 
-/* Applies the queued events and moves them to `applied`, by item.in. Skips kinds from EVENT_SYNC on, which depend on
- * the requests ahead of them. Requires the lock. */
+/* Applies the queued events out of turn, and moves them to `applied`, linked by item.in. Syncs and recalls stay in the
+ * queue, because they must follow the requests ahead of them. Requires the lock. */
 void event_apply_all(struct membership *m, struct list *applied);
 
-/* Make the transport calls for applied events, and free them. Call without the lock. */
+/* These make the transport calls that follow from applied events, and free the events. Call without the lock. */
 void event_finish(struct membership *m, struct link_event *event);
 void event_finish_all(struct membership *m, struct list *applied);
 

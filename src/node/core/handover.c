@@ -1,4 +1,4 @@
-/* The progress of a handover, and its losses: see handover.h. */
+/* The runner's polls during a drain: they track progress, enforce deadlines and report losses. See handover.h. */
 #include "node/core/handover.h"
 
 #include <inttypes.h>
@@ -21,7 +21,7 @@
 
 enum {
     HANDOVER_POLL_MAX_MS = 100,
-    HANDOVER_ROUNDS_MAX = 8, /* peers never stop sending requests to a node that bridges a partial partition */
+    HANDOVER_ROUNDS_MAX = 8, /* bounds the confirmations: a node that relays for two peers never goes quiet */
 };
 
 bool handover_is_end_of_test(void)
@@ -30,13 +30,14 @@ bool handover_is_end_of_test(void)
     return simulation != NULL && simulation->is_ending;
 }
 
-/* Counts the node's capabilities that another node also serves (shared), and the shards held of each sort. */
+/* The number of the node's capabilities that another node also serves (`shared`), and the shards held here. */
 struct handover_survey {
     uint32_t shared;
-    uint32_t shared_shards, sole_shards; /* held shards of shared and of other capabilities */
+    uint32_t shared_shards, sole_shards; /* held shards of the shared capabilities, and of all others */
 };
 
-/* Takes the survey, closes the capabilities that no other node serves, and reopens the others. Requires the lock. */
+/* Counts the shared capabilities and the held shards. Closes the capabilities that no other node serves, and reopens
+ * the others. Requires the lock. */
 static struct handover_survey handover_take_survey(struct membership *m)
 {
     struct handover_survey survey = {0, 0, 0};
@@ -87,7 +88,8 @@ uint64_t handover_count_states(struct membership *m)
     return max_u64(runtime_live(m->runtime) + passivated + stats.handoffs_queued, 1);
 }
 
-/* Notes progress if fewer states or shards remain; new processes start in the unmoved shards. Requires the lock. */
+/* Records progress if fewer states or shards remain. Shards count too, because new processes keep starting in those
+ * that have not moved. Requires the lock. */
 static void handover_note_progress(struct membership *m, struct handover_survey survey)
 {
     struct handover *h = &m->handover;
@@ -114,8 +116,7 @@ uint64_t handover_extension_ns(struct membership *m)
     return has_only_copy ? max_u64(until_ns, state_stop_began_ns(rt) + 2 * wait_ns) : until_ns;
 }
 
-/* Whether the handover has stalled for so long that the states need the rest of drain_ms to leave. Requires the
- * lock. */
+/* Whether the handover has stalled for 4/5 of drain_ms, so that the states need the rest. Requires the lock. */
 static bool handover_is_late(const struct membership *m)
 {
     const uint64_t since_ns = max_u64(state_stop_began_ns(m->runtime), m->handover.progress_ns);
@@ -184,7 +185,7 @@ static uint64_t handover_count_received(struct membership *m)
     return received;
 }
 
-/* Asks the peers to confirm all messages so far, until no request arrives during such a round trip. */
+/* Asks the peers to confirm all messages so far, and repeats that until no request arrives during a round trip. */
 static void handover_poll_confirmation(struct membership *m)
 {
     struct handover *h = &m->handover;
@@ -281,7 +282,7 @@ const char *handover_name_busy(struct runtime *rt, char text[HANDOVER_BUSY_SIZE]
 
 /* ---- Losses ---- */
 
-/* The states of a capability that has lost its other nodes stay in memory, for a node that returns. */
+/* If a capability has lost its other nodes, its states stay in memory for a node that may return. */
 int handover_check(struct membership *m, bool is_forced, mesh_reason *why)
 {
     struct runtime *rt = m->runtime;
@@ -321,7 +322,7 @@ static void handover_log_loss(struct runtime *rt, mesh_bytes capability, mesh_by
                 log_name("module", module), log_name("capability", capability), log_bytes("id", id));
 }
 
-/* Skips processes that are not alive: the id of one that got a fatal signal may be corrupt. */
+/* Logs the state of a running process as lost. Skips a dead process, since a fatal signal may have corrupted its id. */
 static void handover_report_running(void *context, const struct shard_member *p)
 {
     struct handover_losses *losses = context;
@@ -351,7 +352,7 @@ static void handover_report_ended(void *context, const mesh_store_key *key, cons
     discard(losses->runtime, NULL, DISCARD_STATE, DISCARD_NOT_HANDED_OVER);
 }
 
-/* Whether states in memory should have reached a peer, but the drain is incomplete or ended by losing one. The last
+/* Whether a peer should have received the states in memory, but the drain is incomplete or has lost a peer. The last
  * node of a cluster is expected to lose its states, and so is every node at the end of a test. */
 static bool handover_has_failed(struct membership *m)
 {

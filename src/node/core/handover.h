@@ -1,4 +1,4 @@
-/* The runner's part of a drain, and the report of the states that it leaves behind.
+/* The runner's part of a drain, and the report of the states that a drain leaves behind.
  *
  * The cluster moves the shards. The runner polls for the rest: it interrupts overdue processes, closes the capabilities
  * that no other node has (actor/runtime/routing/closing.h), and in the end has the peers confirm the drain. Deadlines
@@ -21,23 +21,23 @@ struct runtime;
 /* The progress of a drain. Valid while the membership is draining, and guarded by its lock. */
 struct handover {
     /* Recorded when the drain begins. */
-    uint64_t lost_ms; /* cluster_lost_ms */
+    uint64_t lost_ms; /* when a peer was last lost (cluster_lost_ms) */
     uint32_t shared;  /* how many of the node's capabilities another node also served */
     bool has_taker;   /* a C peer had one of the node's capabilities, and so could take its states */
 
     uint64_t poll_ns;        /* when the next poll is due */
-    uint64_t progress_ns;    /* last progress: the drain began, a count below fell, or the last state left */
+    uint64_t progress_ns;    /* when the drain began, one of the counts below fell, or the last state left */
     uint64_t states, shards; /* the lowest counts so far of states and shards that have yet to leave */
     uint64_t queued;         /* the lowest count of queued and waiting messages, while capabilities close */
     bool has_backlog;        /* large casts of peers may be on their way here, or back */
     bool interrupts;         /* the deadline of a stop has made every busy process overdue */
-    bool closes;             /* a capability is closing, and the peers were asked to confirm that they know */
+    bool closes;             /* a capability without other nodes is closing, and the peers were sent a SYNC */
     uint32_t rounds;         /* rounds of confirmation requested from the peers since the last state left */
     uint64_t received;       /* number of requests received from peers before the latest round */
     bool confirmed;          /* the peers have the node's messages, and send it no more requests */
 };
 
-/* Whether mesh_test_end stops the node. Its work is then neither finished nor reported: it may have been killed. */
+/* Whether mesh_test_end is stopping the node. Its work is then neither finished nor reported as lost. */
 bool handover_is_end_of_test(void);
 
 /* Start and cancel the handover. Call them after cluster_drain and cluster_undrain, with the lock. */
@@ -51,10 +51,10 @@ uint64_t handover_due_ns(const struct membership *m);
 void handover_poll(struct membership *m);
 void handover_on_drained(struct membership *m);
 
-/* Returns the pause between two polls for something that began at since_ns. It grows with the wait. */
+/* Returns the pause before the next poll of a wait that began at since_ns. The pause grows as the wait goes on. */
 uint64_t handover_poll_interval_ns(uint64_t since_ns);
 
-/* Like closing_find_work, but the output of a durable step that waits for the store counts as running. */
+/* Returns the work that the node's processes have left. A durable step that is not saved yet counts as running. */
 struct closing_work handover_find_work(struct mesh_node *node);
 
 /* Estimates how many states have yet to leave. Returns 0 only if no state or shard remains. Requires the lock. */
@@ -63,14 +63,15 @@ uint64_t handover_count_states(struct membership *m);
 /* Returns the time to which the deadline of a stop is extended, because the handover is making progress. */
 uint64_t handover_extension_ns(struct membership *m);
 
-/* Returns MESH_ENOTSAVED if a complete drain has left states behind or dropped casts. The last node may keep its
- * states, unless it is the last because a peer was lost; a forced drain ignores earlier losses. why may be NULL. */
+/* Returns MESH_ENOTSAVED if a complete drain has left states behind or dropped messages. The cluster's last node may
+ * keep its states, unless it is the last because a peer was lost. A forced drain ignores peers that were lost before it
+ * began. `why` may be NULL. */
 int handover_check(struct membership *m, bool is_forced, mesh_reason *why);
 
 enum { HANDOVER_BUSY_SIZE = 192 }; /* commands show 256 bytes of an error's text */
 
 /* Names the first few processes that have yet to move, and are busy or owe a reply, as in `rooms Room "a", and 2 more`.
- * Returns text, which is empty if there are none. */
+ * Returns `text`, which is empty if there are none. */
 const char *handover_name_busy(struct runtime *rt, char text[HANDOVER_BUSY_SIZE]);
 
 /* Logs the states that are lost with the node although a peer or the store should have received them. Returns the

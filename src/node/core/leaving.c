@@ -1,4 +1,4 @@
-/* The account of a leaving node: see leaving.h. handover.c does the work that empties it. */
+/* Counts what a leaving node still owes to others, and waits for it: see leaving.h. handover.c does the work. */
 #include "node/core/leaving.h"
 
 #include <inttypes.h>
@@ -21,15 +21,15 @@
 enum {
     LEAVING_POLL_MS = 10,
     LEAVING_CLAIMS_MS = 250,
-    LEAVING_LAST_STEP_MS = 1000, /* for a step of a stop that begins near the deadline, or after it */
+    LEAVING_LAST_STEP_MS = 1000, /* the time for a step of a stop that begins near the deadline or after it */
     LEAVING_SUSPENDED_MS = 250,  /* how long suspended handlers delay a stop (leaving_finish_mailboxes) */
 };
 
-/* ---- The account ---- */
+/* ---- What the node owes ---- */
 
 bool leaving_begin_rpc(struct mesh_node *node)
 {
-    /* Sequentially consistent with leaving_count_rpc: either that sees this call, or this sees the refusal. */
+    /* Sequentially consistent: either leaving_count_rpc sees this call, or this thread sees refuses_rpc. */
     atomic_fetch_add_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
     if (!atomic_load_explicit(&node->refuses_rpc, memory_order_seq_cst))
         return true;
@@ -48,7 +48,7 @@ static uint32_t leaving_count_rpc(struct mesh_node *node)
     return refuses ? atomic_load_explicit(&node->rpc_calls, memory_order_seq_cst) : 0;
 }
 
-/* What a leaving node owes, in the order of settlement: each kind can cause entries of the later kinds. */
+/* What a leaving node can owe, in the order in which it waits. Work of one kind can cause work of the later kinds. */
 enum owed_kind {
     OWED_STATES,
     OWED_SAVES,
@@ -79,8 +79,8 @@ static uint64_t leaving_drain_ns(const struct mesh_node *node)
     return node->runtime.options.drain_ms * NS_PER_MS;
 }
 
-/* Counts the pending saves of states that no peer has taken. A stop has a separate deadline for them, unless the store
- * is the program's own, which may need a peer. Arrivals are read first, since a failed one becomes an unsaved state. */
+/* Counts the states that still wait to be saved here. Returns 0 in a stop with a built-in store, which has its own
+ * deadline and needs no peer. Arrivals are read first, because one that fails becomes an unsaved state. */
 static uint64_t leaving_count_saves(struct runtime *rt)
 {
     const uint64_t stop_ns = state_stop_began_ns(rt);
@@ -91,8 +91,8 @@ static uint64_t leaving_count_saves(struct runtime *rt)
     return arrivals + (retries && unsaved_has_any(rt) ? atomic_load(&rt->state->unsaved.count) : 0);
 }
 
-/* Counts the replies owed. A drained node still serves remote clients, so their calls count only once it refuses new
- * ones. A forwarded call is awaited as long as a deferred reply in a move. Requires the lock. */
+/* Counts the replies that the node owes. A drained node still serves remote clients, so their calls count only once it
+ * refuses new ones. Forwarded calls count for at most OVERDUE_REPLY_DRAINS times drain_ms. Requires the lock. */
 static uint64_t leaving_count_replies(struct membership *m)
 {
     const uint64_t since_ns = max_u64(m->handover.progress_ns, state_stop_began_ns(m->runtime));
@@ -105,7 +105,7 @@ static uint64_t leaving_count_replies(struct membership *m)
     return count;
 }
 
-/* A frozen Elixir node gets three fifths of drain_ms, so that a stop has time left for its other steps. */
+/* Whether to keep waiting for an Elixir Mesh node. It gets 3/5 of drain_ms, to leave time for the rest of a stop. */
 static bool leaving_awaits_elixir(struct membership *m, char peer[MESH_NAME_SIZE])
 {
     if (m->transport.ops->has_dependent == NULL || !m->transport.ops->has_dependent(m->transport.context, peer))
@@ -195,7 +195,7 @@ static uint64_t leaving_allow(struct mesh_node *node, uint64_t ms)
     return node->stop_deadline_ns;
 }
 
-/* Sleeps in a loop: polls send signals, and on the test kit each would end a single wait before the clock advances. */
+/* Sleeps until until_ns. It needs a loop, because in the test kit a wait can end before the clock has advanced. */
 static void leaving_sleep_until(uint64_t until_ns)
 {
     for (uint64_t now_ns; (now_ns = clock_now_ns()) < until_ns;)
@@ -234,8 +234,8 @@ static uint64_t leaving_allow_step(struct mesh_node *node)
     return leaving_allow(node, min_u64(state_stop_wait_ms(&node->runtime), LEAVING_LAST_STEP_MS));
 }
 
-/* Whether casts of peers may still be on their way at the deadline. A grant is queued behind the states of its shard.
- * If all grants are sent, but the drain has yet to ask for a confirmation, the peers get one last step to give it. */
+/* Whether casts from peers may still be in flight at the stop's deadline. If all shards and states have left, but the
+ * drain has not asked the peers for a confirmation yet, this asks for one and waits briefly. */
 static bool leaving_is_unconfirmed(struct membership *m)
 {
     struct cluster_stats stats;
@@ -315,7 +315,7 @@ void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns)
                   log_number("drain_ms", node->runtime.options.drain_ms));
 }
 
-/* This comes last, because the node now ignores redirects, which a pending call may need. */
+/* This is the last step of a stop, because from here on the node ignores redirects, which a pending call may need. */
 uint64_t leaving_finish_casts(struct mesh_node *node, uint64_t until_ns)
 {
     struct membership *m = node->membership;
@@ -323,7 +323,7 @@ uint64_t leaving_finish_casts(struct mesh_node *node, uint64_t until_ns)
     pthread_mutex_lock(&m->lock);
     m->recalls.leaving = true;
     pthread_mutex_unlock(&m->lock);
-    return leaving_await(m, OWED_CASTS, OWED_CASTS, until_ns).count; /* membership_close counts the rest */
+    return leaving_await(m, OWED_CASTS, OWED_CASTS, until_ns).count; /* membership_close counts these as lost */
 }
 
 void leaving_finish_work(struct mesh_node *node)
@@ -333,16 +333,17 @@ void leaving_finish_work(struct mesh_node *node)
             closing_set(cap, true);
         leaving_finish_mailboxes(node);
         leaving_finish_replies(node,
-                               leaving_allow(node, state_stop_wait_ms(&node->runtime))); /* a hidden node has links */
+                               /* A hidden node has no membership, but it may owe replies. */
+                               leaving_allow(node, state_stop_wait_ms(&node->runtime)));
         return;
     }
     leaving_hand_over(node);
-    /* Not earlier: casts that a client sends through its next node would overtake those that wait for the handover. */
+    /* End the clients' leases only now, or their casts through another node would overtake those waiting here. */
     if (node->remote != NULL)
         leaving_sleep_until(remote_end_leases(node->remote));
     leaving_finish_replies(node, leaving_allow_step(node));
     crash_await_end(&node->runtime); /* the emergency drain closes the membership when it no longer needs it */
-    /* Casts to new Elixir actors leave at the peer's pace. No more are accepted, so wait while their number falls. */
+    /* Casts to new Elixir actors leave at the peer's pace. No new casts are accepted, so wait while the count falls. */
     uint64_t before = leaving_finish_casts(node, 0), rest = leaving_finish_casts(node, leaving_allow_step(node));
     while (rest > 0 && rest < before) {
         before = rest;

@@ -1,7 +1,7 @@
-/* The account of what a leaving node owes, and the one wait of drains and stops.
+/* The wait of a draining or stopping node until it has delivered what it owes: states, replies and casts.
  *
- * A drain is complete when the account is empty. A stop waits for the same account, and then refuses one source of new
- * entries after the other. It gives up the entries that remain at its deadline, and reports them.
+ * A drain is complete when the node owes nothing. A stop waits for the same, and then shuts off one source of new work
+ * after the other. It gives up whatever remains at its deadline, and reports that.
  *
  * Unless noted, call these functions on a plain or a helper thread, without a lock. */
 #ifndef NODE_CORE_LEAVING_H
@@ -14,27 +14,27 @@
 
 struct mesh_node;
 
-/* Implements mesh_drain on a member of a cluster. Several threads may wait. why may be NULL.
- * Errors: MESH_ETIMEOUT (why names the rest of the account), MESH_ENOTSAVED (why counts the losses). */
+/* Implements mesh_drain on a member of a cluster. Several threads may wait. `why` may be NULL. Errors: MESH_ETIMEOUT
+ * (`why` names what the node still owes), MESH_ENOTSAVED (`why` counts the losses). */
 int leaving_drain(struct mesh_node *node, uint32_t timeout_ms, bool is_forced, mesh_reason *why);
 
-/* Starts the stop's deadline for the store, and the count of its losses. Idempotent. Any thread. */
+/* Starts the time that a stop allows the store, and begins to count the stop's losses. Idempotent. Any thread. */
 void leaving_begin_stop(struct mesh_node *node);
 
-/* Serves until the account is empty or the stop's deadline has come, and closes the membership, if there is one. */
+/* Serves until the node owes nothing or the stop's deadline has come. Then closes the membership, if there is one. */
 void leaving_finish_work(struct mesh_node *node);
 
 /* The last steps of leaving_finish_work, for the emergency drain. The first refuses the calls of remote clients, and
  * waits for the pending ones. The second refuses all requests, and waits until the accepted casts are sent. */
 void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns);
-uint64_t leaving_finish_casts(struct mesh_node *node, uint64_t until_ns); /* returns the number that remain */
+uint64_t leaving_finish_casts(struct mesh_node *node, uint64_t until_ns); /* returns the number of unsent casts */
 
-/* Stops the transport of a stopped runtime, once the peers have taken its output or the deadline has come. Logs the
- * messages that the stop has given up, and returns their number; all untaken bytes count as one. */
+/* Stops the transport of a stopped runtime, once the peers have received its output or the deadline has come. Logs the
+ * messages that the stop has given up, and returns their number. All undelivered bytes count as one message. */
 uint64_t leaving_finish_output(struct mesh_node *node);
 
-/* Bracket a call that this node makes for a remote client, such as `mesh call`. A stop waits for these until its
- * deadline, before it fails pending calls. False: the node is stopping, and the call must not begin. Any thread. */
+/* Mark the beginning and the end of a call that this node makes for a remote client, such as `mesh call`. A stop waits
+ * for such calls until its deadline. False: the node is stopping, and the call must not begin. Any thread. */
 bool leaving_begin_rpc(struct mesh_node *node);
 void leaving_end_rpc(struct mesh_node *node);
 

@@ -53,7 +53,7 @@ ON_PATH void link_hold_share(struct node_link *link, uint32_t share)
 
 ON_PATH void link_drop_share(struct node_link *link, uint32_t share)
 {
-    /* As in link_drop. */
+    /* Acquire-release: the accesses of the share's other owners happen before the link is freed. */
     if (atomic_fetch_sub_explicit(&link->shares[share].refs, 1, memory_order_acq_rel) == 1)
         link_drop(link);
 }
@@ -64,7 +64,7 @@ bool link_await_reservations(const struct node_link *link)
     int left = LINK_PAUSES;
     if (link_pending(link) != NULL)
         pending_synchronize(link_pending(link));
-    /* Each part holds one count itself. Acquire: pairs with link_drop_share, so the sends happen before the return. */
+    /* A count of 1 is the table's own. Acquire: pairs with link_drop_share, so the sends happen before the return. */
     for (size_t i = 0; i < PENDING_PARTS_MAX; i++)
         for (; left > 0 && atomic_load_explicit(&link->shares[i].refs, memory_order_acquire) > 1; left--)
             os_sleep_ns(LINK_PAUSE_NS);
@@ -112,7 +112,7 @@ static void link_count_lost(struct membership *m)
     pthread_mutex_unlock(&m->lock);
 }
 
-/* Fails a dead link's sent requests, which may have been handled, and reroutes the unsent ones. */
+/* Fails the requests that were sent over a lost link, since they may have been handled. Reroutes the unsent ones. */
 static void link_end_lost(struct membership *m, struct worker *w, struct list *lost)
 {
     LIST_FOR_EACH_SAFE (struct request, q, lost, item.in) {
@@ -150,7 +150,7 @@ void node_link_down(struct node_link *link, struct worker *w)
 
 /* ---- incoming messages ---- */
 
-/* Always takes ownership of block. */
+/* Queues an event from the peer, if the link's queue has room. Always takes ownership of `block`. */
 static int link_queue_block(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number)
 {
     pthread_mutex_lock(&link->m->lock);
@@ -163,8 +163,8 @@ static int link_queue_block(struct node_link *link, enum event_kind kind, struct
     return rc;
 }
 
-/* Rights are checked before an event is queued, because a peer's restrictions are forgotten when its link ends. Returns
- * MESH_OK, since the message is not malformed. */
+/* Closes the link to a peer that breaks an access rule. Rules are checked before an event is queued, because they are
+ * forgotten when the link ends. Returns MESH_OK, since the message is not malformed. */
 static int link_close_unauthorized(const struct node_link *link)
 {
     log_write(&link->m->runtime->log, MESH_LOG_ERROR, "peer is not authorized to serve its capability; disconnecting",
@@ -227,7 +227,7 @@ static mesh_bytes link_drop_message(void)
     return (mesh_bytes){message.data, message.len};
 }
 
-/* Best effort: if the message is lost, the peer only misses a report. */
+/* Sends a short notice to a peer. Errors are ignored, because a lost notice only costs the peer a report. */
 static void link_announce(const struct node_link *link, mesh_bytes message)
 {
     (void)link->m->transport.ops->send(link->peer, message, NULL,

@@ -20,7 +20,7 @@ struct worker;
 
 enum { LINK_CLASSES = 16 };
 
-/* A per-worker reference count (link_hold_share), on its own cache line. */
+/* One worker's count of references to a link (link_hold_share), on its own cache line. */
 struct link_share {
     _Alignas(64) _Atomic uint32_t refs;
 };
@@ -38,34 +38,33 @@ struct node_link {
     _Atomic(struct pending_calls *) calls; /* see link_pending */
     _Atomic bool is_down;                  /* node_link_down was called; written under membership->lock */
     _Atomic bool has_crashed;              /* the peer has announced a fatal signal; relaxed */
-    _Atomic uint32_t features;             /* the enum cluster_feature that relay_supports has confirmed; relaxed */
+    _Atomic uint32_t features;             /* the enum cluster_feature bits that the peer is known to have; relaxed */
 
-    /* Written for each call that the peer makes, so kept off the cache line above, which all senders read. */
+    /* Each call from the peer writes these two, so they stay off the cache line above, which all senders read. */
     _Alignas(64) _Atomic uint32_t refs;
     _Atomic uint32_t durable; /* the peer's calls in flight to durable processes here */
 
     /* Guarded by membership->lock. */
-    uint16_t slot;        /* the peer's number in the cluster; 0 before and after */
+    uint16_t slot;        /* the peer's number in the cluster; 0 while the cluster does not have the link */
     uint64_t sync_number; /* number of the latest SYNC sent to the peer */
-    uint64_t synced;      /* the highest number that the peer has confirmed */
+    uint64_t synced;      /* the highest SYNC number that the peer has confirmed */
     uint64_t event_bytes; /* total size of this link's events in the runner's queue */
 
-    struct class *class_cache[LINK_CLASSES];     /* classes of recent requests, by hash; link's thread only */
-    struct link_share shares[PENDING_PARTS_MAX]; /* one per part of the pending-call table */
+    struct class *class_cache[LINK_CLASSES];     /* the classes of recent requests, by hash; link's thread only */
+    struct link_share shares[PENDING_PARTS_MAX]; /* reference counts, one for each part of the pending-call table */
 };
 
 /* Take and drop a reference, on any thread. The last drop releases the transport's handle and frees the link. */
 struct node_link *link_hold(struct node_link *link);
 void link_drop(struct node_link *link); /* NULL is allowed */
 
-/* Take and drop a reference without touching a shared cache line: all owners of a share have one link reference
- * together, taken by the first and dropped by the last. The caller of link_hold_share must know that the link is
- * alive. */
+/* Take and drop a reference through a worker's own count, which avoids a shared cache line. A share that is not 0 holds
+ * one reference to the link. The caller of link_hold_share must know that the link is alive. */
 void link_hold_share(struct node_link *link, uint32_t share);
 void link_drop_share(struct node_link *link, uint32_t share);
 
-/* Waits until all reservations (pending_calls.h) on the link are released, which is quick unless a sender is preempted.
- * Returns false after about a second. Call without a lock. */
+/* Waits until the threads that are sending a request over the link have finished (reservations in pending_calls.h).
+ * That is quick unless a sender is preempted. Returns false after about a second. Call without a lock. */
 bool link_await_reservations(const struct node_link *link);
 
 /* Returns the peer's pending-call table, or NULL until the cluster has accepted the link. Acquire: pairs with the
@@ -81,10 +80,10 @@ static inline bool link_is_of_peer(const struct node_link *link, const mesh_pid 
     return pid->node[0] == '\0' || (pid->creation == link->self.creation && strcmp(pid->node, link->self.node) == 0);
 }
 
-/* Returns a new reference to a received pid's node, for ticket_end. NULL if its number is 0, or if out of memory. */
+/* Returns a reference to the encoded node of a received pid, for ticket_end. NULL: the pid is 0, or out of memory. */
 struct block *link_place_of(const struct node_link *link, const mesh_pid *pid);
 
-/* Handles a reply from w's reply batch. */
+/* Handles a reply that another worker has read and passed to worker w in a batch (reply_batch.h). */
 void link_handle_reply(struct node_link *link, struct worker *w, mesh_bytes message);
 
 /* Tells a peer that is handing over states that this node had no room for one. That fails the peer's drain. */

@@ -25,7 +25,7 @@
 #include "node/core/node.h"
 #include "node/storage/durable_capabilities.h"
 
-enum { MEMBERSHIP_FRESH_MS = 10 }; /* fresh_ns, capped at half of suspect_ms */
+enum { MEMBERSHIP_FRESH_MS = 10 }; /* how long requests may bypass the cluster; at most half of suspect_ms */
 
 void membership_update_lease(struct membership *m, bool settled)
 {
@@ -39,7 +39,7 @@ void membership_update_lease(struct membership *m, bool settled)
     else if (until_ns != LEASE_FOREVER && until_ns >= needed_ns)
         lease_renew(rt, until_ns);
     else if (settled || until_ns != LEASE_REVOKED)
-        lease_renew(rt, needed_ns + m->suspect_ns / 8); /* slack, so that the lease is rarely written */
+        lease_renew(rt, needed_ns + m->suspect_ns / 8); /* the extra eighth makes renewals rare */
 }
 
 void membership_update_clocks(struct membership *m)
@@ -383,7 +383,7 @@ void membership_destroy(struct membership *m)
 
 /* ---- capabilities ---- */
 
-/* Whether any module is durable or has snapshots. Modules are not bound to capabilities. */
+/* Whether any module is durable or has snapshots. All modules count, since each may run under any capability. */
 static bool membership_saves_states(struct runtime *rt)
 {
     pthread_mutex_lock(&rt->lock);

@@ -5,8 +5,9 @@
  * queued for a single task, the runner. While it is active, requests join the same queue, so that they cannot overtake
  * a shard or snapshots that arrived earlier on their link. Otherwise the requesting thread routes them itself.
  *
- * While the runner is idle, most requests need no lock: a local one follows the cached route of its shard, and a peer's
- * goes straight to its process if that is active here or may start. The others consult the cluster under the lock.
+ * While the runner is idle, most requests need no lock: a local request follows the cached route of its shard, and a
+ * peer's goes straight to its process if that is active here or may start. The others consult the cluster under the
+ * lock.
  *
  * Snapshots from a shard that is being released bypass the queue, because they are the response to an action.
  *
@@ -48,26 +49,26 @@ struct node_link;
 struct runtime;
 
 struct membership_options {
-    /* As in struct cluster_config. */
+    /* These are passed on to struct cluster_config, which explains them. */
     bool discovery, needs_discovered;
     uint32_t join_ms, claim_ms, boot_ms, suspect_ms, quiet_ms;
     uint32_t majority_of;
 
     uint32_t max_requests; /* limit on waiting requests, here and per peer; 0 for REQUESTS_MAX */
-    uint32_t max_known;    /* cached pids of BEAM actors; 0 for BEAM_KNOWN_MAX */
+    uint32_t max_known;    /* the most pids of BEAM actors to cache; 0 for BEAM_KNOWN_MAX */
 };
 
 struct membership_stats {
     struct cluster_stats cluster;
 
-    /* Gauges. */
-    uint64_t requests; /* queued, parked or awaiting a peer */
+    /* Current values. */
+    uint64_t requests; /* the number of requests that are queued, parked or awaiting a peer's reply */
     uint64_t parked;
     uint64_t links;
     bool draining; /* membership_drain was called */
     bool drained;  /* the drain is complete */
 
-    /* Totals. */
+    /* Totals since the node started. */
     uint64_t sent;      /* requests to other nodes */
     uint64_t received;  /* requests from other nodes */
     uint64_t served;    /* received requests that were for a local process */
@@ -97,22 +98,22 @@ struct membership {
 
     /* Read without the lock. */
     struct routes routes;
-    _Atomic uint64_t clock;          /* see membership_clock */
-    _Atomic uint64_t fresh_until_ns; /* when the current fresh_ns period ends, by clock_now_ns */
+    _Atomic uint64_t clock;          /* the hybrid logical clock that requests and replies carry */
+    _Atomic uint64_t fresh_until_ns; /* requests may bypass the cluster until this time of clock_now_ns */
     struct pending_tables pending;
     struct reply_batches replies;
 
     pthread_mutex_t lock;   /* guards the fields below */
     pthread_cond_t changed; /* signalled when the runner ends, a SYNCED arrives or the membership closes */
     struct cluster *cluster;
-    struct node_link *links[CLUSTER_MEMBERS_MAX]; /* by slot; each holds a reference */
+    struct node_link *links[CLUSTER_MEMBERS_MAX]; /* the links by peer number; each holds a reference */
     bool closed;                                  /* no more requests or states are accepted */
-    bool has_ended;                               /* no more events are accepted either */
+    bool has_ended;                               /* membership_end was called, so no more events are accepted */
     bool draining;
     struct membership_refusal refusal;
     mesh_reason start_wait; /* what discovery is waiting for (membership_set_discovery), or "" */
     _Atomic bool drained;   /* all shards and states have left; also read without the lock */
-    uint64_t updated_ns;    /* last update of the cluster's clock */
+    uint64_t updated_ns;    /* when the cluster's clock was last updated */
     uint64_t last_number;   /* the last number given to a sync or a recall */
     struct handover handover;
     struct runner runner;
@@ -120,16 +121,16 @@ struct membership {
     struct recalls recalls;
     struct action_state actions;
     struct store_proof proof;
-    struct background search;      /* finds out which capabilities have durable processes */
+    struct background search;      /* the job that finds out which capabilities have durable processes */
     struct list yields;            /* shard hand-offs to Elixir Mesh nodes (beam/yields.c) */
-    struct membership_stats stats; /* partial: membership_read_stats adds the rest */
+    struct membership_stats stats; /* the counters that are kept under this lock; membership_read_stats adds others */
 };
 
-/* Makes a running node a cluster member. Call before its first call and capability. The transport is used at once. */
+/* Makes a running node a cluster member. It uses the transport at once. Call before the first call and capability. */
 struct membership *membership_create(struct mesh_node *node, const struct membership_options *options,
                                      const struct transport *transport);
 
-/* Begins to hand all shards and processes to other nodes. Idempotent. leaving.h waits for the end. */
+/* Begins to hand all shards and processes to other nodes, and does not wait: leaving_drain does. Idempotent. */
 void membership_drain(struct membership *m);
 
 /* Rejoins with the capabilities that the node had before it drained. MESH_ESTOPPING: the node is ending. */
@@ -152,11 +153,11 @@ void membership_destroy(struct membership *m);
 int membership_register(struct membership *m, const char *name, const mesh_capability_options *options);
 
 /* Unregisters a capability if present, and waits up to timeout_ms until its shards are released and their idle
- * processes have ended. Until the last batch begins, the time counts from the last progress. */
+ * processes have ended. While shards are still held, the timeout counts from the handover's last progress. */
 void membership_unregister(struct membership *m, const char *name, uint32_t timeout_ms);
 
-/* Passes the state of discovery to cluster_set_doubt and, if is_discovered, cluster_discovered. `why` says what
- * discovery is waiting for, for health reports, and may be "". Any thread. */
+/* Tells the cluster whether discovery has ended its first round, and whether an unreached node may be running. `why`
+ * says what discovery is waiting for, for health reports, and may be "". Any thread. */
 void membership_set_discovery(struct membership *m, bool is_discovered, bool is_in_doubt, const char *why);
 
 /* Reports that a peer belongs to an established cluster. Call before its link is reported. Any thread. */
@@ -165,18 +166,18 @@ void membership_note_established(struct membership *m);
 /* Reports that this node is linked to all nodes that its peers know (cluster_all_linked). Any thread. */
 void membership_notify_all_linked(struct membership *m);
 
-/* Records whether peers refuse this booting node (cluster_set_refusal), and returns the previous admission. cause may
- * be NULL, to keep the last one. Any thread. */
+/* Records whether peers refuse this node while it boots, and returns the node's admission state from before the call.
+ * `cause` may be NULL, to keep the last one. Any thread. */
 enum cluster_admission membership_set_refusal(struct membership *m, enum cluster_refusal refusal,
                                               const struct membership_refusal *cause);
 
-/* Makes a founder without links release its shards and boot again (cluster_revoke_boot). Any thread. */
+/* Makes a node that has only ever served alone release its shards and boot again (cluster_revoke_boot). Any thread. */
 void membership_revoke_boot(struct membership *m);
 
 /* Returns the peers' refusal while it keeps the node from serving, and otherwise zeros. Any thread. */
 struct membership_refusal membership_read_refusal(struct membership *m);
 
-/* Identifies one run of a node (docs/internals/protocol.md). Unkeyed, because all nodes must compute the same value. */
+/* Returns a hash that identifies one run of a node. It has no secret key, since all nodes must get the same value. */
 uint64_t membership_hash_node(const char *name, uint32_t creation);
 
 /* Returns references to the links of all C peers; membership_drop_peers drops them. Any thread, without the lock. */
@@ -198,15 +199,14 @@ uint32_t membership_count_unconfirmed(const struct membership *m, uint64_t numbe
 /* Updates the cluster's clocks, which must precede every other use of the cluster. Requires the lock. */
 void membership_refresh(struct membership *m);
 
-/* Like membership_refresh, but does not extend fresh_until_ns. Requires the lock. */
+/* Updates the cluster's clocks without extending the time in which requests may bypass it. Requires the lock. */
 void membership_update_clocks(struct membership *m);
 
 /* Extends the runtime's lease (actor/runtime/routing/lease.h) if the cluster may serve, and otherwise revokes it. A
  * revoked lease is granted again only if `settled`: all actions have been executed. Requires the lock. */
 void membership_update_lease(struct membership *m, bool settled);
 
-/* Returns the hybrid clock (docs/internals/protocol.md) that requests and replies carry; they do not increment it. Any
- * thread. */
+/* Returns the hybrid logical clock that requests and replies carry. Sending does not advance it. Any thread. */
 static inline uint64_t membership_clock(struct membership *m)
 {
     return atomic_load_explicit(&m->clock, memory_order_relaxed);

@@ -68,7 +68,7 @@ int membership_registrants(struct membership *m, const char *capability, const c
     return name_list_take_sorted(list, count, names);
 }
 
-/* Requires the lock. */
+/* Gets the shard count of a capability that some node serves. Requires the lock. */
 static int membership_count_shards(struct membership *m, mesh_bytes capability, uint32_t *shards)
 {
     struct cluster_view sight;
@@ -110,7 +110,7 @@ bool membership_has_taker(struct membership *m, const char *capability)
     return found;
 }
 
-/* Returns the ring's owner or, without a ring (cluster_ring), the last known holder. Requires the lock. */
+/* Gets the node to which the ring assigns a shard or, without a ring, its last known holder. Requires the lock. */
 static int membership_find_owner(struct membership *m, mesh_bytes capability, uint32_t shard, mesh_bytes *name)
 {
     uint32_t shards = 0;

@@ -16,7 +16,7 @@ struct membership;
 struct membership_stats;
 struct ring;
 
-/* Whether any query's result may have changed since the last call with the same *seen, which starts at 0. */
+/* Whether the result of any query here may have changed since the last call with the same *seen, which starts at 0. */
 bool membership_has_changed(struct membership *m, uint64_t *seen);
 
 /* Implement mesh_nodes_for, mesh_all_capabilities and mesh_owner_node (mesh/node.h). */
@@ -40,7 +40,7 @@ bool membership_is_discovering(struct membership *m);
 /* Returns the shard count of a capability that any node has. Errors: MESH_ENOCAPABILITY. */
 int membership_shards(struct membership *m, const char *capability, uint32_t *shards);
 
-/* The `has_capability` hook of runtime->routing. */
+/* Whether any node has a capability. This is the `has_capability` hook of runtime->routing. */
 bool membership_has_capability(void *context, const char *name);
 
 /* Waits until at least `links` peers are connected and no shard is moving. Errors: MESH_ETIMEOUT, MESH_ESTOPPING. */

@@ -17,7 +17,7 @@
 
 enum { MISSING_DELAY_MS = 3000, MISSING_CAPABILITIES_MAX = 256, MISSING_PEERS_MAX = 4 };
 
-/* Returns false if the bytes cannot be a name. */
+/* Copies a name. Returns false if the bytes are empty, too long or contain a NUL. */
 static bool missing_copy_name(char name[MESH_NAME_SIZE], mesh_bytes bytes)
 {
     if (bytes.len == 0 || bytes.len >= MESH_NAME_SIZE || memchr(bytes.data, 0, bytes.len) != NULL)
@@ -31,7 +31,7 @@ static bool missing_copy_name(char name[MESH_NAME_SIZE], mesh_bytes bytes)
 struct missing_scan {
     uint32_t count;
     char capabilities[MISSING_CAPABILITIES_MAX][MESH_NAME_SIZE];
-    bool found; /* the last listing had a result, whose names follow */
+    bool found; /* the last listing found a state, whose module and id are in the fields below */
     char module[MESH_NAME_SIZE], id[MESH_ID_MAX];
     size_t id_len;
 };
@@ -61,7 +61,7 @@ static int missing_check_capability(struct mesh_node *node, const char *capabili
     if (!is_known && durable_peers_of(&node->durable, like.capability) != DURABLE_NO_PEERS)
         return MESH_OK;
     for (;;) {
-        /* With its NUL, a module's name sorts after all its ids, and before the next module. */
+        /* A module's name with its NUL sorts after all of that module's ids, so the listing skips to the next one. */
         const struct store_id after = {like.capability, {module, strlen(module) + 1}, like.id};
         scan->found = false;
         const int rc = store_list_ids(node->durable.store, &like, &after, 1, missing_on_id, scan);
@@ -88,7 +88,8 @@ static int missing_check_store(struct mesh_node *node)
 
 /* ---- The peers ---- */
 
-/* Checks an entry of a peer's mesh_admin:modules(). One with only errors, as from a misspelt name, is ignored. */
+/* Reports an entry of a peer's mesh_admin:modules() if this node lacks the module. An entry that has only errors is
+ * ignored, since a misspelt name in a call causes those. */
 static void missing_check_entry(struct mesh_node *node, mesh_term entry)
 {
     char capability[MESH_NAME_SIZE], module[MESH_NAME_SIZE];
@@ -157,7 +158,7 @@ static int missing_run(struct background *job)
     }
     if (node->durable.store != NULL && !store_is_shared(node->durable.store))
         rc = missing_check_store(node);
-    /* With access rules, a peer could refuse the question, and would log it as a violation. */
+    /* With access rules the peers are not asked, because one could refuse and log the request as a violation. */
     if (rc == MESH_OK && node->membership != NULL && node->transport.ops->ask != NULL && node->rights == NULL)
         rc = missing_check_peers(node->membership);
     return rc;

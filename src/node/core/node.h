@@ -29,23 +29,23 @@ struct mesh_node {
     struct runtime runtime;
     struct state state;
     struct durable durable;
-    _Atomic uint64_t warned_tags[64]; /* rate-limits find_warn; relaxed, since they order nothing */
+    _Atomic uint64_t warned_tags[64]; /* hashes of the tags that find_warn has logged lately; relaxed */
     struct clients clients;
     struct capabilities capabilities;
     struct transport transport; /* stopped and destroyed with the node */
-    /* NULL on a standalone node; immutable from the first call on. Atomic, because health checks may run during the
-     * join. It is stored once the membership is complete. */
+    /* The node's cluster membership, or NULL if it is standalone. It is stored once, when it is complete. It is atomic
+     * because health checks may read it during the join. */
     struct membership *_Atomic membership;
-    struct remote *remote;         /* may be NULL; set before the first process, and destroyed with the node */
+    struct remote *remote;         /* messaging with remote pids, or NULL; set before the first process */
     struct groups *groups;         /* process groups and topics */
     struct services *services;     /* the services that fetches may use, and the secrets */
     struct callables *callables;   /* functions that other nodes may call */
-    struct rights *rights;         /* NULL allows everything; immutable from the first link on */
+    struct rights *rights;         /* the access rules, or NULL for none; immutable from the first link on */
     struct stats_history *history; /* statistics of the last hour */
     struct vitals *vitals;         /* the node's recent trouble, for `mesh doctor` */
     struct letter_census *census;  /* counts of the store's letters */
     struct table_census *largest;  /* the store's largest tables */
-    struct background letter_count, table_count; /* jobs that refresh census and largest */
+    struct background letter_count, table_count; /* the jobs that refresh `census` and `largest` */
     struct background probe;                     /* job that probes an idle database, for health checks */
     struct missing_modules missing;
     struct quarantine_store *quarantine_store;
@@ -53,8 +53,8 @@ struct mesh_node {
     _Atomic(struct exporter *) exporter; /* exports trace spans, or NULL; set once */
     _Atomic uint32_t rpc_calls;          /* calls in progress for remote clients (leaving_begin_rpc) */
     _Atomic bool refuses_rpc;            /* node_destroy has begun to wait for rpc_calls */
-    uint64_t stop_deadline_ns;           /* see leaving.c; used only by the stopping thread */
-    bool is_unconfirmed;                 /* at that deadline, casts from peers may still have been in flight */
+    uint64_t stop_deadline_ns;           /* the current deadline of the node's stop; only its thread uses it */
+    bool is_unconfirmed;                 /* at the stop's deadline, casts from peers may have been in flight */
     bool left;                           /* node_destroy has called leaving_finish_work */
 };
 

@@ -23,11 +23,11 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 
-/* A sender waits only briefly: it may hold a lock that the log's sink needs, or be a worker with other duties. One
- * request a millisecond from each thread still lets the queue shrink. */
+/* How long a sender waits for the runner. It is short, because the sender may hold a lock that the log's sink needs, or
+ * be a worker with other duties. One request per millisecond from each thread still lets the queue shrink. */
 enum { RUNNER_PATIENCE_MS = 1 };
 
-enum { RUNNER_BATCH_NS = 2000000 }; /* how long after one cluster run queued messages may delay the next */
+enum { RUNNER_BATCH_NS = 2000000 }; /* queued messages delay a run of the cluster for at most this long */
 
 /* ---- one step ---- */
 
@@ -41,7 +41,7 @@ struct runner_step {
     struct link_event *event;
     struct request *request;
     struct request_decision decision;
-    bool counted; /* the request counts as waiting, under `hash`, until it is executed */
+    bool counted; /* the request stays in requests->waiting, under `hash`, until the step is executed */
     uint32_t hash;
 };
 
@@ -53,7 +53,7 @@ static void runner_take_action(struct membership *m, struct runner_step *step)
     step->kind = RUNNER_STEP_ACTION;
     step->link = link != NULL ? link_hold(link) : NULL;
     if (m->closed && !action_outlasts_close(m, a))
-        step->action.kind = CLUSTER_WAKE; /* a no-op here, since no request is parked */
+        step->action.kind = CLUSTER_WAKE; /* skips the action: a closed node has no request to wake */
     if (a->kind == CLUSTER_HOLD)
         recalls_on_hold(m, a->capability, a->shard);
     if (a->kind == CLUSTER_WAKE || a->kind == CLUSTER_HOLD)
@@ -146,7 +146,7 @@ static bool runner_decide(struct membership *m, struct runner_step *step)
     return true;
 }
 
-/* Call without the lock. */
+/* Executes the step that runner_decide has chosen. Call without the lock. */
 static void runner_execute(struct membership *m, struct runner_step *step)
 {
     int rc = MESH_OK;
@@ -170,8 +170,7 @@ static void runner_execute(struct membership *m, struct runner_step *step)
 
 /* ---- the task ---- */
 
-/* Sets the tick to the earliest deadline of a request, yield, recall, handover, pending call or the cluster. Requires
- * the lock. */
+/* Sets the runner's timer to the earliest deadline of all the work that it oversees. Requires the lock. */
 static void runner_set_tick(struct membership *m)
 {
     const uint64_t now_ms = clock_boot_ms(), wake_ms = cluster_wake_ms(m->cluster);
@@ -186,7 +185,7 @@ static void runner_set_tick(struct membership *m)
         runner_wake_at(m, clock_now_ns() + (wake_ms > now_ms ? wake_ms - now_ms : 0) * 1000000);
 }
 
-/* Records whether the runner is routing. Senders wait only then, since actions can take long. Requires the lock. */
+/* Records whether the runner is routing requests, the only time in which senders wait for it. Requires the lock. */
 static void runner_set_routing(struct membership *m, bool routes)
 {
     m->runner.router = routes ? thread_slot_current() : NULL;
@@ -206,7 +205,7 @@ void runner_await_routing(struct membership *m)
     runner->waiters--;
 }
 
-/* Opens the route cache and sets the tick for next_ns at the latest, or starts the next runner if work has arrived. */
+/* Restarts the runner if work has arrived. Otherwise opens the route cache, and sets the timer to at most next_ns. */
 static void runner_end(struct membership *m, uint64_t next_ns)
 {
     struct runner *runner = &m->runner;

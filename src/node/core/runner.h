@@ -5,8 +5,8 @@
  * runner, which ends when the queue is empty and the cluster has no more actions. Actions are executed one at a time
  * without membership->lock, so messages are sent in order. For timeouts, a timer on worker 0, the *tick*, starts it.
  *
- * A new request queues while the runner is active, which keeps it active. Under sustained load it would never end, and
- * the route cache would stay closed. So while it only routes the requests that have queued, their senders wait. */
+ * A new request joins the queue while the runner is active, and so keeps it active. Under sustained load the runner
+ * would never end, and the route cache would stay closed. Senders therefore wait while it routes queued requests. */
 #ifndef NODE_CORE_RUNNER_H
 #define NODE_CORE_RUNNER_H
 
@@ -23,7 +23,7 @@ enum runner_kind { RUNNER_EVENT, RUNNER_REQUEST };
 
 /* A queue item: the first field of struct link_event and struct request. */
 struct runner_item {
-    struct list in; /* in the queue or another list; must be first */
+    struct list in; /* links the item into the queue or another list; must be first */
     enum runner_kind kind;
 };
 
@@ -33,25 +33,25 @@ struct runner {
     bool needs_run;                   /* the cluster has new input, and needs cluster_run */
     bool changed;                     /* the cluster may have changed since the route cache last opened */
     uint64_t runs, ran_ns;            /* the number of calls of cluster_run, and the time of the last one */
-    struct list queue;                /* of struct runner_item */
-    size_t events;                    /* link events in the queue */
+    struct list queue;                /* the struct runner_item that wait for the runner, oldest first */
+    size_t events;                    /* the number of link events in the queue */
     uint64_t events_since_ms;         /* no event in the queue is older than this */
-    const struct thread_slot *router; /* the runner's thread while it routes requests or is ending; else NULL */
+    const struct thread_slot *router; /* the runner's thread while it routes requests or is ending; otherwise NULL */
     uint32_t waiters;                 /* threads waiting in runner_await_routing */
-    uint32_t patience_ms;             /* the longest that each of them waits; constant, except in tests */
+    uint32_t patience_ms;             /* the longest wait in runner_await_routing; only tests change it */
     struct alarm tick;
 };
 
 void runner_init(struct runner *runner);
 
-/* Starts the runner, unless it is active or the membership is closed. Requires the lock. */
+/* Starts the runner, unless it is active, or the membership has ended and the queue is empty. Requires the lock. */
 void runner_wake(struct membership *m);
 
-/* Like runner_wake, after giving the cluster new input. Requires the lock. */
+/* Starts the runner, and makes it run the cluster. Call after giving the cluster new input. Requires the lock. */
 void runner_wake_for_cluster(struct membership *m);
 
-/* Call before submitting a new request. Blocks the thread, for a millisecond at most, while the runner is routing
- * requests on another one. Requires the lock, and releases it meanwhile. */
+/* Lets the runner catch up before a new request is submitted: blocks for at most a millisecond while the runner is
+ * routing requests on another thread. Requires the lock, and releases it during the wait. */
 void runner_await_routing(struct membership *m);
 
 /* Starts the runner no later than at_ns, by clock_now_ns; UINT64_MAX: never. With or without the lock. */

@@ -26,28 +26,29 @@ struct worker;
 struct node_link;
 
 struct send_options {
-    uint64_t order;   /* messages with the same value arrive in order; 0 if not a request or a reply */
-    uint8_t rank;     /* enum send_rank: cast, call or forced; the node itself limits its forced messages */
-    bool frame;       /* a compact frame (compact.h), not a term */
-    bool fence;       /* a short message that arrives after all earlier ones, whatever their order */
-    bool urgent;      /* the cluster's own message, of order 0: it may overtake all that are not urgent */
-    uint32_t modulus; /* unless 0, a fence need only follow the orders whose low 32 bits are congruent to its own */
-    /* If set, the message may be batched until this worker's next poll; NULL sends at once. Only for a call sent by
-     * that worker from inside the runtime, whose caller sends nothing more before the reply. */
+    uint64_t order; /* messages with the same value arrive in order; 0 except in requests and replies */
+    uint8_t rank;   /* enum send_rank, by which a full link refuses messages; a forced one is never refused */
+    bool frame;     /* the message is a compact frame (compact.h), not a term */
+    bool fence;     /* the message is short, and must arrive after all earlier ones, whatever their `order` */
+    bool urgent;    /* the message belongs to the cluster protocol, and may overtake all that are not urgent */
+    /* If not 0, a fence waits only for messages whose `order` equals its own in the low 32 bits, modulo this. */
+    uint32_t modulus;
+    /* If set, the message may wait for this worker's next poll, to be written with others. Only a call that the worker
+     * sends from inside the runtime may set it, and only if its caller sends nothing more before the reply. */
     struct worker *batch;
 };
 
 /* Kinds of link that a node allows only while its secrets are being changed. */
 enum transport_trait { TRANSPORT_PLAIN, TRANSPORT_OLD_COOKIE };
 
-/* Implemented by the transport. Called concurrently, on any thread. Only `stop` may block. */
+/* The functions that a transport implements. Any threads may call them concurrently. Only `ask` and `stop` block. */
 struct transport_ops {
-    /* Sends a term, without its version byte, to the peer's name `mesh`. Messages of other orders may overtake a large
-     * one. block contains the message, and the transport takes a reference to keep it; if NULL, the message is short
-     * (ENCODED_INLINE_BYTES) and must be copied. Errors: MESH_EBUSY (backlog full), MESH_ETOOBIG, MESH_ENOMEM,
+    /* Sends a term, without its version byte, to the peer's name `mesh`. A large message may be overtaken by those with
+     * another `order`. The transport keeps the message by taking a reference to `block`. If that is NULL, the message
+     * is short (ENCODED_INLINE_BYTES) and must be copied. Errors: MESH_EBUSY (backlog full), MESH_ETOOBIG, MESH_ENOMEM,
      * MESH_ENOPROCESS (the link is down, and node_link_down was or will be called). */
     int (*send)(void *peer, mesh_bytes message, struct block *block, struct send_options opts);
-    /* The common case of `send` for a compact frame; batch is as in send_options. False: use `send`. May be NULL. */
+    /* A faster `send` for a compact frame; `batch` is as in send_options. False: use `send` instead. May be NULL. */
     bool (*append)(void *peer, mesh_bytes frame, const struct worker *batch);
     /* Sends a control message from PIDS_REQUESTS to a BEAM node. Its terms are valid only during the call. Errors as
      * for `send`. NULL if the transport has no BEAM peers. */
@@ -67,17 +68,17 @@ struct transport_ops {
     /* Lists the peers, hidden ones too, whose links have the trait. The caller frees *names. Errors: MESH_ENOMATCH (the
      * node is not changing that secret), MESH_ENOMEM. May be NULL. */
     int (*list_peers)(void *context, enum transport_trait trait, mesh_names **names);
-    /* Whether an Elixir Mesh node has another view of a capability than this node. NULL means never. */
+    /* Whether an Elixir Mesh node sees a capability differently than this node does. NULL means never. */
     bool (*view_differs)(void *context, const char *capability);
     /* Whether an Elixir Mesh node may still route requests to this node or awaits an answer, and if so, names one. Such
      * a node takes no part in the handover, and does not repeat a failed request. NULL means never. */
     bool (*has_dependent)(void *context, char peer[MESH_NAME_SIZE]);
     /* Returns when any link last carried a part of a large message (clock_now_ns), or 0. Takes no lock. May be NULL. */
     uint64_t (*last_fragment_ns)(void *context);
-    /* Marks the messages sent so far, for count_untaken. A drained node may keep sending. May be NULL. */
+    /* Marks the end of the output that count_untaken counts, since a drained node may keep sending. May be NULL. */
     void (*mark_output)(void *context);
-    /* Returns the bytes that connected peers, hidden ones too, must still take to have all messages before the last
-     * mark_output. Unless that is 0, it names one such peer. NULL means 0. */
+    /* Returns how many bytes from before the last mark_output the connected peers, hidden ones too, have yet to
+     * receive. Unless that is 0, it names one such peer. NULL means 0. */
     uint64_t (*count_untaken)(void *context, char peer[MESH_NAME_SIZE]);
     /* Reports a C node to which a peer is linked and this node is not, so that it is dialled. Repeated every second
      * while that lasts. name is not validated. May be NULL. */
@@ -86,10 +87,9 @@ struct transport_ops {
      * May be NULL. */
     int (*ask)(void *context, const char *peer, const char *function, mesh_term args, uint32_t timeout_ms,
                mesh_buf *reply);
-    /* Closes each link once its peer has taken all output, or at until_ns (clock_now_ns). Returns the bytes of messages
-     * that peers have not taken, also on links that have failed since the node began to stop, and unless that is 0,
-     * names one such peer. On return, no node_link_ function is running or will be called. Called on a plain thread,
-     * while the workers still run. */
+    /* Closes each link once its peer has received all output, or at until_ns (clock_now_ns). Returns the number of
+     * undelivered bytes, including those of links that failed during the stop, and names one peer that lacks some. On
+     * return, no node_link_ function is running or will be called. Called on a plain thread, while the workers run. */
     uint64_t (*stop)(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE]);
     /* Frees the context, as the last call. If NULL, the transport's creator frees it after the node. */
     void (*destroy)(void *context);
@@ -116,8 +116,8 @@ int node_link_message(struct node_link *link, struct worker *w, mesh_bytes messa
 /* Delivers a BEAM node's message to PIDS_REQUESTS. It is validated by control_read, and used only during the call. */
 void node_link_control(struct node_link *link, struct worker *w, const struct control *message);
 
-/* Reports a BEAM node's complete list of capabilities. The names contain no NUL. shards: as for
- * cluster_beam_capabilities. Errors: MESH_ENOMEM. */
+/* Reports a BEAM node's complete list of capabilities. The names contain no NUL. `shards` is its shard count, or 0 for
+ * a custom strategy. Errors: MESH_ENOMEM. */
 int node_link_capabilities(struct node_link *link, const mesh_bytes *names, size_t count, uint32_t shards);
 
 #endif

@@ -70,12 +70,12 @@ static OFF_PATH bool pending_grow(struct pending_part *t)
     assert(t->free == old);
     if (2 * old > PENDING_CALLS_MAX || !ARRAY_GROW(t->entries, t->entry_count, PENDING_ENTRIES_FIRST))
         return false;
-    for (uint32_t i = old; i < t->entry_count; i++) /* t->free equals the old count, which is the first new entry */
+    for (uint32_t i = old; i < t->entry_count; i++) /* the free list already starts at the first new entry */
         t->entries[i] = (struct pending_entry){.next_free = i + 1};
     return true;
 }
 
-/* Frees the entries that a burst has left. Serials continue, so a late reply still matches no later call. */
+/* Frees a large array of entries once it is unused. The serial continues, so a late reply matches no later call. */
 static void pending_shrink(struct pending_part *t)
 {
     if (t->entry_count <= PENDING_ENTRIES_KEPT || atomic_load_explicit(&t->count, memory_order_relaxed) > 0)
@@ -204,7 +204,7 @@ uint64_t pending_count(const struct pending_calls *calls)
     return count;
 }
 
-/* Whether `max` calls are pending. Sums all parts only if t exceeds its share. Requires t->lock. */
+/* Whether `max` calls are pending. Adds up all parts only if part t has its share of `max`. Requires t->lock. */
 static ON_PATH bool pending_is_full(const struct pending_calls *calls, const struct pending_part *t, uint32_t max)
 {
     const uint64_t count = atomic_load_explicit(&t->count, memory_order_relaxed);
@@ -285,7 +285,7 @@ static void pending_lower_due(struct pending_calls *calls, uint64_t due_ns)
         ;
 }
 
-/* Lowers the part's bound to a new deadline, and then sets *due_ns as in pending_insert. Requires t->lock. */
+/* Lowers the part's due_ns to a new call's deadline if that is earlier, and then sets *due_ns too. Requires t->lock. */
 static ON_PATH void pending_track_deadline(struct pending_calls *calls, struct pending_part *t, uint64_t deadline_ns,
                                            uint64_t *due_ns)
 {
@@ -402,7 +402,7 @@ ON_PATH struct request *pending_take_replied(struct pending_calls *calls, uint64
 
 /* ---- all calls ---- */
 
-/* Moves the expired calls of one part to `out`, and recomputes its bound. Requires t->lock. */
+/* Moves the expired calls of one part to `out`, and recomputes the part's due_ns. Requires t->lock. */
 static void pending_collect_part(struct pending_part *t, uint64_t now_ns, struct list *out)
 {
     uint64_t due_ns = UINT64_MAX;

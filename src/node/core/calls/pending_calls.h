@@ -1,6 +1,6 @@
 /* Pending-call table: the calls that await a reply from one peer.
  *
- * There is one table per peer slot. It lives as long as the membership, so pointers to it need no reference.
+ * There is one table for each peer number (slot). It lives as long as the membership, so pointers need no reference.
  *
  * A sender first takes a *reservation* (pending_reserve): a call number and a table entry. It encodes the message with
  * that number, inserts the request (pending_insert), and sends. The call then belongs to the first thread that removes
@@ -45,10 +45,10 @@ enum {
 
 struct pending_entry {
     uint64_t number;         /* 0 if the entry is free */
-    struct request *request; /* NULL while only reserved, or if `message` is set */
-    struct message *message; /* fast path: a call to `class` and `id` */
+    struct request *request; /* the call, or NULL if the entry is only reserved or `message` is set */
+    struct message *message; /* the call, if pending_put has stored it; it is addressed to `class` and `id` */
     struct class *class;
-    const void *caller; /* only prefetched: memory that the reply will touch */
+    const void *caller; /* the caller's memory that the reply will touch; used only for prefetching */
     uint32_t next_free;
     uint32_t id_len;
     uint8_t id[PENDING_ID_MAX];
@@ -56,23 +56,23 @@ struct pending_entry {
 
 struct pending_part {
     _Alignas(64) struct spin lock; /* leaf lock; guards this struct */
-    _Atomic uint32_t count;        /* entries in use; also read without the lock */
-    struct node_link *link;        /* referenced by link_hold_share; NULL if no link is up */
+    _Atomic uint32_t count;        /* the number of entries in use; also read without the lock */
+    struct node_link *link;        /* the current link, held through link_hold_share; NULL if no link is up */
     struct pending_entry *entries;
     uint32_t entry_count;
-    uint32_t free; /* head of the free list, or entry_count */
+    uint32_t free; /* the index of the first free entry, or entry_count if there is none */
     uint64_t serial;
-    uint64_t due_ns; /* lower bound of the deadlines, or UINT64_MAX */
+    uint64_t due_ns; /* no call in this part expires before this time; UINT64_MAX if none has a deadline */
     uint64_t sent;   /* the total number of requests sent */
 };
 
 struct pending_calls {
-    uint16_t slot; /* immutable, like part_count */
+    uint16_t slot; /* the peer's number in the cluster; immutable, as is part_count */
     uint16_t part_count;
     _Atomic bool compact;              /* the latest link supports compact frames */
     _Atomic bool beam;                 /* the peer is a BEAM node, so casts get entries too */
-    _Atomic uint64_t due_ns;           /* minimum over all parts */
-    _Atomic uint64_t received, served; /* requests from the peer so far; written by the link's thread */
+    _Atomic uint64_t due_ns;           /* the earliest due_ns of all parts */
+    _Atomic uint64_t received, served; /* counts of the peer's requests; only the link's thread writes them */
     struct pending_part parts[];
 };
 
@@ -80,15 +80,15 @@ struct pending_calls {
 struct reservation {
     struct pending_calls *calls;
     struct pending_part *part;
-    struct node_link *link; /* referenced until pending_release */
-    uint64_t number;        /* never 0, even for a cast */
-    bool call;              /* has an entry, for pending_insert or pending_cancel */
+    struct node_link *link; /* the link to send over; holds a reference until pending_release */
+    uint64_t number;        /* the request's number, which is never 0, even for a cast */
+    bool call;              /* an entry is reserved, which needs pending_insert or pending_cancel */
 };
 
-/* A node's tables, by peer slot. Created under membership->lock, and looked up without it. */
+/* A node's pending-call tables, by peer number. They are created under membership->lock, and looked up without it. */
 struct pending_tables {
     _Atomic(struct pending_calls *) by_slot[CLUSTER_MEMBERS_MAX];
-    uint16_t end; /* above every slot that has a table; guarded by the lock */
+    uint16_t end; /* one more than the highest slot that has a table; guarded by the lock */
 };
 
 /* Finds or creates a slot's table. Requires the lock. */
@@ -126,8 +126,8 @@ static inline uint32_t pending_worker(uint64_t number)
 int pending_reserve(struct pending_calls *calls, const struct worker *w, bool call, uint32_t max,
                     struct reservation *res);
 
-/* pending_reserve and pending_insert in one step, for a call whose id has at most PENDING_ID_MAX bytes. caller is the
- * waiting coroutine, or NULL. Also returns MESH_EMOVED if the link lacks compact frames. */
+/* Reserves an entry and stores a call in it. The id must have at most PENDING_ID_MAX bytes. `caller` is the waiting
+ * coroutine, or NULL. Errors: those of pending_reserve, and MESH_EMOVED if the link lacks compact frames. */
 int pending_put(struct pending_calls *calls, const struct route *r, const struct coroutine *caller, uint32_t max,
                 struct reservation *res, uint64_t *due_ns);
 
@@ -144,11 +144,11 @@ void pending_cancel(const struct reservation *res);
 /* Removes and returns a call, or NULL if another thread has taken it. */
 struct request *pending_take(struct pending_calls *calls, uint64_t number);
 
-/* Like pending_take, but turns the entry back into a reservation, so that a full table cannot refuse the call. Sets
- * *res, as pending_reserve does, unless it returns NULL. */
+/* Takes a call out of its entry but keeps the entry reserved, so that a full table cannot refuse the call when it is
+ * sent again. Sets *res to that reservation. Returns NULL if another thread has taken the call. */
 struct request *pending_reclaim(struct pending_calls *calls, uint64_t number, struct reservation *res);
 
-/* Like pending_take, on a reply. For a local caller it sets *message instead, and returns NULL. */
+/* Removes the call that a reply answers. Sets *message if the caller is local, and otherwise returns the request. */
 struct request *pending_take_replied(struct pending_calls *calls, uint64_t number, struct message **message);
 
 /* Moves expired calls to `out`, by item.in. Runner only. */
@@ -166,7 +166,7 @@ uint64_t pending_count_forwarded(struct pending_calls *calls);
 /* Adds the table's counters to *stats. */
 void pending_add_stats(struct pending_calls *calls, struct membership_stats *stats);
 
-/* Increments `received` or `served`. Only on the link's thread. */
+/* Increments a table's `received` or `served`. Only the link's thread may call it, so no atomic addition is needed. */
 static inline void pending_increment(_Atomic uint64_t *counter)
 {
     atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + 1, memory_order_relaxed);

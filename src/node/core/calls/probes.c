@@ -13,7 +13,7 @@
 #include "node/core/membership.h"
 #include "node/core/wire/probe_message.h"
 
-enum { PROBES_HOPS_MAX = 4 }; /* forwarding limit while looking for one process */
+enum { PROBES_HOPS_MAX = 4 }; /* the most times that a probe is forwarded in search of one process */
 
 /* Returns a new reference to the link to a process's node, or NULL if that is unknown or does not support probes. */
 static struct node_link *probes_find_link(struct membership *m, const struct class *class, mesh_bytes id)
@@ -71,7 +71,7 @@ void probes_send(void *context, struct worker *w, const struct class *class, mes
     link_drop(to);
 }
 
-/* Like probes_find_link, by node name. */
+/* Returns a new reference to the link to a named node, or NULL if there is none or it does not support probes. */
 static struct node_link *probes_find_node(struct membership *m, const char *name)
 {
     uint16_t peer = 0;

@@ -17,7 +17,7 @@ struct node_link;
 struct route;
 struct worker;
 
-/* The runtime's hooks for probing a remote callee that was called by id, and by pid. */
+/* The runtime's hooks that send a probe to a remote callee: the first if it was called by id, the second if by pid. */
 void probes_send(void *context, struct worker *w, const struct class *class, mesh_bytes id,
                  const struct deadlock_probe *q);
 

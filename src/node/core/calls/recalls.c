@@ -20,7 +20,7 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 
-/* Nodes that disagree about a holder return the same requests repeatedly, so later rounds are delayed by a pause. */
+/* Nodes that disagree about a holder keep returning the same requests, so each round after the third pauses first. */
 enum { RECALL_QUICK_ROUNDS = 3, RECALL_PAUSE_MS = 10 };
 
 struct route_override {
@@ -30,24 +30,24 @@ struct route_override {
     uint8_t bytes[]; /* the module, then the id */
 };
 
-/* A shard's state from its first recall or override until it has had neither for RECALL_IDLE_MS. */
+/* The recalls and route overrides of one shard. It is freed once the shard has had neither for RECALL_IDLE_MS. */
 struct recall_shard {
     struct list in; /* in recalls->shards; must be first */
     struct recall_capability *capability;
     uint32_t shard;
-    bool suspended; /* requests wait, for an open recall or a pause */
-    bool counted;   /* request_count_waiting counts it, since it is suspended or has overrides */
-    uint8_t rounds; /* consecutive recalls that returned requests */
+    bool suspended; /* the shard's requests wait, because of an open recall or the pause between two rounds */
+    bool counted;   /* the shard is counted in requests->waiting, because it is suspended or has overrides */
+    uint8_t rounds; /* the number of consecutive recalls that have returned requests */
     uint32_t open_count;
     uint64_t open[CLUSTER_MEMBERS_MAX / 64]; /* a bit for each slot whose `recalled` is awaited */
     uint64_t first_number;                   /* a reply with a lower number belongs to an expired recall */
     uint64_t began_ns, due_ns;
-    struct list returned; /* requests, oldest first */
+    struct list returned; /* the requests that peers have returned, oldest first */
     struct route_override *overrides;
 };
 
 struct recall_route {
-    uint16_t peer;                /* last target of requests without an override; 0 if none is recallable */
+    uint16_t peer;                /* where the shard's requests last went; 0 if none can be recalled */
     struct recall_shard *changes; /* the shard's recalls and overrides, or NULL */
 };
 
@@ -55,8 +55,8 @@ struct recall_capability {
     struct recall_capability *next;
     struct recall_route *routes; /* by shard */
     uint32_t count;
-    uint32_t changing; /* routes that have `changes` */
-    bool gone;         /* no node had it at the last pruning, and it has not been used since */
+    uint32_t changing; /* the number of routes whose `changes` is set */
+    bool gone;         /* no node had the capability at the last pruning, and it has not been used since */
     mesh_bytes name;   /* owned copy */
 };
 
@@ -105,7 +105,8 @@ static void recall_schedule_pruning(struct membership *m)
     runner_wake_at(m, recalls->prune_ns);
 }
 
-/* Frees the routes of capabilities that no node had in two passes. A peer may redirect a request in between. */
+/* Frees the routes of capabilities that no node had in two passes in a row. One pass is not enough, because a peer may
+ * still redirect a request. */
 static void recall_prune(struct membership *m)
 {
     m->recalls.prune_ns = UINT64_MAX;
@@ -178,7 +179,7 @@ static void recall_free_shard(struct recall_shard *s)
     free(s);
 }
 
-/* Stops local senders from reaching a process directly while earlier requests for it may be at a peer. */
+/* Counts the shard as waiting while earlier requests may be at a peer, so that local senders cannot overtake them. */
 static void recall_recount(struct membership *m, struct recall_shard *s)
 {
     const bool counted = s->suspended || s->overrides != NULL;
@@ -297,7 +298,8 @@ static bool recall_is_supported(struct membership *m, uint16_t peer)
     return m->links[peer] != NULL && cluster_supports(m->cluster, peer, CLUSTER_RECALLS);
 }
 
-/* Routes by an override, or recalls it. It is valid while the process is remote and its peer has the capability. */
+/* Routes a request by its id's override. The override is valid while the process is remote and its peer has the
+ * capability; otherwise this recalls the requests from that peer. */
 static enum cluster_decision recall_route_override(struct membership *m, struct recall_shard *s, uint16_t to,
                                                    enum cluster_decision decision, uint16_t *peer)
 {
@@ -324,13 +326,13 @@ enum cluster_decision recalls_route(struct membership *m, const struct request *
         return decision;
     if (route.changes != NULL && override != NULL)
         return recall_route_override(m, route.changes, override->peer, decision, peer);
-    if (decision == CLUSTER_WAIT && route.peer != 0) /* recall now, or the reply trails the next shard's states */
+    if (decision == CLUSTER_WAIT && route.peer != 0) /* recall now, before more states queue on the link */
         recall_begin(m, recall_get_shard(m, q->capability, q->shard), route.peer);
-    /* Until the release has closed all mailboxes, the sender's next request could still enter one. */
+    /* Wait until the release has closed all mailboxes, or the sender's next request could enter one and overtake. */
     if (decision == CLUSTER_WAIT ||
         (decision == CLUSTER_TO && cluster_is_releasing(m->cluster, q->capability, q->shard)))
         return CLUSTER_WAIT;
-    /* A process that stayed behind gets its requests here, wherever its shard has moved. */
+    /* A process that was busy and stayed here gets its requests here, although its shard has moved. */
     if (decision == CLUSTER_SERVE && cluster_epoch(m->cluster, q->capability, q->shard) == 0)
         return decision;
     if (decision == CLUSTER_FOLLOW &&
@@ -376,7 +378,7 @@ static void recall_follow_name(struct membership *m, struct recall_shard *s, str
     uint16_t named = 0, own = 0;
     int error;
     if (!cluster_peer(m->cluster, node, &named)) {
-        q->relayed = s->rounds > RECALL_QUICK_ROUNDS; /* still no link to that node */
+        q->relayed = s->rounds > RECALL_QUICK_ROUNDS; /* after several rounds, let a peer forward the request */
         return;
     }
     if (named == 0 || !recall_is_sent(cluster_route(m->cluster, &query, &own, &error)) || own == named)
@@ -435,7 +437,7 @@ bool recalls_is_repeating(struct membership *m, const struct request *q)
     return s != NULL && s->rounds > RECALL_QUICK_ROUNDS;
 }
 
-/* Resumes a suspended shard without the missing replies, and returns their number. */
+/* Resumes a suspended shard without waiting for the missing `recalled` replies, and returns their number. */
 static uint32_t recall_expire(struct membership *m, struct recall_shard *s)
 {
     const uint32_t missing = s->open_count;
@@ -449,7 +451,8 @@ static uint32_t recall_expire(struct membership *m, struct recall_shard *s)
 uint32_t recalls_run(struct membership *m, uint64_t now_ns)
 {
     struct recalls *recalls = &m->recalls;
-    const uint64_t soonest_ns = now_ns + RECALL_PAUSE_MS * UINT64_C(1000000); /* rate limit: a run scans all shards */
+    /* Each run scans all shards, so runs are at least RECALL_PAUSE_MS apart. */
+    const uint64_t soonest_ns = now_ns + RECALL_PAUSE_MS * UINT64_C(1000000);
     uint64_t due_ns = UINT64_MAX;
     uint32_t missing = 0;
     if (now_ns < recalls->due_ns)
@@ -514,7 +517,7 @@ void recalls_collect(struct membership *m, struct link_event *recall)
         if (q->from != recall->link || !q->direct || !request_is_in(q, capability, recall->shard))
             continue;
         request_delist(m, q);
-        request_extend_cast(m, q, clock_now_ns()); /* the origin may not see the handover's progress */
+        request_extend_cast(m, q, clock_now_ns()); /* the origin may not know that the handover is progressing */
         list_append(&recall->returned, &q->item.in);
         m->stats.moved += !q->cast;
     }
@@ -537,7 +540,7 @@ void recalls_adopt(struct membership *m, struct node_link *link)
     }
 }
 
-/* Names the node that a returned request belongs at, or its origin if that is unknown. */
+/* Gets the name of the node at which a returned request belongs, or that of its origin if the node is unknown. */
 static void recall_name_target(struct membership *m, const struct request *q, char name[MESH_NAME_SIZE])
 {
     pthread_mutex_lock(&m->lock);

@@ -11,8 +11,8 @@
  *
  * A peer that learns where a parked request belongs sends `redirect` to trigger a recall, and names that node when it
  * returns the request. If the origin's route differs, as for a process still busy at the previous holder, the id gets a
- * route override. Overrides end with a recall, after RECALL_IDLE_MS, or up to 32 times that while recalls return
- * requests.
+ * route override. A recall ends the overrides after RECALL_IDLE_MS, or after up to 32 times that if recalls keep
+ * returning requests.
  *
  * All functions require membership->lock, unless noted. */
 #ifndef NODE_CORE_CALLS_RECALLS_H
@@ -35,7 +35,7 @@ struct recall_capability;
 struct request;
 
 enum {
-    RECALL_WAIT_MS = 3000,      /* timeout for `recalled`, after which the shard resumes; below CAST_WAIT_MS */
+    RECALL_WAIT_MS = 3000,      /* how long a suspended shard waits for `recalled`; must be below CAST_WAIT_MS */
     RECALL_BACKLOG_MS = 60000,  /* the longest that a recall waits behind large messages */
     RECALL_LARGE_BYTES = 65536, /* a larger message is sent in fragments */
     RECALL_IDLE_MS = 1000,
@@ -45,12 +45,12 @@ enum {
 /* A node's recall state. Its size is bounded by the cluster's shards, and by max_requests route overrides. */
 struct recalls {
     struct recall_capability *capabilities[RECALL_BUCKETS]; /* hash table by name */
-    struct list shards; /* the shards with a recent recall or override: struct recall_shard */
+    struct list shards; /* the struct recall_shard of each shard with a recent recall or override */
     uint32_t suspended; /* the number of suspended shards */
     uint32_t overrides;
-    uint64_t due_ns;   /* earliest work for recalls_run, or UINT64_MAX */
-    uint64_t prune_ns; /* when to free the entries of departed capabilities, or UINT64_MAX */
-    bool leaving;      /* the node is stopping: only a changed route starts a recall */
+    uint64_t due_ns;   /* when recalls_run next has work, or UINT64_MAX */
+    uint64_t prune_ns; /* when to free the entries of capabilities that no node has any more, or UINT64_MAX */
+    bool leaving;      /* the node is stopping, so redirects and expired overrides start no recall */
     struct log_limit log_limit;
 };
 
@@ -59,29 +59,30 @@ void recalls_init(struct recalls *recalls);
 /* Resumes all shards and frees everything. Returned requests go to the runner's queue. */
 void recalls_close(struct membership *m);
 
-/* Adjusts the cluster's route (`decision` and *peer) for a local request: CLUSTER_WAIT while its shard is suspended, or
- * its override's peer. May start a recall. *cacheable: the result holds for the whole shard (routes.h). */
+/* Adjusts the cluster's route (`decision` and *peer) for a local request. The request waits while its shard is
+ * suspended, and follows its id's override if there is one. May start a recall. Sets *cacheable if the result holds for
+ * the whole shard. */
 enum cluster_decision recalls_route(struct membership *m, const struct request *q, enum cluster_decision decision,
                                     uint16_t *peer, bool *cacheable);
 
-/* Recalls from the last peer of a shard that this node is about to hold, before local senders can reach it. */
+/* Recalls a shard's requests from its last peer. Call before this node holds the shard, or new ones overtake them. */
 void recalls_on_hold(struct membership *m, mesh_bytes capability, uint32_t shard);
 
 void recalls_on_redirect(struct node_link *link, const struct envelope *e);
 void recalls_on_recalled(struct node_link *link, const struct envelope *e);
 
-/* Accepts a local request that the peer has returned with the name of a node. Returns false, and leaves q with the
- * caller, if no recall to this peer is open for its shard. */
+/* Takes back a local request that the peer has returned; `node` is where the peer says that it belongs. Returns false,
+ * and leaves q with the caller, if no recall to this peer is open for its shard. */
 bool recalls_take_back(struct node_link *link, struct request *q, mesh_bytes node);
 
 /* Ends the recalls and routes to a peer whose link is down. */
 void recalls_on_link_down(struct membership *m, uint16_t slot);
 
-/* Returns when a wait of wait_ms ends if it counts from the last progress of large messages, or 0 if there were none. A
- * handover overtakes the casts in a link's backlog, so its recall lasts until they have arrived and returned. */
+/* Returns the time wait_ms after large messages last made progress, at most RECALL_BACKLOG_MS after since_ns, or 0 if
+ * there were none. A handover overtakes large casts on their link, so its recall must wait until they have returned. */
 uint64_t recalls_backlog_deadline_ns(const struct membership *m, uint64_t since_ns, uint64_t wait_ms);
 
-/* Whether recalls keep returning the requests of q's shard. That traffic must not extend their deadlines. */
+/* Whether recalls keep returning the requests of q's shard. The traffic of those returns must not extend deadlines. */
 bool recalls_is_repeating(struct membership *m, const struct request *q);
 
 /* Expires recalls, pauses and overrides. Returns the number of recalls that timed out. */
@@ -94,10 +95,10 @@ bool recalls_is_recallable(const struct membership *m, const struct request *q);
 /* Parks a recallable request that belongs at `peer`, and sends its origin `redirect`. */
 void recalls_redirect(struct membership *m, struct request *q, uint16_t peer);
 
-/* Moves the parked requests that an EVENT_RECALL covers to its list `returned`. */
+/* Moves the parked requests that a peer recalls to the event's list `returned`. */
 void recalls_collect(struct membership *m, struct link_event *recall);
 
-/* Makes this node the origin of a dead link's parked casts. The caller must hold a reference to the link. */
+/* Makes this node the origin of the parked casts that came over a lost link. The caller must hold a link reference. */
 void recalls_adopt(struct membership *m, struct node_link *link);
 
 /* Sends back and frees the collected requests, then sends `recalled`. Call without the lock. */

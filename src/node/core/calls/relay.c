@@ -28,14 +28,14 @@ static void relay_cancel(const struct reservation *res)
     pending_release(res);
 }
 
-/* Whether a cached route may have changed since it was read. Checked while holding a reservation: a recall waits for
- * all reservations, so a request is either sent before the recall or rerouted. */
+/* Whether a cached route may have changed since it was read. Call it while holding a reservation: a recall waits for
+ * all reservations, so the request is either sent before the recall or rerouted. */
 static ON_PATH bool relay_is_stale(struct membership *m, uint64_t version)
 {
     return __builtin_expect(routes_state(&m->routes) != version, 0);
 }
 
-/* Whether the peer has a feature. Features never change, so the membership's lock is taken only until it is seen. */
+/* Whether the peer has a feature. A link never loses one, so the lock is needed only until the answer is yes. */
 static bool relay_supports(struct membership *m, struct node_link *link, enum cluster_feature feature)
 {
     if ((atomic_load_explicit(&link->features, memory_order_relaxed) & feature) != 0)
@@ -48,8 +48,8 @@ static bool relay_supports(struct membership *m, struct node_link *link, enum cl
     return supported;
 }
 
-/* Checks that the peer supports an exactly-once call, which it would otherwise handle on every retry, or the call of a
- * live client. A BEAM node supports neither. */
+/* Returns an error if a request is a post, has an idempotency key or comes from a live client, and the peer lacks
+ * support for that. Such a peer would handle each retry again. A BEAM node supports none of them. */
 static int relay_check_once(struct membership *m, struct node_link *link, uint8_t once)
 {
     if (once == MESSAGE_ONCE_NONE)
@@ -113,7 +113,7 @@ static ON_PATH int relay_send_call(struct membership *m, struct request *q, cons
     return rc;
 }
 
-/* Encodes and sends a local cast to a C node, on its first hop. */
+/* Sends a local cast to a C node as an Erlang term, because it cannot go in a compact frame. */
 static int relay_cast_as_term(struct membership *m, const struct route *r, uint32_t hash, const struct reservation *res)
 {
     const struct message *message = r->message;
@@ -162,14 +162,14 @@ static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, c
         relay_cancel(&res);
         return is_stale ? MESH_EMOVED : MESH_ENOMEM;
     }
-    q->ordered = true; /* only the routes of ordered requests are cached */
+    q->ordered = true; /* the request has come by a cached route, and only ordered requests use those */
     rc = relay_forward(m, w, q, &res, false);
     if (rc != MESH_OK)
         request_free(q); /* the caller keeps the message */
     return rc;
 }
 
-/* Encodes a local message as a compact frame, except for its number. Returns 0 if it needs a term. */
+/* Encodes a local message as a compact frame, except for its number. Returns 0 if it must be sent as a term. */
 static ON_PATH size_t relay_write_compact(struct membership *m, struct worker *w, const struct route *r, uint8_t *to)
 {
     const struct message *message = r->message;
@@ -191,7 +191,7 @@ static ON_PATH size_t relay_write_compact(struct membership *m, struct worker *w
     return compact_put_request(to, &request);
 }
 
-/* Takes back an unsent call. Returns false if another thread has ended it. */
+/* Removes a call that could not be sent from the pending table. Returns false if another thread has ended it. */
 static OFF_PATH bool relay_take_back(struct pending_calls *calls, uint64_t number)
 {
     struct request *q = pending_take(calls, number);
@@ -239,7 +239,7 @@ ON_PATH int relay_send(struct membership *m, struct worker *w, const struct rout
     else if (!call)
         message_finish(m->runtime, w, r->message);
     if (!call && w != NULL)
-        w->turns++; /* hasten the poll, which writes the casts, or all tasks would run first while the peer idles */
+        w->turns++; /* poll sooner, since the poll writes the casts and the peer is idle until then */
     pending_release(&res);
     return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
 }
@@ -251,7 +251,8 @@ static void relay_fill_envelope(struct membership *m, const struct request *q, s
     e->once = q->once;
     e->traceparent = q->traceparent;
     e->left_ms = relay_left_ms(q->deadline_ns, clock_now_ns());
-    if (q->cast && q->parked_ns != 0 && e->left_ms >= CAST_WAIT_MS) /* so that request_waited_at_peer holds */
+    /* A time below CAST_WAIT_MS tells the peer that the cast has waited (request_waited_at_peer). */
+    if (q->cast && q->parked_ns != 0 && e->left_ms >= CAST_WAIT_MS)
         e->left_ms = CAST_WAIT_MS - 1;
     e->hops = q->hops + 1U;
     e->capability = q->capability;
@@ -277,7 +278,7 @@ static int relay_write_request(struct membership *m, const struct request *q, co
     return envelope_write(&e, encoded);
 }
 
-/* The send is forced past the backlog limit, which is safe because the number of parked requests is bounded. */
+/* The cast is sent even if the link is full, which is safe because the number of parked requests is bounded. */
 int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes node)
 {
     struct envelope e;

@@ -26,29 +26,31 @@ struct request;
 struct route;
 struct worker;
 
-/* Sends a local message along a cached route (routes.h). hash is the id's phash2, and version is the routes_state from
+/* Sends a local message along a cached route (routes.h). `hash` is the id's phash2, and `version` the routes_state from
  * before the lookup. MESH_OK takes ownership of the message. MESH_EMOVED: the link is down or the route is stale, and
  * nothing was sent. */
 int relay_send(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                struct pending_calls *calls, uint64_t version);
 
-/* Returns q's send rank. A local cast that has waited is forced: relay_check_room admitted it, and its sender left. */
+/* Returns the rank by which a full link may refuse q. A local cast that has waited is never refused: its sender has
+ * returned, and relay_check_room admitted it. */
 enum send_rank relay_rank(const struct request *q);
 
 /* Returns MESH_EBUSY if the link's backlog has no room for a request. Call it before queueing one that will be sent
  * regardless of the backlog. Takes only a leaf lock. */
 int relay_check_room(const struct node_link *link, const struct request *q);
 
-/* Sends a request and releases its reservation. follow: as in struct request_decision. MESH_OK takes ownership of q.
- * With w, q must be local, and a call may be batched. MESH_EMOVED: the link is down, and nothing was sent. */
+/* Sends a request to a peer, and releases its reservation. `follow`: the peer has released the shard but still has the
+ * process. MESH_OK takes ownership of q. If w is set, q must be local, and a call may be batched. MESH_EMOVED: the link
+ * is down, and nothing was sent. */
 int relay_forward(struct membership *m, struct worker *w, struct request *q, const struct reservation *res,
                   bool follow);
 
-/* Delivers a peer's request to its local process; the caller still frees q. permit: as in struct route. MESH_EMOVED:
- * the shard is not held here. */
+/* Delivers a peer's request to its local process, which may start under the epoch `permit`. The caller still frees q.
+ * MESH_EMOVED: the shard is not held here. */
 int relay_serve(struct membership *m, struct worker *w, struct request *q, uint64_t permit);
 
-/* Like relay_serve, for a just-decoded request and without consulting the cluster. A deadline_ns of 0 means none.
+/* Delivers a request that was just decoded, without consulting the cluster. A deadline_ns of 0 means no deadline.
  * MESH_EMOVED: the process is not active here, and starting it needs the cluster's consent. */
 int relay_serve_envelope(struct node_link *from, struct worker *w, const struct envelope *e, uint64_t deadline_ns);
 
@@ -56,7 +58,7 @@ int relay_serve_envelope(struct node_link *from, struct worker *w, const struct 
 void relay_reject(struct membership *m, struct node_link *to, uint64_t number, int error);
 void relay_send_moved(struct membership *m, struct node_link *to, uint64_t number, mesh_bytes node);
 
-/* Sends a draining node's SYNC or, with `reply`, the SYNCED. */
+/* Sends a SYNC, which asks the peer to confirm all earlier messages, or with `reply` the answer SYNCED. */
 void relay_send_sync(struct membership *m, struct node_link *to, uint64_t number, bool reply);
 
 /* Sends `redirect`, `recall` or `recalled` (recalls.h). */
@@ -67,22 +69,23 @@ void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes 
 void relay_return_call(struct membership *m, const struct request *q, mesh_bytes node);
 int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes node);
 
-/* The send_options.order that keeps the requests to one process in order, from the hash of its id. */
+/* Returns the send_options.order that keeps the requests to one process in order. `hash` is the hash of its id. */
 static inline uint64_t relay_order(uint32_t hash)
 {
     return UINT64_C(1) << 32 | hash;
 }
 
-/* The send_options.order of a shard's recall messages, separate so that large casts delay no other shard. */
+/* Returns the send_options.order of a shard's recall. Each shard has its own, so large casts delay no other shard. */
 static inline uint64_t relay_recall_order(uint32_t shard)
 {
     return UINT64_C(3) << 32 | shard;
 }
 
-/* The send_options.batch for a call sent by worker w: w if the caller is a handler on w, and otherwise NULL. */
+/* Returns the send_options.batch for a call that worker w sends: w if the caller is a handler on w, otherwise NULL. */
 struct worker *relay_batch_worker(const struct message *message, struct worker *w);
 
-/* Completes and frees an unlisted call, whose caller is local or at a peer. The last four arguments: ticket_end. */
+/* Completes and frees a call that is in no list or table. Its caller may be local or on a peer. `value` is the reply or
+ * the error's reason, and `number` and `place` identify the process that replied, as in ticket_end. */
 void relay_end(struct membership *m, struct worker *w, struct request *q, int error, mesh_term value, uint64_t number,
                struct block *place);
 

@@ -18,7 +18,7 @@
 
 /* ---- replying ---- */
 
-/* Each reply has its own order, so that a large one delays no other. */
+/* Returns the send_options.order of a reply. Each reply has its own, so that a large one delays no other. */
 static uint64_t relay_reply_order(uint64_t number)
 {
     return UINT64_C(2) << 32 | (uint32_t)number;
@@ -28,10 +28,10 @@ static void relay_send_with(struct membership *m, struct node_link *to, struct e
 {
     struct encoded_message encoded;
     e->clock = membership_clock(m);
-    if (atomic_load_explicit(&to->is_down, memory_order_relaxed)) /* `send` would fail too */
+    if (atomic_load_explicit(&to->is_down, memory_order_relaxed)) /* the link is down, so `send` would fail */
         return;
     if (envelope_write(e, &encoded) != MESH_OK) {
-        e->error = e->error != MESH_OK ? e->error : MESH_ENOREPLY; /* not MESH_ENOMEM: the call was handled */
+        e->error = e->error != MESH_OK ? e->error : MESH_ENOREPLY; /* not MESH_ENOMEM, since the call was handled */
         e->value = (mesh_term){0};
         if (envelope_write(e, &encoded) != MESH_OK) {
             m->transport.ops->close(to->peer); /* so that the caller learns that the outcome is unknown */
@@ -66,8 +66,8 @@ static void relay_send_status(struct membership *m, struct node_link *to, enum e
     relay_send_envelope(m, to, &e);
 }
 
-/* A stopping node has not handled the call. After a drain the peer already has the new holder, from the same link, so
- * it gets MOVED with its own name, which means "route again". */
+/* A drained node that is stopping answers `moved` with the peer's own name, which means "route again". The call was not
+ * handled, and the peer has already learnt the new holder over this link. */
 void relay_reject(struct membership *m, struct node_link *to, uint64_t number, int error)
 {
     if (error == MESH_ESTOPPING && atomic_load_explicit(&m->drained, memory_order_relaxed))
@@ -107,7 +107,8 @@ static uint32_t relay_count_shards(struct membership *m, mesh_bytes capability)
     return known ? view.shards : 0;
 }
 
-/* A recall is a fence behind its shard's requests, which the link finds by their orders (id hashes) and the modulus. */
+/* A `recall` must arrive after its shard's requests, so it is sent as a fence. The link finds those requests by their
+ * order, which is the id's hash, modulo the shard count. */
 void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes capability, uint32_t shard,
                           uint64_t number)
 {
@@ -141,7 +142,7 @@ static OFF_PATH void relay_reply_as_term(struct node_link *to, uint64_t number, 
     relay_send_envelope(to->m, to, &e);
 }
 
-/* Sends a reply as a compact frame. Returns false if it needs a term instead. */
+/* Sends a reply as a compact frame. Returns false if it must be sent as a term instead. */
 static ON_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, const mesh_result *result)
 {
     struct membership *m = to->m;
@@ -165,7 +166,7 @@ static PATH_ENTRY void relay_on_reply(void *context, const uint64_t tags[2], int
     link_drop(to);
 }
 
-/* Like relay_on_reply, and also frees the call's share of the peer's limit on durable calls. */
+/* Completion callback of a peer's call to a durable process. It also frees the call's place in the peer's quota. */
 static void relay_on_durable_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct node_link *to = context;
@@ -173,13 +174,13 @@ static void relay_on_durable_reply(void *context, const uint64_t tags[2], int er
     relay_on_reply(context, tags, error, result);
 }
 
-/* A request's reply address. */
+/* Where the reply to a peer's request goes. */
 struct relay_sender {
     struct node_link *from;
     uint64_t number; /* the peer's call number; 0 for a cast */
 };
 
-/* Adds the reply callback to the request s, and delivers it. */
+/* Delivers a peer's request to its process. A call first gets the callback that sends its reply. */
 static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s,
                                        const struct relay_sender *sender)
 {

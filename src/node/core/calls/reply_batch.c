@@ -17,8 +17,8 @@ struct reply_batch_header {
     size_t len;
 };
 
-/* Swaps the buffers, so that the caller can deliver *len bytes from `out`. by_post: called from the deferred callback,
- * which may now be queued again. Returns false while another thread is still delivering. */
+/* Swaps the buffers, so that the caller can deliver *len bytes from `out`. Returns false while another thread is still
+ * delivering. by_post: the caller is the deferred callback, which may be queued again from now on. */
 static bool reply_batch_take(struct reply_batch *batch, bool by_post, size_t *len)
 {
     spin_lock(&batch->lock);
@@ -40,7 +40,7 @@ static bool reply_batch_take(struct reply_batch *batch, bool by_post, size_t *le
 static void reply_batch_deliver(struct reply_batch *batch, struct worker *w, bool by_post)
 {
     size_t len = 0;
-    while (!reply_batch_take(batch, by_post, &len)) /* contended only during a flush */
+    while (!reply_batch_take(batch, by_post, &len)) /* two threads deliver only during a flush */
         sched_yield();
     const uint8_t *from = batch->out;
     for (size_t at = 0; at < len;) {
@@ -59,7 +59,7 @@ static void reply_batch_on_post(struct worker *w, struct deferred *p)
     reply_batch_deliver(container_of(p, struct reply_batch, deferred), w, true);
 }
 
-/* Runs on the reading worker, once it has handled its input. */
+/* Notifies the calling worker of its batch. Runs on the reading worker, once that has handled all its input. */
 static void reply_batch_on_read(struct worker *w, struct deferred *p)
 {
     p->deliver = reply_batch_on_post;

@@ -24,13 +24,13 @@ struct reply_batch {
     size_t len;
     uint8_t *out;             /* the buffer being delivered */
     _Atomic bool delivering;  /* a thread is delivering, and owns `out`; set under the lock */
-    bool posted;              /* the deferred callback is in flight */
+    bool posted;              /* `deferred` is queued, so the worker needs no other notification */
     uint32_t worker;          /* the index of the worker that receives the batch */
     struct deferred deferred; /* makes the worker deliver the batch */
 };
 
 struct reply_batches {
-    struct reply_batch *batch; /* one per worker */
+    struct reply_batch *batch; /* each worker's batch, by worker index */
     uint32_t count;
 };
 

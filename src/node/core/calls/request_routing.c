@@ -19,13 +19,13 @@
 #include "node/core/node.h"
 #include "node/services/rights.h"
 
-/* A retry reroutes all parked requests of a shard, so the pause before it grows by this much per waiting request. */
+/* A retry reroutes all parked requests of a shard, so its delay grows by this much for each waiting request. */
 #define REQUEST_RETRY_NS UINT64_C(2000)
 
 /* ---- deciding; with the lock ---- */
 
-/* Builds the cluster's routing query. A request woken from parking gets at least one more hop. A recallable one can
- * always be redirected, to any node. */
+/* Builds the cluster's routing query. A request that was parked gets at least one more hop. A request that its origin
+ * can recall may always be redirected, to any node. */
 static struct cluster_request request_build_query(struct request *q, bool recallable)
 {
     struct cluster_request r = {
@@ -60,7 +60,7 @@ static enum cluster_decision request_query_cluster(struct membership *m, struct 
     const enum cluster_decision where = cluster_route(m->cluster, &r, peer, error);
     m->requests.awaits_discovery |= where == CLUSTER_WAIT && *error == MESH_ENOCAPABILITY;
     if (where == CLUSTER_TO && q->from == NULL && cluster_needs_relay(m->cluster, q->capability, q->shard))
-        q->relayed = true; /* a recall would only name an unconnected node */
+        q->relayed = true; /* a peer must forward it, since the holder may be unreachable from here */
     q->ordered = recallable || (q->from == NULL && q->hint == 0 && q->hops == 0 && !q->relayed);
     if (cluster_wake_ms(m->cluster) <= clock_boot_ms())
         runner_wake(m);
@@ -88,8 +88,8 @@ static uint32_t request_places(const struct membership *m, const struct request 
     return q->class != NULL && !q->class->absent && q->class->max_mailbox < places ? q->class->max_mailbox : places;
 }
 
-/* Parks an ordered request. Behind a release it waits as in a mailbox: a cast has no deadline, and an id's new requests
- * are limited, with MESH_EBUSY beyond that. */
+/* Parks a request whose order must be kept. With behind_release it waits as it would in a mailbox: a cast loses its
+ * deadline, and a new request gets MESH_EBUSY if too many wait for its id. */
 static int request_park(struct membership *m, struct request *q, bool behind_release)
 {
     const uint32_t places = request_places(m, q);
@@ -104,7 +104,7 @@ static int request_park(struct membership *m, struct request *q, bool behind_rel
     return MESH_OK;
 }
 
-/* Parks an ordered request if an earlier one for its id is parked. Returns whether *d is set. */
+/* Parks a request behind an earlier parked one for its id, and sets *d. Returns false if there is no such request. */
 static bool request_decide_behind(struct membership *m, struct request *q, struct request_decision *d)
 {
     const struct request *before = request_parked_before(m, q);
@@ -116,7 +116,7 @@ static bool request_decide_behind(struct membership *m, struct request *q, struc
     return true;
 }
 
-/* Routes an ordered local request, and caches the route if it holds for the whole shard. */
+/* Applies recalls and overrides to a local request's route, and caches the route if it holds for the whole shard. */
 static enum cluster_decision request_route_local(struct membership *m, struct request *q, enum cluster_decision where,
                                                  uint32_t shards, uint16_t *peer)
 {
@@ -209,8 +209,8 @@ void request_submit(struct membership *m, struct request *q, struct request_deci
     }
 }
 
-/* Applies backpressure before a cast is queued, since queued casts are sent regardless of the peer's backlog. One to a
- * BEAM node will also need an entry in the peer's table. Errors: MESH_EBUSY, and those of cluster_route. */
+/* Checks the limits before a new request is queued, since a queued cast is later sent even if the link is full. A cast
+ * to a BEAM node will also need an entry in the pending table. Errors: MESH_EBUSY, and those of cluster_route. */
 static int request_check_room(struct membership *m, struct request *q)
 {
     uint16_t peer = 0;
@@ -225,13 +225,13 @@ static int request_check_room(struct membership *m, struct request *q)
         return limit_refuse(m->runtime->limits, LIMIT_MAILBOX, MESH_EBUSY);
     const struct node_link *link = where == CLUSTER_TO || where == CLUSTER_FOLLOW ? m->links[peer] : NULL;
     if (link == NULL)
-        return where == CLUSTER_REFUSED && m->runner.events == 0 ? error : MESH_OK; /* the sender can still be told */
+        return where == CLUSTER_REFUSED && m->runner.events == 0 ? error : MESH_OK; /* fail while the sender waits */
     if (link->kind == CLUSTER_BEAM && pending_count(link_pending(link)) + m->requests.count >= m->max_requests)
         return limit_refuse(m->runtime->limits, LIMIT_PEER_CALLS, MESH_EBUSY);
     return relay_check_room(link, q);
 }
 
-/* Like request_submit, but lets the runner catch up, and enforces the limits. */
+/* Submits a request that is new to this node. It first lets the runner catch up, and enforces the limits. */
 static void request_submit_new(struct membership *m, struct request *q, struct request_decision *d)
 {
     runner_await_routing(m);
@@ -266,22 +266,23 @@ static int request_serve(struct membership *m, struct worker *w, struct request 
 {
     int rc = q->message != NULL ? request_serve_local(m, w, q, permit) : relay_serve(m, w, q, permit);
     if (rc == MESH_OK) {
-        q->accepted = false; /* the mailbox has it now */
+        q->accepted = false; /* the mailbox has the message now, so request_free loses no cast */
         request_free(q);
     }
     return rc;
 }
 
-/* Whether a cast that a limit of its process has refused may wait for room. A mailbox empties as its process works, but
- * nothing ensures that other processes end. */
+/* Whether a cast that a limit has refused may wait for room. It may wait for a full mailbox, which empties as its
+ * process works. The wait for a limit on processes ends after CAST_WAIT_MS, since no process need ever end. */
 static bool request_awaits_room(const struct request *q, int error)
 {
     const bool is_late = q->parked_ns != 0 && clock_now_ns() > q->parked_ns + CAST_WAIT_MS * NS_PER_MS;
     return q->cast && request_has_waited(q) && (error == MESH_EBUSY || (error == MESH_ELIMIT && !is_late));
 }
 
-/* Parks a request that its process refused, ahead of later ones, until the shard changes or the mailbox reopens. If
- * that has just happened, it is routed next. retries: a limit refused it; no event reports room, so a timer retries. */
+/* Parks a request that its process has refused, ahead of later ones, until the shard changes or the mailbox reopens. If
+ * a mailbox has reopened since the decision, the request is woken at once. `retries` is set if a limit has refused it:
+ * no event reports room, so a timer retries. */
 static int request_keep_place(struct membership *m, struct request *q, const struct request_decision *d, bool retries)
 {
     int rc = MESH_OK;
@@ -294,7 +295,7 @@ static int request_keep_place(struct membership *m, struct request *q, const str
         if (retries) {
             wheel_add(&m->requests.deadlines, &q->timer,
                       clock_now_ns() + NS_PER_MS + m->requests.count * REQUEST_RETRY_NS);
-            runner_wake(m); /* so that it reschedules its timer */
+            runner_wake(m); /* the runner must set its timer for the retry */
         }
         if (d->reopenings != m->requests.reopenings)
             request_wake(m, q->capability, q->shard);
@@ -375,8 +376,8 @@ static void request_reject_envelope(struct node_link *from, const struct envelop
         request_report_dropped(from->m, e->capability, e->module, error, discard_cause_of_refusal(error));
 }
 
-/* Fast path: delivers a peer's request without consulting the cluster. Open routes imply that everything earlier on
- * this link has been executed. Returns false if the request must be routed. */
+/* The fast path: delivers a peer's request without consulting the cluster. It needs an open route cache, which shows
+ * that all earlier messages of the link have taken effect. Returns false if the request must be routed. */
 static ON_PATH bool request_serve_at_once(struct node_link *from, struct worker *w, const struct envelope *e)
 {
     struct membership *m = from->m;
@@ -399,7 +400,7 @@ static ON_PATH bool request_serve_at_once(struct node_link *from, struct worker 
 }
 
 /* Takes back a local cast that a peer has returned. Returns false if no recall is open for it, or if the peer returns
- * more than it can have parked; the cast is then routed as the peer's own. */
+ * more casts than it can have parked. The cast is then routed like any other from that peer. */
 static OFF_PATH bool request_take_returned(struct node_link *from, mesh_bytes bytes, const struct envelope *e)
 {
     struct membership *m = from->m;

@@ -24,7 +24,7 @@ struct route;
 struct worker;
 
 enum decision_kind {
-    DECISION_QUEUED,  /* already queued or parked, and may have ended since */
+    DECISION_QUEUED,  /* the request was queued or parked, and may have ended since */
     DECISION_SERVE,   /* deliver to the local process, under `permit` */
     DECISION_SEND,    /* send to a peer, with the reservation `res` */
     DECISION_MOVED,   /* redirect the calling peer to the node `name` */
@@ -36,23 +36,23 @@ struct request_decision {
     int error;
     bool follow;         /* DECISION_SEND: the peer has released the shard, but still has the process */
     bool by_runner;      /* the runner decided, so later requests for the id may be in its queue */
-    uint64_t reopenings; /* DECISION_SERVE: requests->reopenings at the time of the decision */
+    uint64_t reopenings; /* for DECISION_SERVE: the value of requests->reopenings at the decision */
     union {
-        uint64_t permit; /* as in struct route */
+        uint64_t permit; /* the epoch under which the process may start, or 1 if the shard has none */
         struct reservation res;
         char name[MESH_NAME_SIZE];
     };
 };
 
-/* Consults the cluster about a request that the caller owns. Requires the lock and an open membership. */
+/* Decides where a request goes. The caller must own it. Requires the lock, and a membership that is not closed. */
 void request_decide(struct membership *m, struct request *q, struct request_decision *d);
 
-/* Like request_decide, for threads other than the runner. Queues the request while the runner is active, since earlier
- * work may have to go first, and rejects it if the membership is closed. Requires the lock. */
+/* Decides where a request goes, on a thread other than the runner. While the runner is active, the request is queued
+ * behind its work instead. A closed membership rejects it. Requires the lock. */
 void request_submit(struct membership *m, struct request *q, struct request_decision *d);
 
-/* Executes a decision. w is the entered worker, or NULL. MESH_OK takes ownership of q; otherwise the caller fails q
- * with the returned error. Call without the lock. */
+/* Executes a decision. w is the worker if the caller is inside the runtime, or NULL. MESH_OK takes ownership of q;
+ * otherwise the caller fails q with the returned error. Call without the lock. */
 int request_execute(struct membership *m, struct worker *w, struct request *q, const struct request_decision *d);
 
 /* The runtime's hook for routing a local message that has no local process. */

@@ -24,7 +24,7 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 
-/* Consecutive reroutes after stale decisions, before a request is parked. */
+/* How often in a row a request is rerouted, because its route had changed, before it is parked. */
 enum { REQUEST_TRIES_MAX = 4 };
 
 void requests_init(struct requests *requests)
@@ -86,7 +86,7 @@ struct request *request_from_call(const struct route *r, uint32_t hash)
     return request_fill(must_calloc(1, sizeof(struct request) + r->id.len), r, hash);
 }
 
-/* Rebases a slice of `bytes` onto their copy. */
+/* Returns the part of `copy` that corresponds to `view`, a part of `bytes`. */
 static mesh_bytes request_in_copy(mesh_bytes view, mesh_bytes bytes, const struct block *copy)
 {
     if (view.data != NULL)
@@ -123,7 +123,7 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     q->hops = (uint8_t)e->hops;
     q->followed = e->followed;
     q->direct = e->hops == 1 && e->way == ENVELOPE_DEFAULT;
-    q->woken = e->way == ENVELOPE_RETURNED; /* if its recall has expired, it may be routed on, even back to the peer */
+    q->woken = e->way == ENVELOPE_RETURNED; /* a cast whose recall has expired may go on, even back to the peer */
     q->deadline_ns = request_deadline_ns(e, clock_now_ns());
     q->parked_ns = request_waited_at_peer(e) ? clock_now_ns() : 0;
     q->capability = request_in_copy(e->capability, bytes, copy);
@@ -210,7 +210,7 @@ uint32_t request_count_ahead(struct membership *m, uint32_t key)
     return atomic_load_explicit(&m->requests.waiting[key % REQUEST_CELLS], memory_order_acquire);
 }
 
-/* Check the shard first: returned requests are counted by hash before their shard resumes. */
+/* The shard's counter is read first, because returned requests are counted by hash before their shard resumes. */
 bool request_has_waiting(void *context, const struct class *class, mesh_bytes id)
 {
     const uint32_t hash = phash2_binary(id);
@@ -231,7 +231,7 @@ void request_on_reopened(void *context, const struct class *class, uint32_t shar
 
 uint32_t request_find_shard(struct membership *m, struct request *q)
 {
-    struct cluster_view sight; /* not the ring, which a node lacks if it has no custom strategy */
+    struct cluster_view sight; /* the view has the count even if this node cannot build the ring */
     const bool known = cluster_get_view(m->cluster, q->capability, &sight);
     uint32_t shards = known ? sight.shards : 1;
     if (!known && q->message != NULL && q->class->capability->shards != 0)
@@ -394,7 +394,7 @@ void request_collect_expired(struct membership *m, uint64_t now_ns, struct list 
     wheel_advance(&m->requests.deadlines, now_ns);
     for (struct timer *t; (t = wheel_pop(&m->requests.deadlines)) != NULL;) {
         struct request *q = container_of(t, struct request, timer);
-        if (q->deadline_ns == 0) /* a retry timer; waking gives the cast a deadline */
+        if (q->deadline_ns == 0) /* the timer was for a retry; waking gives the cast a deadline again */
             request_wake(m, q->capability, q->shard);
         request_extend_cast(m, q, now_ns);
         const uint64_t since_ns = q->parked_ns != 0 ? q->parked_ns : now_ns;
@@ -423,7 +423,7 @@ void request_collect_all(struct membership *m, struct list *waiting, struct list
 {
     uint16_t slot = 0;
     for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
-        pending_close(calls, sent); /* m->links holds the link reference that this requires */
+        pending_close(calls, sent); /* pending_close needs a reference to the link, which m->links holds */
     for (size_t i = 0; i < REQUEST_BUCKETS; i++)
         request_collect_from(m, &m->requests.parked[i], waiting);
     request_collect_from(m, &m->runner.queue, waiting);

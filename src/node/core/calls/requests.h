@@ -34,7 +34,7 @@ struct route;
 struct worker;
 
 enum {
-    REQUESTS_MAX = 65536, /* the most that wait here, and that are pending per peer; MESH_EBUSY beyond that */
+    REQUESTS_MAX = 65536, /* the most requests that wait here, and the most calls pending at one peer */
     REQUEST_BUCKETS = 1024,
     REQUEST_CELLS = 4096,
     CAST_WAIT_MS = 5000, /* how long a cast waits for a node to accept it */
@@ -45,63 +45,63 @@ enum request_state { REQUEST_FREE, REQUEST_QUEUED, REQUEST_PARKED };
 struct request {
     struct runner_item item; /* must be first */
     enum request_state state;
-    struct timer timer; /* in requests->deadlines while queued or parked; without a deadline, for a retry */
+    struct timer timer; /* the deadline while the request is queued or parked, or else the time of its next retry */
 
-    /* A local request has message and class; a peer's has the next three fields. A returned or adopted cast (recalls.h)
-     * counts as local, but has only the block. */
+    /* A local request has `message` and `class`, and a peer's request has the three fields after them. A cast that came
+     * back from a peer or outlived its link (recalls.h) counts as local, but has only `block`. */
     struct message *message;
     struct class *class;
-    struct node_link *from; /* holds a reference */
-    struct block *block;    /* backs the names and terms below */
+    struct node_link *from; /* the link on which the request arrived; holds a reference */
+    struct block *block;    /* owns the bytes of the names and terms below */
     uint64_t from_number;   /* the peer's call number; 0 for a cast */
 
     mesh_bytes capability, module, id;
     mesh_term payload, init_arg;
-    const mesh_trace *traceparent; /* may be NULL */
-    uint64_t deadline_ns;          /* 0 for none */
-    uint64_t parked_ns;            /* when it was first parked here, or arrived as a cast that had waited; or 0 */
-    uint64_t number;               /* in the pending-call table */
+    const mesh_trace *traceparent; /* the trace context, or NULL */
+    uint64_t deadline_ns;          /* the request's deadline, or 0 for none */
+    uint64_t parked_ns;            /* when the request began to wait, here or for a cast at a peer; 0 if it has not */
+    uint64_t number;               /* the call's number in the pending-call table */
     uint32_t hash;                 /* phash2 of the id */
     uint32_t shard;
-    uint16_t hint; /* peer to try, named by another node or to be named to the origin; or 0 */
+    uint16_t hint; /* the peer to try next, as a `moved` reply has named it or will name it; 0 if none */
     uint8_t hops;
-    uint8_t tries; /* consecutive reroutes: see request_requeue */
+    uint8_t tries; /* the number of reroutes in a row; request_requeue parks the request after too many */
     bool cast;
-    uint8_t once;            /* enum message_once; calls only */
-    bool followed;           /* as in struct cluster_request */
-    bool woken;              /* was parked, so it gets one more hop */
-    bool accepted;           /* has waited here, so a local cast's sender cannot get an error any more */
-    bool found_full_mailbox; /* a full mailbox refused it, and it had not waited for room */
+    uint8_t once;            /* an enum message_once; only calls set it */
+    bool followed;           /* a peer has sent the request here because its process is still busy on this node */
+    bool woken;              /* the request has been parked, so it gets one more hop */
+    bool accepted;           /* the request was queued or parked, so a local cast's sender has returned */
+    bool found_full_mailbox; /* a full mailbox has refused the request, which may not wait for room */
 
-    /* Ordering (recalls.h). */
-    bool direct;         /* came straight from its origin, which may recall it */
-    bool redirected;     /* its origin was sent `redirect` */
-    bool relayed;        /* local, and the next node is to forward it */
-    bool ordered;        /* while it is parked, later requests for its id from the same node wait */
-    bool behind_release; /* parked until a process with a closed mailbox ends or reopens it, or a limit has room */
-    bool counted;        /* request_count_waiting has counted it */
+    /* These keep requests in order while their route changes (recalls.h). */
+    bool direct;         /* the request came straight from its origin, which may recall it */
+    bool redirected;     /* the request's origin has been sent `redirect` */
+    bool relayed;        /* the request is local, and the next node is to forward it to the holder */
+    bool ordered;        /* while the request is parked, later ones from its node for its id wait behind it */
+    bool behind_release; /* the request is parked until its process ends, reopens its mailbox or has room */
+    bool counted;        /* the request is counted in requests->waiting */
 
-    /* For an actor on a BEAM node (beam_state.h). */
+    /* These are used only if the receiver is an actor on a BEAM node (beam_state.h). */
     uint8_t stage;            /* enum beam_stage */
-    uint8_t pauses;           /* back-offs because the shard's owner was absent */
-    struct beam_actor *actor; /* holds a reference; may be NULL */
+    uint8_t pauses;           /* the number of back-offs because the shard's owner was absent */
+    struct beam_actor *actor; /* the receiver, or NULL; holds a reference */
     struct list of_actor;
-    uint64_t callee; /* number of the pid that it was sent to, or 0 */
+    uint64_t callee; /* the number of the pid that the request was sent to, or 0 */
 
     uint32_t chain_count;
-    const struct chain_entry *chain; /* the message's or, in wire form, a copy in `space` */
+    const struct chain_entry *chain; /* the calls that led to this one: in the message, or a copy in `space` */
     _Alignas(struct chain_entry) uint8_t space[];
 };
 
 /* The queued and parked requests. Guarded by membership->lock. */
 struct requests {
-    struct list parked[REQUEST_BUCKETS]; /* hashed by capability and shard */
-    uint32_t count;                      /* queued or parked */
+    struct list parked[REQUEST_BUCKETS]; /* the parked requests, hashed by capability and shard */
+    uint32_t count;                      /* the number of queued and parked requests */
     uint32_t parked_count;
-    bool awaits_discovery; /* some may be parked because of cluster_is_discovering */
+    bool awaits_discovery; /* some requests may be parked until discovery has found their capability */
     struct wheel deadlines;
     uint32_t parked_by_hash[REQUEST_CELLS];
-    uint64_t reopenings; /* calls of request_on_reopened */
+    uint64_t reopenings; /* how often a process has reopened its mailbox (request_on_reopened) */
 
     /* Counts, by id hash or by shard, the requests that the lock-free paths must not overtake. A collision only sends a
      * request down the slow path. runtime->routing.waiting is the sum. */
@@ -110,7 +110,7 @@ struct requests {
 
 void requests_init(struct requests *requests);
 
-/* Whether a request has waited, and so may go on waiting for room. Being queued counts only for a local request. */
+/* Whether a request has waited before, and so may also wait for room. The runner's queue counts only for local ones. */
 static inline bool request_has_waited(const struct request *q)
 {
     return q->parked_ns != 0 || (q->accepted && q->from == NULL);
@@ -123,11 +123,11 @@ static inline bool request_waited_at_peer(const struct envelope *e)
 
 /* ---- without the lock ---- */
 
-/* Wraps a local message; hash is the id's phash2. request_free leaves the message with the caller, and every other end
- * consumes it. Returns NULL if out of memory. */
+/* Wraps a local message in a request; `hash` is the id's phash2. request_free leaves the message with the caller, and
+ * every other end of the request consumes it. Returns NULL if out of memory. */
 struct request *request_from_message(const struct route *r, uint32_t hash);
 
-/* Like request_from_message, for a sent call that can no longer be rejected. Aborts if out of memory. */
+/* Wraps a call that was already sent in a request. It can no longer be refused, so this aborts if out of memory. */
 struct request *request_from_call(const struct route *r, uint32_t hash);
 
 /* Builds a request from *e and a copy of the `bytes` that it was decoded from. Returns NULL if out of memory. */
@@ -136,13 +136,13 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
 /* Returns the deadline of a peer's request, or 0 for none. */
 uint64_t request_deadline_ns(const struct envelope *e, uint64_t now_ns);
 
-/* Frees an owned request without notifying its caller. It must not be an accepted cast. */
+/* Frees an owned request without notifying its caller. It must not be a cast that has been queued or parked. */
 void request_free(struct request *q);
 
 /* Frees an owned cast that was forwarded or discarded, with its message. */
 void request_finish_cast(struct membership *m, struct worker *w, struct request *q);
 
-/* Fails and frees an owned request. w is the entered worker, or NULL. */
+/* Fails and frees an owned request. w is the worker if the caller is inside the runtime, and otherwise NULL. */
 void request_end(struct membership *m, struct worker *w, struct request *q, int error);
 
 /* Fails all requests of a private list, linked by item.in. */
@@ -158,10 +158,10 @@ bool request_reroute(struct membership *m, struct request *q);
 /* Whether a call's caller is on another node: it came from a peer, directly or through a migrated process's mailbox. */
 bool request_has_remote_caller(const struct request *q);
 
-/* Like request_has_remote_caller, for a local message. */
+/* Whether a local message is a call that a peer has sent, other than a post. */
 bool request_is_remote_call(const struct message *call);
 
-/* Change and read the counter of a hash or shard in requests->waiting. The lock is optional. */
+/* Change and read the number of waiting requests for an id's hash or for a shard. The lock is not needed. */
 void request_count_waiting(struct membership *m, uint32_t key, bool waits);
 
 uint32_t request_count_ahead(struct membership *m, uint32_t key);
@@ -179,29 +179,29 @@ uint32_t request_find_shard(struct membership *m, struct request *q);
 struct list *request_bucket(struct membership *m, mesh_bytes capability, uint32_t shard);
 bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shard);
 
-/* Returns the newest parked request that q must not overtake (same id and node, and ordered), or NULL. */
+/* Returns the newest parked request that q must not overtake: an ordered one from its node to its id. Or NULL. */
 const struct request *request_parked_before(struct membership *m, const struct request *q);
 
 /* Makes this node the origin of a peer's cast. The caller must hold a reference to that link. */
 void request_make_local(struct request *q);
 
-/* Returns about how many casts, or requests that a peer is about to recall, stopping now would lose. The runner's
- * queue counts only once the node refuses new requests, since it may never be empty before. */
+/* Estimates how many casts, and requests that a peer is about to recall, a stop would lose now. The runner's queue
+ * counts only once the node refuses new requests, since it may never be empty before. */
 uint64_t request_count_unsettled(struct membership *m);
 
 /* request_enlist queues or parks an owned request, and request_delist takes ownership back. */
 void request_enlist(struct membership *m, struct request *q, enum request_state state);
 void request_delist(struct membership *m, struct request *q);
 
-/* Like request_reroute, with an open membership. Parks a request that was requeued too often in a row. */
+/* Queues an owned request for rerouting, or parks it after too many reroutes. The membership must not be closed. */
 void request_requeue(struct membership *m, struct request *q);
 
 /* Moves a shard's parked requests (CLUSTER_ALL: all of the capability) to the front of the queue. A capability whose
  * data is NULL stands for all. */
 void request_wake(struct membership *m, mesh_bytes capability, uint32_t shard);
 
-/* Returns what remains of wait_ms if it counts from the last progress of a handover. A cast or a recall may be waiting
- * behind states, which take any time on a slow link. */
+/* Returns what remains of wait_ms, counted from the last progress of a handover. A cast or a recall may be waiting
+ * behind the handover's states, which can take arbitrarily long on a slow link. */
 uint32_t request_extension_ms(const struct membership *m, uint32_t wait_ms);
 
 /* Extends a cast's deadline by request_extension_ms. Its timer must not be running. Has no effect on a call. */

@@ -10,7 +10,7 @@ static _Atomic uint64_t *routes_cell(struct routes *routes, uint32_t index, uint
     return &routes->cells[(shard + index * ROUTES_CLASS_STEP) % (1u << ROUTES_CELL_BITS)];
 }
 
-/* Builds an entry without its peer slot. */
+/* Returns the generation and the tag of a cache entry, with 0 in place of its peer slot. */
 static uint64_t routes_entry(uint64_t state, uint32_t index, uint32_t shard)
 {
     uint64_t tag = (uint64_t)index << (ROUTES_SHARD_BITS - ROUTES_CELL_BITS) | shard >> ROUTES_CELL_BITS;
@@ -24,7 +24,7 @@ void routes_store(struct routes *routes, const struct class *class, uint32_t sha
 {
     const uint32_t index = class_index_of(class);
     uint64_t state = routes_state(routes);
-    if (state == 0 || index == CLASS_UNLISTED) /* that index stands for many capabilities */
+    if (state == 0 || index == CLASS_UNLISTED) /* CLASS_UNLISTED stands for many capabilities */
         return;
     assert(shard < shards && slot < 1u << ROUTES_SLOT_BITS);
     atomic_store_explicit(&routes->shards[index], (state >> 1) << ROUTES_SHARD_BITS | (shards - 1),

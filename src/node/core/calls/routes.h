@@ -26,15 +26,15 @@ enum {
     ROUTES_SLOT_BITS = 10,
     ROUTES_TAG_BITS = 15,
     ROUTES_CELL_BITS = 14,
-    ROUTES_SHARD_BITS = 16,   /* holds a shard count - 1 */
+    ROUTES_SHARD_BITS = 16,   /* the bits for a shard count minus 1 */
     ROUTES_CLASS_STEP = 4133, /* offset between the cells of consecutive classes */
 };
 
 struct routes {
-    _Atomic uint64_t state; /* 0 if closed; else 2 × generation, + 1 if this node may run processes */
-    uint64_t generation;    /* the latest; guarded by membership->lock */
+    _Atomic uint64_t state; /* 0 while closed; otherwise 2 × generation, plus 1 if this node may run processes */
+    uint64_t generation;    /* the latest generation of the cache; guarded by membership->lock */
     _Atomic uint64_t cells[1 << ROUTES_CELL_BITS];
-    _Atomic uint64_t shards[CLASS_INDEXES]; /* by class: generation, and shard count - 1 */
+    _Atomic uint64_t shards[CLASS_INDEXES]; /* by class index: the generation, and the shard count minus 1 */
 };
 
 /* Closes the cache. Relaxed: a request that still sees it open is ordered before the close. Requires the lock. */
@@ -43,8 +43,8 @@ static inline void routes_close(struct routes *routes)
     atomic_store_explicit(&routes->state, 0, memory_order_relaxed);
 }
 
-/* Opens the cache. invalidate: start a new generation. serves: this node may run processes (cluster_is_serving).
- * Release: pairs with the acquire in routes_state, and publishes the pending-call tables. Requires the lock. */
+/* Opens the cache. `invalidate` starts a new generation, and `serves` says that this node may run processes. Release:
+ * pairs with the acquire in routes_state, and publishes the pending-call tables. Requires the lock. */
 static inline void routes_open(struct routes *routes, bool invalidate, bool serves)
 {
     routes->generation += invalidate || routes->generation == 0;
@@ -62,7 +62,7 @@ static inline bool routes_serve(struct routes *routes)
     return (routes_state(routes) & 1) != 0;
 }
 
-/* Caches a shard's peer slot, if the cache is open. shards is the shard count. Requires the lock. */
+/* Caches the peer number (slot) of a shard, if the cache is open. `shards` is the shard count. Requires the lock. */
 void routes_store(struct routes *routes, const struct class *class, uint32_t shards, uint32_t shard, uint16_t slot);
 
 /* Returns the cached peer slot for an id's hash, or 0 on a miss or if the cache is closed. Any thread. */

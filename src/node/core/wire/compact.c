@@ -10,10 +10,10 @@
 #include "net/distribution/codec/cursor.h"
 
 enum {
-    COMPACT_REQUEST_BYTES = 28, /* header, before the chain */
-    COMPACT_NUMBER_AT = 12,     /* offset in the header */
+    COMPACT_REQUEST_BYTES = 28, /* the size of a request's header, which the chain follows */
+    COMPACT_NUMBER_AT = 12,     /* the offset of the call number in a request's header */
     COMPACT_LINK_BYTES = 16,
-    COMPACT_REPLY_BYTES = 25, /* header, before the value */
+    COMPACT_REPLY_BYTES = 25, /* the size of a reply's header, which the value follows */
 };
 
 _Static_assert(MESH_NAME_SIZE - 1 <= UINT8_MAX, "the length of a name is one byte");

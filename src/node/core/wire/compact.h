@@ -29,12 +29,12 @@ static inline bool compact_is_frame(mesh_bytes bytes)
     return bytes.len > 0 && *(const uint8_t *)bytes.data - (unsigned)COMPACT_CALL <= COMPACT_REPLY - COMPACT_CALL;
 }
 
-/* A request on its first hop. The fields are those of struct envelope. */
+/* A request that goes straight from its origin to a peer. The fields mean the same as in struct envelope. */
 struct compact_request {
     bool call;
     uint64_t clock, left_ms;
     mesh_bytes capability, module, id;
-    mesh_bytes payload, init_arg; /* empty for nil */
+    mesh_bytes payload, init_arg; /* encoded terms; empty stands for nil */
     const struct chain_entry *chain;
     uint32_t chain_count;
     uint64_t chain_hash; /* XORed into each element's `call` when encoding */
@@ -50,8 +50,8 @@ void compact_put_number(uint8_t *request, uint64_t number);
 size_t compact_put_reply(uint8_t to[COMPACT_MAX_BYTES], uint64_t number, uint64_t clock, uint64_t pid,
                          mesh_bytes value);
 
-/* Decodes a frame, like envelope_read. A reply's pid has only its number set, since its node is the sender. Errors:
- * MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. */
+/* Decodes a frame into an envelope, which points into `bytes`. A reply's pid has only its number set, since its node is
+ * the sender. Errors: MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. */
 int compact_read(mesh_bytes bytes, struct envelope *e);
 
 /* Returns the call number in a reply frame, or 0 for any other message. */

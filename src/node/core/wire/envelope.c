@@ -21,8 +21,8 @@
 static const uint8_t envelope_head[] = {
     TAG_SMALL_TUPLE, 4, TAG_SMALL_ATOM_UTF8, 4, 'm', 'e', 's', 'h', TAG_SMALL_INTEGER, ENVELOPE_VERSION};
 
-/* Maximum size of a message without its names, id, terms and chain, and of one chain element. Includes slack for atoms,
- * which are always copied as 16 bytes and partly overwritten by the next value. */
+/* The most bytes of a message without its names, id, terms and chain, and of one chain element. They include slack for
+ * atoms, which are always copied as 16 bytes and partly overwritten by the next value. */
 enum { ENVELOPE_FRAME_BYTES = 256, ENVELOPE_CHAIN_BYTES = 2 + 2 * WIRE_INT_MAX };
 
 /* ---- encoding ---- */
@@ -133,7 +133,7 @@ static uint8_t *envelope_put_reply(uint8_t *p, const struct envelope *e, uint32_
     return p;
 }
 
-/* Returns the end of the encoded message. */
+/* Encodes an envelope at p, and returns the end of the encoded message. */
 static uint8_t *envelope_put_all(uint8_t *p, const struct envelope *e)
 {
     uint32_t pairs = 1u + (e->number != 0);
@@ -181,7 +181,7 @@ static size_t envelope_max_size(const struct envelope *e)
     return room <= MESH_BUF_MAX_BYTES ? room : 0;
 }
 
-/* Whether the peer would close the link, because the term exceeds the limit on depth within its envelope. */
+/* Whether a term, inside its envelope, would exceed the limit on nesting, so that the peer would close the link. */
 static OFF_PATH bool envelope_is_too_deep(mesh_term term)
 {
     enum { ENVELOPE_LEVELS = 2, ENVELOPE_LEVEL_MIN_BYTES = 2 };

@@ -19,7 +19,7 @@
 
 #define ENVELOPE_VERSION 1u
 #define ENVELOPE_LEFT_MAX_MS UINT64_C(0x7ffffffe) /* a longer timeout means no deadline */
-#define ENVELOPE_OVERHEAD_BYTES 16384u            /* maximum overhead beyond an envelope's terms */
+#define ENVELOPE_OVERHEAD_BYTES 16384u            /* the most bytes that an envelope adds to its terms */
 
 enum envelope_op {
     ENVELOPE_CALL,
@@ -28,42 +28,43 @@ enum envelope_op {
     ENVELOPE_MOVED,
     ENVELOPE_SYNC, /* requests a SYNCED once all earlier messages on this link have taken effect */
     ENVELOPE_SYNCED,
-    ENVELOPE_POST,     /* this op and the next are exactly-once calls, which older nodes must ignore; */
-    ENVELOPE_ONCE,     /* both decode as ENVELOPE_CALL with `once` set */
-    ENVELOPE_REDIRECT, /* this op and the next two concern a shard (recalls.h) */
+    ENVELOPE_POST,     /* a post; it has its own op so that older nodes ignore it, and decodes as ENVELOPE_CALL */
+    ENVELOPE_ONCE,     /* a call with an idempotency key; it too decodes as ENVELOPE_CALL, with `once` set */
+    ENVELOPE_REDIRECT, /* this op and the next two are the messages of a recall (recalls.h) */
     ENVELOPE_RECALL,
     ENVELOPE_RECALLED,
-    ENVELOPE_CLIENT,      /* calls of live clients, without and with an idempotency key; */
-    ENVELOPE_CLIENT_ONCE, /* they too decode as ENVELOPE_CALL */
+    ENVELOPE_CLIENT,      /* a call of a live client; decodes as ENVELOPE_CALL */
+    ENVELOPE_CLIENT_ONCE, /* a call of a live client with an idempotency key; decodes as ENVELOPE_CALL */
     ENVELOPE_OTHER,       /* a cluster message, or an op of a later version */
 };
 
 /* How the receiver treats a request, between nodes that support recalls. */
 enum envelope_way {
     ENVELOPE_DEFAULT,
-    ENVELOPE_RELAYED,  /* not recallable: the receiver forwards it, or replies `moved` */
+    ENVELOPE_RELAYED,  /* the origin will not recall the request, so the receiver forwards it or replies `moved` */
     ENVELOPE_RETURNED, /* the receiver's own cast, returned after a recall; `node` is its new target */
 };
 
 struct envelope {
     enum envelope_op op;
-    uint64_t number; /* assigned to a call by the sender; 0 for a cast */
+    uint64_t number; /* the number that the sender has given to a call; 0 for a cast */
     uint64_t clock;
 
     /* Set for calls and casts. */
     uint64_t left_ms; /* remaining time; 0 for no deadline */
     uint32_t hops;
     bool followed;
-    uint8_t once; /* enum message_once; calls only */
+    uint8_t once; /* an enum message_once; only calls set it */
     uint8_t way;  /* enum envelope_way */
     mesh_bytes capability, module, id;
-    mesh_term payload, init_arg;   /* NULL data for nil */
-    const mesh_trace *traceparent; /* may be NULL */
+    mesh_term payload, init_arg;   /* encoded terms; data NULL stands for nil */
+    const mesh_trace *traceparent; /* the trace context, or NULL */
     uint32_t chain_count;
-    struct chain_entry chain[MESSAGE_CHAIN_MAX]; /* each `call` is XORed with its node's hash */
+    /* The calls that led to this one. Each `call` is XORed with its node's hash. */
+    struct chain_entry chain[MESSAGE_CHAIN_MAX];
 
     /* Set for replies. */
-    int error;       /* if MESH_OK, `value` is the reply */
+    int error;       /* the call's error; with MESH_OK, `value` is the reply */
     mesh_term value; /* the reply or the error reason; NULL data for nil */
     mesh_pid pid;    /* the process that replied; number 0 if none */
 
@@ -74,7 +75,7 @@ struct envelope {
     uint32_t shard;
 };
 
-/* Resets an envelope. Skips the large chain and node name arrays, which are not read while they count as empty. */
+/* Resets an envelope. The large arrays of the chain and the node name are only marked as empty, not cleared. */
 static ON_PATH void envelope_clear(struct envelope *e, enum envelope_op op)
 {
     e->op = op;
@@ -101,7 +102,7 @@ static ON_PATH void envelope_clear(struct envelope *e, enum envelope_op op)
  * message is not validated. Errors: MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. */
 int envelope_read(mesh_bytes bytes, size_t max_bytes, struct envelope *e);
 
-/* Returns the call number of a short reply in the fast-path form, or 0 for any other message. */
+/* Returns the call number of a short reply that is encoded exactly as envelope_write does it, and otherwise 0. */
 uint64_t envelope_reply_number(mesh_bytes bytes);
 
 enum { ENCODED_INLINE_BYTES = 768 };

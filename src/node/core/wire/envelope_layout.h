@@ -26,7 +26,7 @@ static const struct envelope_name envelope_ops[ENVELOPE_OTHER] = {
     ENVELOPE_NAME("client_once"),
 };
 
-/* Calls with `once` have their own ops on the wire, but are ENVELOPE_CALL in memory. */
+/* Posts, calls with a key and calls of live clients have their own ops on the wire, but are ENVELOPE_CALL in memory. */
 static const uint8_t envelope_once_of_op[ENVELOPE_OTHER + 1] = {
     [ENVELOPE_POST] = MESSAGE_ONCE_POST,
     [ENVELOPE_ONCE] = MESSAGE_ONCE_KEY,
@@ -52,7 +52,7 @@ static inline void envelope_clear_for_op(struct envelope *e, enum envelope_op op
 enum envelope_key {
     KEY_NUMBER,
     KEY_CLOCK,
-    KEY_TRACE, /* only read, and ignored: it keeps the messages of releases up to 0.4 on the fast path */
+    KEY_TRACE, /* releases up to 0.4 send this key; the fast path reads and ignores it */
     KEY_LEFT,
     KEY_HOPS,
     KEY_FOLLOWED,
@@ -102,7 +102,7 @@ static inline bool envelope_is_complete(const struct envelope *e, uint32_t have)
     return (have & needed[e->op]) == needed[e->op] && (e->number != 0 || e->op == ENVELOPE_CAST);
 }
 
-/* Like envelope_read, without the fast path. */
+/* The general decoder, to which envelope_read falls back. It has the same arguments and errors. */
 int envelope_read_any(mesh_bytes bytes, size_t max_bytes, struct envelope *e);
 
 #endif

@@ -7,14 +7,14 @@
 
 #include "actor/runtime/call/deadlock.h"
 
-enum { PROBE_MESSAGE_MAX = 16384 }; /* bytes */
+enum { PROBE_MESSAGE_MAX = 16384 }; /* the most bytes of an encoded probe */
 
 /* A probe, addressed to the next callee in a chain of waiting calls. */
 struct probe_message {
-    mesh_bytes capability, module, id; /* if the callee was called by id */
+    mesh_bytes capability, module, id; /* the callee's address, if it was called by id */
     uint64_t server;                   /* the callee's pid number, if called by pid */
-    mesh_term call_id;                 /* with `server`: the {Pid, Tag} that identifies the call */
-    struct deadlock_probe probe;       /* only the fields that are on the wire */
+    mesh_term call_id;                 /* if `server` is set, the {Pid, Tag} that identifies the call */
+    struct deadlock_probe probe;       /* the probe, of which only the fields that are sent are set */
 };
 
 /* Replaces the content of `out` with the encoded message. Errors: MESH_ENOMEM. */
