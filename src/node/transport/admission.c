@@ -21,10 +21,10 @@ void admission_begin(struct junction *j)
             net_ask_for_standing(j->net, true);
 }
 
-/* The current refusals. */
+/* A summary of the configured peers that refuse this node now. */
 struct admission_summary {
     uint64_t count;
-    const struct roster_peer *worst; /* an established peer if there is one, else any; NULL if count is 0 */
+    const struct roster_peer *worst; /* a refusing peer, from an established cluster if possible; or NULL */
     bool overrules;
 };
 
@@ -126,5 +126,5 @@ void admission_on_link_up(struct junction *j, const struct net_link *link)
     if (j->admission.ignores_refusals || net_link_origin_of(link).standing != HANDSHAKE_OUTCAST)
         return;
     atomic_store_explicit(&j->admission.met_outcast, true, memory_order_relaxed);
-    (void)membership_set_refusal(j->node->membership, CLUSTER_REFUSED_BY_CLUSTER, NULL); /* until the next tick */
+    (void)membership_set_refusal(j->node->membership, CLUSTER_REFUSED_BY_CLUSTER, NULL); /* the next tick updates it */
 }

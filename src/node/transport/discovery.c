@@ -16,7 +16,7 @@ struct discovery_event {
     enum { DISCOVERY_UP, DISCOVERY_DOWN, DISCOVERY_INTRODUCED } kind;
     enum roster_end end;
     uint32_t creation;
-    char *name; /* follows the struct */
+    char *name; /* the node's name, which is stored after the struct */
 };
 
 bool junction_discovery_lacks(const struct junction *j, const struct junction_strategy *s,
@@ -140,7 +140,7 @@ bool junction_discovery_on_dial_failed(struct junction *j, const char *name, con
         return true;
     discovery_apply_events(j); /* the queued events happened before this failure */
     const bool is_news = roster_dial_failed(&j->discovery.roster, name, reason, clock_now_ms());
-    if (verdict_of(reason) == DIAL_REFUSED) /* record it before the wait ends, because the node may then boot */
+    if (verdict_of(reason) == DIAL_REFUSED) /* record the refusal first, because discovery_run may let the node boot */
         admission_tick(j);
     discovery_run(j);
     return is_news;
@@ -148,7 +148,7 @@ bool junction_discovery_on_dial_failed(struct junction *j, const char *name, con
 
 /* ---- start and stop ---- */
 
-/* Returns a strategy's options, or zeroed ones if d has none. */
+/* Returns the options of a strategy, or all zeros if the program has given none. */
 static const void *junction_discovery_options(const mesh_discovery *d)
 {
     static const union {

@@ -32,20 +32,20 @@ struct junction_discovery {
     uv_timer_t timer; /* fires when the roster is next due */
     uv_async_t wake;  /* wakes worker 0 for the queued events */
 
-    /* Under junction->lock. Worker 0 makes every link, so the events of links cannot pile up while it is busy. */
+    /* The queued events, under junction->lock. Worker 0 makes every link, so they cannot pile up while it is busy. */
     struct discovery_event *events, **events_end;
-    bool is_running; /* only worker 0 writes it */
+    bool is_running; /* discovery has started and not stopped; only worker 0 writes it */
 };
 
 /* Checks the strategies, and loads their files into empty buffers, one for each. It may block, so call it on a plain
  * thread. Errors: MESH_EINVAL, MESH_ESYSTEM, MESH_ENOMEM. */
 int junction_discovery_prepare(const mesh_cluster_options *options, mesh_buf files[], mesh_reason *reason);
 
-/* Takes the result of junction_discovery_prepare. junction_discovery_stop follows even if it fails. */
+/* Starts discovery with the files from junction_discovery_prepare. Call junction_discovery_stop even if it fails. */
 int junction_discovery_start(struct junction *j, const mesh_cluster_options *options, const mesh_buf files[],
                              mesh_reason *reason);
 
-/* Calls junction_part_closed for each strategy and handle. Later events are ignored. */
+/* Stops discovery, and calls junction_part_closed once for each strategy and libuv handle. Later events are ignored. */
 void junction_discovery_stop(struct junction *j);
 
 static inline bool discovery_is_kubernetes(const struct junction_strategy *s)
@@ -53,7 +53,7 @@ static inline bool discovery_is_kubernetes(const struct junction_strategy *s)
     return s->ops == &discovery_kubernetes_dns || s->ops == &discovery_kubernetes_dns_srv;
 }
 
-/* Whether a strategy lists a node that is not linked. */
+/* Whether strategy s lists the node `peer`, and this node has no link to it. */
 bool junction_discovery_lacks(const struct junction *j, const struct junction_strategy *s,
                               const struct roster_peer *peer);
 

@@ -24,7 +24,7 @@ _Static_assert(INCOMING_CALLS_MAX == 1 << SLOT_BITS, "a token must hold the slot
 
 /* A call in flight. */
 struct incoming_entry {
-    struct list in;             /* in the table's `timed` list if it has a deadline */
+    struct list in;             /* links the call into the table's `timed` list, if it has a deadline */
     uint64_t due_ns;            /* the deadline, if any */
     struct junction_peer *peer; /* a counted reference, set when the call expires */
     uint64_t token;
@@ -32,7 +32,7 @@ struct incoming_entry {
     mesh_bytes module, function; /* these point into `bytes` */
     uint16_t from_len, ref_len;
     uint32_t res_len;
-    uint8_t bytes[]; /* From, ReqId, Res, and the names */
+    uint8_t bytes[]; /* the encoded caller, request reference and erpc result tag, then the two names */
 };
 
 static mesh_term incoming_from_of(const struct incoming_entry *a)
@@ -52,9 +52,9 @@ static mesh_term incoming_res_of(const struct incoming_entry *a)
 
 struct incoming_outcome {
     enum spawn_outcome kind; /* never SPAWN_LATER */
-    mesh_bytes head;         /* SPAWN_RETURN only; see struct spawn_requester */
+    mesh_bytes head;         /* for SPAWN_RETURN: a prefix that forms one term with `result`; usually empty */
     mesh_term result;
-    mesh_term args; /* SPAWN_UNDEF only */
+    mesh_term args; /* for SPAWN_UNDEF: the arguments, which the stack trace shows */
 };
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
@@ -129,8 +129,8 @@ static int incoming_put_pid(const struct junction_peer *p, mesh_buf *out, uint64
     return service_put_pid(&p->junction->system.service, out, incoming_pid_of(token));
 }
 
-/* Sends a reply. The caller waits without a timeout, so a failed send closes the link. Each call is its own sender, so
- * a large outcome does not delay the others. */
+/* Sends a reply, unless `built` is an error. The caller waits without a timeout, so any failure closes the link. Each
+ * call counts as a separate sender, so that a large result does not delay the others. */
 static void incoming_send(const struct junction_peer *p, struct control *c, struct block *block, uint64_t token,
                           int built)
 {
@@ -220,7 +220,7 @@ static void incoming_send_outcome(const struct junction_peer *p, const struct in
 
 /* ---- calls ------------------------------------------------------------------------------------------------------- */
 
-/* Sends the outcome, unless the caller has abandoned the call. */
+/* Ends a call and sends its outcome, unless the caller has abandoned it. */
 static void incoming_end(struct junction_peer *p, uint64_t token, const struct incoming_outcome *o)
 {
     spin_lock(&p->incoming.lock);
@@ -281,7 +281,7 @@ static void incoming_set_deadline(struct spawn_requester *requester, uint64_t to
     if (a != NULL) {
         a->due_ns = due_ns;
         list_append(&incoming->timed, &a->in);
-        /* Relaxed: the reader takes the lock, or checks again at the next tick. */
+        /* Relaxed: incoming_expire takes the lock before it reads the list, and sees a late flag at its next tick. */
         atomic_store_explicit(&incoming_peer_of(incoming)->junction->has_deadlines, true, memory_order_relaxed);
     }
     spin_unlock(&incoming->lock);

@@ -1,5 +1,5 @@
-/* Fast path for incoming erpc calls to unlocked functions (net/otp/spawn.h), which bypasses the OTP services and their
- * lock.
+/* The fast path for incoming erpc calls to functions that may run on any thread (*unlocked* in net/otp/spawn.h). It
+ * bypasses the OTP services and their lock.
  *
  * The worker that reads a call runs the function, which returns immediately or passes the call to a process or task on
  * the same worker. A call is in flight from its SPAWN_REPLY, sent before the function runs, to its DOWN, sent by the
@@ -29,13 +29,13 @@ struct incoming_slot {
 };
 
 struct incoming_calls {
-    struct spawn_requester requester; /* each deferred call holds a reference to the peer */
+    struct spawn_requester requester; /* the callbacks for deferred calls, each of which holds a peer reference */
 
     struct spin lock; /* protects the fields below */
     struct incoming_slot *slots;
-    uint32_t cap, count, unused; /* unused: head of the free list, if count < cap */
+    uint32_t cap, count, unused; /* the numbers of slots and of calls, and the first free slot if count < cap */
     uint64_t last;               /* sequence number of the last call */
-    struct list timed;           /* calls with a deadline, oldest first */
+    struct list timed;           /* the calls that have a deadline, oldest first */
 };
 
 void incoming_init(struct incoming_calls *incoming);
@@ -46,7 +46,7 @@ bool incoming_handle(struct junction_peer *p, struct worker *w, const struct con
 /* Drops all calls when the link is down. Runs on the link's worker. */
 void incoming_close(struct junction_peer *p);
 
-/* Returns whether a call with a deadline is in flight, as those of Mesh.call are, and if so the name of its node. */
+/* Whether a call with a deadline is in flight, such as one of Elixir's Mesh.call. If so, names its node in `peer`. */
 bool incoming_find_caller(struct junction *j, char peer[MESH_NAME_SIZE]);
 
 /* Fails the calls whose deadline has passed. */

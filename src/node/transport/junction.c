@@ -23,7 +23,7 @@
 
 enum {
     DIAL_LOGS_PER_SECOND = 2,
-    TOOL_DIAL_LOGS_PER_SECOND = 4096, /* a tool dials only on request, and reads the cause of a failure in the log */
+    TOOL_DIAL_LOGS_PER_SECOND = 4096, /* a command-line tool dials rarely, and reads each failure in the log */
     JUNCTION_DIAL_POLL_NS = 5000000,  /* interval at which a stop checks the messages that wait for a connection */
     JUNCTION_POLL_MS = 100            /* interval at which waiters check for shutdown */
 };
@@ -98,7 +98,7 @@ static void junction_open_parts(struct junction *j)
     j->parts = 1;
 }
 
-/* Closes the tick and discovery, and waits for that. Call after they were opened, from a thread that is no worker. */
+/* Closes the tick and discovery, and waits until they are closed. Call after junction_open_parts, not on a worker. */
 static void junction_close_parts(struct junction *j)
 {
     worker_defer_to_poll(&j->node->runtime.workers[0], &j->close);
@@ -110,7 +110,7 @@ static void junction_close_parts(struct junction *j)
 
 /* ---- startup ----------------------------------------------------------------------------------------------------- */
 
-/* Encodes {6, Pid, '', mesh}, the control tuple of every membership message. name_size includes the NUL. */
+/* Encodes {6, Pid, '', mesh}, the control tuple that sends to the name `mesh`. name_size includes the NUL. */
 static int junction_put_to_mesh(mesh_buf *out, const char *name, size_t name_size, uint32_t creation)
 {
     mesh_pid from = {.number = PIDS_MESH, .creation = creation};
@@ -152,7 +152,7 @@ static void junction_become_member(struct junction *j, const mesh_cluster_option
     if (j->hidden)
         node_set_transport(j->node, &transport);
     else
-        node_join_cluster(j->node, &membership, &transport); /* junction_begin checked that it is standalone */
+        node_join_cluster(j->node, &membership, &transport); /* cannot fail: the node was checked to be standalone */
     if (!j->hidden)
         processes_become_visible(j, o->pubsub);
 }
@@ -176,7 +176,7 @@ int junction_created(void *context, struct net *net)
     start_wait_begin(j, b->options);
     admission_begin(j);
     if (junction_put_to_mesh(&j->to_mesh, rt->name, rt->name_size, rt->creation) != MESH_OK)
-        abort(); /* out of memory, as in must_calloc */
+        abort(); /* only a lack of memory can cause this, on which must_calloc aborts too */
     services_begin(j, rt->creation);
     processes_begin(j);
     junction_become_member(j, b->options);

@@ -39,30 +39,30 @@ struct junction_startup;
 struct functions;
 struct tools;
 
-/* A peer's link. It may outlive the connection. */
+/* The transport's record of a link to a peer. It may outlive the connection. */
 struct junction_peer {
     struct junction_peer *next; /* in junction->peers, under junction->lock */
     struct junction *junction;
-    struct net_link *link; /* counted reference */
-    _Atomic uint32_t refs; /* held by the link until `down`, by the membership, and by calls in flight */
+    struct net_link *link; /* the connection; holds a reference */
+    _Atomic uint32_t refs; /* one reference until the link is down, one for the membership, one for each call */
 
     /* Constant. */
     bool visible;           /* the peer is listed by nodes() on both sides */
-    enum cluster_kind kind; /* CLUSTER_HIDDEN: not known to the membership */
+    enum cluster_kind kind; /* the kind of peer; the membership never learns of a CLUSTER_HIDDEN one */
 
     struct node_link *member;       /* the membership's link, or NULL; owned by the link's worker */
     struct incoming_calls incoming; /* the peer's calls to local functions */
 };
 
-/* A thread blocked in junction_connect. In junction->waiters, under junction->lock. */
+/* A thread that is blocked in junction_connect. It is listed in junction->waiters, under junction->lock. */
 struct waiter {
     struct waiter *next;
     const char *name;
     bool up, failed;
 };
 
-struct rpc_call;             /* an outgoing call: rpc.c */
-struct junction_name_waiter; /* a pending change of a global name: names.c */
+struct rpc_call;             /* an outgoing rpc, defined in rpc.c */
+struct junction_name_waiter; /* a pending change of a global name, defined in names.c */
 
 struct junction {
     /* Constant after junction_begin. */
@@ -71,8 +71,8 @@ struct junction {
     bool hidden;
     bool overlapping; /* the option overlapping_partitions */
     bool allow_plain, has_old_cookie;
-    struct junction_startup *startup; /* set only during junction_begin */
-    mesh_buf to_mesh;                 /* the control tuple of all membership messages */
+    struct junction_startup *startup; /* the arguments of the join; set only during junction_begin */
+    mesh_buf to_mesh;                 /* the encoded control tuple that precedes every membership message */
 
     pthread_mutex_t lock; /* protects the fields of this group; only the net's locks nest inside */
     pthread_cond_t changed;
@@ -83,41 +83,41 @@ struct junction {
     uint32_t last_call;
     uint64_t last_name_token;
     bool stopping;
-    uint64_t lost_bytes;            /* the size of the messages that peers have not taken since the stop began */
-    char lost_peer[MESH_NAME_SIZE]; /* one of those peers */
+    uint64_t lost_bytes;            /* the bytes of messages that have not reached their peers since the stop began */
+    char lost_peer[MESH_NAME_SIZE]; /* the name of one peer that lacks such messages */
 
-    pthread_mutex_t services_lock; /* taken before `lock` and before the node's lock */
+    pthread_mutex_t services_lock; /* guards this group; taken before `lock` and before the node's lock */
     struct system system;
     uint64_t last_call_pid;
     struct services_guard *guards; /* access checks for some functions; NULL if access is unrestricted */
     struct functions *functions;   /* the remotely callable functions; constant after services_begin */
-    struct tools *tools;           /* the functions for BEAM tools; also constant */
-    struct elixir *elixir;         /* the state for Elixir Mesh peers; also constant; NULL on a hidden node */
+    struct tools *tools;           /* the functions for BEAM tools; constant after services_begin */
+    struct elixir *elixir;         /* the state for Elixir Mesh peers, or NULL on a hidden node; set once */
     struct spawn_function *elixir_table;
-    uint64_t elixir_seen; /* the last membership view passed to `elixir` */
+    uint64_t elixir_seen; /* the version of the cluster view that `elixir` was last given */
 
     /* Owned by worker 0, except during startup and shutdown. */
     struct junction_discovery discovery;
     struct start_wait start;
     struct admission admission;
     struct separation separation;
-    uint64_t plain_warning_ms; /* when allow_plain is next logged */
+    uint64_t plain_warning_ms; /* when the warning about links without TLS is next logged */
     uv_timer_t tick;
     struct poll_callback close;
-    uint32_t parts; /* number of open parts: the tick, and those of discovery */
+    uint32_t parts; /* the number of timers, handles and strategies that have yet to close */
     bool closed;    /* all parts have closed; guarded by `lock` */
 
     _Atomic bool has_deadlines; /* incoming calls with a deadline may exist */
 
-    _Atomic uint64_t old_cookie_connections; /* a counter: relaxed */
+    _Atomic uint64_t old_cookie_connections; /* the number of connections made with the old cookie; relaxed */
 
     struct log_limit log_dial, log_redial, log_elixir, log_old_cookie;
 };
 
-/* Implements mesh_cluster_join. The caller validates the options, except those of net_create and the strategies. */
+/* Implements mesh_cluster_join. The caller validates all options that net_create and the strategies do not. */
 int junction_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason);
 
-/* Returns NULL for a standalone node. */
+/* Returns the node's transport, or NULL if the node is standalone or has another kind of transport. */
 struct junction *junction_of(const struct mesh_node *node);
 
 /* Implement the functions of mesh/cluster.h. */
@@ -134,7 +134,7 @@ extern const struct transport_ops junction_transport_ops;
 struct junction_peer *peer_hold(struct junction_peer *p);
 void peer_release(struct junction_peer *p);
 
-/* Sender ids. Message order is kept per sender; processes use their numbers, and requests their order keys. */
+/* The ids of senders, each of whose messages stay in order. A process uses its number, and a request its `order`. */
 enum { SENDER_MEMBERSHIP, SENDER_SERVICES, SENDER_HOUSEKEEPING };
 #define SENDER_REQUESTS (UINT64_C(1) << 63)
 
@@ -143,11 +143,11 @@ enum { SENDER_MEMBERSHIP, SENDER_SERVICES, SENDER_HOUSEKEEPING };
 int link_send_control(struct net_link *link, const struct control *message, uint64_t sender, enum send_rank rank,
                       uint32_t wait_ms);
 
-/* Like link_send_control with SEND_FORCED, for a message in a block, which is not copied. */
+/* Sends a control message whose term is in `block`, without copying it. It is sent even if the link is full. */
 int link_send_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender);
 
-/* Sends a message that the receiver awaits without a timeout: ignores the queue limit, and closes the link if sending
- * fails. MESH_ENOPROCESS: there is no link. housekeeping: as in struct outbox_message. */
+/* Sends a message that the receiver awaits without a timeout, so it ignores the queue limit and closes the link on a
+ * failure. MESH_ENOPROCESS: there is no link. `housekeeping`: the message is not a loss if the link ends first. */
 int link_send_or_close(struct junction *j, mesh_bytes peer, const struct control *message, uint64_t sender,
                        bool housekeeping);
 
@@ -157,22 +157,22 @@ bool junction_has_visible_peer(struct junction *j);
 /* Returns a counted reference to the membership's link to a peer, or NULL. */
 struct node_link *link_member(struct junction *j, mesh_bytes peer);
 
-/* Callbacks that start a connection attempt, and end a link if there is one. context is the struct junction. */
+/* Callbacks that dial a peer, and that end the link to it if there is one. `context` is the struct junction. */
 void link_dial(void *context, mesh_bytes peer);
 void link_disconnect(void *context, mesh_bytes peer);
 
-/* junction.c. The net_ops callback for when the node is registered. Runs on worker 0. */
+/* The net_ops callback that starts the node's cluster support, once the node is registered. Runs on worker 0. */
 int junction_created(void *context, struct net *net);
 
 /* Lets a member's link recognize membership messages without parsing their control tuple. Call from `up`. May return
  * MESH_ENOMEM. */
 int junction_expect(struct net_link *link);
 
-/* Call when one of junction->parts has closed. context is the struct junction. */
+/* Counts one of junction->parts as closed, and wakes the stopping thread after the last. `context` is the junction. */
 void junction_part_closed(void *context);
-void junction_handle_closed(uv_handle_t *handle); /* the same, for a handle whose data is the junction */
+void junction_handle_closed(uv_handle_t *handle); /* does the same for a handle whose data is the junction */
 
-/* transport_ops callbacks. */
+/* The `stop` and `destroy` callbacks of struct transport_ops. */
 uint64_t junction_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE]);
 void junction_destroy(void *context);
 
@@ -183,15 +183,15 @@ void junction_destroy(void *context);
 bool oversized_handle_envelope(struct junction_peer *p, struct worker *w, mesh_term message);
 
 /* Notifies a remote caller that its call was too large. Returns true if *instead is to be delivered in place of the
- * message; its terms may point into buf, which must be empty on entry. */
+ * message. Its terms may point into `buf`, which must be empty on entry. */
 bool oversized_replace(struct junction_peer *p, const struct control *c, bool is_oversized, struct control *instead,
                        mesh_buf *buf);
 
-/* rotation.c */
+/* rotation.c: counts and reports the links that use the old cookie or no TLS. */
 void rotation_on_link_up(struct junction *j, const struct net_link *link);
-void rotation_tick(struct junction *j, uint64_t now_ms); /* every JUNCTION_TICK_MS */
+void rotation_tick(struct junction *j, uint64_t now_ms); /* call every JUNCTION_TICK_MS */
 void rotation_read_stats(struct junction *j, mesh_cluster_stats *stats);
-int rotation_list_peers(void *context, enum transport_trait trait, mesh_names **names); /* for transport_ops */
+int rotation_list_peers(void *context, enum transport_trait trait, mesh_names **names); /* a transport_ops member */
 
 /* Waits briefly for `changed`; requires junction->lock. Returns MESH_OK if the caller should check its condition again,
  * MESH_ETIMEOUT once until_ns (clock_now_ns) has passed, or MESH_ESTOPPING. */

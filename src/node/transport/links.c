@@ -188,8 +188,8 @@ static void link_on_down(void *context, struct net_link *link, const struct net_
     const bool client_left = !p->visible && !j->hidden && (reason->why == NET_CLOSED || reason->why == NET_BROKEN);
     if (!client_left)
         link_note_lost(j, net_link_peer(link), reason->untaken);
-    /* The services come first: their notice of this loss must be sent before local code can see the loss and restart
-     * the node. Peers would apply a later notice to the new incarnation. */
+    /* Tell the services first. Their notice of this loss must be sent before local code can see the loss and restart
+     * the node, or peers would apply the notice to the restarted node. */
     services_down(j, net_link_peer(link));
     pthread_mutex_lock(&j->lock);
     struct junction_peer **at = &j->peers;
@@ -227,7 +227,7 @@ static void link_on_dial_failed(void *context, const char *name, const struct ne
         log_limited(&j->node->runtime.log, is_news ? &j->log_dial : &j->log_redial, clock_now_ns(), level,
                     "cannot connect to node", log_name("peer", mesh_str(name)),
                     log_bytes("why", mesh_str(net_reason_text(reason))));
-    if (reason->why == NET_STOPPING || reason->why == NET_TIMEOUT) /* other failures mean that there is no recipient */
+    if (reason->why == NET_STOPPING || reason->why == NET_TIMEOUT) /* after other failures, no receiver exists */
         link_note_lost(j, name, remote_count_queued(j->node->remote, mesh_str(name)));
     services_down(j, name);
     remote_peer_down(j->node->remote, thread_slot_current()->worker, mesh_str(name));
@@ -246,7 +246,7 @@ const struct net_ops junction_net_ops = {.created = junction_created,
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
 
-/* Reports a closed link as MESH_ENOPROCESS. The membership learns of it from node_link_down. */
+/* Maps the net's error for a closed link to MESH_ENOPROCESS, which transport_ops promises. */
 static int link_map_error(int error)
 {
     return error == MESH_ESTOPPED ? MESH_ENOPROCESS : error;
@@ -268,7 +268,7 @@ static int link_send(struct net_link *link, struct worker *w, const struct contr
         rc = mesh_buf_append(&control, message->head.data, message->head.len);
     m->control = mesh_buf_bytes(&control);
     if (m->message.len == 0)
-        m->block = NULL; /* for this peer the term is in the control tuple */
+        m->block = NULL; /* this peer gets the term inside the control tuple, so the block is not needed */
     if (rc == MESH_OK && message->kind == CONTROL_SEND_ALIAS)
         net_note_reply_sent(link, message->to);
     if (rc == MESH_OK)
@@ -300,7 +300,7 @@ int link_send_or_close(struct junction *j, mesh_bytes peer, const struct control
     int rc = link_send(link, NULL, message, &m, 0);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS) {
         net_abort(link);
-        rc = MESH_OK; /* the disconnect notifies the waiter */
+        rc = MESH_OK; /* the receiver stops waiting when it sees the link end */
     }
     net_link_release(link);
     return rc;

@@ -10,7 +10,7 @@
  *    a C node's reply         MESH_ENOREPLY, because the call was handled; an error loses only its reason
  *    any other message        dropped and counted
  *
- * For a message that only found no room, the reason is system_limit in place of toobig. */
+ * If a message is within the limit but the node had no room for it, the reason is system_limit instead of toobig. */
 #include "actor/runtime/classes.h"
 #include "base/term/local_buf.h"
 #include "net/distribution/net.h"

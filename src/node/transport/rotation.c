@@ -1,5 +1,5 @@
-/* Shows how far a change of the cookie or of TLS has come: which links are plain, and which use the old cookie. Any
- * thread, except for the tick on worker 0. */
+/* Reports the progress of a change of the cookie or to TLS: which links lack TLS, and which use the old cookie. Any
+ * thread may call these functions, except rotation_tick, which runs on worker 0. */
 #include <stdlib.h>
 
 #include "base/util/alloc.h"

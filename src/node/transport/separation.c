@@ -1,4 +1,4 @@
-/* Derives the vitals `missing` and `apart` from the roster and the strategies, once a second: see separation.h. */
+/* Finds the nodes that are missing from the cluster, and other causes of separation: see separation.h. */
 #include "node/transport/separation.h"
 
 #include "base/term/items.h"
@@ -13,12 +13,12 @@ enum {
     SEPARATION_RESTART_MS = 20000, /* longer than an ordinary restart, and than a first pod takes to get ready */
     SEPARATION_STALE_MS = 45000,   /* DNS and gossip list a node for 30 s after it has gone, and are polled every 5 s */
     SEPARATION_ALONE_MS = 5000,    /* leaves time for a lost link to return */
-    SEPARATION_TWIN_MS = 30000,    /* a twin that has been quiet for this long has gone */
+    SEPARATION_TWIN_MS = 30000,    /* a node with the same name counts as gone after this much silence */
 };
 
 /* ---- missing nodes ---- */
 
-/* Whether an absent node should be in the cluster. Gossip and the listings of epmd also find other clusters' nodes. */
+/* Whether a listed node without a link should be in the cluster. Gossip and epmd also list other clusters' nodes. */
 static bool separation_is_missing(const struct junction *j, const struct junction_strategy *s,
                                   const struct roster_peer *peer)
 {
@@ -49,7 +49,7 @@ static void separation_list_missing(const struct junction *j, struct item_list *
 
 /* ---- other causes ---- */
 
-/* Adds an item to the list `apart`, and returns whether it is time to log this kind of item. */
+/* Adds a cause of separation to the list `apart`. Returns whether it is time to log this kind of cause again. */
 static bool separation_report(struct junction *j, struct item_list *apart, enum separation_kind kind, const char *name,
                               const char *detail)
 {
@@ -77,8 +77,8 @@ static void separation_check_strategy(struct junction *j, const struct junction_
                   log_name("address", mesh_str(status->twin)));
 }
 
-/* Whether a configured node may be serving too. One that has been refused itself says that it does not, and DNS may
- * still list one that has stopped. */
+/* Whether a configured node that is not linked may be serving too. One that is itself refused says that it does not
+ * serve, and one that has left may still be listed in DNS. */
 static bool separation_may_serve(const struct junction *j, const struct roster_peer *peer)
 {
     const uint64_t now_ms = clock_now_ms();
@@ -102,7 +102,7 @@ static bool separation_serves_alone(struct junction *j)
 static void separation_check_solitude(struct junction *j, struct item_list *apart)
 {
     const struct junction_discovery *d = &j->discovery;
-    const char *name = NULL, *why = NULL; /* a source or a node that is not proven to be empty or down, and why */
+    const char *name = NULL, *why = NULL; /* a node or DNS name that may hide a running node, and the reason */
     for (const struct junction_strategy *s = d->strategies; s < d->strategies + d->strategy_count; s++)
         if (s->status->dns_name != NULL && s->status->is_doubtful && !s->status->has_listed_own) {
             name = s->status->dns_name;
@@ -118,7 +118,7 @@ static void separation_check_solitude(struct junction *j, struct item_list *apar
                   log_name("name", mesh_str(name)), log_bytes("why", mesh_str(why)));
 }
 
-/* Reports a twin that this node has refused. It is not logged here, because the net has done that. */
+/* Reports a node that this one has refused because its name is in use. The net has logged that already. */
 static void separation_check_refused_twin(struct junction *j, struct item_list *apart)
 {
     struct net_stats stats;
@@ -142,5 +142,5 @@ void separation_tick(struct junction *j)
     separation_check_solitude(j, &apart);
     separation_check_refused_twin(j, &apart);
     if (items_list(&missing, &missing_list) == MESH_OK && items_list(&apart, &apart_list) == MESH_OK)
-        vitals_note_separation(j->node->vitals, missing_list, apart_list); /* otherwise the next report follows */
+        vitals_note_separation(j->node->vitals, missing_list, apart_list); /* if out of memory, report next time */
 }

@@ -1,4 +1,4 @@
-/* Reports what keeps this node apart from others, in the log and in the vitals that `mesh doctor` reads
+/* Reports what keeps this node apart from others, in the log and in the record that `mesh doctor` reads
  * (node/assembly/vitals.h). It only observes. Runs on worker 0. */
 #ifndef NODE_TRANSPORT_SEPARATION_H
 #define NODE_TRANSPORT_SEPARATION_H
@@ -14,7 +14,7 @@ enum separation_kind {
     SEPARATION_KINDS
 };
 
-/* The timing of the reports. It starts zeroed. */
+/* When the causes of separation are next reported and logged. It is valid when zeroed. */
 struct separation {
     uint64_t due_ms;                   /* when the next report is due */
     uint64_t log_ms[SEPARATION_KINDS]; /* when each kind may next be logged */

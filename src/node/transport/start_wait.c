@@ -8,18 +8,19 @@
 #include "node/transport/junction.h"
 
 enum {
-    START_CONNECTED_TICKS = 2,             /* ticks to wait; the second lets BEAM nodes announce their capabilities */
+    /* How many ticks all known nodes must be linked. The second lets BEAM nodes announce their capabilities. */
+    START_CONNECTED_TICKS = 2,
     START_LOG_MS = 5000,                   /* delay before the wait is logged */
     START_TIMEOUT_MS = 30000,              /* maximum wait, unless boot_ms is set */
     START_FIRST_ROUND_MS = 5000,           /* a short boot_ms still leaves this long for the first queries and dials */
-    START_STALE_PODS_MS = 40000,           /* maximum wait if pods are listed: the DNS cache, and then a retry */
+    START_STALE_PODS_MS = 40000,           /* the longest wait for listed pods: the DNS cache's time, and one retry */
     START_UNLISTED_LOG_MS = 60000,         /* interval of the warning while DNS does not list this node */
-    START_REPAIR_MS = 2 * ROSTER_RETRY_MS, /* after a repair, the nodes that list this one need time to dial it too */
+    START_REPAIR_MS = 2 * ROSTER_RETRY_MS, /* the wait after a doubt ends, so that other nodes can dial this one */
 };
 
-/* The reasons not to serve yet. */
+/* The reasons why a starting node does not serve yet. */
 struct start_obstacles {
-    const char *unlisting; /* the DNS name whose answer this node waits to be in, or NULL */
+    const char *unlisting; /* the DNS name that must list this node and does not yet, or NULL */
     bool is_pending;       /* a first query or a first dial has not ended yet */
     bool is_doubtful;
     bool lacks_pod;
@@ -92,7 +93,7 @@ static void start_wait_log(struct junction *j, const struct start_obstacles *o, 
     w->log_ms = now_ms + START_UNLISTED_LOG_MS;
 }
 
-/* Whether the node has yet to serve for the first time, or has a wait to end. */
+/* Whether the node uses discovery and is still starting, or the cluster has yet to be told that the wait is over. */
 static bool start_wait_is_open(const struct junction *j)
 {
     return j->discovery.strategy_count > 0 && j->node->membership != NULL &&
@@ -127,7 +128,7 @@ void start_wait_check(struct junction *j)
     w->is_in_doubt = is_in_doubt;
 }
 
-/* Ends the wait once global knows of no unlinked node. BEAM nodes announce all their peers there, even C nodes. */
+/* Tells the cluster once `global` knows no unlinked node. BEAM nodes announce all their peers there, even C nodes. */
 static void start_wait_poll_global(struct junction *j)
 {
     struct start_wait *w = &j->start;

@@ -2,13 +2,13 @@
  *
  * A node without peers may claim shards only if no other node holds them. The *first round* has ended when every
  * strategy has had an answer or a failure, and every listed node has been dialled once. The node is in *doubt* while a
- * dial or a query has proved nothing (verdict_is_doubtful), or a name that was listed later awaits its first dial. Both
+ * dial or a query has not shown whether a node runs, or a name that was listed later awaits its first dial. Both waits
  * time out, because this may be the only node that can serve.
  *
  * In Kubernetes a failed dial proves nothing: a pod that restarts has a new address, and DNS caches the old one, or its
  * absence, for 30 s. So a pod that cannot reach a listed one waits until those answers have expired. The list itself
- * may be as old. With wait_for_dns, a node therefore trusts no list that lacks its own name, and has no timeout for
- * that: the name of a service that does not exist never resolves. */
+ * may be as old. With wait_for_dns, a node therefore trusts no list that lacks its own name. That wait has no timeout,
+ * so it never ends if the service does not exist. */
 #ifndef NODE_TRANSPORT_START_WAIT_H
 #define NODE_TRANSPORT_START_WAIT_H
 
@@ -17,20 +17,20 @@
 struct junction;
 
 struct start_wait {
-    uint32_t timeout_ms;          /* how long a doubt may last */
-    bool needs_own_name;          /* wait_for_dns, with a DNS strategy; constant */
-    bool is_discovered;           /* the first round has ended */
-    bool is_in_doubt;             /* the doubt as last reported to the cluster */
+    uint32_t timeout_ms;          /* how long the node waits for a node that may be running */
+    bool needs_own_name;          /* the node waits until DNS lists it (wait_for_dns); constant */
+    bool is_discovered;           /* every strategy has answered, and every listed node has been dialled once */
+    bool is_in_doubt;             /* the cluster was last told that an unreached node may be running */
     uint64_t began_ms, listed_ms; /* when discovery began, and when its timeout began */
-    uint64_t doubted_ms;          /* when a dial or query was last seen to have proved nothing; 0: never */
+    uint64_t doubted_ms;          /* when a dial or query last left open whether a node runs; 0 if never */
     uint64_t log_ms;              /* when the wait is next logged */
-    uint32_t connected_ticks;     /* consecutive ticks connected to all nodes that the peers know */
+    uint32_t connected_ticks;     /* the ticks in a row in which all nodes that the peers know were linked */
 };
 
 /* Starts the wait. Call after discovery has started. */
 void start_wait_begin(struct junction *j, const mesh_cluster_options *options);
 
-/* Call the first after each change of the roster, and the second every JUNCTION_TICK_MS. */
+/* These update the wait. Call the first after each change of the roster, and the second every JUNCTION_TICK_MS. */
 void start_wait_check(struct junction *j);
 void start_wait_tick(struct junction *j);
 
