@@ -22,12 +22,12 @@
 struct callables_entry {
     struct callables *callables;
     struct callables_entry *next;
-    /* Guarded by exports->lock. */
+    /* Guarded by callables->lock. */
     char *module, *function;
     uint32_t arity;
     mesh_export_fn fn; /* NULL if currently unexported */
     void *context;
-    uint32_t running; /* calls that have not returned */
+    uint32_t running; /* the number of calls of the function that have not returned */
 };
 
 struct callables {
@@ -37,22 +37,22 @@ struct callables {
     pthread_cond_t returned; /* signalled when the last call of an unexported name returns */
     struct callables_entry *all;
     uint32_t count;
-    struct list open; /* calls without a reply yet */
+    struct list open; /* the calls that have no reply yet */
     uint32_t open_count;
-    bool refuses; /* see callables_finish */
+    bool refuses; /* callables_finish was called, so new calls fail */
 };
 
 /* A call from another node. Freed once its function has returned and its reply is sent, in either order. */
 struct callables_call {
-    struct list in; /* in exports->open until the reply */
+    struct list in; /* links the call into callables->open until its reply is sent */
     struct callables_entry *export;
     struct spawn_requester *requester; /* set to NULL under the lock before the reply, which may free it */
     uint64_t token;
-    bool is_abandoned; /* under the lock */
+    bool is_abandoned; /* the caller has gone, so a stop does not wait for the reply; guarded by the lock */
     mesh_export_fn fn;
     void *context;
     mesh_from from;
-    _Atomic uint32_t refs; /* one until the function returns, one until the reply */
+    _Atomic uint32_t refs; /* one reference until the function returns, and one until the reply is sent */
     size_t args_len;
     uint8_t args[];
 };
@@ -65,7 +65,7 @@ static bool callables_is_reserved(const char *module)
            bytes_have_prefix(mesh_str(module), "Elixir.Mesh.");
 }
 
-/* Requires the lock. */
+/* Returns the entry with this name and arity, exported or not, or NULL. Requires the lock. */
 static struct callables_entry *callables_find(const struct callables *e, const char *module, const char *function,
                                               uint32_t arity)
 {
@@ -91,8 +91,7 @@ static void callables_put_error(mesh_buf *out, int error)
     (void)mesh_put_atom(out, service_error(error, name)); /* fits the inline buffer, so it cannot fail */
 }
 
-/* Notes if a stop need not wait for an open call, because its function has returned and its caller has gone. Requires
- * the lock. */
+/* Marks a call as abandoned if its function has returned and its caller has gone. Requires the lock. */
 static void callables_check_caller(struct callables_call *o)
 {
     struct spawn_requester *r = o->requester;
@@ -232,7 +231,7 @@ static struct callables_entry *callables_find_unused(const struct callables *e)
     return x;
 }
 
-/* Requires the lock. */
+/* Adds an entry for a name, or reuses an unexported one if the table is full. Requires the lock. */
 static int callables_insert(struct callables *e, const char *module, const char *function, uint32_t arity,
                             struct callables_entry **export)
 {
@@ -243,7 +242,7 @@ static int callables_insert(struct callables *e, const char *module, const char 
         return MESH_ELIMIT;
     }
     if (!reuses)
-        x->callables = e; /* before the table publishes it */
+        x->callables = e; /* set before the table makes the entry visible to other threads */
     char *own_module = must_strdup(module), *own_function = must_strdup(function);
     const int rc =
         spawn_table_add(&e->table, &(struct spawn_function){own_module, own_function, arity, callables_run, x}, 1);

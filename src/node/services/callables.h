@@ -1,8 +1,8 @@
 /* Exported functions: C functions that other nodes may call by rpc (mesh_export in mesh/cluster.h).
  *
  * Each call runs in its own task, so the function may call and wait like a handler. It replies through a mesh_from,
- * before or after it returns. An entry lasts until the node stops, so calls in flight never lose it; while its name is
- * unexported, callers get undef. At CALLABLES_MAX, such an entry is reused for a new name. Thread-safe unless noted. */
+ * before or after it returns. An entry lasts until the node stops, so calls in flight never lose it. Once a name is
+ * unexported, callers get undef, and a table of CALLABLES_MAX entries reuses it. Thread-safe. */
 #ifndef NODE_SERVICES_CALLABLES_H
 #define NODE_SERVICES_CALLABLES_H
 
@@ -15,11 +15,10 @@ enum { CALLABLES_MAX = 4096, CALLABLES_OPEN_MAX = 65536 };
 struct callables;
 struct runtime;
 
-/* rt must belong to a mesh_node. */
+/* Creates an empty table of exported functions. `rt` must be the runtime of a mesh_node. */
 struct callables *callables_create(struct runtime *rt);
 
-/* Returns the table of callable functions, to which higher layers add their own. All are "free" as net/otp/spawn.h
- * defines. */
+/* Returns the table of callable functions, to which higher layers add their own. All may run on any thread. */
 struct spawn_table *callables_table(struct callables *e);
 
 /* Implements mesh_export. Copies the names. */
@@ -33,11 +32,11 @@ int callables_remove(struct callables *e, const char *module, const char *functi
 /* Whether a function is exported now. An empty `function` matches any function of the module. */
 bool callables_has(struct callables *e, mesh_bytes module, mesh_bytes function, uint32_t arity);
 
-/* Refuses new calls, and returns the number of those without a reply that a stop must wait for. */
+/* Refuses new calls from now on, and returns the number of unanswered calls that a stop must wait for. */
 uint32_t callables_finish(struct callables *e);
 
-/* Fails the calls without a reply, as losses. Call from a plain thread, after the runtime stops and before the
- * transport does. */
+/* Fails the unanswered calls, and counts them as lost. Call from a plain thread, after the runtime has stopped and
+ * before the transport does. */
 void callables_close(struct callables *e);
 
 /* Call after the transport has stopped. NULL is allowed. */

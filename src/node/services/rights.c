@@ -22,13 +22,13 @@ struct rights_rule {
 struct rights_peer {
     struct rights_peer *next;
     char *name;
-    bool named[]; /* by rule: the peer's certificate has the rule's name */
+    bool named[]; /* for each rule, whether the peer's certificate has the rule's name */
 };
 
 struct rights {
     size_t count;
     struct rights_rule *rules; /* immutable */
-    bool *self;                /* by rule, like `named`; NULL until rights_set_self */
+    bool *self;                /* for each rule, whether this node's certificate has its name; or NULL */
     pthread_rwlock_t lock;     /* leaf lock; guards `peers` */
     struct rights_peer *peers;
     _Atomic size_t peer_count; /* length of `peers`; lookups skip the lock if it is 0 */
@@ -170,7 +170,7 @@ bool rights_may_serve_here(const struct rights *r, mesh_bytes capability)
 
 static bool rights_allow(struct rights *r, mesh_bytes peer, enum right right, mesh_bytes capability)
 {
-    /* Relaxed: the thread that handles a peer's messages has counted the peer before. */
+    /* Relaxed: the thread that handles a peer's messages is the one that has counted the peer. */
     if (r == NULL || atomic_load_explicit(&r->peer_count, memory_order_relaxed) == 0)
         return true;
     pthread_rwlock_rdlock(&r->lock);

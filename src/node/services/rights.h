@@ -1,5 +1,5 @@
 /* Access control: which nodes may call or serve a capability, by the names in their TLS certificates. A capability
- * without rules is open to all. The checks are made in these places:
+ * without rules is open to all. The main checks are made in these places:
  *
  *      request_routing.c   rejects calls and casts from C nodes
  *      links.c             closes the link of a node that announces a capability that it may not serve
@@ -24,7 +24,7 @@ struct rights;
 bool rights_create(const mesh_cluster_options *options, struct rights **rights, mesh_reason *reason);
 void rights_destroy(struct rights *r);
 
-/* Records a peer before its first message is handled. is_named tests whether the certificate `of` has a name. */
+/* Records a peer's rights, before its first message is handled. is_named tests whether certificate `of` has a name. */
 void rights_peer_up(struct rights *r, mesh_bytes peer, bool (*is_named)(const void *of, mesh_bytes name),
                     const void *of);
 void rights_peer_down(struct rights *r, mesh_bytes peer);

@@ -3,8 +3,8 @@
  * API functions check it first, so that using a stopped and freed node returns an error instead of crashing. A reused
  * address means the new node. The set is empty in a forked child, where calls would wait for the parent's threads.
  *
- * A lookup takes no lock and reads one cache line of a set-associative table. Nodes that overflow a set are only
- * counted, and while that count is nonzero, every address of that set is accepted. */
+ * A lookup takes no lock and reads one cache line of a set-associative table. A node that finds its set full is only
+ * counted, and while that count is not 0, every address of that set passes as running. */
 #ifndef NODE_SERVICES_RUNNING_NODES_H
 #define NODE_SERVICES_RUNNING_NODES_H
 
