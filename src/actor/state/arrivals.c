@@ -1,6 +1,6 @@
 /* Saving the snapshots of other nodes in the background: see arrivals.h.
  *
- * The id chooses a strand, whose task saves its snapshots in order, since a process has at most one save in flight. */
+ * A process may have only one save in flight, so its id selects a strand, whose task saves its snapshots in order. */
 #include "actor/state/arrivals.h"
 
 #include <assert.h>
@@ -17,9 +17,9 @@
 #include "base/util/container_of.h"
 #include "base/util/siphash.h"
 
-enum { ARRIVALS_STRANDS = 512 }; /* but at most a quarter of max_suspended */
+enum { ARRIVALS_STRANDS = 512 }; /* the number of strands, unless a quarter of max_suspended is less */
 
-/* A queue of arrivals. It has a task exactly while it is not empty. */
+/* A queue of arrivals. A task saves them, and runs exactly as long as the queue is not empty. */
 struct arrivals_strand {
     struct runtime *runtime;
     struct arrival *first, *last;
@@ -111,7 +111,7 @@ static void arrivals_add(struct arrivals *s, struct arrival *a)
     atomic_fetch_add_explicit(&s->count, 1, memory_order_relaxed);
 }
 
-/* Removes a saved arrival. Its barriers then wait for the previous arrival, or move to `passed` if there is none. */
+/* Removes a saved arrival. Its waiting callbacks move to the arrival before it, or to `passed` if there is none. */
 static void arrivals_remove(struct arrivals *s, struct arrival *a, struct list *passed)
 {
     struct list *previous = a->pending.prev;
@@ -128,7 +128,7 @@ static void arrivals_remove(struct arrivals *s, struct arrival *a, struct list *
 
 /* ---- Saving ---- */
 
-/* Runs and frees barriers, oldest first, which is the reverse of the list. */
+/* Runs and frees the callbacks of arrivals_call_after, oldest first. The list has the newest first. */
 static void arrivals_pass(struct list *barriers)
 {
     for (struct list *link = barriers->prev, *previous; link != barriers; link = previous) {
@@ -196,7 +196,7 @@ void arrivals_call_after(struct runtime *rt, const char *capability, void (*fn)(
         struct arrivals_barrier *barrier = must_calloc(1, sizeof *barrier);
         *barrier = (struct arrivals_barrier){.fn = fn, .arg = arg};
         struct list *barriers = &container_of(s->pending.prev, struct arrival, pending)->barriers;
-        list_append(barriers->next, &barrier->link); /* inserts it at the front */
+        list_append(barriers->next, &barrier->link); /* inserts the barrier at the front of the list */
     }
     pthread_mutex_unlock(&s->lock);
     if (!waits)

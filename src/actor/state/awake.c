@@ -1,8 +1,8 @@
 /* Restarts the processes of `.awake` modules on their shard's new holder.
  *
- * The beacon of a running process is the `awake` flag of its entry in snapshots.h. That entry has no snapshot if
- * the process has left none, or if the node has a store. The start clears it, so if the shard moves on before
- * that, so does the beacon. */
+ * The beacon of a running process is the `awake` flag of its entry in snapshots.h. That entry has no snapshot if the
+ * process has left none, or if the node has a store. Starting the process clears the flag. If the shard moves on before
+ * that, the beacon moves with it. */
 #include "actor/state/awake.h"
 
 #include <stdlib.h>
@@ -24,12 +24,12 @@ enum { AWAKE_CHUNK = 8 };
 
 struct awake_job {
     struct sweep_job job; /* must be first */
-    mesh_buf keys;        /* from snapshots_list_awake */
+    mesh_buf keys;        /* the processes to start, as snapshots_list_awake has listed them */
     size_t at;
 };
 
-/* Starts one process with a MESSAGE_WAKE, whose body tells it from a restart (awake_beacon.c). MESH_EMOVED: the shard
- * has moved on, and so has the beacon. */
+/* Starts one process with a MESSAGE_WAKE, whose body of nil distinguishes it from a restart (awake_beacon.c).
+ * MESH_EMOVED needs no action, because the beacon has moved on with the shard. */
 static void awake_start_one(struct runtime *rt, const mesh_store_key *key)
 {
     struct incoming_request s = {.id = key->id, .payload = term_nil(), .signal = MESSAGE_WAKE, .permit = 1};

@@ -7,8 +7,8 @@
 struct capability;
 struct runtime;
 
-/* Starts the processes of a shard's beacons in small batches (sweep.h). Does nothing unless the shard is held here and
- * starts need no permit; it is called again when that is so. Thread-safe; the caller must hold no lock. */
+/* Starts the processes that have a beacon in a shard, in small batches. Does nothing unless the shard is held and
+ * starts in it need no consent of the cluster; call it again then. Thread-safe; call without a lock. */
 void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard);
 
 #endif

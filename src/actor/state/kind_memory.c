@@ -18,7 +18,7 @@ static void memory_on_restored(struct runtime *rt, struct actor *a)
     snapshots_restored(&rt->state->snapshots, &key);
 }
 
-/* Saves a snapshot. If it replaces one that was adopted since the process started, that one must still be merged. */
+/* Saves a process's snapshot. If that replaces an unmerged snapshot from a peer, the latter is queued for a merge. */
 static int memory_put(struct runtime *rt, struct actor *a, struct saved_state *state)
 {
     const mesh_store_key key = state_key_of(a);
@@ -33,7 +33,7 @@ static int memory_put(struct runtime *rt, struct actor *a, struct saved_state *s
     return rc;
 }
 
-/* A snapshot that was adopted since the process started loses to the deletion, which is logged as a conflict. */
+/* Deletes a process's snapshot. If that is an unmerged snapshot from a peer, its loss is logged as a conflict. */
 static int memory_remove(struct runtime *rt, struct actor *a)
 {
     const mesh_store_key key = state_key_of(a);
@@ -49,10 +49,10 @@ static int memory_remove(struct runtime *rt, struct actor *a)
 static int memory_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
 {
     const int rc = snapshots_adopt(&rt->state->snapshots, key, state, conflict);
-    return rc == MESH_EMOVED && !*conflict ? MESH_OK : rc; /* a duplicate, or unchanged since `init` */
+    return rc == MESH_EMOVED && !*conflict ? MESH_OK : rc; /* losing a duplicate or an unchanged state is no error */
 }
 
-/* The epoch of the snapshot that the process has started from, if it equals this one; else 0. */
+/* Returns the epoch of the snapshot that the process has started from, if `snapshot` equals it, and otherwise 0. */
 static uint64_t memory_start_epoch(struct runtime *rt, struct actor *a, mesh_term snapshot)
 {
     const mesh_store_key key = state_key_of(a);
@@ -64,7 +64,7 @@ static uint64_t memory_start_epoch(struct runtime *rt, struct actor *a, mesh_ter
 static bool memory_prepare_merge(struct runtime *rt, struct actor *a, struct saved_state *own,
                                  const struct saved_state *incoming)
 {
-    /* A sender repeats a snapshot if the link ended before the acknowledgement. */
+    /* Skip a duplicate: a peer sends a snapshot again if the link ended before the acknowledgement. */
     if (incoming->version.epoch != 0 && memory_start_epoch(rt, a, incoming->snapshot) == incoming->version.epoch)
         return false;
     const uint64_t epoch = memory_start_epoch(rt, a, own->snapshot);

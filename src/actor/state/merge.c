@@ -1,8 +1,8 @@
 /* Merging two states of one process: see merge.h.
  *
  * The runtime records only when a process last handled a message, and a read must not count as a change. So during a
- * partition, a hash of the snapshot is taken before a process's first message, and then at growing intervals. If the
- * snapshot still has that hash later, all messages since then were reads. */
+ * partition, a hash of the snapshot, the *baseline*, is taken before a process's first message, and again at intervals
+ * that grow with its size. If the snapshot still has that hash later, all messages since then were reads. */
 #include "actor/state/merge.h"
 
 #include <assert.h>
@@ -25,12 +25,12 @@
 
 /* ---- The time of the last change ---- */
 
-enum { MERGE_BYTES_PER_TICK = 2048 }; /* limits the rate at which a process repeats its baseline */
+enum { MERGE_BYTES_PER_TICK = 2048 }; /* a process may hash its snapshot again after one tick per this many bytes */
 
 struct merge_baseline {
     uint64_t hash;
     uint32_t changed; /* the tick of the process's last change, if its snapshot still has that hash */
-    uint32_t due;     /* the earliest tick for the next baseline in the same partition */
+    uint32_t due;     /* the earliest tick at which to take the next hash, in the same partition */
 };
 
 uint64_t merge_hash(const struct runtime *rt, mesh_term snapshot)
@@ -42,7 +42,7 @@ struct saved_state merge_describe(const struct runtime *rt, const struct actor *
 {
     const struct merge_baseline *baseline = a->relations != NULL && !a->class->durable ? a->relations->baseline : NULL;
     const bool only_read = baseline != NULL && baseline->hash == merge_hash(rt, snapshot);
-    const uint32_t used = atomic_load_explicit(&a->last_use, memory_order_relaxed); /* merge_outdate lowers it */
+    const uint32_t used = atomic_load_explicit(&a->last_use, memory_order_relaxed); /* merge_outdate writes it too */
     const uint32_t changed = only_read && baseline->changed < used ? baseline->changed : used;
     return (struct saved_state){.version.changed = changed, .snapshot = snapshot};
 }
@@ -111,7 +111,8 @@ bool merge_is_required(struct runtime *rt, const mesh_store_key *key, const stru
            snapshots_has_other(&rt->state->snapshots, key, state);
 }
 
-/* Returns the permit for a conflict message to start its process, since the shard may be waiting for this state. */
+/* Returns the permit with which a conflict message starts its process without asking the cluster, which may be holding
+ * the shard back for this very state. */
 static uint64_t merge_permit(const struct class *class, mesh_bytes id)
 {
     struct local_shard *local = shard_lock(class->capability, phash2_range(id, class->capability->shards));
@@ -189,7 +190,7 @@ int merge_take_own(struct coroutine *c, struct actor *a, mesh_buf *out, struct s
     return rc;
 }
 
-/* Leaves both states to the next activation, which starts from the winner and is sent the loser. */
+/* After a failed restore, leaves the merge to the next activation, which starts from the winner and gets the loser. */
 static void merge_postpone(struct coroutine *c, struct actor *a, const struct merge *merge)
 {
     const mesh_store_key key = state_key_of(a);
@@ -201,17 +202,17 @@ static void merge_postpone(struct coroutine *c, struct actor *a, const struct me
         discard(c->self.runtime, c->worker, DISCARD_STATE, DISCARD_CONFLICT);
     }
     struct saved_state loser = merge->own;
-    loser.version.epoch = STATE_LOWEST_EPOCH; /* merge_decide copied the winner's epoch, which a store would accept */
+    loser.version.epoch = STATE_LOWEST_EPOCH; /* undo merge_decide's copy of the epoch, or a store would accept it */
     merge_defer(c->self.runtime, a->class, key.id, &merge->incoming, &loser);
 }
 
-/* Restores the winning state. A failure leaves no state, so it counts as a crash, whatever restore has returned. */
+/* Restores the winning state. A failure leaves the process without a state, so any error counts as a crash. */
 static int merge_replace_state(struct coroutine *c, struct actor *a, const struct merge *merge)
 {
     const uint32_t own = merge->own.version.changed, incoming = merge->incoming.version.changed;
     const int rc = process_replace_state(c, merge->incoming.snapshot, REPLACE_MERGE, NULL);
     shard_note_start(a);
-    /* A store without epoch_of gives no time. It is only known that its state changed no earlier than the loser. */
+    /* A store without epoch_of gives no time for its state, so the loser's time serves as a lower bound. */
     const bool undated = merge->incoming.version.epoch == 0 && own > incoming;
     atomic_store_explicit(&a->last_use, undated ? own : incoming, memory_order_relaxed);
     if (rc != MESH_OK && merge->own.snapshot.data != NULL && !a->class->durable)
@@ -225,7 +226,7 @@ int merge_apply(struct coroutine *c, struct actor *a, struct message *m, const s
     const mesh_store_key key = state_key_of(a);
     assert(m->conflict && c->self.actor == a);
     assert(!merge->incoming_wins || a->class->module->ops.restore != NULL);
-    /* The clients have missed the other side's events, so reset them before any event that follows from its state. */
+    /* Live clients have missed the events of the partition's other side, so reset them before any new event. */
     if (actor_has_clients(a) && (merge->incoming_wins || merge->is_conflict))
         c->self.runtime->clients.reset(c);
     const int rc = merge->incoming_wins ? merge_replace_state(c, a, merge) : MESH_OK;
@@ -243,7 +244,7 @@ int merge_apply(struct coroutine *c, struct actor *a, struct message *m, const s
     return MESH_OK;
 }
 
-/* Picks the winner. False: the incoming state is a copy of one that the process has had. */
+/* Picks the winner. Returns false if the incoming state is a copy of one that the process has had. */
 static bool merge_decide(struct runtime *rt, struct actor *a, struct merge *merge)
 {
     const struct state_ops *kind = a->class->state_ops;

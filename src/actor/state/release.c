@@ -1,7 +1,7 @@
 /* Releasing a shard: see release.h.
  *
- * Each process gets a MESSAGE_RELEASE. The message carries the id, so that the end can be reported even when the actor
- * is gone, and one of two wait groups: that of the idle processes, or that of all. */
+ * Each process gets a MESSAGE_RELEASE. It carries the id, so that the end can be reported even when the actor is gone.
+ * It also carries one of two wait groups: the one for the idle processes, or the one for all. */
 #include "actor/state/release.h"
 
 #include <assert.h>
@@ -23,7 +23,7 @@
 
 #define RELEASE_SLOW_NS UINT64_C(500000000) /* how long the end of one idle process may delay its shard */
 
-/* The release of one shard. It is constant, and freed when `all` is empty. */
+/* The release of one shard. It never changes, and is freed when the last process has ended. */
 struct release {
     const struct release_ops *ops;
     void *context;
@@ -31,7 +31,7 @@ struct release {
     struct capability *capability;
     uint32_t shard;
     uint64_t epoch;         /* the epoch of the hold that has ended */
-    struct wait_group *all; /* waits for all processes; the idle ones' group is one of its items */
+    struct wait_group *all; /* waits for all processes; the group of the idle ones counts as one member */
 };
 
 static const struct release *release_of(const struct message *request)
@@ -42,7 +42,7 @@ static const struct release *release_of(const struct message *request)
 
 /* ---- One process ---- */
 
-/* Passes on the state of a process that has ended. Without a snapshot in `own`, the one in the node's memory counts. */
+/* Passes on the state of a process that has ended. If `own` has no snapshot, the one saved on this node is passed. */
 static void release_emit(const struct release *r, const struct class *class, mesh_bytes id, struct saved_state own)
 {
     struct runtime *rt = r->runtime;
@@ -56,10 +56,10 @@ static void release_emit(const struct release *r, const struct class *class, mes
     const bool has_own = own.snapshot.data != NULL;
     if (!own.version.exact)
         own.version.epoch = r->epoch;
-    /* If the shard has come back, the next activation may be about to start from the saved snapshot. */
+    /* Leave the saved snapshot if the shard has come back, since the next activation may be about to start from it. */
     struct snapshot_entry *entry =
         has_own || !shard_is_held(r->capability, r->shard) ? snapshots_take(&rt->state->snapshots, &key, &saved) : NULL;
-    /* A snapshot that the process saved is older. One that was adopted since it started may be newer. */
+    /* A snapshot that the process has saved is older than `own`, but one that a peer has sent since may be newer. */
     const bool two = has_own && saved.adopted && class->state_ops->in_memory && class->module->ops.restore != NULL;
     const bool saved_wins =
         saved.snapshot.data != NULL && (!has_own || (two && state_version_wins(&saved.version, &own.version)));
@@ -83,11 +83,11 @@ struct release_ending {
     struct process_ending ending;
     const struct class *class;
     struct message *request;
-    struct saved_state state, rival; /* rival: see state_ops.prepare_move; or zero */
+    struct saved_state state, rival; /* the state that moves, and any stored state that it may replace */
     struct process_alarm alarm;
 };
 
-/* Lets the shard move without a process that waits for the store, or whose `terminate` may wait for that very move. */
+/* Reports a slowly ending process as busy, so that its shard can move. Its `terminate` may wait for that very move. */
 static void release_on_slow_end(struct process_alarm *alarm)
 {
     struct release_ending *e = container_of(alarm, struct release_ending, alarm);
@@ -96,7 +96,7 @@ static void release_on_slow_end(struct process_alarm *alarm)
     const mesh_store_key key = {.capability = r->capability->name,
                                 .module = e->class->module->ops.name,
                                 .id = {e->request->body.data, e->request->body.len}};
-    if (group == r->all || crash_has_happened(r->runtime)) /* then another thread may complete the release */
+    if (group == r->all || crash_has_happened(r->runtime)) /* after a crash, another thread may end the release */
         return;
     r->ops->busy(r->context, &key);
     wait_group_add(r->all);
@@ -104,7 +104,7 @@ static void release_on_slow_end(struct process_alarm *alarm)
     wait_group_done(group, false);
 }
 
-/* Runs before the actor leaves the id table: a scan that finds it gone reports that it has left no state. */
+/* Passes on the state before the actor leaves the id table, since a scan reports a missing actor as having no state. */
 static void release_before_removal(const struct process_ending *ending)
 {
     const struct release_ending *e = container_of(ending, const struct release_ending, ending);
@@ -165,7 +165,7 @@ static bool release_visit(struct runtime *rt, struct worker *w, const struct sha
     return is_sent;
 }
 
-/* The saved snapshot of a process that still runs stays until that process ends. */
+/* Whether a saved snapshot may leave now. That of a process that still runs stays until the process ends. */
 static bool release_is_passivated(void *context, const mesh_store_key *key)
 {
     const struct release *r = context;
@@ -211,9 +211,9 @@ void release_shard(struct runtime *rt, struct capability *cap, uint32_t shard, c
     all->context = idle->context = r;
     all->on_empty = release_on_all_ended;
     idle->on_empty = release_on_idle_ended;
-    wait_group_add(all);  /* until the idle processes have ended */
-    wait_group_add(idle); /* until the scan has ended */
-    wait_group_add(idle); /* until the store has the snapshots that arrived for the shard, or they are kept */
+    wait_group_add(all);  /* this count ends when the idle processes have ended */
+    wait_group_add(idle); /* this count ends with the scan of the shard */
+    wait_group_add(idle); /* this count ends when the snapshots that have arrived are saved or kept for a retry */
     arrivals_call_after(rt, cap->name, release_on_arrivals_saved, idle);
     const struct shard_scan scan = {
         .job.urgent = true, .capability = cap, .shard = shard, .group = all, .visit = release_visit, .second = idle};

@@ -10,10 +10,10 @@
 
 struct saved_state {
     struct state_version version;
-    mesh_term snapshot; /* a view; data NULL: there is none */
+    mesh_term snapshot; /* the encoded state, which is not owned; its data is NULL if there is none */
     bool awake;         /* the process was running when its shard moved, and starts at the new holder: awake.h */
-    bool deleted;       /* the state is a deletion that a store has not confirmed, and its snapshot is an unused nil */
-    bool adopted;       /* in the node's memory: it came from another node, and no process has started from it */
+    bool deleted;       /* the state is a deletion that a store has not confirmed; the snapshot is an unused nil */
+    bool adopted;       /* the snapshot in memory came from another node, and no process has started from it */
 };
 
 /* Whether the state has no snapshot, and only says that the process was running. */

@@ -13,19 +13,19 @@
 
 enum { SNAPSHOT_LOG_INTERVAL_S = 60 };
 
-/* The upper bits of an entry's hash select its stripe: the id's phash2 modulo the stripes, like its shard. */
+/* An entry's stripe in the table is its id's phash2 modulo this count. A shard is computed in the same way. */
 enum { SNAPSHOT_STRIPES = 4096, SNAPSHOT_STRIPE_BITS = 12 };
 
 struct snapshot_entry {
     struct id_table_entry entry; /* must be first */
     uint32_t phash2;             /* the id's phash2, all 32 bits */
     uint64_t epoch;
-    uint32_t changed; /* as in struct state_version */
-    uint32_t len;     /* 0: the entry is only an awake beacon */
+    uint32_t changed; /* the time of the state's last change, in ticks */
+    uint32_t len;     /* the length of the snapshot; 0 if the entry is only a beacon */
     uint16_t id_len;
-    uint8_t capability_len, module_len;     /* without their NULs */
-    bool awake : 1, exact : 1, adopted : 1; /* as in struct saved_state */
-    char bytes[];                           /* capability, module (both with a NUL), id; then the term */
+    uint8_t capability_len, module_len;     /* the lengths of the names, without their NULs */
+    bool awake : 1, exact : 1, adopted : 1; /* the flags of struct saved_state and its version */
+    char bytes[];                           /* the capability and the module, each with a NUL, the id and the term */
 };
 
 /* The length of the entry's key. */
@@ -40,7 +40,7 @@ static mesh_store_key snapshots_key_of(const struct snapshot_entry *head, const 
     return (mesh_store_key){.capability = bytes, .module = module, .id = {module + head->module_len + 1, head->id_len}};
 }
 
-/* Links of the eviction list. They precede the entry, only if there is a limit. */
+/* An entry's links in the eviction list. They are stored before the entry, and only if there is a memory limit. */
 struct snapshot_links {
     struct snapshot_entry *older, *newer;
 };
@@ -267,8 +267,8 @@ static void snapshots_remove(struct snapshots *s, struct id_table_stripe *stripe
 
 /* ---- Eviction ---- */
 
-/* Removes the next entry to evict from the table and the list, or returns NULL. This reverses the lock order, so the
- * stripe lock is only tried. */
+/* Removes the next entry to evict from the table and the list, or returns NULL. It takes the list lock first, against
+ * the lock order, so it only tries the stripe lock. */
 static struct snapshot_entry *snapshots_take_oldest(struct snapshots *s)
 {
     for (;;) {
@@ -429,7 +429,7 @@ int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out
         struct snapshot_entry *k = snapshots_lock_state(s, key, &stripe);
         if (k == NULL)
             return MESH_ENOPROCESS;
-        bool fits = k->len <= capacity; /* else allocate without the lock, and retry */
+        bool fits = k->len <= capacity; /* if not, grow `out` without the lock, and retry */
         capacity = k->len;
         if (fits) {
             mesh_buf_clear(out);
@@ -558,7 +558,7 @@ void snapshots_list_prefix(struct snapshots *s, mesh_bytes prefix, size_t max, m
             const char *id = k->bytes + snapshots_key_bytes(k) - k->id_len;
             if (k->id_len < prefix.len || memcmp(id, prefix.data, prefix.len) != 0)
                 continue;
-            (void)mesh_buf_append(keys, k, head + snapshots_key_bytes(k)); /* reserved above */
+            (void)mesh_buf_append(keys, k, head + snapshots_key_bytes(k)); /* cannot fail: the room is reserved */
             max--;
         }
         id_table_unlock(stripe);
@@ -579,7 +579,7 @@ static void snapshots_list(struct id_table_stripe *stripe, const char *capabilit
         need = 0;
         keys->len = before;
         if (mesh_buf_reserve(keys, capacity) != MESH_OK)
-            return; /* unlisted entries stay in the table */
+            return; /* out of memory; the entries that are not listed stay in the table */
         uint32_t cursor = 0;
         id_table_lock(stripe);
         for (struct id_table_entry *e; (e = id_table_next(stripe, &cursor)) != NULL;) {

@@ -3,8 +3,8 @@
  * A snapshot stays here after a process has started from it, so the next activation starts from the last saved one,
  * however this one ends. Only a process that stops itself deletes its snapshot.
  *
- * The table's stripes follow the shards, so a moving shard's snapshots are found without per-shard links. An entry is a
- * 28-byte header, the key and the term.
+ * The table's stripes (its separately locked parts) are chosen like shards, so a moving shard's snapshots are found
+ * without a list for each shard. An entry is a 28-byte header, the key and the term.
  *
  * With a memory limit, entries are also on an eviction list. Those of running processes, which will save a new one, are
  * evicted first, then the oldest. */
@@ -27,21 +27,21 @@ struct logger;
 struct snapshot_entry;
 
 struct snapshots {
-    struct siphash_key key; /* this and the next four are constant after the first save */
-    uint64_t max_bytes;     /* 0: no limit */
+    struct siphash_key key; /* the hash key. It and the next four fields are constant after the first save */
+    uint64_t max_bytes;     /* the memory limit, or 0 for none */
     struct logger *log;
-    void (*on_evicted)(void *context, const mesh_store_key *key, bool has_state); /* unlocked; may be NULL */
+    void (*on_evicted)(void *context, const mesh_store_key *key, bool has_state); /* called without a lock; or NULL */
     void *context;
     _Atomic uint64_t count, bytes;
-    _Atomic uint64_t awake;           /* entries with a beacon */
+    _Atomic uint64_t awake;           /* the number of entries that have a beacon */
     _Atomic uint64_t dropped;         /* total number of evictions */
-    _Atomic uint64_t dropped_adopted; /* evictions of adopted snapshots. Relaxed: the adopting thread reads it */
+    _Atomic uint64_t dropped_adopted; /* evictions of peers' snapshots. Relaxed: the adopting thread reads it */
     _Atomic uint64_t logged_ns;       /* when evictions were last logged */
 
     struct slab_pool cells, arrays; /* memory for the entries and for the table */
     struct id_table table;          /* created by the first save */
     struct spin create_lock;
-    _Atomic bool created; /* written under create_lock */
+    _Atomic bool created; /* `table` exists; written under create_lock */
 
     struct spin list_lock; /* guards the eviction list; taken after a stripe lock */
     struct snapshot_entry *oldest, *newest;
@@ -56,25 +56,25 @@ void snapshots_limit(struct snapshots *s, uint64_t max_bytes, struct logger *log
 /* Makes a snapshot the first to be evicted, because a process has started from it. */
 void snapshots_restored(struct snapshots *s, const mesh_store_key *key);
 
-/* Deletes a snapshot. MESH_EMOVED: it has a higher epoch, and stays. */
+/* Deletes a snapshot. MESH_EMOVED: the snapshot's epoch is higher than `epoch`, so it stays. */
 int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t epoch);
 
-/* Saves a local process's snapshot. MESH_EMOVED: the saved one has a higher epoch. MESH_ETOOBIG: it alone exceeds the
- * limit. MESH_ENOMEM, MESH_ELIMIT: as for id_table_insert. If it replaces an entry and `replaced` is not NULL,
- * *replaced receives that entry, for snapshots_free. */
+/* Saves a local process's snapshot. MESH_EMOVED: the saved one has a higher epoch. MESH_ETOOBIG: this one alone exceeds
+ * the memory limit. MESH_ENOMEM, MESH_ELIMIT: the table cannot grow. If it replaces an entry and `replaced` is not
+ * NULL, *replaced receives that entry, for snapshots_free. */
 int snapshots_save(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state,
                    struct snapshot_entry **replaced);
 
-/* Saves a snapshot from another node, unless the saved one wins (MESH_EMOVED). *conflict: the two differ and both have
- * changes, so one change is lost. Other errors as for snapshots_save. An awake beacon, with or without a snapshot,
- * passes to the winner. */
+/* Saves a snapshot from another node, unless the saved one wins (MESH_EMOVED). Sets *conflict if the two differ and
+ * both have changes, so that one change is lost. Other errors are those of snapshots_save. The winner gets the beacon
+ * if either has one. */
 int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
 
-/* Copies a snapshot and the time of its last change, for a starting process. Any other reader passes NULL
- * for `changed`. MESH_ENOPROCESS: there is none. */
+/* Copies a snapshot into `out`. Only a starting process passes `changed`, which receives the time of the last change;
+ * the snapshot then no longer counts as adopted. MESH_ENOPROCESS: there is no snapshot. */
 int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out, uint32_t *changed);
 
-/* Whether the key has a snapshot other than `state`, which a peer may send again after a broken link. */
+/* Whether the key has a snapshot that differs from `state`. An equal one is a peer's repeat after a broken link. */
 bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state);
 
 /* Whether the key's snapshot has a change from another node, and no process has started from it. */
@@ -83,11 +83,11 @@ bool snapshots_is_unmerged(struct snapshots *s, const mesh_store_key *key);
 /* Returns the epoch of the key's snapshot if it equals this term, else 0. */
 uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh_term snapshot);
 
-/* Removes and returns the key's entry, or NULL. *state is a view of it until snapshots_free. */
+/* Removes and returns the key's entry, or NULL. *state points into the entry until snapshots_free. */
 struct snapshot_entry *snapshots_take(struct snapshots *s, const mesh_store_key *key, struct saved_state *state);
 void snapshots_free(struct snapshots *s, struct snapshot_entry *taken);
 
-/* The state in a removed entry, valid until snapshots_free. */
+/* Returns the state in a removed entry. It is valid until snapshots_free. */
 struct saved_state snapshots_view(const struct snapshot_entry *k);
 
 /* Clears the awake beacon, and returns whether there was one. The snapshot, if any, stays. */
@@ -117,11 +117,11 @@ struct snapshots_visitor {
 void snapshots_take_shard(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards,
                           const struct snapshots_visitor *taker);
 
-/* Sets the time of the last change of all changed snapshots of a shard. */
+/* Sets the time of the last change to `tick` in all of a shard's snapshots that have changed since `init`. */
 void snapshots_set_changed(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, uint32_t tick);
 
-/* Appends the keys of a shard's snapshots that have a beacon. snapshots_next_key iterates over them: *at starts
- * at 0, the key is a view, and false marks the end. */
+/* Appends the keys of a shard's snapshots that have a beacon. snapshots_next_key iterates over them: *at starts at 0,
+ * each key points into `keys`, and false marks the end. */
 void snapshots_list_awake(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, mesh_buf *keys);
 bool snapshots_next_key(const mesh_buf *keys, size_t *at, mesh_store_key *key);
 

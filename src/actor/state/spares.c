@@ -19,7 +19,7 @@ struct spare {
     uint8_t bytes[]; /* the id and the snapshot */
 };
 
-/* Returns the next copy, or NULL after counting the calling task out. */
+/* Removes and returns the next copy. If there is none, returns NULL and counts the calling task as ended. */
 static struct spare *spares_take(struct spares *all)
 {
     spin_lock(&all->lock);
@@ -33,7 +33,7 @@ static struct spare *spares_take(struct spares *all)
     return s;
 }
 
-/* Saves copies. The store refuses one if the next holder has saved a later state; state_adopt counts failures. */
+/* A task that saves copies. The store refuses one if the next holder has saved a later state. */
 static int spares_run(mesh_node *node, void *arg)
 {
     struct runtime *rt = arg;
@@ -62,7 +62,7 @@ void spares_keep(struct runtime *rt, const struct class *class, mesh_bytes id, c
     if (!crash_has_happened(rt) || class->state_ops->in_memory || state->snapshot.data == NULL)
         return;
     struct spare *s = malloc(sizeof *s + id.len + state->snapshot.len);
-    if (s == NULL) /* the handover may still succeed */
+    if (s == NULL) /* no copy is kept; the handover may still succeed */
         return;
     uint8_t *to = s->bytes;
     s->key = (mesh_store_key){.capability = class->capability->name, .module = class->module->ops.name};

@@ -1,6 +1,6 @@
-/* Spare copies of the states that a crashed node hands over, for its store in case no peer confirms them in time.
+/* Spare copies of the states that a crashed node hands over. They are saved in its store if no peer confirms in time.
  *
- * They are saved only then, so that a store which hangs does not delay the handover. */
+ * They are not saved earlier, so that a store which hangs does not delay the handover. */
 #ifndef ACTOR_STATE_SPARES_H
 #define ACTOR_STATE_SPARES_H
 
@@ -11,7 +11,7 @@ struct class;
 struct runtime;
 struct spare;
 
-/* Valid when zeroed. It needs no cleanup, because only a program that is about to end has copies. */
+/* The list of copies. It is valid when zeroed, and needs no cleanup, since only a program about to end has copies. */
 struct spares {
     struct spin lock; /* a leaf lock; guards the fields below */
     struct spare *first;
@@ -19,7 +19,7 @@ struct spares {
     bool saving;
 };
 
-/* Keeps a copy of a released state if the node has crashed and has a store; see spares_save. Thread-safe. */
+/* Keeps a copy of a released state for spares_save, if the node has crashed and has a store. Thread-safe. */
 void spares_keep(struct runtime *rt, const struct class *class, mesh_bytes id, const struct saved_state *state);
 
 /* Starts saving the copies, in tasks. Thread-safe. */

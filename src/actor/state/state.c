@@ -39,8 +39,8 @@ static bool state_delays_stop(struct runtime *rt)
 static const struct state_ops state_none_ops = {
     .release = release_process, .refuse = release_refuse, .merge = merge_handle, .requeue = merge_requeue};
 
-/* Uses the database in a stop as a save would, so that the deadline of one that hangs or fails runs during the handover
- * and not after it. */
+/* Probes the database when a stop begins, as a save would. If the database hangs or fails, its deadline then runs
+ * during the handover and not after it. */
 static int state_probe_store(struct background *job)
 {
     struct runtime *rt = job->runtime;
@@ -301,8 +301,8 @@ static bool state_has_snapshots(const struct actor *a)
     return a->class->state_ops->put != NULL && a->class->module->ops.snapshot != NULL;
 }
 
-/* Takes a valid snapshot, or logs why not. The last one of an activation may exceed max_state, since it is in memory
- * already and has no other copy. */
+/* Takes a valid snapshot, or logs why it cannot. An activation's last snapshot may exceed max_state, since the state is
+ * in memory already and has no other copy. */
 static bool state_take(struct coroutine *c, struct actor *a, bool is_last, mesh_buf *out, struct saved_state *state)
 {
     struct runtime *rt = c->self.runtime;
@@ -333,7 +333,7 @@ bool state_take_for_move(struct coroutine *c, struct actor *a, mesh_buf *out, st
     return taken;
 }
 
-/* Returns whether the state is saved, kept for a retry, or superseded by a later one. */
+/* Saves a process's state. Returns whether it is saved, kept for a retry, or superseded by a later one. */
 static bool state_put(struct coroutine *c, struct actor *a, struct saved_state *state)
 {
     assert(state->snapshot.data != NULL && !a->class->durable);
@@ -363,7 +363,7 @@ bool state_save(struct coroutine *c, struct actor *a, bool is_last)
     return saved;
 }
 
-/* Passivates and restarts a process before m. The actor stays, and so does its record of the stored snapshot. */
+/* For strict tests: passivates and restores a process before it handles m. The snapshot is not saved. */
 enum fate state_rehearse(struct coroutine *c, struct actor *a, struct message *m)
 {
     const uint16_t has_checkpoint = atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED;
@@ -376,7 +376,7 @@ enum fate state_rehearse(struct coroutine *c, struct actor *a, struct message *m
     (void)process_end_passivated(c);
     m = actor_next(a);
     const int rc = process_start(c, a, m, &state.snapshot);
-    if (rc != MESH_OK) { /* the passivation has become a real one */
+    if (rc != MESH_OK) { /* the process ends for real, so its state must be saved */
         (void)state_put(c, a, &state);
         return process_fail_start(c, m, rc);
     }
@@ -385,7 +385,7 @@ enum fate state_rehearse(struct coroutine *c, struct actor *a, struct message *m
     return process_dispatch(c, a, m);
 }
 
-/* Returns the error of call_forget after `remove` has returned rc. */
+/* Returns the error for the caller of call_forget, given the result rc of the deletion. */
 static int state_forget_error(const struct runtime *rt, const struct actor *a, int rc)
 {
     if (!a->class->state_ops->in_memory && rt->state->store.forget == NULL)

@@ -26,13 +26,13 @@ struct store_health;
 /* The state layer of one node. */
 struct state {
     mesh_store store;           /* the program's store; all zero if it has none */
-    struct snapshots snapshots; /* with a store, this has only the beacons of awake.c */
+    struct snapshots snapshots; /* the snapshots in memory; a node with a store keeps only beacons here */
     struct spares spares;
     struct unsaved unsaved;
     struct arrivals arrivals;
     struct load_slots loads;
-    atomic_bool has_earlier_peer; /* a peer lacks CLUSTER_BEACONS. Relaxed: set before a release is requested */
-    uint16_t retry_group;         /* the built-in store's group for the retries of `unsaved`; constant */
+    atomic_bool has_earlier_peer; /* a peer is too old to understand beacons. Relaxed: set before a release starts */
+    uint16_t retry_group;         /* the built-in store's group in which `unsaved` retries its saves; constant */
     struct background stop_probe;
     _Atomic uint64_t stop_ns; /* the beginning of the node's stop, or 0. Relaxed: it orders nothing */
     struct log_limit log_conflicts, log_failures, log_large, log_awake;
@@ -44,27 +44,27 @@ struct state {
 /* Attaches the layer to an initialized runtime. store may be NULL. */
 void state_init(struct state *state, struct runtime *rt, const mesh_store *store);
 
-/* state_close detaches the store from the node's log, before runtime_fini. state_fini frees the snapshots after it. */
+/* state_close detaches the store from the log, before runtime_fini. state_fini frees the snapshots, after that. */
 void state_close(struct runtime *rt);
 void state_fini(struct state *state);
 
 /* Sets the snapshot counters in the statistics of a whole node. */
 void state_read_stats(const struct runtime *rt, mesh_stats *stats);
 
-/* Reads the health of the node's built-in store, with the snapshots that wait for it. */
+/* Reads the health of the node's built-in store. Snapshots that are kept for a retry count as unsaved. */
 void state_read_health(struct runtime *rt, struct store *store, struct store_health *health);
 
-/* Starts the time that a stop allows the store, unless it is running. From then on, every wait for the store ends after
- * drain_ms without progress. */
+/* Records that the node has begun to stop, unless that is already known. From then on, every wait for the store ends
+ * after drain_ms without progress. */
 void state_begin_stop(struct runtime *rt);
 
-/* Returns how long the stop may wait for other nodes: drain_ms, or until just after the deadline of a database that
- * does not respond, since they probably wait for it too. */
+/* Returns how long the stop may wait for other nodes. That is drain_ms, unless the database does not respond. The wait
+ * then ends just after the database's deadline, since the other nodes probably wait for it too. */
 uint32_t state_stop_wait_ms(const struct runtime *rt);
 
-/* Returns and logs the number of changes that are not saved. stopped: no process runs any more. The deadline then lasts
- * until state_close, because background jobs may still wait for the store. Otherwise it ends now.
- * running: the processes that still have the only copy of their state. */
+/* Returns and logs the number of unsaved changes, to which it adds `running`, the processes that have the only copy of
+ * their state. If all processes have `stopped`, the store's deadline lasts until state_close, because background jobs
+ * may still wait for the store. Otherwise the deadline ends now. */
 uint64_t state_end_stop(struct runtime *rt, bool stopped, uint64_t running);
 
 /* Returns the time of state_begin_stop, or 0 outside a stop. */
@@ -73,33 +73,33 @@ uint64_t state_stop_began_ns(const struct runtime *rt);
 /* Reads a saved snapshot for inspection. MESH_ENOPROCESS: there is none. */
 int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out);
 
-/* Saves a state from another node, unless the saved one wins. MESH_EMOVED: it does, and a change is lost. Other errors
- * are the store's. *conflict: the node's memory had a different changed state. May block. */
+/* Saves a state from another node, unless the saved state wins. MESH_EMOVED: the saved state wins, and a change is
+ * lost. Other errors are the store's. Sets *conflict if the node's memory had a different changed state. May block. */
 int state_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
 
 /* ---- For the kinds of state ---- */
 
 extern const struct state_ops state_memory_ops, state_store_ops;
 
-/* Returns a process's store key, which consists of views of its names and id. */
+/* Returns a process's store key, which points to its names and id. */
 mesh_store_key state_key_of(struct actor *a);
 
-/* Like term_check_snapshot, for what callback_snapshot has written. Trusts a marked, typed snapshot, except with
- * check_read_only. */
+/* Checks that the output of callback_snapshot is a valid term. A typed snapshot that its encoder has marked as valid is
+ * trusted, unless check_read_only is set. */
 int state_check_snapshot(const struct runtime *rt, const mesh_buf *snapshot);
 
-/* Returns whether a snapshot of this size is within max_state, and counts it if not. Logs an activation's first
- * snapshot that is over half of max_state. */
+/* Returns whether a snapshot of this size is within max_state, and counts the limit as reached if not. Logs an
+ * activation's first snapshot that is over half of max_state. */
 bool state_check_size(struct runtime *rt, struct actor *a, size_t bytes);
 
 /* Encodes {:max_state, Bytes, Limit}, the reason for a snapshot that is too large, into space. */
 mesh_term state_size_reason(size_t bytes, uint32_t limit, uint8_t space[MESSAGE_INLINE]);
 
-/* Takes a valid snapshot of a process that moves, with the time of its last change. *state is a view of out. False: the
- * process saves no snapshots, or `snapshot` has failed, which is logged and counted. */
+/* Takes a valid snapshot of a process that moves, with the time of its last change. *state points into `out`. False:
+ * the process saves no snapshots, or `snapshot` has failed, which is logged and counted. */
 bool state_take_for_move(struct coroutine *c, struct actor *a, mesh_buf *out, struct saved_state *state);
 
-/* The epoch of the hold on the process's shard. */
+/* Returns the epoch under which this node holds the process's shard. */
 uint64_t state_hold_epoch(const struct actor *a);
 
 /* Members of struct state_ops that the memory and the store share. */
@@ -111,15 +111,15 @@ void state_forget(struct coroutine *c, struct actor *a, struct message *request)
 /* Implements state_ops.defer_start for every kind of state that loads from a store. */
 bool state_store_defer_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
 
-/* Calls the store's `load`. */
+/* Reads a snapshot with the `load` callback of the program's store. */
 int state_store_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out);
 
-/* Writes an entry of unsaved.h to the store, and reports it if a change is lost. MESH_EMOVED: the store has a later
- * state. */
+/* Writes to the store a snapshot that was kept for a retry (unsaved.h), and reports it if a change is lost.
+ * MESH_EMOVED: the store has a later state. */
 int state_store_retry(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write);
 
-/* The two halves of state_adopt with a store. The first never blocks, and returns whether the second has to follow.
- * The caller counts a failure. */
+/* The two halves of state_adopt with a store. The first records the beacon without blocking, and returns whether there
+ * is also a snapshot. The second saves that snapshot, and the caller counts a failure. */
 bool state_store_beacon(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
 int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
 

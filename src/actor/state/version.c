@@ -6,12 +6,12 @@
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
 
-/* An age omits the time in transit, so a delayed copy of an old state looks up to this much newer than it is. */
+/* An age omits the time in transit, so a delayed copy of an old state can look this much newer than it is. */
 enum { VERSION_UNCERTAIN_TICKS = 8 /* about a second */ };
 
 bool state_version_wins(const struct state_version *incoming, const struct state_version *present)
 {
-    /* 1. A descendant wins, where store epochs show the descent. */
+    /* 1. A state wins over its ancestor, if the store's epochs show that it descends from it. */
     if (incoming->exact && present->is_running) {
         if (incoming->epoch <= max_u64(present->ancestor_epoch, STATE_LOWEST_EPOCH) &&
             present->changed != STATE_UNCHANGED)
@@ -33,7 +33,7 @@ uint64_t state_version_store_epoch(const struct runtime *rt, const struct state_
 {
     if (version->exact)
         return version->epoch;
-    if (version->equals_ancestor) /* saving it again must not replace a descendant */
+    if (version->equals_ancestor) /* saving an unchanged snapshot again must not replace a descendant */
         return STATE_LOWEST_EPOCH;
     uint64_t epoch = STATE_LOWEST_EPOCH;
     if (version->changed > STATE_LONG_AGO)

@@ -3,10 +3,10 @@
  * A process can have two states after a partition, or when a snapshot arrives late. The state that was changed later
  * wins, and a state always beats its ancestors, whatever the clocks say. state_version_wins is the only comparison.
  *
- * A store that nodes share cannot call it: it keeps the snapshot with the highest epoch. state_version_store_epoch
- * therefore maps a version to an epoch that sorts the same way. Between nodes, the time of a change travels as an age,
- * because ticks are local to a machine. Durable processes never have two states: their store refuses a save that does
- * not follow its own version (actor/durable/gate.h).
+ * A store that nodes share cannot use that function, and keeps the snapshot with the highest epoch.
+ * state_version_store_epoch therefore maps a version to an epoch that sorts the same way. Between nodes, the time of a
+ * change travels as an age, because ticks are local to a machine. Durable processes never have two states: their store
+ * refuses a save that does not follow its own version (actor/durable/gate.h).
  *
  * All functions are thread-safe. tests/unit/actor/state/winner_test.c tabulates the outcomes. */
 #ifndef ACTOR_STATE_VERSION_H
@@ -20,25 +20,25 @@ struct runtime;
 /* Special values of state_version.changed. */
 enum {
     STATE_UNCHANGED = 0, /* the state is as `init` left it */
-    STATE_LONG_AGO = 1,  /* changed at an unknown time, or before every other change */
+    STATE_LONG_AGO = 1,  /* the state has changed at an unknown time, or before every other change */
 };
 
-/* The store epoch of a state that must not replace any change. */
+/* The epoch under which a store gets a state that must not replace any saved change. */
 enum { STATE_LOWEST_EPOCH = 1 };
 
-/* The ages that stand for the two special values between nodes. */
+/* The ages with which STATE_UNCHANGED and STATE_LONG_AGO are sent to other nodes. */
 #define STATE_AGE_UNCHANGED ((uint64_t)INT64_MAX)
 #define STATE_AGE_LONG_AGO ((uint64_t)INT64_MAX / 2)
 
 struct state_version {
     uint64_t epoch;   /* the epoch of the hold under which the process ran, unless `exact` */
     uint32_t changed; /* time of the last change, in ticks (TICK_SHIFT) */
-    bool exact;       /* `epoch` is the state's store epoch, which exceeds those of its ancestors */
+    bool exact;       /* `epoch` is the one under which a store saves the state, above those of its ancestors */
 
     /* The remaining fields are set only for the state of a running process. */
     bool is_running;
     bool equals_ancestor;    /* the state is the snapshot that the process loaded or saved last */
-    uint64_t ancestor_epoch; /* the store epoch of that snapshot; 0: unknown */
+    uint64_t ancestor_epoch; /* the epoch under which a store has that last snapshot; 0 if unknown */
 };
 
 /* Whether the state `incoming` replaces the state `present`. A tie keeps `present`. */
@@ -46,10 +46,10 @@ bool state_version_wins(const struct state_version *incoming, const struct state
 
 /* ---- Conversions for a store ---- */
 
-/* The epoch under which a state is saved. */
+/* Returns the epoch under which a store saves a state. */
 uint64_t state_version_store_epoch(const struct runtime *rt, const struct state_version *version);
 
-/* The time of the last change of a snapshot that has this store epoch. */
+/* Returns the time of the last change of a snapshot that a store has under this epoch. */
 uint32_t state_changed_of_epoch(const struct runtime *rt, uint64_t epoch);
 
 /* ---- Conversions for messages between nodes ---- */
