@@ -1,6 +1,7 @@
 /* Entry points of the global name server: peer tracking, message dispatch and the periodic tick. */
 #include "net/otp/global_state.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/term/items.h"
@@ -216,6 +217,7 @@ void global_peer_down(struct global *g, mesh_bytes peer, uint64_t now_ms)
     if (lost && !p->is_mesh && lost_prevents_overlap(g))
         lost_announce(g, peer);
     global_node_down(g, p);
+    assert(g->locking != p);
     global_peer_remove(g, p);
 }
 

@@ -12,6 +12,8 @@
  * after new_nodes is sent, so that later requests are served after that message, or when the session ends early. */
 #include "net/otp/global_state.h"
 
+#include <assert.h>
+
 #include "base/term/local_buf.h"
 #include "base/util/log/limits.h"
 
@@ -62,6 +64,7 @@ static void locker_send_lock_set(struct global *g, const struct peer_state *p, b
 /* Consumes the peer's lock_set in the state WAITS_PEER. */
 static void locker_handle_peer_lock(struct global *g, struct peer_state *p)
 {
+    assert(g->locker == LOCKER_WAITS_PEER && g->locking == p);
     const enum peer_lock state = p->lock_set;
     p->lock_set = PEER_LOCK_NONE;
     if (state == PEER_LOCK_SET)
@@ -75,6 +78,7 @@ static void locker_on_lock_result(struct global *g, enum multilock_result result
     struct peer_state *p = g->locking;
     if (result == MULTILOCK_PENDING || !p)
         return;
+    assert(g->locker == LOCKER_ACTIVE || g->locker == LOCKER_PASSIVE);
     const bool active = g->locker == LOCKER_ACTIVE;
     g->locker_since_ms = g->now_ms;
     if (result == MULTILOCK_FAILED) {
@@ -104,6 +108,8 @@ bool locker_reaches_all(const struct global *g)
 /* Starts locking for a session with p. Fails if a known node is unreachable, since it would never learn of p. */
 static void locker_begin(struct global *g, struct peer_state *p, bool active)
 {
+    assert(g->locker == LOCKER_IDLE && g->locking == NULL);
+    assert(p->pending && p->peer_locker.len > 0);
     g->locking = p;
     g->locker = active ? LOCKER_ACTIVE : LOCKER_PASSIVE;
     g->locker_since_ms = g->now_ms;

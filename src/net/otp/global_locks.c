@@ -2,6 +2,7 @@
  * resource, through one or more processes. */
 #include "net/otp/global_state.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/term/local_buf.h"
@@ -91,6 +92,7 @@ bool lock_can_set(const struct global *g, mesh_term id)
 static void global_lock_remove(struct global *g, struct global_lock **at)
 {
     struct global_lock *lock = *at;
+    assert(lock->acquirers == NULL && g->lock_count > 0);
     *at = lock->next;
     g->lock_count--;
     mesh_term_release(&lock->resource);
@@ -179,7 +181,8 @@ bool lock_set(struct global *g, mesh_term id, mesh_term pid)
     }
     if (global_locks_acquirer_add(g, lock, pid))
         return true;
-    global_lock_remove(g, &g->locks); /* the new lock is the list head */
+    assert(g->locks == lock);
+    global_lock_remove(g, &g->locks);
     return false;
 }
 
@@ -289,6 +292,7 @@ static void global_locks_flush_whereis(struct global *g)
     while (g->whereis) {
         struct lock_whereis_query *w = g->whereis;
         g->whereis = w->next;
+        assert(g->whereis_count > 0);
         g->whereis_count--;
         global_locks_whereis_reply(g, mesh_str(w->peer), w->name, w->from, w->tag);
         global_locks_whereis_free(w);

@@ -3,6 +3,7 @@
  * awaited: a process's requests are served in order, and the next request uses a new reference. */
 #include "net/otp/global_state.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/term/local_buf.h"
@@ -19,6 +20,7 @@ static void multilock_add(struct multilock *multilock, mesh_bytes node, enum mul
 {
     if (multilock_has(multilock, node))
         return;
+    assert(multilock->count <= GLOBAL_PEERS_MAX);
     if (multilock->count == multilock->cap)
         ARRAY_MUST_GROW(multilock->nodes, multilock->cap, 8); /* at most GLOBAL_PEERS_MAX + 1 */
     struct multilock_node *n = &multilock->nodes[multilock->count++];
@@ -33,8 +35,8 @@ int multilock_start(struct global *g, struct multilock *multilock, mesh_term req
 {
     const char *boss = g->service->self;
     LOCAL_BUF(id);
+    assert(multilock->step == MULTILOCK_IDLE && multilock->id.len == 0);
     multilock->count = 0;
-    multilock->step = MULTILOCK_IDLE;
     multilock->since_ms = g->now_ms;
 
     for (const struct peer_state *p = g->peers; p; p = p->next)
@@ -111,6 +113,7 @@ void multilock_fini(struct multilock *multilock)
 /* Sends set_lock to all nodes of a step. */
 static void multilock_request(struct global *g, struct multilock *multilock, enum multilock_step step)
 {
+    assert(step >= MULTILOCK_BOSS && step <= MULTILOCK_REST);
     LOCAL_BUF(buf);
     const mesh_term pid = multilock_own_pid(g, multilock, &buf);
     LOCAL_BUF(request);
@@ -150,6 +153,7 @@ static enum multilock_result multilock_state(const struct multilock *multilock, 
 
 enum multilock_result multilock_run(struct global *g, struct multilock *multilock)
 {
+    assert(multilock->id.len > 0 && multilock->step != MULTILOCK_HELD);
     if (multilock->step == MULTILOCK_IDLE) {
         multilock->step = MULTILOCK_BOSS;
         if (!lock_can_set(g, multilock->id)) {
@@ -178,6 +182,7 @@ enum multilock_result multilock_run(struct global *g, struct multilock *multiloc
 /* Sends a request to all other locked nodes while the lock is held. MULTILOCK_DONE means that all have replied. */
 enum multilock_result multilock_broadcast(struct global *g, struct multilock *multilock, mesh_term request)
 {
+    assert(multilock->step == MULTILOCK_HELD);
     multilock->step = MULTILOCK_BROADCAST;
     multilock->since_ms = g->now_ms;
     multilock->ref = ++g->last_ref;

@@ -300,6 +300,7 @@ void global_monitor_names(struct global *g, mesh_bytes peer)
 /* Sends the queued signals of a newly connected node. */
 void name_node_up(struct global *g, struct peer_state *p)
 {
+    assert(p->up);
     for (const struct global_queued_signal *queued = p->queued; queued; queued = queued->next)
         global_names_send_signal(g, queued->kind, queued->pid, queued->message);
     names_clear_signals(p);
@@ -405,6 +406,7 @@ static bool global_names_next(struct item_cursor *at, mesh_term *name, mesh_term
 bool names_compare(struct global *g, struct peer_state *p)
 {
     mesh_term name, pid, method;
+    assert(p->locked && p->clash_ref == 0);
     if (!p->comparing)
         p->uncompared = items_of(p->names);
     p->comparing = true;
@@ -419,6 +421,7 @@ bool names_on_clash_reply(struct global *g, struct peer_state *p, mesh_term winn
 {
     mesh_term name, pid, method;
     size_t at;
+    assert(p->comparing && p->clash_ref != 0);
     p->clash_ref = 0;
     if (global_names_next(&p->uncompared, &name, &pid, &method)) {
         if (global_names_search(g, name, &at))

@@ -2,6 +2,7 @@
  * `global` on all known nodes. */
 #include "net/otp/global_state.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/term/local_buf.h"
@@ -21,6 +22,7 @@ static void global_request_remove(struct global *g, struct global_request **at)
 {
     struct global_request *r = *at;
     *at = r->next;
+    assert(g->request_count > 0);
     g->request_count--;
     global_request_free(r);
 }
@@ -29,6 +31,7 @@ static void global_request_remove(struct global *g, struct global_request **at)
 static void global_request_retry(struct global *g, struct global_request *r)
 {
     static const struct retry_policy retry = {.first_ms = 125, .max_ms = 8000};
+    assert(r->multilock.step == MULTILOCK_IDLE);
     r->wake_ms = g->now_ms + 1 + global_random(g, retry_delay_ms(&retry, ++r->tries, 0));
 }
 
@@ -69,6 +72,7 @@ static bool global_request_allowed(const struct global *g, const struct global_r
 
 static void global_request_end_change(struct global *g, struct global_request *r, bool yes)
 {
+    assert(r == g->requests && !r->ended);
     multilock_release(g, &r->multilock);
     r->ended = true;
     r->yes = yes;

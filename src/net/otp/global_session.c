@@ -2,6 +2,8 @@
  * global_locker.c holds the lock during the session. */
 #include "net/otp/global_state.h"
 
+#include <assert.h>
+
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 
@@ -28,6 +30,7 @@ void session_start(struct global *g, struct peer_state *p)
 {
     if (g->closing || p->known || p->my_tag != 0 || !p->up)
         return;
+    assert(!p->pending && g->locking != p);
     p->my_tag = ++g->last_tag;
     const mesh_pid pid = service_pid(g->service, g->config.locker);
     LOCAL_BUF(message);
@@ -118,6 +121,7 @@ static void session_end_for_nodes(struct global *g, mesh_term known)
 /* Completes a session: applies the changes, notifies the previously known nodes and marks the peer as known. */
 static void session_finish(struct global *g, struct peer_state *p)
 {
+    assert(g->locking == p && p->ops_ready);
     mesh_term element, requester, ops, nodes, peer_known = {0};
     LOCAL_ITEMS(added);
     LOCAL_BUF(message);
@@ -152,6 +156,7 @@ static void session_finish(struct global *g, struct peer_state *p)
 /* Sends the result of the name comparison, and finishes if the peer's result has arrived. */
 static void session_compared(struct global *g, struct peer_state *p)
 {
+    assert(g->locker == LOCKER_WAITS_END && !p->ops_ready);
     mesh_term res = {0};
     LOCAL_BUF(known);
     LOCAL_BUF(message);
@@ -169,6 +174,8 @@ static void session_compared(struct global *g, struct peer_state *p)
 
 void session_locked(struct global *g, struct peer_state *p)
 {
+    assert(g->locking == p && !p->locked);
+    assert(g->locker_lock.step == MULTILOCK_HELD);
     LOCAL_BUF(names);
     LOCAL_BUF(message);
     int built = names_put(g, &names);

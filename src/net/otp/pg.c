@@ -125,6 +125,7 @@ static uint64_t pg_monitor(struct pg *pg, const struct pg_peer *p)
 /* Fires the monitor that the peer's scope process has on this scope. */
 static void pg_send_down(const struct pg *pg, const struct pg_peer *p)
 {
+    assert(!p->is_mesh && p->process.number != 0);
     const struct service *s = pg->config.service;
     LOCAL_BUF(own);
     LOCAL_BUF(watcher);
@@ -173,6 +174,7 @@ static uint32_t pg_room_for_pids(const struct pg *pg, size_t used)
 /* Sends the members of one group as join messages of bounded size. */
 static void pg_send_joins(const struct pg *pg, const struct pg_peer *p, const struct pg_member_set *s)
 {
+    assert(s->peer == &pg->self);
     const mesh_pid self = pg_self(pg);
     const uint32_t room = pg_room_for_pids(pg, s->group->len), batch = room > PG_BATCH_MIN ? room : PG_BATCH_MIN;
     for (uint32_t at = 0; at < s->numbers.count; at += batch) {

@@ -2,6 +2,7 @@
  * of the list, because joins from one node tend to arrive together. */
 #include "net/otp/pg_state.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/term/hash.h"
@@ -32,6 +33,7 @@ static struct pg_group *pg_group_make(struct pg *pg, mesh_term name)
 
 static void pg_group_free(struct pg *pg, struct pg_group *g)
 {
+    assert(g->sets == NULL && pg->config.shared->name_bytes >= g->len);
     pg->config.shared->name_bytes -= g->len;
     hash_table_remove(&pg->groups, &g->hashed);
     hash_table_shrink(&pg->groups);
@@ -72,6 +74,7 @@ static void pg_member_set_trim(struct pg *pg, struct pg_member_set *s)
     if (s->numbers.count > 0)
         return;
     (void)pg_member_set_find(g, s->peer); /* moves s to the front */
+    assert(g->sets == s);
     g->sets = s->next;
     list_remove(&s->in);
     free(s);
@@ -205,6 +208,7 @@ bool pg_remove_local(struct pg *pg, mesh_term group, uint64_t number)
 const struct pg_group *pg_any_group(const struct pg *pg, uint64_t number)
 {
     const struct pg_own *o = pg_own_find(pg, number);
+    assert(o == NULL || o->groups.count > 0);
     return o != NULL ? (const struct pg_group *)(uintptr_t)o->groups.numbers[0] : NULL;
 }
 
@@ -222,5 +226,6 @@ void pg_members_fini(struct pg *pg)
         pg_clear(pg, p);
     pg_clear(pg, &pg->self);
     hash_table_fini(&pg->own, pg_members_drop_own);
-    hash_table_fini(&pg->groups, NULL); /* a group is freed with its last member set */
+    assert(pg->groups.count == 0); /* a group is freed with its last member set */
+    hash_table_fini(&pg->groups, NULL);
 }

@@ -1,5 +1,7 @@
 /* Remote function calls from other nodes. A request is parsed into a struct spawn_job, whose form determines how the
  * outcome is encoded. */
+#include <assert.h>
+
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/term/wire.h"
@@ -78,6 +80,7 @@ static void spawn_send_exit(const struct spawn *spawn, const struct spawn_job *j
 static void spawn_job_end(const struct spawn *spawn, const struct spawn_job *job, enum spawn_outcome outcome,
                           mesh_term result)
 {
+    assert(outcome != SPAWN_LATER);
     const struct service_call call = {.from = job->from, .tag = job->tag};
     LOCAL_BUF(encoded);
     LOCAL_BUF(stack);

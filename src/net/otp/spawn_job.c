@@ -1,6 +1,7 @@
 /* Table of remote calls with deferred outcomes, indexed by token and by calling peer. */
 #include "net/otp/spawn_job.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
@@ -74,6 +75,7 @@ void job_free(struct spawn_job *job)
 void job_remove(struct spawn *spawn, struct spawn_job *job)
 {
     const uint32_t place = (uint32_t)job->token;
+    assert(spawn->jobs[place] == job && *job->back == job);
     *job->back = job->next;
     if (job->next)
         job->next->back = job->back;
@@ -113,6 +115,7 @@ bool job_save(struct spawn *spawn, const struct spawn_job *job)
         return false;
     }
     struct spawn_peer *owner = spawn_job_peer_make(spawn, job->peer);
+    assert(owner->count < SPAWN_PER_PEER_MAX && spawn->jobs[(uint32_t)copy->token] == NULL);
     copy->owner = owner;
     copy->peer = mesh_str(owner->name);
     copy->next = owner->jobs;
@@ -128,6 +131,7 @@ bool job_save(struct spawn *spawn, const struct spawn_job *job)
 static void spawn_job_drop_all(struct spawn *spawn, struct spawn_peer *peer)
 {
     for (struct spawn_job *job = peer->jobs, *next; job; job = next) {
+        assert(job->owner == peer);
         next = job->next;
         spawn->jobs[(uint32_t)job->token] = NULL;
         job_free(job);
