@@ -2,6 +2,7 @@
  * and fires a peer's monitors and links when its connection ends. Runs on the thread that delivers them. */
 #include "net/remote/remote.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "actor/live/clients.h"
@@ -105,6 +106,7 @@ static struct proxy *remote_proxy_of(struct remote *f, mesh_bytes peer, mesh_ter
 static void remote_push_by_link(struct remote *f, struct worker *w, const struct remote_relation *rel,
                                 enum message_kind kind, mesh_term reason)
 {
+    assert(rel->kind == RELATION_LINK && rel->active);
     struct proxy *s = rel->proxy;
     const struct signal signal = {
         .kind = kind, .from = s->number, .by_link = kind == MESSAGE_EXIT, .who = s->pid, .term = reason};
@@ -115,6 +117,7 @@ static void remote_push_by_link(struct remote *f, struct worker *w, const struct
 
 static void remote_push_down(struct remote *f, struct worker *w, const struct remote_relation *rel, mesh_term reason)
 {
+    assert(rel->kind == RELATION_MONITOR_OUT);
     const struct signal signal = {
         .kind = MESSAGE_DOWN, .from = rel->proxy->number, .ref = rel->ref, .who = rel->proxy->pid, .term = reason};
     signal_push_reliably(f->runtime, w, rel->local, signal);
@@ -415,6 +418,7 @@ void remote_peer_down(struct remote *f, struct worker *w, mesh_bytes peer)
         p->connecting = true; /* keeps p allocated during the loop */
         for (struct list *at = p->proxies.next, *next; at != &p->proxies; at = next) {
             struct proxy *s = container_of(at, struct proxy, in);
+            assert(s->peer == p && s->refs > 0);
             s->refs++;
             while (!list_is_empty(&s->relations))
                 remote_break_relation(f, w, container_of(s->relations.next, struct remote_relation, in));

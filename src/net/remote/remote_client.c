@@ -6,6 +6,7 @@
  *
  * A call enters the handle table before it is sent. The reply, the DOWN, the end of the link and the caller's timeout
  * race to remove it, on any thread, and the winner completes it. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -188,6 +189,7 @@ struct outgoing_call *remote_client_take(struct remote *f, mesh_bytes peer)
         tail = &a->next;
     }
     *tail = NULL;
+    assert(f->outgoing.count == f->outgoing.numbers.used);
     spin_unlock(&f->outgoing.lock);
     return taken;
 }

@@ -320,6 +320,7 @@ void remote_relations_fini(struct remote *f)
             remote_empty_queue(f, peer, false);
             remote_peer_free_if_unused(f, peer);
         }
+    assert(f->relation_count == 0 && f->proxy_count == 0 && f->waiting_bytes == 0);
     id_table_fini(&f->relations);
     id_table_fini(&f->proxies);
     handle_table_fini(&f->proxy_handles);

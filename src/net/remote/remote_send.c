@@ -3,6 +3,7 @@
  *
  * A message to a connected node skips the lock, but only while all queues are empty. Otherwise it could overtake a
  * queued message from the same sender. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -59,6 +60,7 @@ static int remote_enqueue(struct remote *f, struct remote_peer *peer, const stru
     w->control.ref = remote_copy_term(w, c->ref);
     w->control.message = remote_copy_term(w, c->message);
     w->control.trace = (const mesh_trace *)remote_copy_term(w, trace).data;
+    assert(w->len == len && *peer->tail == NULL);
     *peer->tail = w;
     peer->tail = &w->next;
     f->waiting_bytes += len;
@@ -82,6 +84,7 @@ void remote_discard(struct runtime *rt, mesh_term message, enum discard_cause ca
 
 void remote_empty_queue(struct remote *f, struct remote_peer *peer, bool send)
 {
+    assert(peer->connecting || peer->waiting == NULL);
     uint32_t waiting = atomic_load_explicit(&f->waiting, memory_order_relaxed);
     for (struct queued_control *next, *w = peer->waiting; w != NULL; w = next) {
         next = w->next;
@@ -89,6 +92,7 @@ void remote_empty_queue(struct remote *f, struct remote_peer *peer, bool send)
             send = f->ops.send(f->context, remote_peer_name(peer), &w->control, w->sender) != MESH_ENOPROCESS;
         if (!send && remote_is_one_way(&w->control))
             remote_discard(f->runtime, w->control.message, DISCARD_NO_ROUTE);
+        assert(waiting > 0 && f->waiting_bytes >= w->len);
         waiting--;
         f->waiting_bytes -= w->len;
         free(w);
@@ -154,6 +158,7 @@ static void remote_send_behind(struct remote *f, mesh_bytes name, const struct c
 
 void remote_send_exit(struct remote *f, mesh_bytes peer, const struct exit_notice *e)
 {
+    assert(e->kind == CONTROL_DOWN || e->kind == CONTROL_EXIT);
     LOCAL_BUF(from);
     remote_put_local_pid(f, &from, e->local);
     const struct control c = {.kind = e->kind,
@@ -226,6 +231,7 @@ static uint64_t remote_hook_find(void *context, const mesh_pid *pid)
 /* Sends a control message about a relation. With `begin`, it may request a connection, and may fail. */
 static int remote_send_relation(struct remote *f, enum control_kind kind, const struct remote_relation *rel, bool begin)
 {
+    assert(rel->kind == RELATION_MONITOR_OUT || rel->kind == RELATION_LINK);
     LOCAL_BUF(from);
     LOCAL_BUF(ref);
     int rc = remote_put_local_pid(f, &from, rel->local);
@@ -308,6 +314,7 @@ static void remote_send_on_down(struct remote *f, struct proxy *s, const struct 
     struct remote_relation *rel = remote_relation_by_ref(f, signal->ref);
     if (rel == NULL || rel->proxy != s)
         return;
+    assert(rel->kind == RELATION_MONITOR_IN);
     remote_send_exit(
         f, remote_peer_name(s->peer),
         &(struct exit_notice){CONTROL_DOWN, rel->local, block_term(s->pid), rel->remote_ref, signal->term, rel->name});

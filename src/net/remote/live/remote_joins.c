@@ -13,6 +13,7 @@
  *
  * A link's thread only queues a request, as a command of the endpoint. Unless noted, the functions run in the
  * endpoint's handler, which owns the joins. The first request opens the endpoint, so other nodes pay nothing. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -100,6 +101,7 @@ static void remote_joins_demonitor(mesh_endpoint *e, uint64_t number)
 /* Ends a join without a notice to the client. A join that is not answered yet fails with `outcome`. */
 static void remote_joins_leave(struct remote *f, struct remote_join *j, mesh_outcome outcome)
 {
+    assert(j->handle != NULL);
     if (j->call != NULL)
         remote_joins_answer(j->call, outcome);
     else
@@ -243,6 +245,7 @@ static int remote_joins_add(mesh_endpoint *e, const struct remote_join_request *
     }
     hash_table_must_add(&f->joins.by_ref, &j->by_ref);
     hash_table_must_add(&f->joins.by_monitor, &j->by_monitor);
+    assert(f->joins.by_ref.count == f->joins.by_monitor.count);
     return MESH_OK;
 }
 
@@ -288,6 +291,7 @@ static void remote_joins_run(mesh_endpoint *e, struct endpoint_command *command)
 static void remote_joins_end_opening(struct remote_joins *joins, mesh_endpoint *e, int rc)
 {
     pthread_mutex_lock(&joins->lock);
+    assert(joins->is_opening);
     *joins->last = NULL;
     for (struct endpoint_command *next, *command = joins->waiting; command != NULL; command = next) {
         next = command->next;
