@@ -10,6 +10,7 @@ static void driver_on_timer(uv_timer_t *timer)
     struct discovery *d = timer->data;
     struct source_action action;
     uint64_t now_ms = clock_now_ms();
+    assert(!d->stopping);
     while (source_next(d->source, now_ms, &action))
         d->ops->perform(d, &action);
     d->env.changed(d->env.context);
@@ -44,6 +45,7 @@ void driver_release(struct discovery *d)
     assert(d->handles > 0);
     if (--d->handles > 0)
         return;
+    assert(d->stopping);
     void (*stopped)(void *context) = d->stopped;
     void *context = d->stopped_context;
     source_destroy(d->source);

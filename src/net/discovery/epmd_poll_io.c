@@ -1,6 +1,7 @@
 /* I/O of the LocalEpmd and ErlangHosts discovery strategies, with at most one epmd query per host in flight. LocalEpmd
  * queries loopback, and names the nodes with this node's host. ErlangHosts queries each host in .hosts.erlang, which
  * is read once, before the start. */
+#include <assert.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -77,6 +78,7 @@ static void epmd_poll_io_perform(struct discovery *d, const struct source_action
 {
     struct epmd_poll_io *io = (struct epmd_poll_io *)d;
     struct epmd_poll_io_slot *slot = &io->slots[action->host];
+    assert(action->host < io->count && slot->query == NULL);
     driver_hold(d);
     const char *loopback = io->local ? loopback_address() : NULL;
     slot->query = epmd_query_start(d->env.loop, loopback != NULL ? loopback : epmd_poll_host(d->source, action->host),

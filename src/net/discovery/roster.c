@@ -112,6 +112,7 @@ static struct roster_peer *roster_find_or_add(struct roster *r, mesh_bytes name)
 
 static void roster_remove(struct roster *r, size_t i)
 {
+    assert(i < r->count && r->peers[i].state != ROSTER_LINKED);
     free(r->peers[i].name);
     r->count--;
     r->peers[i] = r->peers[r->count];
@@ -180,6 +181,7 @@ static uint32_t roster_retry_ms(const struct roster *r, const struct roster_peer
 /* The delay counts from the start of the failed dial, so that one which has timed out is repeated at once. */
 static void roster_back_off(struct roster *r, struct roster_peer *peer, uint64_t now_ms)
 {
+    assert(peer->state == ROSTER_DIALLING);
     const uint32_t max_ms = roster_retry_ms(r, peer, now_ms);
     const struct retry_policy retry = {(uint32_t)min_u64(ROSTER_FIRST_RETRY_MS, max_ms), max_ms, .jitter_percent = 25};
     peer->state = ROSTER_WAITING;
@@ -206,6 +208,7 @@ static struct roster_source *roster_choose_source(struct roster *r, const struct
 
 static void roster_dial(struct roster *r, struct roster_peer *peer, struct roster_source *s, uint64_t now_ms)
 {
+    assert(peer->state == ROSTER_WAITING && peer->due_ms <= now_ms);
     if (now_ms >= s->window_ms + ROSTER_WINDOW_MS)
         *s = (struct roster_source){s->policy, now_ms, 0};
     s->dials++;
@@ -302,6 +305,7 @@ bool roster_list(struct roster *r, mesh_bytes name, const struct roster_listing 
 
 void roster_unlist(struct roster *r, size_t source, uint8_t group, uint64_t now_ms)
 {
+    assert(source != ROSTER_MEMORY && source < r->source_count);
     for (size_t i = 0; i < r->count; i++)
         if (r->peers[i].group[source] == group)
             r->peers[i].until_ms[source] = min_u64(r->peers[i].until_ms[source], now_ms);

@@ -1,6 +1,7 @@
 /* I/O of the Kubernetes.DNS, Kubernetes.DNSSRV and DNSPoll discovery strategies, with at most one query per record type
  * in flight. A node named by its IP address queries only that address family, so that a dual-stack peer is found once.
  * A node named by a host name queries both. */
+#include <assert.h>
 #include <string.h>
 
 #include <mesh/error.h>
@@ -85,6 +86,7 @@ static void dns_io_perform(struct discovery *d, const struct source_action *acti
 {
     struct dns_io *io = (struct dns_io *)d;
     struct dns_io_slot *slot = &io->slots[action->host];
+    assert(action->host < io->count && slot->query == NULL);
     driver_hold(d);
     slot->query = dns_query_start(d->env.loop, &slot->question, &dns_io_query_fns, slot);
 }

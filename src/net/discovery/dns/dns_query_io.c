@@ -88,6 +88,7 @@ static void dns_query_on_poll_closed(uv_handle_t *handle)
 /* Closes all handles. `answered` is not called by later events. */
 static void dns_query_close(struct dns_query *q)
 {
+    assert(!q->done);
     q->done = true;
     if (q->setup != NULL)
         dns_channel_abandon(q->setup);

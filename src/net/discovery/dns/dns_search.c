@@ -2,6 +2,7 @@
  * all of its versions. */
 #include "net/discovery/dns/dns_search.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,6 +47,7 @@ static void dns_search_read_file(const char *at, const char **domains, unsigned 
 /* Adds name.domain, unless it is too long or listed already. An empty domain is the root. */
 static void dns_search_add(struct dns_search_names *out, const char *name, const char *domain, size_t len)
 {
+    assert(out->count <= DNS_SEARCH_DOMAINS_MAX);
     char *next = out->names[out->count];
     len -= len > 0 && domain[len - 1] == '.';
     if (len > 0 && strlen(name) + 1 + len > DNS_NAME_MAX_BYTES)
