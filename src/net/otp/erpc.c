@@ -18,7 +18,7 @@ static bool erpc_read_call(mesh_term message, struct erpc_call *c)
 
 bool erpc_read(const struct control *request, struct erpc_call *out)
 {
-    static const char monitor[] = "\154\0\0\0\1\167\7monitor\152"; /* [monitor] */
+    static const char monitor[] = "\154\0\0\0\1\167\7monitor\152"; /* the encoding of [monitor] */
     static const char none[] = "\152";
     struct erpc_call c = {.cast = request->arity == 3};
     if (request->kind != CONTROL_SPAWN || !bytes_equal(request->module, mesh_str("erpc")))

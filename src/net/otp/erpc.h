@@ -12,9 +12,9 @@
 /* A parsed request. The fields point into the message. */
 struct erpc_call {
     bool cast;
-    mesh_term res; /* calls only: the first element of the outcome */
+    mesh_term res; /* the term that the caller of a call expects as the first element of the outcome */
     mesh_bytes module, function;
-    mesh_term args; /* a proper list */
+    mesh_term args; /* the function's arguments, as a proper list */
     uint32_t arity;
 };
 

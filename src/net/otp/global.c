@@ -44,7 +44,7 @@ void global_info(struct global *g, const struct peer_state *p, int built, const 
     service_send_name(g->service, mesh_str(p->name), g->config.server, global_server_name, built, message);
 }
 
-/* Sends a gen_cast. */
+/* Sends a message to the peer's global name server as a gen_cast. */
 void global_cast(struct global *g, const struct peer_state *p, int built, const mesh_buf *message)
 {
     LOCAL_BUF(cast);
@@ -53,7 +53,7 @@ void global_cast(struct global *g, const struct peer_state *p, int built, const 
     global_info(g, p, built, &cast);
 }
 
-/* Sends a gen_call. The reply {Ref, Value} goes to the process `from`. */
+/* Sends a gen_call to a registered name on another node. The reply {Ref, Value} goes to the local process `from`. */
 void global_send_call(struct global *g, mesh_bytes node, const char *name, uint64_t from, uint64_t ref,
                       mesh_term request)
 {
@@ -210,7 +210,7 @@ void global_peer_down(struct global *g, mesh_bytes peer, uint64_t now_ms)
     name_node_down(g, peer);
     if (!p)
         return;
-    const bool lost = p->up && !p->removing; /* not a failed dial, after which is_mesh is unknown */
+    const bool lost = p->up && !p->removing; /* after a failed dial, is_mesh is unknown */
     p->up = false;
     session_node_down(g, peer);
     request_node_down(g, peer);
@@ -230,7 +230,7 @@ static int global_put_synced(const struct global *g, mesh_buf *out)
     return items_finish(&list, out);
 }
 
-/* Handles register and unregister from the lock's acquirer. */
+/* Handles a register or unregister request from the process that holds the lock. Returns false for any other. */
 static bool global_change_names(struct global *g, const struct service_call *call, mesh_buf *value, int *built)
 {
     mesh_term name, pid, method;
@@ -250,7 +250,7 @@ static bool global_change_names(struct global *g, const struct service_call *cal
     return true;
 }
 
-/* Encodes the reply into value. Returns false for an unknown request. */
+/* Handles a gen_call to the server, and encodes the reply into value. Returns false for an unknown request. */
 static bool global_on_request(struct global *g, const struct service_call *call, mesh_buf *value, int *built)
 {
     mesh_term id;
@@ -370,7 +370,7 @@ struct global *global_create(const struct global_config *config)
     g->config = *config;
     g->service = config->service;
     g->random = config->seed;
-    /* Unique per incarnation: random high bits, the node's creation in the low bits. */
+    /* The incarnation differs for each run of the node: it has random high bits, and the creation in the low ones. */
     g->incarnation = (int64_t)(global_random(g, UINT64_C(1) << 28) << 32 | config->service->creation);
     return g;
 }

@@ -26,22 +26,22 @@
 
 #define GLOBAL_VERSION 8
 #define GLOBAL_STEP_MS 15000
-#define GLOBAL_CLASH_MS 5000 /* timeout for a remote clash resolution */
+#define GLOBAL_CLASH_MS 5000 /* how long to wait for another node to resolve a name clash */
 #define GLOBAL_NAMES_MAX 16384
 #define GLOBAL_LOCKS_MAX 4096
 #define GLOBAL_ACQUIRERS_MAX 64 /* the most processes that hold one lock */
 #define GLOBAL_PEERS_MAX 4096
-#define GLOBAL_REQUESTS_MAX 256 /* concurrent local requests */
-#define GLOBAL_WHEREIS_MAX 256  /* whereis queries deferred while the names are locked */
-#define GLOBAL_LOST_MAX 1024    /* lost connections remembered */
+#define GLOBAL_REQUESTS_MAX 256 /* the most local requests that may be pending */
+#define GLOBAL_WHEREIS_MAX 256  /* the most whereis queries that may wait while the names are locked */
+#define GLOBAL_LOST_MAX 1024    /* the most notices of lost connections that are remembered */
 #define GLOBAL_LOST_MS UINT64_C(3600000)
 
 struct global_config {
     const struct service *service;
-    uint64_t server, locker, registrar; /* reserved local pid numbers */
-    uint32_t ref_word;                  /* reserved third word of the server's references */
-    uint64_t seed;                      /* random, or fixed in tests */
-    bool overlapping;                   /* prevent_overlapping_partitions is false */
+    uint64_t server, locker, registrar; /* the pid numbers that are reserved for the three roles */
+    uint32_t ref_word;                  /* the third word of the server's references, which no others use */
+    uint64_t seed;                      /* seeds the random delays; tests use a fixed value */
+    bool overlapping;                   /* OTP's prevent_overlapping_partitions is off */
 
     /* Delivers an exit signal (CONTROL_EXIT2) or message (CONTROL_SEND) to a local process that lost its name. */
     bool (*deliver)(void *context, mesh_bytes self, const struct control *signal);
@@ -54,13 +54,14 @@ struct global_config {
     void *context;
 };
 
-struct global; /* global_state.h */
+struct global; /* defined in global_state.h */
 
 /* Copies the config; the objects it points to must outlive the result. Free with global_destroy. */
 struct global *global_create(const struct global_config *config);
 void global_destroy(struct global *g);
 
-/* Connection events, for visible nodes only. is_mesh: the peer is a C node. peer_down also reports a failed connect. */
+/* Report that a visible node has connected or disconnected. is_mesh says that the peer is a C node. global_peer_down
+ * also reports a failed attempt to connect. */
 void global_peer_up(struct global *g, mesh_bytes peer, bool is_mesh, uint64_t now_ms);
 void global_peer_down(struct global *g, mesh_bytes peer, uint64_t now_ms);
 
@@ -94,15 +95,15 @@ void global_shutdown(struct global *g);
 int global_register(struct global *g, mesh_term name, mesh_term pid, uint64_t token, uint64_t now_ms);
 int global_unregister(struct global *g, mesh_term name, uint64_t token, uint64_t now_ms);
 
-/* Cancels a name change that has not been applied; `done` is not called. Returns false if there is no such request, or
- * if the change is already applied locally, in which case `done` follows when all nodes have it. */
+/* Cancels a name change that has not been applied; `done` is not called. Returns false if there is no such request. It
+ * also returns false if the change is already applied locally, and `done` then follows when all nodes have it. */
 bool global_cancel(struct global *g, uint64_t token, uint64_t now_ms);
 
 /* Looks up a name. *pid is a view that is valid until the next event. */
 bool global_whereis(const struct global *g, mesh_term name, mesh_term *pid);
 
-/* global:resolve_it/4: resolves a name clash between the pids a and b, and appends the winner or the atom none.
- * Supports the methods of OTP's global; with any other method both lose the name. */
+/* Implements global:resolve_it/4: resolves a name clash between the pids a and b, and appends the winner or the atom
+ * none. It supports the methods of OTP's global. With any other method, both processes lose the name. */
 int global_resolve(struct global *g, mesh_term method, mesh_term name, mesh_term a, mesh_term b, mesh_buf *winner);
 
 /* Returns whether a node is connected and visible. A hidden node may take locks, but shares no names. */

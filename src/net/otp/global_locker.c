@@ -17,7 +17,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/log/limits.h"
 
-/* Schedules the next attempt. The delay gives a turn to other lockers, which this node's lock may have blocked. */
+/* Schedules the locker's next attempt. The delay gives a turn to the lockers that this node's lock has blocked. */
 void locker_schedule(struct global *g, bool just_synced)
 {
     uint64_t known = 0;
@@ -35,7 +35,7 @@ void locker_idle(struct global *g)
     locker_schedule(g, false);
 }
 
-/* Lists the nodes to lock for the session with p: the known nodes, this node and, on the active side, p. */
+/* Prepares the lock for a session with the peer. It covers the known nodes, this node and, if `active`, the peer. */
 static int locker_prepare(struct global *g, struct peer_state *p, bool active)
 {
     LOCAL_BUF(buf);
@@ -96,7 +96,7 @@ static void locker_on_lock_result(struct global *g, enum multilock_result result
     locker_handle_peer_lock(g, p);
 }
 
-/* Returns whether all known nodes are connected. A missing connection is in progress and either succeeds or fails. */
+/* Returns whether all known nodes are connected. A known node without a connection is being dialled. */
 bool locker_reaches_all(const struct global *g)
 {
     for (const struct peer_state *p = g->peers; p; p = p->next)
@@ -105,7 +105,8 @@ bool locker_reaches_all(const struct global *g)
     return true;
 }
 
-/* Starts locking for a session with p. Fails if a known node is unreachable, since it would never learn of p. */
+/* Starts locking for a session with a peer. Fails if a known node is unreachable, since that node would never learn of
+ * the peer. */
 static void locker_begin(struct global *g, struct peer_state *p, bool active)
 {
     assert(g->locker == LOCKER_IDLE && g->locking == NULL);
@@ -121,7 +122,7 @@ static void locker_begin(struct global *g, struct peer_state *p, bool active)
         locker_on_lock_result(g, multilock_run(g, &g->locker_lock));
 }
 
-/* Starts the passive side for a peer that has set its lock. */
+/* If the locker is idle, starts locking for a peer that has reported its own lock as set. */
 void locker_poll(struct global *g)
 {
     struct peer_state *p = g->has_lock_sets ? g->peers : NULL;

@@ -12,13 +12,13 @@
 
 struct lock_acquirer {
     struct lock_acquirer *next;
-    mesh_term pid;    /* owned */
-    uint64_t monitor; /* 0 for a local process */
+    mesh_term pid;    /* an owned copy of the pid that holds the lock */
+    uint64_t monitor; /* the number of the monitor on the acquirer; 0 if that is a local process */
 };
 
 struct global_lock {
     struct global_lock *next;
-    mesh_term resource, requester; /* owned */
+    mesh_term resource, requester; /* owned copies of the two parts of the lock's id */
     struct lock_acquirer *acquirers;
 };
 
@@ -26,7 +26,7 @@ struct global_lock {
 struct lock_whereis_query {
     struct lock_whereis_query *next;
     char peer[NAME_MAX_BYTES + 1];
-    mesh_term name, from, tag; /* owned */
+    mesh_term name, from, tag; /* owned copies of the queried name and of the reply address */
 };
 
 /* ---- monitors ---------------------------------------------------------------------------------------------------- */
@@ -201,7 +201,7 @@ void lock_del(struct global *g, mesh_term id, mesh_term pid)
     }
 }
 
-/* Removes the acquirers that match `gone`, and returns their number. */
+/* Removes from all locks the acquirers for which `gone` returns true, and returns their number. */
 static size_t global_locks_remove_if(struct global *g, bool (*gone)(const struct lock_acquirer *a, const void *arg),
                                      const void *arg)
 {
@@ -256,8 +256,9 @@ bool lock_global_is_set(const struct global *g)
     return global_locks_main(g) != NULL;
 }
 
-/* Returns whether a name change is still covered by its lock; it may arrive after the nodedown of the locking node. The
- * lock is identified by the process `acquirer` or, if that is empty, by `requester`. */
+/* Returns whether a name change is still covered by its lock. It may not be, because the change can arrive after the
+ * locking node has disconnected. The lock is identified by the process `acquirer` or, if that is empty, by
+ * `requester`. */
 bool lock_is_still_set(const struct global *g, mesh_term acquirer, mesh_term requester)
 {
     const struct global_lock *lock = global_locks_main(g);

@@ -14,7 +14,7 @@
 /* A received notice that node A lost its connection to node B. */
 struct lost {
     struct lost *next;
-    int64_t incarnation, op; /* A's incarnation, and its sequence number of the notice */
+    int64_t incarnation, op; /* node A's incarnation, and the sequence number that it gave the notice */
     uint64_t until_ms;
     char a[NAME_MAX_BYTES + 1], b[NAME_MAX_BYTES + 1];
 };
@@ -24,7 +24,7 @@ bool lost_prevents_overlap(const struct global *g)
     return !g->config.overlapping && !g->closing;
 }
 
-/* Sends to all known or pending peers except one. */
+/* Sends a message to every connected peer that is known or in a session, apart from the node `except`. */
 static void lost_multicast(struct global *g, mesh_bytes except, mesh_term message)
 {
     for (struct peer_state *p = g->peers; p; p = p->next) {
@@ -57,7 +57,7 @@ void lost_expire(struct global *g)
     }
 }
 
-/* Records a notice. Returns false for a duplicate. */
+/* Records the notice that node `a` has lost node `b`. Returns false if that notice or a later one is known. */
 static bool lost_is_new(struct global *g, mesh_bytes a, mesh_bytes b, int64_t incarnation, int64_t op)
 {
     struct lost *l = g->lost;

@@ -9,7 +9,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/array.h"
 
-/* Encodes the requesting pid into buf. */
+/* Encodes the pid that requests the lock into buf. Returns an empty term if out of memory. */
 static mesh_term multilock_own_pid(const struct global *g, const struct multilock *multilock, mesh_buf *buf)
 {
     return service_put_pid(g->service, buf, multilock->pid) == MESH_OK ? mesh_buf_term(buf)
@@ -22,14 +22,14 @@ static void multilock_add(struct multilock *multilock, mesh_bytes node, enum mul
         return;
     assert(multilock->count <= GLOBAL_PEERS_MAX);
     if (multilock->count == multilock->cap)
-        ARRAY_MUST_GROW(multilock->nodes, multilock->cap, 8); /* at most GLOBAL_PEERS_MAX + 1 */
+        ARRAY_MUST_GROW(multilock->nodes, multilock->cap, 8);
     struct multilock_node *n = &multilock->nodes[multilock->count++];
     *n = (struct multilock_node){.step = step};
     bytes_put((uint8_t *)n->name, node.data, node.len);
 }
 
-/* Prepares the lock `global` on all known nodes, which must be connected. This node is locked in own_step, and so is
- * partner, which may be NULL. */
+/* Prepares to take the lock `global` on all known nodes, which must be connected. This node and `partner`, which may be
+ * NULL, are locked in the step own_step. */
 int multilock_start(struct global *g, struct multilock *multilock, mesh_term requester, enum multilock_step own_step,
                     const struct peer_state *partner)
 {
@@ -86,7 +86,7 @@ static void multilock_unlock(struct global *g, struct multilock *multilock, stru
         g->service->actions->disconnect(g->service->context, mesh_str(n->name));
 }
 
-/* Unlocks the boss node last, so that the next acquirer finds the other nodes unlocked. */
+/* Releases the lock on all nodes. The boss is unlocked last, so that the next acquirer finds the others unlocked. */
 void multilock_release(struct global *g, struct multilock *multilock)
 {
     LOCAL_BUF(buf);

@@ -13,13 +13,13 @@
 #include "base/util/log/limits.h"
 
 struct global_name {
-    mesh_term name, pid, method; /* owned */
-    uint64_t monitor;            /* 0 if the process is local */
+    mesh_term name, pid, method; /* owned copies; method is the function that resolves a name clash */
+    uint64_t monitor;            /* the number of the monitor on the process; 0 if the process is local */
 };
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
 
-/* Binary search. *at is the position of name, or its insertion point. */
+/* Returns whether the table has the name. Sets *at to its position, or to where it would be inserted. */
 static bool global_names_search(const struct global *g, mesh_term name, size_t *at)
 {
     size_t low = 0, high = g->name_count;
@@ -68,7 +68,8 @@ static struct global_name *global_name_make(mesh_term name, mesh_term pid, mesh_
     return NULL;
 }
 
-/* Monitors the process. Without a connection the monitor is lost, and global_monitor_names repeats it. */
+/* Monitors the process of a name. If its node is not connected, the monitor is lost, and global_monitor_names sends it
+ * again once the node connects. */
 static void global_names_monitor(struct global *g, struct global_name *n)
 {
     const mesh_bytes node = service_node(n->pid);
@@ -96,7 +97,7 @@ void name_insert(struct global *g, mesh_term name, mesh_term pid, mesh_term meth
     }
     global_names_monitor(g, n);
     if (g->name_count == g->name_cap)
-        ARRAY_MUST_GROW(g->names, g->name_cap, 16); /* at most GLOBAL_NAMES_MAX */
+        ARRAY_MUST_GROW(g->names, g->name_cap, 16); /* the table has at most GLOBAL_NAMES_MAX names */
     memmove(&g->names[at + 1], &g->names[at], (g->name_count - at) * sizeof *g->names);
     g->names[at] = n;
     g->name_count++;
@@ -221,10 +222,10 @@ mesh_term names_default_method(void)
 struct global_queued_signal {
     struct global_queued_signal *next;
     enum control_kind kind;
-    mesh_term pid, message; /* owned */
+    mesh_term pid, message; /* owned copies of the target and of the message or exit reason */
 };
 
-enum { QUEUED_SIGNALS_MAX = 64 }; /* per node */
+enum { QUEUED_SIGNALS_MAX = 64 }; /* the most signals that wait for one node */
 
 static void global_names_free_signal(struct global_queued_signal *queued)
 {
@@ -336,7 +337,7 @@ static void global_names_op_insert(struct item_list *list, mesh_term name, mesh_
     ITEMS_ADD(list, "{:insert, {~t, ~t, ~t}}", name, pid, method);
 }
 
-/* Records the operations that follow from a resolved clash between the peer's {name, pid, method} and ours. */
+/* Records the changes that each side must apply after a name clash between the peer's entry and `ours`. */
 static void global_names_record_winner(struct peer_state *p, mesh_term name, mesh_term pid, mesh_term method,
                                        const struct global_name *ours, mesh_term winner)
 {
@@ -350,7 +351,7 @@ static void global_names_record_winner(struct peer_state *p, mesh_term name, mes
     }
 }
 
-/* Asks the node of our process to resolve a clash. Returns false if no request was sent. */
+/* Asks the node of the process in `ours` to resolve a name clash. Returns false if no request was sent. */
 static bool global_names_request_resolution(struct global *g, struct peer_state *p, mesh_term name, mesh_term pid,
                                             const struct global_name *ours)
 {
@@ -370,7 +371,7 @@ static bool global_names_request_resolution(struct global *g, struct peer_state 
     return true;
 }
 
-/* Compares one of the peer's names. Returns false if another node's reply is needed first. */
+/* Compares one of the peer's names with the local table. Returns false if it must wait for another node's reply. */
 static bool global_names_compare_one(struct global *g, struct peer_state *p, mesh_term name, mesh_term pid,
                                      mesh_term method)
 {
@@ -382,7 +383,7 @@ static bool global_names_compare_one(struct global *g, struct peer_state *p, mes
     }
     const struct global_name *ours = g->names[at];
     if (mesh_term_equal(ours->pid, pid) || bytes_compare(service_self(g->service), mesh_str(p->name)) > 0)
-        return true; /* no clash, or the peer resolves it */
+        return true; /* there is no clash, or the peer has the lower node name and so resolves it */
     if (!global_is_self(g, service_node(ours->pid))) {
         if (global_names_request_resolution(g, p, name, pid, ours))
             return false;
@@ -402,7 +403,7 @@ static bool global_names_next(struct item_cursor *at, mesh_term *name, mesh_term
     return items_next(at, &element) && mesh_match(element, "{~t, ~t, ~t}", name, pid, method) == MESH_OK;
 }
 
-/* Continues comparing the peer's names with ours. Returns true when p->ops and p->res are complete. */
+/* Continues comparing the peer's names with the local table. Returns true when p->ops and p->res are complete. */
 bool names_compare(struct global *g, struct peer_state *p)
 {
     mesh_term name, pid, method;
@@ -416,7 +417,8 @@ bool names_compare(struct global *g, struct peer_state *p)
     return true;
 }
 
-/* Applies a remote clash resolution and continues like names_compare. */
+/* Records the winner that another node has chosen for a name clash, and continues comparing the peer's names. Returns
+ * true when all are compared. */
 bool names_on_clash_reply(struct global *g, struct peer_state *p, mesh_term winner)
 {
     mesh_term name, pid, method;
@@ -427,7 +429,7 @@ bool names_on_clash_reply(struct global *g, struct peer_state *p, mesh_term winn
         if (global_names_search(g, name, &at))
             global_names_record_winner(p, name, pid, method, g->names[at], winner);
         else
-            global_names_op_insert(&p->ops, name, pid, method); /* our process has exited */
+            global_names_op_insert(&p->ops, name, pid, method); /* the local entry has been removed meanwhile */
     }
     return names_compare(g, p);
 }

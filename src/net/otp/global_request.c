@@ -27,7 +27,7 @@ static void global_request_remove(struct global *g, struct global_request **at)
     global_request_free(r);
 }
 
-/* Randomized exponential back-off as in OTP: at most 1/8 s at first, doubling up to 8 s. */
+/* Schedules a retry after a random delay. As in OTP, its bound starts at 1/8 s and doubles up to 8 s. */
 static void global_request_retry(struct global *g, struct global_request *r)
 {
     static const struct retry_policy retry = {.first_ms = 125, .max_ms = 8000};
@@ -62,7 +62,8 @@ static int global_request_prepare(struct global *g, struct global_request *r)
     return error ? error : multilock_start(g, &r->multilock, mesh_buf_term(&pid), MULTILOCK_REST, NULL);
 }
 
-/* Enforces one process per name and one name per process. A full table may lack names that are taken. */
+/* Returns whether a change keeps to one process per name and one name per process. A full table allows no new name,
+ * because it may lack names that are taken. */
 static bool global_request_allowed(const struct global *g, const struct global_request *r)
 {
     mesh_term pid;
@@ -121,7 +122,7 @@ static void global_request_begin(struct global *g, struct global_request *r)
 {
     r->wake_ms = 0;
     if (!global_request_knows_all_names(g))
-        return; /* retried at the next tick */
+        return; /* the next tick tries again */
     if (!locker_reaches_all(g) || global_request_prepare(g, r) != MESH_OK)
         global_request_retry(g, r);
     else
@@ -191,7 +192,7 @@ bool global_cancel(struct global *g, uint64_t token, uint64_t now_ms)
     return false;
 }
 
-/* Returns the request that awaits replies, or NULL. Only the oldest can. */
+/* Returns the request that awaits replies, or NULL. Requests run one at a time, so it is always the oldest. */
 static struct global_request *global_request_running(const struct global *g)
 {
     return g->requests && g->requests->multilock.step != MULTILOCK_IDLE ? g->requests : NULL;

@@ -67,7 +67,7 @@ static void session_restart(struct global *g, struct peer_state *p)
 static void session_init_connect(struct global *g, struct peer_state *p, uint32_t version, int64_t tag,
                                  mesh_term locker)
 {
-    if (version < GLOBAL_VERSION) { /* older versions lack init_connect_ack and would block on locks */
+    if (version < GLOBAL_VERSION) { /* older protocols lack init_connect_ack and would block on locks */
         g->service->actions->disconnect(g->service->context, mesh_str(p->name));
         return;
     }
@@ -76,7 +76,7 @@ static void session_init_connect(struct global *g, struct peer_state *p, uint32_
         session_restart(g, p);
     }
     if (p->my_tag == 0)
-        return; /* the peer is already known; in_sync informs it */
+        return; /* the peer is already known, and learns that from in_sync */
     p->peer_tag = tag;
     p->version = version;
     mesh_term_release(&p->peer_locker);
@@ -136,7 +136,7 @@ static void session_finish(struct global *g, struct peer_state *p)
     if (items_list(&p->ops, &ops) != MESH_OK || items_list(&added, &nodes) != MESH_OK ||
         mesh_build(&message, "{:new_nodes, ~a, ~t, [], ~t, [{:vsn, 8}, {:lock, ~t}]}", service_self(g->service), ops,
                    nodes, g->locker_lock.id) != MESH_OK) {
-        g->service->actions->disconnect(g->service->context, mesh_str(p->name)); /* so that the peer does not wait */
+        g->service->actions->disconnect(g->service->context, mesh_str(p->name)); /* or the peer would wait forever */
         return;
     }
     names_apply(g, ops, requester);
@@ -190,7 +190,7 @@ void session_locked(struct global *g, struct peer_state *p)
         session_compared(g, p);
 }
 
-/* Saves a term from the peer for later. Returns false for a duplicate or if out of memory. */
+/* Keeps a term from the peer in *where. Returns false if *where is already set, or if out of memory. */
 static bool session_save_once(struct global *g, struct peer_state *p, mesh_term term, mesh_term *where)
 {
     if (where->len > 0)
@@ -225,7 +225,8 @@ static void session_new_nodes(struct global *g, mesh_term ops, mesh_term nodes, 
 
 /* ---- incoming messages ------------------------------------------------------------------------------------------- */
 
-/* Ignores unknown casts, and the obsolete async_del_name and async_del_lock, which monitors replace. */
+/* Handles a gen_cast from the peer's server. Unknown casts are ignored, and so are the obsolete async_del_name and
+ * async_del_lock, which monitors have replaced. */
 void session_cast(struct global *g, struct peer_state *p, mesh_term message)
 {
     mesh_term a, b, c;
@@ -271,13 +272,14 @@ bool session_info(struct global *g, struct peer_state *p, mesh_term message)
     return true;
 }
 
-/* Returns the peer whose name comparison awaits a remote resolution, or NULL. Names are compared under the lock. */
+/* Returns the peer whose session waits for another node to resolve a name clash, or NULL. Only the locker's peer can,
+ * because names are compared under the lock. */
 static struct peer_state *session_find_clash(const struct global *g)
 {
     return g->locking && g->locking->clash_ref != 0 ? g->locking : NULL;
 }
 
-/* Returns whether the reply belonged to the locker or to a name comparison. */
+/* Handles the reply to a gen_call. Returns false unless it is for the locker or resolves a name clash. */
 bool session_on_reply(struct global *g, struct peer_state *p, uint64_t ref, mesh_term value)
 {
     const mesh_bytes node = mesh_str(p->name);

@@ -31,26 +31,26 @@ struct peer_state {
     bool known;                          /* this node has the peer's names */
     bool synced;                         /* the peer has confirmed the synchronization */
     bool removing;                       /* the peer is being disconnected, so its nodedown is not announced */
-    bool sync_pending;                   /* send in_sync when connected */
-    struct global_queued_signal *queued; /* signals to send when connected, newest first */
+    bool sync_pending;                   /* in_sync is to be sent once the peer is connected */
+    struct global_queued_signal *queued; /* the signals to send once the peer is connected, newest first */
     uint32_t version;
 
-    /* Session state. The tags are 0 if there is no session. */
+    /* The state of the session, in which the two nodes exchange their names. The tags are 0 if there is none. */
     int64_t my_tag, peer_tag;
     bool pending;                  /* both sides have sent init_connect */
     mesh_term peer_locker;         /* the pid of the peer's locker; owned */
-    enum peer_lock lock_set;       /* unprocessed lock_set from the peer's locker */
+    enum peer_lock lock_set;       /* the peer's last lock_set message, until the locker has handled it */
     bool locked;                   /* both lockers hold the lock */
     mesh_term names;               /* the peer's names; owned */
     struct item_cursor uncompared; /* the peer's names that are not compared yet */
     bool comparing;
-    uint64_t clash_ref; /* reference of a pending remote resolution, or 0 */
+    uint64_t clash_ref; /* the reference of the open request to resolve a name clash, or 0 */
     uint64_t clash_ms;
     char clash_node[NAME_MAX_BYTES + 1];
-    struct item_list ops; /* operations to apply locally */
-    struct item_list res; /* operations for the peer */
+    struct item_list ops; /* the changes of names that this node must apply */
+    struct item_list res; /* the changes of names that the peer must apply */
     bool ops_ready;
-    mesh_term peer_ops, peer_known; /* the operations and the known nodes from the peer's `resolved`; owned */
+    mesh_term peer_ops, peer_known; /* the changes and the known nodes in the peer's `resolved`; owned */
 
     char name[NAME_MAX_BYTES + 1];
 };
@@ -73,13 +73,13 @@ struct multilock_node {
     char name[NAME_MAX_BYTES + 1];
 };
 
-/* A local process's lock on several nodes. The boss, the node with the greatest name, is locked first, which serializes
- * contenders. A failed attempt holds no locks. */
+/* A lock that a local process takes on several nodes. The node with the greatest name, called the boss, is locked
+ * first, so that competing processes take turns. A failed attempt holds no locks. */
 struct multilock {
     uint64_t pid;
     enum multilock_step step;
-    mesh_term id; /* {Resource, Requester}; owned */
-    uint64_t ref; /* reference of the request in flight */
+    mesh_term id; /* the lock's id, {Resource, Requester}; owned */
+    uint64_t ref; /* the number of the reference in the requests that await replies */
     uint64_t since_ms;
     struct multilock_node *nodes;
     size_t count, cap;
@@ -93,9 +93,9 @@ struct global_request {
     struct global_request *next;
     uint64_t token;
     uint32_t tries;
-    uint64_t wake_ms; /* time of the next retry; 0 while in progress */
+    uint64_t wake_ms; /* when the request is next tried; 0 while an attempt is in progress */
     bool ended, yes;
-    mesh_term name, pid; /* owned; without a pid, the request unregisters the name */
+    mesh_term name, pid; /* owned copies; if pid is empty, the request unregisters the name */
     struct multilock multilock;
 };
 
@@ -113,23 +113,23 @@ struct global {
     uint64_t random;
     uint64_t last_ref;
     int64_t last_tag;
-    int64_t last_op; /* sequence number for lost_connection */
+    int64_t last_op; /* the sequence number of the last lost_connection that this node sent */
     int64_t incarnation;
     bool closing;
     bool idle; /* no timeouts or sessions are pending, so global_tick does nothing */
 
     struct global_lock *locks;
     uint32_t lock_count;
-    bool lock_down; /* the lock `global` was last released by its acquirer's death */
+    bool lock_down; /* the lock `global` was last released because its holder died or disconnected */
     struct lock_whereis_query *whereis;
     uint32_t whereis_count;
 
     struct global_name **names; /* the name table, sorted by name */
     size_t name_count, name_cap;
 
-    struct peer_state *locking; /* the peer of the locker's session; NULL when idle */
+    struct peer_state *locking; /* the peer whose session the locker serves; NULL while the locker is idle */
     enum locker_step locker;
-    bool has_lock_sets; /* some peer may have an unprocessed lock_set */
+    bool has_lock_sets; /* some peer may have sent a lock_set that is not handled yet */
     struct multilock locker_lock;
     uint64_t locker_since_ms;
     uint64_t locker_due_ms; /* when the locker next picks a peer */
@@ -137,7 +137,7 @@ struct global {
     struct global_request *requests; /* the local requests, oldest first */
     struct lost *lost;               /* the notices of lost connections, newest first */
 
-    uint32_t request_count; /* pending local requests */
+    uint32_t request_count; /* the length of `requests` */
 };
 
 static inline bool name_equals(const char *name, mesh_bytes bytes)
@@ -147,7 +147,8 @@ static inline bool name_equals(const char *name, mesh_bytes bytes)
 
 /* global.c */
 struct peer_state *peer_find(const struct global *g, mesh_bytes name);
-struct peer_state *peer_get(struct global *g, mesh_bytes name); /* NULL: invalid name or too many peers */
+/* Finds or adds a peer. Returns NULL if the name is invalid or this node's own, or if there are too many peers. */
+struct peer_state *peer_get(struct global *g, mesh_bytes name);
 bool global_is_self(const struct global *g, mesh_bytes name);
 uint64_t global_random(struct global *g, uint64_t below);
 int global_put_ref(struct global *g, mesh_buf *buf, uint64_t ref);
@@ -160,7 +161,7 @@ int global_put_known(const struct global *g, mesh_buf *out, bool versions);
 
 void global_node_down(struct global *g, struct peer_state *p);
 
-/* Call on every event or request: updates the time and re-enables ticks. */
+/* Updates the server's time, and makes global_tick look for work again. Call it on every event or request. */
 static inline void global_begin(struct global *g, uint64_t now_ms)
 {
     g->now_ms = now_ms;

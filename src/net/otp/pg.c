@@ -12,7 +12,7 @@
 
 enum {
     PG_BATCH_BYTES = 256 << 10, /* the limit on the names and pids in one message, unless max_message is less */
-    PG_BATCH_MIN = 32,          /* the fewest pids per message; a link's allowance over max_message fits them */
+    PG_BATCH_MIN = 32,          /* the fewest pids in a batch; a link accepts that much beyond max_message */
     PG_PID_BYTES = 16           /* the most bytes of an encoded pid, without its node's name */
 };
 
@@ -62,7 +62,7 @@ static mesh_pid pg_self(const struct pg *pg)
     return service_pid(pg->config.service, pg->config.number);
 }
 
-/* Sends c from this scope to the peer's scope process, by pid or by name. */
+/* Sends a control message from this scope to the peer's scope process, by pid or by name. */
 static void pg_emit(const struct pg *pg, const struct pg_peer *p, bool by_pid, int built, struct control c)
 {
     const struct service *s = pg->config.service;
@@ -84,7 +84,7 @@ static void pg_send(const struct pg *pg, const struct pg_peer *p, int built, con
     pg_emit(pg, p, by_pid, built, c);
 }
 
-/* Sends to all peers that have received a sync. */
+/* Sends a message to every peer that has been sent the local members. */
 static void pg_broadcast(const struct pg *pg, int built, const mesh_buf *message)
 {
     LIST_FOR_EACH (const struct pg_peer, p, &pg->peers, in)
@@ -205,7 +205,7 @@ static int pg_put_sets(struct pg *pg, mesh_buf *out)
     return items_finish(&sets, out);
 }
 
-/* Sends all local memberships. */
+/* Sends all local members to a peer: a sync message, and then joins for the groups that do not fit into it. */
 static void pg_send_sync(struct pg *pg, struct pg_peer *p)
 {
     const mesh_pid self = pg_self(pg);
@@ -305,7 +305,7 @@ static void pg_change(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_te
         pg_remove(pg, p, group, member.number);
     else if (pg->remote_members >= PG_MEMBERS_MAX)
         limit_reached(pg->config.service->limits, LIMIT_GROUP_MEMBERS);
-    else if (pg_add(pg, p, group, member.number) == MESH_ENOMEM) /* the next link brings all members again */
+    else if (pg_add(pg, p, group, member.number) == MESH_ENOMEM) /* the peer's next link resends all its members */
         pg->config.service->actions->disconnect(pg->config.service->context, mesh_str(p->name));
 }
 

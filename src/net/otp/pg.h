@@ -23,22 +23,22 @@
 
 enum { PG_MEMBERS_MAX = 1 << 24 }; /* the most remote members of a scope; more are rejected and counted */
 
-enum { PG_NAME_BYTES_MAX = 1 << 30 }; /* the limit on all group names of a node; more groups are rejected */
+enum { PG_NAME_BYTES_MAX = 1 << 30 }; /* the most bytes that a node's group names may take together */
 
 /* The state that all scopes of a node share. A zeroed struct is the initial one. */
 struct pg_shared {
-    uint64_t last_ref; /* shared, since a BEAM finds a monitor on a name by its reference alone */
+    uint64_t last_ref; /* the last monitor's number; a BEAM finds a monitor on a name by its reference alone */
     uint64_t name_bytes;
 };
 
 struct pg_config {
     const struct service *service; /* must outlive the scope */
     const char *name;              /* must outlive the scope */
-    uint64_t number;               /* reserved pid number of the scope process */
-    uint32_t ref_word;             /* reserved third word of the scope's references */
+    uint64_t number;               /* the pid number that is reserved for the scope process */
+    uint32_t ref_word;             /* the third word of the scope's references, which no others use */
     struct pg_shared *shared;      /* must outlive the scope */
     uint32_t max_own_groups;       /* the most groups that one local process may join; 0: no limit */
-    uint32_t max_message;          /* in bytes; longer lists are sent in several messages. 0: no limit */
+    uint32_t max_message;          /* the most bytes of a message; longer lists are split. 0: no limit */
     struct siphash_key key;        /* a random key for the hash tables */
 };
 
@@ -53,7 +53,7 @@ void pg_exit(struct pg *pg);
 
 /* ---- Events ---- */
 
-/* A visible node has connected. is_mesh: it is a C node. */
+/* Report that a visible node has connected or disconnected. is_mesh says that it is a C node. */
 void pg_peer_up(struct pg *pg, mesh_bytes peer, bool is_mesh);
 void pg_peer_down(struct pg *pg, mesh_bytes peer);
 
@@ -68,14 +68,15 @@ void pg_monitored(struct pg *pg, mesh_bytes peer, const struct control *monitor)
 
 /* ---- Local processes, by pid number ---- */
 
-/* Add a local process to a group, or remove it. Both are idempotent. Errors: MESH_ENOMEM, MESH_ELIMIT. */
+/* pg_join adds a local process to a group, and fails with MESH_ENOMEM or MESH_ELIMIT. pg_leave removes the process from
+ * the group. Both are idempotent. */
 int pg_join(struct pg *pg, mesh_term group, uint64_t number);
 void pg_leave(struct pg *pg, mesh_term group, uint64_t number);
 
 /* Removes an exited process from all groups. */
 void pg_process_exited(struct pg *pg, uint64_t number);
 
-/* Return whether the process is in any group, and in how many. */
+/* pg_is_member returns whether a local process is in any group, and pg_count_groups_of in how many. */
 bool pg_is_member(const struct pg *pg, uint64_t number);
 uint32_t pg_count_groups_of(const struct pg *pg, uint64_t number);
 
@@ -94,7 +95,7 @@ bool pg_may_have(const struct pg *pg, mesh_term group, mesh_bytes peer);
 
 /* The members of a group on one node. */
 struct pg_part {
-    mesh_pid pid; /* template for the members' pids; only the number differs */
+    mesh_pid pid; /* a template for the members' pids, which differ only in their numbers */
     const uint64_t *numbers;
     uint32_t count;
 };

@@ -73,7 +73,7 @@ static void pg_member_set_trim(struct pg *pg, struct pg_member_set *s)
     struct pg_group *g = s->group;
     if (s->numbers.count > 0)
         return;
-    (void)pg_member_set_find(g, s->peer); /* moves s to the front */
+    (void)pg_member_set_find(g, s->peer); /* moves the set to the front of its group's list */
     assert(g->sets == s);
     g->sets = s->next;
     list_remove(&s->in);

@@ -15,10 +15,10 @@ struct pg_peer {
     bool is_mesh;
     bool settled;          /* the peer has sent its members, or lacks the scope */
     bool sync_sent;        /* the peer has been sent the local members */
-    uint64_t name_monitor; /* monitor on the scope's name; fires if the name is unregistered, and is then 0 */
-    uint64_t pid_monitor;  /* monitor on the scope's pid, or 0 */
-    mesh_buf watcher;      /* the reference of the scope process's monitor on this scope; empty if it has none */
-    mesh_pid process;      /* the scope process; number is 0 if unknown */
+    uint64_t name_monitor; /* the monitor on the scope's name there; 0 once it has found the name unregistered */
+    uint64_t pid_monitor;  /* the monitor on the pid of the peer's scope process, or 0 */
+    mesh_buf watcher;      /* the reference of the peer's monitor on this scope; empty if it has none */
+    mesh_pid process;      /* the peer's scope process; its number is 0 while it is unknown */
     char name[NAME_MAX_BYTES + 1];
 };
 
@@ -43,7 +43,7 @@ struct pg_group {
 struct pg_own {
     struct hash_node hashed; /* in pg->own; must be first */
     uint64_t number;
-    struct index_set groups; /* addresses of struct pg_group */
+    struct index_set groups; /* the process's groups, as addresses of struct pg_group */
 };
 
 struct pg {
@@ -72,7 +72,8 @@ void pg_remove(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t nu
 /* Removes all members of a node. */
 void pg_clear(struct pg *pg, struct pg_peer *peer);
 
-/* Adds a local process to a group (MESH_EEXISTS, or as pg_add), or removes it (false if it was not a member). */
+/* pg_add_local adds a local process to a group. Errors: MESH_EEXISTS, MESH_ELIMIT, MESH_ENOMEM. pg_remove_local removes
+ * it, and returns false if it was not a member. */
 int pg_add_local(struct pg *pg, mesh_term group, uint64_t number);
 bool pg_remove_local(struct pg *pg, mesh_term group, uint64_t number);
 

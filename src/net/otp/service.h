@@ -35,7 +35,7 @@ struct service {
     void *context; /* passed to the actions */
     uint32_t creation;
     char self[NAME_MAX_BYTES + 1];
-    struct limits *limits; /* counts refusals; may be NULL */
+    struct limits *limits; /* counts the requests that a limit refuses; may be NULL */
 };
 
 static inline mesh_bytes service_self(const struct service *s)
@@ -43,14 +43,14 @@ static inline mesh_bytes service_self(const struct service *s)
     return mesh_str(s->self);
 }
 
-/* Return or append the local pid with this number. */
+/* service_pid returns the local pid with this number, and service_put_pid appends it to buf. */
 mesh_pid service_pid(const struct service *s, uint64_t number);
 int service_put_pid(const struct service *s, mesh_buf *buf, uint64_t number);
 
 /* Returns whether term is a pid of this node's current incarnation, and stores its number. */
 bool service_is_own(const struct service *s, mesh_term term, uint64_t *number);
 
-/* The node of a pid or a reference, as a view; empty for other terms. */
+/* Returns the node name of a pid or a reference, as a view into the term. It is empty for other terms. */
 mesh_bytes service_node(mesh_term term);
 
 enum mesh_type service_type(mesh_term term);
@@ -65,8 +65,8 @@ bool service_list_length(mesh_term list, uint32_t *count);
 /* Sends a control message, or disconnects the peer if `built`, the result of encoding it, is an error. */
 void service_emit(const struct service *s, mesh_bytes peer, int built, const struct control *message);
 
-/* Send a message from the local process `from` to a pid or registered name on the peer. Like service_reply, these take
- * the result of mesh_build as `built`, and disconnect the peer if it is an error. */
+/* Both send a message from the local process `from` to a pid or a registered name on the peer. `built` is the result of
+ * encoding the message; if it is an error, they disconnect the peer instead. */
 void service_send(const struct service *s, mesh_bytes peer, uint64_t from, mesh_term to, int built,
                   const mesh_buf *message);
 void service_send_name(const struct service *s, mesh_bytes peer, uint64_t from, const char *name, int built,
@@ -74,25 +74,24 @@ void service_send_name(const struct service *s, mesh_bytes peer, uint64_t from, 
 
 /* A gen_server request with its reply address. */
 struct service_call {
-    mesh_term from; /* a pid */
-    mesh_term tag;  /* any term; for [alias | Ref] and [[alias | Ref] | _] the reply goes to the alias */
+    mesh_term from; /* the caller's pid */
+    mesh_term tag;  /* any term; if it is [alias | Ref] or [[alias | Ref] | _], the reply goes to the alias Ref */
     mesh_term request;
 };
 
-/* Parse {'$gen_call', {Pid, Tag}, Request} and the sys module's {system, {Pid, Tag}, Request}. out points into
- * message. */
+/* service_is_call parses {'$gen_call', {Pid, Tag}, Request}, and service_is_system the sys module's {system, {Pid,
+ * Tag}, Request}. The terms in *out point into message. */
 bool service_is_call(mesh_term message, struct service_call *out);
 bool service_is_system(mesh_term message, struct service_call *out);
 
-/* Returns the reference in the tag with which gen monitors the callee, or an empty term. */
+/* Returns the reference of the caller's monitor on the callee, which is part of the tag, or else an empty term. */
 mesh_term service_monitor_ref(const struct service_call *call);
 
-/* Replies with {Tag, Value}. */
+/* Replies to a call with {Tag, Value}. Disconnects the peer instead if `built`, from encoding value, is an error. */
 void service_reply(const struct service *s, mesh_bytes peer, uint64_t from, const struct service_call *call, int built,
                    const mesh_buf *value);
 
-/* Like service_reply, but borrows the value. A large value whose owner is its containing block is sent without a
- * copy. */
+/* Replies to a call with {Tag, Value}. A large value is not copied if its `owner` is the block that contains it. */
 void service_reply_term(const struct service *s, mesh_bytes peer, uint64_t from, const struct service_call *call,
                         mesh_term value);
 

@@ -27,7 +27,7 @@ static int spawn_put_stack(mesh_buf *out, const struct spawn_job *job, bool with
     return mesh_build(out, "[{~a, ~a, ~u, []}]", job->module, job->function, job->arity);
 }
 
-/* Appends the exit reason of a plain spawn. */
+/* Appends the exit reason of a function that was spawned directly, and not through erpc. */
 static int spawn_encode_exit(mesh_buf *out, enum spawn_outcome outcome, mesh_term result, mesh_term stack)
 {
     switch (outcome) {
@@ -101,7 +101,7 @@ static void spawn_job_end(const struct spawn *spawn, const struct spawn_job *job
         spawn_send_exit(spawn, job, built, &encoded);
         break;
     case FORM_REX_CALL:
-    case FORM_REX_INFO: /* its tag is the atom rex: {rex, Reply} */
+    case FORM_REX_INFO: /* its tag is the atom rex, so the reply is {rex, Reply} */
         built = built ? built : spawn_encode_rex(&encoded, outcome, result, trace);
         service_reply(spawn->service, job->peer, job->pid, &call, built, &encoded);
         break;
@@ -138,7 +138,7 @@ static enum spawn_outcome spawn_run_function(struct spawn *spawn, const struct s
                                  .arity = job->arity,
                                  .token = job->token,
                                  .from = job->from};
-    /* The application's functions take precedence, as on the erpc fast path (node/transport/incoming_calls.h). */
+    /* The application's functions take precedence over the built-in ones, as they do on the fast path for erpc. */
     if (spawn->unlocked_table && spawn_table_find(spawn->unlocked_table, c.module, c.function, c.arity, &f))
         return spawn->defer(spawn->context, &f, &c, result);
     if (spawn_table_find(&spawn->table, c.module, c.function, c.arity, &f))

@@ -24,29 +24,30 @@
 #include "net/otp/service.h"
 #include "net/otp/spawn_table.h"
 
-#define SPAWN_PER_PEER_MAX 4096 /* deferred calls per peer; more fail with system_limit */
+#define SPAWN_PER_PEER_MAX 4096 /* the most deferred calls of one peer; more fail with system_limit */
 
 enum spawn_outcome {
-    SPAWN_RETURN, /* result: the value */
-    SPAWN_THROW,  /* result: the term */
-    SPAWN_EXIT,   /* result: the reason */
-    SPAWN_ERROR,  /* result: the reason; the stack trace shows the called function */
-    SPAWN_UNDEF,  /* no result: the function does not exist */
-    SPAWN_LATER,  /* no result: the outcome is deferred */
+    SPAWN_RETURN, /* the function has returned; the result is its value */
+    SPAWN_THROW,  /* the function has thrown; the result is the thrown term */
+    SPAWN_EXIT,   /* the function has exited; the result is the reason */
+    SPAWN_ERROR,  /* the function has failed; the result is the reason, and the stack trace names the function */
+    SPAWN_UNDEF,  /* the function does not exist; there is no result */
+    SPAWN_LATER,  /* the outcome is deferred; there is no result yet */
 };
 
-/* The owner of calls with deferred outcomes. */
+/* The origin of calls to unlocked functions, which receives their deferred outcomes. */
 struct spawn_requester {
-    /* Completes a call. Call once, from any thread, with no lock held; result need only be valid during the call. head,
-     * usually empty, is a prefix that forms one term with result, which avoids copying a large trailing value. */
+    /* Completes a call. Call it once, from any thread, with no lock held. result need only be valid during the call.
+     * head is usually empty; otherwise head and result together form one term, which avoids copying a large value. */
     void (*answer)(struct spawn_requester *requester, uint64_t token, enum spawn_outcome outcome, mesh_bytes head,
                    mesh_term result);
     /* Sets a deadline at which the call exits with {timeout, {M, F, Arity}}; a later outcome is discarded. Only the
      * called function may use this, before it returns. NULL if the caller handles timeouts. */
     void (*limit)(struct spawn_requester *requester, uint64_t token, uint64_t due_ns);
-    /* Whether the call is a cast, or its caller may still wait. Takes only leaf locks. NULL if unknown. */
+    /* Returns whether the call is a cast, or its caller may still be waiting. It takes only leaf locks. The callback is
+     * NULL if the requester cannot tell. */
     bool (*is_awaited)(struct spawn_requester *requester, uint64_t token);
-    uint32_t max_calls;       /* maximum number of pending calls */
+    uint32_t max_calls;       /* the most calls that may be pending */
     _Atomic uint32_t durable; /* pending calls to durable processes, which have a separate quota */
 };
 
@@ -55,23 +56,23 @@ struct worker;
 /* A call as passed to its function. The views are valid until the function returns. */
 struct spawn_call {
     mesh_bytes peer;
-    mesh_bytes module; /* the text of an atom, like `function` */
+    mesh_bytes module; /* the name of the called module, as text */
     mesh_bytes function;
-    mesh_term args; /* a proper list, possibly encoded as STRING_EXT */
+    mesh_term args; /* the arguments, as a proper list that may be encoded as STRING_EXT */
     uint32_t arity;
     uint64_t token; /* identifies a deferred call; 0 only in casts to unlocked functions */
     mesh_term from; /* the caller's pid; not set for unlocked functions */
 
-    /* For unlocked functions only. */
+    /* The remaining fields are set only for unlocked functions, which run outside the services' lock. */
     struct spawn_requester *requester; /* receives a deferred outcome */
-    struct worker *worker;             /* the current worker, already entered; NULL on other threads */
+    struct worker *worker;             /* the worker whose thread runs the call; NULL on other threads */
 };
 
 struct spawn_function {
     const char *module;
     const char *function;
     uint32_t arity;
-    /* Writes one term into the empty result buffer. Must not reenter the services. */
+    /* Runs the function, which writes one term into the empty buffer `result`. It must not reenter the services. */
     enum spawn_outcome (*run)(void *context, const struct spawn_call *call, mesh_buf *result);
     void *context;
 };
@@ -82,18 +83,18 @@ struct spawn_peer; /* a peer with deferred calls */
 struct spawn {
     const struct service *service;
     struct spawn_table table;            /* functions that run under the services' lock */
-    struct spawn_table *unlocked_table;  /* unlocked functions, or NULL */
+    struct spawn_table *unlocked_table;  /* functions that run outside that lock, or NULL */
     uint64_t (*next_pid)(void *context); /* returns a fresh local pid number */
-    /* Arranges for an unlocked function to run outside the lock. Returns like its run callback. NULL if there are
-     * none. */
+    /* Arranges for a function of unlocked_table to run outside the lock. Returns the outcome, as the function's `run`
+     * does. It may be NULL if unlocked_table is. */
     enum spawn_outcome (*defer)(void *context, const struct spawn_function *function, const struct spawn_call *call,
                                 mesh_buf *result);
     void *context;
     struct spawn_peer *peers;
-    struct spawn_job **jobs; /* indexed by the low half of the token; NULL if unused */
+    struct spawn_job **jobs; /* the deferred calls, indexed by the low half of their tokens; NULL in a free slot */
     uint32_t cap;
-    uint32_t free; /* first index that may be unused */
-    uint32_t last; /* high half of the last token */
+    uint32_t free; /* the lowest index of `jobs` that may be free */
+    uint32_t last; /* the high half of the last token */
 };
 
 /* Starts with an empty table; fill it with spawn_table_add. The arguments are borrowed and must outlive spawn. */
@@ -107,8 +108,8 @@ void spawn_request(struct spawn *spawn, mesh_bytes peer, const struct control *r
 /* Handles a gen_call {call | block_call, M, F, Args, _} to rex, whose pid number is `rex`. Ignores other requests. */
 void spawn_rex_call(struct spawn *spawn, mesh_bytes peer, uint64_t rex, const struct service_call *call);
 
-/* Handle rex's other messages: the gen_cast {cast, M, F, Args, _}, and {From, {call, M, F, Args, _}} from non-BEAM
- * nodes, whose reply is {rex, Reply}. */
+/* These handle rex's other messages. spawn_rex_cast takes the gen_cast {cast, M, F, Args, _}. spawn_rex_info takes
+ * {From, {call, M, F, Args, _}}, which nodes other than BEAMs send, and replies with {rex, Reply}. */
 void spawn_rex_cast(struct spawn *spawn, mesh_bytes peer, mesh_term request);
 void spawn_rex_info(struct spawn *spawn, mesh_bytes peer, uint64_t rex, mesh_term message);
 
@@ -116,7 +117,7 @@ void spawn_rex_info(struct spawn *spawn, mesh_bytes peer, uint64_t rex, mesh_ter
  * false if the call was abandoned or already completed. */
 bool spawn_answer(struct spawn *spawn, uint64_t token, enum spawn_outcome outcome, mesh_term result);
 
-/* Whether spawn_answer would find the call. */
+/* Returns whether the deferred call with this token still waits for its outcome. */
 bool spawn_is_awaited(struct spawn *spawn, uint64_t token);
 
 /* Handles a demonitor. Returns true and drops the call if pid and ref belong to a deferred call. */

@@ -22,7 +22,7 @@ uint64_t job_token(struct spawn *spawn)
     while (spawn->free < spawn->cap && spawn->jobs[spawn->free])
         spawn->free++;
     if (spawn->free == spawn->cap)
-        ARRAY_MUST_GROW(spawn->jobs, spawn->cap, 64); /* bounded by the number of deferred calls */
+        ARRAY_MUST_GROW(spawn->jobs, spawn->cap, 64); /* the limit on each peer's deferred calls bounds the growth */
     if (++spawn->last == 0)
         spawn->last = 1;
     return (uint64_t)spawn->last << 32 | spawn->free;
@@ -96,7 +96,7 @@ static bool spawn_job_copy_term(mesh_term *term)
 
 static void spawn_job_copy_names(struct spawn_job *job)
 {
-    uint8_t *to = must_calloc(1, job->module.len + job->function.len + 1); /* atoms: at most 1020 bytes each */
+    uint8_t *to = must_calloc(1, job->module.len + job->function.len + 1); /* an atom has at most 1020 bytes */
     job->names = to;
     job->module = bytes_pack(&to, job->module);
     job->function = bytes_pack(&to, job->function);

@@ -5,20 +5,21 @@
 #include "net/otp/spawn.h"
 
 enum form {
-    FORM_ERPC,     /* DOWN with the outcome as erpc expects it */
-    FORM_CAST,     /* no reply */
-    FORM_PROCESS,  /* a process exit: DOWN and EXIT, as requested */
-    FORM_REX_CALL, /* a reply to a gen_call */
-    FORM_REX_INFO, /* {rex, Reply} */
+    FORM_ERPC,     /* the outcome is sent as a DOWN, in the form that erpc expects */
+    FORM_CAST,     /* the outcome is not sent */
+    FORM_PROCESS,  /* the outcome is sent as a process's exit, to the monitor or link that the caller asked for */
+    FORM_REX_CALL, /* the outcome is sent as the reply to a gen_call */
+    FORM_REX_INFO, /* the outcome is sent as the message {rex, Reply} */
 };
 
-/* While the function runs, the terms are views of the request. A saved job owns its terms. */
+/* A call from another node. While its function runs, the terms point into the request. A job whose outcome is deferred
+ * is saved, and then owns its terms. */
 struct spawn_job {
-    struct spawn_job *next, **back; /* in the peer's list; *back points here */
-    struct spawn_peer *owner;       /* saved jobs only */
+    struct spawn_job *next, **back; /* links the job into its peer's list; *back points to this job */
+    struct spawn_peer *owner;       /* the calling peer; set only in a saved job */
     uint64_t token;
     enum form form;
-    uint32_t flags; /* CONTROL_SPAWN_LINKED, _MONITORED */
+    uint32_t flags; /* CONTROL_SPAWN_LINKED and CONTROL_SPAWN_MONITORED, as the caller requested */
     uint64_t pid;   /* the pid number of the spawned process, or of rex */
     uint32_t arity;
     mesh_bytes peer;
@@ -27,8 +28,8 @@ struct spawn_job {
     mesh_term args; /* the arguments; a saved job drops them */
     mesh_term from; /* the caller */
     mesh_term tag;  /* the ReqId of a spawn, or the tag of a gen_call */
-    mesh_term res;  /* FORM_ERPC: the caller's Res */
-    void *names;    /* saved jobs only: the memory of `module` and `function` */
+    mesh_term res;  /* for FORM_ERPC, the term that the caller expects as the first element of the outcome */
+    void *names;    /* in a saved job, the allocation that holds `module` and `function` */
 };
 
 /* Returns a token for the next call: an unused index and a generation number. */

@@ -18,16 +18,16 @@ struct spawn_table {
     struct hash_table entries;
 };
 
-/* A zeroed struct is an empty table. */
+/* Frees the entries. A table needs no initialization, since a zeroed struct is an empty one. */
 void spawn_table_fini(struct spawn_table *table);
 
 /* Adds all functions or none. Copies the structs but not their strings. MESH_EEXISTS: a function is a duplicate. */
 int spawn_table_add(struct spawn_table *table, const struct spawn_function *functions, size_t count);
 
-/* The function must be in the table. Its strings may be freed afterwards. */
+/* Removes a function, which must be in the table. Its strings may be freed afterwards. */
 void spawn_table_remove(struct spawn_table *table, mesh_bytes module, mesh_bytes function, uint32_t arity);
 
-/* Returns false and leaves out unchanged if there is no such function. The names in *out last until its removal. */
+/* Copies a function to *out, or returns false if there is none. The names in *out last until it is removed. */
 bool spawn_table_find(struct spawn_table *table, mesh_bytes module, mesh_bytes function, uint32_t arity,
                       struct spawn_function *out);
 

@@ -18,8 +18,8 @@ static bool system_deliver(struct system *sys, mesh_bytes peer, const struct con
 
 /* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
-/* global:resolve_it(Method, Name, Pid, Pid2). The lower of two merging nodes calls it when a process of this node is
- * part of a name clash. That is Pid2; unless it holds the name, there is no clash and Pid wins. */
+/* Implements global:resolve_it(Method, Name, Pid, Pid2). When two partitions merge, the node with the lower name calls
+ * it for a clash that involves Pid2, a process of this node. If Pid2 no longer has the name, Pid wins. */
 static enum spawn_outcome system_resolve_it(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct system *sys = context;

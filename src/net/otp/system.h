@@ -19,22 +19,22 @@
 enum { SYSTEM_NET_KERNEL, SYSTEM_REX, SYSTEM_LEADER, SYSTEM_SERVER, SYSTEM_LOCKER, SYSTEM_REGISTRAR, SYSTEM_PIDS };
 
 struct system_config {
-    mesh_bytes self; /* the node's full name: must satisfy names_valid_node */
+    mesh_bytes self; /* the node's full name, which must satisfy names_valid_node */
     uint32_t creation;
     uint64_t first_pid; /* the first of SYSTEM_PIDS numbers reserved for the services */
-    uint32_t ref_word;  /* reserved third word of the services' references */
-    uint64_t seed;      /* a random seed, for `global` */
-    bool overlapping;   /* prevent_overlapping_partitions is false; the same on all nodes */
+    uint32_t ref_word;  /* the third word of the services' references, which no others use */
+    uint64_t seed;      /* seeds the random delays of the global name server */
+    bool overlapping;   /* OTP's prevent_overlapping_partitions is off; all nodes must agree on this */
 
     const struct service_actions *actions;
     const struct spawn_function *functions; /* functions that other nodes may call */
     size_t function_count;
-    struct spawn_table *unlocked_table; /* unlocked functions, which may be added at any time; or NULL */
+    struct spawn_table *unlocked_table; /* functions that run outside the lock, added at any time; may be NULL */
 
     /* Returns a fresh local pid number for a call. */
     uint64_t (*next_pid)(void *context);
 
-    /* Runs an unlocked function; see struct spawn. NULL if there are none. */
+    /* Arranges for a function of unlocked_table to run outside the lock. It may be NULL if unlocked_table is. */
     enum spawn_outcome (*defer)(void *context, const struct spawn_function *function, const struct spawn_call *call,
                                 mesh_buf *result);
 
@@ -47,17 +47,17 @@ struct system_config {
     /* Returns whether the user process with this number is alive. */
     bool (*alive)(void *context, uint64_t number);
 
-    /* Called when a request to global completes; see global.h. */
+    /* Called when a global_register or global_unregister completes; `yes` says whether it succeeded. */
     void (*done)(void *context, uint64_t token, bool yes);
     void *context;         /* passed to the callbacks and the actions */
-    struct limits *limits; /* counts refusals; may be NULL */
+    struct limits *limits; /* counts the requests that a limit refuses; may be NULL */
 };
 
 struct system {
     struct service service;
     struct system_config config;
     struct spawn spawn;
-    struct global *global; /* for the requests of global.h */
+    struct global *global; /* the global name server, which the owner may call directly */
 };
 
 /* Copies the config and its functions, which must be distinct; other referenced objects must outlive sys. sys must not
@@ -71,8 +71,8 @@ enum system_peer {
     SYSTEM_MESH, /* a C node */
 };
 
-/* Call peer_up before any message from the connection. Up and down alternate, except that peer_down also reports a
- * failed connect action. */
+/* Call system_peer_up before any message from the connection. For each peer the two calls alternate, except that
+ * system_peer_down also reports a failed attempt to connect. */
 void system_peer_up(struct system *sys, mesh_bytes peer, enum system_peer kind, uint64_t now_ms);
 void system_peer_down(struct system *sys, mesh_bytes peer, uint64_t now_ms);
 
