@@ -1,4 +1,4 @@
-/* Parsing of the requests to the name `mesh`: see named_request.h. */
+/* Parses the requests that BEAM nodes send to the registered name `mesh`. named_request.h has their forms. */
 #include "net/remote/named_request.h"
 
 #include <string.h>
@@ -20,7 +20,7 @@ static bool named_set_timeout(struct named_request *parsed, mesh_term value)
     uint64_t ms = MESH_NEVER;
     if (mesh_match(value, ":infinity") != MESH_OK && mesh_match(value, "~u", &ms) != MESH_OK)
         return false;
-    parsed->request.timeout_ms = ms == 0 ? 1 : ms < MESH_NEVER ? (uint32_t)ms : MESH_NEVER; /* 0 is the default */
+    parsed->request.timeout_ms = ms == 0 ? 1 : ms < MESH_NEVER ? (uint32_t)ms : MESH_NEVER; /* 0 would mean default */
     return true;
 }
 
@@ -56,7 +56,7 @@ static bool named_set_init_arg(struct named_request *parsed, mesh_term value)
 
 static const struct named_option {
     const char *name;
-    bool (*set)(struct named_request *parsed, mesh_term value); /* false: the value is invalid */
+    bool (*set)(struct named_request *parsed, mesh_term value); /* returns false if the value is invalid */
     bool is_allowed[NAMED_OPS];
 } named_options[] = {
     {"key", named_set_key, {[NAMED_CALL] = true}},
@@ -124,7 +124,8 @@ static int named_read_options(struct named_request *parsed, mesh_reader *r)
     return named_close_pairs(&pairs) ? MESH_OK : MESH_ENOMATCH;
 }
 
-/* Detects options in the InitArg. Beside unknown names only `key` counts: real arguments often have a `timeout`. */
+/* Detects options that were put in the place of InitArg by mistake. If InitArg also has names that are not options,
+ * only `key` is reported, because real arguments often have a `timeout`. */
 static void named_find_misplaced(struct named_request *parsed)
 {
     struct named_pairs pairs;

@@ -26,8 +26,8 @@ enum named_op { NAMED_CALL, NAMED_CAST, NAMED_JOIN, NAMED_PUSH, NAMED_LEAVE, NAM
 struct named_request {
     enum named_op op;
     char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
-    mesh_request request;    /* a push sets only its payload and its timeout */
-    mesh_term ref;           /* identifies a join */
+    mesh_request request;    /* the target and the payload; a push sets only the payload and the timeout */
+    mesh_term ref;           /* the reference that identifies the join, in a join, a push or a leave */
     mesh_bytes name;         /* the event name of a push */
     mesh_identity who;       /* the options `as` and `claims`; an absent one has NULL data */
     mesh_bytes key;          /* the idempotency key; its data is NULL if there is none */
@@ -36,11 +36,11 @@ struct named_request {
     mesh_term bad_option; /* after MESH_EINVAL: the name of the unknown or invalid option */
 
     /* A request without Options may have put them in the place of InitArg by mistake. */
-    mesh_bytes misplaced;  /* the name of such an option, or empty */
+    mesh_bytes misplaced;  /* the name of an option that was found in InitArg, or empty */
     bool is_misplaced_key; /* the InitArg of a call has a valid key, and nothing but options */
 };
 
-/* Errors: MESH_ENOMATCH (the request is malformed), MESH_EBADID, MESH_EBADNAME, MESH_EINVAL. */
+/* Parses a request to `mesh`. Errors: MESH_ENOMATCH (it is malformed), MESH_EBADID, MESH_EBADNAME, MESH_EINVAL. */
 int named_request_parse(mesh_term term, struct named_request *parsed);
 
 /* Whether a call is made on behalf of a client. */
@@ -49,8 +49,9 @@ static inline bool named_request_has_client(const struct named_request *parsed)
     return parsed->who.subject.data != NULL || parsed->who.claims.data != NULL;
 }
 
-/* Splits the payload of a client's call, Name or {Name, Argument…}, and appends what a client would send: an empty map,
- * the one argument, or a list of several. Errors: MESH_ENOMATCH, MESH_EBADNAME, MESH_ENOMEM. */
+/* Splits the payload of a client's call, which is Name or {Name, Argument…}. Appends the arguments as a client would
+ * send them: an empty map for none, the argument itself for one, and a list for several. Errors: MESH_ENOMATCH,
+ * MESH_EBADNAME, MESH_ENOMEM. */
 int named_request_split_method(mesh_term payload, mesh_bytes *name, mesh_buf *argument);
 
 #endif

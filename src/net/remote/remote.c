@@ -123,8 +123,8 @@ static void remote_push_down(struct remote *f, struct worker *w, const struct re
     signal_push_reliably(f->runtime, w, rel->local, signal);
 }
 
-/* Adds a peer's monitor or link. A link may exist already: both sides linked at once, or this node's unlink is in
- * flight. */
+/* Adds a peer's monitor or link. The link may exist already, if both sides have linked at once or this node's unlink is
+ * in flight. */
 static int remote_accept_relation(struct remote *f, struct worker *w, const struct remote_relation *key)
 {
     if (remote_relation_find(f, key) != NULL)
@@ -340,7 +340,7 @@ static bool remote_on_signal(struct remote *f, struct worker *w, mesh_bytes peer
     return is_known;
 }
 
-/* Whether the target belongs to a capability that the peer may not call. Such a process appears not to exist. */
+/* Whether a signal's target belongs to a capability that the peer may not call. Such a process appears not to exist. */
 static bool remote_is_denied(struct remote *f, mesh_bytes peer, const struct control *c)
 {
     const bool is_signal = c->kind == CONTROL_SEND || c->kind == CONTROL_SEND_NAME || c->kind == CONTROL_EXIT2 ||
@@ -415,7 +415,7 @@ void remote_peer_down(struct remote *f, struct worker *w, mesh_bytes peer)
     /* Take the calls before signalling any process, so that a retry waits for the next link and is not failed here. */
     struct outgoing_call *lost = remote_client_take(f, peer);
     if (p != NULL) {
-        p->connecting = true; /* keeps p allocated during the loop */
+        p->connecting = true; /* keeps the peer from being freed with its last proxy */
         for (struct list *at = p->proxies.next, *next; at != &p->proxies; at = next) {
             struct proxy *s = container_of(at, struct proxy, in);
             assert(s->peer == p && s->refs > 0);

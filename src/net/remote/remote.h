@@ -28,11 +28,11 @@
 /* Transport callbacks. They run on any thread, possibly under remote->lock, so they must not block, call this module,
  * or take a lock that their owner holds while calling this module. */
 struct remote_ops {
-    /* Sends a message, ordered after earlier ones from the same sender (0: none) to the peer. Its terms are valid only
-     * during the call. Ignores the link's limits; lack of memory ends the link. Returns MESH_ENOPROCESS if there is no
-     * link, or if remote_peer_down for the previous link has not returned yet. */
+    /* Sends a message to a peer, after the earlier ones from the same sender (0 if it has none). The terms are valid
+     * only during the call. It ignores the link's limits, and ends the link if out of memory. Returns MESH_ENOPROCESS
+     * if there is no link, or if remote_peer_down for the previous link has not returned yet. */
     int (*send)(void *context, mesh_bytes peer, const struct control *message, uint64_t sender);
-    /* Whether the link to a peer has room for a message, like remote_hooks.admit. A NULL callback admits everything. */
+    /* Whether the link to a peer has room for a message of this size and rank. A NULL callback admits everything. */
     bool (*admit)(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank);
     /* Requests a connection. remote_peer_up follows, or remote_peer_down on failure. */
     void (*connect)(void *context, mesh_bytes peer);
@@ -40,22 +40,23 @@ struct remote_ops {
     void (*on_exit)(void *context, uint64_t number);
     /* Whether a peer may call a capability, or all capabilities if its data is NULL. A NULL callback allows all. */
     bool (*may_call)(void *context, mesh_bytes peer, mesh_bytes capability);
-    /* Starts a query by tag (node/storage/find.h), and after MESH_OK calls `done` once with its page. Unless it
-     * `forwards`, a node that cannot answer it reports MESH_EMOVED. May be NULL. */
+    /* Starts a query by tag (node/storage/find.h). If it returns MESH_OK, it calls `done` once with a page of results.
+     * A node that cannot answer the query passes it on if `forwards` is set, and otherwise reports MESH_EMOVED. The
+     * callback may be NULL. */
     int (*find)(struct runtime *rt, mesh_term query, bool forwards, mesh_done_fn done, void *context);
-    /* Called around a call or a push to the name `mesh`, until its reply is sent, so that a stop can wait for it.
-     * enter_call returns false if the node is stopping. Both may be NULL. */
+    /* enter_call is called before a call or a push to the name `mesh`, and leave_call after its reply, so that a stop
+     * can wait for it. enter_call returns false if the node is stopping. Both may be NULL. */
     bool (*enter_call)(void *context);
     void (*leave_call)(void *context);
 };
 
 /* Limits on the state kept for other nodes. Zero selects the default, which each field's comment gives. */
 struct remote_limits {
-    uint32_t relations;   /* monitors, links and remote_watch entries: 1,048,576; proxies: twice as many */
-    uint32_t calls;       /* calls in flight, in each direction: 65,536 */
-    uint32_t waiting;     /* messages queued for connections: 16,384 */
-    size_t waiting_bytes; /* their total size: 64 MiB */
-    uint32_t joins;       /* joins of live clients on other nodes: 262,144 */
+    uint32_t relations;   /* the most monitors, links and watches (1,048,576); twice as many proxies are allowed */
+    uint32_t calls;       /* the most calls in flight in each direction (65,536) */
+    uint32_t waiting;     /* the most messages that wait for connections (16,384) */
+    size_t waiting_bytes; /* the most bytes that wait for connections (64 MiB) */
+    uint32_t joins;       /* the most joins of live clients on other nodes (262,144) */
 };
 
 struct remote;
@@ -65,11 +66,12 @@ struct remote;
 struct remote *remote_create(struct runtime *rt, const struct remote_ops *ops, void *context,
                              const struct remote_limits *limits);
 
-/* Call between a successful runtime_stop and runtime_fini, once no other thread uses f. NULL is allowed. */
+/* Frees the module, which may be NULL. Call it between a successful runtime_stop and runtime_fini, once no other thread
+ * uses the module. */
 void remote_destroy(struct remote *f);
 
-/* Refuses further leases to the clients of the name `mesh`. Returns when the last one ends, by clock_now_ns, or 0. Any
- * thread. */
+/* Stops promising the clients of the name `mesh` that this node will accept their requests. Returns when the last such
+ * promise (a lease) ends, by clock_now_ns, or 0 if none was made. Any thread may call it. */
 uint64_t remote_end_leases(struct remote *f);
 
 /* Fails pending and future outgoing calls with MESH_ESTOPPING. Call from a plain thread. Idempotent; NULL is

@@ -24,15 +24,15 @@
 #include "net/remote/remote_state.h"
 
 struct outgoing_call {
-    struct outgoing_call *next; /* list returned by remote_client_take */
-    struct message *message;    /* the callee's reference to the call */
-    uint64_t from;              /* calling process; if 0, the server sees PIDS_CLIENT */
+    struct outgoing_call *next; /* links the calls that remote_client_take returns */
+    struct message *message;    /* the call's message, of which this struct holds the callee's reference */
+    uint64_t from;              /* the number of the calling process; if it is 0, the server sees PIDS_CLIENT */
     uint64_t number;
     size_t peer_len, to_len;
-    uint8_t bytes[]; /* node name, then the server's pid or atom */
+    uint8_t bytes[]; /* the name of the server's node, followed by the server's encoded pid or name */
 };
 
-enum { OUTGOING_INDEX_BITS = 24 }; /* low bits of a tag's number; the serial is above them */
+enum { OUTGOING_INDEX_BITS = 24 }; /* the low bits of a tag's number hold a handle's index, the others its serial */
 
 /* Packs a handle into the bits of a tagged reference. A handle reserves 32 bits for its index, but uses few. */
 static uint64_t remote_handle_to_tag(uint64_t number)
@@ -90,7 +90,8 @@ static struct outgoing_call *remote_client_remove(struct remote *f, uint64_t num
 
 /* ---- completing a call ---- */
 
-/* Returns the server's node and sets *number, for the result's pid. NULL if the server was called by name. */
+/* Returns the encoded node of the server and sets *number to its pid number, which together make the pid in the call's
+ * result. Returns NULL if the server was called by name. */
 static struct block *remote_call_place(const struct outgoing_call *a, uint64_t *number)
 {
     mesh_reader r = mesh_reader_of(remote_call_target(a));
@@ -128,7 +129,7 @@ static void remote_client_demonitor(struct remote *f, const struct outgoing_call
                               .from = mesh_buf_term(&from),
                               .to = remote_call_target(a),
                               .ref = mesh_buf_term(&tag)};
-    if (put) /* otherwise the DOWN is ignored when it arrives */
+    if (put) /* without memory the monitor stays, and its DOWN is ignored when it arrives */
         remote_send_follow_up(f, remote_call_peer(a), &c, a->from);
 }
 
@@ -143,7 +144,7 @@ bool remote_client_on_reply(struct remote *f, struct worker *w, mesh_bytes peer,
         return false;
     struct outgoing_call *a = remote_client_remove(f, remote_tag_to_handle(tag), peer);
     if (a == NULL)
-        return true; /* late reply */
+        return true; /* the call has already ended, so the reply is dropped */
     remote_client_demonitor(f, a);
     remote_client_complete(f, w, a, MESH_OK, value);
     return true;
@@ -260,7 +261,8 @@ static int remote_client_send_cast(struct remote *f, const struct call_server *t
     return rc ? rc : remote_send_or_connect(f, call_server_node(to), &c, from);
 }
 
-/* Registers `a` and sends the call from `sent`, a private copy, because another thread may free `a`. */
+/* Registers a call and sends it. It is sent from the private copy `sent`, because another thread may free the
+ * registered call at any moment. */
 static int remote_add_and_send(struct remote *f, struct outgoing_call *a, struct outgoing_call *sent, uint64_t *number)
 {
     int rc = remote_client_add(f, a, &sent->number);
@@ -274,7 +276,7 @@ static int remote_add_and_send(struct remote *f, struct outgoing_call *a, struct
         return MESH_OK;
     }
     a = remote_client_remove(f, sent->number, (mesh_bytes){NULL, 0});
-    if (a == NULL) /* already completed */
+    if (a == NULL) /* another thread has already completed the call */
         return MESH_OK;
     free(a);
     return rc;

@@ -109,7 +109,7 @@ struct proxy *remote_proxy_find(struct remote *f, const mesh_pid *pid)
     return mesh_put_pid(&term, pid) == MESH_OK ? remote_proxy_lookup(f, mesh_buf_term(&term), &hash) : NULL;
 }
 
-/* On failure, the caller frees the partly initialized proxy. */
+/* Enters a new proxy in the tables. After an error, the caller frees the partly initialized proxy. */
 static int remote_proxy_init(struct remote *f, struct proxy *s, mesh_term pid, const char *node)
 {
     s->pid = block_copy(pid.data, pid.len);
@@ -306,7 +306,7 @@ void remote_relations_fini(struct remote *f)
              cursor = 0)
             remote_relation_remove(f, t);
     }
-    for (size_t i = 0; i < f->proxies.stripe_count; i++) { /* proxies referenced only by lost signals */
+    for (size_t i = 0; i < f->proxies.stripe_count; i++) { /* only signals that were never handled keep these */
         struct id_table_stripe *stripe = &f->proxies.stripes[i];
         uint32_t cursor = 0;
         for (struct proxy *s; (s = (struct proxy *)id_table_next(stripe, &cursor)) != NULL; cursor = 0) {

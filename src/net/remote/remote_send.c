@@ -41,7 +41,8 @@ static mesh_term remote_copy_term(struct queued_control *w, mesh_term term)
     return (mesh_term){at, term.len, NULL};
 }
 
-/* Queues a copy of c. `force` ignores the limits, for follow-ups: the signals that they follow bound their number. */
+/* Queues a copy of a control message. `force` ignores the limits. It is for follow-ups such as DEMONITOR, whose number
+ * is bounded by the signals that they follow. */
 static int remote_enqueue(struct remote *f, struct remote_peer *peer, const struct control *c, uint64_t sender,
                           bool force)
 {
@@ -68,7 +69,8 @@ static int remote_enqueue(struct remote *f, struct remote_peer *peer, const stru
     return MESH_OK;
 }
 
-/* Whether c is a message or exit signal whose sender would not learn of its loss, unlike that of a call. */
+/* Whether a control message would be lost without its sender's knowledge. That holds for an exit signal, and for any
+ * message but a call. */
 static bool remote_is_one_way(const struct control *c)
 {
     struct service_call call;
@@ -125,7 +127,7 @@ size_t remote_count_queued(struct remote *f, mesh_bytes peer)
     return bytes;
 }
 
-/* Sends c, or queues it and requests a connection. */
+/* Sends a control message, or queues it and requests a connection. Requires the lock. */
 static int remote_send_locked(struct remote *f, mesh_bytes name, const struct control *c, uint64_t sender)
 {
     struct remote_peer *peer = remote_peer_find(f, name);
@@ -228,7 +230,7 @@ static uint64_t remote_hook_find(void *context, const mesh_pid *pid)
     return number;
 }
 
-/* Sends a control message about a relation. With `begin`, it may request a connection, and may fail. */
+/* Sends a control message about a monitor or a link. With `begin`, it may request a connection, and may fail. */
 static int remote_send_relation(struct remote *f, enum control_kind kind, const struct remote_relation *rel, bool begin)
 {
     assert(rel->kind == RELATION_MONITOR_OUT || rel->kind == RELATION_LINK);
@@ -262,8 +264,8 @@ static int remote_start_monitor(struct remote *f, struct proxy *s, const struct 
     return rc;
 }
 
-/* An existing inactive link awaits the acknowledgement of an unlink, and is reactivated. An existing active link was
- * made by the peer, and its signal is not handled yet. */
+/* Links a local process to a remote one. If the link exists and is inactive, it awaits the acknowledgement of an
+ * unlink, and is reactivated. If it is active, the peer has made it, and the local process has not seen that yet. */
 static int remote_start_link(struct remote *f, struct proxy *s, const struct signal *signal)
 {
     const struct remote_relation key = {.kind = RELATION_LINK, .active = true, .local = signal->from, .proxy = s};

@@ -41,17 +41,17 @@ enum { REMOTE_LOGS_PER_SECOND = 5, REMOTE_LEASE_MS = 1000 };
 struct incoming_call {
     struct remote *remote;
     uint64_t number;  /* the pid number of the process that replies */
-    bool plain_state; /* reply with the bare state, for sys before OTP 26.1 */
-    bool durable;     /* the process is durable */
+    bool plain_state; /* the reply omits the {ok, _} around the state, as sys expects before OTP 26.1 */
+    bool durable;     /* the call counts against the quota of calls to durable processes */
     bool delays_stop; /* ops.enter_call has admitted the call, so a stop waits for it */
     size_t from_len, tag_len;
-    uint8_t bytes[]; /* from and tag */
+    uint8_t bytes[]; /* the caller's encoded pid, followed by the call's tag */
 };
 
 static void remote_server_on_disconnect(void *context, mesh_bytes peer)
 {
     struct remote *f = context;
-    (void)peer; /* out of memory: the caller will time out */
+    (void)peer; /* a reply could not be encoded for lack of memory, so its caller will time out */
     discard_message(f->runtime, NULL, CLASS_UNLISTED, DISCARD_REPLY, DISCARD_LIMIT);
 }
 
@@ -138,8 +138,8 @@ static bool remote_expects_plain_state(const struct service_call *call)
     return mesh_match(call->tag, "[:alias | ~r]", &alias) != MESH_OK || alias.count <= 3;
 }
 
-/* Fails a call that its process survives. The other errors come with an exit, which the monitor reports. Only C nodes
- * take part in deadlock probes, so the caller understands :mesh_cycle. */
+/* Tells the caller that its call has failed although the process lives on. Other errors come with an exit, which the
+ * caller's monitor reports. Only C nodes take part in deadlock probes, so the caller understands :mesh_cycle. */
 static void remote_fail_call(struct remote *f, struct worker *w, const struct service_call *call, int error,
                              mesh_term detail)
 {
@@ -155,7 +155,7 @@ static void remote_fail_call(struct remote *f, struct worker *w, const struct se
         built = mesh_put_term(&reason, detail);
     else
         return;
-    if (built == MESH_OK) /* otherwise the caller times out */
+    if (built == MESH_OK) /* without memory for the reason, the caller times out */
         remote_reject_call(f, w, call, mesh_buf_term(&reason));
 }
 
@@ -259,7 +259,8 @@ static void remote_on_found(void *context, int error, const mesh_result *result)
     remote_answer(context, built, &value);
 }
 
-/* Starts a query by tag; any other request gives MESH_ENOMATCH. The decoder of queries rejects a second capability. */
+/* Starts a query by tag, or returns MESH_ENOMATCH for any other request. Checking the rights for one capability is
+ * enough, because the decoder of queries rejects a second one. */
 static int remote_find(struct remote *f, mesh_bytes peer, const struct service_call *call)
 {
     mesh_term query;
@@ -346,7 +347,7 @@ static int remote_admit(struct remote *f, mesh_bytes peer, const struct named_re
     return remote_check_init_arg(f, peer, parsed);
 }
 
-/* Starts a call, a join, a push or a leave. After MESH_OK, its reply follows. */
+/* Starts a call, a join, a push or a leave. If it returns MESH_OK, the reply is sent when the request ends. */
 static int remote_begin_request(struct remote *f, struct worker *w, mesh_bytes peer, const struct service_call *call,
                                 const struct named_request *parsed)
 {
@@ -354,7 +355,7 @@ static int remote_begin_request(struct remote *f, struct worker *w, mesh_bytes p
     if (rc != MESH_OK)
         return rc;
     const bool durable =
-        parsed->op == NAMED_PUSH || /* assumed, since only the endpoint knows the target */
+        parsed->op == NAMED_PUSH || /* a push counts as durable, since only the endpoint knows its target */
         (parsed->op != NAMED_LEAVE && runtime_is_durable(f->runtime, parsed->module, parsed->capability));
     struct incoming_call *a = remote_create_incoming(f, PIDS_MESH, durable, call);
     if (a == NULL)
@@ -420,7 +421,7 @@ static void remote_call_mesh(struct remote *f, struct worker *w, mesh_bytes peer
     remote_server_reply(f, PIDS_MESH, call, built, &value);
 }
 
-/* Reports a message that gets no reply. The log omits its content, which may be private. */
+/* Counts and logs a dropped message whose sender gets no reply. The log omits the content, which may be private. */
 static void remote_report_dropped(struct remote *f, mesh_bytes peer, const struct named_request *parsed, int error)
 {
     struct runtime *rt = f->runtime;

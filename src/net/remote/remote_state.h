@@ -23,10 +23,10 @@ struct queued_control {
 
 /* A node that has proxies or a connection attempt in progress. */
 struct remote_peer {
-    struct remote_peer *next; /* hash chain */
+    struct remote_peer *next; /* the next peer in the same hash bucket */
     struct list proxies;
-    bool connecting;                        /* queue all messages until remote_peer_up */
-    struct queued_control *waiting, **tail; /* empty unless connecting */
+    bool connecting;                        /* a connection is requested, and messages queue until it is up */
+    struct queued_control *waiting, **tail; /* the queued messages, oldest first; empty unless `connecting` */
     size_t name_len;
     char name[];
 };
@@ -36,8 +36,8 @@ struct proxy {
     struct id_table_entry entry; /* in remote->proxies, by pid; must be first */
     uint64_t hash;
     uint64_t number;
-    uint32_t refs;     /* one per relation, and per link signal not yet handled by a local process */
-    struct block *pid; /* encoded by mesh_put_pid */
+    uint32_t refs;     /* one for each relation, and one for each link signal that a local process has not handled */
+    struct block *pid; /* the remote pid, as mesh_put_pid encodes it */
     struct remote_peer *peer;
     struct list in; /* in peer->proxies */
     struct list relations;
@@ -46,39 +46,39 @@ struct proxy {
 enum remote_relation_kind {
     RELATION_MONITOR_OUT, /* `local` monitors the remote process, under this node's reference `ref` */
     RELATION_MONITOR_IN,  /* the remote process monitors `local` under remote_ref; the runtime sees `ref` */
-    RELATION_LINK,        /* as in Erlang's link protocol: active, or awaiting an unlink's acknowledgement */
-    RELATION_WATCH,       /* remote_watch; has no remote process */
+    RELATION_LINK,        /* a link between the two processes; kept until an unlink is acknowledged */
+    RELATION_WATCH,       /* remote_watch awaits the exit of `local`; there is no remote process */
 };
 
 struct remote_relation {
     struct id_table_entry entry; /* in remote->relations; must be first */
     uint64_t hash;
     enum remote_relation_kind kind;
-    bool active;          /* links only */
-    uint64_t local;       /* number of the local process */
-    uint64_t ref;         /* for an inactive link, the id of the unlink */
-    mesh_term remote_ref; /* RELATION_MONITOR_IN: as received; points into `bytes` */
+    bool active;          /* for a link: false while this node's unlink awaits its acknowledgement */
+    uint64_t local;       /* the pid number of the local process */
+    uint64_t ref;         /* the number of a monitor's reference; for an inactive link, the id of the unlink */
+    mesh_term remote_ref; /* for RELATION_MONITOR_IN, the peer's reference; points into `bytes` */
     mesh_term name;       /* the registered name, if monitored by name; points into `bytes` */
-    struct proxy *proxy;  /* NULL for RELATION_WATCH */
+    struct proxy *proxy;  /* the remote process; NULL for RELATION_WATCH */
     struct list in;       /* in proxy->relations */
     uint8_t bytes[];
 };
 
 /* Outgoing calls that await their replies. */
 struct outgoing_calls {
-    struct spin lock; /* leaf lock; guards this struct */
+    struct spin lock; /* guards this struct; no other lock is taken while it is held */
     struct handle_table numbers;
     uint32_t count;
     bool closed;
 };
 
 struct remote {
-    /* Immutable. */
+    /* These fields do not change after remote_create, and need no lock. */
     struct runtime *runtime;
     struct remote_ops ops;
     void *context; /* passed to the callbacks in ops */
     struct remote_limits limits;
-    struct service service; /* for service_reply */
+    struct service service; /* the node's identity and callbacks, which service_reply needs to send a reply */
 
     pthread_mutex_t lock;
     struct id_table proxies; /* all proxies, hashed by pid */
@@ -87,17 +87,17 @@ struct remote {
     struct handle_table relation_handles; /* finds a RELATION_MONITOR_IN or RELATION_WATCH by its `ref` */
     struct remote_peer *peers[PEER_BUCKETS];
     uint32_t relation_count, proxy_count;
-    uint32_t relation_peak; /* the highest count since freed relations were reported to trim.h */
+    uint32_t relation_peak; /* the highest relation_count since trim_note_freed was last called */
     uint64_t unlink_id;
     size_t waiting_bytes;
-    uint64_t leased_until_ns; /* the end of the latest lease of a client */
+    uint64_t leased_until_ns; /* until when this node has promised clients to accept their requests */
     bool refuses_leases;
 
     struct outgoing_calls outgoing;
     struct remote_joins joins;
-    struct log_limit log_dropped, log_misplaced; /* thread-safe */
+    struct log_limit log_dropped, log_misplaced; /* the rate limits of two warnings; they need no lock */
 
-    _Atomic uint32_t waiting; /* the number of queued messages, written under the lock; senders skip it if 0 */
+    _Atomic uint32_t waiting; /* the messages that await connections; senders skip the lock while it is 0 */
     _Atomic uint32_t calls;
     _Atomic uint32_t durable; /* incoming calls to durable processes, limited to half of all (base/util/half_quota.h) */
 };
@@ -107,7 +107,7 @@ struct remote {
 void remote_relations_init(struct remote *f);
 void remote_relations_fini(struct remote *f);
 
-/* Look up a peer by name. _get creates a missing one, and returns NULL if out of memory. */
+/* Both look up a peer by name. remote_peer_get creates a missing one, and returns NULL if out of memory. */
 struct remote_peer *remote_peer_find(struct remote *f, mesh_bytes name);
 struct remote_peer *remote_peer_get(struct remote *f, mesh_bytes name);
 /* Frees the peer if it has no proxies and is not connecting. */
@@ -143,8 +143,9 @@ static inline mesh_term block_term(const struct block *block)
 
 void remote_send_init(struct remote *f);
 
-/* Both send in order behind queued messages; call them without the lock. If there is no link, the first requests a
- * connection and queues c (errors: MESH_EBUSY, MESH_ENOMEM), and the second drops c. */
+/* Both send a control message behind any that are queued; call them without the lock. If there is no link,
+ * remote_send_or_connect requests one and queues the message (errors: MESH_EBUSY, MESH_ENOMEM), whereas
+ * remote_send_follow_up drops it. */
 int remote_send_or_connect(struct remote *f, mesh_bytes peer, const struct control *c, uint64_t sender);
 void remote_send_follow_up(struct remote *f, mesh_bytes peer, const struct control *c, uint64_t sender);
 
@@ -153,9 +154,9 @@ struct exit_notice {
     enum control_kind kind;
     uint64_t local;
     mesh_term to;
-    mesh_term ref; /* DOWN only */
+    mesh_term ref; /* the monitor's reference; only for CONTROL_DOWN */
     mesh_term reason;
-    mesh_term name; /* DOWN only: the registered name, if monitored by name */
+    mesh_term name; /* for CONTROL_DOWN, the registered name if the process was monitored by name */
 };
 void remote_send_exit(struct remote *f, mesh_bytes peer, const struct exit_notice *e);
 
@@ -193,8 +194,8 @@ struct service_call remote_service_call_of(const struct incoming_call *a);
 /* Replies to a call to the name `mesh`, and frees it. `built` is the result of building the value. */
 void remote_answer(struct incoming_call *a, int built, const mesh_buf *value);
 
-/* Returns the error to report for a call or a push that has begun. The reply `stopping` is kept for those that have
- * not, and so are safe to repeat. */
+/* Returns the error to report for a call or a push that has begun. MESH_ESTOPPING becomes MESH_ELOST, because the reply
+ * `stopping` promises that a request has not begun and is safe to repeat. */
 static inline int remote_late_error(int error)
 {
     return error == MESH_ESTOPPING ? MESH_ELOST : error;
@@ -207,10 +208,11 @@ struct outgoing_call;
 void remote_client_init(struct remote *f);
 void remote_client_fini(struct remote *f);
 
-/* Return whether c is a reply or a DOWN for an outgoing call, and if so complete that call. */
+/* If the control message is the reply or the DOWN of an outgoing call, these complete that call and return true. */
 bool remote_client_on_reply(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *c);
 bool remote_client_on_down(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *c);
-/* _take removes and returns the calls to a peer (empty: all peers), and may run under the lock. _fail ends them. */
+/* remote_client_take removes and returns the calls to a peer, or to all peers if the name is empty. It may run under
+ * the lock. remote_client_fail ends those calls with an error. */
 struct outgoing_call *remote_client_take(struct remote *f, mesh_bytes peer);
 void remote_client_fail(struct remote *f, struct worker *w, struct outgoing_call *taken, int error);
 

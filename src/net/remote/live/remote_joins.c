@@ -37,22 +37,22 @@ struct remote_join {
     mesh_endpoint *endpoint;
     mesh_join *handle;          /* NULL once the client has left; the join is then in no table */
     struct incoming_call *call; /* the call that asked to join, until it is answered */
-    mesh_term pid, ref;         /* point into `bytes` */
+    mesh_term pid, ref;         /* the client's pid and the join's reference; both point into `bytes` */
     uint8_t bytes[];
 };
 
 struct remote_join_request {
     struct endpoint_command command; /* must be first */
     struct remote *remote;
-    struct incoming_call *call; /* NULL for a cast */
-    mesh_term term;             /* owned; `parsed` points into it */
+    struct incoming_call *call; /* the call to answer; NULL for a cast */
+    mesh_term term;             /* an owned copy of the request; `parsed` points into it */
     struct named_request parsed;
     char peer[NAME_MAX_BYTES + 1];
 };
 
 /* ---- Joins ---- */
 
-/* Hashes the words of a reference, since its node has several encodings. */
+/* Decodes a reference into *ref, and hashes only its words, because its node name has several encodings. */
 static uint64_t remote_joins_hash(const struct remote *f, mesh_term term, mesh_ref *ref)
 {
     (void)mesh_match(term, "~r", ref);
@@ -113,7 +113,8 @@ static void remote_joins_leave(struct remote *f, struct remote_join *j, mesh_out
     j->handle = NULL;
 }
 
-/* Tells an accepted client that its join is lost, or with MESH_OK that it is ejected, even if the link is full. */
+/* Ends an accepted join, and tells the client even if the link is full. The client hears that it is ejected if error is
+ * MESH_OK, and otherwise that the join is lost. */
 static void remote_joins_end(struct remote *f, struct remote_join *j, int error)
 {
     char name[SERVICE_ERROR_SIZE];
@@ -122,7 +123,7 @@ static void remote_joins_end(struct remote *f, struct remote_join *j, int error)
                           ? mesh_build(&notice, "{:mesh_ended, ~t, :ejected}", j->ref)
                           : mesh_build(&notice, "{:mesh_ended, ~t, {:lost, ~a}}", j->ref, service_error(error, name));
     if (built != MESH_OK)
-        abort(); /* like must_calloc, since the notice is small and must not be lost */
+        abort(); /* the notice must not be lost, and only a total lack of memory can prevent so small a message */
     service_send(&f->service, service_node(j->pid), PIDS_MESH, j->pid, MESH_OK, &notice);
     remote_joins_leave(f, j, (mesh_outcome){.error = error});
 }
@@ -287,7 +288,8 @@ static void remote_joins_run(mesh_endpoint *e, struct endpoint_command *command)
 
 /* ---- Opening the endpoint, on a link's thread and in a task ---- */
 
-/* Passes the waiting requests to e, which is NULL after the error rc. The lock keeps later ones behind them. */
+/* Passes the waiting requests to the new endpoint, or fails them with rc if it is NULL. The lock keeps later requests
+ * behind them. */
 static void remote_joins_end_opening(struct remote_joins *joins, mesh_endpoint *e, int rc)
 {
     pthread_mutex_lock(&joins->lock);
@@ -316,7 +318,7 @@ static int remote_joins_open(mesh_node *node, void *context)
                                            .emptied = remote_joins_on_emptied};
     mesh_endpoint *e = NULL;
     (void)node;
-    if (f->joins.endpoint != NULL) /* an exit signal has ended its process */
+    if (f->joins.endpoint != NULL) /* the previous endpoint's process has been ended by an exit signal */
         endpoint_close(f->joins.endpoint);
     const int rc = endpoint_open(f->runtime, &options, remote_joins_on_down, &e);
     remote_joins_end_opening(&f->joins, e, rc);
@@ -340,7 +342,7 @@ static bool remote_joins_submit(struct remote *f, struct worker *w, struct endpo
     return is_submitted || waits;
 }
 
-/* The queue has room for all calls, which include joins and pushes, and for every client to leave. */
+/* The limit of the queue leaves room for all calls, which include joins and pushes, and for every client to leave. */
 int remote_joins_request(struct remote *f, struct worker *w, mesh_bytes peer, mesh_term request,
                          struct incoming_call *call)
 {
