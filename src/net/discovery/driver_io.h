@@ -14,7 +14,7 @@
 #include "net/discovery/strategy.h"
 
 struct driver_ops {
-    /* Performs an action. NULL if the source has none. */
+    /* Performs an action of the source, such as a query. NULL if the source has no actions. */
     void (*perform)(struct discovery *d, const struct source_action *action);
 
     /* Closes the strategy's handles. NULL if it has none. */
@@ -33,7 +33,8 @@ struct discovery {
     void *stopped_context;
 };
 
-/* Initializes a zeroed d on env's loop, and takes ownership of the source, which first runs in the next iteration. */
+/* Initializes a zeroed strategy on env's loop, and takes ownership of the source. The source first runs in the loop's
+ * next iteration. */
 void driver_open(struct discovery *d, const struct driver_ops *ops, const struct discovery_env *env,
                  struct source *source);
 
@@ -45,7 +46,7 @@ static inline void driver_hold(struct discovery *d)
     d->handles++;
 }
 
-/* Counts a handle as closed. The last one frees d. */
+/* Counts a libuv handle as closed. After the last one, it frees the strategy. */
 void driver_release(struct discovery *d);
 
 #endif

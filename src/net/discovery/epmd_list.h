@@ -5,7 +5,7 @@
 #include "net/discovery/options.h"
 #include "net/discovery/source.h"
 
-/* Validates the options; see `check` in strategy.h. */
+/* Validates the options. On MESH_EINVAL, *reason names the option and the expected value. */
 int epmd_list_check(const mesh_epmd_list_options *options, mesh_reason *reason);
 
 /* Creates a source from validated options, with all names due immediately. Duplicates and this node's name are ignored.

@@ -14,10 +14,11 @@
 struct source *epmd_poll_create(struct roster *roster, const mesh_bytes *hosts, size_t count, uint32_t timeout_ms,
                                 uint32_t per_second);
 
-/* Returns the host for the index of an action. Valid as long as the source. */
+/* Returns the name of the host with this index. It is valid as long as the source. */
 const char *epmd_poll_host(const struct source *s, size_t host);
 
-/* Call exactly one of these for each action. reply is everything that epmd sent, unvalidated. */
+/* Report the result of a query to a host's epmd. Call exactly one of them for each source_action. reply is everything
+ * that epmd sent, and need not be valid. */
 void epmd_poll_answer(struct source *s, size_t host, mesh_bytes reply, uint64_t now_ms);
 void epmd_poll_failed(struct source *s, size_t host, enum dial_verdict verdict, uint64_t now_ms);
 

@@ -23,16 +23,16 @@
 struct epmd_poll_io_slot {
     struct epmd_poll_io *io;
     size_t host;
-    struct epmd_query *query; /* in flight, or NULL */
+    struct epmd_query *query; /* the query in flight, or NULL */
     bool failing;             /* the last query failed, and that was logged */
 };
 
 struct epmd_poll_io {
     struct discovery base;
     uint16_t port;
-    bool local; /* query the loopback address instead of the host */
+    bool local; /* queries go to the loopback address instead of the host */
     size_t count;
-    struct epmd_poll_io_slot slots[]; /* one per host */
+    struct epmd_poll_io_slot slots[]; /* the state of each host's query, by host index */
 };
 
 /* Logs when a host stops or resumes answering. */

@@ -15,8 +15,8 @@ struct gossip {
     struct source source;
     struct gossip_codec codec;
     uint64_t send_ms;                        /* when the next packet is due */
-    uint64_t bound_ms;                       /* the upper bound of the delay after that packet */
-    uint8_t packet[GOSSIP_PACKET_MAX_BYTES]; /* the last one sent */
+    uint64_t bound_ms;                       /* the upper bound of the random delay after the next packet */
+    uint8_t packet[GOSSIP_PACKET_MAX_BYTES]; /* the last packet that was sent */
 };
 
 static bool gossip_next(struct source *s, uint64_t now_ms, struct source_action *out)
@@ -69,7 +69,8 @@ bool gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms)
     return gossip_decode(&g->codec, packet, name) == GOSSIP_GOOD && source_list(s, mesh_str(name), listing, now_ms);
 }
 
-/* Answers promptly: peers do not dial a name that is linked, so only this tells a starting twin of the cluster. */
+/* Sends a heartbeat at once. Peers do not dial a name to which they are linked, so only the heartbeat tells a starting
+ * node that its name is already in use. */
 void gossip_note_twin(struct source *s, const char *address, uint64_t now_ms)
 {
     struct gossip *g = (struct gossip *)s;

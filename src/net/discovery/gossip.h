@@ -6,8 +6,8 @@
 #include "net/discovery/options.h"
 #include "net/discovery/source.h"
 
-/* The delay between heartbeats is uniformly distributed from 1 ms to a bound, which doubles from the first value to the
- * second. So a starting node is heard before it serves, even if some packets are lost. */
+/* The delay between heartbeats is random, from 1 ms to a bound. The bound doubles from GOSSIP_FIRST_MS to
+ * GOSSIP_EVERY_MS, so that a starting node is heard before it serves, even if some packets are lost. */
 #define GOSSIP_FIRST_MS 250u
 #define GOSSIP_EVERY_MS 5000u
 
@@ -21,15 +21,16 @@ struct gossip_addresses {
     uint8_t if_addr[4], multicast_addr[4];
 };
 
-/* Validates the options; see `check` in strategy.h. out may be NULL. */
+/* Validates the options, and stores their addresses in *out unless it is NULL. On MESH_EINVAL, *reason names the option
+ * and the expected value. */
 int gossip_options_check(const mesh_gossip_options *options, struct gossip_addresses *out, mesh_reason *reason);
 
-/* Creates a source whose first packet is due immediately. Free it with source_destroy. Errors: those of
- * gossip_codec_init. */
+/* Creates a source whose first packet is due immediately. Free it with source_destroy. Errors: MESH_ENOMEM, or
+ * MESH_ESYSTEM if OpenSSL fails. */
 int gossip_create(struct roster *roster, const mesh_gossip_options *options, struct source **out);
 
-/* Handles a received packet, which may be any bytes. An invalid one is ignored: other programs may share the port.
- * Returns whether it has this node's name, as its own packets do when they are looped back. */
+/* Handles a received packet, which may be any bytes. An invalid one is ignored, since other programs may share the
+ * port. Returns whether the packet has this node's name, as this node's own do when they are looped back. */
 bool gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms);
 
 /* Records that a packet with this node's name has come from another machine, at this IPv4 address. */

@@ -80,7 +80,7 @@ size_t gossip_encode(struct gossip_codec *c, const char *name, const uint8_t iv[
     return done ? GOSSIP_IV_BYTES + (size_t)len + (size_t)last : 0;
 }
 
-/* Decrypts a packet into at most its own length. Returns false if the length or the padding is invalid. */
+/* Decrypts a packet; the plaintext is never longer than it. Returns false if the length or the padding is invalid. */
 static bool gossip_codec_decrypt(struct gossip_codec *c, mesh_bytes packet, uint8_t out[GOSSIP_PACKET_MAX_BYTES],
                                  size_t *out_len)
 {
@@ -98,7 +98,7 @@ static bool gossip_codec_decrypt(struct gossip_codec *c, mesh_bytes packet, uint
     return done;
 }
 
-/* Reads the atom at *at as UTF-8: a view into the packet or scratch. */
+/* Reads the atom at *at as UTF-8, and moves *at past it. *out points into the packet or into scratch. */
 static bool gossip_codec_read_atom(const uint8_t **at, const uint8_t *end, char scratch[HEAD_ATOM_SCRATCH],
                                    mesh_bytes *out)
 {

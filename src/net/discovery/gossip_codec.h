@@ -26,19 +26,20 @@
 
 /* Classification of a received packet. All but GOOD are ignored. */
 enum gossip_verdict {
-    GOSSIP_GOOD,         /* a valid node name */
-    GOSSIP_LONG,         /* longer than any valid packet */
-    GOSSIP_FOREIGN,      /* no "heartbeat::": another protocol or secret */
-    GOSSIP_UNDECIPHERED, /* with a secret: bad length or padding */
-    GOSSIP_BADTERM,      /* not a map of the key `node` to an atom */
-    GOSSIP_BADNAME,      /* an atom that is not a node name */
+    GOSSIP_GOOD,         /* the packet has a valid node name */
+    GOSSIP_LONG,         /* the packet is longer than any valid one */
+    GOSSIP_FOREIGN,      /* the packet lacks "heartbeat::", so it has another protocol or secret */
+    GOSSIP_UNDECIPHERED, /* the encrypted packet has an invalid length or padding */
+    GOSSIP_BADTERM,      /* the term is not a map of the key `node` to an atom */
+    GOSSIP_BADNAME,      /* the atom is not a node name */
 };
 
 struct gossip_codec {
     void *encrypt, *decrypt; /* OpenSSL cipher contexts; NULL without a secret */
 };
 
-/* secret is NULL for plain packets. After MESH_ENOMEM or MESH_ESYSTEM (OpenSSL failed) there is nothing to free. */
+/* Sets up a codec, which does not encrypt if secret is NULL. After MESH_ENOMEM or MESH_ESYSTEM (OpenSSL failed) there
+ * is nothing to free. */
 int gossip_codec_init(struct gossip_codec *c, const char *secret);
 
 /* Frees the contexts and wipes the key. */

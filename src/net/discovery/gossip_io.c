@@ -23,14 +23,14 @@
 #include "net/discovery/driver_io.h"
 #include "net/discovery/gossip.h"
 
-enum { GOSSIP_IO_DRAIN_MAX = 256 }; /* about as many packets as the kernel buffers */
+enum { GOSSIP_IO_DRAIN_MAX = 256 }; /* the most packets read from an old socket, about what the kernel buffers */
 
 struct gossip_io {
     struct discovery base;
     uv_udp_t *socket; /* NULL only during a start that fails */
     struct gossip_addresses addresses;
     char group[INET_ADDRSTRLEN];
-    char interface[INET_ADDRSTRLEN]; /* multicast_if, or "" */
+    char interface[INET_ADDRSTRLEN]; /* the option multicast_if, or "" if it is not set */
     bool broadcast_only;
     bool failing;                               /* the last packet could not be sent */
     char received[GOSSIP_PACKET_MAX_BYTES + 1]; /* one extra byte detects an oversized packet */
@@ -43,7 +43,7 @@ static void gossip_io_on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *
     *buf = uv_buf_init(io->received, sizeof io->received);
 }
 
-/* Whether no interface of this machine has the address: only then does binding to it fail in this way. */
+/* Whether an address belongs to another machine. Only then does binding to it fail with EADDRNOTAVAIL. */
 static bool gossip_io_is_foreign(struct sockaddr_in address)
 {
     const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -123,8 +123,8 @@ static int gossip_io_refuse_other_groups(uv_udp_t *socket)
     return error;
 }
 
-/* UV_ENODEV means that no interface has the address multicast_if, or that there is no route to the group, as on a
- * machine without a network. */
+/* Joins a multicast group. UV_ENODEV means that no interface has the address multicast_if, or that there is no route to
+ * the group, as on a machine without a network. */
 static int gossip_io_join_group(uv_udp_t *socket, const char *group, const char *interface, mesh_reason *reason)
 {
     const int error = uv_udp_set_membership(socket, group, interface, UV_JOIN_GROUP);

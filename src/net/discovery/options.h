@@ -19,7 +19,7 @@
 int discovery_check_timing(const char *strategy, const char *interval, uint32_t interval_ms, uint32_t per_second,
                            mesh_reason *reason);
 
-/* Validates that a port is at most 65535, with errors as above. */
+/* Validates that a port is at most 65535. On MESH_EINVAL, *reason names the strategy and the option. */
 int discovery_check_port(const char *strategy, const char *option, uint32_t port, mesh_reason *reason);
 
 #endif

@@ -1,4 +1,4 @@
-/* Periodic queries of a discovery source: see poller.h. There are few, seconds apart, so searches are linear. */
+/* Schedules the periodic queries of a discovery source. They are few and seconds apart, so searches are linear. */
 #include "net/discovery/poller.h"
 
 #include <assert.h>

@@ -7,9 +7,9 @@
 
 #include "net/discovery/source.h"
 
-/* Zeroed, a query is due immediately. */
+/* The schedule of one repeated query. A zeroed struct is due immediately. */
 struct poller_query {
-    uint64_t due_ms; /* ignored while in flight */
+    uint64_t due_ms; /* when the query is next due; ignored while it is in flight */
     bool in_flight;
     bool has_ended;            /* at least one attempt has ended */
     enum dial_verdict verdict; /* how the latest attempt failed; DIAL_NO_FAILURE: it was answered */
@@ -21,18 +21,19 @@ struct poller {
     struct source source;
     uint32_t interval_ms;
     size_t count;
-    struct poller_query *queries; /* owned by the embedding source */
+    struct poller_query *queries; /* an array of `count` queries, which the embedding source owns */
 };
 
-/* Like source_init, for `count` zeroed queries. Sets the policy's retry delays. interval_ms: 0 for the default. */
+/* Initializes a polling source with `count` zeroed queries, and adds it to the roster. It derives the policy's retry
+ * delays from interval_ms, for which 0 selects the default. */
 void poller_init(struct poller *p, const struct source_ops *ops, struct roster *roster, struct roster_policy policy,
                  uint32_t interval_ms, struct poller_query *queries, size_t count);
 
-/* A polling source's next and next_ms operations. */
+/* These implement `next` and `next_ms` of struct source_ops for a polling source. */
 bool poller_next(struct source *s, uint64_t now_ms, struct source_action *out);
 uint64_t poller_next_ms(const struct source *s);
 
-/* Lists NAME@HOST in the query's roster group, if that is a valid node name, and returns whether it is. */
+/* Adds NAME@HOST to the roster, in the group of the query `index`. Returns false if that is not a valid node name. */
 bool poller_list(struct poller *p, size_t index, mesh_bytes name, const char *host, uint64_t now_ms, uint64_t until_ms);
 
 /* Reschedules a query that was answered or has failed. */

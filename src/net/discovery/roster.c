@@ -1,4 +1,4 @@
-/* Table of node names: see roster.h. It is an unsorted array with a parallel array of hashes: at ROSTER_MAX names a
+/* The table of the nodes to dial. It is an unsorted array with a parallel array of hashes. At ROSTER_MAX names a
  * linear search takes a microsecond or two, and crafted names cannot slow it down. A full table evicts from a sample,
  * as Redis does, and a source that has reached its rate causes no scan, so a flood of names costs little. */
 #include "net/discovery/roster.h"
@@ -19,14 +19,14 @@ enum {
     ROSTER_SAMPLE = 32,
     ROSTER_WINDOW_MS = 1000,
     ROSTER_FIRST_RETRY_MS = 250,
-    ROSTER_INTRODUCED_MS = 3000, /* an introduction that is not repeated within this time has ended */
-    ROSTER_DIAL_MS = 60000,      /* longer than any dial, so that a name cannot wait for an answer for ever */
+    ROSTER_INTRODUCED_MS = 3000, /* a peer's link to a node counts as ended unless reported this often */
+    ROSTER_DIAL_MS = 60000,      /* a dial without a result ends after this time; real dials take less */
 };
 
 void roster_init(struct roster *r, const struct roster_options *options)
 {
     *r = (struct roster){.options = *options, .next_ms = ROSTER_FOREVER};
-    (void)roster_add_source(r, (struct roster_policy){.is_configured = false}); /* ROSTER_MEMORY */
+    (void)roster_add_source(r, (struct roster_policy){.is_configured = false}); /* becomes ROSTER_MEMORY */
 }
 
 void roster_fini(struct roster *r)
@@ -72,7 +72,7 @@ bool roster_is_expected(const struct roster *r, const struct roster_peer *peer, 
     return false;
 }
 
-/* Whether the entry has no further use. */
+/* Whether an entry can be removed: it is not dialled, linked, listed or remembered, and did not part on purpose. */
 static bool roster_has_expired(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
 {
     return peer->state == ROSTER_WAITING && !peer->is_parted && roster_listed_until(r, peer) <= now_ms &&
@@ -119,7 +119,8 @@ static void roster_remove(struct roster *r, size_t i)
     r->hashes[i] = r->hashes[r->count];
 }
 
-/* Samples the untrusted and the expired entries, and removes the one whose listing ends first, if there is any. */
+/* Makes room in a full table. It samples the untrusted and the expired entries, and removes the one whose listing ends
+ * first. Returns false if there is none. */
 static bool roster_evict(struct roster *r, uint64_t now_ms)
 {
     size_t found = r->count;
@@ -139,7 +140,8 @@ static bool roster_evict(struct roster *r, uint64_t now_ms)
     return sampled > 0;
 }
 
-/* Among the parted or the remembered nodes that no source lists, forgets the oldest until `max` remain. */
+/* Forgets the oldest names that no source lists, until `max` remain. It considers the nodes whose links were ended on
+ * purpose if is_parted is set, and otherwise the remembered ones. */
 static void roster_forget_beyond(struct roster *r, bool is_parted, size_t max, uint64_t now_ms)
 {
     for (;;) {
@@ -155,7 +157,7 @@ static void roster_forget_beyond(struct roster *r, bool is_parted, size_t max, u
         }
         if (count <= max)
             return;
-        if (!is_parted) /* parted nodes have nearly always stopped, so forgetting one loses nothing */
+        if (!is_parted) /* a node that left on purpose has nearly always stopped, so forgetting it is no loss */
             limit_reached(r->options.limits, LIMIT_DISCOVERED_NAMES);
         roster_remove(r, oldest);
     }
@@ -163,7 +165,7 @@ static void roster_forget_beyond(struct roster *r, bool is_parted, size_t max, u
 
 /* ---- the schedule ---- */
 
-/* Returns the longest delay between the dials of a name: the shortest that one of its listings asks for. */
+/* Returns the longest delay between the dials of a name. If several sources list it, the shortest one applies. */
 static uint32_t roster_retry_ms(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
 {
     if (peer->failure.verdict == DIAL_SELF) /* DNS may be stale, and the name may lead to a peer later */
@@ -178,7 +180,8 @@ static uint32_t roster_retry_ms(const struct roster *r, const struct roster_peer
     return retry_ms != UINT32_MAX ? retry_ms : ROSTER_RETRY_MS;
 }
 
-/* The delay counts from the start of the failed dial, so that one which has timed out is repeated at once. */
+/* Schedules the next dial after a failure. The delay counts from the start of the failed dial, so that one which has
+ * timed out is repeated at once. */
 static void roster_back_off(struct roster *r, struct roster_peer *peer, uint64_t now_ms)
 {
     assert(peer->state == ROSTER_DIALLING);
@@ -233,7 +236,7 @@ static void roster_scan(struct roster *r, bool is_trusted, size_t max, uint64_t 
             continue;
         struct roster_source *s = peer->state == ROSTER_WAITING ? roster_choose_source(r, peer, now_ms) : NULL;
         if (peer->state == ROSTER_WAITING && (s == NULL || max == 0))
-            continue; /* no timer: a new listing or the end of another dial runs the scan again */
+            continue; /* this name needs no timer: a new listing or the end of another dial runs the scan again */
         if (s != NULL && max_u64(peer->due_ms, roster_allowed_ms(s, now_ms)) == now_ms) {
             roster_dial(r, peer, s, now_ms);
             r->cursors[is_trusted] = i + 1;
@@ -313,7 +316,8 @@ void roster_unlist(struct roster *r, size_t source, uint8_t group, uint64_t now_
 
 /* ---- input from the net and the cluster ---- */
 
-/* Records one creation of a node as remembered or as parted, or as neither, depending on how its link ended. */
+/* Records how the link to one creation of a node has ended. A lost node is remembered, so that it is dialled again, and
+ * one that left on purpose is marked as parted. */
 static void roster_set_memory(struct roster *r, struct roster_peer *peer, uint32_t creation, enum roster_end end,
                               uint64_t now_ms)
 {
@@ -366,7 +370,7 @@ static void roster_update_refusal(const struct roster *r, struct roster_peer *pe
 {
     struct roster_refusal *refusal = &peer->refusal;
     const enum dial_verdict verdict = peer->failure.verdict;
-    /* Ignore a refusal by a node that was itself refused: it must not keep a correct node from starting. */
+    /* Ignore a new refusal by a node that its own peers refuse, so that it cannot keep a correct node from starting. */
     if (verdict == DIAL_REFUSED && (refusal->why != NULL || reason->standing != HANDSHAKE_OUTCAST)) {
         const bool overrules = refusal->overrules || (!peer->has_answered && reason->standing == HANDSHAKE_ESTABLISHED);
         *refusal = (struct roster_refusal){peer->failure.why, reason->standing,
@@ -379,8 +383,8 @@ static void roster_update_refusal(const struct roster *r, struct roster_peer *pe
     peer->has_answered |= verdict == DIAL_REFUSED || verdict == DIAL_DOWN || verdict == DIAL_NO_HOST;
 }
 
-/* Whether to log a failure. A listed name is logged once a minute, and when it begins to refuse. A remembered one is
- * logged once, unless the node is down, which the end of its link has reported already. */
+/* Whether to log a failed dial. A listed name is logged once a minute, and when it begins to refuse this node. A
+ * remembered name is logged once, unless its node is down, which was already reported when its link ended. */
 static bool roster_is_news(const struct roster *r, struct roster_peer *peer, enum dial_verdict verdict, uint64_t now_ms)
 {
     const bool is_listed = roster_listed_until(r, peer) > now_ms;

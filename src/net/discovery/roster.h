@@ -27,15 +27,15 @@
 #include "net/distribution/net.h"
 
 enum {
-    ROSTER_MAX = 4096,                   /* the most names; linked and remembered ones are added regardless */
+    ROSTER_MAX = 4096,                   /* the most names; linked and remembered ones may exceed it */
     ROSTER_SOURCES_MAX = 16,             /* the most discovery sources */
     ROSTER_MEMORY = 0,                   /* the index under which remembered names are listed; sources follow it */
-    ROSTER_REMEMBERED_MAX = 64,          /* names that are only remembered, and that no peer has; the newest stay */
-    ROSTER_PARTED_MAX = 1024,            /* likewise, for parted nodes that no source lists */
-    ROSTER_STRANGERS_MAX = 128,          /* concurrent dials of untrusted names */
-    ROSTER_PER_SECOND = 32,              /* default of a source's dials per second */
+    ROSTER_REMEMBERED_MAX = 64,          /* the most remembered names that no source lists and no peer is linked to */
+    ROSTER_PARTED_MAX = 1024,            /* the most parted nodes that no source lists; the newest are kept */
+    ROSTER_STRANGERS_MAX = 128,          /* the most untrusted names that are dialled at once */
+    ROSTER_PER_SECOND = 32,              /* the default limit on a source's dials per second */
     ROSTER_RETRY_MS = DEFAULT_REDIAL_MS, /* longest delay between the dials of a trusted name */
-    ROSTER_SLOW_RETRY_MS = 5000,         /* the same for an untrusted name, an alias of this node, or an old memory */
+    ROSTER_SLOW_RETRY_MS = 5000,         /* longest delay if the name is untrusted, long lost, or this node's alias */
     ROSTER_RECENT_MS = 60000,
     ROSTER_REMEMBER_MS = 86400000,
     ROSTER_LOG_MS = 60000, /* interval at which the failures of a listed name are logged */
@@ -47,16 +47,16 @@ struct limits;
 
 /* How the names of one source are dialled. */
 struct roster_policy {
-    bool is_configured;     /* all of its names are meant to be in this cluster, so they are trusted */
+    bool is_configured;     /* the source's names are all meant to be in this cluster, so they are trusted */
     uint32_t retry_ms;      /* longest delay between the dials of a trusted name; 0: ROSTER_RETRY_MS */
     uint32_t per_second;    /* the most dials per second; 0: ROSTER_PER_SECOND */
-    uint32_t slow_retry_ms; /* like retry_ms, for an untrusted name; 0: ROSTER_SLOW_RETRY_MS */
+    uint32_t slow_retry_ms; /* longest delay between the dials of an untrusted name; 0: ROSTER_SLOW_RETRY_MS */
 };
 
 struct roster_source {
     struct roster_policy policy;
-    uint64_t window_ms; /* start of the current one-second rate window */
-    uint32_t dials;     /* dials started in that window */
+    uint64_t window_ms; /* when the current one-second window of the rate limit began */
+    uint32_t dials;     /* the dials that the source has started in the current window */
 };
 
 enum roster_state { ROSTER_WAITING, ROSTER_DIALLING, ROSTER_LINKED };
@@ -64,31 +64,31 @@ enum roster_state { ROSTER_WAITING, ROSTER_DIALLING, ROSTER_LINKED };
 /* The dials that have failed since the node was last listed anew or linked. */
 struct roster_failure {
     enum dial_verdict verdict; /* the latest failure; DIAL_NO_FAILURE: there is none */
-    const char *why;           /* its description, a static text */
-    uint64_t since_ms;         /* when the first of these dials ended */
+    const char *why;           /* the description of the latest failure, a static text */
+    uint64_t since_ms;         /* when the first of the failed dials ended */
 };
 
 /* Another node's refusal of this one. It lasts until that node is linked, or is down for roster_options.refusal_ms. */
 struct roster_refusal {
-    const char *why; /* a static text; NULL: the node does not refuse this one */
+    const char *why; /* the reason for the refusal, a static text; NULL if the node does not refuse this one */
     enum handshake_standing standing;
-    bool is_twin;     /* it refuses because it is linked to another node with this node's name */
-    bool overrules;   /* its first answer was this refusal, as a member of an established cluster */
-    uint64_t down_ms; /* when a dial first found it down after the refusal; 0: none has */
+    bool is_twin;     /* the node refuses because it is linked to another node with this node's name */
+    bool overrules;   /* the node's first answer was this refusal, and it belongs to an established cluster */
+    uint64_t down_ms; /* when a dial first found the node down after its refusal; 0 if none has */
 };
 
 /* One name in the roster. Code outside roster.c may read the fields. */
 struct roster_peer {
     char *name;
-    uint64_t until_ms[1 + ROSTER_SOURCES_MAX]; /* by source: when its listing ends */
-    uint8_t group[1 + ROSTER_SOURCES_MAX];     /* by source: the listing's group, for roster_unlist */
+    uint64_t until_ms[1 + ROSTER_SOURCES_MAX]; /* when each source's listing of the name ends, by source index */
+    uint8_t group[1 + ROSTER_SOURCES_MAX];     /* the group of each source's listing, for roster_unlist */
     enum roster_state state;
     bool is_trusted, is_parted;
     bool has_answered;      /* a dial has shown whether the node is running */
-    uint8_t dials;          /* dials since the last link; saturates */
-    uint32_t creation;      /* the creation that is remembered or parted */
-    uint64_t since_ms;      /* when it was last linked, remembered or parted */
-    uint64_t introduced_ms; /* when a peer last had a link to it; 0: never */
+    uint8_t dials;          /* the number of dials since the last link; stops at UINT8_MAX */
+    uint32_t creation;      /* the node's creation (its incarnation) when it was remembered or parted */
+    uint64_t since_ms;      /* when the node was last linked, remembered or parted */
+    uint64_t introduced_ms; /* when a peer last reported a link to the node; 0 if none has */
     uint64_t dialled_ms, due_ms;
     uint64_t log_ms; /* a failure before this time is not logged */
     struct roster_failure failure;
@@ -110,27 +110,27 @@ struct roster {
     struct roster_options options;
     struct roster_source sources[1 + ROSTER_SOURCES_MAX];
     size_t source_count;
-    uint32_t *hashes; /* hashes[i] belongs to peers[i]; separate, for a compact search */
+    uint32_t *hashes; /* the hash of each name in `peers`, kept apart so that a search reads little memory */
     struct roster_peer *peers;
     size_t count, cap;
-    size_t evict_cursor; /* start of the next eviction sample */
-    size_t cursors[2];   /* start of the next scan of the untrusted and the trusted names, for fairness */
+    size_t evict_cursor; /* the index in `peers` at which the next eviction sample starts */
+    size_t cursors[2];   /* where the next scan of the untrusted [0] and trusted [1] names starts, for fairness */
     uint64_t next_ms;    /* roster_run has nothing to do before this time, which may be ROSTER_FOREVER */
 };
 
 void roster_init(struct roster *r, const struct roster_options *options);
 void roster_fini(struct roster *r);
 
-/* Returns the index of the new source. */
+/* Adds a discovery source, and returns its index. */
 size_t roster_add_source(struct roster *r, struct roster_policy policy);
 
 /* ---- input from the sources ---- */
 
 struct roster_listing {
     size_t source;
-    uint8_t group; /* any number, for roster_unlist */
+    uint8_t group; /* a number of the source's choice; roster_unlist ends all listings that have it */
     uint64_t until_ms;
-    bool is_alive; /* the node itself has just sent the name; if it is trusted, that ends its back-off */
+    bool is_alive; /* the node itself has just announced the name, which ends the back-off of a trusted name */
 };
 
 /* Lists a valid node name, which is copied, unless the table is full and no name can be evicted. Returns whether it is
@@ -151,11 +151,12 @@ enum roster_end {
 void roster_link_up(struct roster *r, const char *name, uint64_t now_ms);
 void roster_link_down(struct roster *r, const char *name, uint32_t creation, enum roster_end end, uint64_t now_ms);
 
-/* Remembers a C node to which a peer is linked, unless it is linked here or parted. Repeat it every second while
- * that lasts. */
+/* Remembers a C node to which a peer is linked, unless this node is linked to it or has parted from it. Repeat the call
+ * every second while the peer's link lasts. */
 void roster_introduce(struct roster *r, const char *name, uint32_t creation, uint64_t now_ms);
 
-/* Records the failure of any dial. Returns whether to log it: the dial is not the roster's, or the failure is new. */
+/* Records a failed dial, whoever started it. Returns whether to log it, which is so if the roster did not start the
+ * dial or the failure is new. */
 bool roster_dial_failed(struct roster *r, const char *name, const struct net_reason *reason, uint64_t now_ms);
 
 /* ---- output ---- */
@@ -168,8 +169,8 @@ static inline bool roster_is_listed_by(const struct roster_peer *peer, size_t so
     return peer->until_ms[source] > now_ms;
 }
 
-/* roster_is_absent: whether a discovery source lists the name, and it is neither linked nor an alias of this node.
- * roster_is_expected: the same, but only for the sources whose policy is_configured. */
+/* roster_is_absent returns whether a discovery source lists the name, and it is neither linked nor an alias of this
+ * node. roster_is_expected also requires that one of those sources has is_configured in its policy. */
 bool roster_is_absent(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms);
 bool roster_is_expected(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms);
 

@@ -1,4 +1,4 @@
-/* Code shared by all discovery sources: see source.h. */
+/* Code shared by all discovery sources: it adds a source to the roster, and calls the source's operations. */
 #include "net/discovery/source.h"
 
 #include <stdlib.h>

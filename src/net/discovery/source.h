@@ -12,18 +12,18 @@
 
 /* An action for the I/O shell. Each source uses only one of the fields. */
 struct source_action {
-    mesh_bytes packet; /* gossip: multicast or broadcast this; valid until the next call on the source */
-    size_t host;       /* epmd_poll.h, dns.h: query the host or record type with this index, and pass the result back */
+    mesh_bytes packet; /* for gossip, the packet to send; valid until the next call on the source */
+    size_t host;       /* for a polling source, the index of the host or DNS record type to query */
 };
 
 struct source;
 
 /* The operations of a source. Each may be NULL. */
 struct source_ops {
-    /* Returns the source's next due action, or false. */
+    /* Stores the source's next due action in *out. Returns false if none is due. */
     bool (*next)(struct source *s, uint64_t now_ms, struct source_action *out);
 
-    /* When the next action is due, or ROSTER_FOREVER. */
+    /* Returns when the next action is due, or ROSTER_FOREVER. */
     uint64_t (*next_ms)(const struct source *s);
 
     /* Frees the source and its resources. If NULL, free() is used. */
@@ -37,7 +37,7 @@ struct source {
     struct discovery_status status;
 };
 
-/* Initializes a zeroed, heap-allocated s, and adds it to the roster. */
+/* Initializes a zeroed, heap-allocated source, and adds it to the roster. */
 void source_init(struct source *s, const struct source_ops *ops, struct roster *roster, struct roster_policy policy);
 
 /* Frees an initialized source, and does not touch the roster. Accepts NULL. */
@@ -49,10 +49,10 @@ bool source_list(struct source *s, mesh_bytes name, struct roster_listing listin
 /* Returns 64 random bits, for jitter and intervals (not for keys). */
 uint64_t source_random(const struct source *s);
 
-/* Returns the next due action, or false. */
+/* Stores the source's next due action in *out. Returns false if none is due. */
 bool source_next(struct source *s, uint64_t now_ms, struct source_action *out);
 
-/* When source_next is next due, unless input arrives earlier. */
+/* Returns when the source's next action is due, unless input arrives earlier. */
 uint64_t source_next_ms(const struct source *s);
 
 #endif

@@ -22,14 +22,14 @@
 struct discovery;
 
 struct discovery_strategy {
-    const char *name; /* as in the configuration: "gossip", "epmd", ... */
+    const char *name; /* the strategy's name in the configuration, such as "gossip" or "epmd" */
 
     /* Validates the strategy's options struct (mesh/discovery.h) without opening files or sockets. On MESH_EINVAL,
      * *reason (may be NULL) names the option and the expected value. */
     int (*check)(const void *options, mesh_reason *reason);
 
     /* Reads and validates the strategy's file into an empty buffer, for env->file. It may block, so it does not run on
-     * the loop's thread. Errors as for `start`. NULL if the strategy has no file. */
+     * the loop's thread. It has the same errors as `start`. NULL if the strategy has no file. */
     int (*load)(const void *options, mesh_buf *file, mesh_reason *reason);
 
     /* Validates the options, which are not retained, and starts the strategy. `changed` is first called when the loop
@@ -49,7 +49,7 @@ const struct discovery_status *discovery_status_of(const struct discovery *d);
 extern const struct discovery_strategy discovery_gossip, discovery_epmd, discovery_local_epmd, discovery_erlang_hosts,
     discovery_kubernetes_dns, discovery_kubernetes_dns_srv, discovery_dns_poll;
 
-/* Returns NULL for an unknown name. */
+/* Returns the strategy with this name, or NULL if there is none. */
 const struct discovery_strategy *discovery_strategy_of(const char *name);
 
 #endif

@@ -1,4 +1,4 @@
-/* Classifies failed dials: see verdict.h. A failure counts as proof only if it is listed here. */
+/* Classifies failed dials by what they prove about the node. A failure that is not listed here proves nothing. */
 #include "net/discovery/verdict.h"
 
 #include <errno.h>

@@ -19,7 +19,7 @@ struct dns {
     char base[DNS_BASE_MAX_BYTES + 1];
 };
 
-/* The length of the label at the start of text. */
+/* Returns the length of the DNS label at the start of text. */
 static size_t dns_label(const char *text)
 {
     size_t n = 0;
@@ -52,8 +52,8 @@ static bool dns_is_label(const char *text)
     return n > 0 && n <= 63 && text[n] == 0;
 }
 
-/* The length of _PORT._tcp. at the start of a service's name, or 0. Kubernetes' specification promises SRV records
- * only for this form; those of the bare name are an extension of CoreDNS and kube-dns. */
+/* Returns the length of _PORT._tcp. at the start of a service's name, or 0. Kubernetes' specification promises SRV
+ * records only for this form; those of the bare name are an extension of CoreDNS and kube-dns. */
 static size_t dns_port_prefix(const char *service)
 {
     static const char protocol[] = "._tcp.";

@@ -12,21 +12,21 @@ enum dns_type { DNS_A = 1, DNS_AAAA = 28, DNS_SRV = 33 };
 
 #define DNS_TYPES_MAX 2u /* the most record types per source */
 #define DNS_NAME_MAX_BYTES 253u
-#define DNS_BASE_MAX_BYTES 63u /* for the part of a node name before the @ */
+#define DNS_BASE_MAX_BYTES 63u /* the longest part of a node name before the @ */
 
 /* How the system's search list applies to a name without a final dot. */
 enum dns_search_order {
     DNS_SEARCH_NEVER,
-    DNS_SEARCH_BY_NDOTS, /* before or after the name as given, as resolv.conf says */
-    DNS_SEARCH_LAST,     /* only if the name as given does not exist, or its query fails */
+    DNS_SEARCH_BY_NDOTS, /* the domains are tried before or after the name as given, as resolv.conf says */
+    DNS_SEARCH_LAST,     /* the domains are tried only if the name as given does not exist, or its query fails */
 };
 
 /* The options of all three strategies. Each *_option field has an option's name, for error messages. */
 struct dns_options {
     const char *strategy;
-    const char *name_option, *name; /* the name to resolve: service or query */
-    const char *base_option, *base; /* application_name or node_basename */
-    const char *cluster;            /* the namespace, for Kubernetes.DNSSRV; else NULL */
+    const char *name_option, *name; /* the name to resolve, from the option service or query */
+    const char *base_option, *base; /* the part before the @, from application_name or node_basename */
+    const char *cluster;            /* the Kubernetes namespace for Kubernetes.DNSSRV, and otherwise NULL */
     bool srv;                       /* query SRV records of a name built from service and namespace */
     enum dns_search_order search;
     const char *interval_option;
@@ -35,7 +35,7 @@ struct dns_options {
     uint32_t per_second;
 };
 
-/* Validates all options except the server; see `check` in strategy.h. */
+/* Validates all options except the server. On MESH_EINVAL, *reason names the option and the expected value. */
 int dns_options_check(const struct dns_options *o, mesh_reason *reason);
 
 /* Builds the name to resolve from validated options. */
@@ -45,8 +45,8 @@ void dns_options_name(const struct dns_options *o, char out[DNS_NAME_MAX_BYTES +
  * each record. The options must be validated. Free it with source_destroy. */
 struct source *dns_create(struct roster *roster, const struct dns_options *o, size_t count);
 
-/* Call exactly one of these for each action. hosts has zero or more NUL-terminated strings, one per record. Names
- * missing from it are unlisted only if the answer is `complete`. */
+/* Report the result of a DNS query. Call exactly one of them for each source_action. hosts has one NUL-terminated
+ * string for each record. Names that it lacks are removed from the roster only if the answer is `complete`. */
 void dns_answer(struct source *s, size_t index, mesh_bytes hosts, bool complete, uint64_t now_ms);
 void dns_failed(struct source *s, size_t index, uint64_t now_ms);
 

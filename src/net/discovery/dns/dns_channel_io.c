@@ -1,4 +1,4 @@
-/* The set-up of a DNS query, as a call of offload.h: see dns_channel_io.h. */
+/* Sets up the c-ares channel of a DNS query. That reads files and may block, so it runs on a thread of offload.h. */
 #include "net/discovery/dns/dns_channel_io.h"
 
 #include <stdlib.h>
@@ -16,7 +16,7 @@ enum {
     DNS_CHANNEL_ABANDONED_MAX = 16,
 };
 
-static _Atomic unsigned dns_channel_abandoned; /* abandoned set-ups, each with a thread; orders no other data */
+static _Atomic unsigned dns_channel_abandoned; /* abandoned set-ups that still occupy a thread; orders no other data */
 
 struct dns_channel_setup {
     struct offload call;
@@ -24,7 +24,7 @@ struct dns_channel_setup {
     enum dns_search_order search;
     struct ares_options options;
 
-    /* The result. */
+    /* The result of the set-up, which its thread writes. */
     int status;
     ares_channel channel; /* NULL unless status is ARES_SUCCESS */
     struct dns_search_names names;

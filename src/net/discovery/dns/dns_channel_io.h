@@ -10,13 +10,13 @@
 
 struct dns_channel_setup;
 
-/* question is copied. on_socket is called only once the channel is used. Returns NULL while too many abandoned set-ups
- * of this program still wait for the file system. */
+/* Starts a set-up, and copies the question. on_socket is not called before the channel is used. Returns NULL while too
+ * many abandoned set-ups of this program still wait for the file system. */
 struct dns_channel_setup *dns_channel_start(const struct dns_question *question, ares_sock_state_cb on_socket,
                                             void *context);
 
-/* Returns false if the set-up is still running. Otherwise frees it and sets *status, a c-ares status. After
- * ARES_SUCCESS it has also set *names, and *channel, which the caller destroys. Never waits. */
+/* Takes the result of a set-up without waiting, or returns false if it is still running. Frees the set-up, and sets
+ * *status to a c-ares status. After ARES_SUCCESS, *names and *channel are set too; the caller destroys the channel. */
 bool dns_channel_take(struct dns_channel_setup *setup, int *status, ares_channel *channel,
                       struct dns_search_names *names);
 

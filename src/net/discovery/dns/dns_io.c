@@ -20,8 +20,8 @@ struct dns_io_slot {
     struct dns_io *io;
     size_t index;
     struct dns_question question;
-    struct dns_query *query;   /* in flight, or NULL */
-    enum dns_io_health health; /* as last logged */
+    struct dns_query *query;   /* the query in flight, or NULL */
+    enum dns_io_health health; /* the health that the log last reported */
 };
 
 struct dns_io {

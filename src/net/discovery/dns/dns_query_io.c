@@ -22,14 +22,14 @@
 #include "net/discovery/dns/dns_search.h"
 
 enum {
-    DNS_QUERY_IN_TURN_MS = 500, /* leaves time for two silent servers before the deadline */
+    DNS_QUERY_IN_TURN_MS = 500, /* how long names are asked one by one; leaves time for two silent servers */
     CLASS_IN = 1,
 };
 
 /* The question for one name of the search. */
 struct dns_lookup {
     struct dns_query *query;
-    bool finished; /* the following fields are set */
+    bool finished; /* the lookup has ended, and the following fields are set */
     bool truncated;
     bool exists; /* the name exists, with records of any type */
     const char *error;
@@ -49,13 +49,13 @@ struct dns_query {
     void *context;
     uv_timer_t timer;
     uint64_t in_turn_until_ms, deadline_ms;
-    struct dns_channel_setup *setup; /* until the channel is ready */
-    ares_channel channel;            /* NULL until then */
+    struct dns_channel_setup *setup; /* the running set-up of the channel; NULL once it has ended */
+    ares_channel channel;            /* the c-ares channel; NULL until its set-up has succeeded */
     struct dns_socket *sockets;
     unsigned handles;
     bool done; /* no further result will be reported */
     struct dns_search_names search;
-    struct dns_lookup lookups[DNS_SEARCH_DOMAINS_MAX + 1]; /* one for each name */
+    struct dns_lookup lookups[DNS_SEARCH_DOMAINS_MAX + 1]; /* one lookup for each name in `search` */
     size_t asked;                                          /* the number of lookups that have started */
 };
 
@@ -98,8 +98,8 @@ static void dns_query_close(struct dns_query *q)
     uv_close((uv_handle_t *)&q->timer, dns_query_on_timer_closed);
 }
 
-/* Whether a failed lookup is no error, given that earlier names had no records. That holds if one of them exists, with
- * the other address family, or if the failed name has no dot, which many resolvers refuse. */
+/* Whether a failed lookup can be ignored, given that the earlier names had no records. It can if one of those names
+ * exists, with the other address family, or if the failed name has no dot, since many resolvers refuse such names. */
 static bool dns_query_is_excused(const struct dns_query *q, size_t failed)
 {
     for (size_t i = 0; i < failed; i++)
@@ -108,8 +108,8 @@ static bool dns_query_is_excused(const struct dns_query *q, size_t failed)
     return failed > 0 && strchr(q->search.names[failed], '.') == NULL;
 }
 
-/* Whether a name that relies on the search list exists in no domain. That unlists nothing: a headless service of
- * Kubernetes has no name while no pod is ready, and its nodes must still find each other again. */
+/* Whether a name that relies on the search list exists in no domain. Such an answer removes no nodes from the roster: a
+ * headless service of Kubernetes has no name while no pod is ready, and its nodes must still find each other again. */
 static bool dns_query_is_unknown(const struct dns_query *q)
 {
     const char *name = q->question->name;
@@ -119,7 +119,8 @@ static bool dns_query_is_unknown(const struct dns_query *q)
     return q->question->search == DNS_SEARCH_BY_NDOTS && name[strlen(name) - 1] != '.';
 }
 
-/* Reports the first lookup with records, and the first failure before it. Unfinished lookups have timed out. */
+/* Ends the query. It reports the first lookup that has records, and the first failure before that one. An unfinished
+ * lookup counts as timed out. */
 static void dns_query_finish(struct dns_query *q)
 {
     const size_t count = q->search.count;
@@ -215,7 +216,8 @@ static void dns_query_on_socket(void *context, ares_socket_t fd, int readable, i
 
 static void dns_query_on_timer(uv_timer_t *timer);
 
-/* Returns the index of the first lookup that has records or is unfinished, or else their number. */
+/* Returns the index of the first lookup that has records or is unfinished, or the number of lookups if there is
+ * none. */
 static size_t dns_query_decisive(const struct dns_query *q)
 {
     size_t i = 0;
@@ -224,8 +226,8 @@ static size_t dns_query_decisive(const struct dns_query *q)
     return i;
 }
 
-/* After each call into c-ares: starts the lookups that are due, and reports the result if there is one, or else arms
- * the timer for the next timeout. */
+/* Starts the lookups that are due. Then reports the result if there is one, or else arms the timer for the next
+ * timeout. Call it after each call into c-ares. */
 static void dns_query_settle(struct dns_query *q)
 {
     const uint64_t now_ms = uv_now(q->timer.loop);

@@ -16,21 +16,23 @@ struct dns_question {
     const char *name;
     enum dns_type type;
     enum dns_search_order search;
-    const char *server; /* must satisfy dns_server_valid; NULL: the system's servers */
+    const char *server; /* the server to ask, which must satisfy dns_server_valid; NULL for the system's servers */
 };
 
 struct dns_query_fns {
-    /* Called once from uv_run, unless cancelled. hosts and complete are as for dns_answer. A missing name or record
-     * gives an empty answer, which is not complete if a search domain is in doubt, or none has the name. error is NULL
-     * on success. With an error, hosts is empty unless a later domain of the search list has records, and the answer is
-     * not complete. Both are valid during the call. */
+    /* Called once from uv_run, unless the query is cancelled. hosts has one NUL-terminated string for each record, and
+     * `complete` says that no other records exist. A missing name or record gives an empty answer, which is not
+     * complete if a search domain is in doubt, or none has the name. error is NULL on success. After an error the
+     * answer is not complete, and hosts is empty unless a later search domain has records. error and hosts are valid
+     * during the call. */
     void (*answered)(void *context, const char *error, mesh_bytes hosts, bool complete);
 
     /* Always called last, after the query has been freed. */
     void (*closed)(void *context);
 };
 
-/* question, its strings and fns must stay valid until `closed`. Never fails or calls back synchronously. */
+/* Starts a query. It never fails or calls back synchronously. question, its strings and fns must stay valid until
+ * `closed` is called. */
 struct dns_query *dns_query_start(uv_loop_t *loop, const struct dns_question *question, const struct dns_query_fns *fns,
                                   void *context);
 

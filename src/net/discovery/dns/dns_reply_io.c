@@ -9,12 +9,12 @@
 
 enum {
     MESSAGE_MAX_BYTES = 65535,
-    RECORD_MIN_BYTES = 16, /* an A record: name pointer, type, class, ttl, length, address */
+    RECORD_MIN_BYTES = 16, /* the size of an A record: name pointer, type, class, ttl, length and address */
     RECORDS_MAX = MESSAGE_MAX_BYTES / RECORD_MIN_BYTES,
-    FLAGS_AT = 2, /* offset in the header */
+    FLAGS_AT = 2, /* the offset of the first byte of flags in the header */
     FLAG_TRUNCATED = 2,
     FLAG_AUTHORITATIVE = 4,
-    FLAG_RECURSIVE = 0x80, /* in the byte after FLAGS_AT */
+    FLAG_RECURSIVE = 0x80, /* this flag is in the second byte of flags */
     AUTHORITIES_AT = 8,
     HEADER_BYTES = 12,
 };
@@ -30,7 +30,8 @@ static bool dns_reply_put_address(mesh_buf *hosts, int family, const void *addre
     return ares_inet_ntop(family, address, text, sizeof text) != NULL && dns_reply_put(hosts, text);
 }
 
-/* Depending on its version, c-ares gives either status for a valid reply without records of the type. */
+/* Whether c-ares has parsed a reply. For a valid reply without records of the type, some of its versions return
+ * ARES_SUCCESS and others ARES_ENODATA. */
 static bool dns_reply_is_parsed(int status, int *count)
 {
     if (status == ARES_ENODATA)

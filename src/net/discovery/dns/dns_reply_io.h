@@ -10,8 +10,8 @@
 enum dns_reply_kind {
     DNS_REPLY_COMPLETE,
     DNS_REPLY_TRUNCATED, /* the records exceed one message (64 KiB, about 4,000 records) */
-    DNS_REPLY_EMPTY,     /* no record of this type; there may be an alias (RFC 2308, 2.2) */
-    DNS_REPLY_BAD,       /* malformed, or out of memory */
+    DNS_REPLY_EMPTY,     /* the reply has no record of this type, but may have an alias (RFC 2308, 2.2) */
+    DNS_REPLY_BAD,       /* the reply is malformed, or memory ran out */
 };
 
 /* Appends a NUL-terminated string to hosts for each record of this type, in message order: a numeric address, or a host

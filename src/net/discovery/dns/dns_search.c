@@ -1,5 +1,5 @@
-/* Applies the search list to a name. See dns_search.h. c-ares reads the same settings, but does not disclose them in
- * all of its versions. */
+/* Applies the system's search list to a name. It parses resolv.conf itself, because not all versions of c-ares disclose
+ * the settings that they have read. */
 #include "net/discovery/dns/dns_search.h"
 
 #include <assert.h>

@@ -6,7 +6,7 @@
 
 #include "net/discovery/dns/dns.h"
 
-#define DNS_SEARCH_DOMAINS_MAX 32u /* as in Kubernetes; further domains are ignored */
+#define DNS_SEARCH_DOMAINS_MAX 32u /* the most search domains, as in Kubernetes; further ones are ignored */
 
 /* The texts that configure the search. Each may be NULL. */
 struct dns_search_sources {
@@ -18,7 +18,7 @@ struct dns_search_sources {
 };
 
 struct dns_search_names {
-    size_t count; /* at least 1 */
+    size_t count; /* the number of names, which is at least 1 */
     char names[DNS_SEARCH_DOMAINS_MAX + 1][DNS_NAME_MAX_BYTES + 2];
 };
 
