@@ -1,4 +1,4 @@
-/* Dates of the Gregorian calendar, as days since 1 January 1970, and the reading of their texts. Pure functions. */
+/* Dates of the Gregorian calendar, as days since 1 January 1970, and helpers for parsing them. Pure functions. */
 #ifndef BASE_CALENDAR_CIVIL_H
 #define BASE_CALENDAR_CIVIL_H
 
@@ -7,7 +7,7 @@
 
 enum { CIVIL_DAY_S = 86400 };
 
-#define CIVIL_END_S INT64_C(253402300800) /* 1 January 10000 */
+#define CIVIL_END_S INT64_C(253402300800) /* 1 January of the year 10000, as Unix time */
 #define CIVIL_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
 /* Returns the first day of a month, in days since 1970. Months count from 1; month 13 is the next January. */
@@ -25,7 +25,7 @@ static inline int64_t civil_day_of(int64_t time_s)
 
 static inline int civil_year_of(int64_t day)
 {
-    int year = 1968 + (int)(day * 400 / 146097); /* too early by at most three */
+    int year = 1968 + (int)(day * 400 / 146097); /* an estimate that is at most three years too early */
     while (civil_first_day(year + 1, 1) <= day)
         year++;
     return year;

@@ -61,7 +61,7 @@ static int cron_read_item(const char **at, enum cron_field field, uint64_t *bits
     if (first < 0 || last < 0 || strcspn(*at, ", \t\r\n") > 0)
         return reason_set(why, MESH_EBADCRON, "%s: expected *, or %s from %d to %d in a list or range", r->name,
                           r->words[0] != NULL ? "names or numbers" : "numbers", r->min, r->max);
-    last = is_weekday && last == 0 && first > 0 ? 7 : last; /* as in FRI-SUN */
+    last = is_weekday && last == 0 && first > 0 ? 7 : last; /* Sunday counts as 7 at the end of a range: FRI-SUN */
     if (last < first)
         return reason_set(why, MESH_EBADCRON, "%s: the range %d-%d runs backwards", r->name, first, last);
     for (int value = first; value <= last; value += step)
@@ -160,8 +160,8 @@ static int64_t cron_latest_local(const struct tzif *zone, int64_t time_s)
     return latest_s;
 }
 
-/* A fixed time is due when the clock first reaches or passes it. A schedule for every hour is due whenever the clock
- * shows one of its times. */
+/* A schedule with particular hours is due when the local clock first reaches or passes its time. A schedule for every
+ * hour is due whenever the clock shows one of its times, even twice when the clock is set back. */
 int64_t cron_next(const struct cron *cron, const struct tzif *zone, int64_t after_s)
 {
     assert(after_s >= 0 && after_s < INT64_MAX / 1000);
@@ -177,8 +177,8 @@ int64_t cron_next(const struct cron *cron, const struct tzif *zone, int64_t afte
     return CIVIL_END_S;
 }
 
-/* Returns the time of the occurrence that was saved for due_s, if new rules of the zone have moved it later; or else
- * due_s. A saved time stands for the nearest time of the schedule, and in a tie for the later one. */
+/* Returns due_s, or the later time to which a change of the zone's rules has moved that saved occurrence. A saved time
+ * stands for the nearest time of the schedule, and in a tie for the later one. */
 static int64_t cron_moved_time(const struct cron *cron, const struct tzif *zone, int64_t due_s)
 {
     const int64_t later_s = cron_next(cron, zone, due_s), shift_s = later_s - due_s;

@@ -22,9 +22,9 @@ int cron_parse(mesh_bytes text, struct cron *cron, mesh_reason *why);
 /* Returns the schedule's first Unix time after after_s (>= 0), or CIVIL_END_S if none comes before the year 10000. */
 int64_t cron_next(const struct cron *cron, const struct tzif *zone, int64_t after_s);
 
-/* Sets *next_ms to the schedule's first time after now_ms. due_ms is the saved time that fires now, or 0; *missed
- * counts the later times up to now_ms, at most CRON_MISSED_MAX. Errors: MESH_EBADCRON, MESH_ENOMEM, and
- * zones_read's. */
+/* Sets *next_ms to the schedule's first time after now_ms. due_ms is the saved time that is firing now, or 0. *missed
+ * is set to the number of scheduled times after due_ms and up to now_ms, at most CRON_MISSED_MAX. Errors:
+ * MESH_EBADCRON, MESH_ENOMEM, and those of zones_read. */
 int cron_advance(mesh_bytes text, mesh_bytes zone_name, uint64_t due_ms, uint64_t now_ms, uint64_t *next_ms,
                  uint64_t *missed, mesh_reason *why);
 

@@ -47,7 +47,7 @@ static bool tzif_read_change(const char **at, struct tzif_change *c)
     return c->day >= 0 && (!civil_skip(at, '/') || tzif_read_time(at, 167, 1, &c->time_s));
 }
 
-/* Reads the end of a file. The offsets of a TZ string count westwards. */
+/* Parses the TZ string at the end of a TZif file. Its offsets are positive to the west, so they are negated. */
 static bool tzif_read_rule(mesh_bytes in, struct tzif *z)
 {
     char text[TZIF_RULE_SIZE] = "";
@@ -62,7 +62,7 @@ static bool tzif_read_rule(mesh_bytes in, struct tzif *z)
             tzif_read_change(&at, &z->start) && civil_skip(&at, ',') && tzif_read_change(&at, &z->end) && *at == '\n');
 }
 
-/* Returns the local time of a change in a year. */
+/* Returns the local time at which a yearly change of the clock happens in the given year. */
 static int64_t tzif_local_time_of(const struct tzif_change *c, int year)
 {
     int64_t day = civil_first_day(year, 1) + c->day;
@@ -76,8 +76,8 @@ static int64_t tzif_local_time_of(const struct tzif_change *c, int year)
     return day * CIVIL_DAY_S + c->time_s;
 }
 
-/* Returns the period of a time by the TZ string's rule. A change may fall into a neighbouring year. Of two changes at
- * one time the later year's wins, which is how a rule expresses permanent summer time. */
+/* Returns the period that contains a time, by the TZ string's rule. A change may fall into a neighbouring year. If two
+ * changes coincide, the later year's wins, which is how a rule expresses permanent summer time. */
 static struct tzif_period tzif_apply_rule(const struct tzif *z, int64_t time_s)
 {
     struct tzif_period period = {z->standard_s, INT64_MAX};

@@ -12,17 +12,17 @@
 
 enum { TZIF_OFFSET_MAX_S = 26 * 3600 }; /* the largest offset from UTC, in either direction */
 
-/* A yearly change of the clock. */
+/* A rule for the day and time at which the clock changes each year, to or from summer time. */
 struct tzif_change {
-    int32_t month, week, day, time_s; /* with a month, `day` is a weekday; otherwise a day of the year, from 0 */
-    bool is_julian;                   /* the day of the year counts from 1 instead, and omits 29 February */
+    int32_t month, week, day, time_s; /* if month is set, `day` is a weekday; otherwise a day of the year from 0 */
+    bool is_julian;                   /* `day` is a day of the year that counts from 1, and omits 29 February */
 };
 
-/* A zeroed zone is UTC. The pointers are views into the file. */
+/* A parsed time zone, whose pointers are views into its TZif file. A zeroed struct is UTC. */
 struct tzif {
     const uint8_t *times, *indices, *types;
     uint32_t count, time_bytes; /* the number of transitions, and the size of each one's time */
-    bool has_rule, has_summer;  /* the TZ string's rule applies from the last transition on */
+    bool has_rule, has_summer;  /* whether a TZ rule follows the last transition, and whether it has summer time */
     int32_t standard_s, summer_s;
     struct tzif_change start, end; /* the start and end of summer time */
 };
@@ -30,7 +30,7 @@ struct tzif {
 /* A period with one offset. Local time is UTC plus offset_s. */
 struct tzif_period {
     int32_t offset_s;
-    int64_t until_s; /* exclusive; INT64_MAX: forever */
+    int64_t until_s; /* the end of the period, exclusive, as Unix time; INT64_MAX if it never ends */
 };
 
 /* Returns false, leaving *zone unusable, if the file is malformed or counts leap seconds, which Unix time omits. */

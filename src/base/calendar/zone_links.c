@@ -15,7 +15,7 @@ static bool zone_links_is_space(char c)
     return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-/* Removes the next field from a line. It is empty at the line's end, and at a comment. */
+/* Consumes and returns the next field of a line. The field is empty at the line's end, and at a comment. */
 static mesh_bytes zone_links_take_field(mesh_bytes *line)
 {
     const char *text = line->data;
@@ -29,7 +29,7 @@ static mesh_bytes zone_links_take_field(mesh_bytes *line)
     return (mesh_bytes){text + begin, end - begin};
 }
 
-/* Removes the lines up to and including the next link. Returns false if there is none. */
+/* Consumes the text up to and including its next Link line, and fills *link. Returns false if there is none. */
 static bool zone_links_take(mesh_bytes *text, struct zone_link *link)
 {
     for (const char *newline; text->len > 0 && (newline = memchr(text->data, '\n', text->len)) != NULL;) {

@@ -1,5 +1,5 @@
-/* The links of the time zone database, which give a zone further names. Its source text, tzdata.zi, has them as lines
- * of the form "Link TARGET NAME", where the keyword may be cut short (zic(8)). No I/O; a text may be any bytes. */
+/* The links of the time zone database, which are aliases of zones. Its source, tzdata.zi, has them as lines of the form
+ * "Link TARGET NAME", where the keyword may be abbreviated (zic(8)). The functions are pure, and accept any bytes. */
 #ifndef BASE_CALENDAR_ZONE_LINKS_H
 #define BASE_CALENDAR_ZONE_LINKS_H
 

@@ -1,6 +1,5 @@
 /* Reading and caching of time zones: see zones.h. The hash of a file's path selects its slot in the cache, and a zone
- * replaces the one that is there. The links have a slot of their own, so that no choice of names has them read again.
- */
+ * replaces the one that is there. The links of tzdata.zi have a slot of their own, so that no zone evicts them. */
 #include "base/calendar/zones.h"
 
 #include <errno.h>
@@ -30,11 +29,12 @@ struct zones_entry {
     char path[]; /* the file's contents follow the path's NUL */
 };
 
-static struct spin zones_lock; /* no other lock is taken under it */
+static struct spin zones_lock; /* leaf lock for zones_cache and zones_links */
 static struct zones_entry *zones_cache[ZONES_SLOTS], *zones_links;
 static atomic_uint zones_abandoned; /* the number of reads that timed out and still hang */
 
-/* A name has no dot, so it cannot leave the directory. "localtime" is a link out of it, and differs between nodes. */
+/* Whether a text is a safe zone name. It has no dot, so it cannot leave the directory. "localtime" is refused, because
+ * it links out of the directory, and differs between nodes. */
 static bool zones_is_name(mesh_bytes name)
 {
     const char *text = name.data;
@@ -46,7 +46,7 @@ static bool zones_is_name(mesh_bytes name)
 
 /* ---- The cache ---- */
 
-/* Copies the file in a cache slot and returns its length, or -1 if the slot has another file or is too old. */
+/* Copies a cached file to `file`, and returns its length. Returns -1 if the slot has another file, or is too old. */
 static ssize_t zones_recall(struct zones_entry *const *slot, const char *path, uint64_t max_age_ms,
                             char file[ZONES_FILE_MAX])
 {
@@ -89,7 +89,7 @@ static bool zones_is_absent(int error)
     return error == ENOENT || error == ENOTDIR || error == EISDIR;
 }
 
-/* A missing or forbidden tzdata.zi has no links. */
+/* Copies the Link lines of tzdata.zi, from the cache if possible. A missing or forbidden file counts as having none. */
 static ssize_t zones_read_links(const char *directory, char links[ZONES_FILE_MAX])
 {
     char path[ZONES_PATH_SIZE];
@@ -110,7 +110,7 @@ static ssize_t zones_read_links(const char *directory, char links[ZONES_FILE_MAX
     return (ssize_t)len;
 }
 
-/* Reads the zone's file, or else that of the first zone along its links that has one. */
+/* Reads a zone's file. If there is none, it follows the zone's aliases in tzdata.zi until it finds a file. */
 static ssize_t zones_follow(const char *directory, mesh_bytes name, char file[ZONES_FILE_MAX])
 {
     char path[ZONES_PATH_SIZE];
@@ -150,7 +150,8 @@ static void zones_call_discard(struct offload *offload)
     zones_abandoned--;
 }
 
-/* zones_follow for a worker. Fails with ETIMEDOUT after ZONES_WAIT_MS, and at once while such a read still hangs. */
+/* Reads a zone's file on another thread, so that a worker does not block. Fails with ETIMEDOUT after ZONES_WAIT_MS, or
+ * at once while an earlier read still hangs. */
 static ssize_t zones_follow_elsewhere(const char *directory, mesh_bytes name, char file[ZONES_FILE_MAX])
 {
     struct zones_call *call = zones_abandoned == 0 ? must_calloc(1, sizeof *call) : NULL;

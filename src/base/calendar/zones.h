@@ -1,6 +1,6 @@
 /* The system's time zones, by name: the files in TZDIR or /usr/share/zoneinfo, and the links in its tzdata.zi. All
- * nodes of a program share one cache of them. Thread-safe; a call may read a small file. A worker waits for that
- * at most a second, and then uses the last copy, if any. */
+ * nodes of a program share one cache of them. Thread-safe; a call may read a small file. A worker waits at most a
+ * second for the read, and then uses the expired copy in the cache, if there is one. */
 #ifndef BASE_CALENDAR_ZONES_H
 #define BASE_CALENDAR_ZONES_H
 

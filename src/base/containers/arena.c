@@ -1,4 +1,4 @@
-/* Arena: see arena.h. */
+/* An arena, as a list of chunks from malloc: see arena.h. */
 #include "base/containers/arena.h"
 
 #include <stdlib.h>

@@ -13,14 +13,14 @@ struct arena {
     _Alignas(max_align_t) uint8_t bytes[];
 };
 
-/* Returns uninitialized memory, aligned for any type, or NULL if out of memory; arena_must_allocate then aborts. */
+/* These return uninitialized memory, aligned for any type. Out of memory, the first returns NULL; the second aborts. */
 void *arena_allocate(struct arena **arena, size_t size);
 void *arena_must_allocate(struct arena **arena, size_t size);
 
-/* Whether the arena has allocated the byte at this address. */
+/* Whether an address lies in memory that was allocated from the arena. */
 bool arena_contains(const struct arena *arena, const void *address);
 
-/* Moves the memory of `other` to *arena. */
+/* Moves all memory of the arena `other` into *arena, which frees it from then on. */
 void arena_join(struct arena **arena, struct arena *other);
 
 void arena_free(struct arena *arena);

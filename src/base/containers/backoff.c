@@ -25,7 +25,7 @@ static uint64_t backoff_hash_of(const struct backoff *b, uint32_t class_index, m
 {
     struct siphash_key key = b->key;
     key.k1 ^= class_index;
-    return siphash13(key, id.data, id.len) | 1; /* never 0 */
+    return siphash13(key, id.data, id.len) | 1; /* never 0, which marks an unused entry */
 }
 
 static struct backoff_entry *backoff_set_of(struct backoff *b, uint64_t hash)
@@ -33,8 +33,8 @@ static struct backoff_entry *backoff_set_of(struct backoff *b, uint64_t hash)
     return &b->entries[(hash >> 1) % (BACKOFF_ENTRIES / BACKOFF_WAYS) * BACKOFF_WAYS];
 }
 
-/* Records a crash in the recent list. A new id takes the first unused entry, or evicts the oldest. The caller holds the
- * lock. */
+/* Records a crash in the list of ids that crashed recently. A new id takes the first unused entry, or evicts the
+ * oldest. The caller holds the lock. */
 static void backoff_record_culprit(struct backoff *b, uint64_t hash, uint32_t class_index, mesh_bytes id,
                                    uint64_t now_ns)
 {
@@ -109,7 +109,7 @@ void backoff_note(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64
 
 void backoff_note_unloaded(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns)
 {
-    backoff_count(b, class_index, id, now_ns, BACKOFF_FREE + 2); /* twice the first delay */
+    backoff_count(b, class_index, id, now_ns, BACKOFF_FREE + 2); /* caps the delay at twice the first one */
 }
 
 bool backoff_refuses(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns)
@@ -121,7 +121,7 @@ bool backoff_refuses(struct backoff *b, uint32_t class_index, mesh_bytes id, uin
     spin_lock(&b->lock);
     struct backoff_entry *set = backoff_set_of(b, hash);
     for (int i = 0; i < BACKOFF_WAYS; i++)
-        if (set[i].hash == hash && set[i].crashes > BACKOFF_FREE) /* now_ns may precede a crash that has no delay */
+        if (set[i].hash == hash && set[i].crashes > BACKOFF_FREE) /* now_ns may be older than a crash with no delay */
             refuses = now_ns < set[i].last_ns + backoff_delay_of(&set[i]);
     spin_unlock(&b->lock);
     return refuses;
@@ -146,7 +146,7 @@ void backoff_forget_class(struct backoff *b, uint32_t class_index)
     for (size_t i = 0; i < BACKOFF_ENTRIES; i++)
         if (b->entries[i].hash != 0 && b->entries[i].class_index == class_index)
             b->entries[i] = (struct backoff_entry){0};
-    size_t kept = 0; /* the used entries must stay in front */
+    size_t kept = 0; /* the used entries of `culprits` must stay at the front of the array */
     for (size_t i = 0; i < BACKOFF_CULPRITS; i++)
         if (b->culprits[i].crashes > 0 && b->culprits[i].class_index != class_index) {
             memmove(b->culprit_ids[kept], b->culprit_ids[i], b->culprits[i].id_len);

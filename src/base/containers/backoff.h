@@ -24,23 +24,23 @@ enum { BACKOFF_ENTRIES = 1 << 14, BACKOFF_WAYS = 4, BACKOFF_FREE = 3, BACKOFF_CU
 struct backoff_entry {
     uint64_t hash;    /* hash of the class and the id; 0 if the entry is unused */
     uint64_t last_ns; /* time of the last crash */
-    uint32_t crashes; /* consecutive crashes */
+    uint32_t crashes; /* the number of consecutive crashes */
     uint32_t class_index;
 };
 
-/* One of the last BACKOFF_CULPRITS ids to crash, whose text is kept for operators. */
+/* One of the last BACKOFF_CULPRITS ids that have crashed. The ids themselves are kept, to show them to operators. */
 struct backoff_culprit {
     uint64_t hash, last_ns;
-    uint64_t crashes; /* crashes since the id entered the list; 0 if the entry is unused */
+    uint64_t crashes; /* the number of crashes since the id entered the list; 0 if the entry is unused */
     uint32_t class_index;
     size_t id_len;
 };
 
-/* A set-associative cache with BACKOFF_WAYS entries per set, which evicts the oldest. */
+/* The crash records of a node: a set-associative cache with BACKOFF_WAYS entries per set, which evicts the oldest. */
 struct backoff {
-    struct siphash_key key;    /* the key of the hashes; constant */
-    _Atomic uint64_t noted;    /* total crashes */
-    _Atomic uint64_t until_ns; /* end of the latest delay; lookups after it skip the lock. Set under the lock */
+    struct siphash_key key;    /* the SipHash key for hashing ids; constant */
+    _Atomic uint64_t noted;    /* the total number of recorded crashes */
+    _Atomic uint64_t until_ns; /* when the last delay ends, so later lookups skip the lock; written under the lock */
     struct spin lock;
     struct backoff_entry *entries;
     struct backoff_culprit culprits[BACKOFF_CULPRITS];
@@ -52,7 +52,7 @@ void backoff_fini(struct backoff *b);
 
 void backoff_note(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns);
 
-/* Records a failure to load the state. The delay stays short, so that processes restart soon after a store outage. */
+/* Records that a process could not load its state. Its delay stays short, so it restarts soon after a store outage. */
 void backoff_note_unloaded(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns);
 
 /* Whether the id may not start yet, because its delay is still running. */

@@ -57,13 +57,13 @@ void context_init_thread(struct context *ctx)
     ctx->fiber = __tsan_get_current_fiber();
 #elif !defined(CONTEXT_ASAN)
     if (context_has_asan() && !context_is_checked)
-        context_is_checked = true; /* precedes this thread's first switch; all threads write true */
+        context_is_checked = true; /* set before this thread's first switch; every thread writes the same value */
 #endif
 }
 
 #if !defined(CONTEXT_TSAN)
-/* ASan keeps local variables on a fake stack, which it frees only at a coroutine's last switch. For one that stays
- * suspended, this announces a switch to it and a last one back. */
+/* Frees ASan's fake stack (its copy of local variables) of a coroutine that stays suspended. ASan frees it only at a
+ * coroutine's last switch, so this announces a switch to the coroutine and a last one back, without making them. */
 static void context_free_fake_stack(struct context *ctx)
 {
     void *own;
@@ -85,8 +85,8 @@ void context_fini(struct context *ctx)
 #if defined(CONTEXT_TSAN)
     __tsan_destroy_fiber(ctx->fiber);
 #else
-    /* Frames that never returned leave ASan red zones, which would trip the stack's next user. To unpoison the
-     * whole stack would make its shadow resident. */
+    /* Frames that never returned leave ASan red zones, which would cause false reports for the stack's next user. Only
+     * those frames are unpoisoned, since unpoisoning the whole stack would make its shadow memory resident. */
     if (CONTEXT_CHECKED)
         __asan_unpoison_memory_region(ctx->point.sp, (size_t)(ctx->stack->top - (char *)ctx->point.sp));
     if (ctx->fake_stack != NULL)
@@ -115,5 +115,5 @@ _Noreturn void context_exit(struct context *from, struct context *to, void *data
 #endif
     context_leave(from, to, true);
     switch_stack(&from->point, &to->point, pc);
-    abort(); /* resumed after exit */
+    abort(); /* unreachable, unless the coroutine is resumed after it has exited */
 }

@@ -29,7 +29,7 @@
 #error "no switch between stacks for this processor: see switch_x86_64.h for what it takes"
 #endif
 
-/* The library's only detection of the active sanitizer. */
+/* Detects the sanitizer that the library is built with. No other file repeats this detection. */
 #if defined(__SANITIZE_ADDRESS__)
 #define CONTEXT_ASAN 1
 #elif defined(__SANITIZE_THREAD__)
@@ -45,13 +45,13 @@
 #if defined(CONTEXT_TSAN)
 #include <sanitizer/tsan_interface.h>
 #else
-/* Weak, because an application built with ASan runs its handlers on these stacks even if the library is built without
- * it. */
+/* These ASan functions are declared weak, because an application built with ASan runs its handlers on these stacks even
+ * if the library is built without it. */
 __attribute__((weak)) void __sanitizer_start_switch_fiber(void **fake_stack, const void *low, size_t size);
 __attribute__((weak)) void __sanitizer_finish_switch_fiber(void *fake_stack, const void **low, size_t *size);
 #endif
 
-/* Whether switches must be announced to ASan. Constant once a context exists. */
+/* Whether stack switches must be announced to ASan. The value does not change once a context exists. */
 #if defined(CONTEXT_ASAN)
 #define CONTEXT_CHECKED true
 #else
@@ -66,9 +66,9 @@ bool context_has_asan(void);
  * or stays suspended. */
 typedef void context_entry(void *arg, void *data);
 
-/* The fields are private to this module. A context saves its resume point before it is suspended. */
+/* A coroutine's or a thread's execution context. Its fields are private to this module. */
 struct context {
-    struct switch_point point; /* must be first; pc is NULL while the context runs */
+    struct switch_point point; /* where the context resumes; must be the first field; pc is NULL while it runs */
     struct context *peer;      /* the context that last switched to this one; NULL if none has since context_trim */
     void *data;                /* the value that `peer` passed in that switch */
     context_entry *entry;
@@ -96,12 +96,12 @@ void context_init_thread(struct context *ctx);
  * own no resources. Any thread may destroy a coroutine's context; a thread destroys its own. */
 void context_fini(struct context *ctx);
 
-/* Calls stack_trim for a suspended coroutine, if it has run since the last call. Its frames must lie within the top
- * STACK_WARM_BYTES of the stack, which keep their pages. */
+/* Releases the unused stack pages of a suspended coroutine, if it has run since the last call. Its frames must lie
+ * within the top STACK_WARM_BYTES of the stack, which keep their pages. */
 void context_trim(struct context *ctx, const struct stack_pool *pool);
 
-/* Announces a switch to the sanitizers; last means that `from` is never resumed. Must be inlined: a function entered on
- * one TSan fiber and left on another would unbalance TSan's shadow stacks. */
+/* Announces a switch to the sanitizers; last means that `from` is never resumed. It must be inlined, because a function
+ * that is entered on one TSan fiber and left on another would unbalance TSan's shadow stacks. */
 __attribute__((always_inline)) static inline void context_leave(struct context *from, struct context *to, bool last)
 {
 #if defined(CONTEXT_TSAN)
@@ -121,7 +121,7 @@ static ON_PATH void *context_arrive(struct context *self)
     struct context *peer = self->peer;
     switch_arrive(&self->point, &peer->point);
 #if !defined(CONTEXT_TSAN)
-    /* Also yields the bounds of the previous stack, the only way to learn those of a thread's original stack. */
+    /* ASan also returns the bounds of the previous stack. Only this way are those of a thread's own stack known. */
     if (CONTEXT_CHECKED)
         __sanitizer_finish_switch_fiber(self->fake_stack, &peer->low, &peer->size_bytes);
 #endif
@@ -129,7 +129,7 @@ static ON_PATH void *context_arrive(struct context *self)
 }
 
 /* Suspends the running context `from` and resumes `to`, which must be suspended or new. Returns the data of the switch
- * that resumes `from`. See the hazards at the top of this file. */
+ * that resumes `from`. It may return on another thread, which the top of this file warns about. */
 __attribute__((always_inline)) static inline void *context_switch(struct context *from, struct context *to, void *data)
 {
     void *pc = to->point.pc;

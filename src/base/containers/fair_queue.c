@@ -5,7 +5,7 @@
 
 #include "base/util/container_of.h"
 
-/* Returns the link to a tenant's first item, or the end of its chain. */
+/* Returns the hash chain's pointer to a tenant's first item, or the NULL pointer at the end of that chain. */
 static struct fair_item **fair_queue_find(struct fair_queue *q, uint64_t tenant)
 {
     struct fair_item **link = &q->chains[tenant % FAIR_QUEUE_CHAINS];

@@ -12,7 +12,7 @@ static uint32_t handle_table_index(uint64_t handle)
     return (uint32_t)(handle & INT32_MAX);
 }
 
-/* Rebuilds the free list with the lowest slot first, so that the end of the table becomes free. */
+/* Rebuilds the free list with the lowest slot first, so that high slots tend to stay free and the table can shrink. */
 static void handle_table_relink(struct handle_table *table)
 {
     table->free = 0;
@@ -35,7 +35,7 @@ static bool handle_table_grow(struct handle_table *table)
     return true;
 }
 
-/* Tries to shrink the table. One item in a high slot prevents that, so attempts are spaced to keep removals cheap. */
+/* Tries to shrink the table. An item in a high slot can prevent that, so attempts are rare, to keep removals cheap. */
 static void handle_table_shrink(struct handle_table *table)
 {
     uint32_t end = table->capacity, capacity = table->capacity;

@@ -19,7 +19,7 @@ struct handle_table {
     uint32_t free;         /* the first free slot, or 0 */
     uint32_t last_serial;  /* the highest serial of the slots removed by shrinking; new slots continue from it */
     uint32_t shrink_used;  /* the table next tries to shrink when `used` has fallen to this number */
-    uint32_t shrink_after; /* the table also tries to shrink after this many removals */
+    uint32_t shrink_after; /* the number of removals after which the table tries to shrink in any case */
 };
 
 /* Returns a handle for item, or 0 if out of memory. The caller keeps the number of items far below 2^31. */

@@ -84,7 +84,7 @@ static uint32_t id_table_next_capacity(uint32_t capacity)
     return id_table_is_power_of_two(capacity) ? capacity / 2 * 3 : capacity / 3 * 4;
 }
 
-/* Stores a slot at the first free position from its home. The array must not be full. */
+/* Stores a slot's value at the first free position from its home, where probing starts. The array must not be full. */
 static void id_table_place(uint64_t *slots, uint32_t capacity, uint64_t slot)
 {
     uint32_t i = id_table_home_of(slot, capacity);
@@ -126,7 +126,7 @@ int id_table_insert(struct id_table *table, struct id_table_stripe *stripe, uint
     return MESH_OK;
 }
 
-/* Empties the slot `gap`. A later slot of the probe sequence moves into the gap, unless its home is after the gap. */
+/* Empties the slot `gap`, and shifts later entries of the probe sequence back, but never before their home slot. */
 static void id_table_close_gap(struct id_table_stripe *stripe, uint32_t gap)
 {
     uint32_t capacity = stripe->capacity;
@@ -156,7 +156,7 @@ bool id_table_remove(struct id_table *table, struct id_table_stripe *stripe, con
     uint32_t count = id_table_count_of(stripe) - 1;
     id_table_set_count(stripe, count);
     if (count < stripe->capacity / 4 && stripe->capacity / 2 >= MIN_SLOTS)
-        (void)id_table_resize(table, stripe, stripe->capacity / 2); /* shrinking is optional */
+        (void)id_table_resize(table, stripe, stripe->capacity / 2); /* a failure is harmless: the stripe stays larger */
     return true;
 }
 

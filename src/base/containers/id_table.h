@@ -36,22 +36,24 @@ enum {
     ID_TABLE_POINTER_BITS = 48,
 };
 
-/* Embedded in each entry. Written by id_table_insert, constant until id_table_remove. */
+/* Embedded in each entry of the table. id_table_insert writes it, and it is constant until id_table_remove. */
 struct id_table_entry {
     uint32_t check;
 };
 
-/* One part of the table, in half a cache line. The lock protects all fields; count may also be read without it. */
+/* One stripe of the table, in half a cache line. Its lock protects all fields; count may also be read without it. */
 struct id_table_stripe {
     _Alignas(32) struct spin lock;
-    _Atomic uint32_t count; /* relaxed, since it orders nothing */
-    uint32_t capacity;      /* 0 before the first insertion; stored atomically for id_table_prefetch */
-    uint64_t *slots;        /* each is tag << 48 | address, or 0 if free; never full; stored atomically too */
+    _Atomic uint32_t count; /* the number of entries; relaxed, since it orders nothing */
+    uint32_t capacity;      /* the number of slots, at first 0; stored atomically, for id_table_prefetch */
+    /* The slots, of which at least one is always free. Each is tag << 48 | address, or 0 if free. The pointer is stored
+     * atomically, because id_table_prefetch reads it without the lock. */
+    uint64_t *slots;
 };
 
 struct id_table {
-    struct slab_pool *arrays;        /* allocates the stripes' slots */
-    struct id_table_stripe *stripes; /* constant after init */
+    struct slab_pool *arrays;        /* the pool from which the stripes' arrays of slots are allocated */
+    struct id_table_stripe *stripes; /* the array of stripes; the pointer is constant after id_table_init */
     size_t stripe_count;
     unsigned shift;
 };
@@ -78,7 +80,7 @@ struct id_table_entry *id_table_next(const struct id_table_stripe *stripe, uint3
 
 static inline struct id_table_stripe *id_table_stripe_of(const struct id_table *table, uint64_t hash)
 {
-    return &table->stripes[(hash >> 1) >> table->shift]; /* two steps avoid a shift by 64 with one stripe */
+    return &table->stripes[(hash >> 1) >> table->shift]; /* two shifts avoid an undefined shift by 64 for one stripe */
 }
 
 static ON_PATH void id_table_lock(struct id_table_stripe *stripe)
@@ -96,19 +98,19 @@ static inline uint32_t id_table_check(uint64_t hash)
     return (uint32_t)hash;
 }
 
-/* Returns the first slot to probe for a tag. It is monotonic in the tag, and works for any capacity. */
+/* Returns the first slot to probe for a tag. It scales the tag to the capacity, which need not be a power of two. */
 static inline uint32_t id_table_home(uint64_t tag, uint32_t capacity)
 {
     return (uint32_t)(tag * capacity >> ID_TABLE_TAG_BITS);
 }
 
-/* Prefetches the first slots to probe. Takes no lock: a race only prefetches the wrong address. */
+/* Prefetches the first slots that a lookup of this hash probes. It takes no lock: a race only wastes the prefetch. */
 static inline void id_table_prefetch(const struct id_table_stripe *stripe, uint64_t hash)
 {
     const uint64_t *slots = __atomic_load_n(&stripe->slots, __ATOMIC_RELAXED);
     uint32_t capacity = __atomic_load_n(&stripe->capacity, __ATOMIC_RELAXED);
     uintptr_t slot = (uintptr_t)slots + sizeof *slots * id_table_home(hash & ((1 << ID_TABLE_TAG_BITS) - 1), capacity);
-    path_fetch_lines((const void *)slot, 2); /* a miss probes about eight slots */
+    path_fetch_lines((const void *)slot, 2); /* two cache lines, since a failed lookup probes about eight slots */
 }
 
 /* Returns the entry with this hash for which same(entry, key) is true, or NULL. The caller holds the stripe's lock.

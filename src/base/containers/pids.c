@@ -45,13 +45,13 @@ static int pids_extend(struct pids *pids)
     struct pid_slot *slots = calloc(PIDS_SEGMENT, sizeof *slots);
     if (slots == NULL)
         return MESH_ENOMEM;
-    if (segment > 0) /* small nodes save memory by not prefaulting */
+    if (segment > 0) /* the first segment is not prefaulted, which saves memory on small nodes */
         pages_fetch(slots, PIDS_SEGMENT * sizeof *slots);
     atomic_store_explicit(&pids->segments[segment], slots, memory_order_release);
     return MESH_OK;
 }
 
-/* Reserves up to count unused slots within one segment. The caller holds the lock. */
+/* Gives a cache up to `count` never-used slots, all from one segment. The caller holds the lock. */
 static int pids_carve(struct pids *pids, uint32_t count, struct pids_cache *fresh)
 {
     int rc = pids_extend(pids);
@@ -78,7 +78,7 @@ static uint32_t pids_move(const struct pids *pids, uint32_t *from, uint32_t *to,
     return count;
 }
 
-/* Gives an empty cache up to `count` slots, freed ones if there are any. */
+/* Refills an empty cache with up to `count` slots. It prefers freed slots to those that were never used. */
 static int pids_refill(struct pids *pids, struct pids_cache *cache, uint32_t count)
 {
     spin_lock(&pids->lock);
@@ -102,7 +102,7 @@ int pids_acquire_slot(struct pids *pids, struct pids_cache *cache, uint32_t *slo
         own->count--;
     } else {
         *slot = own->next++;
-        /* Write before reading: a page that is read first faults twice, the second time with a TLB shootdown. */
+        /* Writes to the new slot first, since a page that is read first faults twice and causes a TLB shootdown. */
         atomic_store_explicit(&pids_slot(pids, *slot)->actor, NULL, memory_order_relaxed);
     }
     return MESH_OK;

@@ -1,8 +1,8 @@
 /* Pid table, which maps pid numbers to actors. A number is a slot (low 32 bits) and a serial (high 32 bits).
  *
- * The serial counts a slot's activations, so a stale pid matches no actor. A slot is written under the lock of its
- * actor's stripe in the id table (id_table.h); the free list has its own lock. Slots are never freed, so a lookup may
- * read any slot at any time.
+ * The serial changes with each activation that uses the slot, so a stale pid matches no actor. A slot is written under
+ * the lock of its actor's stripe in the id table (id_table.h); the free list has its own lock. Slots are never freed,
+ * so a lookup may read any slot at any time.
  *
  * Two kinds of numbers have no actor. The lowest slots are pseudo-processes that peer nodes can address (enum
  * pids_reserved). Numbers with bit 31 set, beyond all slots, are proxy pids for processes on other nodes. */
@@ -19,19 +19,20 @@ struct actor;
 
 enum { PIDS_SEGMENT = 1 << 14, PIDS_SEGMENTS = 1 << 16 };
 
-/* Slots of pseudo-processes. The serial of their pids is 0, unless a comment gives it a meaning. */
+/* The reserved slots of pseudo-processes, which have a pid but no actor. The serial (the high half) of such a pid is 0,
+ * unless a comment gives it a meaning. */
 enum pids_reserved {
-    PIDS_CALLS = 8,       /* function calls that peers started here; the serial counts them */
-    PIDS_CALLERS = 9,     /* callers of functions on peers; the serial counts them */
-    PIDS_ANONYMOUS = 10,  /* placeholder sender, where the protocol requires one */
-    PIDS_MESH = 11,       /* the registered name `mesh` */
-    PIDS_ELIXIR = 12,     /* requests to Elixir Mesh 0.1.4 nodes; the serial counts them */
-    PIDS_FAST_CALLS = 13, /* erpc calls on the fast path (node/transport/incoming_calls.h); the serial is per link */
-    PIDS_REQUESTS = 14,   /* requests to processes on BEAM nodes */
-    PIDS_CLIENT = 15,     /* sender of calls to servers from outside a process */
-    PIDS_SERVICES = 16,   /* 16 to 31: the services of a visible node */
-    PIDS_GROUPS = 32,     /* process group scopes; the serial identifies the scope */
-    PIDS_TOPICS = 33,     /* this node's receiver of topic publications */
+    PIDS_CALLS = 8,       /* runs the function calls that peers start on this node; the serial numbers the calls */
+    PIDS_CALLERS = 9,     /* calls functions on peers; the serial numbers the calls */
+    PIDS_ANONYMOUS = 10,  /* a placeholder for the sender, where the protocol requires one */
+    PIDS_MESH = 11,       /* the process that is registered under the name `mesh` */
+    PIDS_ELIXIR = 12,     /* sends requests to Elixir Mesh 0.1.4 nodes; the serial numbers the requests */
+    PIDS_FAST_CALLS = 13, /* runs the erpc calls of node/transport/incoming_calls.h; each link has its serials */
+    PIDS_REQUESTS = 14,   /* sends requests to processes on BEAM nodes */
+    PIDS_CLIENT = 15,     /* sends the calls to servers that are made outside any process */
+    PIDS_SERVICES = 16,   /* slots 16 to 31 are the OTP services of a visible node, such as rex */
+    PIDS_GROUPS = 32,     /* the scopes of process groups; the serial identifies the scope */
+    PIDS_TOPICS = 33,     /* receives what peers publish to topics */
     PIDS_RESERVED = 64,   /* the first slot for actors */
 };
 
@@ -45,13 +46,13 @@ static inline bool pids_is_remote(uint64_t number)
 }
 
 struct pid_slot {
-    _Atomic(struct actor *) actor; /* NULL if free, or between activations */
+    _Atomic(struct actor *) actor; /* the slot's actor; NULL if the slot is free, or between activations */
     _Atomic uint32_t serial;
-    _Atomic uint32_t stripe; /* its actor's stripe; if free, PIDS_FREE | the index + 1 of the next free slot */
+    _Atomic uint32_t stripe; /* the actor's stripe in the id table, or PIDS_FREE | (next free slot + 1) */
 };
 
 struct pids {
-    _Atomic(struct pid_slot *) *segments; /* every lookup reads this cache line, so the lock is on another */
+    _Atomic(struct pid_slot *) *segments; /* the arrays of slots; every lookup reads this, so the lock is kept apart */
 
     _Alignas(64) struct spin lock; /* protects free, used and segment allocation */
     uint32_t free;                 /* index + 1 of the first free slot, or 0 */
@@ -63,17 +64,17 @@ void pids_fini(struct pids *pids);
 
 enum { PIDS_BATCH = 64 }; /* slots that a worker takes or returns under one acquisition of the lock */
 
-/* A worker's own slots, which avoid contention on the lock and false sharing. A zeroed struct is empty. */
+/* A worker's private supply of slots, which avoids lock contention and false sharing. A zeroed struct is empty. */
 struct pids_cache {
     uint32_t next, end;   /* the range of slots that were never used */
-    uint32_t free, count; /* a list of freed slots, like pids.free, and its length (< 2 * PIDS_BATCH) */
+    uint32_t free, count; /* a list of freed slots: its first index + 1, and its length (< 2 * PIDS_BATCH) */
 };
 
-/* Allocates a slot whose serial no actor has had. cache is the running worker's, or NULL. Returns MESH_ENOMEM or
- * MESH_ELIMIT on failure. */
+/* Allocates a slot whose current serial no actor has used. cache is the calling worker's cache, or NULL. Returns
+ * MESH_ENOMEM or MESH_ELIMIT on failure. */
 int pids_acquire_slot(struct pids *pids, struct pids_cache *cache, uint32_t *slot);
 
-/* Frees a slot without an actor. If it had one, the caller has raised the serial. cache is the worker's, or NULL. */
+/* Frees a slot that has no actor. If it had one, the caller has raised its serial. cache is the worker's, or NULL. */
 void pids_release_slot(struct pids *pids, struct pids_cache *cache, uint32_t slot);
 
 /* Returns the slot with this index, or NULL if its segment was never allocated. */

@@ -10,7 +10,7 @@
 #include <sanitizer/lsan_interface.h>
 #endif
 
-/* Maps twice the size, and trims the ends. */
+/* Maps twice the size, and unmaps both ends to leave an aligned region. */
 void *region_map(void)
 {
     const size_t size = REGION_BYTES;
@@ -22,7 +22,7 @@ void *region_map(void)
         munmap(mapped, before);
     munmap(mapped + before + size, size - before);
 #if defined(CONTEXT_ASAN)
-    __lsan_register_root_region(mapped + before, size); /* its objects may point to heap memory */
+    __lsan_register_root_region(mapped + before, size); /* objects in the region may point to heap memory */
 #endif
     return mapped + before;
 }

@@ -27,42 +27,42 @@ struct work {
 struct runq_ring {
     struct work *entries;
     uint32_t capacity;   /* a power of two, or 0 */
-    uint32_t head, tail; /* free-running indices, masked on use */
+    uint32_t head, tail; /* these indices only count up, and are masked with capacity - 1 on use */
 };
 
-/* The owning worker pushes and takes; other threads push and steal. A zeroed struct is empty. */
+/* A worker's run queue. That worker pushes and takes; other threads push and steal. A zeroed struct is empty. */
 struct runq {
     struct spin lock;       /* protects all fields */
-    _Atomic uint32_t count; /* the entries in both rings; may be read without the lock */
+    _Atomic uint32_t count; /* the number of entries in both rings; may be read without the lock */
     struct runq_ring fifo, children;
-    uint32_t turns; /* entries dequeued while `children` was not empty */
+    uint32_t turns; /* counts the dequeues while `children` is not empty, to decide whose turn it is */
 };
 
 void runq_push(struct runq *q, struct work work);
 void runq_push_child(struct runq *q, struct actor *child);
 
-/* Dequeues the work whose turn it is, or returns false. The caller holds the lock. */
+/* Dequeues the next work to run, or returns false if the queue is empty. The caller holds the lock. */
 bool runq_take_locked(struct runq *q, struct work *work);
 
 /* Dequeues up to max of the oldest entries into work, and returns their number. */
 uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max);
 
-/* Returns the actor that has `at` entries before it in a ring, or NULL for a task or beyond the end. The caller holds
- * the lock, which keeps the actor from running, and so from ending. */
+/* Returns the actor at position `at` of a ring buffer, or NULL for a task or beyond the end. The caller holds the
+ * queue's lock, which keeps the actor from running, and so from ending. */
 static inline struct actor *runq_actor_at(const struct runq_ring *ring, uint32_t at)
 {
     return at < ring->tail - ring->head ? ring->entries[(ring->head + at) & (ring->capacity - 1)].actor : NULL;
 }
 
-/* Frees the memory of an empty queue. */
+/* Frees the queue's memory if the queue is empty. */
 void runq_trim(struct runq *q);
 void runq_fini(struct runq *q);
 
-/* runq_position returns the FIFO's current end; runq_has_passed tests whether all work before it has been dequeued. */
+/* runq_position returns the FIFO's current end. runq_has_passed tests whether all work before it has been dequeued. */
 uint32_t runq_position(struct runq *q);
 bool runq_has_passed(struct runq *q, uint32_t position);
 
-/* For simulations: swaps an entry of the FIFO, which `random` selects, with the first entry. */
+/* Moves a random entry to the front of the FIFO, by a swap, so that simulations try different orders. */
 void runq_choose_next(struct runq *q, uint64_t random);
 
 /* Returns the number of entries. The load is relaxed; call runq_synchronize first to order it with pushes. */
@@ -71,8 +71,8 @@ static inline uint32_t runq_count(const struct runq *q)
     return atomic_load_explicit(&q->count, memory_order_relaxed);
 }
 
-/* Orders the caller with every push: either runq_count now includes the push, or the pushing thread sees the caller's
- * earlier writes. So the barrier costs only a worker that goes to sleep, and not each push. */
+/* Acts as a barrier against all pushes: either runq_count now includes a push, or the pushing thread sees the caller's
+ * earlier writes. This way only a worker that goes to sleep pays for a barrier, and not each push. */
 static inline void runq_synchronize(struct runq *q)
 {
     spin_lock(&q->lock);

@@ -25,12 +25,12 @@ enum { BATCH_MAX = 32, BATCH_BYTES = 8192, CHUNK_HEADER = 64, EMPTY_CHUNKS_MAX =
 enum { CHUNK_BYTES_MIN = 1 << 16, CHUNK_PAGES_MIN = 4 };
 
 struct slab_chunk {
-    struct slab_chunk *prev, *next; /* in pool->open; undefined while the chunk is full */
+    struct slab_chunk *prev, *next; /* its links in the list pool->open; undefined while the chunk is full */
     void *free;
     uint32_t cell_bytes;
     uint32_t fresh; /* offset of the first never-used cell */
-    uint32_t used;  /* allocated cells, including those in caches */
-    bool kept;      /* counted in pool->empty */
+    uint32_t used;  /* the number of allocated cells, including those in workers' caches */
+    bool kept;      /* the chunk is empty but keeps its pages, and is counted in pool->empty */
 };
 
 struct slab_region {
@@ -40,8 +40,8 @@ struct slab_region {
 
 _Static_assert(sizeof(struct slab_chunk) <= CHUNK_HEADER, "the header fits");
 
-/* Returns the size class. Above the fine sizes, classes alternate between 3/4 of a power of two and the power
- * itself. */
+/* Returns the index of a size's class. Above SLAB_FINE_MAX_BYTES, the classes alternate between 3/4 of a power of two
+ * and the power itself. */
 static uint32_t slab_size_index(size_t bytes)
 {
     enum { SLAB_FINE = SLAB_FINE_MAX_BYTES / SLAB_GRAIN_BYTES, FINE_LOG = 9 };
@@ -96,7 +96,7 @@ static void slab_unpoison(void *cell, size_t bytes)
 
 void slab_init(struct slab_pool *pool, size_t word, size_t link)
 {
-    /* An empty chunk keeps its first page, so it needs several to release any. */
+    /* An empty chunk keeps its first page, so a chunk must have several pages for any to be released. */
     const size_t min_bytes = CHUNK_PAGES_MIN * pages_bytes();
     const uint32_t chunk_bytes = min_bytes > CHUNK_BYTES_MIN ? (uint32_t)min_bytes : CHUNK_BYTES_MIN;
     *pool = (struct slab_pool){
@@ -123,7 +123,7 @@ static bool slab_map_region(struct slab_pool *pool)
         return false;
     }
     *region = (struct slab_region){pool->regions, base};
-    /* Huge pages reduce faults and TLB misses. The first region goes without, to keep small nodes small. */
+    /* Huge pages reduce faults and TLB misses. The first region does not use them, so that small nodes stay small. */
     if (region->next != NULL)
         (void)madvise(base, REGION_BYTES, MADV_HUGEPAGE);
     pool->regions = region;
@@ -175,7 +175,7 @@ static bool slab_has_fresh(const struct slab_pool *pool, const struct slab_chunk
     return chunk->fresh + chunk->cell_bytes <= pool->chunk_bytes;
 }
 
-/* Takes a free cell from a chunk. Requires a successful slab_ensure_cells. */
+/* Takes a free cell from a chunk. slab_ensure_cells must have succeeded for this size. */
 static void *slab_take(struct slab_pool *pool, size_t bytes)
 {
     struct slab_chunk *chunk = pool->open[slab_size_index(bytes)];
@@ -195,7 +195,7 @@ static void *slab_take(struct slab_pool *pool, size_t bytes)
 }
 
 /* Handles a chunk whose cells are all free. Up to EMPTY_CHUNKS_MAX such chunks keep their pages; the others release all
- * but the first. */
+ * pages but their first. */
 static void slab_empty_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
 {
     enum { SLAB_HUGE_PAGE = 2 << 20 };
@@ -207,7 +207,7 @@ static void slab_empty_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
     /* Without this advice, the kernel refills the released pages within minutes, to form a huge page. */
     (void)madvise((char *)chunk - (uintptr_t)chunk % SLAB_HUGE_PAGE, SLAB_HUGE_PAGE, MADV_NOHUGEPAGE);
     const size_t page = pages_bytes();
-    /* The first page stays mapped; its cells' state words are already 0. */
+    /* The first page holds the chunk's header and stays. The state words of its cells are already 0. */
     if (madvise((char *)chunk + page, pool->chunk_bytes - page, MADV_DONTNEED) != 0)
         return;
     chunk->free = NULL;

@@ -27,19 +27,19 @@ enum {
 struct slab_chunk;
 struct slab_region;
 
-/* A pool serves one type of object. */
+/* A pool of cells, which serves one type of object. */
 struct slab_pool {
-    size_t word;                         /* offset of a cell's state word */
+    size_t word;                         /* the offset of a cell's state word, which is 0 while the cell is free */
     size_t link;                         /* offset of the pointer that links a free cell to the next */
-    uint32_t chunk_bytes;                /* a power of two; constant */
-    struct slab_chunk *open[SLAB_SIZES]; /* chunks with free cells */
-    struct spin lock; /* protects the pool and its chunks; kept apart from `link`, which slab_get reads */
+    uint32_t chunk_bytes;                /* the size of a chunk, a power of two; constant */
+    struct slab_chunk *open[SLAB_SIZES]; /* for each size class, the list of chunks that have free cells */
+    struct spin lock; /* protects the pool and its chunks; placed away from `link`, which every slab_get reads */
     struct slab_region *regions;
-    uint32_t carved; /* chunks in use in the newest region */
-    uint32_t empty;  /* empty chunks that keep their pages */
+    uint32_t carved; /* the number of chunks in use in the newest region */
+    uint32_t empty;  /* the number of empty chunks that keep their pages */
 };
 
-/* A worker's free cells. */
+/* A worker's cache of free cells, with one list for each size class. */
 struct slab_cache {
     void *free[SLAB_SIZES];
     uint32_t count[SLAB_SIZES];
@@ -51,17 +51,17 @@ void slab_init(struct slab_pool *pool, size_t word, size_t link);
 void slab_fini(struct slab_pool *pool);
 
 /* Allocates a 16-byte-aligned cell of 1 to SLAB_MAX_BYTES bytes, or returns NULL. Its state word is 0 and the rest is
- * undefined. cache is the running worker's, or NULL on other threads. */
+ * undefined. cache is the calling worker's cache, or NULL on other threads. */
 void *slab_get(struct slab_pool *pool, struct slab_cache *cache, size_t bytes);
 
-/* Frees a cell and zeroes its state word. bytes is the size passed to slab_get; cache is as for slab_get. */
+/* Frees a cell and zeroes its state word. bytes is the size passed to slab_get. cache is the worker's, or NULL. */
 void slab_put(struct slab_pool *pool, struct slab_cache *cache, void *cell, size_t bytes);
 
 /* Returns all cached cells to the pool. */
 void slab_cache_flush(struct slab_pool *pool, struct slab_cache *cache);
 
-/* Allocate and free a zeroed array, using calloc above SLAB_MAX_BYTES. Thread-safe. slab_array_get returns NULL if
- * memory is exhausted; slab_array_put accepts NULL. */
+/* These allocate and free a zeroed array, using calloc above SLAB_MAX_BYTES. Thread-safe. slab_array_get returns NULL
+ * if memory is exhausted; slab_array_put accepts NULL. */
 void *slab_array_get(struct slab_pool *pool, size_t bytes);
 void slab_array_put(struct slab_pool *pool, void *array, size_t bytes);
 

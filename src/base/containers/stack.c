@@ -5,11 +5,11 @@
  * 400,000 stacks. The fallback, mprotect, costs two mappings per stack and allows about 32,000.
  *
  * Code built without -fstack-clash-protection can step over a guard that is smaller than its frame, so a guard is about
- * as wide as the gap that Linux leaves below a main stack. Its price is page tables: 2 KiB for each MiB.
+ * as wide as the gap that Linux leaves below a main stack. A guard costs only page tables: 2 KiB for each MiB.
  *
  * Stacks are cache-coloured: stack i starts (i % 16) * 128 bytes below the end of its memory. A suspended coroutine's
  * hot bytes are at the top of its stack. At equal page offsets, all tops would compete for the same few L1 cache sets,
- * which address bits 6–11 select. For the sets of the TLB, the tops are an odd number of pages apart.
+ * which address bits 6–11 select. To spread them over the TLB's sets too, the tops are an odd number of pages apart.
  *
  * A free stack is either cached (it keeps its pages) or clean (its pages were released). Address space is kept until
  * stack_pool_fini. Only the rare stack_pool_trim releases pages under the lock.
@@ -162,7 +162,7 @@ static struct stack_chunk *stack_map_chunk(const struct stack_pool *pool, size_t
     return chunk;
 }
 
-/* Makes a stack accessible, but not its guard. It may be repeated after a failure. */
+/* Makes a stack's memory accessible, while its guard stays inaccessible. It may be called again after a failure. */
 static bool stack_open(const struct stack_pool *pool, const struct stack *stack)
 {
     char *guard = stack->low - pool->guard_bytes;
@@ -240,7 +240,7 @@ void stack_pool_put(struct stack_pool *pool, struct stack *stack)
     if (keep)
         return;
 
-    /* Only this thread has the stack. It is mapped anew, because after mprotect its memory would stay committed. */
+    /* No other thread has the stack, so no lock is needed. It is remapped, since mprotect would leave it committed. */
     if (!pool->closes_clean || stack_reserve(stack->low - pool->guard_bytes, stack_stride(pool)) == MAP_FAILED)
         (void)madvise(stack->low, pool->size_bytes, MADV_DONTNEED);
     pthread_mutex_lock(&pool->lock);
@@ -252,13 +252,13 @@ void stack_pool_put(struct stack_pool *pool, struct stack *stack)
 void stack_trim(const struct stack_pool *pool, const struct stack *stack)
 {
     size_t cold_bytes = pool->size_bytes > STACK_WARM_BYTES ? pool->size_bytes - STACK_WARM_BYTES : 0;
-    (void)madvise(stack->low, cold_bytes - cold_bytes % pool->page_bytes, MADV_DONTNEED); /* fails if they are locked */
+    (void)madvise(stack->low, cold_bytes - cold_bytes % pool->page_bytes, MADV_DONTNEED); /* fails for locked memory */
 }
 
 void stack_pool_trim(struct stack_pool *pool)
 {
     pthread_mutex_lock(&pool->lock);
-    for (struct stack *s = pool->cached; s != NULL && !s->trimmed; s = s->next) { /* the newest are first */
+    for (struct stack *s = pool->cached; s != NULL && !s->trimmed; s = s->next) { /* the newest stacks are first */
         stack_trim(pool, s);
         s->trimmed = true;
     }
@@ -301,7 +301,7 @@ const struct stack *stack_of_thread(void)
     pthread_attr_t attr;
     void *low;
     size_t size;
-    int error = pthread_getattr_np(pthread_self(), &attr); /* for the main thread, it reads /proc */
+    int error = pthread_getattr_np(pthread_self(), &attr); /* for the main thread, this reads /proc */
     known = error != ENOMEM && error != EMFILE && error != ENFILE;
     if (error != 0)
         return &own;

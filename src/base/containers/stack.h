@@ -15,7 +15,7 @@
 enum {
     STACK_MIN_BYTES = 16 * 1024,
     STACK_MAX_BYTES = 64 * 1024 * 1024,
-    STACK_GUARD_BYTES = (1024 + 64) * 1024, /* the minimum: covers a frame with an array of 1 MiB */
+    STACK_GUARD_BYTES = (1024 + 64) * 1024, /* the smallest guard; a frame with a 1 MiB array cannot skip it */
     STACK_WARM_BYTES = 64 * 1024,           /* stack_trim keeps the pages of this many bytes at the top */
     STACK_LIMIT_MAX = 1 << 20,
     STACK_DEFAULT_MAX_CACHED = 256,
@@ -26,15 +26,17 @@ enum {
 struct stack {
     char *low;    /* first usable byte, page aligned */
     char *top;    /* one past the last usable byte, 64-byte aligned */
-    size_t index; /* 0, 1, 2 … in the order of first use */
+    size_t index; /* the stack's number in the pool: 0, 1, 2 … in the order of first use */
     struct stack *next;
     bool trimmed; /* stack_trim has run since the stack was cached */
 };
 
 struct stack_options {
-    size_t size_bytes; /* per stack; rounded up to pages, less up to 2 KiB of offset; 0: DEFAULT_STACK_BYTES */
-    size_t max;        /* maximum stacks in use; 0: DEFAULT_MAX_SUSPENDED */
-    size_t max_cached; /* free stacks that keep their memory; 0: STACK_DEFAULT_MAX_CACHED */
+    /* The size of each stack, or 0 for DEFAULT_STACK_BYTES. It is rounded up to pages, and cache colouring takes up to
+     * 2 KiB of it. */
+    size_t size_bytes;
+    size_t max;        /* the most stacks that may be in use; 0 for DEFAULT_MAX_SUSPENDED */
+    size_t max_cached; /* the most free stacks that keep their memory; 0 for STACK_DEFAULT_MAX_CACHED */
     bool no_advice;    /* for tests: guard with mprotect even if MADV_GUARD_INSTALL works */
 };
 
@@ -47,16 +49,17 @@ struct stack_stats {
 struct stack_chunk;
 
 struct stack_pool {
-    /* Constant after init. */
+    /* These fields are constant after stack_pool_init. */
     size_t size_bytes;
     size_t guard_bytes;
     size_t page_bytes;
     size_t max;
     size_t max_cached;
     bool guard_by_advice;
-    bool closes_clean; /* the stacks in `clean` are made inaccessible */
+    bool closes_clean; /* free stacks without pages are also made inaccessible, as writable memory is limited */
 
-    /* Written under the lock, with release order. stack_guard_owner reads it without the lock. */
+    /* The mappings that hold the stacks. Each is stored under the lock with release order, because stack_guard_owner
+     * reads them without the lock. */
     _Atomic(struct stack_chunk *) *chunks;
 
     pthread_mutex_t lock; /* leaf lock for the fields below */
@@ -74,17 +77,17 @@ int stack_pool_init(struct stack_pool *pool, const struct stack_options *options
 /* Unmaps all stacks, which must all have been returned. */
 void stack_pool_fini(struct stack_pool *pool);
 
-/* Allocates a stack with undefined contents. Returns NULL if max are in use, or if mapping or guarding fails.
- * Thread-safe. */
+/* Allocates a stack with undefined contents. Returns NULL if pool->max stacks are in use, or if mapping or guarding the
+ * stack fails. Thread-safe. */
 MUST_CHECK struct stack *stack_pool_get(struct stack_pool *pool);
 
 /* Returns an unused stack to the pool. Any thread may call it. */
 void stack_pool_put(struct stack_pool *pool, struct stack *stack);
 
-/* Releases the pages of a stack that the caller owns, below its top STACK_WARM_BYTES. They must hold no frame. */
+/* Releases the pages of a stack that the caller owns, except its top STACK_WARM_BYTES. They must hold no frame. */
 void stack_trim(const struct stack_pool *pool, const struct stack *stack);
 
-/* Trims the stacks that were cached since the last call. Thread-safe. */
+/* Releases the lower pages of each stack that was cached since the last call (stack_trim). Thread-safe. */
 void stack_pool_trim(struct stack_pool *pool);
 
 /* Copies the pool's counts, which are consistent with each other. Thread-safe. */

@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* FPCR is not switched; it belongs to the thread. */
+/* The floating-point control register (FPCR) is not switched with the context; it belongs to the thread. */
 #define SWITCH_CONTROLS_ROUNDING 0
 
 struct switch_point {

@@ -25,14 +25,14 @@ struct switch_point {
  * switch_stack; begin must not return. */
 static inline void switch_init(struct switch_point *point, void *top, void (*begin)(void *from, void *to))
 {
-    void **sp = (void **)top - 1; /* aligned as after a call instruction */
+    void **sp = (void **)top - 1; /* aligns the stack as it would be after a call instruction */
     *sp = NULL;
     *point = (struct switch_point){.sp = sp};
     __extension__ point->pc = (void *)begin;
     __asm__("stmxcsr %0\n\tfnstcw %1" : "=m"(point->mxcsr), "=m"(point->x87));
 }
 
-/* Saves the resume point in from, and continues at pc on the stack of `to`. Returns when switched back to. */
+/* Saves the resume point in `from`, and continues at pc on the stack of `to`. Returns when `from` is resumed. */
 __attribute__((always_inline)) static inline void switch_stack(struct switch_point *from, struct switch_point *to,
                                                                void *pc)
 {
@@ -54,7 +54,7 @@ __attribute__((always_inline)) static inline void switch_stack(struct switch_poi
                        "xmm13", "xmm14", "xmm15", "memory", "cc");
 }
 
-/* Restores self's control words after a switch, if those of the previous context differ. */
+/* Restores the floating-point control words of the resumed context, if those of the previous context differ. */
 static inline void switch_arrive(const struct switch_point *self, const struct switch_point *left)
 {
     if (__builtin_expect(self->mxcsr != left->mxcsr, 0))

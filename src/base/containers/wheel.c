@@ -78,7 +78,7 @@ bool wheel_remove(struct wheel *wheel, struct timer *timer)
         return false;
     list_unlink(&timer->link);
     wheel->count--;
-    /* Also correct for a due timer: its former slot's bit still matches that slot's contents. */
+    /* Clears the slot's bit if the slot is now empty. That is harmless for a due timer, which has left its slot. */
     unsigned slot = wheel_slot_of(timer->tick);
     if (list_is_empty(&wheel->slots[slot]))
         wheel_mark(wheel, slot, false);
@@ -111,7 +111,7 @@ static void wheel_expire(struct wheel *wheel, unsigned slot, uint64_t tick, stru
     wheel_mark(wheel, slot, !list_is_empty(head));
 }
 
-/* Merges two sorted, NULL-terminated chains. For equal deadlines, a comes first. */
+/* Merges two NULL-terminated lists of timers that are sorted by deadline. In a tie, the timer of `a` goes first. */
 static struct list *wheel_merge(struct list *a, struct list *b)
 {
     struct list *chain = NULL;
@@ -157,7 +157,7 @@ static void wheel_add_due(struct wheel *wheel, struct list *expired)
     if (list_is_empty(expired))
         return;
     wheel_sort(expired);
-    list_prepend_all(wheel->due.prev, expired); /* inserts them after the last one */
+    list_prepend_all(wheel->due.prev, expired); /* inserts the expired timers after the last due one */
 }
 
 /* Returns the lowest tick recorded in the slots, or UINT64_MAX if they are empty. */
@@ -206,7 +206,7 @@ void wheel_advance(struct wheel *wheel, uint64_t now_ns)
 void wheel_advance_exactly(struct wheel *wheel, uint64_t now_ns)
 {
     wheel_advance(wheel, now_ns);
-    /* Any remaining expired deadline belongs to the next tick. */
+    /* A timer whose deadline has passed, but which is not due yet, can only be in the next tick's slot. */
     unsigned slot = wheel_slot_of(wheel->tick + 1);
     LIST_FOR_EACH (struct timer, timer, &wheel->slots[slot], link)
         if (timer->deadline_ns <= now_ns)

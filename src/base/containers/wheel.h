@@ -13,7 +13,7 @@
 
 #include "base/util/list.h"
 
-/* The width of a slot, as a power of two of nanoseconds. */
+/* The width of a slot of the wheel, which is 2^resolution nanoseconds. */
 enum wheel_resolution {
     WHEEL_FINE = 20,   /* 1.05 ms; a revolution takes 1.07 s */
     WHEEL_COARSE = 24, /* 16.8 ms; a revolution takes 17.2 s */
@@ -21,8 +21,8 @@ enum wheel_resolution {
 
 enum { WHEEL_SLOTS = 1024, WHEEL_WORDS = WHEEL_SLOTS / 64 };
 
-/* Embedded in the user's struct, which must not move or be freed while the timer is pending. A zeroed timer is not
- * pending. The fields belong to the wheel, but deadline_ns may be read at any time. */
+/* A timer is embedded in its owner's struct, which must not move or be freed while the timer is pending. A zeroed timer
+ * is not pending. The fields belong to the wheel, but deadline_ns may be read at any time. */
 struct timer {
     struct list link;
     uint64_t deadline_ns;
@@ -30,13 +30,13 @@ struct timer {
 };
 
 struct wheel {
-    uint64_t tick;    /* timers up to this tick are due or removed */
-    size_t count;     /* pending timers, including due ones */
-    uint64_t soonest; /* lower bound on the ticks in all slots; undefined if count is 0 */
+    uint64_t tick;    /* the current tick; all timers up to it are due or removed */
+    size_t count;     /* the number of pending timers, including those that are due */
+    uint64_t soonest; /* no timer in any slot has an earlier tick than this; undefined if count is 0 */
     enum wheel_resolution resolution;
     struct list due;
     uint64_t filled[WHEEL_WORDS]; /* bit s is set if slots[s] is not empty */
-    uint64_t first[WHEEL_SLOTS];  /* lower bound on the ticks in slots[s]; undefined if it is empty */
+    uint64_t first[WHEEL_SLOTS];  /* no timer in slots[s] has an earlier tick than first[s]; undefined if it is empty */
     struct list slots[WHEEL_SLOTS];
 };
 
@@ -50,7 +50,7 @@ void wheel_add(struct wheel *wheel, struct timer *timer, uint64_t deadline_ns);
 /* Cancels a timer, even a due one. Returns whether it was pending. */
 bool wheel_remove(struct wheel *wheel, struct timer *timer);
 
-/* Cancels the timers of one of the WHEEL_SLOTS slots for which `matches` is true, and appends their links to a list. */
+/* Cancels the timers in one slot for which `matches` returns true, and appends them to the list `removed`. */
 void wheel_remove_if(struct wheel *wheel, unsigned slot, bool (*matches)(void *context, const struct timer *timer),
                      void *context, struct list *removed);
 
@@ -58,8 +58,8 @@ void wheel_remove_if(struct wheel *wheel, unsigned slot, bool (*matches)(void *c
  * slots and timers, not on the elapsed time. */
 void wheel_advance(struct wheel *wheel, uint64_t now_ns);
 
-/* Like wheel_advance, but also expires deadlines within the current tick, by scanning one slot. For simulated
- * clocks. */
+/* Makes every timer due whose deadline has passed, even within the current tick. That takes a scan of one slot, and is
+ * meant for simulated clocks. */
 void wheel_advance_exactly(struct wheel *wheel, uint64_t now_ns);
 
 /* Removes and returns the next due timer, or NULL. The timers of one wheel_advance come in deadline order, and in
@@ -70,7 +70,7 @@ struct timer *wheel_pop(struct wheel *wheel);
  * the result may be too early, so query it again after each advance. */
 uint64_t wheel_next_ns(const struct wheel *wheel);
 
-/* Like wheel_next_ns, for wheel_advance_exactly. */
+/* Returns when to call wheel_advance_exactly next: 0 if timers are due, UINT64_MAX if the wheel is empty. */
 uint64_t wheel_first_ns(const struct wheel *wheel);
 
 static inline bool timer_pending(const struct timer *timer)

@@ -1,7 +1,7 @@
-/* A mark on an atom, by which the status of mesh::refuse reaches a typed route, and no other caller.
+/* Marks an atom, so that the HTTP status of mesh::refuse reaches a typed route of the gateway, but no other caller.
  *
- * An *annotated* atom is a short one in the encoding for long ones, which neither Mesh nor a BEAM writes. It equals the
- * usual atom, so handlers and earlier releases see no difference, and it passes between nodes without a new field.
+ * An *annotated* atom is a short atom in the encoding for long atoms, which neither Mesh nor a BEAM writes. It equals
+ * the usual atom, so handlers and earlier releases see no difference, and it passes between nodes without a new field.
  *
  *    a typed route's call       annotates the method's name
  *    the same with a key        has an annotated nil as init_arg instead, because keys compare the bytes of a payload
@@ -14,7 +14,7 @@
 
 #include "base/term/wire.h"
 
-/* Returns the offset of the first element of a valid term if that is a short tuple, and otherwise 0. */
+/* Returns the offset of a valid term's first element if the term is a small tuple, and otherwise 0. */
 static inline size_t annotation_offset(mesh_term term)
 {
     return term.len > 2 && term.data[0] == TAG_SMALL_TUPLE ? 2 : 0;

@@ -9,21 +9,21 @@
 
 #include "base/util/bytes.h"
 
-/* The description of one type, like a mesh_shape. Its texts are UTF-8, it has the parts that its kind requires, and
- * every cycle of types includes a struct. */
+/* Describes one type, as a mesh_shape does. Its texts are UTF-8, it has the parts that its kind requires, and every
+ * cycle of types includes a struct. */
 struct catalog_type {
     enum mesh_shape_kind kind;
     uint32_t count;
     struct catalog_part {
         const char *label;
         struct catalog_type *type;
-        const char *declared; /* only in a schema: the name in the source; "" if the part is only read */
+        const char *declared; /* in a schema: the part's name in the source, or "" if it is read but never written */
     } * parts;
     const char *name;
     int64_t min;
     uint64_t max;
-    uint32_t weight, depth; /* set only in a gateway's catalog */
-    uint32_t flags;         /* only in a schema: the flags of a mesh_shape_details */
+    uint32_t weight, depth; /* the type's size and nesting depth; set only in a gateway's catalog */
+    uint32_t flags;         /* the flags of its mesh_shape_details; set only in a schema */
 };
 
 /* Returns the part with this name (label), or NULL. The search begins at the index `at`, and wraps around. */

@@ -42,11 +42,11 @@
 struct catalog_type;
 
 enum {
-    CONVERT_MAX_BYTES = 1 << 20,    /* the size of the JSON text */
-    CONVERT_MAX_ELEMENTS = 1 << 16, /* the number of values and keys */
+    CONVERT_MAX_BYTES = 1 << 20,    /* the limit on the size of a JSON text */
+    CONVERT_MAX_ELEMENTS = 1 << 16, /* the limit on the number of values and keys */
     CONVERT_MAX_DEPTH = MESH_TERM_MAX_DEPTH,
-    CONVERT_CLIENT_DEPTH = 128, /* leaves a handler room to put a payload into its events and state */
-    CONVERT_EXACT_MAX_BYTES = MESH_SNAPSHOT_MAX_BYTES / 2 * 3, /* holds the largest snapshot as base64 */
+    CONVERT_CLIENT_DEPTH = 128, /* the depth limit for clients, which lets a handler nest a payload in its state */
+    CONVERT_EXACT_MAX_BYTES = MESH_SNAPSHOT_MAX_BYTES / 2 * 3, /* large enough for the largest snapshot as base64 */
     CONVERT_EXACT_MAX_ELEMENTS = 1 << 18,
 };
 
@@ -56,53 +56,53 @@ enum {
  * key, number too large), MESH_ETOOBIG, MESH_ENOMEM. */
 int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
-/* Like convert_read, with the members of each object sorted by name. Sets *reordered if that changed the term. */
+/* Parses JSON like convert_read, and sorts each object's members by name. Sets *reordered if that changed the term. */
 int convert_read_sorted(mesh_bytes json, mesh_buf *out, bool *reordered, mesh_reason *reason);
 
 /* Appends a valid term as compact JSON. Recurses to the depth of the term.
  * Returns the errors of mesh_inspect; out then contains partial output. */
 int convert_write(mesh_term term, mesh_buf *out);
 
-/* The start of a reason that has a position. number: a string literal, or a printf conversion. */
+/* Formats the start of an error text that names a position. number is a string literal, or a printf conversion. */
 #define CONVERT_LINE(number) "line " number ", "
 
-/* Like convert_read and convert_write, with the exact mapping and its limits. Whatever is written can be read: if the
- * text would exceed a limit, the elements of the term are written as $etf, or else the result is MESH_ETOOBIG. */
+/* These read and write JSON with the exact mapping, which preserves a term's bytes. Whatever is written can be read: if
+ * the text would exceed a limit, the term's elements are written as $etf, or else the result is MESH_ETOOBIG. */
 int convert_read_exact(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 int convert_write_exact(mesh_term term, mesh_buf *out);
 
-/* Like convert_read and convert_write, with the plain mapping. */
+/* These read and write ordinary JSON (the plain mapping), with the contracts of convert_read and convert_write. */
 int convert_read_plain(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 int convert_write_plain(mesh_term term, mesh_buf *out);
 
-/* Like convert_write_plain, with the typed mapping of convert_typed_read.h. Parts that do not fit the type, such as the
- * fields of a later version, are written with the plain mapping. */
+/* Appends a term as JSON, directed by its type (the typed mapping of convert_typed_read.h). Parts that do not fit the
+ * type, such as the fields of a later version, are written with the plain mapping. */
 int convert_write_typed(const struct catalog_type *type, mesh_term term, mesh_buf *out);
 
-/* Like convert_write_typed, without the fields of structs that are nil. */
+/* Appends a term as JSON like convert_write_typed, but omits the struct fields whose value is nil. */
 int convert_write_without_nulls(const struct catalog_type *type, mesh_term term, mesh_buf *out);
 
 /* Appends a duration {count, unit} as a term in milliseconds. Any other term is appended unchanged. */
 int convert_put_milliseconds(mesh_term duration, mesh_buf *out);
 
-/* Like convert_write_plain, with the instructions, spacing and errors that print.h describes. */
+/* Appends the term of a JSON_PUT or JSON_PRINT pattern as JSON. Its tuples are instructions, which print.h lists. */
 int convert_write_template(mesh_term term, enum quote_style style, mesh_buf *out);
 
-/* Like convert_read_plain, with the members of each object sorted by name. Recurses to the depth of the JSON. */
+/* Parses JSON with the plain mapping, and sorts each object's members by name. Recurses to the depth of the JSON. */
 int convert_read_plain_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
-/* Like convert_read_plain, for a live client: `outer` levels around the JSON count toward CONVERT_CLIENT_DEPTH. */
+/* Parses a live client's JSON with the plain mapping. It may nest CONVERT_CLIENT_DEPTH - outer levels deep. */
 int convert_read_client(mesh_bytes json, size_t outer, mesh_buf *out, mesh_reason *reason);
 
-/* Like convert_read_client without outer levels, with the members of each object sorted by name. */
+/* Parses a live client's JSON, up to CONVERT_CLIENT_DEPTH deep, and sorts each object's members by name. */
 int convert_read_client_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
-/* Like convert_read_plain, with the limits of mesh/json.h. */
+/* Parses JSON with the plain mapping, within the limits that mesh/json.h sets for documents. */
 int convert_read_document(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
-/* The first step of the mappings other than the plain one. Like convert_read_plain, but rejects integers beyond
- * int64_t, lone surrogates and NUL in keys. The caller limits the size, and writes the reason for MESH_ETOOBIG. Other
- * reasons name the offending token, and have hints for common mistakes. */
+/* Parses JSON with the plain mapping, as the first step of convert_read and convert_read_exact. It also rejects
+ * integers beyond int64_t, lone surrogates and NUL in keys. The caller limits the size, and writes the reason for
+ * MESH_ETOOBIG. Other reasons name the offending token, and have hints for common mistakes. */
 int convert_read_strict(mesh_bytes json, size_t max_elements, mesh_buf *out, mesh_reason *reason);
 
 /* Appends a term of the plain mapping, with the members of each object sorted by name. Recurses to its depth. */
@@ -111,10 +111,10 @@ int convert_sort_plain(mesh_term term, mesh_buf *out);
 /* Returns the hash of an object's key, for convert_pop_distinct_hashes. It is never 0. */
 uint64_t convert_hash_key(const uint8_t *key, size_t len);
 
-/* Removes the last count (> 0) hashes from the buffer. Returns true if they are distinct, and false if in doubt. */
+/* Removes the last count (> 0) key hashes from the buffer. Returns true only if they are certainly all different. */
 bool convert_pop_distinct_hashes(mesh_buf *hashes, uint32_t count);
 
-/* Returns the first key of the next map that equals an earlier one. NULL: there is none, or memory is exhausted. */
+/* Returns the first key of the reader's next map that repeats an earlier key. NULL means none, or out of memory. */
 const uint8_t *convert_find_repeated_key(mesh_reader map);
 
 static inline bool convert_starts(mesh_bytes text, char c)
@@ -127,11 +127,11 @@ bool convert_is_utf8(mesh_bytes text);
 /* Decodes either alphabet of RFC 4648, with or without padding, into at most text.len * 3 / 4 bytes. */
 bool convert_decode_base64(mesh_bytes text, uint8_t *out, size_t *len);
 
-/* Whether convert_read_exact's limits admit this text. */
+/* Whether a JSON text is within the limits of convert_read_exact on size, depth and elements. */
 bool convert_fits_exact(mesh_bytes json);
 
-/* These append, in order: prefix and text as one JSON string, with the errors of convert_text; {"FORM":"BASE64"}; and
- * {"$term":"TEXT"}. */
+/* convert_put_prefixed appends prefix and text as one JSON string, and fails like convert_text. convert_put_base64
+ * appends {"FORM":"BASE64"}, and convert_put_inspected appends {"$term":"TEXT"}. */
 int convert_put_prefixed(mesh_buf *out, const char *prefix, mesh_bytes text);
 int convert_put_base64(mesh_buf *out, const char *form, mesh_bytes bytes);
 int convert_put_inspected(mesh_buf *out, mesh_bytes text);

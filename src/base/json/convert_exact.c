@@ -1,8 +1,8 @@
 /* Term-to-JSON encoder for the exact mapping, which convert.h defines.
  *
- * A term has several encodings, and the decoder produces one. So each scalar and each container's header is encoded
- * again and compared. What differs is written as $term if that parses to the same bytes, and otherwise as $etf. Only
- * that subterm becomes unreadable. */
+ * A term can have several encodings, but the decoder produces only one. So each scalar and each container's header is
+ * encoded again, and compared with the original. A subterm that differs is written as $term if that parses to the same
+ * bytes, and otherwise as $etf. Only that subterm becomes unreadable for people. */
 #include <math.h>
 #include <string.h>
 
@@ -19,10 +19,10 @@ enum {
 
 struct convert_exact {
     mesh_buf *out;
-    mesh_buf again; /* the decoder's encoding of what is being written */
+    mesh_buf again; /* the bytes that the decoder would produce for the term that is being written */
     mesh_buf text;
     int max_depth;
-    size_t values; /* values written in this attempt */
+    size_t values; /* the number of values written in this attempt at the whole term */
 };
 
 static mesh_buf *convert_exact_again(struct convert_exact *w)
@@ -37,7 +37,7 @@ static bool convert_exact_agrees(const struct convert_exact *w, int rc, mesh_ter
     return rc == MESH_OK && w->again.len <= term.len && memcmp(w->again.data, term.data, w->again.len) == 0;
 }
 
-/* Whether the term, printed to w->text, parses to its own bytes. */
+/* Prints the term to w->text in Elixir syntax, and returns whether that text parses back to the same bytes. */
 static bool convert_exact_inspects(struct convert_exact *w, mesh_term term)
 {
     return term.len <= CONVERT_EXACT_TERM_BYTES && mesh_inspect(term, &w->text) == MESH_OK &&
@@ -66,7 +66,7 @@ static int convert_exact_integer(struct convert_exact *w, mesh_term term)
     return convert_write(term, w->out);
 }
 
-/* Writes a whole float as $term, because other JSON tools would turn it into an integer. */
+/* Writes a float. One without a fraction becomes $term, because other JSON tools would turn it into an integer. */
 static int convert_exact_float(struct convert_exact *w, mesh_term term)
 {
     mesh_reader r = mesh_reader_of(term);
@@ -76,7 +76,7 @@ static int convert_exact_float(struct convert_exact *w, mesh_term term)
     return mesh_buf_append(w->out, w->text.data, w->text.len);
 }
 
-/* Reads an atom, if the decoder would encode its name in the same way. */
+/* Reads an atom's name. Returns false unless the decoder would encode that name in the same bytes. */
 static bool convert_exact_read_atom(struct convert_exact *w, mesh_term term, mesh_bytes *name)
 {
     mesh_reader r = mesh_reader_of(term);
@@ -102,7 +102,7 @@ static bool convert_exact_is_text(mesh_bytes bytes)
     return true;
 }
 
-/* Compares the tag too, because a bitstring of whole bytes also reads as a binary, but has a longer header. */
+/* Writes a binary. It checks the tag, since a bitstring of whole bytes also reads as a binary, but has other bytes. */
 static int convert_exact_binary(struct convert_exact *w, mesh_term term)
 {
     mesh_reader r = mesh_reader_of(term);
@@ -156,7 +156,7 @@ static int convert_exact_list(struct convert_exact *w, mesh_term term, int depth
     return plain ? convert_exact_array(w, &r, count, depth) : convert_exact_other(w, term);
 }
 
-/* Whether the keys of the next pairs can be those of an object. */
+/* Whether a map can be written as a JSON object: the keys of its next `pairs` pairs are all suitable atoms. */
 static bool convert_exact_is_object(struct convert_exact *w, mesh_reader r, uint32_t pairs)
 {
     bool ok = true;

@@ -3,8 +3,8 @@
  * It reads every request and message, so it writes the term in one pass, without a tree. The external term format
  * has a container's count before its elements; the count is filled in when the container ends.
  *
- * That pass is also the term's validation, so the result is marked as sound. The keys of an object are compared by
- * their hashes, and only if two may be equal does mesh_term_check decide. */
+ * That pass is also the term's validation, so the result is marked as valid (out->sound). The keys of an object are
+ * compared by their hashes, and only if two may be equal does mesh_term_check decide. */
 #include <assert.h>
 #include <ctype.h>
 #include <math.h>
@@ -23,13 +23,13 @@
 #include "base/util/utf8.h"
 
 enum { CONVERT_PLAIN_HEADER_BYTES = 5, CONVERT_PLAIN_MAX_EXPONENT = 100000000, CONVERT_PLAIN_SHOWN_BYTES = 20 };
-enum { CONVERT_PLAIN_EXACT_DIGITS = 19 /* so many digits always fit uint64_t; one fewer fit int64_t */ };
+enum { CONVERT_PLAIN_EXACT_DIGITS = 19 /* this many digits always fit uint64_t; one fewer fit int64_t */ };
 
 enum convert_plain_place { CONVERT_PLAIN_VALUE, CONVERT_PLAIN_KEY, CONVERT_PLAIN_AFTER };
 
 struct convert_plain_limits {
     size_t bytes, depth, elements;
-    bool is_strict; /* see convert_read_strict */
+    bool is_strict; /* also rejects integers beyond int64_t, lone surrogates and NUL in keys */
 };
 
 struct convert_plain {
@@ -38,7 +38,7 @@ struct convert_plain {
     mesh_buf *keys; /* the hashes of the keys in the open objects */
     mesh_reason *reason;
     size_t depth, max_depth, elements, max_elements;
-    size_t repeated_at; /* the offset in out of a key that an earlier pass has found repeated, or 0 */
+    size_t repeated_at; /* the offset in `out` of a key that an earlier pass found to be a duplicate, or 0 */
     bool is_strict;
     bool may_repeat_keys;
     struct convert_plain_container {
@@ -47,8 +47,7 @@ struct convert_plain {
     } open[CONVERT_MAX_DEPTH];
 };
 
-/* Sets the reason, with the position. Its column is that of the next byte or, if is_strict, of the last character read.
- */
+/* Sets the reason, with the line and column of the next byte or, if p->is_strict, of the last character read. */
 __attribute__((cold, format(printf, 3, 4))) static int convert_plain_fail(const struct convert_plain *p, int error,
                                                                           const char *format, ...)
 {
@@ -133,7 +132,7 @@ static int convert_plain_put_character(mesh_buf *out, uint32_t c)
     return rc;
 }
 
-/* Fails at the backslash or, if is_strict, at the character that is wrong. */
+/* Reports an invalid escape. The position is that of the backslash or, if p->is_strict, of the wrong character. */
 static int convert_plain_bad_escape(struct convert_plain *p)
 {
     if (p->is_strict && convert_plain_accept(p, '\\')) {
@@ -144,7 +143,8 @@ static int convert_plain_bad_escape(struct convert_plain *p)
     return convert_plain_fail(p, MESH_EBADTERM, "expected \\\\ for a \\ in a string");
 }
 
-/* JavaScript writes a lone surrogate when a string was cut inside an emoji. It becomes U+FFFD, as in TextEncoder. */
+/* Decodes one escape in a string. A lone surrogate, which JavaScript writes when a string was cut inside an emoji,
+ * becomes U+FFFD as in TextEncoder, unless p->is_strict. */
 static int convert_plain_escape(struct convert_plain *p)
 {
     static const uint8_t values[256] = {
@@ -208,7 +208,7 @@ static OFF_PATH int convert_plain_escapes(struct convert_plain *p, size_t header
     return rc;
 }
 
-/* Reads a string whose opening quote is consumed. */
+/* Reads a string whose opening quote has already been consumed. */
 static ON_PATH int convert_plain_string(struct convert_plain *p)
 {
     const size_t header_at = p->out->len;
@@ -218,7 +218,7 @@ static ON_PATH int convert_plain_string(struct convert_plain *p)
     return rc != MESH_OK || convert_plain_accept(p, '"') ? rc : convert_plain_escapes(p, header_at);
 }
 
-/* Appends the digits to *value, modulo 2^64. */
+/* Consumes and returns a run of digits, and accumulates them into *value, modulo 2^64. */
 static ON_PATH mesh_bytes convert_plain_digits(struct convert_plain *p, uint64_t *value)
 {
     const uint8_t *begin = p->at, *at = begin;
@@ -228,7 +228,7 @@ static ON_PATH mesh_bytes convert_plain_digits(struct convert_plain *p, uint64_t
     return (mesh_bytes){begin, (size_t)(at - begin)};
 }
 
-/* Whether 64 bits hold the digits of a number. Zeros at the beginning do not count. */
+/* Whether the digits of a number's whole part and fraction together fit 64 bits. Leading zeros do not count. */
 static bool convert_plain_is_short(mesh_bytes whole, mesh_bytes part)
 {
     size_t len = whole.len + part.len;
@@ -237,7 +237,7 @@ static bool convert_plain_is_short(mesh_bytes whole, mesh_bytes part)
     return len <= CONVERT_PLAIN_EXACT_DIGITS;
 }
 
-/* The slow path for a float. strtod gets the digits without a decimal point, since that depends on the locale. */
+/* Converts a float with strtod, the slow path. It passes no decimal point, since that depends on the locale. */
 static OFF_PATH int convert_plain_float(struct convert_plain *p, bool negative, mesh_bytes whole, mesh_bytes part,
                                         long exponent)
 {
@@ -316,7 +316,7 @@ static const char *convert_plain_hint(const char *token, enum convert_plain_plac
     return convert_plain_is_letter(first) ? "; the only JSON literals are true, false and null" : "";
 }
 
-/* Consumes a string, a number, a word or a single character. Returns MESH_EBADTERM if that has set the reason. */
+/* Consumes a string, a number, a word or one character. If it returns MESH_EBADTERM, it has set the reason. */
 static int convert_plain_skip_token(struct convert_plain *p)
 {
     const int c = convert_plain_peek(p);
@@ -331,7 +331,7 @@ static int convert_plain_skip_token(struct convert_plain *p)
     return MESH_OK;
 }
 
-/* Fails at the next token. If is_strict, the reason quotes a token that is short and ASCII. */
+/* Reports that the next token is unexpected. If p->is_strict, the reason quotes the token if it is short and ASCII. */
 static OFF_PATH int convert_plain_unexpected(struct convert_plain *p, enum convert_plain_place place,
                                              const char *expected)
 {
@@ -374,7 +374,7 @@ static int convert_plain_key(struct convert_plain *p)
     return cursor_append(p->keys, &hash, sizeof hash);
 }
 
-/* Reads an empty container, or the beginning of another up to its first value. */
+/* Reads an array or object after its opening bracket: all of it if it is empty, and otherwise up to its first value. */
 static int convert_plain_open(struct convert_plain *p, bool is_object)
 {
     if (p->depth == p->max_depth)
@@ -382,7 +382,7 @@ static int convert_plain_open(struct convert_plain *p, bool is_object)
                                   p->depth == CONVERT_MAX_DEPTH ? CONVERT_MAX_DEPTH : CONVERT_CLIENT_DEPTH);
     convert_plain_skip_blanks(p);
     if (convert_plain_accept(p, is_object ? '}' : ']')) {
-        if (p->is_strict && ++p->elements > p->max_elements) /* convert_read.c also counts an empty one twice */
+        if (p->is_strict && ++p->elements > p->max_elements) /* an empty container counts twice, as in convert_read.c */
             return MESH_ETOOBIG;
         return is_object ? cursor_put_header(p->out, TAG_MAP, 0) : cursor_put_byte(p->out, TAG_NIL);
     }
@@ -443,7 +443,7 @@ static ON_PATH int convert_plain_value(struct convert_plain *p)
         return convert_plain_unexpected(p, CONVERT_PLAIN_VALUE,
                                         is_cut_array ? "a comma or ] after the value" : "a value");
     }
-    if (p->is_strict) /* released versions accept the NUL of a C string here */
+    if (p->is_strict) /* earlier releases accept a C string's NUL after a number or literal, so this does too */
         (void)convert_plain_accept(p, '\0');
     return rc;
 }
@@ -464,7 +464,7 @@ static int convert_plain_values(struct convert_plain *p)
     return rc;
 }
 
-/* Rejects a repeated key. If is_strict, the text is then read again up to that key, for its position. */
+/* Checks for a duplicate key. If p->is_strict, it then parses the text again up to that key, to report its position. */
 static int convert_plain_check_keys(struct convert_plain *p)
 {
     size_t map_at = 0;
@@ -495,7 +495,7 @@ static int convert_plain_read_within(mesh_bytes json, struct convert_plain_limit
                                      mesh_reason *reason)
 {
     LOCAL_BUF(keys);
-    struct convert_plain p; /* `open` stays uninitialized */
+    struct convert_plain p; /* not zeroed, because its array `open` is large */
     p.begin = p.at = json.len > 0 ? json.data : (const uint8_t *)"";
     p.end = p.begin + json.len;
     p.out = out;

@@ -1,7 +1,7 @@
 /* JSON-to-term decoder; convert.h defines the mapping.
  *
  * The text is read with the plain mapping first (convert_plain.c), and that term is translated. If reading fails, a
- * scan tells whether a limit is the reason. It counts delimiters, and may overcount in invalid JSON. */
+ * scan tells whether a limit was exceeded. That scan counts delimiters, and may overcount in invalid JSON. */
 #include "base/json/convert.h"
 
 #include <stdlib.h>
@@ -17,7 +17,7 @@ struct convert_reader {
     mesh_buf *out;
     mesh_reason *reason;
     bool exact;
-    bool *is_sound; /* cleared by an object such as {"$term": …}, whose term needs validation */
+    bool *is_sound; /* set to false by an object such as {"$term": …}, whose term still needs validation */
 };
 
 /* ---- Limits ---- */
@@ -217,7 +217,7 @@ static int convert_read_string(mesh_bytes text, const struct convert_reader *r)
     if (text.len > 1 && at[1] == ':')
         return mesh_put_binary(r->out, rest);
     const int rc = r->exact ? convert_read_atom(rest, r) : mesh_put_atom(r->out, rest);
-    return rc == MESH_EINVAL ? mesh_put_binary(r->out, text) : rc; /* too long for an atom */
+    return rc == MESH_EINVAL ? mesh_put_binary(r->out, text) : rc; /* a name too long for an atom stays a string */
 }
 
 static int convert_read_list(const struct convert_reader *r)

@@ -7,7 +7,7 @@
 
 struct convert_member {
     mesh_term name;
-    size_t at, len; /* the offset and length of its name and value in the output */
+    size_t at, len; /* the offset and length of the member (its name and value) in the output */
 };
 
 static int convert_compare_members(const void *a, const void *b)
@@ -17,7 +17,7 @@ static int convert_compare_members(const void *a, const void *b)
     return order != 0 ? order : (x.data > y.data) - (x.data < y.data);
 }
 
-/* Reorders the members at the end of the output. */
+/* Sorts an object's members by name, by moving their bytes, which are at the end of the output. */
 static int convert_reorder(struct convert_member *members, uint32_t pairs, mesh_buf *out)
 {
     const size_t begin = members[0].at, len = out->len - begin;
@@ -34,7 +34,8 @@ static int convert_reorder(struct convert_member *members, uint32_t pairs, mesh_
 
 static int convert_sort_members(mesh_reader *r, mesh_buf *out);
 
-/* Writes the members first and reorders their bytes, since skipping a value would decode it once for each level. */
+/* Copies an object with its members sorted. It writes them first and then reorders their bytes, since finding each key
+ * by skipping values would decode a nested value once for each level. */
 static int convert_sort_object(mesh_reader *r, uint32_t pairs, mesh_buf *out)
 {
     struct convert_member *members = calloc((size_t)pairs + 1, sizeof *members);
@@ -86,12 +87,12 @@ uint64_t convert_hash_key(const uint8_t *key, size_t len)
     return (hash ^ load_le_part(key, len)) * factor | 1;
 }
 
-/* The hash has no secret key, so input could force collisions. Therefore the number of probes is limited. */
+/* The hash has no secret key, so crafted input could force collisions. The number of probes is therefore limited. */
 bool convert_pop_distinct_hashes(mesh_buf *hashes, uint32_t count)
 {
     uint64_t local[64];
     const int shift = __builtin_clzll(count) - 1;
-    const size_t slots = (size_t)1 << (64 - shift); /* two to four for each key */
+    const size_t slots = (size_t)1 << (64 - shift); /* two to four slots for each key */
     uint64_t *table = slots <= 64 ? memset(local, 0, slots * sizeof *local) : calloc(slots, sizeof *table);
     size_t probes = table != NULL ? 8 * (size_t)count : 0;
     hashes->len -= count * sizeof *table;

@@ -1,4 +1,4 @@
-/* Checks the arguments of a method against their types, and converts them to the terms that its codecs write. */
+/* Checks the arguments of a method against their types, and converts them to the terms that the method expects. */
 #include "base/json/convert_typed_read.h"
 
 #include <inttypes.h>
@@ -18,11 +18,11 @@ struct convert_typed {
     mesh_buf *out;
     const char *name; /* the method's name, which begins its message; NULL for a live client's arguments */
     uint32_t depth;   /* the number of open containers, including those in the JSON of a key */
-    char path[200];   /* where the mismatch is; built as the error returns; a long path keeps its end */
+    char path[200];   /* the place of the mismatch, built as the error returns; a long path loses its beginning */
     char problem[200];
     bool is_cut;
-    bool is_document; /* see convert_typed_document; `name` is then empty */
-    bool needs_check; /* the result may have equal keys, or be too deep */
+    bool is_document; /* the input is another program's document (convert_typed_document); `name` is then empty */
+    bool needs_check; /* the result needs mesh_term_check, since it may have duplicate keys or be too deep */
 };
 
 /* ---- Reasons ---- */
@@ -34,7 +34,7 @@ static void convert_typed_trim(char *text)
         text[--len] = '\0';
 }
 
-/* Writes the beginning of the JSON of the next term. */
+/* Writes the start of the next term's JSON to `shown`, for an error text, and returns it. */
 static const char *convert_typed_show(mesh_reader r, char shown[CONVERT_TYPED_SHOWN_BYTES + 4])
 {
     mesh_term term;
@@ -49,7 +49,7 @@ static const char *convert_typed_show(mesh_reader r, char shown[CONVERT_TYPED_SH
     return shown;
 }
 
-/* Sets the problem to the text and the term at r. */
+/* Sets t->problem to the formatted text, followed by the reader's next term as JSON. Returns MESH_ENOMATCH. */
 __attribute__((format(printf, 3, 4))) static int convert_typed_fail(struct convert_typed *t, mesh_reader r,
                                                                     const char *format, ...)
 {
@@ -117,7 +117,7 @@ static bool convert_typed_holds(const struct catalog_type *type, int64_t whole)
     return whole >= type->min && (whole < 0 || (uint64_t)whole <= type->max);
 }
 
-/* Appends the next number, if it is an integer of the type. A float beyond 2^53 may have been rounded. */
+/* Appends the next number if it is an integer in the type's range. A float beyond 2^53 is refused as inexact. */
 static int convert_typed_whole(mesh_buf *out, const struct catalog_type *type, mesh_reader *r)
 {
     int64_t whole;
@@ -133,7 +133,7 @@ static int convert_typed_whole(mesh_buf *out, const struct catalog_type *type, m
     return convert_typed_holds(type, whole) ? mesh_put_int(out, whole) : MESH_ENOMATCH;
 }
 
-/* Reads an integer in any of its forms. */
+/* The slow path for an integer: it also reads a whole float, and a string of digits if the type has 64 bits. */
 static OFF_PATH int convert_typed_other_integer(struct convert_typed *t, const struct catalog_type *type,
                                                 mesh_reader *r)
 {
@@ -182,7 +182,7 @@ static OFF_PATH int convert_typed_bool(struct convert_typed *t, mesh_reader *r)
     return convert_typed_fail(t, given, "expected true or false, got");
 }
 
-/* Whether the next term is [count, unit], as live clients receive a duration. The codec converts the unit. */
+/* Whether the next term is [count, unit], the form in which live clients receive a duration. The method converts it. */
 static bool convert_typed_has_unit(mesh_reader r)
 {
     uint32_t count;
@@ -191,7 +191,8 @@ static bool convert_typed_has_unit(mesh_reader r)
            (mesh_read_type(&r) == MESH_TYPE_BINARY || mesh_read_type(&r) == MESH_TYPE_LIST);
 }
 
-/* A whole number of milliseconds is passed on. A fraction is rounded to a finer unit, since a double is not exact. */
+/* Converts a number of milliseconds to a duration or time. A whole number is passed on unchanged. A fraction is rounded
+ * to the type's finer unit, since a double is not exact. */
 static OFF_PATH int convert_typed_duration(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
 {
     const mesh_reader given = *r;
@@ -276,7 +277,7 @@ static int convert_typed_array(struct convert_typed *t, const struct catalog_typ
     return rc != MESH_OK || is_tuple ? rc : cursor_put_byte(t->out, TAG_NIL);
 }
 
-/* Whether a type reads null, apart from the alternatives of a variant. */
+/* Whether a type accepts null. It does not look into the alternatives of a variant. */
 static bool convert_typed_is_nullable(const struct catalog_type *type)
 {
     return type->kind == MESH_SHAPE_OPTIONAL_ || type->kind == MESH_SHAPE_NIL_ || type->kind == MESH_SHAPE_ANY_;
@@ -295,7 +296,7 @@ static bool convert_typed_is_skipped(const struct catalog_type *type, const stru
     return !convert_typed_is_nullable(field->type);
 }
 
-/* Converts one member of an object, unless it is skipped. The search begins at *next: fields are usually in order. */
+/* Converts one member of an object, unless it is skipped. The search starts at *next, as fields tend to be in order. */
 static int convert_typed_field(struct convert_typed *t, const struct catalog_type *type, size_t *next, mesh_reader *r)
 {
     const mesh_reader key = *r;
@@ -327,7 +328,7 @@ static bool convert_typed_read_key(const struct convert_typed *t, mesh_bytes tex
     return t->depth < CONVERT_CLIENT_DEPTH && convert_read_client(text, t->depth, out, &ignored) == MESH_OK;
 }
 
-/* Reads an integer below 10^18 in its one shortest form. Other keys, such as "1.0" and "-0", may become equal. */
+/* Reads a key that is an integer below 10^18 in canonical form. Other forms, such as "1.0", could yield equal keys. */
 static bool convert_typed_read_digits(mesh_bytes text, int64_t *whole)
 {
     const char *at = text.data;
@@ -339,7 +340,7 @@ static bool convert_typed_read_digits(mesh_bytes text, int64_t *whole)
     return true;
 }
 
-/* Converts a key that is the text of its JSON, or else a string. */
+/* Converts a map key whose type is not text. The key's text is parsed as JSON, or taken as a string if that fails. */
 static OFF_PATH int convert_typed_key(struct convert_typed *t, const struct catalog_type *type, mesh_bytes text,
                                       mesh_reader key)
 {
@@ -389,7 +390,7 @@ static int convert_typed_object(struct convert_typed *t, const struct catalog_ty
     return rc;
 }
 
-/* Whether the next term is a scalar that fits an alternative. It is passed on as it is, for the codec to choose. */
+/* Whether the next term is a scalar without a tag that fits one of the variant's alternatives. */
 static bool convert_typed_is_untagged(const struct convert_typed *t, const struct catalog_type *type, mesh_reader r)
 {
     const enum mesh_type found = mesh_read_type(&r);
@@ -419,7 +420,7 @@ static const struct catalog_part *convert_typed_alternative_for(const struct cat
     return NULL;
 }
 
-/* Appends the beginning of {tag, value}. number: the tag, or -1 if that is the alternative's name. */
+/* Appends the tuple header and tag of {tag, value}. The tag is `number` or, if that is -1, the alternative's name. */
 static int convert_typed_put_tag(mesh_buf *out, const struct catalog_part *part, int64_t number)
 {
     const int rc = mesh_put_tuple(out, 2);
@@ -458,7 +459,7 @@ static OFF_PATH int convert_typed_variant(struct convert_typed *t, const struct 
 static OFF_PATH int convert_typed_container(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
 {
     const bool is_object = type->kind == MESH_SHAPE_STRUCT_ || type->kind == MESH_SHAPE_MAP_;
-    t->needs_check |= ++t->depth > MESH_TERM_MAX_DEPTH - 3; /* the message adds a level, and a duration two */
+    t->needs_check |= ++t->depth > MESH_TERM_MAX_DEPTH - 3; /* a message adds one level, and a duration two */
     const int rc = is_object                           ? convert_typed_object(t, type, r)
                    : type->kind == MESH_SHAPE_VARIANT_ ? convert_typed_variant(t, type, r)
                                                        : convert_typed_array(t, type, r);
@@ -542,7 +543,7 @@ static int convert_typed_count(struct convert_typed *t, const struct catalog_typ
                                            min, max);
 }
 
-/* Converts a body without unwrapping {"value": x}. name is the method's, or NULL for a live client. */
+/* Converts a body to a method's arguments, without unwrapping {"value": x}. name is NULL for a live client. */
 static int convert_typed_body(const struct catalog_type *method, const char *name, mesh_term body, mesh_buf *out,
                               mesh_reason *reason)
 {
@@ -557,7 +558,7 @@ static int convert_typed_body(const struct catalog_type *method, const char *nam
         rc = mesh_put_atom(out, mesh_str(name));
     while (rc == MESH_OK && done < count)
         rc = convert_typed_value(&t, method->parts[++done].type, &r);
-    if (rc == MESH_OK && !t.needs_check && out->len <= MESH_TERM_MAX_ELEMENTS) /* bounds the element count too */
+    if (rc == MESH_OK && !t.needs_check && out->len <= MESH_TERM_MAX_ELEMENTS) /* an element takes at least a byte */
         out->sound = out->len;
     reason->text[0] = '\0';
     if (rc == MESH_ENOMATCH && done > 0)
@@ -574,7 +575,7 @@ bool convert_typed_unwrap(mesh_term body, mesh_term *value)
            bytes_equal_text(key, "value") && mesh_read_term(&r, value) == MESH_OK;
 }
 
-/* Returns the type of the first parameter if a body that is an object can be that argument, and otherwise NULL. */
+/* Returns the type of the first parameter if a JSON object, sent as the whole body, can be that argument; else NULL. */
 static const struct catalog_type *convert_typed_object_of(const struct catalog_type *method)
 {
     if (method->count == 1 || catalog_required(method) > 1)
@@ -584,7 +585,7 @@ static const struct catalog_type *convert_typed_object_of(const struct catalog_t
                                                                                                                  : NULL;
 }
 
-/* Adds a hint about {"value": x} to the reason. {} is never read as a zero: it may be a forgotten argument. */
+/* Adds the hint to send {"value": x} to the reason. {} is not read as 0, since the argument may have been forgotten. */
 static void convert_typed_advise(const struct catalog_type *method, mesh_term body, mesh_reason *reason)
 {
     mesh_reader r = mesh_reader_of(body);
@@ -596,7 +597,7 @@ static void convert_typed_advise(const struct catalog_type *method, mesh_term bo
                  pairs == 0 ? ", because phoenix.js turns false, 0, \"\" and null into {}" : "");
 }
 
-/* Retries a body that did not fit, as {"value": x}. If that fails too, the reason is that of the likelier form. */
+/* Retries a body that did not fit as {"value": x}. If that fails too, it reports the error of the likelier form. */
 static int convert_typed_wrapped(const struct catalog_type *method, const char *name, mesh_term body, mesh_buf *out,
                                  mesh_reason *reason)
 {

@@ -25,14 +25,14 @@
  * MESH_ENOMEM. */
 int convert_typed_message(const struct catalog_part *method, mesh_term body, mesh_buf *out, mesh_reason *reason);
 
-/* Like convert_typed_message for a live client, whose strings never become atoms unless the type lists them. out gets
- * the tuple of the arguments. The body may be any valid term. */
+/* Replaces the content of out with the tuple of a method's arguments, from a live client's body, which may be any valid
+ * term. A client's strings become atoms only if the type lists them. Errors: MESH_ENOMATCH, MESH_ENOMEM. */
 int convert_typed_arguments(const struct catalog_type *method, mesh_term body, mesh_buf *out, mesh_reason *reason);
 
-/* Replaces the content of out with a value of the type, which must be from a schema, since its flags are used. The
- * document was written for another program (docs/reference/json.md): unknown members are skipped, as are nulls that
- * their type does not allow, and no variant needs a tag. Errors: MESH_ENOMATCH, with a reason in UTF-8 that names the
- * place; MESH_ENOMEM. */
+/* Replaces the content of out with the document converted to `type`, which must come from a schema, since its flags are
+ * used. The document was written for another program (docs/reference/json.md): unknown members are skipped, as are
+ * nulls that their type does not allow, and no variant needs a tag. Errors: MESH_ENOMATCH, with a reason in UTF-8 that
+ * names the place; MESH_ENOMEM. */
 int convert_typed_document(const struct catalog_type *type, mesh_term document, mesh_buf *out, mesh_reason *reason);
 
 /* Whether a body is {"value": x}. If so, sets *value to a view of x. */

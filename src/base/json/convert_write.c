@@ -1,6 +1,6 @@
 /* Term-to-JSON encoder; convert.h defines the mapping.
  *
- * A parameter `type` is that of the next term in the typed mapping, or NULL. Only durations and void depend on it.
+ * A parameter `type` is the type of the next term in the typed mapping, or NULL. It affects only durations and void.
  *
  * In the mapping of convert_write, the encoder looks ahead to check that a list is proper and that a map's keys suit a
  * JSON object. Each look-ahead rescans all nested bytes, which is quadratic for large, deeply nested terms. A budget
@@ -25,7 +25,7 @@ struct convert_writer {
     mesh_buf *out;
     size_t budget; /* remaining look-ahead, in bytes */
     bool plain;
-    bool is_template; /* see print.h; implies plain */
+    bool is_template; /* tuples are instructions, as print.h describes; implies `plain` */
     bool omits_nulls; /* struct fields that are nil are left out */
     enum quote_style style;
 };
@@ -36,7 +36,7 @@ bool convert_is_utf8(mesh_bytes text)
     return utf8_count(text.data, text.len, &characters);
 }
 
-/* Appends text with the escapes of QUOTE_MINIMAL, up to one that has no short form, and consumes that much. */
+/* Appends and consumes text with the escapes of QUOTE_MINIMAL. It stops at a character that needs a \u escape. */
 static ON_PATH int convert_write_runs(mesh_buf *out, mesh_bytes *text)
 {
     static const uint8_t names[] = {
@@ -125,8 +125,8 @@ int convert_put_inspected(mesh_buf *out, mesh_bytes text)
     return rc ? rc : convert_put_raw(out, "}");
 }
 
-/* Consumes the next term and appends its mesh_inspect form: as $term, or verbatim if `bare` (an integer), unless
- * that form is hexadecimal. */
+/* Consumes the next term, and appends its Elixir syntax as {"$term": …}. If `bare` is true, the term is an integer,
+ * which is appended as a JSON number unless it is so large that it prints in hexadecimal. */
 static OFF_PATH int convert_write_other(mesh_buf *out, mesh_reader *r, bool bare)
 {
     mesh_term term;
@@ -160,13 +160,13 @@ static OFF_PATH int convert_write_float(mesh_buf *out, mesh_reader *r)
     return rc;
 }
 
-/* Removes the optional wrappers of a type, and returns its kind. */
+/* Replaces *type with the type inside its optionals, and returns its kind. NULL counts as MESH_SHAPE_ANY_. */
 static enum mesh_shape_kind convert_write_kind(const struct catalog_type **type)
 {
     return *type != NULL ? (*type = catalog_unwrap(*type))->kind : MESH_SHAPE_ANY_;
 }
 
-/* Consumes a term that has no JSON form. */
+/* Writes a term that has no JSON form: as null in the plain mapping, and otherwise as {"$term": …}. */
 static int convert_write_foreign(const struct convert_writer *writer, mesh_reader *r)
 {
     if (!writer->plain)
@@ -206,7 +206,7 @@ static OFF_PATH int convert_write_binary(const struct convert_writer *writer, me
 
 static int convert_write_value(struct convert_writer *writer, const struct catalog_type *type, mesh_reader *r);
 
-/* Appends a comma or a colon, with a space only for a terminal. */
+/* Appends a comma or a colon, followed by a space if the output is for a terminal. */
 static ON_PATH int convert_write_separator(const struct convert_writer *writer, uint8_t separator)
 {
     const int rc = cursor_put_byte(writer->out, separator);
@@ -328,7 +328,7 @@ static bool convert_write_is_object(struct convert_writer *writer, const mesh_re
     return convert_write_charge(writer, r, &at) && ok;
 }
 
-/* A key that is neither an atom nor text becomes a string with its JSON. Only the plain mapping has such keys. */
+/* Writes a key that is neither an atom nor text, as a string that contains its JSON. Only the plain mapping does so. */
 static OFF_PATH int convert_write_other_key(mesh_buf *out, const struct catalog_type *type, mesh_reader *r)
 {
     LOCAL_BUF(json);
@@ -364,7 +364,7 @@ static bool convert_write_condition(mesh_reader *r)
     return holds;
 }
 
-/* Appends a key and its value to an object whose members begin at the offset `first`. type: that of the object. */
+/* Appends a key and its value to an object of the given type, whose members begin at the offset `first`. */
 static int convert_write_member(struct convert_writer *writer, const struct catalog_type *type, mesh_reader *r,
                                 size_t first)
 {
@@ -391,7 +391,7 @@ static int convert_write_member(struct convert_writer *writer, const struct cata
     return rc ? rc : convert_write_value(writer, type, r);
 }
 
-/* Appends the next pairs as an object: those of a map, or the tuples of a list. */
+/* Appends the next pairs as a JSON object. They are a map's entries or, with in_tuples, a list's 2-tuples. */
 static int convert_write_object(struct convert_writer *writer, const struct catalog_type *type, mesh_reader *r,
                                 uint32_t pairs, bool in_tuples)
 {

@@ -1,5 +1,5 @@
-/* Inline forms of mesh_read_… and mesh_put_…, with their results and errors. A document has an element for every few
- * bytes, so a call into libmesh for each would cost more than the conversion. Rare encodings still take that call. */
+/* Inline versions of the mesh_read and mesh_put functions, with the same results. JSON has an element for every few
+ * bytes, so a call into libmesh for each would cost more than the conversion. Rare encodings still make that call. */
 #ifndef BASE_JSON_CURSOR_H
 #define BASE_JSON_CURSOR_H
 
@@ -14,7 +14,7 @@ static ON_PATH bool cursor_begins(const mesh_reader *r, enum tag tag, size_t len
     return (size_t)(r->end - r->at) >= len && r->at[0] == tag && r->chars == 0;
 }
 
-/* Like mesh_read_type, but a truncated term is only noticed when it is read. */
+/* Returns the type of the next term. Unlike mesh_read_type, it may not notice that the term is truncated. */
 static ON_PATH enum mesh_type cursor_type(const mesh_reader *r)
 {
     static const uint8_t types[256] = {[TAG_SMALL_INTEGER] = MESH_TYPE_INT,
@@ -106,7 +106,7 @@ static ON_PATH int cursor_put_binary(mesh_buf *out, mesh_bytes bytes)
     return MESH_OK;
 }
 
-/* Like mesh_put_atom, but name must be valid UTF-8. */
+/* Appends an atom. Unlike mesh_put_atom, it does not check the name, which must be valid UTF-8. */
 static ON_PATH int cursor_put_atom(mesh_buf *out, mesh_bytes name)
 {
     if (name.len > UINT8_MAX || 2 + name.len > out->cap - out->len)
@@ -128,7 +128,7 @@ static ON_PATH int cursor_put_int(mesh_buf *out, int64_t value)
 }
 
 /* Returns the length of the text at `at` before its first quote, backslash or control character, testing eight bytes at
- * a time. Sets *is_ascii for that part. */
+ * a time. Sets *is_ascii to whether that part is all ASCII. */
 static ON_PATH size_t cursor_unescaped_len(const uint8_t *at, size_t len, bool *is_ascii)
 {
     const uint64_t ones = UINT64_MAX / 255, high_bits = ones * 0x80;

@@ -27,7 +27,7 @@ void json_print_pattern(FILE *to, const char *end, struct mesh_pattern *site, co
         fprintf(stderr, "mesh: cannot write JSON: %s\n", mesh_strerror(rc));
         abort();
     }
-    /* Embedded terms and JSON have only minimal escapes, so add the others. Bytes above '~' occur only in strings. */
+    /* Adds the escapes for a terminal, which embedded terms and JSON lack. Bytes above '~' occur only in strings. */
     char escape[QUOTE_ESCAPE_SIZE];
     for (mesh_bytes rest = mesh_buf_bytes(&json); rest.len > 0;) {
         const uint8_t *at = rest.data;

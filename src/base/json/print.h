@@ -12,7 +12,7 @@
  *     {:plain, ~t}         any term, as convert_write_plain writes it
  *     {:json, ~b}          finished JSON, verbatim
  *
- * So a term from a process or a peer needs :term or :plain. The macros are thread-safe. */
+ * A term from a process or a peer may contain tuples, so wrap it in :term or :plain. The macros are thread-safe. */
 #ifndef BASE_JSON_PRINT_H
 #define BASE_JSON_PRINT_H
 
@@ -34,7 +34,7 @@
 /* Returns the text, or "" if it is not UTF-8. */
 const char *json_text_or_empty(const char *text);
 
-/* The macros' implementation. */
+/* These implement the macros above, and are not called directly. */
 #define JSON_PATTERN(...) MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), MESH_PATTERN_AND_ARGS_(__VA_ARGS__)
 int json_put_pattern(mesh_buf *out, enum quote_style style, const char *end, struct mesh_pattern *site,
                      const char *pattern, const mesh_arg *args, size_t count);

@@ -19,10 +19,10 @@
 #include "base/placement/strategy.h"
 #include "base/util/siphash.h"
 
-/* A node that is not full. */
+/* A candidate for the next shard: a node that is still below its cap. */
 struct capped_candidate {
     uint64_t hash;
-    uint32_t capacity; /* remaining capacity, at least 1 */
+    uint32_t capacity; /* the number of further shards that the node may get; at least 1 */
     uint16_t node, weight;
 };
 
@@ -35,7 +35,7 @@ static inline uint64_t capped_mix(uint64_t x)
     return x ^ x >> 31;
 }
 
-/* Returns the smallest r with r * r >= n, for n from 1 to 2^42. Integer arithmetic is the same on all machines. */
+/* Returns the square root of n, rounded up, for n from 1 to 2^42. It uses integers, so that all machines agree. */
 static uint64_t capped_root_up(uint64_t n)
 {
     uint64_t below = 0;
@@ -58,7 +58,7 @@ uint64_t capped_score(uint64_t hash, uint32_t shard)
     return capped_mix(hash ^ capped_mix(shard));
 }
 
-/* Computes the logarithm bit by bit. Squaring y doubles it, so the next bit is whether the square reaches 2. */
+/* Computes log2 bit by bit. Squaring a number doubles its logarithm, so the next bit is 1 if the square reaches 2. */
 uint64_t capped_length(uint64_t score)
 {
     const uint64_t two = (uint64_t)1 << 32;
@@ -81,8 +81,8 @@ uint32_t capped_cap(uint32_t shards, uint32_t weight, uint32_t total)
     return (uint32_t)((product + capped_root_up(4 * product * total) + total - 1) / total);
 }
 
-/* Returns the index of the highest score among the candidates with the weight of open[from], and sets *end past
- * them. */
+/* Among the candidates that have the same weight as open[from], returns the index of the one with the highest score.
+ * Sets *score to that score, and *end to the index after those candidates. */
 static inline size_t capped_highest(const struct capped_candidate *open, size_t count, size_t from, uint64_t key,
                                     uint64_t *score, size_t *end)
 {
@@ -111,7 +111,7 @@ static size_t capped_nearest(const struct capped_candidate *open, size_t count, 
     while (next < count) {
         uint64_t score;
         size_t other = capped_highest(open, count, next, key, &score, &next);
-        /* The lighter node can be nearer only with a higher score, which also wins a tie. */
+        /* A node of lower weight can be nearer only if its score is higher. The higher score also wins a tie. */
         if (score > best_score &&
             capped_length(score) * open[best].weight <= capped_length(best_score) * open[other].weight) {
             best = other;
@@ -121,7 +121,7 @@ static size_t capped_nearest(const struct capped_candidate *open, size_t count, 
     return best;
 }
 
-/* Fills open with all nodes, by descending weight and then by name, and returns their number. total: sum of weights. */
+/* Fills `open` with all nodes, by descending weight and then by name. Returns their number. total sums the weights. */
 static size_t capped_open_all(const struct placement_input *p, uint32_t total, struct capped_candidate *open)
 {
     size_t count = 0;

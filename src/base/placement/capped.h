@@ -8,13 +8,14 @@
 
 #include <mesh/bytes.h>
 
-/* Returns the hash of a node's full name, called h in the protocol. The names of capabilities are hashed alike. */
+/* Returns the hash of a node's full name, which the protocol calls h. It also hashes the names of capabilities. */
 uint64_t capped_hash(mesh_bytes name);
 
-/* Returns a node's score for a shard, uniform over 64 bits. */
+/* Returns a node's pseudo-random score for a shard, uniform over 64 bits. hash is the capped_hash of its name. */
 uint64_t capped_score(uint64_t hash, uint32_t shard);
 
-/* Returns 64 - log2(score) in units of 2^-32: 2 to 2^38, and monotonic. Divided by the weight, it is the distance. */
+/* Returns 64 - log2(score) in units of 2^-32. The result is from 2 to 2^38, and never rises with the score. Divided by
+ * a node's weight, it is that node's distance from the shard. */
 uint64_t capped_length(uint64_t score);
 
 /* Returns the maximum number of shards for a node of this weight; total is the sum of all weights. */

@@ -29,7 +29,7 @@ static inline void phash2_mix(struct phash2_jenkins *s)
     s->c = c;
 }
 
-/* Adds the last n bytes, 0 to 11. */
+/* Adds the last n bytes of the input, 0 to 11, to the hash state. */
 static inline void phash2_add_tail(struct phash2_jenkins *s, const unsigned char *p, size_t n)
 {
     if (n >= 8) {

@@ -9,7 +9,7 @@
 
 #include <mesh/bytes.h>
 
-/* Returns all 32 bits of the hash. erlang:phash2(Bin) is the low 27. */
+/* Returns all 32 bits of a binary's hash. erlang:phash2(Bin) is its low 27 bits. */
 uint32_t phash2_binary(mesh_bytes binary);
 
 /* Returns erlang:phash2(Bin, Range), from 0 to range - 1. A range of 0 stands for 2^32. */

@@ -139,7 +139,7 @@ void ring_release(struct ring *ring)
 {
     if (ring == NULL)
         return;
-    /* Acquire-release pairs with the other releases, so that all their reads precede the free. */
+    /* Acquire-release: pairs with other threads' calls of ring_release, so that all their reads precede the free. */
     unsigned before = atomic_fetch_sub_explicit(&ring->references, 1, memory_order_acq_rel);
     assert(before > 0);
     if (before == 1)

@@ -42,7 +42,7 @@ uint32_t ring_shards(const struct ring *ring);
 /* Returns the index of a shard's owner. shard must be below ring_shards. */
 uint16_t ring_owner(const struct ring *ring, uint32_t shard);
 
-/* Return a node's name (valid as long as the ring), weight and number of shards. node must be below ring_nodes. */
+/* These return a node's name (valid as long as the ring), weight and number of shards. node is below ring_nodes. */
 mesh_bytes ring_name(const struct ring *ring, size_t node);
 uint32_t ring_weight(const struct ring *ring, size_t node);
 uint32_t ring_owned(const struct ring *ring, size_t node);

@@ -1,10 +1,10 @@
-/* The simple placement strategies, and the lookup of any by its public enum value. */
+/* The placement strategies `modulo` and `custom`, and the lookup of a strategy by its public enum value. */
 #include "base/placement/strategy.h"
 
 #include <mesh/error.h>
 
-/* Shard s goes to sorted node s rem n, as in Elixir Mesh's Mesh.Cluster.HashRing. This ignores weights and is perfectly
- * even, but nearly every shard moves when a node joins or leaves. */
+/* Assigns shard s to the node with the index s % count, as Elixir Mesh's Mesh.Cluster.HashRing does. This ignores
+ * weights and is perfectly even, but nearly every shard moves when a node joins or leaves. */
 static int strategy_place_modulo(const struct placement_input *p, uint16_t *owners)
 {
     for (uint32_t shard = 0; shard < p->shards; shard++)

@@ -10,24 +10,24 @@
 
 /* The validated arguments of ring_create. */
 struct placement_input {
-    const mesh_bytes *names; /* sorted bytewise, without duplicates */
-    const uint32_t *weights; /* 1 to RING_WEIGHT_MAX each, in the order of names */
+    const mesh_bytes *names; /* the names of the nodes, sorted bytewise and without duplicates */
+    const uint32_t *weights; /* the weight of each node, from 1 to RING_WEIGHT_MAX, in the order of `names` */
     size_t count;
     uint32_t shards;
-    mesh_place_fn place; /* MESH_CUSTOM only; may be NULL */
+    mesh_place_fn place; /* the application's placement function, used only by MESH_CUSTOM; may be NULL */
     void *context;
 };
 
 struct strategy {
-    const char *name; /* as written in the configuration and on the wire */
+    const char *name; /* the strategy's name in the configuration and on the wire */
 
-    /* Writes each shard's owner. After MESH_EINVAL or MESH_ENOMEM, the array is undefined. */
+    /* Writes the index of each shard's node to `owners`. After MESH_EINVAL or MESH_ENOMEM, the array is undefined. */
     int (*place)(const struct placement_input *p, uint16_t *owners);
 };
 
 extern const struct strategy strategy_capped;
 
-/* Returns NULL for an unknown value. */
+/* Returns the strategy that a public enum value names, or NULL for an unknown value. */
 const struct strategy *strategy_of(enum mesh_strategy which);
 
 #endif

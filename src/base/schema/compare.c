@@ -1,8 +1,8 @@
 /* Walks the types of two parts side by side, breadth first, so that it needs no recursion and finds the shortest path
  * of each difference. A pair of structs or enums is visited once, and any other pair once for each place that has it.
  *
- * Each pair is judged in both directions: what the new type refuses is unreadable, and what the old one would refuse
- * is one-way. compare_names.c has the rules for the types that are saved by name. */
+ * Each pair is judged in both directions: the verdict is "unreadable" if the new type refuses old data, and "one-way"
+ * if the old type would refuse new data. compare_names.c has the rules for the types that are saved by name. */
 #include "base/schema/compare.h"
 
 #include <stdlib.h>
@@ -18,7 +18,7 @@ bool compare_spend(struct comparison *c, size_t steps)
     return c->steps <= COMPARE_MAX_STEPS;
 }
 
-/* Adds the hash of some bytes to a set. False: it was there already. */
+/* Adds the hash of some bytes to a set. Returns false if the set already had it. */
 static bool compare_is_first(struct hash_table *set, const void *data, size_t len)
 {
     const uint64_t hash = siphash24((struct siphash_key){0}, data, len);
@@ -123,8 +123,8 @@ static void compare_report_change(struct comparison *c, enum schema_verdict verd
 
 /* ---- Rules ---- */
 
-/* Like fit_of, with the rules that depend on the place: a map's key may be any name, and an argument's array must be
- * complete. */
+/* Returns how well type r reads what type w wrote, like fit_of, but with two rules that depend on the place. A map's
+ * string key also reads atoms and enums, and a fixed array in a method's arguments must be complete. */
 static enum fit compare_fit(const struct comparison *c, const struct catalog_type *w, const struct catalog_type *r)
 {
     const enum fit fit = fit_of(w, r);
@@ -143,7 +143,7 @@ static bool compare_has_nil(const struct catalog_type *type)
     return FIT_IS(type, OPTIONAL, NIL) || type->kind == MESH_SHAPE_ANY_;
 }
 
-/* Judges how the two types treat nil. Returns false if no other values remain to be compared. */
+/* Reports differences in how the two types treat nil. Returns false if no other values remain to be compared. */
 static bool compare_nil(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
 {
     if (saved->kind == MESH_SHAPE_OPTIONAL_ && next->kind == saved->kind) {
@@ -168,7 +168,7 @@ static bool compare_nil(struct comparison *c, const struct catalog_type *saved, 
     return true;
 }
 
-/* The codecs of these types belong to the library, so no build of a module can change their meaning. */
+/* Whether Mesh itself encodes this type, so that no build of a module can change its meaning. */
 static bool compare_is_library_type(const char *name)
 {
     return strcmp(name, "mesh_pid") == 0 || strcmp(name, "mesh_ref") == 0 ||
@@ -221,7 +221,8 @@ static void compare_untagged(struct comparison *c, const struct catalog_type *sa
     }
 }
 
-/* Whether positions have only exchanged their types, and each can still read what the other wrote. */
+/* Whether two tuples or argument lists have the same types in another order, and each position can still read the
+ * values that were saved there. Such values would be misread without an error. */
 static bool compare_is_reordered(struct comparison *c, const struct catalog_type *saved,
                                  const struct catalog_type *next)
 {
@@ -240,7 +241,7 @@ static bool compare_is_reordered(struct comparison *c, const struct catalog_type
     return has_moved && balance == 0;
 }
 
-/* Compares or queues the elements of two types that fit each other (fit_of). */
+/* Compares, or queues for comparison, the elements of two types of which the new one can read the saved one. */
 static void compare_elements(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
 {
     const bool is_same = saved->kind == next->kind,

@@ -12,38 +12,38 @@
 #define COMPARE_WRONG_ROWS "lookups miss the saved rows, and ranges select the wrong ones"
 
 /* Flags for compare_pair.mode, which say where a pair of types occurs. The pairs of its elements inherit them. */
-enum { COMPARE_IN_KEY = 1, COMPARE_CONVERTED = 2 /* the module's own code sees the term first */ };
+enum { COMPARE_IN_KEY = 1, COMPARE_CONVERTED = 2 /* user code sees the saved term first */ };
 
 /* The type that wrote saved data (saved), and the type that reads that data in the new build (next). */
 struct compare_pair {
     const struct catalog_type *saved, *next;
-    const struct catalog_part *place; /* the nearest saved field, alternative or position; NULL at the root */
+    const struct catalog_part *place; /* the nearest enclosing saved field, alternative or position; NULL at the root */
     unsigned mode;
     bool is_map_key;
     const struct compare_pair *parent;
     struct compare_pair *queued;
-    char step[96]; /* this pair's step in the path, such as ".price" */
+    char step[96]; /* the part of the path that leads from the parent to this pair, such as ".price" */
 };
 
 struct comparison {
     schema_report_fn *report;
     void *context;
-    bool advises;   /* only advice is reported */
-    bool is_strict; /* a conversion excuses no difference */
+    bool advises;   /* only SCHEMA_ADVICE is reported, and no other verdict */
+    bool is_strict; /* a harmful difference keeps its verdict even if the module converts the value */
     enum schema_verdict worst;
-    bool loses_facts; /* `next` could not have written all that `saved` did: see schema_subsumes */
+    bool loses_facts; /* the new types could not have written everything that the saved types did (schema_subsumes) */
     struct hash_table reported, visited;
     struct schema_part saved, next;
     struct compare_pair *at, *last;
     size_t steps;
     mesh_reason remedy; /* the remedy that the next compare_report prints */
-    mesh_reason unread; /* the current struct's names for a suggested MESH_DROPPED_FIELDS, comma-prefixed */
+    mesh_reason unread; /* the names to suggest for the current struct's MESH_DROPPED_FIELDS, each after a comma */
 };
 
-/* Compares the open parts c->saved and c->next. */
+/* Compares the types of the parts c->saved and c->next, which schema_part_open has opened, and reports differences. */
 void compare_walk(struct comparison *c);
 
-/* Queues a pair of elements of the current pair, with the next step of their path. */
+/* Queues a pair of element types of the current pair for comparison. The format gives the next step of their path. */
 __attribute__((format(printf, 4, 5))) struct compare_pair *compare_queue(struct comparison *c,
                                                                          const struct catalog_part *saved,
                                                                          const struct catalog_type *next,
@@ -53,19 +53,19 @@ __attribute__((format(printf, 4, 5))) struct compare_pair *compare_queue(struct 
 __attribute__((format(printf, 4, 5))) void compare_report(struct comparison *c, enum schema_verdict verdict,
                                                           const char *label, const char *format, ...);
 
-/* Sets c->remedy to `otherwise` and the way to convert the values of the current pair. */
+/* Sets c->remedy to the advice `otherwise`, followed by how to convert the saved values of the current pair. */
 void compare_suggest_conversion(struct comparison *c, const char *otherwise);
 
 void compare_free_node(struct hash_node *node);
 
-/* Adds to the count of steps. Returns false once the comparison has exceeded its limit on steps. */
+/* Charges `steps` units of work to the comparison. Returns false once it has exceeded its limit. */
 bool compare_spend(struct comparison *c, size_t steps);
 
-/* These compare the current pair, which is two structs or two enums, or two variants. */
+/* compare_members compares the current pair of structs or enums, and compare_alternatives a pair of variants. */
 void compare_members(struct comparison *c);
 void compare_alternatives(struct comparison *c);
 
-/* The beginning of a row of a field table in a remedy, up to its first argument. */
+/* The text with which a remedy begins a suggested row of a field table, up to the row's first argument. */
 #define COMPARE_ROW(c, macro) ((c)->next.flags & SCHEMA_SHORT_ROWS ? "(" macro ", " : macro "(")
 
 #endif

@@ -1,5 +1,5 @@
-/* The rules for what is saved by name: fields, enum values and alternatives. A part's `label` is its saved name, and
- * `declared` its name in the source. Data is misread if the same label now stands for something else. */
+/* The rules for comparing what is saved by name: fields, enum values and alternatives. A part's `label` is its saved
+ * name, and `declared` its name in the source. Data is misread if the same label now stands for something else. */
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -27,8 +27,8 @@ static const struct catalog_part *compare_declared(const struct catalog_type *ty
     return NULL;
 }
 
-/* Returns the member that is most likely the renamed `gone`, or NULL. It is a new one, or the same one without its
- * MESH_RENAMED, whose present label the older build has only read. */
+/* Returns the member of the new type that is most likely `gone` under a new name, or NULL. A candidate is either new,
+ * or the same member without its MESH_RENAMED, whose present name the older build read but never wrote. */
 static const struct catalog_part *compare_successor(const struct compare_pair *at, const struct catalog_part *gone,
                                                     const bool *is_new)
 {
@@ -94,7 +94,7 @@ static void compare_gone(struct comparison *c, const struct catalog_part *gone, 
                               : "saved values that have it are refused");
 }
 
-/* Queues the member that a MESH_CONVERT of the same label hides, if there is one. */
+/* Queues the comparison with the member that a MESH_CONVERT of the same name takes precedence over, if there is one. */
 static void compare_behind_conversion(struct comparison *c, const struct catalog_part *writer)
 {
     const struct catalog_type *next = c->at->next;
@@ -103,7 +103,8 @@ static void compare_behind_conversion(struct comparison *c, const struct catalog
             compare_queue(c, writer, p->type, ".%s", writer->label)->mode |= COMPARE_CONVERTED;
 }
 
-/* A name in the source may pass to a new member. Only one that passes between two existing members is a misread. */
+/* Judges a saved name that the new type still reads. Its data is misread only if the name has moved between two members
+ * that both builds have; moving it to a new member is allowed. */
 static void compare_kept(struct comparison *c, const struct catalog_part *writer, const struct catalog_part *reader)
 {
     const struct catalog_part *moved = compare_declared(c->at->next, writer->declared);
@@ -121,7 +122,7 @@ static void compare_kept(struct comparison *c, const struct catalog_part *writer
 
 static void compare_added(struct comparison *c, const struct catalog_part *added)
 {
-    /* The other names of a MESH_RENAMED precede the one that is written. */
+    /* A renamed member's other names (MESH_RENAMED) are the parts just before the one under which it is written. */
     for (const struct catalog_part *p = added; p != c->at->next->parts && p[-1].declared[0] == '\0'; p--)
         if (p[-1].type == added->type && compare_reader(c->at->saved, p[-1].label) != NULL) {
             reason_write(&c->remedy, "if a value has both fields, merge them with `%s\"%s\", function)`",
@@ -210,7 +211,8 @@ static unsigned compare_likeness(const struct catalog_part *a, const struct cata
     return a->type->kind == b->type->kind ? shared : 0;
 }
 
-/* Returns the alternative that is most like `writer`, unless it is as much like the one that had its tag. */
+/* Returns the new alternative that is most like the saved alternative `writer`. It is `reader`, which has the same tag,
+ * unless another is more like `writer` than like the saved alternative with its own tag. */
 static const struct catalog_part *compare_counterpart(const struct compare_pair *at, const struct catalog_part *writer,
                                                       const struct catalog_part *reader)
 {
@@ -225,7 +227,7 @@ static const struct catalog_part *compare_counterpart(const struct compare_pair 
     return best;
 }
 
-/* Sets the remedy: give an alternative the tag `tag`. A type that occurs twice is selected by its position. */
+/* Suggests giving an alternative the tag `tag` with MESH_SAVED_AS. A type that occurs twice is named by its index. */
 static void compare_suggest_tag(struct comparison *c, const struct catalog_part *p, const char *tag)
 {
     char position[COMPARE_TAG_BYTES];
@@ -238,7 +240,8 @@ static void compare_suggest_tag(struct comparison *c, const struct catalog_part 
                      is_repeated ? position : p->declared, tag);
 }
 
-/* Judges a tag that has passed to another type. If a new type of the same name exists too, only their order decided. */
+/* Judges a tag that now belongs to another type. If a second new alternative is just as similar to the saved one, only
+ * their order has decided which got the tag, and that counts as misreading. */
 static void compare_renamed(struct comparison *c, const struct catalog_part *writer, const struct catalog_part *reader,
                             const char *tag, const bool *is_new)
 {

@@ -31,7 +31,8 @@ static enum fit fit_number(const struct catalog_type *w, const struct catalog_ty
     return fit_if(w->kind == r->kind, !is_single || w->flags & MESH_SHAPE_SINGLE_);
 }
 
-/* Like fit_of, for a duration or time. A 64-bit count is assumed to suffice: in nanoseconds it spans 584 years. */
+/* Returns how well a duration or time reads another type. A 64-bit count is assumed to be wide enough, since it spans
+ * 584 years in nanoseconds. */
 static enum fit fit_time(const struct catalog_type *w, const struct catalog_type *r)
 {
     const bool has_unit = FIT_IS(w, DURATION, TIME);

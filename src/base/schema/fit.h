@@ -1,5 +1,5 @@
-/* What the reader of one type does with the terms of another, without regard to their elements or fields. These rules
- * mirror the codecs of mesh/cpp/, base/term/fields/read.c and base/term/key.c. No argument is an optional.
+/* Decides whether one type can read the terms that another has written, ignoring their elements and fields. These rules
+ * mirror the codecs of mesh/cpp/, base/term/fields/read.c and base/term/key.c. Arguments must not be optional types.
  *
  * Elixir's forms, such as a keyword list for a struct, do not count, because saved data is not read in them. */
 #ifndef BASE_SCHEMA_FIT_H
@@ -20,7 +20,7 @@ bool fit_as_key(const struct catalog_type *a, const struct catalog_type *b);
 /* For a duration or time in milliseconds, which is saved as a number, returns that number's type; otherwise `type`. */
 const struct catalog_type *fit_plain(const struct catalog_type *type);
 
-/* Names a type for a message, and returns the text. */
+/* Writes a description of a type, such as "a list", to *out for use in a message. Returns that text. */
 const char *fit_describe(const struct catalog_type *type, mesh_reason *out);
 
 /* FIT_IS(type, LIST, SET): the type has one of these kinds. */

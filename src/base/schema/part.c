@@ -15,7 +15,7 @@
 #include "base/util/alloc.h"
 #include "base/util/siphash.h"
 
-enum { SCHEMA_VERSION = 1, SCHEMA_MAX_WRAPPERS = 8 /* the nesting that a type's hash covers; also limits optionals */ };
+enum { SCHEMA_VERSION = 1, SCHEMA_MAX_WRAPPERS = 8 /* nesting limit for type hashes and optionals */ };
 
 /* ---- Encoding ---- */
 
@@ -41,7 +41,7 @@ static int schema_encode(uint32_t kind, mesh_bytes name, uint32_t flags, enum ty
     if (source != NULL) {
         struct type_graph graph;
         type_graph_init_schema(&graph, form, source);
-        if (form == TYPE_GRAPH_TABLE) /* a state keeps its unknown fields */
+        if (form == TYPE_GRAPH_TABLE) /* a process's state keeps its unknown fields, even without MESH_REST */
             graph.root.type.flags |= MESH_SHAPE_KEEPS_;
         for (const struct type_graph_node *n = &graph.root; n != NULL && graph.problem == NULL; n = n->next)
             items_add_built(&types, schema_encode_type(&n->type, &types.one));

@@ -5,7 +5,7 @@
 #include "base/schema/schema.h"
 #include "base/schema/type_graph.h"
 
-/* The flags of a part. Stores hold these numbers, so they never change. */
+/* The flags of a schema's part. Stores hold these numbers, so they never change. */
 enum {
     SCHEMA_LISTED = 1,
     SCHEMA_DROPPED = 2,
@@ -21,20 +21,20 @@ struct schema_part {
     uint32_t version, flags, count;
     mesh_term encoded_types;
     struct schema_type {
-        struct catalog_type type; /* must be first. A cycle may lack a struct, but never has only optionals */
+        struct catalog_type type; /* must be the first field; types may form cycles, but not of optionals alone */
         uint64_t hash;
     } * types; /* the root type is first */
     char *texts, *texts_end;
 };
 
-/* Reads a part's header without its types, and allocates nothing. Returns false where schema_identify does. */
+/* Reads a part's header without its types, and allocates nothing. Returns false if it is no part of a known kind. */
 bool schema_part_open(struct schema_part *part, mesh_term term);
 
-/* Decodes the types of an open part, which then needs schema_part_fini. False: they are missing or malformed. */
+/* Decodes an open part's types, or returns false if they are missing or malformed. Call schema_part_fini afterwards. */
 bool schema_part_decode(struct schema_part *part);
 void schema_part_fini(struct schema_part *part);
 
-/* Identifies a decoded type by its name, or by its structure if it has none. */
+/* Returns the hash that identifies a decoded type. It covers the type's name, or its structure if it has no name. */
 static inline uint64_t schema_hash(const struct catalog_type *type)
 {
     return ((const struct schema_type *)type)->hash;

@@ -1,4 +1,4 @@
-/* Pairs the parts of two schemas, and judges those that are gone: see schema.h. */
+/* Matches the parts of two schemas by name, and judges the parts that the new schema lacks: see schema.h. */
 #include "base/schema/compare.h"
 #include "base/term/items.h"
 
@@ -26,12 +26,12 @@ static bool schema_have_same_types(const struct schema_part *a, const struct sch
     return a->version == b->version && mesh_term_equal(a->encoded_types, b->encoded_types);
 }
 
-/* What a schema says about a part that it lacks. */
+/* What the new schema has that helps to judge, and to suggest a remedy for, a saved part that it lacks. */
 struct schema_survey {
-    uint32_t flags;      /* the flags of all its parts */
+    uint32_t flags;      /* the union of the flags of all parts of the new schema */
     mesh_reason owner;   /* the name of the module's class */
-    mesh_reason heir;    /* the name of a new part with the same types */
-    mesh_reason dropped; /* the arguments of its MESH_DROPPED_TABLES, each after a comma */
+    mesh_reason heir;    /* the name of a new part with the same types, which may be the renamed one */
+    mesh_reason dropped; /* the arguments of the module's MESH_DROPPED_TABLES, each after a comma */
 };
 
 #define SCHEMA_PRINTED(bytes) (int)(bytes).len, (bytes).len > 0 ? (const char *)(bytes).data : ""
@@ -83,7 +83,7 @@ static void schema_report_gone(struct comparison *c, mesh_term saved, mesh_term 
                    is_table ? "rows are no longer read" : "posts and reminders are refused");
 }
 
-/* Compares c->saved with its counterpart, which may be empty. saved, next: their lists, if known. */
+/* Compares c->saved with its counterpart, which may be empty. saved and next are the whole schemas, or empty. */
 static void schema_judge(struct comparison *c, mesh_term counterpart, mesh_term saved, mesh_term next)
 {
     const bool exists = schema_part_open(&c->next, counterpart);

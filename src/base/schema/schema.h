@@ -11,7 +11,7 @@
 
 enum {
     SCHEMA_MAX_PART_BYTES = 256 << 10,
-    SCHEMA_TEXT_BYTES = 2048, /* holds any result of schema_format */
+    SCHEMA_TEXT_BYTES = 2048, /* a buffer of this size holds any result of schema_format */
 };
 
 /* What a part describes. Stores hold these numbers, so they never change. */
@@ -20,9 +20,9 @@ enum schema_kind { SCHEMA_STATE, SCHEMA_METHOD, SCHEMA_TABLE };
 /* Parts with the same kind and name describe the same data. */
 struct schema_id {
     enum schema_kind kind;
-    mesh_bytes name; /* empty for the state; points into the part */
-    bool is_listed;  /* a schema without this part has removed it; false for a table not in MESH_TABLES */
-    bool is_dropped; /* the part only says that its table is gone on purpose, and describes no data */
+    mesh_bytes name; /* the name of the method or table, or empty for the state; points into the part */
+    bool is_listed;  /* if a schema lacks this part, it was removed; false for a table not in MESH_TABLES */
+    bool is_dropped; /* the part only records that its table was removed on purpose, and describes no data */
 };
 
 /* What a change of types does to saved data, in order of severity. */
@@ -41,7 +41,7 @@ struct schema_difference {
     enum schema_verdict verdict;
     struct schema_id part;
     bool in_key;        /* the difference is in a table's key */
-    const char *path;   /* state.items[].price, tables.orders.key, tables.orders.value.total, methods.add[0] */
+    const char *path;   /* where the difference is, such as state.items[].price, tables.orders.key or methods.add[0] */
     const char *effect; /* what would happen to the saved data */
     const char *remedy; /* what to write in the source to avoid that; may be empty */
 };
@@ -50,12 +50,12 @@ typedef void schema_report_fn(void *context, const struct schema_difference *dif
 
 /* ---- Parts. A type that is too large to describe becomes a part that compares as unchecked ---- */
 
-/* These replace the content of out with a module's schema, or with the part of one table. A module without types has
- * an empty schema. Errors: MESH_ENOMEM, or that of a constructor which throws. */
+/* These replace the content of out with a module's schema, or with the part of one table. A module without types has an
+ * empty schema. They return MESH_ENOMEM, or the error of a C++ constructor that throws. */
 int schema_of_module(const mesh_module *module, mesh_buf *out);
 int schema_of_table(mesh_bytes name, const mesh_shape *key, const mesh_shape *value, bool is_listed, mesh_buf *out);
 
-/* Returns false if the term is no part, or one of a kind that a later release has added. */
+/* Sets *id to a part's kind and name. Returns false if the term is no part, or has a kind from a later release. */
 bool schema_identify(mesh_term part, struct schema_id *id);
 
 /* Returns a view of the first part of a schema with this kind and name, or an empty term. */
@@ -64,23 +64,23 @@ mesh_term schema_find(mesh_term schema, enum schema_kind kind, mesh_bytes name);
 /* Writes the beginning of a part's paths, which is "state", "methods.NAME" or "tables.NAME", and returns text. */
 const char *schema_path(const struct schema_id *id, char *text, size_t size);
 
-/* ---- Comparison. Each function returns the worst verdict. report may be NULL, and gets no safe differences ---- */
+/* ---- Comparison: these return the worst verdict. `report`, which may be NULL, gets each unsafe difference ---- */
 
-/* Judges how the types of `next` read what those of `saved` wrote. An empty `next` means that the part is gone. */
+/* Judges how the new part `next` reads the data that the part `saved` wrote. An empty `next` means that it is gone. */
 enum schema_verdict schema_compare_parts(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
 
 /* Compares each part of the list `saved`, which may have several of one name, with its counterpart in the schema
  * `next`. Equal differences are reported once. */
 enum schema_verdict schema_compare(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
 
-/* Like schema_compare, but a harmful difference keeps its verdict even if the module converts the value. */
+/* Compares two schemas like schema_compare, but a harmful difference counts even if the module converts the value. */
 enum schema_verdict schema_compare_strictly(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
 
 /* Reports the variants of a schema whose tags depend on the order of their alternatives. */
 enum schema_verdict schema_advise(mesh_term schema, schema_report_fn *report, void *context);
 
-/* Whether `next` could have written all that `saved` wrote, apart from missing fields, and with the same meaning. If
- * so, a store that records `next` no longer needs its record of `saved`. */
+/* Whether the part `next` could have written all data that the part `saved` wrote, with the same meaning, apart from
+ * missing fields. If so, a store that records `next` no longer needs its record of `saved`. */
 bool schema_subsumes(mesh_term next, mesh_term saved);
 
 /* Returns "safe", "advice", "unchecked", "one-way", "orphans data", "unreadable" or "misreads". */

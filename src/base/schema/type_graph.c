@@ -20,7 +20,7 @@ static const struct {
   type_graph_string = {.shape.kind = MESH_SHAPE_STRING_},
   type_graph_converted = {.details = {.flags = MESH_SHAPE_HAND_WRITTEN_, .type_name = "MESH_CONVERT"}};
 
-/* Whether n has this source. A C++ class has a state shape and a value shape, which only a schema separates. */
+/* Whether the node describes `data`. A C++ class's state shape and value shape count as one, except in a schema. */
 static bool type_graph_is_node(const struct type_graph *g, const struct type_graph_node *n, enum type_graph_form form,
                                const void *data)
 {
@@ -29,7 +29,7 @@ static bool type_graph_is_node(const struct type_graph *g, const struct type_gra
            (a == b || (form == TYPE_GRAPH_SHAPE && !g->is_schema && a->layout != NULL && a->layout == b->layout));
 }
 
-/* Adds a part to the current type, and queues the part's type if it is new. A table has the name of its first use. */
+/* Adds a part to the current type, and queues the part's type if it is new. A field table is named by its first use. */
 static void type_graph_part(struct type_graph *g, const char *label, enum type_graph_form form, const void *data,
                             const char *name)
 {
@@ -49,7 +49,7 @@ static void type_graph_part(struct type_graph *g, const char *label, enum type_g
     to->type.parts[to->type.count++] = (struct catalog_part){label, &n->type, ""};
 }
 
-/* Sets the name that the latest part has in the source. */
+/* Records the source name of the part that was added last. */
 static void type_graph_declare(struct type_graph *g, const char *name)
 {
     if (g->problem == NULL)
@@ -58,7 +58,7 @@ static void type_graph_declare(struct type_graph *g, const char *name)
 
 /* ---- C++ ---- */
 
-/* Returns the name of a shape's part, or "". An alternative that repeats an earlier tag gets "": its index is used. */
+/* Returns the name of a shape's part, or "". An alternative with a repeated tag also gets "", and goes by its index. */
 static const char *type_graph_label(const mesh_shape *shape, uint32_t at)
 {
     if (shape->labels == NULL || shape->labels[at] == NULL)

@@ -1,4 +1,4 @@
-/* The types that a module or a method contains, from the field tables of C and the shapes of C++, in one form. A graph
+/* A graph of the types in a module or a method, with one form for the field tables of C and the shapes of C++. A graph
  * belongs to the thread that builds it, and points into its source. */
 #ifndef BASE_SCHEMA_TYPE_GRAPH_H
 #define BASE_SCHEMA_TYPE_GRAPH_H
@@ -16,11 +16,11 @@ enum type_graph_form {
     TYPE_GRAPH_ROW,     /* two pointers to shapes: a table's key and value */
 };
 
-/* A flag beside those of a mesh_shape_details: a field table has a conversion for terms that are not maps. */
+/* An extra flag for catalog_type.flags: the field table has a MESH_CONVERT for terms that are not maps. */
 enum { TYPE_GRAPH_CONVERTS_WHOLE = 1 << 30 };
 
 struct type_graph_node {
-    struct catalog_type type; /* must be first; each of its parts points to the type of another node */
+    struct catalog_type type; /* must be the first field; each of its parts points to another node's type */
     struct type_graph_node *next;
     uint32_t index, capacity; /* the node's position in the list; the capacity of type.parts */
     enum type_graph_form form;
@@ -34,18 +34,18 @@ struct type_graph {
     const char *problem; /* why the graph is incomplete and must not be used, or NULL */
 };
 
-/* Builds the graph, without recursion. It must not move, and needs type_graph_fini even if it has a problem. A failed
- * allocation aborts. */
+/* Builds the graph of the types in `data`, without recursion. The graph must not move, and needs type_graph_fini even
+ * if g->problem is set. A failed allocation aborts. */
 void type_graph_init(struct type_graph *g, enum type_graph_form form, const void *data);
 
-/* Like type_graph_init, for a schema. Shapes must have details. Types have flags and qualified names, and methods have
- * no result. A struct also has a part for each name that it only reads, which is void for a dropped field. */
+/* Builds the graph for a schema, from shapes that have details. Its types have flags and qualified names, and its
+ * methods have no result. A struct also gets a part for each name that it only reads (void for a dropped field). */
 void type_graph_init_schema(struct type_graph *g, enum type_graph_form form, const void *data);
 
 void type_graph_fini(struct type_graph *g);
 
-/* Replaces the content of out with the tuple of a method's arguments, which it reads from the payload of a live client
- * as a typed route would. Errors: MESH_ENOMATCH, which sets `why`; MESH_ENOMEM. */
+/* Converts a live client's payload to the tuple of a method's arguments, as a typed route would, and replaces the
+ * content of out with it. Errors: MESH_ENOMATCH, which sets `why`; MESH_ENOMEM. */
 int type_graph_convert_payload(enum type_graph_form form, const void *method, mesh_term payload, mesh_buf *out,
                                mesh_reason *why);
 

@@ -54,7 +54,7 @@ struct block *block_hold(struct block *block)
 
 void block_release(struct block *block)
 {
-    /* Release orders this owner's reads before the free; acquire lets the freeing thread see all other owners'. */
+    /* Release orders this owner's reads before the free. Acquire orders the free after the other owners' reads. */
     if (block && atomic_fetch_sub_explicit(&block->refs, 1, memory_order_acq_rel) == 1)
         free(block);
 }

@@ -17,13 +17,13 @@ struct block {
 /* Allocates len uninitialized bytes with one reference. Returns NULL if out of memory (len may be untrusted). */
 struct block *block_create(size_t len);
 
-/* Like block_create, but fills the block with a copy of len bytes. */
+/* Allocates a block with one reference and a copy of len bytes. Returns NULL if out of memory. */
 struct block *block_copy(const void *bytes, size_t len);
 
 /* Resizes an unshared block like realloc. Returns NULL if out of memory, and leaves block unchanged. */
 struct block *block_resize(struct block *block, size_t len);
 
-/* Whether the caller has the only reference. True holds until the caller shares the block; false may be outdated. */
+/* Whether the caller has the only reference. True stays true until it shares the block; false may be out of date. */
 bool block_is_unique(struct block *block);
 
 /* Adds a reference; the caller must already have one. Thread-safe. Returns block. */

@@ -25,7 +25,7 @@ static inline uint8_t *build_copy(uint8_t *to, const uint8_t *from, size_t len)
     return to + len;
 }
 
-/* Gets the bytes of an argument for ~b, ~s or ~a. Returns false if it has another type. */
+/* Gets the bytes of an argument for the placeholder ~b, ~s or ~a. Returns false if it has the wrong type. */
 static inline bool build_text_of(uint8_t hole, const mesh_arg *arg, mesh_bytes *out)
 {
     if (arg->type == MESH_ARG_BYTES && hole != HOLE_TEXT) {
@@ -60,7 +60,7 @@ static bool build_fits_identifier(uint8_t hole, const mesh_arg *arg)
            build_is_node_name(ref->node, sizeof ref->node);
 }
 
-/* Returns an upper bound of the argument's encoded size, or 0 if it is invalid for the hole. */
+/* Returns an upper bound of the argument's encoded size, or 0 if the argument does not suit its placeholder. */
 static ON_PATH size_t build_size_of(uint8_t hole, const mesh_arg *arg)
 {
     mesh_bytes text;
@@ -171,7 +171,7 @@ static OFF_PATH int build_term(const struct mesh_pattern *p, const uint8_t *code
         size_t size = build_size_of(hole, &args[i]);
         if (size == 0)
             return pattern_reject_argument(p, column, i);
-        sound = sound && hole != HOLE_TERM && hole != HOLE_STRUCT; /* ~t and ~m are not validated here */
+        sound = sound && hole != HOLE_TERM && hole != HOLE_STRUCT; /* arguments for ~t and ~m are not validated here */
         need += size;
     }
     if (need > buf->cap) {
@@ -270,13 +270,13 @@ static OFF_PATH int build_general(struct mesh_pattern *site, size_t *column, mes
     return error;
 }
 
-/* Whether the hole is for an integer, and the argument is one from 0 to INT32_MAX. */
+/* Whether the placeholder is for an integer, and its argument is from 0 to INT32_MAX. */
 static inline bool build_is_usual_int(uint8_t hole, const mesh_arg *arg)
 {
     return hole <= HOLE_UINT && (arg->type == MESH_ARG_INT || arg->type == MESH_ARG_UINT) && arg->as.u <= INT32_MAX;
 }
 
-/* The one-pass build, for a pattern whose placeholders all come last. buf has room for the bytes before them. */
+/* Builds a term in one pass, from a pattern whose placeholders all come last. buf has room for the constant part. */
 static OFF_PATH int build_flat(const struct mesh_pattern *site, size_t *column, mesh_buf *buf, const mesh_arg *args)
 {
     const uint8_t *hole = site->code + site->holes_at, *last = site->code + site->len, *end = buf->data + buf->cap;

@@ -1,8 +1,8 @@
 /* The canonical encoding: see canonical.h. A pure function, without recursion.
  *
- * One pass rewrites all terms in their given order. Moving the entries of a map would copy an inner map once for each
- * level around it. So the output is divided into linked spans, one from each entry and one from each map's end. Sorting
- * a map only relinks them, and one last copy follows the links. */
+ * One pass rewrites all terms in their given order. Sorting a map by moving its entries would copy an inner map once
+ * for each level around it. So the output is divided into linked spans, which begin at each map entry and at each map's
+ * end. Sorting a map only relinks its spans, and one last copy follows the links. */
 #include "base/term/canonical.h"
 
 #include <stdlib.h>
@@ -11,21 +11,21 @@
 #include "base/term/order.h"
 #include "base/util/array.h"
 
-enum { CANONICAL_FUN_BYTES = 30 /* a local fun's bytes before its terms */, CANONICAL_RECORD_BYTES = 6 };
+enum { CANONICAL_FUN_BYTES = 30 /* a local fun's header */, CANONICAL_RECORD_BYTES = 6 };
 
 /* A container whose children are being read. */
 struct canonical_open {
     uint8_t tag;          /* TAG_LIST, TAG_MAP, TAG_NEW_FUN, or any other for a container that needs no closing */
-    uint32_t left;        /* unread children, with a list's tail */
-    uint32_t count_at;    /* list, fun: the offset of its count or size in the output */
-    uint32_t first_entry; /* map: the index of its first entry in canonical.entries */
+    uint32_t left;        /* the number of unread children, including a list's tail */
+    uint32_t count_at;    /* for a list or a fun: the offset of its count or size in the output */
+    uint32_t first_entry; /* for a map: the index of its first entry in canonical.entries */
 };
 
 /* A piece of the output, from `at` to the start of the next span in the array. `next` gives the sorted order. */
 struct canonical_span {
     uint32_t at;
     uint32_t next;
-    uint32_t last; /* for the first span of an entry: the entry's last span */
+    uint32_t last; /* if this span begins a map entry: the index of that entry's last span */
 };
 
 struct canonical {
@@ -50,7 +50,7 @@ static int canonical_begin_entry(struct canonical *c)
 {
     if (c->entry_count == c->entry_cap && !ARRAY_GROW(c->entries, c->entry_cap, 16))
         return MESH_ENOMEM;
-    const int rc = c->span_count == 0 ? canonical_begin_span(c, 0) : MESH_OK; /* the output before the first entry */
+    const int rc = c->span_count == 0 ? canonical_begin_span(c, 0) : MESH_OK; /* span 0 precedes the first entry */
     c->entries[c->entry_count++] = (struct entry){(uint32_t)(c->at - c->data), c->span_count};
     return rc ? rc : canonical_begin_span(c, c->out->len);
 }
@@ -63,7 +63,7 @@ static int canonical_close_map(struct canonical *c, uint32_t first_entry)
     uint32_t previous = entries[0].value - 1;
     for (uint32_t i = 0; i < count; i++)
         c->spans[entries[i].value].last = (i + 1 < count ? entries[i + 1].value : after) - 1;
-    struct order order = {UINT64_MAX, MESH_OK}; /* validation has sorted the same keys within its budget */
+    struct order order = {UINT64_MAX, MESH_OK}; /* needs no work limit: validation has sorted the same keys */
     (void)order_unique(&order, c->data, c->end, entries, count);
     for (uint32_t i = 0; i < count; i++) {
         c->spans[previous].next = entries[i].value;
@@ -97,7 +97,7 @@ static int canonical_put_port(mesh_buf *out, const mesh_pid *port)
     return rc ? rc : mesh_buf_append(out, numbers, sizeof numbers);
 }
 
-/* Writes a pid, port or reference. One that cannot be decoded is compared as bytes, and so it is copied. */
+/* Writes a pid, port or reference. If it cannot be decoded, it is copied unchanged, since it compares by its bytes. */
 static int canonical_put_identifier(mesh_buf *out, const uint8_t *start, const struct head *h)
 {
     mesh_pid pid;
@@ -164,7 +164,7 @@ static int canonical_put_list(struct canonical *c, const struct head *h, bool is
     return rc == MESH_OK && head_is_string(h) ? mesh_put_empty(c->out) : rc;
 }
 
-/* Opens a fun or a record: copies the bytes before its terms. */
+/* Begins a fun or a record, by copying the len bytes that precede its inner terms. */
 static int canonical_put_prefix(struct canonical *c, const uint8_t *start, size_t len, uint64_t children)
 {
     const int rc = canonical_push(c, *start, children);
@@ -201,7 +201,7 @@ static int canonical_put_head(struct canonical *c, bool is_tail)
     }
 }
 
-/* Writes the next head, or closes the innermost container. */
+/* Writes the next scalar or container header, or closes the innermost container if it is complete. */
 static int canonical_step(struct canonical *c)
 {
     if (c->depth == 0)

@@ -1,7 +1,7 @@
 /* The canonical encoding of terms: two terms have the same one exactly if they are equal (mesh_term_equal). Stores hold
  * hashes of it (actor/durable/keys/keys.h), so it never changes.
  *
- * It is what the writer of mesh/term.h produces, with each list in one segment and each map sorted by key. */
+ * It is what the mesh_put functions write, with each list under a single header and each map sorted by key. */
 #ifndef BASE_TERM_CANONICAL_H
 #define BASE_TERM_CANONICAL_H
 

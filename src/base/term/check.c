@@ -3,8 +3,8 @@
  * There is no recursion: a depth-limited stack has a frame per open container. The first frames and keys are on the C
  * stack; the rest are on the heap, in proportion to the input.
  *
- * When a map ends, its keys are sorted to find duplicates in O(n log n). All comparisons share a budget of that
- * order. Only keys crafted to compare slowly (maps nested deeply in keys) exhaust it. */
+ * When a map ends, its keys are sorted to find duplicates in O(n log n). All comparisons share a work limit of that
+ * size. Only keys crafted to compare slowly (maps nested deeply in keys) exhaust it. */
 #include <stdlib.h>
 
 #include "base/term/head.h"
@@ -13,11 +13,11 @@
 #include "base/term/wire.h"
 
 struct term_check_open {
-    uint64_t left;   /* children not yet read */
-    uint64_t values; /* record: number of trailing children that need not be atoms; otherwise UINT64_MAX */
+    uint64_t left;   /* the number of children that have not been read yet */
+    uint64_t values; /* for a record: how many of its last children need not be atoms; otherwise UINT64_MAX */
     const uint8_t *start;
-    const uint8_t *fun_end; /* fun: the end according to its size field */
-    uint32_t first_key;     /* map: index of its first key in term_checker.keys */
+    const uint8_t *fun_end; /* for a fun: where it must end, according to its size field */
+    uint32_t first_key;     /* for a map: the index of its first key in term_checker.keys */
     bool map;
     uint8_t key_maps; /* nesting depth of maps within a map key; 0 outside keys */
     bool in_key;
@@ -32,9 +32,9 @@ struct term_checker {
     struct order order;
     uint32_t elements;
     uint32_t depth;
-    struct entry *keys; /* local_keys, or heap-allocated */
+    struct entry *keys; /* the keys of the open maps; points to local_keys or to the heap */
     uint32_t key_count, key_cap;
-    struct term_check_open *open; /* local_open, or heap-allocated */
+    struct term_check_open *open; /* the stack of open containers; points to local_open or to the heap */
     uint32_t open_cap;
     struct entry local_keys[32];
     struct term_check_open local_open[16];
@@ -149,7 +149,7 @@ static int term_check_close_container(struct term_checker *c)
     return unique ? MESH_OK : term_check_fail(c, o->start, MESH_EBADTERM);
 }
 
-/* The first terms inside a fun have fixed types: module, index, uniq, pid. */
+/* Whether a fun's next inner term has the right type. The first four must be the module, two integers and a pid. */
 static bool term_check_fits_fun(const struct term_check_open *o, const struct head *h, uint64_t free_variables)
 {
     switch (o->left - free_variables) {
@@ -165,7 +165,7 @@ static bool term_check_fits_fun(const struct term_check_open *o, const struct he
     }
 }
 
-/* Offset of a fun's free-variable count from its size field: after size, arity, a 16-byte hash and the index. */
+/* The offset of a fun's count of free variables. The size, the arity, a 16-byte hash and the index precede it. */
 #define FUN_FREE_AT 25
 
 /* Fast path: skips a simple, valid element of a container. Returns false if the element needs the full check. */

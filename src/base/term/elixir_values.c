@@ -1,4 +1,4 @@
-/* The terms of Elixir's own values: see elixir_values.h. A struct is a map in any order, and may have further keys. */
+/* Readers for Elixir's values: see elixir_values.h. A struct's keys may be in any order, and extra keys are ignored. */
 #include "base/term/elixir_values.h"
 
 #include <string.h>
@@ -66,7 +66,7 @@ static bool elixir_values_has_atom(mesh_term map, const char *name, const char *
     return mesh_read_atom_named(&r, atom) == MESH_OK;
 }
 
-/* ---- Sets. The MapSet of an earlier Elixir may have a member `version`, or the values `true` ---- */
+/* ---- Sets. In older Elixir versions, a MapSet may have a key `version`, or `true` instead of [] as values ---- */
 
 int elixir_values_read_set(mesh_reader *r, bool takes_bare, mesh_reader *members, uint32_t *count)
 {
@@ -90,11 +90,11 @@ int elixir_values_read_set(mesh_reader *r, bool takes_bare, mesh_reader *members
     return MESH_OK;
 }
 
-/* A struct that is being read as a number of microseconds. */
+/* The state of reading an Elixir date, time or duration struct as a number of microseconds. */
 struct elixir_values_time {
     mesh_term map;
     int64_t sum_us;
-    const char *invalid; /* the first member that is missing or out of range */
+    const char *invalid; /* the name of the first member that is missing or out of range, or NULL */
 };
 
 static void elixir_values_require(struct elixir_values_time *t, const char *name, bool is_valid)
@@ -103,7 +103,7 @@ static void elixir_values_require(struct elixir_values_time *t, const char *name
         t->invalid = name;
 }
 
-/* Returns a member, or `min` if it is invalid. A member in microseconds is {Value, Precision}. */
+/* Returns an integer member of the struct, or `min` if it is invalid. `microsecond` has the form {Value, Precision}. */
 static int64_t elixir_values_number(struct elixir_values_time *t, const char *name, int64_t min, int64_t max)
 {
     mesh_reader r = mesh_reader_of(elixir_values_field(t->map, name));
@@ -124,8 +124,8 @@ static void elixir_values_add(struct elixir_values_time *t, const char *name, in
                               !__builtin_add_overflow(t->sum_us, part_us, &t->sum_us));
 }
 
-/* Adds the days since 1970 in the proleptic Gregorian calendar. The year is shifted by whole cycles of 400 years, so
- * that it is positive. */
+/* Adds the struct's date to the sum, as the time since 1970 in the proleptic Gregorian calendar. The year is shifted by
+ * whole cycles of 400 years, so that it is positive. */
 static void elixir_values_add_date(struct elixir_values_time *t)
 {
     enum { CYCLES = ELIXIR_VALUES_YEAR_MAX / 400 + 1, CYCLE_DAYS = 146097 };
@@ -137,7 +137,7 @@ static void elixir_values_add_date(struct elixir_values_time *t)
     t->sum_us += (day - (int64_t)CYCLES * CYCLE_DAYS) * ELIXIR_VALUES_DAY_S * ELIXIR_VALUES_SECOND_US;
 }
 
-/* Adds the members from hour to microsecond. is_free: they belong to a Duration, and may have any size and sign. */
+/* Adds the members hour to microsecond to the sum. With is_free, as for a Duration, they may have any size and sign. */
 static void elixir_values_add_clock(struct elixir_values_time *t, bool is_free)
 {
     const int64_t min = is_free ? INT64_MIN : 0, second_us = ELIXIR_VALUES_SECOND_US;

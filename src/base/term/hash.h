@@ -6,7 +6,7 @@
 
 #include "base/util/siphash.h"
 
-/* The term must be validated. Element order is ignored: {a, b} and {b, a} collide. */
+/* Returns the hash of a validated term. The order of elements is ignored, so {a, b} and {b, a} collide. */
 uint64_t term_hash(struct siphash_key key, mesh_term term);
 
 #endif

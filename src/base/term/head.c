@@ -21,7 +21,7 @@ static const uint8_t *head_take(struct head_span *s, size_t n)
     return p;
 }
 
-/* Reads a length of `width` bytes, skips `extra` bytes, and takes that length of data. */
+/* Reads a length field of `width` bytes, skips `extra` bytes, and then takes as many bytes as the field says. */
 static bool head_counted(struct head_span *s, unsigned width, unsigned extra, struct head *h)
 {
     const uint8_t *p = head_take(s, width + extra);
@@ -50,7 +50,7 @@ static bool head_atom_inside(struct head_span *s)
     }
 }
 
-/* Reads a node name followed by n bytes. */
+/* Reads the node name of a pid, port or reference, and the n bytes that follow it. */
 static bool head_node_with_suffix(struct head_span *s, size_t n, struct head *h)
 {
     h->data = s->at;
@@ -248,7 +248,7 @@ const uint8_t *head_character_term(uint8_t c)
     return terms + (size_t)2 * c;
 }
 
-/* Returns the end of the head at p, or NULL if it is malformed. Sets *children as head_children would. */
+/* Skips the scalar or container header at p, and sets its number of *children. Returns its end, or NULL if invalid. */
 static ON_PATH const uint8_t *head_step(const uint8_t *p, const uint8_t *end, uint64_t *children)
 {
     const size_t left = (size_t)(end - p);
@@ -287,7 +287,7 @@ int head_skip(const uint8_t **at, const uint8_t *end)
 
 bool head_is_shallow(mesh_term term)
 {
-    uint64_t outer[HEAD_SHALLOW_DEPTH], left = 1, children; /* the unread terms of each level */
+    uint64_t outer[HEAD_SHALLOW_DEPTH], left = 1, children; /* the number of unread terms at each level */
     size_t depth = 0, elements = 0;
     for (const uint8_t *p = term.data, *end = p + term.len; p != end; elements++) {
         while (left == 0 && depth > 0)
@@ -365,7 +365,7 @@ bool head_uint64(const struct head *h, uint64_t *out)
 bool head_double(const struct head *h, double *out)
 {
     if (h->tag == TAG_FLOAT)
-        return number_float((const char *)h->data, strnlen((const char *)h->data, 31), out); /* text, NUL-padded */
+        return number_float((const char *)h->data, strnlen((const char *)h->data, 31), out); /* NUL-padded text */
     *out = wire_double(h->data);
     return isfinite(*out) != 0;
 }

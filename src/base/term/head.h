@@ -11,11 +11,11 @@
 struct head {
     enum mesh_type type;
     uint8_t tag;
-    uint8_t bits; /* BITS and BINARY: bits used in the last byte; 0 if empty */
+    uint8_t bits; /* for a bitstring or a binary: the number of bits used in its last byte; 0 if it is empty */
     uint32_t
-        count; /* tuple: arity; map: pairs; record: fields; list: elements without the tail; otherwise bytes of data */
-    const uint8_t *data; /* scalar: the bytes after tag and length; pid, reference, port: the node name */
-    const uint8_t *next; /* scalar: its end; container: the first element */
+        count; /* the number of elements (without a list's tail), pairs or fields; for a scalar, its bytes of data */
+    const uint8_t *data; /* a scalar's bytes after its tag and length; for a pid, reference or port, the node name */
+    const uint8_t *next; /* the end of a scalar, or the first element of a container */
 };
 
 /* Decodes the head at `at`, reading only below `end`. Returns MESH_EBADTERM if it is truncated or not a term. A scalar
@@ -40,13 +40,13 @@ static inline uint64_t head_children(const struct head *h)
     }
 }
 
-/* Whether h is a list encoded as STRING_EXT. */
+/* Whether a decoded term is a list in the compact encoding STRING_EXT, which has one byte for each element. */
 static inline bool head_is_string(const struct head *h)
 {
     return h->type == MESH_TYPE_LIST && h->next != h->data;
 }
 
-/* Returns a constant term of two bytes for a character of a STRING_EXT. */
+/* Returns the static two-byte encoding of a small integer, as the term for one element of a STRING_EXT. */
 const uint8_t *head_character_term(uint8_t c);
 
 /* Advances *at past one term. On MESH_EBADTERM, *at is unchanged. */
@@ -57,7 +57,7 @@ int head_skip(const uint8_t **at, const uint8_t *end);
 #define HEAD_SHALLOW_DEPTH 64
 bool head_is_shallow(mesh_term term);
 
-/* head_skip with an inline fast path for small atoms and integers. */
+/* Advances *at past one term like head_skip, with an inline fast path for small atoms and integers. */
 static inline int head_skip_short(const uint8_t **at, const uint8_t *end)
 {
     const uint8_t *p = *at;
@@ -69,7 +69,7 @@ static inline int head_skip_short(const uint8_t **at, const uint8_t *end)
     return MESH_OK;
 }
 
-/* An integer as sign and little-endian magnitude without leading zeros. A small magnitude is stored in scratch. */
+/* An integer of any size: a sign, and a little-endian magnitude without leading zeros, which may be in `scratch`. */
 struct integer {
     bool negative;
     const uint8_t *magnitude;
@@ -78,11 +78,11 @@ struct integer {
 };
 void head_integer(const struct head *h, struct integer *out);
 
-/* These return false if the integer is out of range. */
+/* These convert a decoded integer to 64 bits, and return false if it is out of range. */
 bool head_int64(const struct head *h, int64_t *out);
 bool head_uint64(const struct head *h, uint64_t *out);
 
-/* Returns false if the float is malformed or not finite. */
+/* Gets the value of a decoded float. Returns false if it is malformed or not finite. */
 bool head_double(const struct head *h, double *out);
 
 /* Whether name is UTF-8, and short enough for an atom. */
@@ -105,7 +105,7 @@ static inline bool head_is_valid_atom(const struct head *h)
 #define HEAD_ATOM_SCRATCH 512
 mesh_bytes head_atom(const struct head *h, char scratch[HEAD_ATOM_SCRATCH]);
 
-/* Decode any format of pid, port (with head_pid) or reference. MESH_ETOOBIG: the node name exceeds 255 bytes. */
+/* These decode a pid or port (head_pid), or a reference. They return MESH_ETOOBIG for a node name over 255 bytes. */
 int head_pid(const struct head *h, mesh_pid *out);
 int head_ref(const struct head *h, mesh_ref *out);
 

@@ -9,7 +9,7 @@
  *   binary    6            escaped bytes, 0. Outside a tuple it is only its bytes, unescaped
  *
  * The bytes 0 and 1 are escaped as 1 1 and 1 2. So no element is a prefix of another. Each term has one encoding, and
- * the decoder takes anything else for a binary. */
+ * the decoder reads any other bytes as a binary. */
 #include <math.h>
 
 #include <mesh/table.h>
@@ -50,7 +50,7 @@ static void key_put_text(struct key_writer *w, unsigned type, mesh_bytes text)
     key_put(w, KEY_END);
 }
 
-/* magnitude is little-endian. Returns the encoded length, or 0 if the number is too large. */
+/* Encodes an integer as part of a key. magnitude is little-endian. Returns the length, or 0 if it is too large. */
 static size_t key_encode_int(uint8_t *out, bool negative, mesh_bytes magnitude)
 {
     const uint8_t *digits = magnitude.data;
@@ -246,7 +246,7 @@ static int key_read_scalar(mesh_bytes *rest, unsigned type, mesh_buf *term)
                                                     : MESH_ENOMATCH;
 }
 
-/* Reads the outermost tuple after its first byte. The arity of a tuple is the last byte of its header. */
+/* Decodes a key that is a tuple, after its first byte. Each element increments the arity in its tuple's header. */
 static int key_read_tuple(mesh_bytes *rest, mesh_buf *term)
 {
     size_t arity_at[KEY_DEPTH_MAX], depth = 1;

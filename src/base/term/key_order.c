@@ -22,7 +22,7 @@ void key_bound_set(struct key_bound *bound, mesh_bytes key)
     key_bound_append(bound, key.data, key.len);
 }
 
-/* Returns the number or text at an offset; empty if there is none. */
+/* Returns the bytes of the number, atom or string at an offset of a key, or empty bytes if there is none. */
 static mesh_bytes key_scalar_at(mesh_bytes key, size_t at)
 {
     if (at + 2 > key.len)
@@ -36,7 +36,7 @@ static mesh_bytes key_scalar_at(mesh_bytes key, size_t at)
     return (mesh_bytes){b, len <= key.len - at ? len : 0};
 }
 
-/* Reads the unit at an offset into t->num and t->den. Returns its length, or 0 if it is none. */
+/* Reads the time unit at an offset of a key into t->num and t->den. Returns its length, or 0 if there is no unit. */
 static size_t key_read_unit(mesh_bytes key, size_t at, struct key_token *t)
 {
     static const struct {
@@ -91,7 +91,7 @@ static bool key_same_encoding(const struct key_token *a, const struct key_token 
 
 /* ---- Exact arithmetic ---- */
 
-/* digits * 2^exponent. The digits are little-endian bytes, with room for two factors of 64 bits. */
+/* The exact number digits * 2^exponent. The digits are little-endian bytes, with room to multiply by 64 bits twice. */
 struct key_magnitude {
     uint8_t digits[KEY_INT_BYTES_MAX + 16];
     int len, exponent;
@@ -113,7 +113,7 @@ static void key_multiply(struct key_magnitude *m, uint64_t factor)
     }
 }
 
-/* Returns the absolute value of a quantity, in units of 1 / (t->den * other_den) seconds. */
+/* Returns the absolute value of a number or time, in units of 1 / (t->den * other_den) seconds. */
 static struct key_magnitude key_magnitude_of(const struct key_token *t, uint64_t other_den)
 {
     const bool is_float = key_byte_at(t->count, 0) == KEY_FLOAT;
@@ -155,7 +155,7 @@ static int key_compare_quantities(const struct key_token *a, const struct key_to
     return 0;
 }
 
-/* Encodes a count from the big-endian bits of its absolute value. */
+/* Encodes an integer or a float as part of a key, from its sign and the big-endian bits of its absolute value. */
 static mesh_bytes key_write_count(uint8_t *out, bool is_float, bool negative, const uint8_t bits[KEY_INT_BYTES_MAX])
 {
     size_t len = KEY_INT_BYTES_MAX;
@@ -170,8 +170,8 @@ static mesh_bytes key_write_count(uint8_t *out, bool is_float, bool negative, co
     return (mesh_bytes){out, head + len};
 }
 
-/* Appends a quantity in the type and unit of `like`. If those cannot express it, appends a position between the two
- * nearest values and returns false. A binary search finds the count, rounded toward zero, without overflow. */
+/* Appends a number or time to `bound`, in the type and unit of `like`. If those cannot express it, appends a position
+ * between the two nearest values and returns false. A binary search finds the count, which avoids overflow. */
 static bool key_convert_quantity(const struct key_token *t, struct key_token like, struct key_bound *bound)
 {
     const bool is_float = key_byte_at(like.count, 0) == KEY_FLOAT, negative = key_is_negative(t->count);

@@ -1,5 +1,5 @@
-/* The order of keys (key.c) by value, in which 20 equals 20.0, and {1, :hour} equals 3600000. Pure functions, which
- * accept any bytes.
+/* Compares the encoded keys of tables and tags (key.c) by value, so that 20 equals 20.0, and {1, :hour} equals 3600000.
+ * The functions are pure, and accept any bytes.
  *
  * A *quantity* is a number, or a time as in mesh/cpp/durations.hpp. Quantities compare exactly, and precede atoms,
  * other tuples and strings. The *form* of a key is the types and units of its elements. Keys of one form have the same
@@ -9,13 +9,13 @@
 
 #include <mesh/table.h>
 
-/* The first byte of an element. */
+/* The first byte of an element of an encoded key, which gives its type. */
 enum { KEY_END, KEY_ESCAPE, KEY_INT, KEY_FLOAT, KEY_ATOM, KEY_TUPLE, KEY_BINARY };
 enum { KEY_INT_ZERO = 128, KEY_INT_BYTES_MAX = 32 };
 
 #define KEY_TOO_MANY_FORMS "the tag has too many types and units: set it in restore, and run `mesh activate`"
 
-/* A position in the byte order of keys. Bytes beyond the longest key would not change it, and are dropped. */
+/* A bound in the bytewise order of keys. Bytes beyond the longest possible key would not move it, and are dropped. */
 struct key_bound {
     size_t len;
     uint8_t bytes[MESH_TABLE_KEY_MAX + 1];
@@ -35,11 +35,11 @@ static inline int key_byte_at(mesh_bytes key, size_t at)
     return at < key.len ? ((const uint8_t *)key.data)[at] : -1;
 }
 
-/* A quantity, an atom, a string, or the beginning or end of a tuple. */
+/* One token of an encoded key: a number or time (a quantity), an atom, a string, or a tuple's beginning or end. */
 struct key_token {
-    unsigned kind; /* KEY_INT for any quantity; KEY_ESCAPE for remaining bytes that encode nothing */
+    unsigned kind; /* KEY_INT for any number or time; KEY_ESCAPE for remaining bytes that are no valid encoding */
     mesh_bytes bytes;
-    mesh_bytes count, unit; /* a quantity's parts; a plain number has no unit, and counts as milliseconds */
+    mesh_bytes count, unit; /* the encoded count and unit of a time; a plain number has no unit, and counts as ms */
     uint64_t num, den;      /* the unit is num / den seconds */
 };
 
@@ -52,11 +52,11 @@ int key_compare(mesh_bytes a, mesh_bytes b);
 bool key_has_quantity(mesh_bytes key);
 bool key_same_form(mesh_bytes a, mesh_bytes b);
 
-/* Whether the elements that both keys have are of the same kinds. */
+/* Whether the elements of two keys have the same kinds, as far as both keys have elements. */
 bool key_same_kinds(mesh_bytes a, mesh_bytes b);
 
-/* Sets `bound` so that keys of the sample's form compare with it by bytes as they compare with `key` by value. Returns
- * false if it had to round, or the kinds differ: `bound` is then only the position before all greater keys. */
+/* Converts `key` to the types and units of `sample`, so that such keys can be compared with `bound` by their bytes.
+ * Returns false if it had to round, or the kinds differ; `bound` then only marks the place before all greater keys. */
 bool key_convert(mesh_bytes key, mesh_bytes sample, struct key_bound *bound);
 
 #endif

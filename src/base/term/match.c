@@ -13,7 +13,7 @@
 #include <float.h>
 #include <math.h>
 
-/* Whether the argument is a valid destination for a placeholder ("hole") of this kind. */
+/* Whether the argument is a valid destination for a placeholder of this kind. */
 static inline bool match_fits(uint8_t hole, const mesh_arg *arg)
 {
     if (hole <= HOLE_UINT)
@@ -23,7 +23,7 @@ static inline bool match_fits(uint8_t hole, const mesh_arg *arg)
     return arg->type == pattern_target_of(hole) && arg->type != MESH_ARG_NONE && arg->as.to;
 }
 
-/* Relies on MESH_ARG_TO_INT8 to MESH_ARG_TO_INT64 being consecutive and 1, 2, 4 and 8 bytes wide. */
+/* Whether a value fits a signed type. MESH_ARG_TO_INT8 to _INT64 must be consecutive, and 1, 2, 4 and 8 bytes wide. */
 static bool match_in_signed_range(int64_t value, enum mesh_arg_type type)
 {
     unsigned unused = 64 - (8u << (type - MESH_ARG_TO_INT8));
@@ -75,7 +75,7 @@ static bool match_capture_identifier(struct capture *f, const uint8_t *at, const
     return h->type == MESH_TYPE_PID ? head_pid(h, &pid) == MESH_OK : head_ref(h, &ref) == MESH_OK;
 }
 
-/* Also accepts an integer that a double represents exactly, because JavaScript writes 21.0 as 21. */
+/* Captures a float. It also accepts an integer that a double represents exactly, since JavaScript writes 21.0 as 21. */
 static bool match_capture_double(struct capture *f, const struct head *h)
 {
     const int64_t exact = (int64_t)1 << DBL_MANT_DIG;
@@ -145,7 +145,7 @@ static ON_PATH size_t match_capture_usual(struct capture *f, uint8_t hole, enum 
     return (hole == HOLE_BINARY ? 5 : 2) + f->as.bytes.len;
 }
 
-/* Inline body of match_capture. */
+/* Captures the term at t for a placeholder, and returns the term's end or NULL. It is match_capture's inline body. */
 static ON_PATH const uint8_t *match_capture_here(struct capture *f, uint8_t hole, enum mesh_arg_type type,
                                                  const uint8_t *t, const uint8_t *end)
 {
@@ -233,7 +233,7 @@ static ON_PATH void match_write_capture(const mesh_arg *arg, const struct captur
     }
 }
 
-/* The allocated value of a capture: a list's tail, or the copy of a struct. */
+/* The memory that a capture needs before it can be written: a copy of a list's tail, or of a struct. */
 struct match_staged {
     mesh_term rest;
     void *copy;
@@ -296,8 +296,8 @@ static OFF_PATH int match_by_structure(const struct mesh_pattern *p, const uint8
     return match_write_staged(&m, column);
 }
 
-/* Matches with arguments that fit their holes. The term's first `from` bytes, which are before the first hole, are
- * known to equal the code. */
+/* Matches a term, once the arguments are known to suit their placeholders. The term's first `from` bytes, which lie
+ * before the first placeholder, are known to equal the pattern's. */
 static ON_PATH int match_checked(const struct mesh_pattern *p, const uint8_t *code, size_t len, size_t *column,
                                  const mesh_term *term, const mesh_arg *args, size_t count, size_t from)
 {
@@ -333,7 +333,7 @@ static OFF_PATH int match_general(struct mesh_pattern *site, size_t *column, con
         error = pattern_reject(&at, p->flag_column);
     if (!error && count != p->count)
         error = pattern_reject(&at, count < p->count ? p->hole[count].column : (uint32_t)strlen(pattern) + 1);
-    bool has_text = false; /* ~s must be checked before any write, so it takes the slow path */
+    bool has_text = false; /* ~s takes the slow path, since it must be checked before any argument is written */
     for (uint32_t i = 0; !error && i < count; i++) {
         has_text |= args[i].type == MESH_ARG_TO_CHARS;
         if (!match_fits(program.code[p->hole[i].at], &args[i]))
@@ -357,7 +357,7 @@ static OFF_PATH int match_cached(const struct mesh_pattern *site, size_t *column
                             : match_checked(site, site->code, site->len, column, term, args, site->count, from);
 }
 
-/* Runs the fast path of mesh/pattern.h, which unoptimized programs and those of older releases do not contain. */
+/* Runs the inline fast path of mesh/pattern.h, for callers that lack it: unoptimized ones and those of old releases. */
 static ON_PATH int match_short(struct mesh_pattern *site, size_t *column, const mesh_term *term, const char *pattern,
                                const mesh_arg *args, size_t count)
 {
@@ -372,7 +372,7 @@ static ON_PATH int match_short(struct mesh_pattern *site, size_t *column, const 
 int mesh_match_compiled(struct mesh_pattern *site, size_t *column, const mesh_term *term, const char *pattern,
                         const mesh_arg *args, size_t count)
 {
-    /* Each call with a constant count is inlined without its loops. */
+    /* Passing the count as a constant lets the compiler inline each call without its loops. */
     return count == 0   ? match_short(site, column, term, pattern, args, 0)
            : count == 1 ? match_short(site, column, term, pattern, args, 1)
            : count == 2 ? match_short(site, column, term, pattern, args, 2)

@@ -4,16 +4,16 @@
 
 #include "base/term/pattern.h"
 
-/* The value matched by a placeholder ("hole") such as ~i. It is written to the argument once all has matched. */
+/* The value that a placeholder such as ~i has matched. It is written to the argument once the whole pattern matches. */
 struct capture {
     union {
-        int64_t i; /* a bool, or an integer in the destination's signedness */
+        int64_t i; /* a bool or an integer; an unsigned one is cast to int64_t */
         double f;
         mesh_bytes bytes;  /* a binary, an atom's name or a term */
-        const uint8_t *at; /* a pid, a reference or the rest of a list */
+        const uint8_t *at; /* the start of a pid, of a reference, or of the rest of a list */
     } as;
     const uint8_t *end; /* the end of the term at as.at */
-    bool rest;          /* the value is a list's rest: `left` elements at as.at, untagged if `string` */
+    bool rest;          /* the value is the rest of a list: `left` elements at as.at, single bytes if `string` is set */
     bool string;
     uint32_t left;
 };
@@ -27,8 +27,8 @@ struct match {
     struct capture capture[MESH_PATTERN_MAX_HOLES];
 };
 
-/* Captures the term at t for a placeholder whose argument has this type. Returns the term's end, or NULL if its type or
- * range is wrong. */
+/* Captures the term at t for a placeholder whose argument has this type. Returns the term's end, or NULL if the term
+ * has the wrong type or is out of range. */
 const uint8_t *match_capture(struct capture *f, uint8_t hole, enum mesh_arg_type type, const uint8_t *t,
                              const uint8_t *end);
 

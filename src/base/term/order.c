@@ -13,9 +13,9 @@ enum order_frame_kind { ORDER_FRAME_TUPLE, ORDER_FRAME_LIST, ORDER_FRAME_MAP };
 
 struct order_frame {
     enum order_frame_kind kind;
-    uint32_t left; /* tuple, map: elements or values not yet compared */
+    uint32_t left; /* for a tuple or a map: the number of elements or values not yet compared */
     struct list_iterator list_a, list_b;
-    struct entries *maps; /* the sorted entries of a's map and of b's map */
+    struct entries *maps; /* for maps: the sorted entries of both maps, in an array of two */
 };
 
 struct order_walk {
@@ -56,7 +56,7 @@ static int order_compare_integers(struct order *o, const struct head *a, const s
     return x.negative ? -c : c;
 }
 
-/* A total order: -0.0 sorts before 0.0. */
+/* Compares two floats in a total order, in which -0.0 sorts before 0.0. */
 static int order_compare_floats(const struct head *a, const struct head *b)
 {
     double x = 0, y = 0;
@@ -108,7 +108,7 @@ static int order_compare_nodes(const char *a, uint32_t a_creation, const char *b
     return c ? order_sign(c > 0, c < 0) : order_sign(a_creation > b_creation, a_creation < b_creation);
 }
 
-/* Compares number, node, creation. A pid whose node name is too long for mesh_pid compares as bytes. */
+/* Compares pids by number, then node, then creation. If a node name is too long for mesh_pid, it compares bytes. */
 static int order_compare_pids(struct order *o, const struct head *a, const struct head *b)
 {
     mesh_pid x, y;
@@ -119,17 +119,17 @@ static int order_compare_pids(struct order *o, const struct head *a, const struc
     return order_compare_nodes(x.node, x.creation, y.node, y.creation);
 }
 
-/* Compares node, creation, number. */
+/* Compares ports by node, then creation, then number. */
 static int order_compare_ports(struct order *o, const struct head *a, const struct head *b)
 {
-    mesh_pid x, y; /* a port has the same fields */
+    mesh_pid x, y; /* a port has the same fields as a pid */
     if (head_pid(a, &x) != MESH_OK || head_pid(b, &y) != MESH_OK)
         return order_compare_bytes(o, a->data, a->count, b->data, b->count);
     int c = order_compare_nodes(x.node, x.creation, y.node, y.creation);
     return c ? c : order_sign(x.number > y.number, x.number < y.number);
 }
 
-/* Compares node, creation, then the words from last to first. Missing words count as 0. */
+/* Compares references by node, then creation, then their words from last to first. Missing words count as 0. */
 static int order_compare_refs(struct order *o, const struct head *a, const struct head *b)
 {
     mesh_ref x, y;
@@ -282,7 +282,7 @@ static int order_open_records(struct order_walk *w, const struct head *a, const 
     return 0;
 }
 
-/* Compares the heads at w->a and w->b. For containers with equal heads, pushes a frame for the elements. */
+/* Compares the scalars or container headers at w->a and w->b. For equal headers, pushes a frame for the elements. */
 static int order_compare_here(struct order_walk *w)
 {
     struct head a, b;
@@ -333,7 +333,7 @@ static int order_compare_char(struct order_walk *w, uint8_t c, const uint8_t **o
     return result;
 }
 
-/* Returns the rank of a list's remainder: [] at the end, a list, or the type of an improper tail. */
+/* Returns the position in the term order of a list's remainder, which is [], a further list, or an improper tail. */
 static int order_tail_rank(enum list_step step, const uint8_t *at, const uint8_t *end)
 {
     struct head h;

@@ -7,11 +7,11 @@
 /* Work limit and error state of a comparison. Comparing a scalar, or 16 bytes, costs one unit of budget. */
 struct order {
     uint64_t budget;
-    int error; /* MESH_ETOOBIG (budget exhausted) or MESH_ENOMEM; results are then meaningless */
+    int error; /* MESH_ETOOBIG if the budget is exhausted, or MESH_ENOMEM; the results are then meaningless */
 };
 
-/* The budget for finding duplicate keys in len bytes. A sort compares each key about log2(len) times, and a comparison
- * of ordinary keys, such as structs, costs about one unit per byte. */
+/* Returns the work limit for finding duplicate map keys in a term of len bytes. A sort compares each key about
+ * log2(len) times, and a comparison of ordinary keys, such as structs, costs about one unit per byte. */
 static inline struct order order_for_keys(size_t len)
 {
     const uint64_t passes = (uint64_t)(64 - __builtin_clzll(len | 1));
@@ -42,14 +42,14 @@ struct entry {
 bool order_unique(struct order *o, const uint8_t *data, const uint8_t *end, struct entry *list, uint32_t n);
 
 struct entries {
-    struct entry *list; /* `local`, or heap-allocated */
+    struct entry *list; /* the sorted entries; points to `local` or to the heap */
     uint32_t count;
     const uint8_t *end; /* end of the map */
     struct entry local[8];
 };
 
-/* Fills e with the sorted entries of the map whose first key is at `first`, with offsets from base. e may point into
- * itself, so do not copy it. Returns o->error; after a failure there is nothing to free. */
+/* Fills *e with the sorted entries of the map whose first key is at `first`, as offsets from base. The struct may point
+ * into itself, so do not copy it. Returns o->error; after a failure there is nothing to free. */
 int order_entries(struct order *o, const uint8_t *base, const uint8_t *first, const uint8_t *end, uint32_t pairs,
                   struct entries *e);
 void order_entries_free(struct entries *e);
@@ -70,9 +70,9 @@ void list_start(struct list_iterator *l, const struct head *h, const uint8_t *en
  * character (stored in *c) and the final [] are consumed. Malformed bytes yield LIST_END. */
 enum list_step list_next(struct list_iterator *l, uint8_t *c);
 
-/* Rewrites the term in buf so that [1 | [2]] becomes [1, 2]: mesh_read_list sees only a list's first segment, and each
- * further one counts as a level of depth. Accepts any bytes, and leaves malformed ones unchanged. Lists within more
- * than LIST_JOIN_DEPTH lists are copied as they are. Errors: those of mesh_buf_reserve. */
+/* Rewrites the term in buf so that [1 | [2]] becomes [1, 2]. That is needed because mesh_read_list sees only a list's
+ * first segment, and each further one counts as a level of depth. Malformed bytes are left unchanged, and so are lists
+ * nested in more than LIST_JOIN_DEPTH lists. Errors: those of mesh_buf_reserve. */
 enum { LIST_JOIN_DEPTH = 64 };
 int list_join(mesh_buf *buf);
 

@@ -1,7 +1,7 @@
 /* Pattern compiler for mesh_build and mesh_match, with a cache at each call site.
  *
- * A site goes from EMPTY through FILLING to READY or TOO_LONG. A malformed pattern returns it to EMPTY, so every call
- * reports the error. A thread that finds the site FILLING compiles a private copy instead of waiting. */
+ * A site's cache goes from EMPTY through FILLING to READY or TOO_LONG. A malformed pattern returns it to EMPTY, so
+ * every call reports the error. A thread that finds the site FILLING compiles a private copy instead of waiting. */
 #include "base/term/pattern.h"
 
 #include <stdatomic.h>
@@ -30,7 +30,7 @@ void pattern_set_error_callback(pattern_error_fn fn)
 
 void pattern_report_error(const struct mesh_pattern *site, const char *literal, size_t column)
 {
-    /* Compilers merge equal literals, and inlining can give one site several, so the key combines both. */
+    /* The key combines both addresses, because compilers merge equal literals, and inlining can give a site several. */
     const uintptr_t key = (uintptr_t)site + (uintptr_t)literal;
     /* Acquire: pairs with the release in pattern_set_error_callback. */
     const pattern_error_fn callback = atomic_load_explicit(&pattern_callback, memory_order_acquire);
@@ -85,14 +85,14 @@ static int pattern_compile(struct mesh_pattern *p, mesh_buf *code, const char *t
     return MESH_OK;
 }
 
-/* Returns a mask with a bit for each byte of the site's code before `at`, as far as the fast path compares. */
+/* Returns a mask with one bit for each byte of the compiled pattern before `at`, up to MESH_SHORT_BYTES_ bytes. */
 static uint32_t pattern_bits_before(const struct mesh_pattern *site, const uint8_t *at)
 {
     return at - site->code < MESH_SHORT_BYTES_ ? (UINT32_C(1) << (at - site->code)) - 1 : UINT32_MAX;
 }
 
-/* Marks the bytes of the term at *at in which a first difference rules out a match, and advances *at. A map's size and
- * keys are not marked, nor numbers with several encodings. Returns false at a placeholder or a list. */
+/* Marks the bytes of the pattern's term at *at in which a first difference rules out a match, and advances *at. It does
+ * not mark a map's size and keys, or numbers with several encodings. Returns false at a placeholder or a list. */
 static bool pattern_mark(struct mesh_pattern *site, const uint8_t **at)
 {
     const uint8_t *end = site->code + site->len;
@@ -111,7 +111,7 @@ static bool pattern_mark(struct mesh_pattern *site, const uint8_t **at)
     return goes_on;
 }
 
-/* Fills the members that the fast paths read, apart from the signature, which it returns. */
+/* Fills the fields of a call site's cache that the fast paths read. Returns the signature, which is stored last. */
 static uint32_t pattern_prepare(struct mesh_pattern *site)
 {
     mesh_arg targets[MESH_PATTERN_MAX_HOLES] = {0};
@@ -131,11 +131,11 @@ static uint32_t pattern_prepare(struct mesh_pattern *site)
     return is_valid ? mesh_signature_(targets, site->count) : 0;
 }
 
-/* Returns true if this thread won the right to fill site. */
+/* Tries to take the right to fill a call site's empty cache. Returns true if this thread got it. */
 static bool pattern_claim(struct mesh_pattern *site)
 {
     uint32_t empty = PATTERN_EMPTY;
-    /* Relaxed: the winner reads nothing that another thread wrote. */
+    /* Relaxed: the thread that succeeds reads nothing that another thread wrote. */
     return site && __atomic_compare_exchange_n(&site->state, &empty, PATTERN_FILLING, false, __ATOMIC_RELAXED,
                                                __ATOMIC_RELAXED);
 }
@@ -175,7 +175,7 @@ int pattern_open(struct program *program, struct mesh_pattern *site, const char 
         site->len = (uint16_t)program->len;
         const uint32_t signature = pattern_prepare(site);
         pattern_publish(site, PATTERN_READY);
-        __atomic_store_n(&site->signature, signature, __ATOMIC_RELEASE); /* pairs with mesh_match_short_ */
+        __atomic_store_n(&site->signature, signature, __ATOMIC_RELEASE); /* mesh_match_short_ acquires it */
     }
     return error;
 }
@@ -214,7 +214,7 @@ static struct pattern_constant *pattern_parse_constant(const char *literal)
     return constant;
 }
 
-/* Threads that reach a new call site together each parse the term, and the cache keeps the last one. */
+/* If several threads reach a new call site at once, each parses the term, and the cache keeps the last result. */
 mesh_term mesh_constant_at(void **cache, const char *literal)
 {
     static const uint8_t malformed[] = {0};

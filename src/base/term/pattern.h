@@ -6,15 +6,15 @@
 
 #include "base/term/text/parse.h"
 
-/* Lower than the limit for terms, because matching recurses over the pattern. */
+/* The deepest nesting of a pattern. It is lower than the limit for terms, because matching recurses over a pattern. */
 #define PATTERN_MAX_DEPTH 64
 
 /* The flags of a compiled pattern. */
 enum {
-    PATTERN_HAS_ANY = 1,      /* contains `_`, so mesh_build rejects it */
-    PATTERN_HAS_KEY_HOLE = 2, /* has a placeholder in a map key, so mesh_match rejects it */
-    PATTERN_HAS_STRUCT = 4,   /* contains ~m: takes no fast path */
-    PATTERN_HAS_TAIL = 8,     /* contains `|`: a build joins the segments of its lists */
+    PATTERN_HAS_ANY = 1,      /* the pattern contains `_`, so mesh_build rejects it */
+    PATTERN_HAS_KEY_HOLE = 2, /* the pattern has a placeholder in a map key, so mesh_match rejects it */
+    PATTERN_HAS_STRUCT = 4,   /* the pattern contains ~m, so no fast path applies */
+    PATTERN_HAS_TAIL = 8,     /* the pattern contains `|`, so mesh_build flattens [1 | [2]] to [1, 2] */
 };
 
 enum { PATTERN_EMPTY, PATTERN_FILLING, PATTERN_READY, PATTERN_TOO_LONG };
@@ -22,9 +22,9 @@ enum { PATTERN_EMPTY, PATTERN_FILLING, PATTERN_READY, PATTERN_TOO_LONG };
 /* A compiled pattern for one call: the call site's cached one, or a private copy. */
 struct program {
     const struct mesh_pattern *pattern;
-    const uint8_t *code; /* followed by 16 readable bytes */
+    const uint8_t *code; /* the pattern's encoded bytes, which 16 more readable bytes follow */
     size_t len;
-    struct mesh_pattern local; /* used if there is no site, or the code is too long for it */
+    struct mesh_pattern local; /* the private copy, used if the call site has no cache or the code is too long for it */
     mesh_buf long_code;
 };
 
@@ -47,8 +47,8 @@ static inline enum mesh_arg_type pattern_target_of(uint8_t hole)
     return (enum mesh_arg_type)targets[hole];
 }
 
-/* Initializes program from site (may be NULL), or compiles text and caches it in an empty site. Call pattern_close even
- * after a failure. Returns the errors of parse_text, and sets *column (may be NULL) on MESH_EINVAL. */
+/* Gets a compiled pattern from the call site's cache `site` (may be NULL), or compiles text and fills an empty cache.
+ * Call pattern_close even after a failure. Returns the errors of parse_text; MESH_EINVAL sets *column unless NULL. */
 int pattern_open(struct program *program, struct mesh_pattern *site, const char *text, size_t *column);
 void pattern_close(struct program *program);
 
@@ -61,19 +61,19 @@ int pattern_reject(size_t *column, uint32_t at);
 /* Reports an argument that is invalid for the placeholder with the index `hole`. Returns MESH_EINVAL. */
 int pattern_reject_argument(const struct mesh_pattern *p, size_t *column, uint32_t hole);
 
-/* A malformed pattern or wrong argument is a bug that would look like a failed match, so it is reported to a callback:
- * once per call site, for up to PATTERN_ERRORS_MAX sites. */
+/* A malformed pattern or a wrong argument is a bug that would look like a failed match, so it is reported to a
+ * callback. Each call site is reported once, for up to PATTERN_ERRORS_MAX sites. */
 enum { PATTERN_ERRORS_MAX = 64 };
 void pattern_report_error(const struct mesh_pattern *site, const char *literal, size_t column);
 
-/* The callback may run on any thread, and inside a handler. */
+/* Receives the report of a malformed pattern or a wrong argument. It may run on any thread, and inside a handler. */
 typedef void (*pattern_error_fn)(const char *literal, size_t column);
 void pattern_set_error_callback(pattern_error_fn fn);
 
 /* Reports a malformed pattern or a wrong argument count at column `at`. site and column may be NULL. */
 static inline void pattern_reject_call(const struct mesh_pattern *site, const char *text, size_t *column, size_t at)
 {
-    if (site != NULL) /* without a site, the text is run-time input */
+    if (site != NULL) /* a pattern without a call site's cache is run-time input, so it is not reported as a bug */
         pattern_report_error(site, text, at);
     if (column != NULL)
         *column = at;

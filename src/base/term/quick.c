@@ -10,7 +10,7 @@
 
 enum { KEYS_MAX = 8 };
 
-/* Like quick_ascii_atom, but does not check the tag in p[0]. left is at least 2. */
+/* Returns the encoded size of the small atom at p if it is ASCII, or else 0. It ignores the tag. left is at least 2. */
 static ON_PATH size_t quick_ascii_name(const uint8_t *p, size_t left)
 {
     if (left - 2 < p[1])
@@ -43,7 +43,7 @@ static ON_PATH size_t quick_scalar(const uint8_t *p, size_t left)
         return left >= 5 ? 5 : 0;
     case TAG_SMALL_BIG: /* large integers, such as timestamps and hashes */
         return left >= 3 && left - 3 >= p[1] && p[2] <= 1 ? 3 + (size_t)p[1] : 0;
-    case TAG_NEW_FLOAT: /* must be finite */
+    case TAG_NEW_FLOAT: /* valid only if it is finite */
         return left >= 9 && ((p[1] & 0x7f) != 0x7f || (p[2] & 0xf0) != 0xf0) ? 9 : 0;
     case TAG_NIL:
         return 1;

@@ -7,12 +7,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define QUICK_ELEMENTS_MAX 64 /* also bounds the depth */
+#define QUICK_ELEMENTS_MAX 64 /* the most elements that quick_length accepts, which also bounds the depth */
 
-/* Returns the size of the valid term at the start of data, or 0 if undecided. Other bytes may follow the term. */
+/* Returns the size of the valid term at the start of data, or 0 if it needs a full check. Other bytes may follow. */
 size_t quick_length(const uint8_t *data, size_t len);
 
-/* Returns the size of the valid scalar or flat map at data, or 0 if undecided. *elements counts its terms. */
+/* Returns the size of the valid scalar or flat map at data, or 0 if it needs a full check. *elements counts terms. */
 size_t quick_step(const uint8_t *data, size_t left, uint32_t *elements);
 
 /* Returns true if data is exactly one valid term, and false if mesh_term_check must decide. */

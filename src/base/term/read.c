@@ -3,7 +3,8 @@
 #include "base/term/head.h"
 #include "base/term/wire.h"
 
-/* Decodes the next head without advancing. MESH_ENOMATCH: another type, the end, or inside a STRING_EXT. */
+/* Decodes the next scalar or container header without advancing. Returns MESH_ENOMATCH for another type, at the end of
+ * the term, and inside a STRING_EXT. */
 static int term_read_peek(const mesh_reader *r, enum mesh_type type, struct head *h)
 {
     if (r->chars > 0 || r->at == r->end)

@@ -7,7 +7,7 @@
 
 #include <mesh/term.h>
 
-/* Errors: those of mesh_term_check. */
+/* Validates a snapshot as a term, within the limits for snapshots. Returns the errors of mesh_term_check. */
 static inline int term_check_snapshot(mesh_bytes snapshot)
 {
     const mesh_limits limits = {.bytes = MESH_SNAPSHOT_MAX_BYTES, .elements = UINT32_MAX};

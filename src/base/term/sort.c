@@ -32,7 +32,7 @@ static bool term_sort_small_integer(const uint8_t *p, int64_t *value)
     return true;
 }
 
-/* Fast path of order_compare for validated integer, atom and binary keys. Returns false for other keys. */
+/* Compares two validated keys quickly if both are integers, atoms or binaries. Returns false for other keys. */
 static bool term_sort_compare_common(struct order *o, const uint8_t *x, const uint8_t *y, int *c)
 {
     size_t x_len, y_len, head;
@@ -104,7 +104,7 @@ static bool term_sort_merge_all(const struct term_sort *s, struct entry *list, s
     return true;
 }
 
-/* Skips the sort if the keys are in order, and the allocation if they are few, as in most maps from a BEAM. */
+/* Skips the sort if the keys are already in order, and allocates nothing for few keys, as in most maps from a BEAM. */
 bool order_unique(struct order *o, const uint8_t *data, const uint8_t *end, struct entry *list, uint32_t n)
 {
     const struct term_sort s = {o, data, end};
@@ -192,7 +192,7 @@ enum list_step list_next(struct list_iterator *l, uint8_t *c)
     }
 }
 
-/* Appends the elements of an Erlang string, and the tail that it implies. */
+/* Appends the bytes of an Erlang string (STRING_EXT) as integers, followed by the [] that ends the list. */
 static int term_sort_put_characters(mesh_buf *out, const struct head *h)
 {
     int error = MESH_OK;
@@ -205,7 +205,7 @@ int list_join(mesh_buf *buf)
 {
     struct {
         size_t count_at; /* the offset of the list's count in `out` */
-        uint64_t after;  /* the value of `unread` at the list's tail */
+        uint64_t after;  /* the value that `unread` has when the list's tail is reached */
     } open[LIST_JOIN_DEPTH];
     const uint8_t *at = buf->data, *end = at + buf->len;
     uint32_t depth = 0;

@@ -79,7 +79,7 @@ static bool structure_match_list(struct match *m, struct head *pattern, const ui
             matches = match_structure(m, p, &after.at, end);
             break;
         default:
-            after.left++; /* undo list_next */
+            after.left++; /* undoes list_next, so that the element is unread again */
             after.at -= after.string;
             if (**p == TAG_LIST && head_read(*p, m->code_end, pattern) == MESH_OK) {
                 *p = pattern->next;

@@ -7,7 +7,7 @@
 _Static_assert(sizeof(mesh_trace) == 25 && _Alignof(mesh_trace) == 1,
                "its bytes are sent to other nodes and stored with posts, and read where they are");
 
-/* Whether an id is valid: not all zeros. */
+/* Whether a trace id or span id is valid, which means that it is not all zeros. */
 static inline bool traceparent_is_id(const uint8_t *id, size_t len)
 {
     uint8_t any = 0;

@@ -8,9 +8,9 @@
 #include <mesh/term.h>
 
 struct wire_header {
-    uint64_t version; /* unchecked: each decoder has its own rule */
+    uint64_t version; /* the protocol version; not checked here, since each decoder has its own rule */
     mesh_bytes op;
-    mesh_reader map; /* at the fourth element */
+    mesh_reader map; /* a reader at the map, which is the tuple's fourth element */
 };
 
 /* Reads the header, or returns false if there is none. The bytes need not be validated: reads are bounds-checked. */

@@ -33,7 +33,7 @@ void *must_realloc(void *memory, size_t size)
 
 void *must_align(size_t alignment, size_t size)
 {
-    size = (size + alignment - 1) / alignment * alignment; /* aligned_alloc requires a multiple */
+    size = (size + alignment - 1) / alignment * alignment; /* aligned_alloc needs a multiple of the alignment */
     return memset(alloc_must(aligned_alloc(alignment, size), 1, size), 0, size);
 }
 

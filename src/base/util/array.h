@@ -18,7 +18,7 @@
     (array_resize((void *)&(array), (capacity), ARRAY_DOUBLED(capacity, initial), sizeof *(array)) &&                  \
      ((capacity) = ARRAY_DOUBLED(capacity, initial), true))
 
-/* Like ARRAY_GROW, but aborts if memory is exhausted (alloc.h). */
+/* Doubles the capacity, or raises 0 to `initial`. Aborts if memory is exhausted. */
 #define ARRAY_MUST_GROW(array, capacity, initial)                                                                      \
     ((array) = array_must_resize((void *)(array), (capacity), ARRAY_DOUBLED(capacity, initial), sizeof *(array)),      \
      (void)((capacity) = ARRAY_DOUBLED(capacity, initial)))
@@ -26,7 +26,7 @@
 /* Enlarges an array from count to new_count elements of size bytes. `pointer` is the address of the array's pointer. */
 bool array_resize(void *pointer, size_t count, size_t new_count, size_t size);
 
-/* Like array_resize, but takes and returns the array, and aborts on failure. */
+/* Enlarges an array from count to new_count elements of size bytes, and returns it. Aborts if memory is exhausted. */
 void *array_must_resize(void *array, size_t count, size_t new_count, size_t size);
 
 #endif

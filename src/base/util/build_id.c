@@ -20,7 +20,7 @@ struct build_id_search {
     struct build *build;
 };
 
-/* FNV-1a. Not instrumented, because a segment includes the red zones between constants. */
+/* Continues an FNV-1a hash. ASan is disabled, because a segment includes its red zones between constants. */
 __attribute__((no_sanitize_address)) static uint64_t build_id_hash(uint64_t hash, const uint8_t *bytes, size_t len)
 {
     for (size_t i = 0; i < len; i++)
@@ -41,7 +41,7 @@ static bool build_id_contains(const struct dl_phdr_info *object, uintptr_t addre
     return false;
 }
 
-/* Reads the build id among the notes of a segment. False: it has none. */
+/* Reads the build id from the ELF notes in a segment. Returns false if the segment has none. */
 static bool build_id_read_note(const struct dl_phdr_info *object, const Elf64_Phdr *h, struct build *build)
 {
     const uint8_t *notes = build_id_segment(object, h);

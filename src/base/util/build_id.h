@@ -9,7 +9,7 @@ enum { BUILD_ID_MAX = 32 }; /* the most bytes of a build id that are printed */
 /* Identifies an executable or shared object. hash and id are the same in every program that loads the object. */
 struct build {
     uint64_t hash;                 /* hash of the GNU build id or, without one, of the object's code and constants */
-    char id[2 * BUILD_ID_MAX + 1]; /* in hexadecimal: the build id as `readelf -n` prints it, or else the hash */
+    char id[2 * BUILD_ID_MAX + 1]; /* the build id in hexadecimal, as `readelf -n` prints it, or else `hash` */
     char *file;                    /* the path by which the object was loaded */
 };
 

@@ -27,7 +27,7 @@ static inline bool bytes_have_prefix(mesh_bytes bytes, const char *prefix)
     return bytes.len >= len && (len == 0 || memcmp(bytes.data, prefix, len) == 0);
 }
 
-/* Lexicographic order of unsigned bytes, which is also SQLite's order of blobs. Returns < 0, 0 or > 0. */
+/* Compares lexicographically by unsigned bytes, which is also SQLite's order of blobs. Returns < 0, 0 or > 0. */
 static inline int bytes_compare(mesh_bytes a, mesh_bytes b)
 {
     const size_t len = a.len < b.len ? a.len : b.len;
@@ -67,7 +67,7 @@ static inline uint8_t *bytes_put(uint8_t *to, const void *from, size_t len)
     return to + len;
 }
 
-/* Copies bytes to *cursor, advances it, and returns the copy. */
+/* Copies bytes to *cursor, advances the cursor past them, and returns a view of the copy. */
 static inline mesh_bytes bytes_pack(uint8_t **cursor, mesh_bytes bytes)
 {
     const mesh_bytes copy = {*cursor, bytes.len};
@@ -75,7 +75,7 @@ static inline mesh_bytes bytes_pack(uint8_t **cursor, mesh_bytes bytes)
     return copy;
 }
 
-/* Copies bytes and a NUL to text, which has room for them. */
+/* Copies bytes to `text` and appends a NUL. `text` must have room for bytes.len + 1 bytes. */
 static inline void bytes_to_text(char *text, mesh_bytes bytes)
 {
     *bytes_put((uint8_t *)text, bytes.data, bytes.len) = '\0';

@@ -11,7 +11,7 @@
 #define SIMULATED_WALL_MS UINT64_C(1767225600000)
 #define CLOCK_DAY_MS UINT64_C(86400000)
 
-/* Not inlined: its timespec would give each caller of cycles_now a stack protector. */
+/* It is not inlined, because its local timespec would give each caller of cycles_now a stack protector. */
 OFF_PATH uint64_t clock_now_ns(void)
 {
     const struct simulation *s = simulation_here();
@@ -59,8 +59,8 @@ uint64_t clock_from_system_ms(uint64_t system_ms)
 
 /* ---- Calibration of the time-stamp counter ---- */
 
-#define MEASURE_NS UINT64_C(2000000)   /* minimum interval for measuring the rate */
-#define ANCHOR_NS UINT64_C(4000000000) /* the measurement restarts after this interval */
+#define MEASURE_NS UINT64_C(2000000)   /* the shortest interval over which the counter's rate is measured */
+#define ANCHOR_NS UINT64_C(4000000000) /* the measurement of the rate restarts after this interval */
 
 /* Whether the counter's rate is constant in all power states (the "invariant TSC" bit). */
 static bool clock_has_constant_counter(void)
@@ -84,7 +84,7 @@ uint64_t cycles_sync(struct cycles *c)
     uint64_t ns = clock_now_ns(), count = cycles_count();
     if (!c->usable)
         return ns;
-    if (c->anchor_ns == 0 || count <= c->anchor_count) { /* first sync, or the VM has migrated */
+    if (c->anchor_ns == 0 || count <= c->anchor_count) { /* the first call, or a VM migration reset the counter */
         c->anchor_ns = ns;
         c->anchor_count = count;
         c->rate = 0;

@@ -8,7 +8,7 @@
 
 #include "base/util/hot_path.h"
 
-/* Nanoseconds of CLOCK_MONOTONIC, which stops while the machine is suspended. For durations and deadlines. */
+/* Returns CLOCK_MONOTONIC in nanoseconds, for durations and deadlines. It stops while the machine is suspended. */
 uint64_t clock_now_ns(void);
 
 static inline uint64_t clock_now_ms(void)
@@ -16,18 +16,18 @@ static inline uint64_t clock_now_ms(void)
     return clock_now_ns() / 1000000;
 }
 
-/* Milliseconds of CLOCK_BOOTTIME, which includes suspended time. For judging how long peers have run without this
- * node. */
+/* Returns CLOCK_BOOTTIME in milliseconds. It includes the time that the machine was suspended, so it shows how long
+ * peers have run without this node. */
 uint64_t clock_boot_ms(void);
 
-/* Milliseconds since 1970 UTC (CLOCK_REALTIME), or 0 if the clock is set earlier. May step backwards: use it for
- * display and epochs, not for durations. */
+/* Returns the milliseconds since 1970 UTC (CLOCK_REALTIME), or 0 if the clock is set earlier. The time may step
+ * backwards, so use it for display and epochs, not for durations. */
 uint64_t clock_wall_ms(void);
 
-/* Like clock_wall_ms, in nanoseconds. */
+/* Returns the nanoseconds since 1970 UTC. The time may step backwards, so do not use it for durations. */
 uint64_t clock_wall_ns(void);
 
-/* Implements mesh_from_system_ms. */
+/* Implements mesh_from_system_ms: converts a time of the real wall clock to the simulated clock, if there is one. */
 uint64_t clock_from_system_ms(uint64_t system_ms);
 
 /* A faster monotonic clock for the hot path, interpolated with the CPU's time-stamp counter.
@@ -37,14 +37,14 @@ uint64_t clock_from_system_ms(uint64_t system_ms);
  * clock_now_ns. Not thread-safe. A zeroed struct falls back to clock_now_ns. */
 struct cycles {
     uint64_t ns, count;               /* the time and the counter at the last cycles_sync */
-    uint64_t anchor_ns, anchor_count; /* the same pair at the start of the rate measurement */
-    uint64_t rate;                    /* ns per count, times 2^32; 0 until measured */
+    uint64_t anchor_ns, anchor_count; /* the time and the counter at the start of the rate measurement */
+    uint64_t rate;                    /* nanoseconds per tick of the counter, times 2^32; 0 until measured */
     bool usable;
 };
 
 void cycles_init(struct cycles *c);
 
-/* Recalibrates and returns the exact time. cycles_now is fast for about a millisecond after this call. */
+/* Recalibrates the counter's rate and returns the exact time. cycles_now is fast for about a millisecond afterwards. */
 uint64_t cycles_sync(struct cycles *c);
 
 #if defined(__x86_64__)
@@ -61,8 +61,9 @@ static inline uint64_t cycles_count(void)
 
 enum { CYCLES_MAX_COUNTS = 1 << 22, CYCLES_MAX_NS = 1000000 };
 
-/* Returns the time in ns, which may be a few ns behind another thread's last reading. It extrapolates only briefly: a
- * suspended machine's counter may run on or restart, and a preemption within cycles_sync falsifies the rate. */
+/* Returns the time in ns, which may be a few ns behind another thread's last reading. It extrapolates from the counter
+ * for at most a millisecond, and then reads the real clock. Longer would be unsafe: a suspended machine's counter may
+ * run on or restart, and a preemption within cycles_sync falsifies the rate. */
 static ON_PATH uint64_t cycles_now(const struct cycles *c)
 {
     if (__builtin_expect(c->rate == 0, 0))

@@ -1,5 +1,5 @@
-/* Quota of half of a limit, for calls to durable processes. Such a call occupies its slot until the state is saved,
- * which takes arbitrarily long if the disk stalls. The other half remains for calls that need no disk. */
+/* A quota that gives calls to durable processes at most half of a limit's slots. Such a call keeps its slot until the
+ * state is saved, which can take forever if the disk stalls. The other half remains for calls that need no disk. */
 #ifndef BASE_UTIL_HALF_QUOTA_H
 #define BASE_UTIL_HALF_QUOTA_H
 

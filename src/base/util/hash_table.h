@@ -20,10 +20,10 @@ struct hash_node {
 
 struct hash_table {
     struct hash_node **buckets;
-    uint32_t size, count; /* size is 0 or a power of two */
+    uint32_t size, count; /* the numbers of buckets (0 or a power of two) and of nodes */
 };
 
-/* Adds a node before any others with its hash. If memory is exhausted, returns false; hash_table_must_add aborts. */
+/* Adds a node before any others with its hash. If memory is exhausted, returns false, or the must_ form aborts. */
 bool hash_table_add(struct hash_table *table, struct hash_node *node);
 void hash_table_must_add(struct hash_table *table, struct hash_node *node);
 
@@ -33,14 +33,14 @@ void hash_table_remove(struct hash_table *table, struct hash_node *node);
 /* Returns the node after `node` in bucket order, the first for NULL, or NULL at the end. */
 struct hash_node *hash_table_iterate(const struct hash_table *table, const struct hash_node *node);
 
-/* Moves the nodes to `size` zeroed buckets from calloc, and returns the old buckets for the caller to free. For callers
- * that must not allocate under their lock. */
+/* Moves the nodes to `size` zeroed buckets from calloc, and returns the old buckets for the caller to free. It serves
+ * callers that must not allocate while they hold their lock. */
 struct hash_node **hash_table_rehash(struct hash_table *table, struct hash_node **buckets, uint32_t size);
 
-/* Returns the size that fits the table's nodes if it has far more buckets, and otherwise its current size. */
+/* Returns a smaller number of buckets if the table has far more buckets than nodes, and otherwise its current size. */
 uint32_t hash_table_fitting_size(const struct hash_table *table);
 
-/* Rehashes to hash_table_fitting_size, unless memory is exhausted. An iteration cannot continue afterwards. */
+/* Shrinks a mostly empty table, unless memory is exhausted. An iteration in progress cannot continue afterwards. */
 void hash_table_shrink(struct hash_table *table);
 
 /* Passes each node to destroy, unless that is NULL, and leaves an empty table. */

@@ -5,7 +5,7 @@ uint64_t histogram_floor_ns(size_t bucket)
 {
     if (bucket < 8)
         return bucket * 8;
-    size_t octave = bucket / 8 - 1; /* octave 0 starts at 64 ns */
+    size_t octave = bucket / 8 - 1; /* an octave is eight buckets, and octave 0 starts at 64 ns */
     return (8 + (uint64_t)bucket % 8) << (octave + 3);
 }
 

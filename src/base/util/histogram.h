@@ -23,16 +23,16 @@ struct histogram {
     _Atomic uint64_t max_ns;
 };
 
-/* Non-atomic sum of histograms. A zeroed struct is empty. */
+/* The sum of several histograms, in plain (non-atomic) numbers. A zeroed struct is empty. */
 struct histogram_snapshot {
     uint64_t counts[HISTOGRAM_BUCKETS];
-    uint64_t count; /* sum of counts */
+    uint64_t count; /* the number of recorded values, which is the sum of `counts` */
     uint64_t sum_ns;
-    uint64_t max_ns; /* exact, not rounded to a bucket */
+    uint64_t max_ns; /* the exact largest value, not rounded to a bucket */
 };
 
-/* Returns the bucket of a value. Converted to a double, its exponent and top three mantissa bits are the bucket number
- * plus a constant. */
+/* Returns the bucket of a value. When the value is converted to a double, its exponent and top three mantissa bits
+ * equal the bucket number plus a constant. */
 static inline size_t histogram_bucket(uint64_t ns)
 {
     if (ns < 64)
@@ -61,7 +61,7 @@ static ON_PATH size_t histogram_add(struct histogram *h, uint64_t ns)
     return bucket;
 }
 
-/* Adds h to s. Safe while h is being written. */
+/* Adds a histogram's values to a snapshot. It is safe while another thread writes to the histogram. */
 void histogram_merge(struct histogram_snapshot *s, struct histogram *h);
 
 /* Returns the p-th percentile in ns. p is clamped to 0..100, and NaN counts as 0. The result is 0 for an empty

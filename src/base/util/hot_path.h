@@ -7,9 +7,9 @@
 /* Forces inlining, also across the files of a unity build (src/CMakeLists.txt). The compiler stops inlining once a unit
  * is large, and prologues and epilogues would then be a tenth of a call's instructions. Use it for functions with few
  * callers, and move their rare cases to OFF_PATH functions to keep stack frames small. */
-#if defined(MESH_PERTURB) || !defined(__OPTIMIZE__) /* inlining would only cost compile time and stack */
+#if defined(MESH_PERTURB) || !defined(__OPTIMIZE__) /* in these builds, inlining only costs compile time and stack */
 #define ON_PATH inline
-#define CHECKED_BUILD 1 /* 1: the hot path keeps extra state for assertions */
+#define CHECKED_BUILD 1 /* 1 in builds whose hot path keeps extra state for assertions */
 #else
 #define ON_PATH __attribute__((always_inline)) inline
 #define CHECKED_BUILD 0
@@ -36,7 +36,7 @@ static inline void path_fetch(const void *address)
 #endif
 }
 
-/* Prefetches a constant number of consecutive lines, which need not be mapped. */
+/* Prefetches `count` consecutive cache lines for writing. count should be a constant. The lines need not be mapped. */
 static ON_PATH void path_fetch_lines(const void *address, unsigned count)
 {
     for (uintptr_t i = 0; i < count; i++)

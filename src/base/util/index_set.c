@@ -86,7 +86,7 @@ bool index_set_contains(const struct index_set *set, uint64_t number)
     return index_set_find(set, number) < set->count;
 }
 
-/* Empties a slot by backward-shift deletion. */
+/* Empties a slot of the index, and moves later entries of its probe sequence back to close the gap. */
 static void index_set_clear_slot(struct index_set *set, uint32_t hole)
 {
     const uint32_t mask = index_set_mask(set);
@@ -115,7 +115,7 @@ bool index_set_remove(struct index_set *set, uint64_t number)
     if (last == 0)
         index_set_fini(set);
     else if (set->capacity > INDEX_SET_LINEAR_MAX && last <= set->capacity / 8)
-        (void)index_set_resize(set, set->capacity / 4); /* shrinking is optional */
+        (void)index_set_resize(set, set->capacity / 4); /* a failure is harmless: the set only stays larger */
     return true;
 }
 

@@ -7,8 +7,8 @@
 #include <stdint.h>
 
 struct index_set {
-    uint64_t *numbers; /* unordered; NULL if empty */
-    uint32_t *index;   /* hash table of 2 * capacity slots, each a position + 1; NULL while the set is small */
+    uint64_t *numbers; /* the elements, in no particular order; NULL if the set is empty */
+    uint32_t *index;   /* a hash table of 2 * capacity slots, each an index into `numbers` plus 1; NULL if small */
     uint32_t count, capacity;
 };
 
@@ -17,7 +17,7 @@ bool index_set_add(struct index_set *set, uint64_t number);
 
 bool index_set_contains(const struct index_set *set, uint64_t number);
 
-/* Removes one occurrence. Returns whether there was one. A set that is mostly empty shrinks. */
+/* Removes one occurrence of a number, and returns whether there was one. A set that is mostly empty shrinks. */
 bool index_set_remove(struct index_set *set, uint64_t number);
 
 void index_set_fini(struct index_set *set);

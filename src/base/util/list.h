@@ -6,7 +6,7 @@
 #include <stddef.h>
 
 struct list {
-    struct list *prev, *next; /* an empty head points to itself; NULL in an unlinked element */
+    struct list *prev, *next; /* an empty head points to itself; both are NULL in an element that is in no list */
 };
 
 static inline void list_init(struct list *list)
@@ -63,13 +63,13 @@ static inline void *list_element(const struct list *list, struct list *link, siz
 #define LIST_AFTER(link, list, type, member) ((type *)list_element(list, (link)->next, offsetof(type, member)))
 
 // NOLINTBEGIN(bugprone-macro-parentheses): they declare variables
-/* Declares `type *each`, and runs the next statement for each element. `member` is the link. `list` is evaluated in
- * every round. The statement must not remove `each`, unless it then leaves the loop. */
+/* Declares `type *each`, and runs the next statement for each element. `member` names the element's link. `list` is
+ * evaluated in every round. The statement must not remove `each`, unless it then leaves the loop. */
 #define LIST_FOR_EACH(type, each, list, member)                                                                        \
     for (type *each = LIST_AFTER(list, list, type, member); each != NULL;                                              \
          each = LIST_AFTER(&each->member, list, type, member))
 
-/* Like LIST_FOR_EACH, but the statement may remove and free `each`. It must not remove the next element. */
+/* Loops over a list like LIST_FOR_EACH, but the body may remove and free `each`. It must not remove the next one. */
 #define LIST_FOR_EACH_SAFE(type, each, list, member)                                                                   \
     for (type *each = LIST_AFTER(list, list, type, member), *after_##each = NULL;                                      \
          each != NULL && (after_##each = LIST_AFTER(&each->member, list, type, member), true); each = after_##each)

@@ -5,12 +5,13 @@
 #include <pthread.h>
 #include <stdint.h>
 
-enum { LITERALS_PAGE_BYTES = 4096 }; /* nothing can be mapped into a smaller gap between segments */
+enum { LITERALS_PAGE_BYTES = 4096 }; /* a smaller gap between segments cannot hold another mapping */
 
 static pthread_once_t literals_once = PTHREAD_ONCE_INIT;
 static uintptr_t literals_from, literals_to;
 
-/* Records the range of the segments before the first writable one. Stops after the first object, the executable. */
+/* Records the address range of the read-only segments that precede the first writable one. It returns 1, so that
+ * dl_iterate_phdr stops after the first object, which is the executable. */
 static int literals_record_range(struct dl_phdr_info *object, size_t size, void *context)
 {
     (void)size;

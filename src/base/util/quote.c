@@ -21,7 +21,7 @@ static mesh_bytes quote_escape(enum quote_style style, uint32_t c, char *out)
     const char *value = c < 0x80 ? memchr(values, (int)c, style == QUOTE_MINIMAL ? sizeof values - 1 : 2) : NULL;
     if (value != NULL)
         return (mesh_bytes){memcpy(out, (char[]){'\\', names[value - values]}, 2), 2};
-    const uint32_t units[] = {c > 0xffff ? 0xd7c0 + (c >> 10) : c, 0xdc00 + (c & 0x3ff)}; /* UTF-16 */
+    const uint32_t units[] = {c > 0xffff ? 0xd7c0 + (c >> 10) : c, 0xdc00 + (c & 0x3ff)}; /* its UTF-16 code units */
     size_t len = 0;
     for (const uint32_t *u = units; u <= units + (c > 0xffff); u++, len += 6)
         memcpy(out + len, (char[]){'\\', 'u', hex[*u >> 12], hex[*u >> 8 & 15], hex[*u >> 4 & 15], hex[*u & 15]}, 6);
@@ -42,7 +42,7 @@ mesh_bytes quote_next(enum quote_style style, mesh_bytes *text, char escape[QUOT
     uint32_t c = 0;
     size_t len = 0;
     for (;; at += len) {
-        while (at < end && *at < 0x7f && !quote_is_escaped(style, *at)) /* the common case, without decoding */
+        while (at < end && *at < 0x7f && !quote_is_escaped(style, *at)) /* plain ASCII needs no decoding */
             at++;
         if (at == end || (len = utf8_read(at, (size_t)(end - at), &c)) == 0 || quote_is_escaped(style, c))
             break;
@@ -57,7 +57,7 @@ mesh_bytes quote_next(enum quote_style style, mesh_bytes *text, char escape[QUOT
 size_t quote_json(mesh_bytes text, char *out, size_t size)
 {
     char escape[QUOTE_ESCAPE_SIZE], *to = out;
-    text.len = text.len < size ? text.len : size; /* the rest cannot fit */
+    text.len = text.len < size ? text.len : size; /* input beyond `size` bytes cannot fit */
     *to++ = '"';
     while (text.len > 0) {
         const mesh_bytes piece = quote_next(QUOTE_LOG, &text, escape);

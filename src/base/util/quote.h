@@ -7,17 +7,17 @@
 
 #include <mesh/bytes.h>
 
-/* The characters to escape besides quotes and backslashes. The styles differ to keep released output unchanged. */
+/* Selects what is escaped besides quotes and backslashes. The styles differ to keep released output unchanged. */
 enum quote_style {
-    QUOTE_MINIMAL,  /* characters below U+0020, in the short form if there is one; invalid UTF-8 is an error */
-    QUOTE_TERMINAL, /* all control and invisible characters; an invalid byte becomes U+FFFD */
-    QUOTE_LOG,      /* the same characters; an invalid byte becomes the text \xHH */
+    QUOTE_MINIMAL,  /* escapes characters below U+0020, in the short form if there is one; invalid UTF-8 fails */
+    QUOTE_TERMINAL, /* escapes all control and invisible characters; an invalid byte becomes U+FFFD */
+    QUOTE_LOG,      /* escapes all control and invisible characters; an invalid byte becomes the text \xHH */
 };
 
 enum { QUOTE_ESCAPE_SIZE = 12 };
 
-/* Consumes the beginning of a text that is not empty, and returns its form in a JSON string: either a run of its own
- * characters, or one escape, which is stored in `escape`. An empty result means invalid UTF-8. */
+/* Consumes the next piece of a non-empty text, and returns its form in a JSON string. That is either a run of
+ * characters that need no escape, or one escape, which is stored in `escape`. An empty result means invalid UTF-8. */
 mesh_bytes quote_next(enum quote_style style, mesh_bytes *text, char escape[QUOTE_ESCAPE_SIZE]);
 
 /* Buffer size that fits the JSON string of any len bytes. */

@@ -8,7 +8,7 @@
 
 struct retry_policy {
     uint32_t first_ms;      /* the delay after the first failure; each further failure doubles it */
-    uint32_t max_ms;        /* the limit of the doubling; it does not shorten a longer first_ms */
+    uint32_t max_ms;        /* the longest delay that doubling reaches; it does not shorten a longer first_ms */
     uint8_t jitter_percent; /* up to this share of a delay is subtracted at random */
 };
 

@@ -1,4 +1,4 @@
-/* An intrusive AVL tree: see tree.h. A change restores the heights and the balance on its path to the root. */
+/* An intrusive AVL tree: see tree.h. An insertion or removal rebalances the nodes on its path to the root. */
 #include "base/util/tree.h"
 
 #include <assert.h>
@@ -87,7 +87,7 @@ static void tree_set_child(struct tree_node *parent, int side, struct tree_node 
         child->parent = parent;
 }
 
-/* Links `heir`, which may be NULL, to the parent of `node` in its place. */
+/* Puts `heir`, which may be NULL, in the place of `node` under that node's parent, or at the root. */
 static void tree_replace(struct tree *tree, const struct tree_node *node, struct tree_node *heir)
 {
     if (node->parent != NULL) {
@@ -99,7 +99,7 @@ static void tree_replace(struct tree *tree, const struct tree_node *node, struct
         heir->parent = NULL;
 }
 
-/* Lifts the child on one side into the node's place, and returns it. */
+/* Rotates the tree so that the child on `side` takes the node's place, and returns that child. */
 static struct tree_node *tree_rotate(struct tree *tree, struct tree_node *node, int side)
 {
     struct tree_node *lifted = node->child[side];

@@ -18,7 +18,7 @@ struct tree {
 /* Returns < 0, 0 or > 0 as the key is less than, equal to or greater than the node's. */
 typedef int (*tree_compare_fn)(const void *key, const struct tree_node *node);
 
-/* These return NULL if there is no such node. */
+/* These functions find a node, and return NULL if there is no such node. */
 struct tree_node *tree_find(const struct tree *tree, const void *key, tree_compare_fn compare);
 struct tree_node *tree_first_from(const struct tree *tree, const void *key, tree_compare_fn compare);  /* >= key */
 struct tree_node *tree_last_before(const struct tree *tree, const void *key, tree_compare_fn compare); /* < key */
@@ -30,7 +30,7 @@ struct tree_node *tree_previous(const struct tree_node *node);
 /* Adds a node whose key is not in the tree. */
 void tree_insert(struct tree *tree, struct tree_node *node, const void *key, tree_compare_fn compare);
 
-/* Removes a node. Pointers to other nodes stay valid, so a walk can continue from a neighbour that it fetched first. */
+/* Removes a node. Pointers to other nodes stay valid, so an iteration can continue if it got the next node first. */
 void tree_remove(struct tree *tree, struct tree_node *node);
 
 #endif

@@ -3,7 +3,7 @@
 
 #include "base/util/load.h"
 
-/* Decodes a character whose first byte is not ASCII. Each subtraction removes the bits that mark a byte. */
+/* Decodes a character whose first byte is not ASCII. The subtractions remove the UTF-8 marker bits of each byte. */
 static ON_PATH size_t utf8_read_long(const uint8_t *text, size_t len, uint32_t *c)
 {
     if (len < 2 || (text[1] & 0xC0) != 0x80)

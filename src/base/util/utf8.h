@@ -25,7 +25,7 @@ bool utf8_parse_digits(const char *text, size_t len, uint64_t *out);
 /* Parses a number from 0 to 65535 that has at most five digits. */
 bool utf8_parse_port(const char *text, size_t len, uint16_t *port);
 
-/* ---- Classes of bytes, which unlike those of <ctype.h> ignore the locale ---- */
+/* ---- Character classes, which ignore the locale, unlike those of <ctype.h> ---- */
 
 static inline bool utf8_is_digit(char c)
 {

@@ -1,4 +1,4 @@
-/* The library's version at run time. Any thread. */
+/* Reports the library's version at run time. Any thread may call it. */
 #include <mesh/version.h>
 
 const char *mesh_version(void)

@@ -1,6 +1,7 @@
-/* See web_address.h. An address is public unless it is multicast, unassigned, or in one of IANA's registries of
- * special-purpose addresses (RFC 6890). NAT64 is the exception, because an IPv6-only network needs it.
- * Azure's 168.63.129.16 is in no registry, but leads to the services of a virtual machine's host. */
+/* Classifies IP addresses: see web_address.h. An address is public unless it is multicast, unassigned, or in one of
+ * IANA's registries of special-purpose addresses (RFC 6890). A NAT64 address counts as the IPv4 address in it, because
+ * an IPv6-only network needs NAT64. Azure's 168.63.129.16 is in no registry, but is refused because it leads to the
+ * services of a virtual machine's host. */
 #include "base/web/web_address.h"
 
 #include <arpa/inet.h>

@@ -16,7 +16,7 @@ struct web_address {
 
 struct web_range {
     struct web_address first;
-    uint8_t prefix_bits; /* counted in the 128 bits, also for IPv4 */
+    uint8_t prefix_bits; /* the prefix length within the 128 bits, so 96 more than usual for IPv4 */
 };
 
 struct web_ranges {
@@ -27,7 +27,7 @@ struct web_ranges {
 /* Parses an address with an optional prefix length, such as "10.0.0.0/8" or "::1". */
 bool web_range_parse(mesh_bytes text, struct web_range *range);
 
-/* Whether an address is public, or in one of the ranges. `allowed` may be NULL. */
+/* Whether an address is public, or in one of the ranges `allowed`, which may be NULL. */
 bool web_address_is_allowed(const struct web_address *address, const struct web_ranges *allowed);
 
 #endif

@@ -16,7 +16,7 @@ struct web_client {
     void *easy;
     struct curl_slist *headers;
     mesh_buf body;
-    struct web_options options; /* its strings are not copied, and must not be used */
+    struct web_options options; /* a shallow copy, whose strings may have been freed and must not be used */
 };
 
 /* libcurl's write callback. Any result other than the chunk's size ends the transfer. */
@@ -57,7 +57,7 @@ int web_client_create(const struct web_options *options, struct web_client **cli
     *c = (struct web_client){.easy = libcurl.easy_init(), .options = *options};
     mesh_buf_init(&c->body);
     void *url = libcurl.url();
-    /* Without Expect, libcurl does not wait for "100 Continue" before a large body. */
+    /* Suppressing the Expect header keeps libcurl from waiting for "100 Continue" before a large body. */
     const bool is_set = url != NULL && c->easy != NULL && web_client_set_options(c, options) &&
                         web_client_add_header(c, "Expect", NULL);
     const int rc = !is_set                                                     ? MESH_ENOMEM

@@ -12,14 +12,14 @@
 struct web_client;
 
 struct web_options {
-    const char *url; /* the caller checks its scheme */
+    const char *url; /* the URL of all requests; the caller has checked its scheme */
     const char *agent;
-    const char *ca_file;                 /* replaces the system's CAs; may be NULL */
+    const char *ca_file;                 /* a file of CA certificates that replaces the system's; may be NULL */
     const char *cert_file, *key_file;    /* the client's certificate and key; may be NULL */
-    bool ignores_proxy;                  /* otherwise libcurl's proxy variables apply */
-    uint32_t timeout_ms;                 /* the limit for a whole request */
-    size_t max_body_bytes;               /* a longer response fails */
-    bool (*is_cancelled)(void *context); /* asked at least once a second during a request */
+    bool ignores_proxy;                  /* ignores the proxy environment variables, which libcurl otherwise obeys */
+    uint32_t timeout_ms;                 /* the time limit for a whole request */
+    size_t max_body_bytes;               /* a response with a longer body fails */
+    bool (*is_cancelled)(void *context); /* called at least once a second during a request; true cancels it */
     void *context;
 };
 
@@ -27,23 +27,23 @@ enum web_outcome {
     WEB_COMPLETE, /* the response is complete, with any HTTP status */
     WEB_BROKEN,   /* the connection has failed or timed out */
     WEB_CANCELLED,
-    WEB_FAILED, /* failed for a reason that a retry does not change, such as a refused certificate */
+    WEB_FAILED, /* the request failed in a way that a retry does not fix, such as a refused certificate */
 };
 
-/* As much of a response as has arrived. Its views last until the client's next request. */
+/* A response, or as much of it as has arrived. Its pointers stay valid until the client's next request. */
 struct web_response {
     enum web_outcome outcome;
     const char *failure;     /* a constant text that says why the response is not complete */
     unsigned status;         /* the HTTP status, or 0 if none has arrived */
-    const char *type;        /* Content-Type, or "" */
-    uint64_t retry_after_ms; /* from Retry-After, or 0 */
+    const char *type;        /* the value of Content-Type, or "" */
+    uint64_t retry_after_ms; /* the delay that the Retry-After header asks for, or 0 */
     mesh_bytes body;
 };
 
-/* Loads libcurl, unless that is done. The other functions require that it has returned true. Thread-safe. */
+/* Loads libcurl, if it is not loaded yet. The other functions require that this has returned true. Thread-safe. */
 bool web_client_load(void);
 
-/* Copies the options, and does not connect yet. Errors: MESH_EINVAL (the URL), MESH_ENOMEM. */
+/* Creates a client with a copy of the options, without connecting. Errors: MESH_EINVAL (a bad URL), MESH_ENOMEM. */
 int web_client_create(const struct web_options *options, struct web_client **client);
 
 /* Closes the connection and frees the client. client may be NULL. */
@@ -52,7 +52,7 @@ void web_client_destroy(struct web_client *client);
 /* Adds a header, which the caller has checked, to all later requests. Returns false if memory is exhausted. */
 bool web_client_add_header(struct web_client *client, const char *name, const char *value);
 
-/* Send a request, and block until it has ended. */
+/* These send a request, and block until it has ended. */
 struct web_response web_client_get(struct web_client *client);
 struct web_response web_client_post(struct web_client *client, mesh_bytes body);
 

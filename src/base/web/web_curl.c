@@ -43,20 +43,20 @@ bool web_curl_load(void)
 bool web_curl_configure(void *easy, const char *agent, const char *ca_file, const char *cert_file, const char *key_file,
                         bool ignores_proxy)
 {
-    /* Since libcurl 7.87: a timeout or a stop does not wait for a name server that is silent. */
+    /* With this option (libcurl 7.87 and later), a timeout or a stop does not wait for a silent name server. */
     (void)libcurl.easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
     if (ca_file != NULL)
-        (void)libcurl.easy_setopt(easy, CURLOPT_CAPATH, (const char *)NULL); /* not all TLS libraries have it */
+        (void)libcurl.easy_setopt(easy, CURLOPT_CAPATH, (const char *)NULL); /* may fail: some TLS libraries lack it */
     return libcurl.easy_setopt(easy, CURLOPT_USERAGENT, agent) == 0 &&
            libcurl.easy_setopt(easy, CURLOPT_NOSIGNAL, 1L) == 0 &&
            (!ignores_proxy || libcurl.easy_setopt(easy, CURLOPT_PROXY, "") == 0) &&
            (ca_file == NULL || libcurl.easy_setopt(easy, CURLOPT_CAINFO, ca_file) == 0) &&
            libcurl.easy_setopt(easy, CURLOPT_SSLCERT, cert_file) == 0 &&
            libcurl.easy_setopt(easy, CURLOPT_SSLKEY, key_file) == 0 &&
-           libcurl.easy_setopt(easy, CURLOPT_KEYPASSWD, "") == 0; /* or OpenSSL would ask at the terminal */
+           libcurl.easy_setopt(easy, CURLOPT_KEYPASSWD, "") == 0; /* otherwise OpenSSL would prompt at the terminal */
 }
 
-/* For libcurl, "Name;" sends an empty header, and "Name:" sends none. */
+/* libcurl sends a header with an empty value for "Name;", and omits the header for "Name:". */
 bool web_curl_add_header(void *easy, struct curl_slist **list, mesh_bytes name, mesh_bytes value)
 {
     const char *separator = value.len > 0 ? ": " : value.data != NULL ? ";" : ":";

@@ -48,9 +48,9 @@ struct web_curl_message {
     int result;
 };
 
-/* The member easy_init is curl_easy_init, and so on. An int result is 0 on success. Immutable once loaded. */
+/* libcurl's functions, constant once loaded: easy_init is curl_easy_init, and so on. An int result is 0 on success. */
 struct web_curl {
-    void *handle; /* for dlsym, which also finds the symbols of its dependencies */
+    void *handle; /* the result of dlopen; dlsym also finds the symbols of libcurl's dependencies through it */
     int (*global_init)(long flags);
     void *(*easy_init)(void), *(*multi_init)(void), *(*share_init)(void), *(*url)(void);
     int (*easy_setopt)(void *easy, int option, ...), (*easy_getinfo)(void *easy, int info, ...);
@@ -68,22 +68,22 @@ struct web_curl {
 
 extern struct web_curl libcurl;
 
-/* Loads libcurl, unless that is done. The other functions require that it has returned true. Thread-safe. */
+/* Loads libcurl, if it is not loaded yet. The other functions require that this has returned true. Thread-safe. */
 bool web_curl_load(void);
 
-/* Stores the address of a function of libcurl or of a dependency in *place. False: there is none. */
+/* Stores the address of a function of libcurl, or of a dependency, in *place. Returns false if there is none. */
 bool web_curl_find(const char *name, void *place);
 
-/* Sets the options that all handles have. The files may be NULL. */
+/* Sets the options that all libcurl handles share, and returns false on failure. The file names may be NULL. */
 bool web_curl_configure(void *easy, const char *agent, const char *ca_file, const char *cert_file, const char *key_file,
                         bool ignores_proxy);
 
-/* Appends a header to the handle's list. With a NULL value.data, libcurl only omits its default for this name. */
+/* Appends a header to the handle's list. If value.data is NULL, it only suppresses libcurl's default for this name. */
 bool web_curl_add_header(void *easy, struct curl_slist **list, mesh_bytes name, mesh_bytes value);
 
 uint64_t web_curl_retry_after_ms(void *easy);
 
-/* Classify the result of a transfer: the connection has failed, or a certificate is refused or unreadable. */
+/* These tell whether a libcurl result means a failed connection, or a certificate that is refused or unreadable. */
 bool web_curl_is_connection_error(int code);
 bool web_curl_is_certificate_error(int code);
 

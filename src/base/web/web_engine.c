@@ -5,11 +5,12 @@
  * with different keys never share a connection or a TLS session, and libcurl can repeat a request only on a new socket,
  * which is refused. A connection has one transfer at a time, also with HTTP/2, so ending a transfer affects no other.
  *
- * An idle connection is closed once it is readable. libcurl 7.88 takes a TLS close_notify for a sign of life, and would
- * send a request after it. An HTTP/2 PING looks the same from outside TLS; session tickets precede the first response.
+ * An idle connection is closed once it is readable. Otherwise libcurl 7.88 would take a TLS close_notify for a sign of
+ * life, and send a request after it. An HTTP/2 PING also closes the connection, since it looks the same from outside
+ * TLS. Session tickets do not, since they precede the first response.
  *
- * libcurl starts a thread for each name that is not in its cache. While a job resolves, new ones with its key wait. It
- * outlives its transfer until the lookup ends, so a silent name server costs one thread for each key. */
+ * libcurl starts a thread for each name that is not in its cache. While a job resolves a name, new jobs with its key
+ * wait. The job outlives its transfer until the lookup ends, so a silent name server costs one thread for each key. */
 #include "base/web/web_engine.h"
 
 #include <netinet/in.h>
@@ -34,19 +35,19 @@
 
 enum { WEB_IDLE_MAX = 256, WEB_IDLE_MS = 30000, WEB_BATCH = 64, WEB_REFUSALS_MAX = 3, WEB_SLACK_MS = 100 };
 
-/* A multi handle, with its DNS cache. */
+/* A libcurl multi handle, which has its own DNS cache, and the time at which its timer is due. */
 struct web_multi {
     struct web_engine *engine;
     void *handle;
     uint64_t due_ns;
 };
 
-/* libcurl may wait for a socket after its transfer has ended: from 8.9 on, it closes TLS gracefully. */
+/* A socket of libcurl. It can outlive its transfer, because libcurl 8.9 and later close TLS gracefully. */
 struct web_socket {
-    struct web_multi *multi; /* NULL unless libcurl waits for the socket */
+    struct web_multi *multi; /* the multi handle that waits for the socket, or NULL */
     struct web_job *job;     /* the job that uses the socket or keeps it idle; or NULL */
-    struct list link;        /* in job->sockets */
-    uint32_t events;         /* the events that epoll watches; 0: not in the epoll set */
+    struct list link;        /* its link in job->sockets */
+    uint32_t events;         /* the events that epoll watches; 0 if the socket is not in the epoll set */
     int fd;
     uint32_t wanted; /* the events that libcurl last asked for */
 };
@@ -56,13 +57,13 @@ struct web_engine {
     int epoll, wakeup;
     pthread_t thread;
     atomic_bool is_stopping;
-    atomic_bool is_asleep; /* set under the lock while the queue is empty; whoever clears it first ends the sleep */
+    atomic_bool is_asleep; /* set under the lock if the queue is empty; the thread that clears it wakes the engine */
 
     pthread_mutex_t lock; /* leaf lock for `queue` and for the `job` of each transfer */
     struct list queue;    /* jobs to begin, resume or cancel */
 
-    struct web_multi multis[2];       /* indexed by web_route.is_untrusted */
-    struct list all, resolving, idle; /* idle: the oldest first */
+    struct web_multi multis[2];       /* one for trusted routes and one for untrusted ones, by is_untrusted */
+    struct list all, resolving, idle; /* all jobs, those that resolve a name, and the idle ones, oldest first */
     size_t idle_count, socket_count;
     struct web_socket **sockets; /* indexed by descriptor; an entry is NULL before its first use */
     uint64_t now_ns;
@@ -71,7 +72,7 @@ struct web_engine {
 
 /* ---- Requests from any thread ---- */
 
-/* Queues the transfer's job, if it has one. */
+/* Queues a transfer's job for the engine's thread, and wakes that thread. Does nothing if the transfer has no job. */
 static void web_engine_notify(struct web_engine *e, struct web_transfer *t, struct web_job *created, bool cancels)
 {
     pthread_mutex_lock(&e->lock);
@@ -89,7 +90,7 @@ void web_engine_start(void *engine, struct web_transfer *t)
 {
     struct web_job *job = must_malloc(sizeof *job);
     *job = (struct web_job){.engine = engine, .transfer = t, .end.detail = ""};
-    /* libcurl 7.88 spins if a 2xx arrives while a body waits for HTTP/2 flow control, so large ones avoid it. */
+    /* Large bodies avoid HTTP/2, since libcurl 7.88 spins if a 2xx arrives while a body waits for flow control. */
     job->offers_http2 = t->request.allows_http2 && t->request.body.len <= UINT16_MAX;
     mesh_buf_init(&job->key);
     mesh_buf_init(&job->head);
@@ -156,7 +157,7 @@ static int web_engine_on_close(void *engine, int fd)
     return close(fd);
 }
 
-/* A connection that has had a response stays in the epoll set, since it is also watched while it is idle. */
+/* Updates epoll for a socket as libcurl asks. After a response the socket stays in, to be watched while idle. */
 static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, void *unused)
 {
     struct web_multi *multi = context;
@@ -170,7 +171,7 @@ static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, v
     s->multi = wanted != CURL_POLL_REMOVE ? multi : NULL;
     web_socket_assign(s, wanted != CURL_POLL_REMOVE ? job : NULL);
     if (wanted == CURL_POLL_REMOVE && job != NULL && job->transfer != NULL && !job->has_head)
-        wheel_add(&multi->engine->wheel, &job->timer, multi->engine->now_ns); /* for web_engine_try_next_address */
+        wheel_add(&multi->engine->wheel, &job->timer, multi->engine->now_ns); /* runs web_engine_try_next_address */
     return 0;
 }
 
@@ -202,7 +203,7 @@ static void web_engine_end_lookup(struct web_job *job, const char *failure)
 struct web_curl_address {
     int family, type, protocol;
     unsigned len;
-    struct sockaddr_in6 v6; /* or a sockaddr_in */
+    struct sockaddr_in6 v6; /* holds a sockaddr_in instead if the family is AF_INET */
 };
 
 static int web_engine_on_connect(void *context, int purpose, const struct web_curl_address *to)
@@ -216,7 +217,7 @@ static int web_engine_on_connect(void *context, int purpose, const struct web_cu
         web_job_fail(job, WEB_ERROR_BROKEN, "the connection was closed without a response");
         return -1;
     }
-    wheel_add(&job->engine->wheel, &job->timer, job->engine->now_ns); /* for web_engine_try_next_address */
+    wheel_add(&job->engine->wheel, &job->timer, job->engine->now_ns); /* runs web_engine_try_next_address */
     struct web_address address = {{[10] = 0xff, 0xff}};
     if (to->family == AF_INET)
         memcpy(address.bytes + 12, (const char *)&to->v6 + offsetof(struct sockaddr_in, sin_addr), 4);
@@ -228,15 +229,16 @@ static int web_engine_on_connect(void *context, int purpose, const struct web_cu
         return -1;
     }
     job->has_socket = true;
-    job->is_refused = false; /* the GOAWAY of an idle connection may have set it */
+    job->is_refused = false; /* a GOAWAY on the previous, idle connection may have set the flag */
     job->served = 0;
     return socket(to->family, to->type | SOCK_CLOEXEC, to->protocol);
 }
 
 /* ---- The life of a job ---- */
 
-/* Stops or resumes watching the sockets of a job without a response, around its removal: libcurl closes a connecting
- * socket before it reports that, and another thread may reuse the descriptor. The sockets that remain are shared. */
+/* Stops or resumes watching the sockets of a job that has no response, before and after libcurl removes the job.
+ * libcurl closes a connecting socket before it reports that, and another thread may reuse the descriptor. The sockets
+ * that remain afterwards are shared. */
 static void web_engine_watch_unanswered(struct web_job *job, bool watches)
 {
     if (!job->has_head)
@@ -252,7 +254,7 @@ static void web_engine_detach(struct web_job *job, bool keeps_handle)
     web_engine_watch_unanswered(job, true);
     while (!list_is_empty(&job->sockets))
         web_socket_assign(container_of(job->sockets.next, struct web_socket, link), NULL);
-    libcurl.slist_free_all(job->headers); /* the handle's next request replaces its pointer */
+    libcurl.slist_free_all(job->headers); /* the handle's stale pointer is replaced by its next request */
     job->headers = NULL;
     job->multi = NULL;
     if (keeps_handle)
@@ -314,7 +316,7 @@ static void web_engine_end(struct web_engine *e, struct web_job *job, int code)
     if (end.error == WEB_OK) {
         web_engine_make_idle(e, job);
     } else if (job->is_resolving) {
-        (void)libcurl.easy_setopt(job->easy, CURLOPT_CONNECTTIMEOUT_MS, 0L); /* or libcurl would abandon the lookup */
+        (void)libcurl.easy_setopt(job->easy, CURLOPT_CONNECTTIMEOUT_MS, 0L); /* so libcurl lets the lookup finish */
     } else {
         list_remove(&job->link);
         web_engine_discard(e, job);
@@ -369,7 +371,7 @@ static struct web_job *web_engine_find(struct list *jobs, const struct web_job *
     return NULL;
 }
 
-/* Returns a job's current deadline. Activity does not move the job's timer, so an expired one is checked against it. */
+/* Returns a job's current deadline. Activity does not move the job's timer, so this is checked when the timer fires. */
 static uint64_t web_engine_deadline_ns(const struct web_job *job)
 {
     const uint64_t silence_ns = (uint64_t)job->transfer->request.silence_ms * NS_PER_MS;
@@ -392,7 +394,7 @@ static void web_engine_begin(struct web_engine *e, struct web_job *job)
         return;
     }
     job->multi = &e->multis[job->transfer->request.route.is_untrusted];
-    /* libcurl gives an address half of the remaining time to connect. The slack lets the job's timer expire first. */
+    /* libcurl gives an address half of the time left to connect. WEB_SLACK_MS lets the job's timer expire first. */
     const uint64_t left_ms = (max_u64(web_engine_deadline_ns(job), e->now_ns) - e->now_ns) / NS_PER_MS + WEB_SLACK_MS;
     if (!web_job_prepare(job, e->agent) ||
         libcurl.easy_setopt(job->easy, CURLOPT_CONNECTTIMEOUT_MS, (long)min_u64(left_ms, INT32_MAX)) != 0 ||
@@ -402,11 +404,11 @@ static void web_engine_begin(struct web_engine *e, struct web_job *job)
         libcurl.easy_setopt(job->easy, CURLOPT_RESOLVER_START_FUNCTION, web_engine_on_lookup) != 0 ||
         libcurl.multi_add_handle(job->multi->handle, job->easy) != 0)
         web_engine_end(e, job, CURLE_FAILED_INIT);
-    else /* at once: an idle connection was open just now, and the next job with this key has to find a lookup */
+    else /* starts now, while a reused connection is still open, and so that the next job finds this one's lookup */
         web_engine_drive(job->multi, CURL_SOCKET_TIMEOUT, 0);
 }
 
-/* Serves a job from the queue. */
+/* Begins, resumes or cancels a job that was taken from the queue. */
 static void web_engine_serve(struct web_engine *e, struct web_job *job)
 {
     const bool is_new = job->all.next == NULL, resumes = job->is_paused;
@@ -427,7 +429,8 @@ static void web_engine_serve(struct web_engine *e, struct web_job *job)
         web_engine_begin(e, job);
 }
 
-/* After an address has failed, libcurl 7.88 waits without a socket or a timer. Pausing and resuming wakes it. */
+/* After an address has failed, libcurl 7.88 waits without a socket or a timer. Pausing and resuming the transfer makes
+ * it try the next address. */
 static void web_engine_try_next_address(struct web_job *job)
 {
     if (job->multi != NULL && list_is_empty(&job->sockets) && !web_job_has_sent(job) &&
@@ -435,7 +438,8 @@ static void web_engine_try_next_address(struct web_job *job)
         (void)libcurl.easy_pause(job->easy, 0);
 }
 
-/* Asks the kernel about recent activity, since libcurl also reads on its timers, and this thread may have stalled. */
+/* Whether a job has really timed out. It asks the kernel about recent activity on the job's sockets, since libcurl also
+ * reads on its timers, and this thread may have stalled. */
 static bool web_engine_is_overdue(const struct web_engine *e, struct web_job *job)
 {
     LIST_FOR_EACH (const struct web_socket, s, &job->sockets, link) {
@@ -574,7 +578,7 @@ int web_engine_create(const char *agent, struct web_engine **engine, mesh_reason
     list_init(&e->resolving);
     list_init(&e->idle);
     wheel_init(&e->wheel, WHEEL_FINE, e->now_ns);
-    struct epoll_event wakeup = {.events = EPOLLIN | EPOLLET, .data.fd = e->wakeup}; /* edge-triggered: never read */
+    struct epoll_event wakeup = {.events = EPOLLIN | EPOLLET, .data.fd = e->wakeup}; /* edge-triggered; never read */
     if (epoll_ctl(e->epoll, EPOLL_CTL_ADD, e->wakeup, &wakeup) != 0 || !web_engine_init_multi(e, &e->multis[0]) ||
         !web_engine_init_multi(e, &e->multis[1]) || !threads_start(&e->thread, NULL, web_engine_run, e)) {
         web_engine_free(e);

@@ -15,11 +15,11 @@ struct web_job;
 struct web_ranges;
 struct web_transfer;
 
-enum { WEB_HEAD_BYTES_MAX = 64 << 10 }; /* the limit on the headers of a response */
+enum { WEB_HEAD_BYTES_MAX = 64 << 10 }; /* the limit on the total size of a response's headers */
 
 /* How a request reaches its server. Each pointer may be NULL. */
 struct web_route {
-    const char *ca_file;              /* replaces the system's CAs */
+    const char *ca_file;              /* a file of CA certificates that replaces the system's */
     const char *cert_file, *key_file; /* the client's certificate and key */
     /* If true, the request connects only to addresses that web_address_is_allowed accepts with `allowed`, ignores proxy
      * variables, and shares no connection with a trusted route. */
@@ -27,15 +27,15 @@ struct web_route {
     const struct web_ranges *allowed;
 };
 
-/* The caller has validated every field. The views must stay valid until on_end. */
+/* An HTTP request, whose fields the caller has validated. The memory that they point to must last until on_end. */
 struct web_request {
     const char *method, *url;
     mesh_term headers; /* a list of {Name, Value}, which are binaries */
-    mesh_bytes body;   /* not sent with HEAD */
+    mesh_bytes body;   /* the request's body; it is not sent with the method HEAD */
     struct web_route route;
-    uint32_t timeout_ms; /* the limit for the whole transfer; not 0 */
-    uint32_t silence_ms; /* the longest time without a byte in either direction, unless paused; not 0 */
-    bool allows_http2;   /* only over TLS; not for a transfer that pauses, as libcurl would keep buffering */
+    uint32_t timeout_ms; /* the time limit for the whole transfer; must not be 0 */
+    uint32_t silence_ms; /* the time limit without a byte in either direction, except in a pause; must not be 0 */
+    bool allows_http2;   /* allows HTTP/2 over TLS; unsuitable if the transfer pauses, as libcurl keeps buffering */
 };
 
 enum web_error {
@@ -54,15 +54,15 @@ struct web_end {
     const char *detail; /* a constant text for people, without any part of the request; "" for WEB_OK */
 };
 
-/* These run on the engine's thread without its lock, and must not block. They may call the functions below, except
- * web_engine_destroy. The arguments are valid during the call. */
+/* These callbacks run on the engine's thread without its lock, and must not block. They may call the functions below,
+ * except web_engine_destroy. The arguments are valid during the call. */
 struct web_callbacks {
     /* Called at most once, with the final response's status and headers: a list of {Name, Value} in their order, with
      * names in lower case. retry_after_ms is from Retry-After, or 0. */
     void (*on_head)(struct web_transfer *t, unsigned status, mesh_term headers, uint64_t retry_after_ms);
-    /* Gets the next bytes of the decoded body. Returning false refuses them, and pauses until web_engine_resume. */
+    /* Receives the next bytes of the decoded body. Returning false refuses them, and pauses until web_engine_resume. */
     bool (*on_data)(struct web_transfer *t, mesh_bytes data);
-    /* Called exactly once, and last. Afterwards the engine uses t only in web_engine_cancel and web_engine_resume. */
+    /* Is called exactly once, and last. Afterwards only web_engine_cancel and web_engine_resume still access *t. */
     void (*on_end)(struct web_transfer *t, const struct web_end *end);
 };
 
@@ -70,10 +70,10 @@ struct web_callbacks {
 struct web_transfer {
     struct web_request request;
     const struct web_callbacks *callbacks;
-    struct web_job *job; /* private to the engine; NULL at the start */
+    struct web_job *job; /* private to the engine; must be NULL when the transfer is started */
 };
 
-/* Loads libcurl, and starts the thread. Copies agent, the default User-Agent. On MESH_ESYSTEM, sets *why. */
+/* Loads libcurl, and starts the engine's thread. Copies agent, the default User-Agent. MESH_ESYSTEM sets *why. */
 int web_engine_create(const char *agent, struct web_engine **engine, mesh_reason *why);
 
 /* Ends the open transfers with WEB_ERROR_CANCELLED, and joins the thread. */
@@ -81,7 +81,7 @@ void web_engine_destroy(void *engine);
 
 /* These are thread-safe, take only a leaf lock, and run no callback themselves. Every failure is reported through
  * on_end. A transfer is started once; cancelling or resuming it does nothing before that or after its end. A resume
- * that races with the on_data that returns false is not lost. `engine` is untyped so that tests can replace it. */
+ * that races with the on_data call that pauses is not lost. `engine` is untyped so that tests can replace it. */
 void web_engine_start(void *engine, struct web_transfer *t);
 void web_engine_cancel(void *engine, struct web_transfer *t);
 void web_engine_resume(void *engine, struct web_transfer *t);

@@ -1,7 +1,7 @@
 /* The request and the response of one transfer, on the engine's thread.
  *
- * libcurl decompresses all that it has read, even during a pause, so this file does that instead, with the zlib that
- * libcurl has loaded. */
+ * libcurl decompresses all that it has read, even during a pause, so this file decompresses responses itself, with the
+ * zlib that libcurl has loaded. */
 #include "base/web/web_job.h"
 
 #include <pthread.h>
@@ -19,7 +19,7 @@
 #include "base/web/web_url.h"
 
 enum { WEB_Z_STREAM_END = 1, WEB_Z_BUF_ERROR = -5, WEB_Z_GZIP_OR_ZLIB = 15 + 32 };
-enum { WEB_EXPECT_BYTES = 1024 }; /* no libcurl asks for "100 Continue" before a body up to this size */
+enum { WEB_EXPECT_BYTES = 1024 }; /* libcurl never waits for "100 Continue" before a body up to this size */
 
 struct web_inflater {
     struct { /* zlib's z_stream */
@@ -60,7 +60,7 @@ static void web_job_begin_inflating(struct web_job *job)
     web_job_fail(job, WEB_ERROR_BROKEN, "the response is compressed, and zlib is not available");
 }
 
-/* Returns len, or the result of a write callback that pauses or ends the transfer. */
+/* Passes bytes of the body to on_data. Returns len, or the value that makes libcurl pause or end the transfer. */
 static size_t web_job_deliver(struct web_job *job, const void *data, size_t len)
 {
     if (atomic_load_explicit(&job->is_cancelled, memory_order_relaxed))
@@ -82,7 +82,7 @@ static size_t web_job_inflate(struct web_job *job, const char *data, size_t len)
             f->consumed += len - f->z.avail_in;
             return taken;
         }
-        if (f->has_ended && f->z.avail_in > 0) /* gzip may have several members */
+        if (f->has_ended && f->z.avail_in > 0) /* a gzip body may consist of several concatenated streams */
             (void)f->reset(&f->z);
         f->z.next_out = f->out;
         f->z.avail_out = sizeof f->out;
@@ -103,7 +103,7 @@ static size_t web_job_on_body(const char *data, size_t size, size_t count, void 
     return job->inflater != NULL ? web_job_inflate(job, data, size * count) : web_job_deliver(job, data, size * count);
 }
 
-/* ---- The head ---- */
+/* ---- The status line and the headers ---- */
 
 static mesh_bytes web_job_trim(const char *from, const char *to)
 {
@@ -148,7 +148,7 @@ static size_t web_job_on_line(const char *data, size_t size, size_t count, void 
         return web_job_fail(job, WEB_ERROR_TOO_BIG, "the head of the response is too large");
     if (job->has_head) /* a trailer, which is ignored */
         return len;
-    if (data[0] == '\n' || (data[0] == '\r' && len > 1)) { /* libcurl 8.23 also passes a line that is cut */
+    if (data[0] == '\n' || (data[0] == '\r' && len > 1)) { /* an empty line; libcurl 8.23 may also pass a lone CR */
         long status = 0;
         (void)libcurl.easy_getinfo(job->easy, CURLINFO_RESPONSE_CODE, &status);
         if (status >= 200)
@@ -166,8 +166,8 @@ static size_t web_job_on_line(const char *data, size_t size, size_t count, void 
 
 /* ---- The request and the result ---- */
 
-/* Only libcurl's log tells that an HTTP/2 server has not processed a request (RFC 9113, section 8.7). With another
- * wording, the transfer is broken instead. The streams of a connection are numbered 1, 3, 5, and so on. */
+/* Scans libcurl's log, the only sign that an HTTP/2 server has not processed a request (RFC 9113, section 8.7). If the
+ * wording changes, such a transfer fails instead of being repeated. A connection's streams are numbered 1, 3, 5… */
 static int web_job_on_log(void *easy, int kind, const char *text, size_t len, void *context)
 {
     struct web_job *job = context;
@@ -208,11 +208,11 @@ static bool web_job_create_handle(struct web_job *job, const char *agent)
     if (!is_set || strncasecmp(job->transfer->request.url, "https:", 6) != 0)
         return is_set;
     web_trust_attach(easy);
-    /* TLS buffers a whole record anyway, so a small buffer adds no system call. A paused transfer holds two. */
+    /* A small buffer adds no system call, since TLS buffers a whole record anyway. A paused transfer keeps two. */
     if (!job->offers_http2)
         return libcurl.easy_setopt(easy, CURLOPT_BUFFERSIZE, 2048L) == 0;
-    (void)libcurl.easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS); /* if libcurl has it */
-    /* Without this option, libcurl logs a refusal on a reused connection as a disconnect. HTTP is not affected. */
+    (void)libcurl.easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS); /* if libcurl has HTTP/2 */
+    /* Without this RTSP option, libcurl logs a refusal on a reused connection as a disconnect. HTTP is unaffected. */
     (void)libcurl.easy_setopt(easy, CURLOPT_RTSP_REQUEST, (long)CURL_RTSPREQ_RECEIVE);
     return libcurl.easy_setopt(easy, CURLOPT_DEBUGFUNCTION, web_job_on_log) == 0 &&
            libcurl.easy_setopt(easy, CURLOPT_VERBOSE, 1L) == 0;
@@ -277,13 +277,13 @@ static size_t web_job_explain(struct web_job *job, int code)
         return web_job_fail(job, WEB_ERROR_CONNECT, web_job_proxy_details[status]);
     }
     if (web_job_has_sent(job) && !web_curl_is_certificate_error(code)) { /* a proxy's CONNECT counts as sent */
-        if (code == CURLE_OUT_OF_MEMORY || code == CURLE_TOO_LARGE)      /* libcurl's own limit on a line */
+        if (code == CURLE_OUT_OF_MEMORY || code == CURLE_TOO_LARGE)      /* a header exceeded libcurl's own limit */
             return web_job_fail(job, WEB_ERROR_TOO_BIG, "the head of the response is too large");
         return web_job_fail(job, WEB_ERROR_BROKEN, code ? libcurl.easy_strerror(code) : "the response is incomplete");
     }
     if (job->has_refused_address && !job->has_socket)
         return web_job_fail(job, WEB_ERROR_ADDRESS, "the address of the host is not public");
-    job->lacks_descriptors = descriptors_exhausted(descriptors_probe(2)); /* a name lookup needs two */
+    job->lacks_descriptors = descriptors_exhausted(descriptors_probe(2)); /* a DNS lookup needs two descriptors */
     if (job->lacks_descriptors)
         return web_job_fail(job, WEB_ERROR_CONNECT, "out of file descriptors: raise the limit (ulimit -n)");
     return web_job_fail(job, web_curl_is_certificate_error(code) ? WEB_ERROR_TLS : WEB_ERROR_CONNECT,

@@ -12,18 +12,18 @@
 #define WEB_STREAM_BOM "\xEF\xBB\xBF"
 #define WEB_STREAM_REPLACEMENT "\xEF\xBF\xBD"
 
-enum { WEB_STREAM_ID_MAX = 4096 };   /* limited, because every later event repeats the id */
-enum { WEB_STREAM_LINE_SLACK = 16 }; /* beyond max_bytes: a byte order mark, the name of a field, and a CR */
+enum { WEB_STREAM_ID_MAX = 4096 };   /* the limit on an event's id, which every later event repeats */
+enum { WEB_STREAM_LINE_SLACK = 16 }; /* a line may exceed max_bytes by a byte order mark, a field name and a CR */
 
 struct web_stream {
     enum web_framing framing;
     size_t max_bytes;
     bool is_past_first_line;
-    bool is_after_cr;       /* an LF that follows belongs to the previous line */
-    bool has_line;          /* `line` is complete, and has been used */
-    bool has_event;         /* `data` and `name` are complete, and have been used */
+    bool is_after_cr;       /* the last line ended in CR, so an LF that follows belongs to it */
+    bool has_line;          /* `line` is complete and has been used, so the next call clears it */
+    bool has_event;         /* `data` and `name` have been returned, so the next call clears them */
     mesh_buf line;          /* the part of the current line that came with earlier inputs */
-    mesh_buf data;          /* with an LF after each field */
+    mesh_buf data;          /* the current event's data fields, each followed by an LF */
     mesh_buf name, last_id; /* the current event's name, and the last id of any event */
 };
 
@@ -64,7 +64,7 @@ static bool web_stream_skip(mesh_bytes *from, const char *prefix)
     return bytes_have_prefix(*from, prefix) && web_stream_take(from, strlen(prefix)).len > 0;
 }
 
-/* Reads a line without its end. WEB_STREAM_EVENT: *line is complete. WEB_STREAM_CUT: it is the rest of the body. */
+/* Reads a line without its break. The result is WEB_STREAM_EVENT if it is whole, or WEB_STREAM_CUT if the body ends. */
 static enum web_stream_result web_stream_read_line(struct web_stream *s, mesh_bytes *input, bool is_last,
                                                    mesh_bytes *line)
 {
@@ -126,7 +126,7 @@ static size_t web_stream_measure(const uint8_t *text, size_t len, bool *is_valid
     return n;
 }
 
-/* Appends UTF-8, as the decoder of the Encoding standard reads it. */
+/* Appends UTF-8 text, and replaces malformed bytes with U+FFFD as the WHATWG Encoding standard does. */
 static bool web_stream_append_text(mesh_buf *to, mesh_bytes value)
 {
     const uint8_t *text = value.data;
@@ -144,7 +144,7 @@ static bool web_stream_append_text(mesh_buf *to, mesh_bytes value)
     return mesh_buf_append(to, text + start, value.len - start) == MESH_OK;
 }
 
-/* Ignores a comment, whose field has no name, and "retry", since the caller does not reconnect. */
+/* Applies one line to the current event. It ignores comments, and "retry", since the caller does not reconnect. */
 static bool web_stream_put_field(struct web_stream *s, mesh_bytes line)
 {
     const char *colon = memchr(line.data, ':', line.len);

@@ -1,5 +1,6 @@
-/* Shares parsed CA files among connections. Parsing the system's takes tens of milliseconds and most of a megabyte,
- * which libcurl spends on each connection before 7.87, and later whenever it has a CA folder or a second file.
+/* Shares parsed CA files among connections. Parsing the system's file takes tens of milliseconds and most of a
+ * megabyte. libcurl would do that for each connection: always before 7.87, and since then if it has a CA folder or a
+ * second file.
  *
  * There is one store for each configured file, which is reread when it changes. The stores last as long as the
  * program, and the engines of all its nodes share them. */
@@ -15,7 +16,7 @@
 
 static struct web_trust {
     struct web_trust *next;
-    char *file; /* "" for the system's CAs */
+    char *file; /* the path of the CA file, or "" for the system's CAs */
     struct timespec changed;
     X509_STORE *store; /* NULL if the file was unreadable */
 } * web_trusts;
@@ -38,7 +39,7 @@ static X509_STORE *web_trust_find(const char *file)
     X509_STORE_free(t->store);
     t->changed = status.st_ctim;
     t->store = X509_STORE_new();
-    if (t->store == NULL || X509_STORE_set_flags(t->store, X509_V_FLAG_PARTIAL_CHAIN) != 1 || /* as in libcurl */
+    if (t->store == NULL || X509_STORE_set_flags(t->store, X509_V_FLAG_PARTIAL_CHAIN) != 1 || /* libcurl sets it too */
         (file[0] != '\0' ? X509_STORE_load_locations(t->store, file, NULL) : X509_STORE_set_default_paths(t->store)) !=
             1) {
         X509_STORE_free(t->store);

@@ -17,7 +17,7 @@ static bool web_is_among(char c, const char *set)
 }
 
 /* Proxies and servers may decode a path several times, take a backslash for a slash, and end a segment at a semicolon.
- * So this decodes until no escape is left, and then looks for "." and ".." in all of those readings. */
+ * So this decodes until no escape is left, and then looks for a segment "." or ".." by any of those rules. */
 static bool web_url_has_dot_segment(const char *target, size_t target_len)
 {
     char *path = must_calloc(target_len + 1, 1);
@@ -84,7 +84,7 @@ static bool web_url_read_host(const char *text, size_t len, char host[WEB_HOST_S
     host[len] = '\0';
     if (host[0] == '[')
         return web_url_read_ipv6(host, len);
-    /* Resolvers read a name that ends in a number, such as 0x7f.1, as an address. Only the usual form is accepted. */
+    /* Resolvers read a name that ends in a number, such as 0x7f.1, as an address. Only a dotted quad is accepted. */
     const char *label = host + last_label;
     if (strncmp(label, "0x", 2) == 0 || strspn(label, "0123456789.") == strlen(label))
         return inet_pton(AF_INET, host, &(struct in_addr){0}) == 1;

@@ -23,13 +23,13 @@ struct web_url {
 
 const char *web_url_parse(mesh_bytes text, struct web_url *url);
 
-/* Validates a path with an optional query, which stays below any base URL to which it is appended. It may be empty. */
+/* Validates a path, which may be empty or have a query, and ensures that it cannot escape from a base URL. */
 const char *web_url_check_path(mesh_bytes path);
 
 /* Whether text is a token of RFC 9110, such as the name of a header. */
 bool web_is_token(mesh_bytes text);
 
-/* Returns the first value for a name in a list of {Name, Value}, ignoring case; data is NULL if there is none. */
+/* Returns a header's first value in a list of {Name, Value}, ignoring the name's case. data is NULL if it is absent. */
 mesh_bytes web_find_header(mesh_term headers, const char *name);
 
 const char *web_check_method(mesh_bytes method);

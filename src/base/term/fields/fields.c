@@ -21,7 +21,7 @@ int fields_fail_in(struct fields_fault *fault, int error, const char *name)
 {
     char path[sizeof fault->path];
     const char *dot = fault->path[0] == '\0' || fault->path[0] == '[' ? "" : ".";
-    if (snprintf(path, sizeof path, "%s%s%s", name, dot, fault->path) >= 0) /* a long path loses its end */
+    if (snprintf(path, sizeof path, "%s%s%s", name, dot, fault->path) >= 0) /* a path that is too long is truncated */
         memcpy(fault->path, path, strlen(path) + 1);
     return error;
 }
@@ -52,7 +52,7 @@ size_t fields_size(const mesh_field *fields)
     return row->owner_size;
 }
 
-/* Returns the first row of a kind, which may be the end, or NULL. */
+/* Returns the table's first row of a kind, or NULL. MESH_FIELD_END_ finds the row that ends the table. */
 static const mesh_field *fields_row_of_kind(const mesh_field *fields, enum mesh_field_kind kind)
 {
     const mesh_field *row = fields;
@@ -130,7 +130,7 @@ char *fields_values(const mesh_field *row, const void *object, uint64_t *count)
     return (char *)object + row->offset;
 }
 
-/* Returns the row of the scalar at this offset, looking into nested structs but not into arrays; or NULL. */
+/* Returns the row of the scalar member at this offset, or NULL. It searches nested structs, but not arrays. */
 static const mesh_field *fields_scalar_at(const mesh_field *fields, size_t offset)
 {
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
@@ -179,7 +179,7 @@ static bool fields_repeats_name(const mesh_field *fields, const mesh_field *row)
     return false;
 }
 
-/* Returns the problem of a row that refers to another member, or NULL. The nested tables have been checked. */
+/* Checks a row that refers to another member, as a count or a default does. Returns what is wrong, or NULL. */
 static const char *fields_reference_problem(const mesh_field *fields, const mesh_field *row)
 {
     if (row->count_size != 0 && fields_scalar_at(fields, row->count_offset) != NULL)
@@ -282,7 +282,7 @@ void fields_clear(const mesh_field *fields, void *object, bool release)
         if (fields_is_array(row))
             fields_clear_array(row, object, release);
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
-        if (fields_is_array(row)) /* only after all arrays, which may share a count */
+        if (fields_is_array(row)) /* a count is zeroed only after all arrays are cleared, as several may share it */
             fields_store((char *)object + row->count_offset, row->count_size, 0);
         else if (fields_is_member(row) || row->kind == MESH_FIELD_REST_)
             fields_clear_value(row, (char *)object + row->offset, release);

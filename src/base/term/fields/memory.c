@@ -1,4 +1,4 @@
-/* The memory behind copied members: see memory.h. */
+/* Manages the memory of the strings, terms and lists that the library copies for a struct: see memory.h. */
 #include "base/term/fields/memory.h"
 
 #include <assert.h>
@@ -15,8 +15,8 @@
 
 enum {
     FIELDS_ALIGN = _Alignof(max_align_t),
-    FIELDS_SHRINK_BYTES = 4096, /* a larger block is checked for unused space periodically */
-    FIELDS_SHRINK_EVERY = 16,   /* the number of handlers between two such checks */
+    FIELDS_SHRINK_BYTES = 4096, /* a state's block above this size is checked for unused space periodically */
+    FIELDS_SHRINK_EVERY = 16,   /* the number of handler calls between two checks for unused space */
 };
 
 static size_t fields_round_up(size_t size, size_t multiple)
@@ -26,12 +26,12 @@ static size_t fields_round_up(size_t size, size_t multiple)
 
 /* ---- Values that a struct owns ---- */
 
-/* The addresses of owned values, which tell them from literals and views. The table grows only with what the program
- * has not freed. It stores only hashes, so that a leak checker still finds a lost value. */
+/* The set of values that the library has allocated for structs, which tells them apart from literals and views. It
+ * holds only what the program has not freed. It stores hashes of addresses, so that a leak checker still sees leaks. */
 static struct hash_table fields_owned_table;
 static struct spin fields_owned_lock; /* leaf lock for fields_owned_table */
 
-/* The function is a bijection, so equal hashes mean equal addresses. */
+/* Hashes an address. The function is a bijection, so equal hashes mean equal addresses. */
 static uint64_t fields_owned_hash(const void *address)
 {
     return __builtin_bswap64((uintptr_t)address * UINT64_C(0x9e3779b97f4a7c15));
@@ -48,7 +48,7 @@ static void *fields_allocate_owned(size_t size)
     return value;
 }
 
-/* Removes an address from the table. True: it was there, and the caller frees it. */
+/* Removes an address from the set of owned values. Returns true if it was there; the caller then frees the memory. */
 static bool fields_disown(const void *address)
 {
     spin_lock(&fields_owned_lock);
@@ -77,14 +77,14 @@ void fields_release_owned(const mesh_field *fields, void *object)
                        &(struct fields_visitor){.visit = fields_release_value, .wanted = FIELDS_COPIED});
 }
 
-/* Precedes the elements that the library has allocated with spare room. */
+/* The header before a list's elements, if the library has allocated them. It records how many elements fit. */
 struct fields_header {
     _Alignas(FIELDS_ALIGN) const struct fields_list *owner;
     size_t capacity;
 };
 
-/* Returns the capacity of a list, or 0 if its elements are not its own: the program may have assigned another list, or
- * any array. */
+/* Returns the capacity of a list, or 0 if the library has not allocated its elements for this very list. The program
+ * may have assigned it another list, or any array. */
 static size_t fields_capacity(const struct fields_list *list)
 {
     const struct fields_header *header = list->header;
@@ -100,7 +100,7 @@ static void fields_adopt(struct fields_list *list, struct fields_header *header,
     list->items = header + 1;
 }
 
-/* In a handler, a list that was emptied gets new elements, since a copy of it may still have the old ones. */
+/* In a handler, an emptied list gets new memory, since a copy of the list may still point to the old elements. */
 void *mesh_list_append(void *any_list, size_t element_size)
 {
     struct fields_list *list = any_list;
@@ -127,7 +127,7 @@ void fields_visit(const mesh_field *fields, void *object, struct fields_visitor 
         if ((pointers & v->wanted) == 0)
             continue;
         char *at = fields_values(row, object, &count);
-        if (row->count_size != 0 && count > row->capacity) /* invalid; writing the snapshot reports it */
+        if (row->count_size != 0 && count > row->capacity) /* skips an invalid count; writing the snapshot reports it */
             continue;
         v->member = fields_is_list(row) ? outer : row->name;
         for (; count > 0; count--, at += row->size)
@@ -147,17 +147,17 @@ void fields_visit_value(const mesh_field *row, void *at, struct fields_visitor *
 
 /* ---- Copying ---- */
 
-/* Copies values into free memory: lists from its start and strings from its end. Strings are constant, so members may
- * share one, which is why none may stay in the elements of a list. Once the memory is used up, it only measures, since
- * the elements of a list that was not copied may be read-only. */
+/* A visitor that copies values into a free range: lists from its start, and strings from its end. Strings are constant,
+ * so members may share one; for that reason no string may stay inside a list's elements. Once the range is used up, the
+ * mover only measures, since the elements of a list that was not copied may be read-only. */
 struct fields_mover {
-    struct fields_visitor visitor; /* must be first */
-    uint8_t *low, *high;           /* the free memory */
-    size_t missing;                /* the bytes that did not fit */
+    struct fields_visitor visitor; /* must be the first field */
+    uint8_t *low, *high;           /* the bounds of the free range */
+    size_t missing;                /* the number of bytes that did not fit into the free range */
     mesh_bytes lists;              /* lists in this range need no copy */
     mesh_bytes dead;
     const char *dangling;
-    bool owns; /* each value gets its own allocation, instead of the free memory */
+    bool owns; /* each value gets an allocation of its own, instead of a part of the free range */
 };
 
 static bool fields_may_write(const struct fields_mover *m)
@@ -201,7 +201,7 @@ static bool fields_move_list(struct fields_mover *m, const mesh_field *row, stru
     return true;
 }
 
-/* Copies one value. A const char *, mesh_bytes and mesh_term all begin with a pointer, which any length follows. */
+/* Copies the data of one value. A const char *, mesh_bytes and mesh_term all have a pointer first, then any length. */
 static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *at)
 {
     struct fields_mover *m = (struct fields_mover *)v;
@@ -216,7 +216,7 @@ static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *a
     char *copy = value.len > 0 ? fields_take(m, value.len + 1, false) : NULL;
     if (copy != NULL)
         bytes_to_text(copy, (mesh_bytes){value.data, value.len});
-    const void *empty = row->size == sizeof value ? NULL : ""; /* an empty term without data is nil */
+    const void *empty = row->size == sizeof value ? NULL : ""; /* an empty term gets NULL, which stands for nil */
     if (fields_may_write(m))
         memcpy(at, &(mesh_term){copy != NULL ? (void *)copy : empty, value.len, NULL}, row->size);
     return false;
@@ -255,12 +255,12 @@ void fields_own(const mesh_field *fields, void *object)
 /* ---- States ---- */
 
 struct fields_block {
-    uint8_t *low, *high; /* the free memory */
+    uint8_t *low, *high; /* the bounds of the block's free range */
     size_t size, handlers;
     _Alignas(FIELDS_ALIGN) uint8_t bytes[];
 };
 
-/* The result keeps the alignment that the struct's size implies. */
+/* The size is padded so that the struct with its pointer keeps the alignment that the struct's own size implies. */
 size_t fields_size_with_tail(size_t size)
 {
     return fields_round_up(size, sizeof(void *)) + (size % FIELDS_ALIGN == 0 ? FIELDS_ALIGN : sizeof(void *));

@@ -1,4 +1,4 @@
-/* The messages of typed methods: see method.h. The texts of mismatches are those of mesh/cpp/dispatch.hpp. */
+/* The messages of typed methods: see method.h. The error texts match those of C++, in mesh/cpp/dispatch.hpp. */
 #include "base/term/fields/method.h"
 
 #include <inttypes.h>
@@ -31,7 +31,7 @@ int method_check(const mesh_typed_method_ *type, struct fields_fault *fault)
     return error == MESH_OK ? error : fields_fail_in(fault, error, type->name);
 }
 
-/* Appends a const char * or a mesh_bytes if it is short and the buffer has room. */
+/* Appends a const char * or a mesh_bytes as a binary. Returns false unless it is short and the buffer has room. */
 static ON_PATH bool method_write_short(const mesh_field *row, const void *at, mesh_buf *out)
 {
     const mesh_bytes bytes =
@@ -93,7 +93,7 @@ const mesh_method *method_find(const mesh_method *methods, mesh_bytes name)
     return methods->name != NULL ? methods : NULL;
 }
 
-/* The bytes and terms among the arguments are views, since the message lasts as long as the handler. */
+/* Reads one argument. Bytes and terms are not copied, since the message lasts as long as the handler runs. */
 static int method_read_argument(const mesh_field *row, void *at, mesh_reader *r, struct fields_input *in,
                                 struct fields_fault *fault)
 {

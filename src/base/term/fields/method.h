@@ -1,5 +1,6 @@
-/* The messages of typed methods (mesh/actor.h): {:add, Item}, or :total without arguments. A list and a string are read
- * too, as JSON sends them. The arguments are stored in a struct, the *frame*, and are converted like any members.
+/* The messages of typed methods (mesh/actor.h): {:add, Item}, or :total without arguments. A list or a string is
+ * accepted in place of the tuple or the atom, as JSON sends them. The arguments are stored in a struct, the *frame*,
+ * and are converted like any members.
  *
  * Most arguments and results are small integers or short strings, which have inline shortcuts. */
 #ifndef BASE_TERM_FIELDS_METHOD_H
@@ -17,7 +18,7 @@ static inline bool module_is_typed_c(const mesh_module *module)
     return (module->traits & MESH_MODULE_TYPED_) != 0;
 }
 
-/* Returns the typed description of a method, or NULL for a MESH_METHOD. */
+/* Returns the description of a typed method's parameters and result, or NULL for a method declared with MESH_METHOD. */
 static inline const mesh_typed_method_ *method_type_of(const mesh_method *method)
 {
     return method->reserved[0];
@@ -32,10 +33,10 @@ static inline bool method_is_client(const mesh_field *parameter)
 /* Validates the types of a method's parameters and result. Returns MESH_EINVAL if one is invalid. */
 int method_check(const mesh_typed_method_ *type, struct fields_fault *fault);
 
-/* Replaces the content of out with the message that carries a frame's arguments. Errors: those of fields_write. */
+/* Replaces the content of out with the message for a typed method's arguments. Errors: those of fields_write. */
 int method_write_message(const mesh_frame_ *frame, mesh_buf *out, struct fields_fault *fault);
 
-/* A message whose name has been read. */
+/* A typed method's message, of which the name has been read and the arguments are next. */
 struct method_message {
     mesh_bytes name;
     mesh_reader arguments;
@@ -49,8 +50,8 @@ bool method_open_message(mesh_term message, bool takes_string, struct method_mes
 /* Returns the method with this name, or NULL. */
 const mesh_method *method_find(const mesh_method *methods, mesh_bytes name);
 
-/* Reads all arguments into a frame, from the parameter `first` on. Errors: MESH_ENOMATCH, with the problem in *why;
- * MESH_ENOMEM. */
+/* Reads a message's arguments into their struct (the frame), starting at the parameter `first`. Returns MESH_ENOMATCH,
+ * with the problem in *why, or MESH_ENOMEM on failure. */
 int method_read_arguments(const mesh_field *first, struct method_message *message, struct fields_input *in,
                           mesh_frame_ *frame, mesh_reason *why);
 
@@ -60,7 +61,8 @@ static ON_PATH bool method_is_word(const mesh_field *row)
     return (uint8_t)(row->kind - MESH_FIELD_INT_) <= MESH_FIELD_UINT_ - MESH_FIELD_INT_ && row->size >= 4;
 }
 
-/* Reads a valid term into a 4- or 8-byte integer, and returns the term's end. NULL: it is not 0 to INT32_MAX. */
+/* Reads a valid term into a 4- or 8-byte integer, and returns the term's end. Returns NULL unless the term is an
+ * integer from 0 to INT32_MAX. */
 static ON_PATH const uint8_t *method_read_word(const mesh_field *row, const uint8_t *term, void *at)
 {
     uint32_t value = 0;
@@ -68,7 +70,7 @@ static ON_PATH const uint8_t *method_read_word(const mesh_field *row, const uint
         value = term[1];
     else if (term[0] != TAG_INTEGER || (value = load_be32(term + 1)) > INT32_MAX)
         return NULL;
-    if (row->size == sizeof value) /* the fortified memcpy would be a call */
+    if (row->size == sizeof value) /* the builtin is used because the fortified memcpy would not be inlined */
         __builtin_memcpy(at, &value, sizeof value);
     else
         __builtin_memcpy(at, &(uint64_t){value}, sizeof(uint64_t));
@@ -88,7 +90,7 @@ static ON_PATH uint8_t *method_write_word(const mesh_field *row, const void *at,
     return row->kind == MESH_FIELD_INT_ ? wire_put_int(to, (int64_t)whole) : wire_put_uint(to, whole);
 }
 
-enum { METHOD_BINARY_HEAD = 5 }; /* the tag and the length */
+enum { METHOD_BINARY_HEAD = 5 }; /* the size of a binary's tag and length */
 
 /* Whether a row is for a const char * or a mesh_bytes. */
 static ON_PATH bool method_is_binary(const mesh_field *row)

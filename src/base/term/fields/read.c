@@ -27,9 +27,9 @@ void (*fields_on_unknown)(mesh_reader key);
 struct fields_map {
     const mesh_field *fields;
     void *object;
-    mesh_term *rest; /* receives the unknown fields; NULL: they are refused */
+    mesh_term *rest; /* receives the unknown fields; if it is NULL, they are refused */
     struct fields_input *in;
-    bool copies_rest; /* `rest` is a view, and not owned */
+    bool copies_rest; /* *rest gets a view of a copy in the arena, instead of a term that it owns */
     bool has_conversions;
     bool needs_second_pass;
     const mesh_field *next; /* the row that the next key probably names */
@@ -41,7 +41,7 @@ static int fields_read_struct(const mesh_field *fields, void *object, mesh_reade
 static int fields_read_copy(const mesh_arg *value, mesh_term term, enum fields_source source, void **copy,
                             struct fields_fault *fault);
 
-/* Relaxed: it points to a constant, and a node sets it before it runs a handler. */
+/* The runtime's callbacks. Relaxed accesses suffice: it points to a constant, and is set before any handler runs. */
 static _Atomic(const struct fields_host *) fields_host;
 
 void fields_set_host(const struct fields_host *host)
@@ -88,7 +88,7 @@ __attribute__((noinline, cold)) static int fields_refuse(struct fields_fault *fa
     return fields_fail(fault, MESH_ENOMATCH, "%s %s", text, fields_show(r, shown, sizeof shown));
 }
 
-/* Fails with "expected X, got TERM". X is `name` for a typed method, and otherwise `description`. */
+/* Fails with "expected X, got TERM", where X is `name` in a typed method's message, and `description` elsewhere. */
 __attribute__((noinline, cold)) static int fields_expect(const struct fields_input *in, struct fields_fault *fault,
                                                          const char *description, const char *name, mesh_reader r)
 {
@@ -121,7 +121,7 @@ static int fields_charge(struct fields_input *in, uint64_t size, struct fields_f
     return MESH_OK;
 }
 
-/* Replaces a view with a NUL-terminated copy. */
+/* Copies the bytes of *view into the read's arena, with a NUL after them, and makes *view point to the copy. */
 static int fields_copy(struct fields_input *in, mesh_bytes *view, struct fields_fault *fault)
 {
     if (fields_charge(in, view->len + 1, fault) != MESH_OK)
@@ -164,7 +164,7 @@ static int fields_read_integer(const mesh_field *row, void *at, mesh_reader *r, 
     return MESH_OK;
 }
 
-/* Reads an integer of any size, because JSON writes 1e20 with 21 digits. The result may be infinite. */
+/* Reads an integer of any size as a double, since JSON writes 1e20 with 21 digits. The result may be infinite. */
 static bool fields_read_rounded(mesh_reader *r, double *value, bool *rounded)
 {
     uint8_t scratch[4];
@@ -178,7 +178,7 @@ static bool fields_read_rounded(mesh_reader *r, double *value, bool *rounded)
     for (size_t i = magnitude.len; i > dropped; i--)
         top = top << 8 | bytes[i - 1];
     for (size_t i = 0; i < dropped; i++)
-        top |= bytes[i] != 0; /* breaks a tie in rounding */
+        top |= bytes[i] != 0; /* a sticky bit for the dropped bytes, so that a near tie rounds correctly */
     *value = dropped > DBL_MAX_EXP / 8 ? HUGE_VAL : ldexp((double)top, 8 * (int)dropped);
     *value = negative ? -*value : *value;
     *rounded = top != 0 && top >> __builtin_ctzll(top) >> DBL_MANT_DIG != 0;
@@ -253,7 +253,7 @@ static int fields_read_term(const mesh_field *row, mesh_term *at, mesh_reader *r
     return fields_set_term(in, row->kind == MESH_FIELD_TERM_, view, at, fault);
 }
 
-/* Reads a mesh_client. It can only be a parameter, so it may point into the message, which outlasts it. */
+/* Reads a mesh_client. A client can only be a parameter, so its members may point into the handler's message. */
 static int fields_read_client(void *at, mesh_reader *r, struct fields_input *in, struct fields_fault *fault)
 {
     const mesh_reader start = *r;
@@ -315,7 +315,7 @@ int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, struct fi
 
 /* ---- Arrays ---- */
 
-/* Returns the lowest capacity of the arrays that have this array's count. */
+/* Returns the lowest capacity among the arrays that share this array's count member. */
 static uint32_t fields_shared_capacity(const mesh_field *fields, const mesh_field *array)
 {
     uint32_t capacity = array->capacity;
@@ -325,8 +325,8 @@ static uint32_t fields_shared_capacity(const mesh_field *fields, const mesh_fiel
     return capacity;
 }
 
-/* Sets an array's count, and then its defaults, so that they are freed after an error. The first of the arrays that
- * share a count sets the defaults of all, since the map may lack the others. */
+/* Sets an array's count, and then its elements' defaults; in that order, the defaults are freed after an error. The
+ * first of several arrays that share a count sets the defaults of all, since the map may lack the others. */
 static int fields_set_count(const struct fields_map *map, const mesh_field *array, uint32_t count)
 {
     const bool is_first = fields_count(array, map->object) == 0;
@@ -342,7 +342,7 @@ static int fields_set_count(const struct fields_map *map, const mesh_field *arra
     return error;
 }
 
-/* Each of these prepares an array for `count` elements, which get their defaults. */
+/* Prepares an array with a count member for `count` elements, which get their defaults. */
 
 static int fields_open_counted(const struct fields_map *map, const mesh_field *row, uint32_t count,
                                struct fields_fault *fault)
@@ -357,7 +357,7 @@ static int fields_open_counted(const struct fields_map *map, const mesh_field *r
     return fields_set_count(map, row, count) == MESH_OK ? MESH_OK : fields_no_memory(fault);
 }
 
-/* Checks the length of a fixed array's list. A saved one may be shorter, so a later build can enlarge the array. */
+/* Checks the length of the list for a fixed array. A saved list may be shorter, so a build can enlarge the array. */
 static int fields_open_fixed(const struct fields_map *map, const mesh_field *row, uint32_t count, const void *at,
                              struct fields_fault *fault)
 {
@@ -402,7 +402,8 @@ static int fields_read_array(const struct fields_map *map, const mesh_field *row
 
 /* ---- Maps ---- */
 
-/* Reads a key, and returns its row: a conversion if there is one, and the member for an old name. NULL: unknown. */
+/* Reads a map key and returns its row, or NULL if the key is unknown. A MESH_CONVERT row takes precedence, and an old
+ * name (MESH_RENAMED) yields its member's row. */
 static const mesh_field *fields_read_key(struct fields_map *map, mesh_reader *r)
 {
     mesh_bytes name;
@@ -424,8 +425,9 @@ static const mesh_field *fields_read_key(struct fields_map *map, mesh_reader *r)
     return found;
 }
 
-/* Whether the pair at r is only a default, saved before the field with the old name by a build that renamed the member
- * without MESH_RENAMED. `later` counts the pairs after it. */
+/* Whether the pair at r must be skipped in favour of a later pair with the member's old name. A build that renamed the
+ * member without MESH_RENAMED saves both: the default under the new name, then the real value under the old one.
+ * `later` is the number of pairs after this one. */
 __attribute__((noinline)) static bool fields_is_superseded(struct fields_map *map, const mesh_field *row, mesh_reader r,
                                                            uint32_t later, struct fields_fault *fault)
 {
@@ -483,7 +485,7 @@ static int fields_convert(const mesh_field *row, void *object, mesh_reader *r, s
     return row->name != NULL ? fields_fail_in(fault, error, row->name) : error;
 }
 
-/* Returns the member that writes the field of a conversion, or NULL. */
+/* Returns the member that is saved under the name that a MESH_CONVERT row converts, or NULL. */
 static const mesh_field *fields_converted_member(const mesh_field *fields, const mesh_field *conversion)
 {
     const mesh_field *member = NULL;
@@ -495,8 +497,8 @@ static const mesh_field *fields_converted_member(const mesh_field *fields, const
     return NULL;
 }
 
-/* Whether a member that was converted from `saved` would change again if its struct were saved and read. A failure of
- * that write is left for the real one to report, and one of that read is a warning. */
+/* Whether a member that was converted from `saved` would change again if its struct were saved and loaded. If this
+ * trial write fails, the real save reports that later. If the trial read fails, it logs a warning. */
 static bool fields_converts_again(const struct fields_map *map, const mesh_field *member, mesh_term saved,
                                   struct fields_fault *fault)
 {
@@ -520,8 +522,8 @@ static bool fields_converts_again(const struct fields_map *map, const mesh_field
     return error == MESH_OK && !mesh_term_equal(mesh_buf_term(&once), mesh_buf_term(&again));
 }
 
-/* Reports conversions that would change a value again at each load. Only a FIELDS_FINAL state is refused, since
- * otherwise the module may yet raise a version number that stops them. r is at the first key. */
+/* Reports conversions that would change a value again at each load. Only a FIELDS_FINAL state is refused; otherwise the
+ * module's restore may still raise a version number that stops them. The reader is at the map's first key. */
 __attribute__((noinline)) static int fields_check_conversions(struct fields_map *map, mesh_reader r, uint32_t pairs,
                                                               struct fields_fault *fault)
 {
@@ -542,7 +544,7 @@ __attribute__((noinline)) static int fields_check_conversions(struct fields_map 
     return MESH_OK;
 }
 
-/* Runs the conversions, and collects the unknown pairs. r is at the first key. */
+/* The second pass over a map: runs the conversions, and collects the unknown pairs. The reader is at the first key. */
 __attribute__((noinline)) static int fields_read_others(struct fields_map *map, mesh_reader r, uint32_t pairs,
                                                         struct fields_fault *fault)
 {
@@ -631,7 +633,7 @@ int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bo
     return fields_read_struct(fields, object, &r, rest, &in, fault);
 }
 
-/* ---- Atomic reads ---- */
+/* ---- All-or-nothing reads ---- */
 
 static int fields_read_copy(const mesh_arg *value, mesh_term term, enum fields_source source, void **copy,
                             struct fields_fault *fault)

@@ -17,7 +17,7 @@ static int fields_wrote(struct fields_fault *fault, int error)
     return error == MESH_OK ? MESH_OK : fields_fail(fault, error, "%s", mesh_strerror(error));
 }
 
-/* Writes a name as an atom. Has a fast path, because half of all terms are names, nearly always short and ASCII. */
+/* Writes a name as an atom. It has a fast path, because half of all terms are names, nearly always short and ASCII. */
 static int fields_write_name(const char *name, mesh_buf *out, struct fields_fault *fault)
 {
     uint8_t *to = out->data + out->len;
@@ -117,7 +117,7 @@ static int fields_write_array(const mesh_field *row, const void *object, mesh_bu
     return error == MESH_OK ? fields_wrote(fault, mesh_put_empty(out)) : error;
 }
 
-/* Writes a member's key, which is its oldest name, and its value. */
+/* Writes a member's key and value. The key is the oldest name of a renamed member. */
 static int fields_write_member(const mesh_field *row, const void *object, mesh_buf *out, struct fields_fault *fault)
 {
     const mesh_field *oldest = row;

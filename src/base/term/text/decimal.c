@@ -1,5 +1,6 @@
-/* Both conversions multiply by the leading 128 bits of a power of ten. That product is exact for the powers from 0 to
- * 27, and otherwise too small by a few units of its last bit. If the error could change the rounding, they give up. */
+/* Conversion between doubles and decimal digits: see decimal.h. Both directions multiply by the leading 128 bits of a
+ * power of ten. That product is exact for the powers from 0 to 27, and otherwise too small by a few units of its last
+ * bit. If the error could change the rounding, the conversion gives up. */
 #include "base/term/text/decimal.h"
 
 #include <float.h>
@@ -8,8 +9,8 @@
 __extension__ typedef unsigned __int128 decimal_wide;
 
 enum {
-    DECIMAL_STEP = 28,                 /* 5^27 is the last power that fits 64 bits */
-    DECIMAL_RANGE = 12 * DECIMAL_STEP, /* the largest power of ten, positive or negative */
+    DECIMAL_STEP = 28,                 /* the spacing of decimal_steps; 5^27 is the last power that fits 64 bits */
+    DECIMAL_RANGE = 12 * DECIMAL_STEP, /* the largest supported exponent of ten, positive or negative */
     DECIMAL_ERROR = 16,                /* a bound on the error of any product, in units of its last bit */
 };
 
@@ -65,7 +66,7 @@ static decimal_wide decimal_multiply(decimal_wide a, uint64_t b)
     return (a >> 64) * b + ((decimal_wide)(uint64_t)a * b >> 64);
 }
 
-/* Returns the leading bits of 10^k, which are those of 5^k. The highest stands for 2^*log2. */
+/* Returns the leading 128 bits of 10^k, which equal those of 5^k. The highest of them stands for 2^(*log2). */
 static decimal_wide decimal_power(int k, int *log2)
 {
     const uint64_t *step = decimal_steps[(unsigned)(k + DECIMAL_RANGE) / DECIMAL_STEP];
@@ -111,7 +112,7 @@ bool decimal_of_double(double value, struct decimal *out)
     const int exponent = (int)(bits >> 52) - 1023;
     const int k = 16 - (((exponent * 78913 + (512 << 18)) >> 18) - 512); /* exponent × log10(2), rounded down */
     const decimal_wide power = decimal_power(k, &log2), error = k >= 0 && k < DECIMAL_STEP ? 0 : DECIMAL_ERROR;
-    /* value × 10^k, which has 17 or 18 digits, and half the gap to the next double. Both have 64 bits of fraction. */
+    /* Computes value × 10^k (17 or 18 digits), and half the gap to the next double, each with 64 fraction bits. */
     const int shift = 62 - exponent - log2;
     const decimal_wide scaled = decimal_multiply(power, mantissa << 11) >> shift, half_gap = power >> (54 + shift);
     const uint64_t whole = (uint64_t)(scaled >> 64), finest = whole < UINT64_C(100000000000000000) ? 1 : 10;

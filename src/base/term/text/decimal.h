@@ -1,5 +1,5 @@
 /* Conversion between doubles and decimal digits, in integer arithmetic. The results are correctly rounded, as those of
- * strtod and printf are. In rare cases a function returns false, and the caller asks those instead. Thread-safe. */
+ * strtod and printf are. In rare cases a function returns false, and the caller falls back on them. Thread-safe. */
 #ifndef BASE_TERM_TEXT_DECIMAL_H
 #define BASE_TERM_TEXT_DECIMAL_H
 
@@ -14,10 +14,10 @@ struct decimal {
 
 bool decimal_to_double(struct decimal d, double *out);
 
-/* Rounds a positive, finite value to 15, 16 or 17 digits: the fewest that read back as the value. Zeros may follow. */
+/* Rounds a positive, finite value to the fewest of 15, 16 or 17 digits that round-trip. They may end in zeros. */
 bool decimal_of_double(double value, struct decimal *out);
 
-/* Writes the up to 20 digits of n before `end`, and returns the first. */
+/* Writes the decimal digits of n, at most 20, so that they end at `end`. Returns the address of the first digit. */
 static inline char *decimal_put_digits(char *end, uint64_t n)
 {
     do

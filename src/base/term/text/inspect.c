@@ -26,13 +26,13 @@ enum inspect_frame_kind {
 
 struct inspect_frame {
     enum inspect_frame_kind kind;
-    bool keys;     /* list, map, set: use keyword syntax, `key: value` */
+    bool keys;     /* for a list, map or set: it prints in keyword syntax, `key: value` */
     bool first;    /* no element printed yet */
-    bool value;    /* map: the value is next */
-    bool tail;     /* list: the improper tail has been printed */
-    uint32_t next; /* tuple: elements left; map, set: index of the next entry; plain map: pairs left */
+    bool value;    /* for a map: the key has been printed, and its value is next */
+    bool tail;     /* for a list: its improper tail has been printed */
+    uint32_t next; /* the index of a sorted map's or set's next entry; for a tuple or plain map, how many are left */
     struct list_iterator list;
-    struct entries *map; /* set: the keys are its elements */
+    struct entries *map; /* the sorted entries of a map, or of a set, whose elements are the keys */
 };
 
 struct inspect_printer {
@@ -200,7 +200,7 @@ static void inspect_remove_entry(struct entries *map, uint32_t i)
         memmove(&map->list[i], &map->list[i + 1], (--map->count - i) * sizeof *map->list);
 }
 
-/* Returns a map's sorted entries, or NULL with lookahead.error set (MESH_ETOOBIG: over budget). */
+/* Returns a map's sorted entries, or NULL with lookahead.error set. MESH_ETOOBIG means that the budget is used up. */
 static struct entries *inspect_sort_map(struct inspect_printer *p, const struct head *h)
 {
     struct entries *map = malloc(sizeof *map);
@@ -373,11 +373,11 @@ static void inspect_print_key_here(struct inspect_printer *p)
     print_key(&p->text, head_atom(&h, scratch));
 }
 
-/* Prints the list or set element at p->at; with `pair`, a 2-tuple in keyword syntax. */
+/* Prints the list or set element at p->at. If `pair` is true, it is a 2-tuple, and prints as `key: value`. */
 static void inspect_print_element(struct inspect_printer *p, bool pair)
 {
     if (pair) {
-        p->at += 2; /* a small tuple's header; a large tuple's has 5 bytes */
+        p->at += 2; /* skips the tuple's header, which has 2 bytes, or 5 for a large tuple */
         if (p->at[-2] == TAG_LARGE_TUPLE)
             p->at += 3;
         inspect_print_key_here(p);

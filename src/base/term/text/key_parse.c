@@ -1,4 +1,4 @@
-/* Reads a key, or the value of a tag, from the text that a person has typed. Pure. */
+/* Parses a table's key, or the value of a tag, from text that a person has typed. The functions are pure. */
 #include <mesh/find.h>
 #include <mesh/table.h>
 
@@ -6,14 +6,14 @@
 
 #include "base/term/local_buf.h"
 
-/* Whether the text can only be meant as a term, so that a syntax error is one. */
+/* Whether the text can only be meant as a term, so that after a syntax error it is not taken as a plain string. */
 static bool key_parse_is_term(mesh_bytes text)
 {
     const char *first = text.data;
     return text.len > 0 && *first != '\0' && strchr("\"<{:", *first) != NULL;
 }
 
-/* Whether Elixir would read the text as something that few people mean: an alias, or 007 as 7. */
+/* Whether the text is taken as a string, since few people mean what Elixir would read: an alias, or 007 as 7. */
 static bool key_parse_is_word(mesh_bytes text)
 {
     const char *c = text.data;

@@ -60,7 +60,7 @@ static int literal_scan_integer(struct scan *s, mesh_buf *buf)
     return MESH_EINVAL;
 }
 
-/* The default step is 1, or -1 for a descending range, as in Elixir 1.14. */
+/* Parses first..last or first..last//step. The default step is 1, or -1 for a descending range, as in Elixir 1.14. */
 static int literal_scan_steps(struct scan *s, mesh_buf *first, mesh_buf *last, mesh_buf *step)
 {
     int error = literal_scan_integer(s, first);
@@ -89,7 +89,7 @@ int literal_scan_range(struct scan *s, mesh_buf *out)
 
 /* ---- dates and times --------------------------------------------------------------------------------------------- */
 
-/* Fields of Elixir's Calendar.ISO. */
+/* The fields of a date and a time in Elixir's Calendar.ISO. */
 struct literal_datetime {
     int year, month, day;
     int hour, minute, second;
@@ -123,7 +123,7 @@ static bool literal_match_time(mesh_term map, struct literal_datetime *m)
            literal_is_time(m);
 }
 
-/* Prints the date, the time or both, as the sigil with this letter has them. */
+/* Prints the date (letter 'D'), the time ('T') or both (any other letter), as they appear inside a sigil. */
 static void literal_put_datetime(struct print *p, char letter, const struct literal_datetime *m)
 {
     char text[60];
@@ -158,7 +158,7 @@ static bool literal_is_zone_name(mesh_bytes text)
     return text.len > 0;
 }
 
-/* A UTC time prints as a sigil. Other zones have no parseable form. */
+/* Prints a DateTime. In UTC it becomes a ~U sigil; other zones print as #DateTime<…>, which cannot be parsed. */
 static bool literal_print_datetime(struct print *p, mesh_term map)
 {
     struct literal_datetime m;
@@ -289,7 +289,7 @@ static bool literal_is_source(mesh_bytes text)
     return true;
 }
 
-/* Prints the source between the slashes. Unescaped slashes get a backslash; existing escapes are preserved. */
+/* Prints a regular expression's source. Unescaped slashes get a backslash; existing escapes are preserved. */
 static void literal_print_source(struct print *p, mesh_bytes text)
 {
     const char *bytes = text.data;
@@ -308,7 +308,7 @@ static void literal_print_source(struct print *p, mesh_bytes text)
     }
 }
 
-/* The compiled pattern is omitted, so the output cannot be parsed back. */
+/* Prints a Regex as ~r/…/. The compiled pattern is omitted, so the output cannot be parsed back. */
 static bool literal_print_regex(struct print *p, mesh_term map)
 {
     mesh_bytes options = {"", 0}, source;

@@ -18,8 +18,8 @@ bool literal_print(struct print *p, mesh_bytes name, mesh_term map, uint32_t cou
 /* Whether the input continues with an integer and "..". */
 bool literal_is_range(const struct scan *s);
 
-/* Each parses one literal and appends its term. On MESH_EINVAL, s is at the error. */
+/* Each of these parses one literal and appends its term. On MESH_EINVAL, the scanner is left at the error. */
 int literal_scan_range(struct scan *s, mesh_buf *out);
-int literal_scan_sigil(struct scan *s, mesh_buf *out); /* at ~D, ~T, ~N or ~U */
+int literal_scan_sigil(struct scan *s, mesh_buf *out); /* the input is at ~D, ~T, ~N or ~U */
 
 #endif

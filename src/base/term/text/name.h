@@ -10,8 +10,8 @@ enum name_kind { NAME_QUOTED, NAME_PLAIN, NAME_ALIAS };
  * Greek, Cyrillic, Chinese, Japanese and Korean are always quoted. The parser accepts both forms. */
 enum name_kind name_kind_of(mesh_bytes name);
 
-/* Each returns the length of the identifier, dotted alias or operator at the start of text, or 0 if there is none.
- * Non-ASCII characters count as letters. */
+/* Each of these returns the length of the identifier, dotted alias or operator at the start of text, or 0 if there is
+ * none. Non-ASCII characters count as letters. */
 size_t name_identifier(const char *text, size_t len);
 size_t name_alias(const char *text, size_t len);
 size_t name_operator(const char *text, size_t len);

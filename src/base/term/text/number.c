@@ -13,8 +13,8 @@
 #include "base/term/text/decimal.h"
 #include "base/util/utf8.h"
 
-/* The slow path, for a value on which decimal_of_double gives up. The search starts at DBL_DIG digits, which a normal
- * double always preserves; a shorter result appears there with trailing zeros. */
+/* Finds a double's shortest digits with snprintf and strtod, if decimal_of_double has given up. The search starts at
+ * DBL_DIG digits, which a normal double always preserves; a shorter result appears there with trailing zeros. */
 static struct decimal number_search_digits(double value)
 {
     for (int precision = isnormal(value) ? DBL_DIG - 1 : 0;; precision++) {
@@ -52,7 +52,7 @@ static char *number_put(char *out, const char *from, long len)
     return len > 0 ? mempcpy(out, from, (size_t)len) : out;
 }
 
-/* Follows Erlang's float_to_binary(short): no exponent below 10^16, unless it shortens a small number. */
+/* The format is that of Erlang's float_to_binary(short): below 10^16, only very small numbers get an exponent. */
 size_t number_float_text(double value, char text[NUMBER_FLOAT_MAX])
 {
     static const char zeros[] = "0000000000000000";
@@ -167,7 +167,7 @@ int number_integer_text(bool negative, mesh_bytes magnitude, mesh_buf *out)
     return mesh_buf_append(out, digits + at, sizeof digits - at);
 }
 
-/* Hexadecimal digits map directly to bytes, in reverse order. */
+/* Appends the integer for hexadecimal digits. Each pair of digits is one byte of the magnitude, in reverse order. */
 static int number_hex_integer(bool negative, const char *digits, size_t len, mesh_buf *out)
 {
     LOCAL_BUF(magnitude);

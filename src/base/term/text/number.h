@@ -6,8 +6,8 @@
 
 #define NUMBER_FLOAT_MAX 32
 
-/* Limits of decimal conversion, which takes quadratic time. Larger integers print as 0x…; longer decimals are
- * rejected. */
+/* The largest integers that are converted to and from decimal, which takes quadratic time. Larger ones print in
+ * hexadecimal, and longer decimal texts are rejected. */
 #define NUMBER_DECIMAL_BYTES 1024
 #define NUMBER_DECIMAL_DIGITS 2466
 
@@ -20,7 +20,7 @@ bool number_float(const char *text, size_t len, double *out);
 /* Appends an integer as text. The magnitude is little-endian. */
 int number_integer_text(bool negative, mesh_bytes magnitude, mesh_buf *out);
 
-/* Appends the integer term for valid digits of base 10 or 16. MESH_EINVAL: too many digits. */
+/* Appends the integer term for valid digits of base 10 or 16. Returns MESH_EINVAL if there are too many digits. */
 int number_integer(bool negative, const char *digits, size_t len, unsigned base, mesh_buf *out);
 
 #endif

@@ -100,7 +100,7 @@ static int parse_widen_tuple(struct term_parser *p, struct parse_frame *f)
     return MESH_OK;
 }
 
-/* Like head_skip, for compiled patterns. Sets *hole if the term contains a placeholder. */
+/* Skips one term of a compiled pattern, and returns its end. Sets *hole if the term contains a placeholder. */
 static const uint8_t *parse_skip_code(const uint8_t *at, const uint8_t *end, bool *hole)
 {
     for (uint64_t left = 1; left > 0; left--) {
@@ -281,7 +281,7 @@ static int parse_open_set(struct term_parser *p)
         return error;
     parse_top(p)->bracket = ')';
     parse_top(p)->count = 3;
-    parse_top(p)->expected = EXPECT_TAIL; /* the inner map is the last value */
+    parse_top(p)->expected = EXPECT_TAIL; /* the map of the elements is the struct's last value */
     error = mesh_put_atom(p->out, mesh_str("__struct__"));
     error = error ? error : mesh_put_atom(p->out, mesh_str("Elixir.MapSet"));
     error = error ? error : mesh_put_atom(p->out, mesh_str("version"));

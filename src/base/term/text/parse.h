@@ -17,7 +17,7 @@ enum hole {
     HOLE_PID,
     HOLE_REF,
     HOLE_STRUCT,
-    HOLE_ANY, /* `_`: takes no argument */
+    HOLE_ANY, /* the wildcard `_`, which takes no argument */
     HOLE_END,
 };
 
@@ -33,8 +33,8 @@ struct holes {
     uint32_t column[PARSE_MAX_HOLES];
 };
 
-/* Parses text and appends the term, nested at most max_depth (up to MESH_TERM_MAX_DEPTH) deep. holes receives a
- * pattern's placeholders; NULL forbids them. Errors and *column are as in mesh_parse, but column is required. */
+/* Parses text and appends the term, which may nest max_depth deep (at most MESH_TERM_MAX_DEPTH). holes receives a
+ * pattern's placeholders; if it is NULL, they are errors. It fails like mesh_parse, but column must not be NULL. */
 int parse_text(const char *text, size_t len, uint32_t max_depth, struct holes *holes, mesh_buf *out, size_t *column);
 
 #endif

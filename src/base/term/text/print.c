@@ -29,7 +29,7 @@ static char print_escape_letter(uint32_t c)
     return c == 27 ? 'e' : c == 127 ? 'd' : 0;
 }
 
-/* Elixir's String.printable? for one character. */
+/* Whether a character is printable by the rules of Elixir's String.printable?. */
 static bool print_is_printable(uint32_t c)
 {
     if (c < 0xA0)

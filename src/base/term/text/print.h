@@ -26,7 +26,7 @@ bool print_is_plain(uint32_t c);
 /* Prints quoted text with Elixir's escapes. */
 void print_quoted(struct print *p, mesh_bytes text, char quote);
 
-/* Print an atom as a term (":ok", "Foo", "nil"), or as a key in keyword syntax ("ok: "). */
+/* These print an atom as a term (":ok", "Foo", "nil"), or as a key in keyword syntax ("ok: "). */
 void print_atom(struct print *p, mesh_bytes name);
 void print_key(struct print *p, mesh_bytes name);
 

@@ -81,7 +81,7 @@ int scan_number(struct scan *s, mesh_buf *out)
     return error;
 }
 
-/* Parses the number after \x or \u: {1 to 6 digits}, or exactly `width` digits (0: 1 or 2). */
+/* Parses the hexadecimal number after \x or \u: 1 to 6 digits in braces, or else `width` digits (1 or 2 if it is 0). */
 static bool scan_escape_number(struct scan *s, unsigned width, uint32_t *value)
 {
     bool braces = scan_word(s, "{");
@@ -194,7 +194,7 @@ static int scan_small_number(struct scan *s, unsigned max, unsigned *out)
     return MESH_OK;
 }
 
-/* Parses one element between << and >>. A partial byte, which must be the last, sets *last_bits. */
+/* Parses one element between << and >>. For a partial byte, which must come last, it sets *last_bits to its size. */
 static int scan_bits_element(struct scan *s, mesh_buf *raw, unsigned *last_bits)
 {
     unsigned value = 0;

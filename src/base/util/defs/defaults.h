@@ -9,7 +9,7 @@ enum {
     DEFAULT_MAX_MAILBOX = 4096,
     DEFAULT_MAX_STATE = 64 << 20,
     DEFAULT_MAX_TABLE_CACHE = 16 << 20,
-    DEFAULT_MAX_STORE_MEMORY = 64 << 20, /* store/file/file_merge.c describes how the limit is kept */
+    DEFAULT_MAX_STORE_MEMORY = 64 << 20, /* the memory limit of a file store, which store/file/file_merge.c enforces */
     DEFAULT_MAX_SHARD = 1 << 20,
     DEFAULT_MAX_THREADS = 512,
     DEFAULT_DRAIN_MS = 5000,

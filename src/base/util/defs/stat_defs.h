@@ -5,7 +5,7 @@
 
 #include <mesh/stats.h>
 
-/* In the order of /stats and /metrics:
+/* Lists the statistics, in the order in which /stats and /metrics show them. There are two kinds of rows:
  *
  *    COUNTER(enumerator, field, metric, help)   an event that the runtime counts for each capability and module
  *    STAT(field, metric, help)                  any other number; node_read_stats collects it */
@@ -69,11 +69,11 @@
 #define STAT_IGNORE(...)
 enum counter { STAT_LIST(STAT_ENUMERATOR, STAT_IGNORE) COUNTERS };
 
-/* A uint64_t field of a struct of statistics. */
+/* Describes one uint64_t field of a struct of statistics. */
 struct stat_def {
     size_t offset;
     const char *key;
-    const char *metric; /* Prometheus name without "mesh_" (counters end in _total); NULL: exported separately */
+    const char *metric; /* the Prometheus name without "mesh_" (counters end in _total); NULL if exported separately */
     const char *help;
 };
 

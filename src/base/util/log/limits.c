@@ -9,8 +9,8 @@
 struct limits {
     void (*wake)(void *context);
     void *context;
-    /* Whether limits_report has work. Set after a count is raised, and cleared before the counts are read. Sequentially
-     * consistent like the counts, so that limits_report sees a count or leaves the flag set. */
+    /* Whether limits_report has work. It is set after a count is raised, and cleared before the counts are read. The
+     * flag and the counts are sequentially consistent, so limits_report either sees a count or leaves the flag set. */
     _Atomic bool unreported;
     _Atomic uint64_t count[LIMITS_COUNT];
 

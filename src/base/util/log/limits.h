@@ -1,8 +1,8 @@
 /* The limits of a node's tables and queues, and how often each was reached.
  *
  * An error such as MESH_EBUSY has many possible causes, so the code that refuses or drops something also calls
- * limit_reached. That only counts, which keeps a refusal cheap and allows it under any lock. The watchdog later logs
- * the limit's name, and /metrics has the counts.
+ * limit_reached. That function only increments a counter, so it is cheap and may be called under any lock. The watchdog
+ * later logs the limit's name, and /metrics has the counts.
  *
  * A new limit needs an entry in LIMITS and a row in the table of docs/reference/limits.md. A test compares the two. */
 #ifndef BASE_UTIL_LOG_LIMITS_H
@@ -14,7 +14,7 @@
 struct limits;
 struct logger;
 
-/* X(enumerator, name in the log and in metrics). A limit that has an option is named like it. */
+/* Each row is X(enumerator, name in the log and in metrics). A limit that an option sets has that option's name. */
 #define LIMITS(X)                                                                                                      \
     X(LIMIT_MAILBOX, "max_mailbox")                                                                                    \
     X(LIMIT_OVERLOAD, "overload")                                                                                      \
@@ -96,11 +96,11 @@ enum limit { LIMITS(LIMITS_ENUMERATOR) LIMITS_COUNT };
 
 #define LIMITS_REPORT_NS UINT64_C(10000000000) /* the minimum time between two log lines about one limit */
 
-/* Creates the counters; release them with free. limit_reached calls wake, possibly under a lock, when limits_report has
- * new work. */
+/* Creates the counters; release them with free. When limits_report has something new to log, limit_reached calls
+ * `wake`, possibly while its caller holds a lock. */
 struct limits *limits_create(void (*wake)(void *context), void *context);
 
-/* Counts one refusal, drop or eviction. Any thread, under any lock. limits may be NULL, for a part without a node. */
+/* Counts one refusal, drop or eviction at a limit. Thread-safe, under any lock. limits is NULL if there is no node. */
 void limit_reached(struct limits *limits, enum limit limit);
 
 int limit_refuse(struct limits *limits, enum limit limit, int error);
@@ -113,8 +113,8 @@ const char *limit_name(enum limit limit);
 /* Whether limits_report has something to log, now or later. Thread-safe. */
 bool limits_are_unreported(const struct limits *limits);
 
-/* Logs each limit that was reached since its last log line, unless that line is recent. If now_ns is UINT64_MAX, recent
- * lines delay nothing. Call it from one thread at a time, with no lock held. */
+/* Logs each limit that was reached since its last log line, unless that line is newer than LIMITS_REPORT_NS. If now_ns
+ * is UINT64_MAX, it logs them regardless. Call it from one thread at a time, with no lock held. */
 void limits_report(struct limits *limits, struct logger *log, uint64_t now_ns);
 
 #endif

@@ -16,7 +16,7 @@
 
 #define LOG_SECOND_NS UINT64_C(1000000000)
 
-/* Puts the journal's prefix, if any, into the JOURNAL_PREFIX_BYTES before a line. Returns its length. */
+/* Writes the journal's priority prefix, if one is needed, just before `line`. Returns the prefix's length. */
 static size_t log_put_prefix(mesh_log_level level, char *line)
 {
     const char *prefix = journal_prefix(level);
@@ -25,7 +25,7 @@ static size_t log_put_prefix(mesh_log_level level, char *line)
     return len;
 }
 
-/* The built-in sink, for both formats. */
+/* The built-in sink: formats an event as text or JSON, and queues the line for stderr. */
 static void log_write_line(void *context, const mesh_log_event *event)
 {
     const struct logger *logger = context;
@@ -37,7 +37,7 @@ static void log_write_line(void *context, const mesh_log_event *event)
         limit_reached(logger->limits, LIMIT_LOG_QUEUE);
 }
 
-/* Runs only if a program calls it directly: as a node's sink, log_init replaces it with log_write_line. */
+/* This runs only if a program calls it directly. When it is given as a node's sink, log_init uses log_write_line. */
 void mesh_log_json(void *context, const mesh_log_event *event)
 {
     char room[JOURNAL_PREFIX_BYTES + LOG_JSON_MAX_BYTES], *line = room + JOURNAL_PREFIX_BYTES;
@@ -99,7 +99,7 @@ void log_forward(struct logger *logger, mesh_log_level level, const char *messag
     logger->sink(logger->context, &event);
 }
 
-/* A node that a test has killed has the log level 0, and its messages are not checked. */
+/* A node that a test has killed has the log level 0, and a strict test ignores its messages. */
 bool log_is_checked(struct logger *logger, mesh_log_level level)
 {
     const struct simulation *test = level <= MESH_LOG_WARN ? simulation_here() : NULL;
@@ -133,7 +133,7 @@ bool log_limit_pass(struct log_limit *limit, uint64_t now_ns)
 {
     const uint64_t second = now_ns / LOG_SECOND_NS & UINT32_MAX;
     uint64_t old = atomic_load_explicit(&limit->window, memory_order_relaxed), next;
-    /* Relaxed, because `window` is the limit's whole state. */
+    /* The accesses are relaxed, because `window` is the only state that the rate limit changes. */
     do {
         /* A thread with a slightly stale clock reading counts towards the later second. */
         if ((uint32_t)(second - (old >> 32)) - 1 < UINT32_MAX / 2)

@@ -19,42 +19,42 @@
 #define LOG_LINE_MAX_BYTES 1024
 #define LOG_JSON_MAX_BYTES 2048
 
-#define LOG_LIMITED_MAX 96 /* at least the number of log_limited and process_log calls in the sources */
+#define LOG_LIMITED_MAX 96 /* must be at least the number of log_limited and process_log calls in the sources */
 
 struct limits;
 struct log_tail;
 
 /* Counts the instances of one message that a rate limit has suppressed since they were last reported. */
 struct log_suppressed {
-    _Atomic(const char *) message; /* NULL: the entry is free; set once */
-    atomic_int level;              /* relaxed: stored before each increment of count, which publishes it */
+    _Atomic(const char *) message; /* the text of the message, set only once; NULL if the entry is free */
+    atomic_int level;              /* its log level; relaxed, since the next increment of `count` publishes it */
     _Atomic uint32_t count;
 };
 
 struct logger {
-    atomic_int level; /* a mesh_log_level; relaxed, since it orders nothing */
+    atomic_int level; /* the most verbose mesh_log_level that is logged; relaxed, since it orders nothing */
     mesh_log_fn sink; /* this field and those below are constant after initialization */
     void *context;
     bool is_json, colour;                    /* how the built-in sink formats a line */
-    struct log_tail *tail;                   /* optional, also receives every message; set before the first one */
-    const struct mesh_trace *(*trace)(void); /* optional, returns the caller's trace or NULL; set like tail */
-    void (*wake)(void *context);             /* optional, called when log_report has new work; set like tail */
+    struct log_tail *tail;                   /* optional: keeps recent lines; set before anything is logged */
+    const struct mesh_trace *(*trace)(void); /* optional: returns the caller's trace or NULL; set before logging */
+    void (*wake)(void *context);             /* optional: called when log_report has new work; set before logging */
     void *wake_context;
-    struct limits *limits; /* optional, counts the lines that the built-in sink drops; set like tail */
+    struct limits *limits; /* optional: counts the lines that the built-in sink drops; set before logging */
 
-    /* The time at which log_report logs the counts in `suppressed`; 0: there are none. Set after counting, and cleared
-     * before reading. Sequentially consistent, so that log_report sees a count or leaves this set. */
+    /* The time at which log_report logs the counts in `suppressed`, or 0 if there are none. It is set after a count is
+     * raised, and cleared before the counts are read. It is sequentially consistent, so no count is missed. */
     _Atomic uint64_t report_ns;
     struct log_suppressed suppressed[LOG_LIMITED_MAX];
 };
 
-/* Initializes a logger that passes messages up to `level` to sink. NULL and mesh_log_json select the built-in sink,
- * which writes text or JSON to stderr. The logger must not move, and needs no teardown. */
+/* Initializes a logger that passes messages up to `level` to sink. If sink is NULL or mesh_log_json, the built-in sink
+ * writes text or JSON to stderr. The logger must not move, and needs no teardown. */
 void log_init(struct logger *logger, mesh_log_level level, mesh_log_fn sink, void *context);
 
 void log_set_level(struct logger *logger, mesh_log_level level);
 
-/* Whether the calling thread runs a strict test, which must see this message whatever the level and the rate limits. */
+/* Whether the calling thread runs a strict test, which must see messages of this level even if they are not logged. */
 bool log_is_checked(struct logger *logger, mesh_log_level level);
 
 static inline bool log_enabled(struct logger *logger, mesh_log_level level)
@@ -63,19 +63,19 @@ static inline bool log_enabled(struct logger *logger, mesh_log_level level)
            (level <= MESH_LOG_WARN && log_is_checked(logger, level));
 }
 
-/* Timestamps a message and passes it to the sink, if its level is enabled. For the program's own messages. */
+/* Timestamps a message of the application and passes it to the sink, if its level is enabled. */
 void log_forward(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
                  size_t count);
 
-/* Marks a field that is empty or 0 as unused. The text format omits it. Callbacks and JSON get all fields,
+/* Marks a field as unused if is_unused is true, so that the text format omits it. Callbacks and JSON get all fields,
  * since programs may read them by position. */
 mesh_log_field log_unused_if(bool is_unused, mesh_log_field field);
 
-/* Like log_forward, for Mesh's own messages, which may fail a strict test. Marks empty fields with log_unused_if. */
+/* Logs one of Mesh's own messages, which may fail a strict test. The text format omits fields whose text is empty. */
 void log_emit(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
               size_t count);
 
-/* Like log_emit, but first removes the fields with empty text from the array, except the first field. */
+/* Logs one of Mesh's own messages, after removing the fields with empty text from the array. fields[0] always stays. */
 void log_emit_filled(struct logger *logger, mesh_log_level level, const char *message, mesh_log_field *fields,
                      size_t count);
 
@@ -114,7 +114,7 @@ static inline mesh_log_field log_number(const char *key, int64_t number)
     return (mesh_log_field){key, MESH_LOG_NUMBER, {NULL, 0}, number};
 }
 
-/* Rate limit for one kind of message, per second of the clock. Initialize it with LOG_LIMIT(per_second). */
+/* Limits how often one kind of message is logged in each second. Initialize it with LOG_LIMIT(per_second). */
 struct log_limit {
     uint32_t per_second;
     _Atomic uint64_t window; /* high 32 bits: the current second; low 32 bits: messages attempted in that second */
@@ -128,12 +128,12 @@ struct log_limit {
 /* Returns whether a message may be logged at now_ns (from clock_now_ns). */
 bool log_limit_pass(struct log_limit *limit, uint64_t now_ns);
 
-/* Like log_limit_pass, but counts each suppressed message, and logs that count before the next message that passes.
- * `message` must be a string literal. */
+/* Returns whether the rate limit lets a message be logged. It counts each suppressed message, and logs that count
+ * before the next message that passes. `message` must be a string literal. */
 bool log_admit(struct logger *logger, struct log_limit *limit, uint64_t now_ns, mesh_log_level level,
                const char *message);
 
-/* Rate-limited log_write. */
+/* Logs a message with at least one field, unless the rate limit suppresses it. */
 #define log_limited(logger, limit, now_ns, level, message, ...)                                                        \
     do {                                                                                                               \
         if (log_enabled((logger), (level)) && log_admit((logger), (limit), (now_ns), (level), (message)))              \

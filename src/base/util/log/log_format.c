@@ -11,7 +11,7 @@
 
 #define LOG_LINE_ELLIPSIS "..."
 #define LOG_LINE_PLAIN "\033[0m"
-#define END_MAX_BYTES (sizeof LOG_LINE_ELLIPSIS - 1 + sizeof LOG_LINE_PLAIN - 1 + 1) /* including the newline */
+#define END_MAX_BYTES (sizeof LOG_LINE_ELLIPSIS - 1 + sizeof LOG_LINE_PLAIN - 1 + 1) /* includes the newline */
 
 enum { LOG_TIME_SIZE = 40 };
 
@@ -26,7 +26,7 @@ static const char *log_format_time(uint64_t wall_ms, char text[LOG_TIME_SIZE])
 
 struct log_line_writer {
     char *text;
-    size_t len, capacity; /* capacity excludes END_MAX_BYTES */
+    size_t len, capacity; /* capacity leaves END_MAX_BYTES free for the end of the line */
     bool truncated;
 };
 
@@ -141,7 +141,7 @@ static const struct {
     [MESH_LOG_DEBUG] = {"DEBUG", "\033[2m"},
 };
 
-static const char log_unused_mark[] = ""; /* a field that points here is unused */
+static const char log_unused_mark[] = ""; /* log_unused_if marks a field by pointing its bytes here */
 
 mesh_log_field log_unused_if(bool is_unused, mesh_log_field field)
 {
@@ -180,7 +180,7 @@ size_t log_line(const mesh_log_event *event, bool colour, char *line, size_t siz
 
 enum {
     LOG_JSON_KEY_BYTES = 48,
-    LOG_JSON_FIELD_BYTES = LOG_JSON_KEY_BYTES + 2 + 40, /* reserved per field; fits a number or a trace id */
+    LOG_JSON_FIELD_BYTES = LOG_JSON_KEY_BYTES + 2 + 40, /* the room kept per field; fits a number or a trace id */
     LOG_JSON_FIELDS_MAX = 2 + MESH_LOG_FIELDS_MAX,
 };
 
@@ -206,7 +206,7 @@ static size_t log_json_put_field(const mesh_log_field *field, char *out, size_t 
     return len + quote_json(field->bytes, out + len, size - len);
 }
 
-/* Returns the space left after len bytes, less the reserve for `fields` more fields and the end of the line. */
+/* Returns the room left in a JSON line of len bytes, after reserving `fields` more fields and the line's end. */
 static size_t log_json_space_left(size_t len, size_t fields)
 {
     return LOG_JSON_MAX_BYTES - len - fields * LOG_JSON_FIELD_BYTES - 2;

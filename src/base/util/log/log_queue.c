@@ -3,8 +3,8 @@
  * Callers append to one buffer while the writer empties the other. Each write(2) has whole lines and at most PIPE_BUF
  * bytes, so that the lines of different processes do not interleave. Write errors are ignored.
  *
- * A crash report must be able to use the queue. So threads wait on futexes, and hold the spin lock only with all
- * signals blocked. */
+ * A crash report, which runs in a signal handler, must be able to use the queue. So threads wait on futexes, and hold
+ * the spin lock only with all signals blocked. */
 #include "base/util/log/log_queue.h"
 
 #include <assert.h>
@@ -29,23 +29,24 @@ static struct {
     _Atomic pid_t pid; /* the OS process that has the writer thread, or 0; cleared under the lock */
     _Atomic bool is_json, must_end;
 
-    /* Byte totals, which wrap. Sequentially consistent, so a waiter that sees its count also sees the write. */
+    /* The total bytes queued and written so far, modulo 2^32. They are sequentially consistent, so a thread that sees
+     * `written` reach its line also sees the write. */
     _Atomic uint32_t queued, written;
-    _Atomic uint32_t wakes;    /* futex word: changed to wake the writer */
-    _Atomic bool is_behind;    /* a line timed out or was dropped since the queue was last empty */
-    _Atomic bool is_abandoned; /* a flush has failed since the last write */
+    _Atomic uint32_t wakes;    /* a futex word that is incremented to wake the writer thread */
+    _Atomic bool is_behind;    /* a wait timed out, or a line was dropped, since the queue was last empty */
+    _Atomic bool is_abandoned; /* a flush has given up, and nothing has been written since */
     struct wait_budget budget;
 
     struct spin lock; /* leaf lock for the fields below */
-    size_t filling;   /* the index of the callers' buffer */
+    size_t filling;   /* the index of the buffer to which callers append */
     size_t len;
-    uint64_t dropped; /* lines dropped since the callers' buffer became full */
+    uint64_t dropped; /* the number of lines dropped since the callers' buffer became full */
 } log_queue;
 
 static char log_queue_buffers[2][LOG_QUEUE_BYTES];
 
 static struct {
-    pthread_mutex_t lock; /* taken before log_queue.lock */
+    pthread_mutex_t lock; /* protects this struct; taken before log_queue.lock */
     size_t count;
     pthread_t writer;
 } log_queue_users = {.lock = PTHREAD_MUTEX_INITIALIZER};
@@ -92,7 +93,7 @@ static void log_queue_write_buffer(const char *text, size_t len)
     }
 }
 
-/* Logs the number of dropped lines. Each drop has set is_behind, so the writer does not wait for its own line. */
+/* Logs the number of dropped lines, on the writer thread. It cannot wait for itself, since a drop sets is_behind. */
 static void log_queue_report(uint64_t dropped)
 {
     struct logger logger;
@@ -138,7 +139,7 @@ static bool log_queue_is_used(void)
     return log_queue.pid == getpid() && simulation_here() == NULL;
 }
 
-/* Waits until `written` has reached `count`. Returns false at the deadline. */
+/* Waits until the total of written bytes has reached `count`. Returns false at the deadline. */
 static bool log_queue_await(uint32_t count, uint64_t until_ns)
 {
     for (uint32_t written; (int32_t)(count - (written = log_queue.written)) > 0;) {
@@ -156,14 +157,15 @@ static void log_queue_await_line(uint32_t count)
         return;
     if (!log_queue_await(count, start_ns + LOG_QUEUE_WAIT_MS * NS_PER_MS)) {
         log_queue.is_behind = true;
-        log_queue_wake_writer(); /* the writer may have just caught up, and must then clear the flag */
+        log_queue_wake_writer(); /* the writer may have just caught up, and must then clear is_behind */
     }
     wait_budget_spend(&log_queue.budget, start_ns);
 }
 
 enum log_queue_outcome { LOG_QUEUE_ADDED, LOG_QUEUE_FULL, LOG_QUEUE_UNUSED };
 
-/* Queues a line, and sets *count to the new `queued`. After a drop, even short lines are dropped, to leave one gap. */
+/* Queues a line, and sets *count to the new total of queued bytes. After one line is dropped, even lines that would fit
+ * are dropped until the writer takes the buffer, so that the log has a single gap. */
 static enum log_queue_outcome log_queue_add(const char *line, size_t len, uint32_t *count)
 {
     enum log_queue_outcome outcome = LOG_QUEUE_ADDED;
@@ -211,7 +213,7 @@ bool log_queue_write(const char *line, size_t len)
 static void log_queue_flush_within(uint32_t max_ms)
 {
     const uint64_t until_ns = os_now_ns() + max_ms * NS_PER_MS;
-    /* The second round is for the report of dropped lines. */
+    /* The second round waits for the line that reports dropped lines, which the writer may queue during the first. */
     for (int round = 0; round < 2 && log_queue_is_used(); round++) {
         const uint32_t count = log_queue.queued;
         for (uint32_t written; !log_queue.is_abandoned && (int32_t)(count - (written = log_queue.written)) > 0;)
@@ -233,7 +235,7 @@ void log_queue_flush_briefly(void)
     log_queue_flush_within(LOG_QUEUE_FLUSH_MS);
 }
 
-/* ---- Users ---- */
+/* ---- Opening and closing ---- */
 
 /* Resets the queue in a forked child, which has no writer thread. The parent writes the queued lines. */
 static void log_queue_reset(void)
@@ -243,7 +245,7 @@ static void log_queue_reset(void)
     log_queue_users.count = 0;
 }
 
-/* The results are ignored, because both calls fail only if memory is exhausted. */
+/* Registers the handlers for fork and exit. Errors are ignored: both calls fail only if memory is exhausted. */
 static void log_queue_install(void)
 {
     (void)pthread_atfork(NULL, NULL, log_queue_reset);

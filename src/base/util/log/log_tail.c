@@ -18,7 +18,7 @@ struct log_tail_entry {
 struct log_tail {
     struct spin lock; /* leaf lock; protects all fields */
     uint64_t last_number;
-    uint64_t added[MESH_LOG_DEBUG]; /* lines ever added, indexed by level - 1 */
+    uint64_t added[MESH_LOG_DEBUG]; /* the number of lines ever added at each level, indexed by level - 1 */
     struct log_tail_entry entries[MESH_LOG_DEBUG][LOG_TAIL_LINES];
 };
 
@@ -36,7 +36,7 @@ void log_tail_add(struct log_tail *tail, const mesh_log_event *event)
 {
     const size_t ring = (size_t)event->level - MESH_LOG_ERROR;
     struct log_tail_entry entry = {.wall_ms = event->wall_ms, .message_len = strlen(event->message)};
-    entry.len = log_line(event, false, entry.text, sizeof entry.text - 1) - 1; /* without the newline */
+    entry.len = log_line(event, false, entry.text, sizeof entry.text - 1) - 1; /* the length excludes the newline */
     spin_lock(&tail->lock);
     entry.number = ++tail->last_number;
     tail->entries[ring][tail->added[ring]++ % LOG_TAIL_LINES] = entry;

@@ -7,7 +7,7 @@
 
 enum {
     LOG_TAIL_LINES = 100,     /* lines kept for each level */
-    LOG_TAIL_LINE_BYTES = 640 /* longer lines end in "..." */
+    LOG_TAIL_LINE_BYTES = 640 /* a longer line is truncated, and ends in "..." */
 };
 
 struct log_tail;

@@ -9,7 +9,7 @@
 #define ACCEPTOR_PAUSE_MS 100u
 
 struct acceptor_fns {
-    /* Returns a new non-blocking socket, or a negative errno. The owner may inject shortages here. */
+    /* Accepts a connection, and returns its non-blocking socket or a negative errno. Tests may make it fail. */
     int (*accept)(int listener);
 
     /* Called for each new connection. The callback owns fd. */
@@ -39,7 +39,7 @@ int acceptor_open(struct acceptor *a, uv_loop_t *loop, int fd, const struct acce
 /* Accepts up to max queued connections now. */
 void acceptor_take(struct acceptor *a, unsigned max);
 
-/* Closes the socket at once, and the libuv handles later, which fns->closed reports. Call it only once. */
+/* Closes the socket at once. The libuv handles close later, and fns->closed is then called. Call it only once. */
 void acceptor_close(struct acceptor *a);
 
 #endif

@@ -8,12 +8,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* JOURNAL_STREAM is "DEVICE:INODE" (systemd.exec(5)). A child inherits it even if its stderr is redirected. */
+/* Compares stderr with JOURNAL_STREAM, which is "DEVICE:INODE" (systemd.exec(5)). That the variable is set proves
+ * nothing, because a child inherits it even if its stderr is redirected. */
 static bool journal_is_stderr(void)
 {
     struct stat s;
     int type;
-    /* Only a socket is examined: fstat of a file can wait for its file system. */
+    /* Checks first that stderr is a socket, because fstat of a file can block on its file system. */
     if (getsockopt(STDERR_FILENO, SOL_SOCKET, SO_TYPE, &type, &(socklen_t){sizeof type}) != 0 ||
         fstat(STDERR_FILENO, &s) != 0)
         return false;

@@ -6,8 +6,8 @@
 
 #define JOURNAL_PREFIX_BYTES 3
 
-/* Returns the static text that a line on stderr begins with: the level's prefix if stderr is the journal, and otherwise
- * "". Keeps errno, takes no lock and allocates nothing, so any thread and a crash report may call it. */
+/* Returns the priority prefix for a line on stderr if stderr is the journal, and otherwise "". The text is static. It
+ * preserves errno, takes no lock and allocates nothing, so any thread and a crash report may call it. */
 const char *journal_prefix(mesh_log_level level);
 
 #endif

@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <string.h>
 
-/* Every address in the network of the loopback interface is local. */
+/* Whether the interface's IPv4 network includes 127.0.0.1. On a loopback interface, the whole network is local. */
 static bool loopback_has_ipv4(const struct ifaddrs *a)
 {
     struct sockaddr_in address, mask;
@@ -33,7 +33,7 @@ const char *loopback_address(void)
 {
     struct ifaddrs *all;
     bool ipv4 = false, ipv6 = false;
-    if (getifaddrs(&all) != 0) /* a sandbox may forbid it */
+    if (getifaddrs(&all) != 0) /* a sandbox may forbid the call, so assume the usual address */
         return "127.0.0.1";
     for (const struct ifaddrs *a = all; a != NULL; a = a->ifa_next) {
         if (a->ifa_addr == NULL || (a->ifa_flags & IFF_LOOPBACK) == 0 || (a->ifa_flags & IFF_UP) == 0)

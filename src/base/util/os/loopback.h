@@ -2,8 +2,8 @@
 #ifndef BASE_UTIL_OS_LOOPBACK_H
 #define BASE_UTIL_OS_LOOPBACK_H
 
-/* Returns "127.0.0.1" if that works, else "::1" if that works, else NULL. Without either, as when the loopback
- * interface is down, no TCP connection within the machine is possible. */
+/* Returns "127.0.0.1" if that address is usable, or else "::1". Returns NULL if neither is, as when the loopback
+ * interface is down; no TCP connection within the machine is then possible. */
 const char *loopback_address(void);
 
 #endif

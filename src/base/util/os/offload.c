@@ -20,7 +20,7 @@ static void *offload_run(void *arg)
     pthread_setname_np(pthread_self(), "mesh-files");
     call->run(call);
     sem_post(&call->ended);
-    /* Sequentially consistent: pairs with offload_abandon, so the side that comes second sees the other's writes. */
+    /* Pairs with the exchange in offload_abandon. The later side sees the other's writes, and frees the call. */
     if (atomic_exchange(&call->is_released, true))
         offload_discard(call);
     return NULL;

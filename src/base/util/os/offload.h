@@ -25,18 +25,20 @@ struct offload {
     bool has_thread;
     uint64_t started_ns;
     sem_t ended;
-    _Atomic bool is_released; /* set by the thread and by offload_abandon; the second one discards the call */
+    _Atomic bool is_released; /* set by the thread when it ends and by offload_abandon; the later one frees the call */
 };
 
 /* Starts call->run on a new thread. If no thread can be created, runs it on the calling thread. */
 void offload_start(struct offload *call);
 
-/* Waits for call->run, until at most timeout_ms after its start. True: it has ended, and the caller owns the call. */
+/* Waits for call->run to end, until at most timeout_ms after its start. If it returns true, the call has ended and
+ * belongs to the caller again. */
 bool offload_await(struct offload *call, uint32_t timeout_ms);
 
 bool offload_is_stalled(const struct offload *call);
 
-/* Gives up a call that offload_await has not seen end. First waits for it, until at most a second after its start. */
+/* Abandons a call for which offload_await has not returned true; call->discard frees it once it has ended. It first
+ * waits for the call, until at most a second after its start. */
 void offload_abandon(struct offload *call);
 
 #endif

@@ -8,7 +8,7 @@
 
 #include "base/util/durations.h"
 
-/* Returns 0 if the clock is before its epoch or cannot be read, like the CPU clock of a thread that has ended. */
+/* Reads a clock in ns. Returns 0 if it is negative or unreadable, as the CPU clock of a finished thread is. */
 static inline uint64_t os_clock_ns(clockid_t id)
 {
     struct timespec t;

@@ -4,7 +4,7 @@
 
 #include <sys/types.h>
 
-/* Read until the file ends or size bytes are read, and add no NUL. Return the count, or -1 with errno set. */
+/* These read until the file ends or the buffer is full, and add no NUL. They return the length, or -1 with errno. */
 ssize_t os_file_read(const char *path, char *into, size_t size);
 ssize_t os_file_read_fd(int fd, char *into, size_t size);
 

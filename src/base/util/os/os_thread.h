@@ -8,8 +8,8 @@
 
 #include "base/util/os/must_check.h"
 
-/* Starts a thread with all signals blocked, so that it takes none that the program waits for. Synchronous faults stay
- * unblocked, since they would otherwise bypass the crash handler. attr and name may be NULL. */
+/* Starts a thread with its signals blocked, so that it cannot take a signal that the program waits for. Synchronous
+ * faults stay unblocked, since they would otherwise bypass the crash handler. attr and name may be NULL. */
 MUST_CHECK static inline bool os_thread_start(pthread_t *id, const pthread_attr_t *attr, const char *name,
                                               void *(*run)(void *), void *arg)
 {

@@ -1,4 +1,4 @@
-/* Usage and limits of the OS process: see os_usage.h. A malformed file of the kernel means "no limit". */
+/* Usage and limits of the OS process: see os_usage.h. A kernel file that is malformed counts as "no limit". */
 #include "base/util/os/os_usage.h"
 
 #include <dirent.h>
@@ -13,7 +13,7 @@
 #include "base/util/bytes.h"
 #include "base/util/os/os_file.h"
 
-/* The last successful readings. Relaxed, because they are independent of each other. */
+/* The last values that were read successfully. Accesses are relaxed, because the values are independent. */
 static struct {
     _Atomic uint64_t mapped, resident, code, files, limit, start;
 } os_last;
@@ -35,7 +35,7 @@ void os_usage_prepare(void)
     (void)os_start_ticks();
 }
 
-/* The fields of /proc/self/statm count pages. */
+/* Reads /proc/self/statm, whose fields are numbers of pages. */
 struct os_memory os_memory_read(void)
 {
     enum { MAPPED, RESIDENT, SHARED, CODE, FIELDS };
@@ -56,10 +56,10 @@ uint64_t os_resident_bytes(void)
 
 uint64_t os_start_ticks(void)
 {
-    enum { STARTTIME = 22 }; /* the field's number in proc(5) */
+    enum { STARTTIME = 22 }; /* the number of the field starttime in /proc/self/stat: see proc(5) */
     char text[1024] = "";
     (void)os_file_read("/proc/self/stat", text, sizeof text - 1);
-    const char *at = strrchr(text, ')'); /* ends field 2, the command name, which may have spaces and parentheses */
+    const char *at = strrchr(text, ')'); /* the end of field 2, the command, which may contain spaces and ')' */
     for (unsigned i = 2; at != NULL && i < STARTTIME; i++)
         at = strchr(at + 1, ' ');
     return os_remember(&os_last.start, at != NULL ? strtoull(at, NULL, 10) : 0);
@@ -76,7 +76,7 @@ uint64_t os_open_files(void)
         count++;
     if (folder != NULL)
         closedir(folder);
-    return os_remember(&os_last.files, count > 3 ? count - 3 : 0); /* without ".", ".." and the folder's descriptor */
+    return os_remember(&os_last.files, count > 3 ? count - 3 : 0); /* excludes ".", ".." and opendir's descriptor */
 }
 
 /* ---- Control groups ---- */
@@ -154,7 +154,7 @@ uint64_t os_group_lowest(const char *root, const char *self, const char *control
     return os_lower(v2, os_group_climb(root_v1, os_group_path(groups, controller), false, read));
 }
 
-/* Returns a group's memory limit; "max" reads as 0. memory.high counts, since a process above it barely runs. */
+/* Returns a control group's memory limit, or 0 for "max". memory.high counts too: a process above it barely runs. */
 uint64_t os_group_memory(const char *directory, bool v2)
 {
     char hard[OS_GROUP_FILE_BYTES], high[OS_GROUP_FILE_BYTES];
@@ -163,7 +163,7 @@ uint64_t os_group_memory(const char *directory, bool v2)
     return os_lower(strtoull(hard, NULL, 10), strtoull(high, NULL, 10));
 }
 
-/* An unopenable file looks like a group without a limit, so a reading is remembered only if files can be opened. */
+/* A limit file that cannot be opened looks like no limit, so the result is saved only while files can be opened. */
 uint64_t os_memory_limit(void)
 {
     char first;

@@ -1,7 +1,7 @@
 /* The resources that this OS process uses, and the limits that its control groups set. Thread-safe.
  *
- * The readings open files. While that fails, as when all descriptors are in use, they repeat their last result, or
- * return 0 if there was none. Each library that links this file has its own last results. */
+ * The functions read the kernel's files. While opening them fails, as when all descriptors are in use, they repeat
+ * their last result, or return 0 if there was none. Each library that links this file has its own last results. */
 #ifndef BASE_UTIL_OS_OS_USAGE_H
 #define BASE_UTIL_OS_OS_USAGE_H
 
@@ -10,7 +10,7 @@
 
 #include <mesh/bytes.h>
 
-/* Takes the first readings; later calls do nothing. Call it at startup, while descriptors are available. */
+/* Reads the values once, so that there are results to fall back on. Call it at startup, while descriptors are free. */
 void os_usage_prepare(void);
 
 struct os_memory {
@@ -23,26 +23,27 @@ uint64_t os_resident_bytes(void);
 /* Returns the clock ticks between the machine's boot and the start of this process. */
 uint64_t os_start_ticks(void);
 
-/* Returns the number of open descriptors. It works even if they have reached their limit. */
+/* Returns the number of open file descriptors. It works even when no further descriptor can be opened. */
 uint64_t os_open_files(void);
 
 /* Returns the lowest memory limit of the control groups, or the machine's memory if that is less. */
 uint64_t os_memory_limit(void);
 
-/* Returns the limit in the files of one group's directory, or 0 if it has none. */
+/* Reads a limit from the files in one control group's directory. Returns 0 if the group has no such limit. */
 typedef uint64_t os_group_limit_fn(const char *directory, bool v2);
 
-/* Returns the lowest v1 or v2 limit of this process's group and its ancestors, or 0. root is the mount point
- * ("/sys/fs/cgroup"), self the file that names the groups ("/proc/self/cgroup"). Missing directories are skipped,
- * because a container may see its own group as the root while self names the host's path. */
+/* Returns the lowest limit that `read` finds in this process's control group (v1 or v2) and its ancestors, or 0. root
+ * is the mount point ("/sys/fs/cgroup"), and self is the file that names the groups ("/proc/self/cgroup"). Missing
+ * directories are skipped, because a container may see its own group as the root while self names the host's path. */
 uint64_t os_group_lowest(const char *root, const char *self, const char *controller, os_group_limit_fn *read);
 
 /* os_group_read reads a small file of a control group into buffer. The result is empty if it cannot be read. */
 enum { OS_GROUP_FILE_BYTES = 128 };
 mesh_bytes os_group_read(const char *directory, const char *name, char buffer[OS_GROUP_FILE_BYTES]);
 
-/* Exposed for tests. os_group_path finds a path in the text of /proc/self/cgroup: in the v1 line of a controller, or
- * for NULL in the v2 line "0::PATH". The result points into text, and is empty if there is no such line. */
+/* These two are exposed for tests. os_group_path finds a control group's path in the text of /proc/self/cgroup. It uses
+ * the v1 line of `controller`, or the v2 line "0::PATH" if controller is NULL. The result points into text, and is
+ * empty if there is no such line. */
 mesh_bytes os_group_path(mesh_bytes text, const char *controller);
 uint64_t os_group_memory(const char *directory, bool v2);
 

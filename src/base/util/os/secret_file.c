@@ -29,7 +29,7 @@ const char *secret_shown_path(const char *path)
     return is_path ? path : "(not shown)";
 }
 
-/* Checks the descriptor rather than the path, so that the file cannot be swapped before it is read. */
+/* Checks and reads an open secret file. It checks the descriptor, not the path, so the file cannot be swapped. */
 static bool secret_read_from(int fd, const char *path, enum secret_access rule, struct secret_reading *r)
 {
     struct stat s;

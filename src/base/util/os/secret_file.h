@@ -1,6 +1,6 @@
-/* A file with secrets, which is read once or again and again. A file that is being written may hold a part of a secret,
- * so new contents are used only once they stop changing. Comparing the contents notices a write in place, a rename and
- * a replaced symbolic link alike. Not thread-safe. A failed allocation aborts. */
+/* A file with secrets, which is read once or periodically. A file that is being written may hold a part of a secret, so
+ * new contents are used only once they stop changing. Changes are found by comparing the contents, which detects a
+ * write in place, a rename and a replaced symbolic link. Not thread-safe. A failed allocation aborts. */
 #ifndef BASE_UTIL_OS_SECRET_FILE_H
 #define BASE_UTIL_OS_SECRET_FILE_H
 
@@ -21,17 +21,17 @@ enum {
  * Kubernetes secret, unless this process runs as root. */
 enum secret_access { SECRET_OWNER, SECRET_OWNER_OR_MOUNTED };
 
-/* The result of one read. The reasons start with the path. */
+/* The result of reading a secret's file once. The text of each reason starts with the file's path. */
 struct secret_reading {
-    mesh_reason failure; /* "" if the file is regular, and was read completely */
-    mesh_reason exposed; /* "" unless the file's permissions violate the secret_access rule */
+    mesh_reason failure; /* why the file could not be read; "" if it is regular and was read completely */
+    mesh_reason exposed; /* how the file's permissions violate the secret_access rule; "" if they do not */
     size_t len;
     char bytes[SECRET_FILE_MAX_BYTES + 1];
 };
 
-/* Returns the path of a secret's file for a message, or "(not shown)" if it may be the secret itself, given by mistake:
- * neither the file nor its directory exists, it has no usual suffix, and it is no absolute path of plain words. Keeps
- * errno. */
+/* Returns the path of a secret's file for use in a message, or "(not shown)" if the text may be the secret itself,
+ * given by mistake. That is assumed if neither the file nor its directory exists, the name has no usual suffix, and it
+ * is not an absolute path of plain words. Preserves errno. */
 const char *secret_shown_path(const char *path);
 
 /* secret_reading_destroy wipes and frees the result of secret_read, or does nothing for NULL. */
@@ -46,8 +46,8 @@ struct secret_reader {
     struct secret_call *call; /* the read in progress, or NULL */
 };
 
-/* Like secret_read with SECRET_OWNER_OR_MOUNTED, but waits at most wait_ms. Until a slower read ends, calls return
- * NULL, or a failure once the read has stalled; a later call gets its result. */
+/* Reads a secret's file on another thread (rule: SECRET_OWNER_OR_MOUNTED), and waits at most wait_ms. While a slower
+ * read is in progress, it returns NULL, or a failure once that read has stalled. A later call gets the result. */
 struct secret_reading *secret_reader_read(struct secret_reader *reader, const char *path, uint32_t wait_ms);
 void secret_reader_fini(struct secret_reader *reader);
 
@@ -55,7 +55,7 @@ struct secret_file {
     char *path;
     struct secret_reader reader;
     struct secret_reading *last;
-    uint64_t due_ms; /* when `last` is to be adopted or reported; UINT64_MAX: it is adopted already */
+    uint64_t due_ms; /* when `last` is due to be put to use, or reported as unusable; UINT64_MAX if it is in use */
 };
 
 enum secret_change {
@@ -64,7 +64,7 @@ enum secret_change {
     SECRET_KEPT,     /* the file is unusable, so the old contents stay in use; *reason says why */
 };
 
-/* Copies the path, and reads the file with SECRET_OWNER_OR_MOUNTED. A zeroed struct may be finalized too. */
+/* Copies the path, and reads the file under the rule SECRET_OWNER_OR_MOUNTED. _fini also accepts a zeroed struct. */
 void secret_file_init(struct secret_file *file, const char *path);
 void secret_file_fini(struct secret_file *file);
 

@@ -1,6 +1,6 @@
-/* A bound on the sum of short waits. A reader or file system that is slow, but answers within each single timeout,
- * could otherwise stop a worker that waits many times in a row. Waits below a millisecond are free. A zeroed struct is
- * ready. Thread-safe and async-signal-safe; a race only loses one wait. */
+/* Limits the total time of short waits in each second. Otherwise a log reader or a file system that is slow, but never
+ * exceeds a single timeout, could stall a worker that waits many times in a row. Waits below a millisecond do not
+ * count. A zeroed struct is ready. It is thread-safe and async-signal-safe; a race only leaves one wait uncounted. */
 #ifndef BASE_UTIL_OS_WAIT_BUDGET_H
 #define BASE_UTIL_OS_WAIT_BUDGET_H
 
@@ -15,7 +15,7 @@ struct wait_budget {
     _Atomic uint64_t second, waited_ms; /* the clock's current second, and the time waited in it */
 };
 
-/* Whether a wait may begin at now_ns, a time of os_now_ns. */
+/* Whether this second's budget allows another wait. now_ns comes from os_now_ns. */
 static inline bool wait_budget_allows(struct wait_budget *budget, uint64_t now_ns)
 {
     const uint64_t second = now_ns / (1000 * NS_PER_MS);

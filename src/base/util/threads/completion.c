@@ -12,7 +12,8 @@ void completion_init(struct completion *c, size_t pending, void (*destroy)(void 
     wait_init_cond(&c->finished);
 }
 
-/* Changes both counts under one lock, so that a waiter that sees the end also has the last reference. */
+/* Drops a reference, and with `finishes` also ends an operation. Both counts change under one lock, so a waiter that
+ * sees the last operation end also finds its reference released. */
 static void completion_drop(struct completion *c, bool finishes)
 {
     pthread_mutex_lock(&c->lock);

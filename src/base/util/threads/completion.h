@@ -1,7 +1,7 @@
 /* A wait for operations on other threads, which the waiter may abandon.
  *
  * A completion is a member of the heap object that receives the results. The waiter and each pending operation have a
- * reference, and the last one destroys the object, so a late operation still has a place to write to. Thread-safe. */
+ * reference, and the last release destroys the object. So a late operation can still write to it. Thread-safe. */
 #ifndef BASE_UTIL_THREADS_COMPLETION_H
 #define BASE_UTIL_THREADS_COMPLETION_H
 
@@ -18,16 +18,16 @@ struct completion {
     void *object;
 };
 
-/* Creates a reference for the waiter, and one for each of the `pending` operations. */
+/* Initializes a completion, with one reference for the waiter and one for each of the `pending` operations. */
 void completion_init(struct completion *c, size_t pending, void (*destroy)(void *object), void *object);
 
-/* Ends an operation, also one that could not be started, and releases its reference. */
+/* Marks one operation as ended, and releases its reference. Call it also for an operation that failed to start. */
 void completion_finish(struct completion *c);
 
-/* Returns true once all operations have ended, whose writes are then visible, or false at until_ns (see wait.h). */
+/* Waits until all operations have ended, which makes their writes visible. Returns false at the deadline until_ns. */
 bool completion_wait(struct completion *c, uint64_t until_ns);
 
-/* Add and drop a reference. The waiter drops its own when it has read the results, or gives up. */
+/* These add and drop a reference. The waiter drops its own when it has read the results, or when it gives up. */
 void completion_hold(struct completion *c);
 void completion_release(struct completion *c);
 

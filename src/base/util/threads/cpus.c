@@ -28,7 +28,7 @@ static bool cpus_read_number(mesh_bytes text, size_t *at, uint64_t *number)
     return *at > start;
 }
 
-/* Accepts one separator or the end of the text. */
+/* Skips one space or newline. Returns false unless that, or the end of the text, is next. */
 static bool cpus_skip_separator(mesh_bytes text, size_t *at)
 {
     const char *s = text.data;

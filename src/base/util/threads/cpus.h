@@ -16,7 +16,7 @@ unsigned cpus_quota_v2(mesh_bytes cpu_max);
 /* Parses cgroup v1's `cpu.cfs_quota_us` ("-1" if unlimited) and `cpu.cfs_period_us`. */
 unsigned cpus_quota_v1(mesh_bytes quota_us, mesh_bytes period_us);
 
-/* Returns the lowest quota of this process's cgroup and its ancestors; see os_group_lowest. */
+/* Returns the lowest CPU quota of this process's cgroup and its ancestors. The paths are those of os_group_lowest. */
 unsigned cpus_quota(const char *root, const char *self);
 
 #endif

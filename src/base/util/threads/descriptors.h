@@ -32,8 +32,8 @@ struct descriptors_text descriptors_explain(int error);
 /* Checks that `wanted` descriptors, at most DESCRIPTORS_PROBED_MAX, can be opened. Returns 0 or a negative errno. */
 MUST_CHECK int descriptors_probe(int wanted);
 
-/* Like uv_loop_init, but first checks that there are enough descriptors for the loop and one async handle. Otherwise
- * libuv aborts on the first loop of a process, and leaks a descriptor on later ones.
+/* Initializes a libuv loop, after checking that there are enough descriptors for it and one async handle. Without that
+ * check, libuv aborts on the first loop of a process, and leaks a descriptor on later ones.
  *
  * Create, run and close loops only on the library's threads (threads_call). Closing a loop's io_uring interrupts every
  * thread that has used it, so a blocking call of the application would fail with EINTR. */

@@ -19,7 +19,7 @@ struct spin {
     _Atomic uint32_t locked;
 };
 
-/* Spin-wait hint: saves power and frees resources for the sibling hyperthread. */
+/* Tells the CPU that this is a spin-wait loop, which saves power and frees resources for the sibling hyperthread. */
 static inline void spin_pause(void)
 {
 #if defined(__x86_64__) || defined(__i386__)

@@ -7,7 +7,7 @@
 enum { ONE_IN = 16, LONG_ONE_IN = 1024, LONG_TURNS = 64 };
 
 static _Atomic uint64_t perturb_current;           /* the seed, or 0 if disabled */
-static _Atomic uint64_t perturb_sequences;         /* per-thread sequences started so far */
+static _Atomic uint64_t perturb_sequences;         /* the number of per-thread random sequences started so far */
 static _Thread_local uint64_t perturb_thread_seed; /* the seed of this thread's sequence */
 static _Thread_local uint64_t perturb_state;
 

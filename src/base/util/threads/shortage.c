@@ -6,7 +6,7 @@
 #include <stddef.h>
 
 static struct {
-    _Atomic bool is_set;  /* relaxed: it only saves taking the lock */
+    _Atomic bool is_set;  /* whether there is a hook; relaxed, since it only avoids taking the lock */
     pthread_mutex_t lock; /* leaf lock for the fields below */
     bool (*fails)(void *context, enum shortage_kind kind);
     void *context;

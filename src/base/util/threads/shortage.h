@@ -1,6 +1,6 @@
 /* Injected shortages: a test makes requests for a resource fail, to check that the node recovers.
  *
- * The code that acquires a resource asks shortage_strikes first, and then takes the path of a real failure. */
+ * Code that acquires a resource calls shortage_strikes first, and treats true like a real failure. */
 #ifndef BASE_UTIL_THREADS_SHORTAGE_H
 #define BASE_UTIL_THREADS_SHORTAGE_H
 
@@ -17,8 +17,9 @@ enum shortage_kind {
     SHORTAGE_KINDS
 };
 
-/* Sets the hook of the whole program; NULL removes it. `fails` decides whether a request fails. It runs on the thread
- * of the request, under any lock, and one call at a time. Thread-safe: on return, the previous hook no longer runs. */
+/* Sets the program-wide hook `fails`, which decides whether a request for a resource fails; NULL removes it. The hook
+ * runs on the requesting thread, possibly under any lock, and never concurrently. This function is thread-safe, and
+ * when it returns, the previous hook is no longer running. */
 void shortage_set_hook(bool (*fails)(void *context, enum shortage_kind kind), void *context);
 
 /* Whether a test makes this request for a resource fail. Thread-safe. Keep it off the hot path of a local call. */

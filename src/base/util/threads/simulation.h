@@ -13,28 +13,28 @@
 struct mesh_log_event;
 
 struct simulation {
-    uint64_t now_ns; /* time of both monotonic clocks */
-    int64_t skew_ms; /* offset of the running node's wall clock */
-    uint16_t origin; /* the number of the node whose code or job runs; 0: the test itself */
+    uint64_t now_ns; /* the simulated time of clock_now_ns and clock_boot_ms */
+    int64_t skew_ms; /* the offset that is added to the wall clock of the node that is running */
+    uint16_t origin; /* the number of the node whose code or job is running; 0 for the test itself */
     uint64_t random; /* state of the random generator */
     /* Runs one pending step or, if there is none, advances the clock to the next step, at most to until_ns (UINT64_MAX
-     * for no limit). Waiters call it in a loop, holding no lock. for_event is false for a plain sleep. */
+     * for no limit). Code that would block calls it in a loop, with no lock held. for_event is false for a sleep. */
     void (*turn)(struct simulation *s, uint64_t until_ns, bool for_event);
-    /* Schedules fn(arg) in place of starting a thread. */
+    /* Schedules fn(arg) as a step of the simulation, in place of starting a thread. */
     void (*run)(struct simulation *s, void (*fn)(void *arg), void *arg);
-    /* Register and unregister a runtime whose workers this thread drives. */
+    /* These register and unregister a node's runtime, whose workers the simulating thread then runs. */
     void (*begin)(struct simulation *s, void *runtime);
     void (*end)(struct simulation *s, void *runtime);
     /* Whether the test has killed the node with this number. */
     bool (*is_killed)(const struct simulation *s, uint16_t origin);
-    /* Prints a message with the seed, and aborts. */
+    /* Fails the test: prints a message with the seed, and aborts. */
     void (*fail)(const struct simulation *s, const char *message);
-    /* Sees each warning and error of a strict test, whatever the log's level, and may fail the test. */
+    /* Is called with each warning and error of a strict test, whatever the log level, and may fail the test. */
     void (*check_log)(struct simulation *s, const struct mesh_log_event *event);
-    bool has_faults;   /* the test has injected a fault, stopped a node, or excused a warning */
-    bool is_strict;    /* see mesh_test_strict */
-    bool bounds_pools; /* thread pools keep their maximum, and suffer injected shortages (shortage.h) */
-    bool is_ending;    /* the test has ended all links, and stops the remaining nodes */
+    bool has_faults;   /* the test has injected a fault, stopped a node, or had a warning that was tolerated */
+    bool is_strict;    /* the test has called mesh_test_strict, so hazards and unexpected warnings fail it */
+    bool bounds_pools; /* thread pools enforce their maximum, and fail on injected shortages (shortage.h) */
+    bool is_ending;    /* the test is over: it has closed all links between nodes, and is stopping the nodes */
 };
 
 /* Returns the calling thread's simulation, or NULL. */

@@ -26,10 +26,10 @@ struct threads_thread {
     pthread_cond_t wake;
     void (*fn)(void *arg); /* the current job, or NULL while idle */
     void *arg;
-    struct threads_thread *next; /* in the idle list */
+    struct threads_thread *next; /* the next thread in the pool's idle list */
 };
 
-/* A large frame of a blocking function would step over the default guard of one page, into another thread's stack. */
+/* The size of a stack's guard. A large frame could step over the default of one page, into another thread's stack. */
 enum { THREADS_GUARD_BYTES = (1024 + 64) * 1024 };
 
 static _Thread_local bool threads_runs_worker, threads_is_retiring;
@@ -45,8 +45,8 @@ __attribute__((noinline)) void threads_set_worker(bool is_worker)
     threads_runs_worker = is_worker;
 }
 
-/* Sets SCHED_IDLE too: with only a high nice value, hundreds of such threads still run in a row, for seconds. Errors
- * are ignored, because a sandbox may refuse either call. */
+/* Sets SCHED_IDLE as well as the nice value. With only a high nice value, hundreds of such threads still run one after
+ * another, for seconds. Errors are ignored, because a sandbox may refuse either call. */
 void threads_lower(pid_t tid)
 {
     (void)setpriority(PRIO_PROCESS, (id_t)tid, THREADS_LOWEST_NICE);
@@ -148,7 +148,7 @@ static void *threads_main(void *arg)
     if (pool->name[0] != '\0')
         pthread_setname_np(self->id, pool->name);
     if (pool->nice != THREADS_LOWEST_NICE && getpriority(PRIO_PROCESS, 0) == THREADS_LOWEST_NICE)
-        threads_retire(); /* the thread has inherited its priority from one that threads_lower lowered */
+        threads_retire(); /* this thread has inherited the lowest priority from its creator, so it is not reused */
 
     pthread_mutex_lock(&pool->lock);
     do {
@@ -202,7 +202,7 @@ static void threads_main_simulated(void *arg)
     free(self);
 }
 
-/* Runs a job in a simulation. That has only one thread, so the pool's lock is not needed. */
+/* Schedules a job in a simulation. A simulation has only one thread, so the pool's lock is not needed. */
 static int threads_run_simulated(struct simulation *s, struct threads *pool, void (*fn)(void *arg), void *arg)
 {
     if (!s->bounds_pools) {

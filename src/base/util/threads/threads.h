@@ -19,15 +19,15 @@ enum { THREADS_NAME_BYTES = 16, THREADS_DEFAULT_IDLE_MS = 10000, THREADS_LOWEST_
 struct threads_options {
     const char *name;   /* thread name, copied and cut to 15 bytes; NULL to inherit */
     size_t max;         /* maximum number of threads; at least 1 */
-    size_t keep;        /* the number of idle threads that never exit */
-    unsigned idle_ms;   /* when further idle threads exit; 0 for THREADS_DEFAULT_IDLE_MS */
-    size_t stack_bytes; /* 0 for the system default, usually 8 MiB of address space */
+    size_t keep;        /* the number of threads that stay alive even when they are idle */
+    unsigned idle_ms;   /* the idle time after which other threads exit; 0 for THREADS_DEFAULT_IDLE_MS */
+    size_t stack_bytes; /* each thread's stack size; 0 for the system default, usually 8 MiB of address space */
 };
 
 struct threads_thread;
 
 struct threads {
-    /* Constant after init. */
+    /* These fields are constant after threads_init. */
     char name[THREADS_NAME_BYTES];
     size_t max;
     size_t keep;
@@ -35,13 +35,13 @@ struct threads {
     int nice;
     pthread_attr_t attr;
 
-    pthread_mutex_t lock;      /* leaf lock for the fields below; not held to run jobs or create threads */
+    pthread_mutex_t lock;      /* leaf lock for the fields below; not held while a job runs or a thread is created */
     pthread_cond_t all_exited; /* signalled when count reaches 0 */
     size_t count;
     size_t idle_count;
-    size_t simulated_count;       /* unfinished simulated jobs; counted only with simulation.bounds_pools */
-    uint16_t simulated_origin;    /* the node that simulated jobs belong to; 0: the node that starts them */
-    struct threads_thread *idle;  /* LIFO, so that recently used threads are reused and the others time out */
+    size_t simulated_count;       /* the number of unfinished simulated jobs; counted only with bounds_pools */
+    uint16_t simulated_origin;    /* the node that simulated jobs belong to; 0 for the node that starts them */
+    struct threads_thread *idle;  /* a stack of idle threads, so that recent ones are reused and the others time out */
     struct threads_thread *ended; /* the last thread to exit, not joined yet, or NULL */
     bool stopping;
 };
@@ -62,7 +62,8 @@ MUST_CHECK int threads_run(struct threads *pool, void (*fn)(void *arg), void *ar
  * can be created. */
 void threads_call(void (*fn)(void *arg), void *arg);
 
-/* Gives a thread the lowest priority permanently. A pool thread that inherits it exits after its first job. */
+/* Gives a thread the lowest priority, permanently. A pool thread that it later creates inherits that priority, and
+ * therefore exits after its first job. */
 void threads_lower(pid_t tid);
 
 /* Makes the calling pool thread exit after its job. */
@@ -72,8 +73,8 @@ void threads_retire(void);
 bool threads_is_worker(void);
 void threads_set_worker(bool is_worker);
 
-/* Creates a thread outside any pool, with the same signals blocked, even in a simulation. attr may be NULL. The caller
- * joins or detaches it. Returns false if no thread can be created. */
+/* Creates a thread outside any pool, even in a simulation. Its signals are blocked, except synchronous faults. attr may
+ * be NULL. The caller joins or detaches the thread. Returns false if no thread can be created. */
 MUST_CHECK bool threads_start(pthread_t *id, const pthread_attr_t *attr, void *(*run)(void *arg), void *arg);
 
 #endif

@@ -17,7 +17,7 @@ void wait_wake_all(_Atomic uint32_t *word);
 /* Initializes a condition variable for wait_for_change. Destroy it with pthread_cond_destroy. */
 void wait_init_cond(pthread_cond_t *cond);
 
-/* Like pthread_cond_timedwait. Returns 0, possibly after a spurious wake-up, or ETIMEDOUT. */
+/* Waits on a condition variable until a deadline. Returns 0, possibly after a spurious wake-up, or ETIMEDOUT. */
 int wait_for_change(pthread_cond_t *changed, pthread_mutex_t *lock, uint64_t until_ns);
 
 /* Sleeps for a duration; may return early. */
