@@ -310,6 +310,7 @@ static const struct {
 static void action_log(struct membership *m, const struct cluster_action *a, const struct node_link *link)
 {
     mesh_bytes peer = link != NULL ? mesh_str(link->self.node) : mesh_str(""), text = a->text;
+    assert((size_t)a->note < sizeof action_notes / sizeof *action_notes && action_notes[a->note].text != NULL);
     if (a->note == CLUSTER_NOTE_UNREACHABLE) { /* there is no link, so the text names the node */
         peer = a->text;
         text = mesh_str("");

@@ -1,6 +1,7 @@
 /* Registration and lookup of the capabilities (named groups of shards) that this node serves. Thread-safe. */
 #include "node/core/capabilities.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -76,6 +77,7 @@ static int capabilities_insert(struct capabilities *caps, struct capability_entr
                                const mesh_capability_options *options, struct capability_entry **entry)
 {
     struct capability *capability;
+    assert(*at == NULL || strcmp((*at)->capability->name, name) > 0);
     int rc = runtime_add_capability(caps->runtime, name, options->shards, &capability);
     if (rc != MESH_OK)
         return rc;

@@ -55,6 +55,7 @@ static struct link_event *event_queue(struct node_link *link, enum event_kind ki
 
 void event_enqueue(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number)
 {
+    assert(kind < EVENT_RECALL);
     if (!link->m->has_ended)
         event_queue(link, kind, block, number, 0);
     else if (block != NULL)
@@ -64,6 +65,7 @@ void event_enqueue(struct node_link *link, enum event_kind kind, struct block *b
 void event_enqueue_shard(struct node_link *link, enum event_kind kind, mesh_bytes capability, uint32_t shard,
                          uint64_t number)
 {
+    assert(kind >= EVENT_RECALL);
     if (link->m->has_ended)
         return;
     struct link_event *event = event_queue(link, kind, NULL, number, capability.len);
@@ -73,6 +75,7 @@ void event_enqueue_shard(struct node_link *link, enum event_kind kind, mesh_byte
 
 static void event_free(struct link_event *event)
 {
+    assert(list_is_empty(&event->returned));
     block_release(event->block);
     link_drop(event->link); // NOLINT(clang-analyzer-unix.Malloc): it is counted, which the analyzer does not follow
     free(event);
@@ -88,6 +91,7 @@ static int event_apply_up(struct membership *m, struct node_link *link)
     int rc = cluster_link_up(m->cluster, mesh_str(link->self.node), link->self.creation, link->kind, &slot);
     if (rc != MESH_OK)
         return rc;
+    assert(link->slot == 0 && slot != 0 && m->links[slot] == NULL);
     link->slot = slot;
     vitals_note_link(m->node->vitals, link->self.node);
     m->links[slot] = link_hold(link);
@@ -104,6 +108,7 @@ static int event_apply_up(struct membership *m, struct node_link *link)
 static void event_apply_down(struct membership *m, struct link_event *event)
 {
     struct node_link *link = event->link;
+    assert(link->is_down);
     if (link->slot == 0)
         return;
     assert(m->links[link->slot] == link && m->stats.links > 0);
@@ -140,6 +145,7 @@ void event_apply(struct membership *m, struct link_event *event)
     assert(m->runner.events > 0);
     m->runner.events--;
     m->runner.events_since_ms = event->queued_ms;
+    assert(link->event_bytes >= event_size(event));
     link->event_bytes -= event_size(event);
     if (event->kind == EVENT_RECALL)
         recalls_collect(m, event);

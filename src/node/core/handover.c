@@ -1,6 +1,7 @@
 /* The runner's polls during a drain: they track progress, enforce deadlines and report losses. See handover.h. */
 #include "node/core/handover.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -54,6 +55,7 @@ static struct handover_survey handover_take_survey(struct membership *m)
 void handover_begin(struct membership *m)
 {
     struct runtime *rt = m->runtime;
+    assert(!m->draining && !m->drained);
     runtime_count_leaving(rt, 1);
     cluster_keep_unclaimed(m->cluster, true);
     discard_open_account(rt, &rt->discards.drain);

@@ -1,6 +1,7 @@
 /* Counts what a leaving node still owes to others, and waits for it: see leaving.h. handover.c does the work. */
 #include "node/core/leaving.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -357,6 +358,7 @@ uint64_t leaving_finish_output(struct mesh_node *node)
     struct runtime *rt = &node->runtime;
     const struct transport *transport = &node->transport;
     char peer[MESH_NAME_SIZE] = "";
+    assert(node->left);
     const uint64_t until_ns = leaving_allow(node, LEAVING_LAST_STEP_MS);
     if (node->membership != NULL)
         membership_end(node->membership);

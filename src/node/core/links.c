@@ -2,6 +2,7 @@
  * a message or goes down. Dispatches each message to routing, recalls, deadlock probes or the cluster. */
 #include "node/core/links.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -136,6 +137,7 @@ void node_link_down(struct node_link *link, struct worker *w)
     groups_peer_down(((struct mesh_node *)m->runtime->owner)->groups, mesh_str(link->self.node));
     reply_batches_flush(&m->replies, w);
     pthread_mutex_lock(&m->lock);
+    assert(!link->is_down);
     link->is_down = true;
     struct pending_calls *calls = link_pending(link);
     if (calls != NULL)

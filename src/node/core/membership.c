@@ -338,6 +338,7 @@ void membership_close(struct membership *m)
     routes_close(&m->routes);
     recalls_close(m);
     request_collect_all(m, &waiting, &sent);
+    assert(m->requests.count == 0 && m->requests.parked_count == 0);
     yields_collect(m, true, &yields);
     cluster_close(m->cluster);
     runner_wake_for_cluster(m);
@@ -351,9 +352,11 @@ void membership_close(struct membership *m)
 void membership_end(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);
+    assert(m->closed);
     m->has_ended = true;
     while (m->runner.running) /* the runner empties its queue, and waits for no peer, store or handler */
         (void)wait_for_change(&m->changed, &m->lock, UINT64_MAX);
+    assert(list_is_empty(&m->runner.queue));
     pthread_mutex_unlock(&m->lock);
 }
 

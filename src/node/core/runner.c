@@ -211,11 +211,13 @@ static void runner_end(struct membership *m, uint64_t next_ns)
     struct runner *runner = &m->runner;
     pthread_mutex_lock(&m->lock);
     assert(runner->running);
+    assert(routes_state(&m->routes) == 0);
     runner->running = false;
     runner->router = NULL;
     if (runner->needs_run || !list_is_empty(&runner->queue)) {
         runner_wake(m);
     } else if (!m->has_ended) {
+        assert(runner->events == 0);
         runner_set_tick(m);
         runner_wake_at(m, next_ns);
         if (!m->closed)

@@ -1,6 +1,7 @@
 /* Connects the roster to the strategies, the net and the cluster: see discovery.h. */
 #include "node/transport/discovery.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
@@ -184,6 +185,7 @@ int junction_discovery_prepare(const mesh_cluster_options *options, mesh_buf fil
 static int discovery_start_one(struct junction *j, const mesh_discovery *given, mesh_bytes file, mesh_reason *reason)
 {
     struct junction_discovery *d = &j->discovery;
+    assert(d->strategy_count < JUNCTION_STRATEGIES_MAX);
     struct junction_strategy *s = &d->strategies[d->strategy_count];
     const struct discovery_env env = {.loop = d->timer.loop,
                                       .logger = &j->node->runtime.log,
@@ -239,6 +241,7 @@ void junction_discovery_stop(struct junction *j)
     for (size_t i = 0; i < d->strategy_count; i++)
         discovery_stop(d->strategies[i].running, junction_part_closed, j);
     d->strategy_count = 0;
+    assert(d->events == NULL);
     roster_fini(&d->roster);
     uv_close((uv_handle_t *)&d->timer, junction_handle_closed);
     uv_close((uv_handle_t *)&d->wake, junction_handle_closed);

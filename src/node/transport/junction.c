@@ -67,6 +67,7 @@ static void junction_on_tick(uv_timer_t *timer)
 void junction_part_closed(void *context)
 {
     struct junction *j = context;
+    assert(j->parts > 0);
     if (--j->parts > 0)
         return;
     pthread_mutex_lock(&j->lock);
@@ -83,7 +84,7 @@ void junction_handle_closed(uv_handle_t *handle)
 static void junction_run_close(struct worker *w, struct poll_callback *e)
 {
     struct junction *j = container_of(e, struct junction, close);
-    (void)w;
+    assert(w->index == 0);
     junction_discovery_stop(j);
     uv_close((uv_handle_t *)&j->tick, junction_handle_closed);
 }
@@ -287,6 +288,7 @@ uint64_t junction_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZ
 {
     struct junction *j = context;
     pthread_mutex_lock(&j->lock);
+    assert(!j->stopping);
     j->stopping = true;
     pthread_cond_broadcast(&j->changed);
     pthread_mutex_unlock(&j->lock);

@@ -1,5 +1,6 @@
 /* Links to peer nodes: handles the net's link events, dispatches incoming messages, and implements the membership's
  * transport. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -29,6 +30,7 @@ void peer_release(struct junction_peer *p)
     /* Acquire-release: the thread that frees the peer sees the writes of all other owners. */
     if (atomic_fetch_sub_explicit(&p->refs, 1, memory_order_acq_rel) > 1)
         return;
+    assert(p->incoming.count == 0);
     net_link_release(p->link);
     free(p);
 }
@@ -199,6 +201,7 @@ static void link_on_down(void *context, struct net_link *link, const struct net_
     pthread_cond_broadcast(&j->changed);
     pthread_mutex_unlock(&j->lock);
     incoming_close(p);
+    assert((p->member != NULL) == (p->visible && !j->hidden));
     if (p->member != NULL)
         node_link_down(p->member, thread_slot_current()->worker);
     remote_peer_down(j->node->remote, thread_slot_current()->worker, mesh_str(net_link_peer(link)));

@@ -11,6 +11,8 @@
  *    any other message        dropped and counted
  *
  * If a message is within the limit but the node had no room for it, the reason is system_limit instead of toobig. */
+#include <assert.h>
+
 #include "actor/runtime/classes.h"
 #include "base/term/local_buf.h"
 #include "net/distribution/net.h"
@@ -23,6 +25,7 @@ bool oversized_handle_envelope(struct junction_peer *p, struct worker *w, mesh_t
 {
     struct membership *m = p->junction->node->membership;
     struct envelope e;
+    assert(p->kind == CLUSTER_C && p->member != NULL);
     if (envelope_read((mesh_bytes){message.data, message.len}, message.len, &e) != MESH_OK)
         return false;
     if (e.op == ENVELOPE_CALL)

@@ -36,8 +36,10 @@ void pending_destroy(struct pending_calls *calls)
 {
     if (calls == NULL)
         return;
-    for (struct pending_part *t = calls->parts; t < calls->parts + calls->part_count; t++)
+    for (struct pending_part *t = calls->parts; t < calls->parts + calls->part_count; t++) {
+        assert(t->link == NULL);
         free(t->entries);
+    }
     free(calls);
 }
 
@@ -152,6 +154,7 @@ void pending_open(struct pending_calls *calls, struct node_link *link)
         struct pending_part *t = &calls->parts[i];
         link_hold_share(link, i);
         spin_lock(&t->lock);
+        assert(t->link == NULL);
         t->link = link;
         spin_unlock(&t->lock);
     }
@@ -171,6 +174,7 @@ static struct node_link *pending_close_part(struct pending_part *t, struct list 
         if (q != NULL)
             list_append(out, &q->item.in);
     }
+    assert(atomic_load_explicit(&t->count, memory_order_relaxed) == 0);
     pending_shrink(t);
     spin_unlock(&t->lock);
     return link;

@@ -89,6 +89,7 @@ static struct recall_route recall_route_of(struct membership *m, mesh_bytes capa
 static void recall_free_capability(struct recall_capability **at)
 {
     struct recall_capability *cap = *at;
+    assert(cap->changing == 0);
     *at = cap->next;
     free((void *)cap->name.data);
     free(cap->routes);
@@ -276,6 +277,7 @@ static void recall_begin(struct membership *m, struct recall_shard *s, uint16_t 
 static void recall_end(struct membership *m, struct recall_shard *s, uint16_t peer)
 {
     assert(s->open_count > 0);
+    assert(s->suspended && recall_is_open(s, peer));
     s->open[peer / 64] &= ~(UINT64_C(1) << peer % 64);
     if (--s->open_count > 0)
         return;
@@ -488,6 +490,7 @@ void recalls_close(struct membership *m)
             recall_drop_overrides(m, s, s->overrides->peer);
         recall_free_shard(s);
     }
+    assert(m->recalls.suspended == 0 && m->recalls.overrides == 0);
     for (size_t i = 0; i < RECALL_BUCKETS; i++)
         while (m->recalls.capabilities[i] != NULL)
             recall_free_capability(&m->recalls.capabilities[i]);
@@ -502,6 +505,7 @@ bool recalls_is_recallable(const struct membership *m, const struct request *q)
 
 void recalls_redirect(struct membership *m, struct request *q, uint16_t peer)
 {
+    assert(q->direct && q->from != NULL);
     q->hint = peer;
     request_enlist(m, q, REQUEST_PARKED);
     if (!q->redirected)

@@ -172,6 +172,7 @@ void request_finish_cast(struct membership *m, struct worker *w, struct request 
 
 void request_end(struct membership *m, struct worker *w, struct request *q, int error)
 {
+    assert(q->state == REQUEST_FREE);
     if (q->cast) {
         const enum discard_cause cause = q->found_full_mailbox ? DISCARD_FULL_MAILBOX : discard_cause_of(error);
         request_report_dropped(m, q->capability, q->module, error, cause);
@@ -242,6 +243,7 @@ uint32_t request_find_shard(struct membership *m, struct request *q)
 
 void request_make_local(struct request *q)
 {
+    assert(q->cast && q->from != NULL);
     link_drop(q->from);
     q->from = NULL;
     q->hops = 0;
@@ -293,6 +295,7 @@ void request_delist(struct membership *m, struct request *q)
 
 void request_requeue(struct membership *m, struct request *q)
 {
+    assert(!m->closed);
     if (++q->tries > REQUEST_TRIES_MAX) {
         q->tries = 0;
         request_enlist(m, q, REQUEST_PARKED);
@@ -382,6 +385,7 @@ uint32_t request_extension_ms(const struct membership *m, uint32_t wait_ms)
 
 void request_extend_cast(const struct membership *m, struct request *q, uint64_t now_ns)
 {
+    assert(!timer_pending(&q->timer));
     if (q->cast && q->deadline_ns != 0)
         q->deadline_ns = max_u64(q->deadline_ns, now_ns + request_extension_ms(m, CAST_WAIT_MS) * UINT64_C(1000000));
 }
