@@ -144,7 +144,7 @@ static bool attempt_is_upgraded(const struct attempt *s, enum refusal refusal)
 static void attempt_give_up_link(struct attempt *s)
 {
     struct net_link *link = attempt_find_link(s->net, s->resumed_first);
-    if (link == NULL || !link->broken || !link->address_confirmed)
+    if (link == NULL || !link_is_broken(link) || !link->address_confirmed)
         return;
     link_schedule_end(link, link->break_reason);
     dial_add(s->net, s->name, (struct net_dial_options){0});

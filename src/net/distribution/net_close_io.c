@@ -12,7 +12,7 @@ enum { NET_CLOSE_GRACE_MS = 1000 };
 
 void link_measure_taken(struct net_link *link)
 {
-    if (link->poll == NULL || link->awaits_ack || link->outbox.owed.written.bytes == 0)
+    if (!link_has_begun_output(link) || link->outbox.owed.written.bytes == 0)
         return;
     const uint64_t offset = channel_taken(&link->channel);
     spin_lock(&link->lock);
@@ -56,9 +56,10 @@ void link_run_close(struct worker *w, struct poll_callback *e)
     link_close_outbox(link);
     spin_unlock(&link->lock);
     link_notify_room(link);
-    link->closing = true;
+    if (link->phase != LINK_ENDED)
+        link_set_phase(link, LINK_CLOSING);
     link_flush(link);
-    if (link->ended || (!link_is_congested(link) && net_link_is_settled(link)))
+    if (link->phase == LINK_ENDED || (!link_is_congested(link) && net_link_is_settled(link)))
         link_end(link, NET_STOPPING, REFUSAL_NONE);
     else
         net_worker_arm_timer(link->part);

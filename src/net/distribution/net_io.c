@@ -248,6 +248,7 @@ void net_unlist_link(struct worker *w, struct poll_callback *e)
         at = &(*at)->next;
     *at = link->next;
     pthread_mutex_unlock(&net->lock);
+    link_set_resume_phase(link, RESUME_UNLISTED);
     attempt_on_link_ended(net, link->peer, link->conn);
     net_link_release(link);
     net_continue_stop(net);
@@ -510,7 +511,7 @@ struct net_link *net_find(struct net *net, mesh_bytes name)
     struct net_link *link = net->links;
     while (link != NULL &&
            !(link->hash == hash && strlen(link->peer) == name.len && memcmp(link->peer, name.data, name.len) == 0 &&
-             /* Acquire: pairs with the release in net_link_start, so the link is initialized. */
+             /* Acquire: pairs with the release in link_set_phase, so the link is initialized. */
              atomic_load_explicit(&link->up, memory_order_acquire)))
         link = link->next;
     if (link != NULL)

@@ -2,7 +2,8 @@
  *
  * Worker 0 runs start and stop (net_io.c), dialling (net_dial_io.c), handshakes (net_attempt_io.c, net_twin_io.c) and
  * reconnection (net_resume_io.c, net_locate_io.c). Each worker runs its links (net_link_io.c, net_read_io.c,
- * net_write_io.c, net_close_io.c, net_worker_io.c). Any thread sends (net_send_io.c). */
+ * net_write_io.c, net_close_io.c, net_worker_io.c). Any thread sends (net_send_io.c). The phases of a link are in
+ * net_phase.h. */
 #ifndef NET_DISTRIBUTION_NET_IO_H
 #define NET_DISTRIBUTION_NET_IO_H
 
@@ -20,6 +21,7 @@
 #include "net/distribution/epmd/epmd_register_io.h"
 #include "net/distribution/fallback.h"
 #include "net/distribution/net.h"
+#include "net/distribution/net_phase.h"
 #include "net/distribution/peers.h"
 #include "net/distribution/read_delay.h"
 #include "net/distribution/read_pace.h"
@@ -207,27 +209,26 @@ struct net_link {
     struct net_pack *packs;   /* one per worker, used only by that worker */
     _Atomic bool takes_packs; /* a pack may be enqueued; written under the lock, read without it */
 
-    /* Worker 0 only, for a link to a C node. */
+    /* Worker 0 only. Apart from the phase, only a link to a C node uses these fields. */
+    enum link_resume_phase resume_phase;
     union socket_address peer_address; /* the peer's listening address */
     bool address_confirmed;            /* the peer has answered there; otherwise guessed from its connection */
     bool reached;                      /* the peer's port has accepted a dial from here */
     bool direct; /* the broken connection had no relay, so a refusal by a reached port means that the peer is down */
-    bool broken; /* the link has no connection, and is being redialled */
     enum net_end_reason break_reason;
     uint64_t noticed_ms; /* when worker 0 learned of the break */
     uint64_t broken_at;  /* bytes received before the break */
     uint64_t stalled_ms; /* heard_ms when the link stalled, or 0; it is probed while the two are equal */
     uint64_t twin_log_due_ms;
     uint64_t dialled_ms;
-    bool retried;           /* the one immediate retry after this break is used */
     uint64_t assigned_conn; /* the connection last handed to the link's worker */
 
     /* Any thread. */
     _Alignas(64) struct spin lock; /* a leaf lock; guards the next four fields */
     struct outbox outbox;
-    bool closed;
-    bool flush_queued; /* the `flush` callback is queued */
-    bool measure_due;  /* the `flush` callback must call link_measure_taken */
+    bool outbox_closed; /* the link is closing or has ended; only the link's worker sets this */
+    bool flush_queued;  /* the `flush` callback is queued */
+    bool measure_due;   /* the `flush` callback must call link_measure_taken */
 
     pthread_mutex_t room_lock;     /* taken before `lock` */
     pthread_cond_t room;           /* signalled when the outbox may have room, or the link ends */
@@ -242,16 +243,15 @@ struct net_link {
     /* The link's worker only. */
     void *user;
     struct net_link *part_prev, *part_next;
-    uv_poll_t *poll; /* NULL while there is no connection */
+    enum link_phase phase;
+    enum link_traffic traffic;
+    uv_poll_t *poll; /* NULL in TRAFFIC_NONE */
     struct reply_stream stream;
     struct channel channel;
-    struct channel stalled; /* a connection that is being replaced: open, but not read (link_retire) */
-    X509 *certificate;      /* the peer's certificate, from the first connection; NULL without TLS */
-    int polled;             /* the events being polled */
-    bool paused;            /* the link is not read until part->pause fires */
-    bool closing;           /* the node is stopping, so the link closes in order (net_close_io.c) */
-    bool output_ended;      /* nothing follows the batch on this connection */
-    bool ended;
+    struct channel stalled;      /* a connection that is being replaced: open, but not read (link_retire) */
+    X509 *certificate;           /* the peer's certificate, from the first connection; NULL without TLS */
+    int polled;                  /* the events being polled */
+    bool paused;                 /* the link is not read until part->pause fires */
     enum frame_cause peer_cause; /* from the peer's end packet */
     bool out_of_memory;          /* an allocation in link_create failed */
     uint64_t received_ms;        /* the start of the silence: heard_ms, plus the pauses of this process since then */
@@ -268,7 +268,6 @@ struct net_link {
     uint16_t dialler_port;   /* the port of the connection's dialling end, as seen here; 0: unknown */
     bool relayed;            /* the peer sees another dialler_port, so a relay joins the two ends */
     bool ack_due;
-    bool awaits_ack;                    /* output waits for the peer's first ack on a new connection */
     uint8_t first_ack[FRAME_ACK_BYTES]; /* sent first on an accepted resuming connection */
     mesh_buf early;                     /* packets received with the end of the handshake */
     mesh_buf expected;                  /* see net_link_expect */
@@ -282,6 +281,24 @@ struct net_link {
 static inline void net_count(_Atomic uint64_t *n, uint64_t by)
 {
     atomic_fetch_add_explicit(n, by, memory_order_relaxed);
+}
+
+/* Whether the link has a connection. Call on the link's worker. */
+static inline bool link_is_connected(const struct net_link *link)
+{
+    return link->traffic != TRAFFIC_NONE;
+}
+
+/* Whether the link has a connection on which its output has begun. Call on the link's worker. */
+static inline bool link_has_begun_output(const struct net_link *link)
+{
+    return link->traffic == TRAFFIC_FLOWING || link->traffic == TRAFFIC_OUTPUT_ENDED;
+}
+
+/* Whether the link's peer is being redialled. Call on worker 0. */
+static inline bool link_is_broken(const struct net_link *link)
+{
+    return link->resume_phase == RESUME_BROKEN || link->resume_phase == RESUME_RETRIED;
 }
 
 static inline uint64_t link_heard_ms(const struct net_link *link)
@@ -348,7 +365,7 @@ void link_run_end(struct worker *w, struct poll_callback *e);
 
 static inline bool link_is_congested(const struct net_link *link)
 {
-    return link->poll != NULL && (link->polled & UV_WRITABLE) != 0;
+    return link_is_connected(link) && (link->polled & UV_WRITABLE) != 0;
 }
 
 /* ---- net_close_io.c, on the link's worker ---- */

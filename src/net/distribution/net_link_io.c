@@ -173,8 +173,8 @@ void link_set_polled(struct net_link *link, int events)
     uv_poll_start(link->poll, events, net_link_on_ready);
 }
 
-/* Adds the channel to the worker's loop. */
-static bool net_link_connect(struct net_link *link)
+/* Adds the channel to the worker's loop, and enters the first phase of its traffic. */
+static bool net_link_connect(struct net_link *link, enum link_traffic first)
 {
     struct worker *w = link->part->worker;
     uv_poll_t *poll = must_calloc(1, sizeof *poll);
@@ -185,20 +185,22 @@ static bool net_link_connect(struct net_link *link)
     poll->data = net_link_hold(link);
     link->poll = poll;
     link->polled = 0;
+    link_set_traffic(link, first);
     worker_add_stream(w, &link->stream);
     return true;
 }
 
 static void net_link_close_channel(struct net_link *link)
 {
-    if (link->poll != NULL) {
+    if (link_is_connected(link)) {
         if (!link->paused)
             worker_remove_stream(link->part->worker, &link->stream);
         uv_close((uv_handle_t *)link->poll, net_link_on_poll_closed);
     }
     channel_close(&link->channel);
     link->poll = NULL;
-    link->paused = link->output_ended = false;
+    link->paused = false;
+    link_set_traffic(link, TRAFFIC_NONE);
 }
 
 void link_close_stalled(struct net_link *link)
@@ -215,8 +217,8 @@ void link_close_stalled(struct net_link *link)
 static void net_link_send_end(struct net_link *link, const struct net_reason *reason)
 {
     const mesh_bytes end = frame_end_packet(reason->intended);
-    if (link->resumable && link->poll != NULL && !link->output_ended && link->batch.at == link->batch.count &&
-        reason->why != NET_REPLACED)
+    if (link->resumable && link_is_connected(link) && link->traffic != TRAFFIC_OUTPUT_ENDED &&
+        link->batch.at == link->batch.count && reason->why != NET_REPLACED)
         (void)channel_write(&link->channel, &end, 1);
 }
 
@@ -224,29 +226,27 @@ static void net_link_send_end(struct net_link *link, const struct net_reason *re
  * timeout is likely if it answers a resume, if this node was paused, or if this node's packets do not reach it. */
 static bool net_link_is_end_intended(const struct net_link *link, enum net_end_reason why)
 {
-    if (why == NET_DISCONNECTED || link->closing)
+    if (why == NET_DISCONNECTED || link->phase == LINK_CLOSING)
         return true;
-    if (why != NET_CLOSED || link->poll == NULL || !(link->flags & DIST_MESH))
+    if (why != NET_CLOSED || !link_is_connected(link) || !(link->flags & DIST_MESH))
         return false;
     if (link->peer_cause != FRAME_UNSTATED)
         return link->peer_cause == FRAME_INTENDED;
-    return !link->awaits_ack && !net_worker_was_paused(link) && !socket_is_retransmitting(link->channel.fd);
+    return link_has_begun_output(link) && !net_worker_was_paused(link) && !socket_is_retransmitting(link->channel.fd);
 }
 
 void link_end(struct net_link *link, enum net_end_reason why, enum refusal refusal)
 {
     struct net *net = link->net;
-    if (link->ended)
+    if (link->phase == LINK_ENDED)
         return;
     /* A peer that keeps up and ends the link itself has declined the messages that crossed its last packet. */
-    const bool declined = why == NET_CLOSED && link->poll != NULL && !link->awaits_ack && !link_is_congested(link);
-    const struct net_reason reason = {.why = link->closing && declined ? NET_STOPPING : why,
+    const bool declined = why == NET_CLOSED && link_has_begun_output(link) && !link_is_congested(link);
+    const struct net_reason reason = {.why = link->phase == LINK_CLOSING && declined ? NET_STOPPING : why,
                                       .refusal = refusal,
                                       .intended = net_link_is_end_intended(link, why),
                                       .untaken = declined ? 0 : link_count_owed(link)};
-    link->ended = true;
-    atomic_store_explicit(&link->end_requested, true, memory_order_relaxed); /* suppresses later requests */
-    atomic_store_explicit(&link->up, false, memory_order_release);
+    link_set_phase(link, LINK_ENDED);
     net_link_send_end(link, &reason);
     spin_lock(&link->lock);
     link_close_outbox(link);
@@ -289,7 +289,7 @@ void link_break(struct net_link *link, enum net_end_reason why)
  * next one, because a node up to 0.5 ends the link if a silent connection breaks. */
 void link_retire(struct net_link *link, uint64_t heard_ms)
 {
-    if (link_read_some(link) || link->poll == NULL || link_heard_ms(link) != heard_ms)
+    if (link_read_some(link) || !link_is_connected(link) || link_heard_ms(link) != heard_ms)
         return;
     link_measure_taken(link);
     link_close_stalled(link);
@@ -306,7 +306,7 @@ void link_fail(struct net_link *link, int error)
     while (link->early_delivered && link_read_some(link))
         ;
     link->is_reset = false;
-    if (link->poll != NULL) /* the reads did not reach the error */
+    if (link_is_connected(link)) /* the reads did not reach the error */
         link_break(link, NET_BROKEN);
 }
 
@@ -323,7 +323,7 @@ void link_schedule_end(struct net_link *link, enum net_end_reason why)
 static bool net_link_is_open(struct net_link *link)
 {
     spin_lock(&link->lock);
-    const bool closed = link->closed;
+    const bool closed = link->outbox_closed;
     spin_unlock(&link->lock);
     return !closed;
 }
@@ -363,7 +363,7 @@ static void net_link_begin_traffic(struct net_link *link, mesh_bytes early)
 {
     link->early_delivered = false;
     link_flush(link);
-    if (link->poll != NULL) /* otherwise the connection broke, and the peer resends this input */
+    if (link_is_connected(link)) /* otherwise the connection broke, and the peer resends this input */
         link_feed(link, early);
     link->early_delivered = true;
 }
@@ -378,9 +378,9 @@ static void net_link_start(struct worker *w, struct poll_callback *e)
     link_note_heard(link, link->ticked_ms);
     net_worker_add_link(link);
     net_count(&net->ups, 1);
-    atomic_store_explicit(&link->up, true, memory_order_release);
+    link_set_phase(link, LINK_RUNNING);
     net->ops->up(net->context, link);
-    if (link->out_of_memory || !net_link_connect(link)) {
+    if (link->out_of_memory || !net_link_connect(link, TRAFFIC_FLOWING)) {
         link_end(link, NET_BROKEN, REFUSAL_NONE);
         return;
     }
@@ -412,7 +412,6 @@ static void net_link_switch_channel(struct net_link *link, const struct net_link
     link->channel = c->channel;
     link->dialler_port = net_link_dialler_port_of(c->channel.fd, c->dialled);
     link->connection = c->conn;
-    link->awaits_ack = c->dialled;
     link->resumed_ms = now_ms;
     link_note_heard(link, now_ms);
     frame_reader_rewind(&link->reader);
@@ -420,7 +419,7 @@ static void net_link_switch_channel(struct net_link *link, const struct net_link
     outbox_finish(&link->outbox, &link->batch);
     const bool valid = c->dialled || outbox_rewind(&link->outbox, c->received);
     spin_unlock(&link->lock);
-    if (!valid || !net_link_connect(link)) {
+    if (!valid || !net_link_connect(link, c->dialled ? TRAFFIC_AWAITS_ACK : TRAFFIC_FLOWING)) {
         link_end(link, NET_BROKEN, REFUSAL_NONE);
         return;
     }
@@ -440,7 +439,7 @@ static void net_link_run_resume(struct worker *w, struct poll_callback *e)
     struct net_link_resumption *c = (struct net_link_resumption *)e;
     struct net_link *link = c->link;
     (void)w;
-    if (link->ended)
+    if (link->phase == LINK_ENDED)
         channel_close(&c->channel); /* the peer redials, and gets the end packet */
     else
         net_link_switch_channel(link, c);
@@ -463,6 +462,6 @@ void link_resume(struct net_link *link, struct channel channel, uint64_t conn, b
     if (mesh_buf_append(&c->early, early.data, early.len) != MESH_OK)
         shutdown(channel.fd, SHUT_RDWR); /* force another reconnection */
     link->assigned_conn = conn;
-    link->broken = false;
+    link_set_resume_phase(link, RESUME_CONNECTED);
     worker_defer_to_poll(link->part->worker, &c->deferred);
 }

@@ -83,7 +83,7 @@ static ON_PATH enum refusal net_link_deliver(struct net_link *link, const struct
 /* Handles an acknowledgement. The first on a new connection sets the offset from which output is resent. */
 static enum refusal net_link_on_ack(struct net_link *link, const struct frame *ack)
 {
-    const bool first = link->awaits_ack;
+    const bool first = link->traffic == TRAFFIC_AWAITS_ACK;
     bool valid = true;
     spin_lock(&link->lock);
     if (first)
@@ -93,12 +93,13 @@ static enum refusal net_link_on_ack(struct net_link *link, const struct frame *a
     link_update_takes_packs(link);
     spin_unlock(&link->lock);
     link_notify_room(link);
-    link->awaits_ack = false;
     link_close_stalled(link);
     if (ack->port != 0 && link->dialler_port != 0)
         link->relayed = ack->port != link->dialler_port;
-    if (first)
+    if (first) {
+        link_set_traffic(link, TRAFFIC_FLOWING);
         link_schedule_flush(link);
+    }
     return valid ? REFUSAL_NONE : REFUSAL_MALFORMED;
 }
 
@@ -205,7 +206,7 @@ bool link_read_some(struct net_link *link)
     uint8_t *buffer = link->part->buffer;
     size_t allowance = read_pace_allowance(&link->pace, w->now_ns, runq_count(&w->queue));
     bool any = false;
-    for (int i = 0; i < READS_PER_POLL && link->poll != NULL; i++) {
+    for (int i = 0; i < READS_PER_POLL && link_is_connected(link); i++) {
         const size_t size = net_link_read_size(link, allowance);
         ssize_t n = channel_read(&link->channel, buffer, size);
         if (n == -EAGAIN)
@@ -231,8 +232,8 @@ void link_read_stream(struct reply_stream *s)
     struct net_link *link = container_of(s, struct net_link, stream);
     if (link_read_some(link))
         worker_deliver(link->part->worker); /* runs the callbacks that the messages have deferred */
-    if (link->poll != NULL && channel_has_output(&link->channel)) /* TLS has generated or buffered output */
+    if (link_is_connected(link) && channel_has_output(&link->channel)) /* TLS has generated or buffered output */
         link_set_polled(link, link->polled | UV_WRITABLE);
-    if (link->poll != NULL && read_delay_should_pause(&link->read_delay, uv_now(&link->part->worker->loop)))
+    if (link_is_connected(link) && read_delay_should_pause(&link->read_delay, uv_now(&link->part->worker->loop)))
         net_link_pause_reading(link);
 }

@@ -34,7 +34,7 @@ struct resume_notice {
 void resume_on_other_node(struct attempt *s)
 {
     struct net_link *link = s->resumes != 0 ? attempt_find_link(s->net, s->resumes) : NULL;
-    if (link != NULL && link->broken && link->address_confirmed)
+    if (link != NULL && link_is_broken(link) && link->address_confirmed)
         link_schedule_end(link, link->break_reason);
 }
 
@@ -52,14 +52,14 @@ static void resume_on_connected(void *context, int fd, const union socket_addres
     struct net_link *link = attempt_find_link(s->net, s->resumes);
     s->connector = NULL;
     if (fd < 0) {
-        if (fd == -ECONNREFUSED && link != NULL && link->broken && link->reached && link->direct)
+        if (fd == -ECONNREFUSED && link != NULL && link_is_broken(link) && link->reached && link->direct)
             link_schedule_end(link, link->break_reason);
         attempt_end(s, NET_UNREACHED, REFUSAL_NONE);
         return;
     }
     if (link != NULL && locate_is_named(link))
         link->reached = true;
-    if (link != NULL && link->broken &&
+    if (link != NULL && link_is_broken(link) &&
         peers_redial(&s->net->peers, mesh_str(s->name), s->conn, s->challenge) == PEERS_GO) {
         s->link_request =
             (struct link_request){.link = link->number, .received = link->broken_at, .port = s->net->port};
@@ -94,7 +94,7 @@ struct attempt *resume_create_attempt(const struct net_link *link)
 {
     struct net *net = link->net;
     uint32_t challenge;
-    if ((net_is_stopping(net) && !link->broken) || random_bytes(&challenge, sizeof challenge) != MESH_OK ||
+    if ((net_is_stopping(net) && !link_is_broken(link)) || random_bytes(&challenge, sizeof challenge) != MESH_OK ||
         !peers_admit(&net->peers))
         return NULL;
     net->last_conn++;
@@ -123,11 +123,11 @@ void resume_dial(struct net_link *link)
 void resume_on_attempt_ended(struct net *net, uint64_t conn)
 {
     struct net_link *link = attempt_find_link(net, conn);
-    if (link != NULL && !link->broken && !link->reached && locate_is_named(link))
+    if (link != NULL && !link_is_broken(link) && !link->reached && locate_is_named(link))
         locate_log_failure(link);
-    if (link == NULL || !link->broken || link->retried)
+    if (link == NULL || link->resume_phase != RESUME_BROKEN)
         return;
-    link->retried = true;
+    link_set_resume_phase(link, RESUME_RETRIED);
     resume_dial(link);
 }
 
@@ -137,12 +137,12 @@ void resume_on_attempt_ended(struct net *net, uint64_t conn)
 static void resume_dial_if_due(struct net_link *link, uint64_t now_ms)
 {
     const struct peers *peers = &link->net->peers;
-    const unsigned unanswered = link->broken ? resume_attempts_of(link).unanswered : 0;
+    const unsigned unanswered = link_is_broken(link) ? resume_attempts_of(link).unanswered : 0;
     if (now_ms < link->dialled_ms + (unanswered == 1 ? RESUME_PARALLEL_MS : RESUME_EVERY_MS) ||
-        ((!link->broken || unanswered > 1) && peers->half_open >= peers->half_open_max / 2))
+        ((!link_is_broken(link) || unanswered > 1) && peers->half_open >= peers->half_open_max / 2))
         return;
     link->dialled_ms = now_ms;
-    if (link->broken)
+    if (link_is_broken(link))
         resume_dial(link);
     else
         locate_probe(link);
@@ -157,7 +157,7 @@ bool resume_redial_due(struct net *net, uint64_t now_ms)
 {
     bool any = false;
     for (struct net_link *link = net->links; link != NULL; link = link->next) {
-        if ((!link->broken && !resume_is_stalled(link)) ||
+        if ((!link_is_broken(link) && !resume_is_stalled(link)) ||
             atomic_load_explicit(&link->end_requested, memory_order_relaxed))
             continue;
         any = true;
@@ -196,9 +196,8 @@ static void resume_on_broken(struct worker *w, struct poll_callback *e)
     struct net_link *link = notice->link;
     (void)w;
     if (resume_is_current(notice)) {
-        link->broken = true;
+        link_set_resume_phase(link, RESUME_BROKEN);
         link->noticed_ms = clock_now_ms();
-        link->retried = false;
         link->direct = !notice->relayed;
         link->break_reason = notice->why;
         link->broken_at = notice->received;
@@ -248,7 +247,7 @@ void resume_on_probe_answered(const struct attempt *s)
 {
     struct net_link *link = attempt_find_link(s->net, s->checks);
     const bool same = link != NULL && link->creation == s->handshake.peer_creation;
-    if (link != NULL && !same && link->broken && link->reached)
+    if (link != NULL && !same && link_is_broken(link) && link->reached)
         link_schedule_end(link, NET_REPLACED);
     else if (same && resume_is_stalled(link))
         resume_post(link->part->worker, resume_on_reachable,

@@ -24,14 +24,14 @@ void link_notify_room(struct net_link *link)
 
 void link_update_takes_packs(struct net_link *link)
 {
-    const bool takes = !link->closed && outbox_takes_packs(&link->outbox);
+    const bool takes = !link->outbox_closed && outbox_takes_packs(&link->outbox);
     if (takes != atomic_load_explicit(&link->takes_packs, memory_order_relaxed))
         atomic_store_explicit(&link->takes_packs, takes, memory_order_relaxed);
 }
 
 void link_close_outbox(struct net_link *link)
 {
-    link->closed = true;
+    link->outbox_closed = true;
     atomic_store_explicit(&link->takes_packs, false, memory_order_relaxed);
 }
 
@@ -57,7 +57,7 @@ void link_schedule_flush(struct net_link *link)
 static int net_link_put(struct net_link *link, const struct outbox_message *m)
 {
     spin_lock(&link->lock);
-    const int error = link->closed ? MESH_ESTOPPED : outbox_put(&link->outbox, m);
+    const int error = link->outbox_closed ? MESH_ESTOPPED : outbox_put(&link->outbox, m);
     net_link_unlock(link, error == MESH_OK);
     if (error == MESH_EBUSY)
         limit_reached(link->net->runtime->limits, LIMIT_SEND_QUEUE);
@@ -69,7 +69,7 @@ ON_PATH bool net_append(struct net_link *link, const struct worker *w, mesh_byte
     if (w != NULL && w != link->part->worker)
         return false;
     spin_lock(&link->lock);
-    const bool appended = link->flush_queued && !link->closed && outbox_append(&link->outbox, frame);
+    const bool appended = link->flush_queued && !link->outbox_closed && outbox_append(&link->outbox, frame);
     spin_unlock(&link->lock);
     return appended;
 }
@@ -79,9 +79,9 @@ static void net_link_put_pack(struct net_link *link, struct outbox_pack *pack)
     if (pack->chunk == NULL)
         return;
     spin_lock(&link->lock);
-    if (!link->closed)
+    if (!link->outbox_closed)
         outbox_put_pack(&link->outbox, pack);
-    net_link_unlock(link, !link->closed);
+    net_link_unlock(link, !link->outbox_closed);
     outbox_pack_fini(pack); /* drops the messages if the link has ended */
 }
 
@@ -126,7 +126,7 @@ struct net_link_waiter {
 bool net_admit(struct net_link *link, size_t bytes, enum send_rank rank)
 {
     spin_lock(&link->lock);
-    const bool is_admitted = link->closed || outbox_admit(&link->outbox, bytes, rank);
+    const bool is_admitted = link->outbox_closed || outbox_admit(&link->outbox, bytes, rank);
     spin_unlock(&link->lock);
     return is_admitted;
 }

@@ -46,7 +46,7 @@ enum peers_verdict twin_judge(struct attempt *s)
                                       .holder = link->origin.standing,
                                       .silence_limit_ms = net_worker_silence_ms(link),
                                       .silent_ms = now_ms > heard_ms ? now_ms - heard_ms : 0,
-                                      .broken = link->broken,
+                                      .broken = link_is_broken(link),
                                       .broken_ms =
                                           peer->in.conn == 0 && peer->out.conn == 0 ? now_ms - link->noticed_ms : 0,
                                       .behind_relay = link->reached && !link->direct};
@@ -54,7 +54,7 @@ enum peers_verdict twin_judge(struct attempt *s)
     if (verdict == PEERS_TWIN)
         twin_report(s, link, now_ms);
     /* A restarted node may answer the dials that resume the link with nok, in favour of this one, but not a probe. */
-    if (verdict == PEERS_WAIT && link->broken && !s->probed) {
+    if (verdict == PEERS_WAIT && link_is_broken(link) && !s->probed) {
         s->probed = true;
         locate_probe(link);
     }

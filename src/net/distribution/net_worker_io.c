@@ -51,7 +51,7 @@ static bool net_worker_link_is_silent(struct net_link *link, uint64_t now_ms)
         return false;
     if (link_read_some(link))
         return false;
-    return !link->ended;
+    return link->phase != LINK_ENDED;
 }
 
 /* Whether a new connection may help a link that has missed a tick. TCP doubles its wait between retransmissions, and so
@@ -60,7 +60,7 @@ static bool net_worker_link_is_silent(struct net_link *link, uint64_t now_ms)
  * path carries handshakes but no data, as with a wrong MTU, and the link must end. */
 static bool net_worker_link_is_stalled(const struct net_link *link, uint64_t now_ms)
 {
-    return link->resumable && link->poll != NULL &&
+    return link->resumable && link_is_connected(link) &&
            now_ms - link->received_ms >= (uint64_t)net_worker_silence_ms(link) * NET_STALL_TWELFTHS / 12 &&
            link_heard_ms(link) >= link->resumed_ms + net_worker_interval_ms(link->part) / 2 &&
            (link->relayed || socket_is_retransmitting(link->channel.fd));
@@ -119,11 +119,11 @@ static void net_worker_on_tick(uv_timer_t *timer)
         link_measure_taken(link);
         if (net_worker_link_is_silent(link, now_ms))
             link_end(link, NET_SILENT, REFUSAL_NONE);
-        else if (link->closing && link_may_close(link, now_ms))
+        else if (link->phase == LINK_CLOSING && link_may_close(link, now_ms))
             link_end(link, NET_STOPPING, REFUSAL_NONE);
-        else if (!link->ended)
+        else if (link->phase != LINK_ENDED)
             net_worker_tick_link(link, now_ms);
-        if (!link->ended && net_worker_link_is_stalled(link, now_ms))
+        if (link->phase != LINK_ENDED && net_worker_link_is_stalled(link, now_ms))
             resume_notify_stalled(link);
     }
 }

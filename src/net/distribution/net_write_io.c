@@ -22,7 +22,7 @@ static void net_link_put_ack(struct net_link *link)
 /* Queues the end packet, without which the peer would resume the link. Returns false if the link needs none. */
 static bool net_link_end_output(struct net_link *link)
 {
-    link->output_ended = true;
+    link_set_traffic(link, TRAFFIC_OUTPUT_ENDED);
     if (link->resumable)
         outbox_begin(&link->batch, frame_end_packet(true));
     return link->resumable;
@@ -31,7 +31,7 @@ static bool net_link_end_output(struct net_link *link)
 /* Replaces the written batch with the next. Returns false if nothing is pending. */
 static bool net_link_next_batch(struct net_link *link)
 {
-    if (link->output_ended)
+    if (link->traffic == TRAFFIC_OUTPUT_ENDED)
         return false;
     spin_lock(&link->lock);
     bool had = link->batch.count > 0;
@@ -42,7 +42,7 @@ static bool net_link_next_batch(struct net_link *link)
     outbox_finish(&link->outbox, &link->batch);
     if (link->ack_due)
         net_link_put_ack(link);
-    bool more = !link->awaits_ack && outbox_fill(&link->outbox, &link->batch);
+    bool more = link->traffic == TRAFFIC_FLOWING && outbox_fill(&link->outbox, &link->batch);
     link_update_takes_packs(link);
     spin_unlock(&link->lock);
     if (had)
@@ -51,18 +51,19 @@ static bool net_link_next_batch(struct net_link *link)
         atomic_store_explicit(&link->net->fragment_ns, clock_now_ns(), memory_order_relaxed);
     if (more && link->atoms != NULL)
         outbox_cache_atoms(&link->batch, link->atoms, link->part->buffer);
-    return more || (link->closing && !link->awaits_ack && net_link_end_output(link));
+    return more || (link->phase == LINK_CLOSING && link->traffic == TRAFFIC_FLOWING && net_link_end_output(link));
 }
 
 void link_flush(struct net_link *link)
 {
     struct outbox_batch *batch = &link->batch;
-    if (link->poll == NULL)
+    if (!link_is_connected(link))
         return;
     size_t written = 0;
     while (written < FLUSH_BYTES) {
         if (batch->at == batch->count && !net_link_next_batch(link)) {
-            if ((link->output_ended ? channel_end_output(&link->channel) : channel_flush(&link->channel)) != 0)
+            const bool ends = link->traffic == TRAFFIC_OUTPUT_ENDED;
+            if ((ends ? channel_end_output(&link->channel) : channel_flush(&link->channel)) != 0)
                 break; /* the next read reports any error */
             link_set_polled(link, UV_READABLE);
             return;
@@ -91,7 +92,7 @@ void link_run_flush(struct worker *w, struct poll_callback *e)
     const bool measures = link->measure_due;
     link->flush_queued = link->measure_due = false;
     spin_unlock(&link->lock);
-    if (!link->ended)
+    if (link->phase != LINK_ENDED)
         link_flush(link);
     if (measures)
         link_measure_taken(link);
@@ -102,7 +103,7 @@ void link_run_end(struct worker *w, struct poll_callback *e)
 {
     struct net_link *link = container_of(e, struct net_link, end);
     (void)w;
-    if (!link->ended && link->end_reason != NET_REPLACED)
+    if (link->phase != LINK_ENDED && link->end_reason != NET_REPLACED)
         link_flush(link);
     link_end(link, link->end_reason, REFUSAL_NONE);
     net_link_release(link);
