@@ -46,6 +46,7 @@ void attempt_release(void *context)
     assert(s->handles > 0);
     if (--s->handles > 0)
         return;
+    assert(s->stage == ATTEMPT_ENDED);
     mesh_buf_fini(&s->in);
     mesh_buf_fini(&s->out);
     free(s);
@@ -284,6 +285,7 @@ static void attempt_become_link(struct attempt *s)
 {
     struct net *net = s->net;
     const mesh_bytes unsent = {s->out.data + s->out_at, s->out.len - s->out_at};
+    assert(s->handshake.state == HANDSHAKE_ENDED);
     attempt_detach(s);
     struct net_link *link = link_create(net, s->channel, &s->handshake, s->conn, mesh_buf_bytes(&s->in), unsent);
     if (link->resumable)
@@ -328,6 +330,7 @@ static void attempt_establish(struct attempt *s)
 static void attempt_resume_link(struct attempt *s, struct net_link *link)
 {
     struct net *net = s->net;
+    assert(s->handshake.state == HANDSHAKE_ENDED);
     attempt_detach(s);
     link->address_confirmed |= s->dialling;
     link->reached |= s->dialling;
@@ -643,6 +646,7 @@ void attempt_accept(void *context, int fd)
 void attempt_start_handshake(struct attempt *s, int fd)
 {
     struct net *net = s->net;
+    assert(s->dialling && s->stage == ATTEMPT_CONNECTING && !s->polls);
     s->deadline_ms = clock_now_ms() + (s->resumes != 0 || s->probes ? NET_RESUME_STEP_MS : HANDSHAKE_TIMEOUT_MS);
     if (s->plan.transport == HANDSHAKE_NOT_PLAIN)
         s->deadline_ms = clock_now_ms() + NET_PROBE_STEP_MS;

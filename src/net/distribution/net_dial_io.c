@@ -5,6 +5,7 @@
  *
  * A request looks its host up once, before its first attempt. A slow resolver therefore uses up neither the deadlines
  * of epmd and the handshake, nor the room for handshakes. */
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -31,6 +32,7 @@ struct dial_request *dial_find(struct net *net, const char *name)
 
 static void dial_release(struct dial_request *request)
 {
+    assert(request->holds > 0);
     if (--request->holds == 0)
         free(request);
 }
@@ -47,6 +49,7 @@ static void dial_remove(struct net *net, struct dial_request **at)
     struct dial_request *request = *at;
     if (request == NULL)
         return;
+    assert(net->dial_count > 0);
     *at = request->next;
     net->dial_count--;
     dial_cancel_lookup(request);
@@ -178,6 +181,7 @@ static void dial_on_answered(void *context, int error, mesh_bytes reply)
     struct attempt *s = context;
     struct epmd_node node;
     enum refusal why = REFUSAL_NONE;
+    assert(s->stage == ATTEMPT_LOOKUP);
     s->query = NULL;
     if (error != 0) {
         attempt_fail(s, error, NET_HOST, REFUSAL_NONE);
@@ -240,6 +244,7 @@ static void dial_on_found(void *context, int error, const struct lookup_addresse
     struct dial_request *request = context;
     struct net *net = request->net;
     struct dial_request **at = dial_find_entry(net, request->name);
+    assert(*at == request && request->lookup != NULL); /* removing a request cancels its lookup */
     request->lookup = NULL;
     request->addresses = *addresses;
     request->deadline_ms = clock_now_ms() + NET_DIAL_MS;

@@ -220,6 +220,7 @@ static void net_run_stop(struct worker *w, struct poll_callback *e)
 {
     struct net *net = container_of(e, struct net, stop);
     (void)w;
+    assert(net_is_stopping(net) && !net->closing);
     if (net->registration != NULL)
         epmd_register_stop(net->registration);
     attempt_end_all(net);
@@ -233,6 +234,7 @@ static void net_run_stop(struct worker *w, struct poll_callback *e)
 void net_note_closed(void *context)
 {
     struct net *net = context;
+    assert(net->open_count > 0);
     net->open_count--;
     net_continue_stop(net);
 }

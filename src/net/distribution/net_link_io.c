@@ -3,6 +3,7 @@
  *
  * A resumable link (net.h) survives a broken connection until worker 0 supplies a new one. Every link ends exactly
  * once, in link_end on its worker, which notifies worker 0 last. */
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -91,6 +92,7 @@ void net_link_release(struct net_link *link)
     /* Acquire-release: the thread that frees the link sees the writes of all earlier owners. */
     if (atomic_fetch_sub_explicit(&link->refs, 1, memory_order_acq_rel) > 1)
         return;
+    assert(link->phase == LINK_ENDED && link->resume_phase == RESUME_UNLISTED && !link_is_connected(link));
     outbox_fini(&link->outbox);
     mesh_buf_fini(&link->early);
     mesh_buf_fini(&link->expected);
@@ -138,6 +140,7 @@ void *net_link_user(const struct net_link *link)
 
 int net_link_expect(struct net_link *link, mesh_bytes control)
 {
+    assert(link->phase == LINK_RUNNING && !link_is_connected(link) && link->expected.len == 0);
     return mesh_buf_append(&link->expected, control.data, control.len);
 }
 
@@ -177,6 +180,7 @@ void link_set_polled(struct net_link *link, int events)
 static bool net_link_connect(struct net_link *link, enum link_traffic first)
 {
     struct worker *w = link->part->worker;
+    assert(channel_is_open(&link->channel) && link->poll == NULL && !link->paused);
     uv_poll_t *poll = must_calloc(1, sizeof *poll);
     if (uv_poll_init(&w->loop, poll, link->channel.fd) != 0) {
         free(poll);
@@ -277,6 +281,7 @@ static void net_link_await_resume(struct net_link *link, enum net_end_reason why
 
 void link_break(struct net_link *link, enum net_end_reason why)
 {
+    assert(link_is_connected(link));
     if (!link->resumable) {
         link_end(link, why, REFUSAL_NONE);
         return;

@@ -8,6 +8,7 @@
  *
  * A link whose connection is open but delivers nothing has *stalled*. It is probed in the same rhythm, and gives up
  * that connection only when the peer has answered on a new one. */
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -111,6 +112,7 @@ struct attempt *resume_create_attempt(const struct net_link *link)
 
 void resume_dial(struct net_link *link)
 {
+    assert(link->resumable);
     link->dialled_ms = clock_now_ms();
     struct attempt *s = resume_attempts_of(link).connected ? NULL : resume_create_attempt(link);
     if (s == NULL)

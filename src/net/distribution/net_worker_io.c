@@ -131,6 +131,7 @@ static void net_worker_on_tick(uv_timer_t *timer)
 void net_worker_add_link(struct net_link *link)
 {
     struct net_worker *part = link->part;
+    assert(link->phase == LINK_CREATED && link->part_prev == NULL);
     link->part_next = part->links;
     if (part->links != NULL) {
         part->links->part_prev = link;
@@ -144,6 +145,7 @@ void net_worker_add_link(struct net_link *link)
 void net_worker_remove_link(struct net_link *link)
 {
     struct net_worker *part = link->part;
+    assert(link->part_prev != NULL ? link->part_prev->part_next == link : part->links == link);
     *(link->part_prev ? &link->part_prev->part_next : &part->links) = link->part_next;
     if (link->part_next != NULL)
         link->part_next->part_prev = link->part_prev;

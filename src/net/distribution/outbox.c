@@ -399,6 +399,7 @@ static size_t outbox_take_chunks(struct outbox *o, struct outbox_list *list, str
  * waited longest, before its own sender can take it again. */
 static void outbox_deactivate(struct outbox *o, struct outbox_item *item)
 {
+    assert(item->large && item->writer.left == 0);
     while (o->queued.first != NULL && o->active_count < OUTBOX_ACTIVE_MAX) {
         outbox_list_append(&o->active, outbox_list_take(&o->queued));
         o->active_count++;
@@ -464,6 +465,7 @@ static OFF_PATH bool outbox_take_urgent(struct outbox *o, struct outbox_batch *b
     if (outbox_add_fragment(o, batch, item))
         return true;
     outbox_list_take(&o->urgent);
+    assert(o->urgent_bytes >= item->len);
     o->urgent_bytes -= item->len;
     if (o->urgent_bytes == 0)
         o->last_urgent = NULL;

@@ -3,6 +3,7 @@
  *
  * Chunks are retained as they are, and a large message with the position of each fragment. A nearly empty chunk is
  * appended to the previous one, so that its memory can be reused while it is still in the CPU cache. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,6 +14,7 @@ enum { OUTBOX_COPIED_BYTES = 4096 };
 
 void outbox_retain(struct outbox *o)
 {
+    assert(o->sequence == 0);
     o->retains = true;
 }
 
@@ -90,6 +92,7 @@ void outbox_acknowledge(struct outbox *o, uint64_t bytes)
 
 bool outbox_rewind(struct outbox *o, uint64_t bytes)
 {
+    assert(o->finished == NULL);
     if (bytes < o->acked)
         return false;
     o->owed = (struct outbox_owed){0};

@@ -110,6 +110,7 @@ enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_
     if (order == 0)
         return HANDSHAKE_NOT_ALLOWED;
     struct net_peer *p = peers_look_up(peers, name);
+    assert(!p || p->out.conn == 0 || p->in.conn == 0);
     enum handshake_status status = HANDSHAKE_OK;
     if (!p) {
         p = peers_add(peers, name);

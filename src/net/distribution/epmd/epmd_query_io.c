@@ -46,6 +46,7 @@ static void epmd_query_on_closed(uv_handle_t *handle)
 /* Closes all handles. `answered` is not called by later events. */
 static void epmd_query_close(struct epmd_query *q)
 {
+    assert(!q->done);
     q->done = true;
     if (q->lookup != NULL)
         lookup_cancel(q->lookup);

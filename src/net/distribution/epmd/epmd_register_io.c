@@ -2,6 +2,7 @@
  * timeout and the retry delay. */
 #include "net/distribution/epmd/epmd_register_io.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -49,6 +50,7 @@ static void epmd_register_attempt(struct epmd_registration *r);
 static void epmd_register_release(void *registration)
 {
     struct epmd_registration *r = registration;
+    assert(r->handles > 0);
     if (--r->handles > 0)
         return;
     const struct epmd_register_fns *fns = r->fns;
@@ -232,6 +234,7 @@ static void epmd_register_attempt(struct epmd_registration *r)
 {
     const char *loopback = loopback_address();
     struct lookup_addresses addresses;
+    assert(!r->stopped && r->connector == NULL && r->conn == NULL);
     uv_update_time(r->loop);
     if (loopback == NULL || !lookup_parse(loopback, &addresses)) {
         uv_timer_start(&r->timer, epmd_register_on_no_loopback, 0, 0);

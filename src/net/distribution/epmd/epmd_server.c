@@ -98,6 +98,7 @@ bool epmd_conn_registered(const struct epmd_conn *conn, mesh_bytes *name, uint16
 
 void epmd_conn_closed(struct epmd_server *server, struct epmd_conn *conn)
 {
+    assert(conn->entry ? server->count > 0 : server->waiting > 0);
     if (conn->entry)
         epmd_server_drop(server, conn->entry);
     else

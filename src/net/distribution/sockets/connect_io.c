@@ -46,6 +46,7 @@ static void connect_release(struct connector *c)
     assert(c->handles > 0);
     if (--c->handles > 0)
         return;
+    assert(c->done && c->pending == 0);
     const struct connect_fns *fns = c->fns;
     void *context = c->context;
     free(c);

@@ -231,6 +231,7 @@ static bool lookup_is_self(const char *host)
 static void lookup_finish(struct lookup *l, int error, struct lookup_addresses *addresses)
 {
     const char *loopback = lookup_is_self(l->host->name) ? loopback_address() : NULL;
+    assert(addresses->count < LOOKUP_ADDRESSES_MAX); /* lookup_run_job leaves room for loopback */
     if (loopback != NULL && socket_parse(loopback, 0, &addresses->list[addresses->count]))
         addresses->count++;
     lookup_cancel(l);
