@@ -7,7 +7,7 @@
 #include "base/term/block.h"
 
 #define BUFFER_POOL_MAX 8u
-#define BUFFER_POOL_BYTES (16u << 20)    /* maximum total */
+#define BUFFER_POOL_BYTES (16u << 20)    /* the most bytes that a pool holds */
 #define BUFFER_POOL_MIN_BYTES (1u << 16) /* smaller blocks are not pooled */
 
 struct buffer_pool {

@@ -54,6 +54,6 @@ enum fallback_verdict fallback_next(struct fallback *plan, struct fallback_optio
     if (plan->transport == HANDSHAKE_TLS && !failure.heard && !options.allow_plain)
         return fallback_retry(plan, HANDSHAKE_NOT_PLAIN, plan->old_cookie);
     if (failure.refusal == REFUSAL_NO_TLS && options.allow_plain)
-        return FALLBACK_FAILED; /* the plain attempt broke by chance, and the next dial starts with one */
+        return FALLBACK_FAILED; /* the attempt without TLS broke by chance; the next dial tries that again */
     return fallback_is_mismatch(failure.refusal) ? FALLBACK_MISMATCH : FALLBACK_FAILED;
 }

@@ -15,25 +15,25 @@
 
 #include "net/distribution/codec/handshake.h"
 
-/* The choices for one attempt. */
+/* The transport and the cookie for one attempt of a dial. */
 struct fallback {
-    enum handshake_transport transport; /* HANDSHAKE_NOT_PLAIN: a probe */
+    enum handshake_transport transport; /* HANDSHAKE_NOT_PLAIN: the attempt only asks why TLS has failed */
     bool old_cookie;
-    bool rejected; /* the probe follows a rejected certificate */
+    bool rejected; /* the previous attempt has failed on a rejected certificate */
 };
 
 /* The node's settings that determine which transports and cookies it may try. */
 struct fallback_options {
     bool tls, allow_plain, old_cookie;
-    bool needs_standing; /* the node needs the standing of a peer that refuses it */
+    bool needs_standing; /* the node must learn whether a peer that refuses it serves and has had peers */
 };
 
 /* How an attempt failed, after it had connected. */
 struct fallback_failure {
     enum refusal refusal; /* REFUSAL_NONE: the peer closed the connection, or the time ran out */
-    bool heard;           /* the peer has sent anything */
+    bool heard;           /* the peer has sent at least one byte */
     bool timed_out;
-    bool proved; /* this node had sent its digest */
+    bool proved; /* this node had sent its digest of the cookie */
 };
 
 enum fallback_verdict {
@@ -44,7 +44,8 @@ enum fallback_verdict {
 
 struct fallback fallback_first(struct fallback_options options);
 
-/* Changes *plan only for FALLBACK_RETRY. A plan is never repeated, and at most three retries follow the first. */
+/* Decides what follows a failed attempt. Changes *plan only for FALLBACK_RETRY. A plan is never repeated, and at most
+ * three retries follow the first attempt. */
 enum fallback_verdict fallback_next(struct fallback *plan, struct fallback_options options,
                                     struct fallback_failure failure);
 

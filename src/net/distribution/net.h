@@ -35,20 +35,20 @@ struct net_link;
 struct runtime;
 struct worker;
 
-#define NET_PROBE_MS 3000u /* default of net_options.probe_ms */
+#define NET_PROBE_MS 3000u /* the default of net_options.probe_ms */
 
 /* Why a link ended, or could not be made. */
 #define NET_REASONS(X)                                                                                                 \
     X(STOPPING, "this node is stopping")                                                                               \
-    /* established links */                                                                                            \
+    /* The reasons for which an established link ends: */                                                              \
     X(DISCONNECTED, "disconnected on request")                                                                         \
     X(ABORTED, "this node ended the link after an error")                                                              \
     X(CLOSED, "the peer closed the connection")                                                                        \
     X(BROKEN, "the connection broke")                                                                                  \
     X(SILENT, "the peer was silent for too long")                                                                      \
     X(REPLACED, "the peer reconnected with a new link")                                                                \
-    X(REFUSED, "the peer violated the protocol") /* not logged: the text of the refusal is */                          \
-    /* dialling */                                                                                                     \
+    X(REFUSED, "the peer violated the protocol") /* the log has the refusal's text instead */                          \
+    /* The reasons for which a dial fails: */                                                                          \
     X(NAME, "invalid, local or disallowed node name")                                                                  \
     X(FULL, "too many handshakes in progress")                                                                         \
     X(DESCRIPTORS, "this node has reached its limit of open files (ulimit -n, LimitNOFILE)")                           \
@@ -60,7 +60,7 @@ struct worker;
     X(CREATION, "another incarnation of the node answered")                                                            \
     X(TIMEOUT, "timed out")
 
-/* The text of NET_UNRESOLVED if the host may well exist. */
+/* The text for NET_UNRESOLVED when the resolver has failed, so that the host may still exist. */
 #define NET_RESOLVER_TEXT PHRASE_HOST_UNRESOLVED ", because the resolver fails or does not answer"
 
 enum net_end_reason {
@@ -71,21 +71,22 @@ enum net_end_reason {
 
 struct net_reason {
     enum net_end_reason why;
-    enum refusal refusal; /* details of NET_REFUSED and NET_HANDSHAKE; else REFUSAL_NONE */
+    enum refusal refusal; /* the details of NET_REFUSED or NET_HANDSHAKE; otherwise REFUSAL_NONE */
 
     /* The next fields describe a failed dial, as its last attempt found it. */
     int error;       /* a negative errno, UV_EAI_* for NET_UNRESOLVED, or 0; -ETIMEDOUT for NET_TIMEOUT */
     bool registered; /* epmd has answered with the node's port */
     bool connected;  /* the node's port has accepted a connection */
-    bool other_host; /* the node that answered has the dialled name before the @, and another host */
+    bool other_host; /* the name that answered differs from the dialled one only in its host */
     bool is_self;    /* this node itself answered, under another name; other_host may be set too */
     bool mismatch;   /* the peer is running, but has another cookie, disagrees on TLS, or rejects this name */
-    enum handshake_standing standing; /* the peer's standing, if `mismatch` is set */
+    enum handshake_standing standing; /* whether the peer serves and has had peers; valid with `mismatch` */
 
     /* The next fields describe an ended link. The end is intended if either node has called net_disconnect or is
-     * stopping. A BEAM peer never states that. For a C node up to 0.5 it is assumed, unless a timeout is likely. */
+     * stopping. A BEAM peer never says so. Nor does a C node up to 0.5, whose end counts as intended unless a timeout
+     * is likely. */
     bool intended;
-    uint64_t untaken; /* the bytes of lost messages, without housekeeping */
+    uint64_t untaken; /* the bytes that the peer never got, apart from messages that the end makes obsolete */
 };
 
 /* Returns the text of the refusal, if any, or else of `why`: a static string without a full stop. */
@@ -115,7 +116,8 @@ struct net_ops {
     enum refusal (*expected)(void *context, struct net_link *link, mesh_bytes message, struct block *hold);
 
     /* A message exceeded a limit and was skipped. *control is its prefix, with the atom `toobig` for each missing part,
-     * which is enough to notify a waiting caller. Unless is_oversized, it only found no room. May be NULL. */
+     * which is enough to notify a waiting caller. If is_oversized is false, the message was skipped only for lack of
+     * room. May be NULL. */
     void (*skipped)(void *context, struct net_link *link, const struct control *control, bool is_oversized);
 
     /* The link has ended. net_find no longer returns it, and sending on it gives MESH_ESTOPPED. */
@@ -127,28 +129,28 @@ struct net_ops {
 
 struct net_options {
     const char *name;      /* this node's alive@host; peers look it up on that host */
-    mesh_bytes cookie;     /* 1 byte or more */
-    mesh_bytes old_cookie; /* also accepted, and tried when a peer refuses `cookie`; may be empty */
-    bool hidden;           /* not listed by nodes() on BEAM nodes */
+    mesh_bytes cookie;     /* the secret that the nodes share; at least 1 byte */
+    mesh_bytes old_cookie; /* a second cookie to accept, and to try if a peer refuses `cookie`; may be empty */
+    bool hidden;           /* BEAM nodes do not list this node in nodes() */
     uint16_t port;         /* the port to listen on; 0: any */
-    const char *listen;    /* an address to listen on; NULL: all, IPv6 and IPv4 */
+    const char *listen;    /* the address to listen on; NULL: all IPv6 and IPv4 addresses */
 
-    bool no_epmd;             /* no registration and no lookups: peers are dialled at dial_port */
+    bool no_epmd;             /* the node does not use epmd, and dials its peers at dial_port */
     uint16_t dial_port;       /* the peers' port without epmd; 0: this node's port */
-    bool unregistered;        /* no registration, but peers are looked up through epmd */
+    bool unregistered;        /* the node does not register with epmd, but looks its peers up there */
     bool no_epmd_server;      /* fail to start if no epmd runs, instead of embedding one */
-    uint16_t epmd_port;       /* 0: ERL_EPMD_PORT, else 4369 */
-    const char *epmd_address; /* for an embedded epmd; NULL: ERL_EPMD_ADDRESS, else all addresses */
+    uint16_t epmd_port;       /* epmd's port; 0: ERL_EPMD_PORT, or 4369 if that is unset */
+    const char *epmd_address; /* where an embedded epmd listens; NULL: ERL_EPMD_ADDRESS, or else everywhere */
 
-    uint32_t ticktime_ms;   /* silence limit, equal on all nodes; 0: DEFAULT_NET_TICKTIME_MS; at least 1000 */
-    uint32_t probe_ms;      /* silence limit between C nodes; 0: NET_PROBE_MS; at most ticktime_ms */
-    uint32_t half_open_max; /* concurrent handshakes; 0: PEERS_HALF_OPEN_MAX */
-    const char *tls_cert;   /* set all three to require TLS (credentials_io.h), or none */
+    uint32_t ticktime_ms;   /* how long a peer may be silent, the same on all nodes; at least 1000; 0: default */
+    uint32_t probe_ms;      /* how long a C node may be silent, at most ticktime_ms; 0: NET_PROBE_MS */
+    uint32_t half_open_max; /* the most handshakes that may run at once; 0: PEERS_HALF_OPEN_MAX */
+    const char *tls_cert;   /* the paths of the PEM files: set all three to require TLS, or none of them */
     const char *tls_key;
     const char *tls_ca;
-    uint32_t tls_reload_ms;      /* interval of checks of these files; 0: NET_RELOAD_MS */
-    uint32_t tls_wait_ms;        /* how long a handshake waits for such a check; 0: NET_RELOAD_WAIT_MS */
-    bool allow_plain;            /* with TLS: also link to peers that have none */
+    uint32_t tls_reload_ms;      /* how often the TLS files are checked for changes; 0: NET_RELOAD_MS */
+    uint32_t tls_wait_ms;        /* how long a handshake waits for a check of the TLS files; 0: NET_RELOAD_WAIT_MS */
+    bool allow_plain;            /* a node with TLS also links to peers that have no TLS */
     struct frame_limits receive; /* limits on the input from each peer */
     struct outbox_limits send;   /* limits on the output to each peer */
 };
@@ -176,11 +178,12 @@ bool net_is_stopping(const struct net *net);
 /* Whether this node's certificate is valid for the host `name`. Call on worker 0. */
 bool net_certificate_matches(const struct net *net, mesh_bytes name);
 
-/* Sets what handshakes say about this node, initially HANDSHAKE_NEWCOMER. Call on worker 0. */
+/* Sets this node's *standing*, by which its handshakes tell peers whether it serves and has had peers. It begins as
+ * HANDSHAKE_NEWCOMER. Call on worker 0. */
 void net_set_standing(struct net *net, enum handshake_standing standing);
 
-/* Sets whether a dial that fails on a certificate finds out the peer's standing, which takes another connection.
- * Initially it does not. Call on worker 0. */
+/* Sets whether a dial that fails on a certificate connects again, to learn whether the peer serves and has had peers
+ * (enum handshake_standing). Initially it does not. Call on worker 0. */
 void net_ask_for_standing(struct net *net, bool ask);
 
 /* Requests a link to a node. After MESH_OK, the link is already up, or `up` or `dial_failed` follows within 15 s
@@ -189,14 +192,15 @@ int net_dial(struct net *net, const char *name);
 
 /* Restrictions of a dial. Requests for one name share a dial, which keeps only the restrictions that all have. */
 struct net_dial_options {
-    bool untrusted;    /* anyone may have sent the name, so its lookup counts towards a limit */
-    uint32_t creation; /* if not 0, any other creation fails the dial with NET_CREATION, and sees no link */
+    bool untrusted;    /* the name comes from an untrusted source, so few such DNS lookups may run at once */
+    uint32_t creation; /* unless 0, a peer with another creation gets no link, and NET_CREATION results */
 };
 
-/* Like net_dial, which has no restrictions. */
+/* Requests a link to a node as net_dial does, but with restrictions. */
 int net_dial_with(struct net *net, const char *name, struct net_dial_options options);
 
-/* Returns a new reference to the link that is up to a node, or NULL. Thread-safe. The search is linear: cache it. */
+/* Returns a new reference to the node's link if it is up, or NULL. Thread-safe. The search is linear, so callers should
+ * keep the result. */
 struct net_link *net_find(struct net *net, mesh_bytes name);
 
 /* Ends a link asynchronously; idempotent and thread-safe. Pending output is written only as far as the socket accepts
@@ -204,10 +208,10 @@ struct net_link *net_find(struct net *net, mesh_bytes name);
  * (struct net_reason). */
 void net_disconnect(struct net_link *link);
 
-/* Like net_disconnect, after an error: both nodes count the end as a loss. */
+/* Ends a link asynchronously after an error. Unlike with net_disconnect, both nodes count the end as a loss. */
 void net_abort(struct net_link *link);
 
-/* The peer's name, creation and flags, which never change. */
+/* Return the peer's name, its creation, and the link's flags. None of them ever changes. */
 const char *net_link_peer(const struct net_link *link);
 uint32_t net_link_creation(const struct net_link *link);
 uint64_t net_link_flags(const struct net_link *link); /* the negotiated flags, for control_put */
@@ -216,7 +220,7 @@ uint64_t net_link_flags(const struct net_link *link); /* the negotiated flags, f
 struct net_link_origin {
     bool plain; /* the link has no TLS, on any of its connections */
     bool old_cookie;
-    enum handshake_standing standing; /* the peer's standing when the link was made */
+    enum handshake_standing standing; /* whether the peer served and had had peers when the link was made */
 };
 
 struct net_link_origin net_link_origin_of(const struct net_link *link);
@@ -224,7 +228,7 @@ struct net_link_origin net_link_origin_of(const struct net_link *link);
 /* Whether the certificate that the peer connected with is valid for the host `name`. Thread-safe. */
 bool net_link_certificate_matches(const struct net_link *link, mesh_bytes name);
 
-/* A pointer for the layer above. Access it only on the link's worker, from `up` on. */
+/* Set and return a pointer that the net's owner keeps with the link. Call only on the link's worker, from `up` on. */
 void net_link_set_user(struct net_link *link, void *user);
 void *net_link_user(const struct net_link *link);
 
@@ -241,18 +245,21 @@ void net_link_release(struct net_link *link);
  * MESH_ESYSTEM if waiting is impossible. After an error nothing was sent. */
 int net_send(struct net_link *link, const struct outbox_message *m, uint32_t wait_ms);
 
-/* Like net_send without waiting, but batches the messages of worker w (the caller) until its next poll, to reduce lock
- * contention. The sender must send nothing else until it has the reply, or its messages could be reordered. */
+/* Enqueues a message without waiting. The messages of the calling worker w are collected until its next poll, to reduce
+ * lock contention. The sender must send nothing else until it has the reply, or its messages could be reordered. */
 int net_send_packed(struct net_link *link, struct worker *w, const struct outbox_message *m);
 
-/* Adds a compact frame to output that already awaits a flush. False: use net_send or, with w, net_send_packed. */
+/* Appends a compact frame (a short encoding between C nodes) to output whose flush is already scheduled. If it returns
+ * false, use net_send, or net_send_packed on a worker. */
 bool net_append(struct net_link *link, const struct worker *w, mesh_bytes frame);
 
-/* Like outbox_admit, but true if the link has ended. Thread-safe, so each thread may add a message beyond the limit. */
+/* Returns whether the send queue has room for such a message, or the link has ended. Thread-safe. It reserves nothing,
+ * so each thread may add one message beyond the limit. */
 bool net_admit(struct net_link *link, size_t bytes, enum send_rank rank);
 
-/* Returns the bytes of marked messages that the peer has not taken, without housekeeping. With `mark`, it first marks
- * all messages so far. The result may be too high; each call has the link's worker update it. Thread-safe. */
+/* Returns the bytes of marked messages that the peer's host has not acknowledged, apart from housekeeping. With `mark`,
+ * it first marks all messages sent so far. The result may be too high, so each call asks the link's worker to measure
+ * again. Thread-safe. */
 uint64_t net_count_untaken(struct net_link *link, bool mark);
 
 /* Returns when any link last carried a part of a large message, in either direction, or 0. Thread-safe. */
@@ -266,7 +273,7 @@ void net_note_slow_reply(struct net_link *link);
  * read less often (read_delay.h). Thread-safe. */
 void net_note_reply_sent(struct net_link *link, mesh_term alias);
 
-/* A node that was refused because a linked node has its name. It has not proved the cookie. */
+/* A *twin* is a node that was refused because a linked node has its name. It has not proved that it has the cookie. */
 struct net_twin {
     char name[NAME_MAX_BYTES + 1];
     char address[SOCKET_TEXT_BYTES]; /* the address that the twin dialled from */
@@ -275,17 +282,17 @@ struct net_twin {
 
 struct net_stats {
     uint64_t accepted, dialled;
-    uint64_t rejected; /* connections over the half-open limit */
+    uint64_t rejected; /* the connections that were rejected because too many handshakes were in progress */
     uint64_t ups;
-    uint64_t resumptions; /* connections that replaced a broken one */
+    uint64_t resumptions; /* the connections that have replaced a broken one */
     uint64_t bytes_in, bytes_out, messages_in;
-    uint64_t refusals[REFUSAL_KINDS];  /* by kind, in handshakes and on links */
+    uint64_t refusals[REFUSAL_KINDS];  /* the refusals of each kind, both in handshakes and on links */
     uint64_t expires_ms[EXPIRY_PARTS]; /* when the TLS certificates expire, since 1970; 0: there is none */
     bool tls_files_refused;
-    struct net_twin twin; /* the last twin refused; a waiting twin dials again every few seconds */
+    struct net_twin twin; /* the last node refused for having a linked node's name; it redials every few seconds */
 };
 
-/* Thread-safe. The counters are read one by one, not as a consistent snapshot. */
+/* Reads the counters one by one, so they are not a consistent snapshot. Thread-safe. */
 void net_read_stats(struct net *net, struct net_stats *out);
 
 #endif

@@ -73,13 +73,13 @@ static void attempt_detach(struct attempt *s)
     if (s->connector != NULL)
         connect_cancel(s->connector);
     if (s->polls) {
-        socket_keep_alive(s->channel.fd, false); /* a link sends ticks instead */
+        socket_keep_alive(s->channel.fd, false); /* a link sends its own keep-alives instead */
         uv_close((uv_handle_t *)&s->poll, attempt_on_poll_closed);
     }
 }
 
-/* Logs a refusal with the peer's name or, if that is unknown, its address. Peers dial every second, so a repeated
- * refusal is only counted for a minute. So are those of twins: net_twin_io.c and the failed dial log them. */
+/* Logs a refusal with the peer's name or, if that is unknown, its address. Peers dial every second, so repeats within a
+ * minute are only counted. So are refusals of a name in use, which twin_judge or the failed dial logs. */
 static void attempt_log_refusal(struct attempt *s, enum refusal refusal)
 {
     const char *name = s->name[0] != '\0' ? s->name : s->handshake.peer;
@@ -99,8 +99,8 @@ static void attempt_log_refusal(struct attempt *s, enum refusal refusal)
     net_refused(s->net, peer, refusal);
 }
 
-/* Records in the dial request that the peer may have the link that this attempt offered. An attempt to resume a link
- * that found another creation has no dial request yet, and its old link is obsolete. */
+/* Records in the dial request that the peer may already have the new link that this attempt has proposed. If the
+ * attempt set out to resume a link and found the peer restarted, this ends the old link and creates the request. */
 static void attempt_save_offer(struct attempt *s)
 {
     struct net *net = s->net;
@@ -118,7 +118,7 @@ static void attempt_save_offer(struct attempt *s)
     }
 }
 
-/* Releases the attempt. If `redials` is set, a dial request for the peer continues with another one. */
+/* Closes and releases the attempt. If `redials` is set, a dial request for the peer makes another attempt. */
 static void attempt_close(struct attempt *s, bool redials, struct net_reason reason)
 {
     struct net *net = s->net;
@@ -173,7 +173,7 @@ void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusa
     struct net_reason reason = attempt_explain(s, why, refusal);
     if (s->stage == ATTEMPT_ENDED)
         return;
-    if (s->checks != 0) { /* a check of a wrong address is not a refusal by the peer */
+    if (s->checks != 0) { /* the attempt has only checked an address, so its failure is not logged as a refusal */
         attempt_close(s, true, reason);
         return;
     }
@@ -187,7 +187,7 @@ void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusa
         else if (s->resumes == 0 || refusal == REFUSAL_NO_TLS || refusal == REFUSAL_NO_OWN_TLS)
             attempt_give_up_link(s);
     }
-    const bool vanished = s->dialling && reason.refusal == REFUSAL_TLS_ENDED; /* the peer left; nothing was rejected */
+    const bool vanished = s->dialling && reason.refusal == REFUSAL_TLS_ENDED; /* no refusal: the peer has left */
     if (!falls_back && !vanished && reason.refusal != REFUSAL_NONE && reason.refusal != REFUSAL_SUPERSEDED &&
         reason.refusal != REFUSAL_PEER_NOK && !attempt_is_upgraded(s, refusal))
         attempt_log_refusal(s, reason.refusal);
@@ -233,8 +233,8 @@ static int attempt_put_link_request(struct attempt *s)
     return mesh_buf_append(&s->out, bytes, sizeof bytes);
 }
 
-/* Polls for input, and for writability if output is pending. With TLS only encrypted output counts, because the rest
- * waits for the peer until the TLS handshake is done. */
+/* Polls for input, and for writability if output is pending. With TLS only encrypted output counts, because plaintext
+ * cannot be written until the TLS handshake is done. */
 static int attempt_poll(struct attempt *s, bool writes)
 {
     const bool room = s->channel.tls != NULL ? channel_has_output(&s->channel) : writes;
@@ -271,7 +271,7 @@ struct net_link *attempt_find_link(struct net *net, uint64_t conn)
     return link != NULL && !atomic_load_explicit(&link->end_requested, memory_order_relaxed) ? link : NULL;
 }
 
-/* Records where to redial the peer. The accepting side can only guess (net_locate_io.c). */
+/* Records where to redial the peer. If the peer has dialled, its source address is only a guess (net_locate_io.c). */
 static void attempt_save_peer_address(const struct attempt *s, struct net_link *link)
 {
     link->number = s->link_request.link;
@@ -301,13 +301,13 @@ static void attempt_become_link(struct attempt *s)
     attempt_release(s);
 }
 
-/* Queues the acknowledgement of 0 bytes that a peer awaits when it resumes a link that is new to this node. */
+/* Queues an acknowledgement of 0 bytes. A peer that resumes a link waits for one, even if the link is new here. */
 static void attempt_accept_resume(struct attempt *s)
 {
     uint8_t ack[FRAME_ACK_BYTES];
     frame_put_ack(ack, 0, 0);
     if (mesh_buf_append(&s->out, ack, sizeof ack) != MESH_OK)
-        socket_abort(s->channel.fd); /* the peer dials again */
+        socket_abort(s->channel.fd); /* the reset makes the peer dial again */
 }
 
 static void attempt_establish(struct attempt *s)
@@ -354,7 +354,7 @@ static void attempt_start_link(struct attempt *s, uint64_t old)
         link_schedule_end(link, NET_REPLACED);
 }
 
-/* Whether the peer resumes a link that this node offered, and that came up only at the peer. */
+/* Whether the peer asks to resume a link that this node has proposed, and that came up only at the peer. */
 static bool attempt_resumes_offer(struct attempt *s)
 {
     const struct dial_request *request = dial_find(s->net, s->name);
@@ -362,7 +362,8 @@ static bool attempt_resumes_offer(struct attempt *s)
            s->link_request.received == 0;
 }
 
-/* Handles a dialling C node's link request. A link that is offered a second time is resumed from its first byte. */
+/* Handles a dialling C node's link request. A request for a new link that already exists resumes it from its first
+ * byte. */
 static void attempt_on_link_request(struct attempt *s)
 {
     struct net *net = s->net;
@@ -439,8 +440,8 @@ static bool attempt_is_connecting(const struct net *net, const char *name)
     return out != NULL && (out->stage == ATTEMPT_LOOKUP || out->stage == ATTEMPT_CONNECTING);
 }
 
-/* Chooses the status for a peer that has sent its name, and ends any attempt that loses to this one. Returns
- * HANDSHAKE_NAMED if the status has to wait. */
+/* Chooses the handshake status for a peer that has sent its name, and ends any attempt that loses to this one. Returns
+ * HANDSHAKE_NAMED if the answer must wait, because another link still has that name. */
 static enum handshake_event attempt_on_name(struct attempt *s)
 {
     struct net *net = s->net;
@@ -450,7 +451,7 @@ static enum handshake_event attempt_on_name(struct attempt *s)
         s->handshake.why = REFUSAL_CERTIFICATE_HOST;
         return event;
     }
-    if (attempt_meets_self(s)) /* our own dial sees that in the challenge; with s->name unset, no link follows */
+    if (attempt_meets_self(s)) /* this node has dialled itself; s->name stays empty, so no link results */
         return handshake_answer(&s->handshake, HANDSHAKE_OK);
     const enum peers_verdict verdict = twin_judge(s);
     if (verdict != PEERS_REPLACE)
@@ -507,7 +508,7 @@ static void attempt_process_input(struct attempt *s)
     s->in.len = in.len;
     if (event == HANDSHAKE_NAMED) {
         s->stage = ATTEMPT_AWAITS_NAME;
-        s->deadline_ms = clock_now_ms() + 1; /* ask again at the next run of the deadline timer */
+        s->deadline_ms = clock_now_ms() + 1; /* the deadline timer's next run checks the name again */
         uv_poll_stop(&s->poll);
         return;
     }
@@ -534,7 +535,7 @@ static void attempt_process_input(struct attempt *s)
         attempt_on_authenticated(s);
 }
 
-/* Called after a read without payload. The TLS handshake may have advanced, so pending output is tried again. */
+/* Writes pending output again after a read that gave no data, because the TLS handshake may have advanced. */
 static void attempt_retry_output(struct attempt *s)
 {
     const int error = s->out.len > 0 || channel_has_output(&s->channel) ? attempt_write_out(s) : 0;
@@ -606,7 +607,7 @@ static bool attempt_watch(struct attempt *s, int fd)
     struct net *net = s->net;
     s->channel.fd = fd;
     socket_tune(fd, net->options.ticktime_ms);
-    socket_keep_alive(fd, true); /* a reset may be lost in an outage */
+    socket_keep_alive(fd, true); /* the peer's reset may be lost in an outage, and keep-alives reveal that */
     if (uv_poll_init(net->deadline_timer.loop, &s->poll, fd) != 0)
         return false;
     s->poll.data = s;
@@ -657,7 +658,7 @@ void attempt_start_handshake(struct attempt *s, int fd)
         handshake_dial(&s->handshake, &s->config, mesh_str(s->name), s->challenge, clock_now_ms());
     s->handshake.old_cookie = s->plan.old_cookie;
     s->handshake.old_cookie_creation = s->resumes != 0 ? s->creation : 0;
-    /* A client accepts whichever node answers: epmd stores no hosts, so the dialled name may have the wrong one. */
+    /* An unregistered node accepts any node that answers. epmd stores no hosts, so the dialled host may be wrong. */
     s->handshake.any_name = net->options.unregistered && s->resumes == 0 && s->checks == 0;
     if (event == HANDSHAKE_FAILED) {
         attempt_end(s, NET_HANDSHAKE, s->handshake.why);
@@ -719,7 +720,7 @@ void attempt_check_deadlines(struct net *net, uint64_t now_ms)
             attempt_process_input(s);
             continue;
         }
-        if (stalled) /* TCP would back off further, so abort and dial again, as after a reset */
+        if (stalled) /* TCP would wait ever longer to resend, so reset the connection and dial again */
             socket_abort(s->channel.fd);
         attempt_fail(s, stalled ? -ECONNABORTED : -ETIMEDOUT, NET_TIMEOUT,
                      s->dialling ? REFUSAL_NONE : REFUSAL_TIMEOUT);

@@ -7,7 +7,7 @@
 #include "base/util/container_of.h"
 #include "net/distribution/net_io.h"
 
-/* The time that a silent peer gets to read what it has taken. It exceeds the interval of a C node's ticks. */
+/* How long a silent peer gets to read what its host has acknowledged. It is longer than a C node's tick interval. */
 enum { NET_CLOSE_GRACE_MS = 1000 };
 
 void link_measure_taken(struct net_link *link)
@@ -42,7 +42,7 @@ uint64_t link_count_owed(struct net_link *link)
     return bytes;
 }
 
-/* Whether the peer has taken everything, and has had time to read it. */
+/* Whether the peer's host has acknowledged every message, and the peer has had time to read them. */
 static bool net_link_is_settled(struct net_link *link)
 {
     return link_count_owed(link) == 0 && uv_now(&link->part->worker->loop) - link->busy_ms >= NET_CLOSE_GRACE_MS;

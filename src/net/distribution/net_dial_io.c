@@ -15,7 +15,7 @@
 #include "base/util/threads/descriptors.h"
 #include "net/distribution/net_io.h"
 
-enum { DIAL_YIELD_MS = 500 }; /* time for the peer's dial to arrive before this node redials */
+enum { DIAL_YIELD_MS = 500 }; /* how long the peer's own dial gets to arrive before this node redials */
 
 static struct dial_request **dial_find_entry(struct net *net, const char *name)
 {
@@ -248,7 +248,7 @@ static void dial_on_found(void *context, int error, const struct lookup_addresse
     request->lookup = NULL;
     request->addresses = *addresses;
     request->deadline_ms = clock_now_ms() + NET_DIAL_MS;
-    if (error == 0 || peers_find(&net->peers, mesh_str(request->name)) != NULL) /* the peer may have dialled */
+    if (error == 0 || peers_find(&net->peers, mesh_str(request->name)) != NULL) /* the peer may have dialled in */
         dial_try(net, at);
     else
         dial_fail_for(net, at, (struct net_reason){.why = NET_UNRESOLVED, .error = error});

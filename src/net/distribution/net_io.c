@@ -22,7 +22,7 @@ enum { LOGS_PER_SECOND = 5, NET_TICKTIME_MIN_MS = 1000 };
 
 struct net_reason net_reason_of_error(int error, enum net_end_reason otherwise)
 {
-    const bool is_unresolved = error <= UV_EAI_ADDRFAMILY && error >= UV_EAI_PROTOCOL; /* the range of getaddrinfo */
+    const bool is_unresolved = error <= UV_EAI_ADDRFAMILY && error >= UV_EAI_PROTOCOL; /* getaddrinfo's errors */
     const enum net_end_reason why = is_unresolved ? NET_UNRESOLVED : otherwise;
     return (struct net_reason){.why = descriptors_exhausted(error) ? NET_DESCRIPTORS : why, .error = error};
 }
@@ -124,7 +124,7 @@ static void net_report_start(void *context, int error)
     pthread_mutex_unlock(&net->lock);
 }
 
-/* Opens the listener to peers. The creation is the runtime's, not epmd's, because existing pids contain it. */
+/* Starts accepting peers. The node keeps the runtime's creation instead of epmd's, because existing pids contain it. */
 static void net_start_accepting(struct net *net)
 {
     uv_loop_t *loop = &net->runtime->workers[0].loop;
@@ -324,7 +324,7 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
     net->options.name = must_strdup(o->name);
     net->options.cookie.data = must_copy(o->cookie.data, o->cookie.len);
     net->options.old_cookie.data = o->old_cookie.len > 0 ? must_copy(o->old_cookie.data, o->old_cookie.len) : NULL;
-    net->options.listen = NULL; /* not needed after the start */
+    net->options.listen = NULL; /* the address is not needed after the start */
     net->options.epmd_address = must_strdup(o->epmd_address);
     net->options.tls_cert = net->options.tls_key = net->options.tls_ca = NULL;
     net->credentials = credentials;
@@ -420,7 +420,7 @@ int net_stop(struct net *net, uint64_t until_ns)
     assert(!net->stopping);
     net->stop_until_ns = until_ns;
     atomic_store_explicit(&net->stopping, true, memory_order_release);
-    worker_defer_to_poll(&net->runtime->workers[0], &net->stop); /* runs after every accepted dial */
+    worker_defer_to_poll(&net->runtime->workers[0], &net->stop); /* it runs after the dials queued so far */
     while (!net->stopped)
         pthread_cond_wait(&net->changed, &net->lock);
     pthread_mutex_unlock(&net->lock);

@@ -33,11 +33,11 @@ enum {
     NET_BUFFER_BYTES = OUTBOX_SCRATCH_BYTES,
     NET_DEADLINE_CHECK_MS = 50,
     NET_RELOAD_MS = 5000,
-    NET_DIAL_MS = 15000, /* a dial's timeout, from the end of its lookup */
+    NET_DIAL_MS = 15000, /* a dial's timeout, counted from the end of its DNS lookup */
     NET_RELOAD_WAIT_MS = 50,
-    NET_REDIALS_MAX = 4,       /* the most redials after resets, for one dial request */
-    NET_RESUME_STEP_MS = 1000, /* timeout per step of a resuming handshake; shorter than the link's */
-    NET_PROBE_STEP_MS = 1000,  /* timeout for the answer to a plain probe (fallback.h) */
+    NET_REDIALS_MAX = 4,       /* how often one dial request dials again after a connection was reset */
+    NET_RESUME_STEP_MS = 1000, /* the timeout of each step of a handshake that resumes a link */
+    NET_PROBE_STEP_MS = 1000,  /* the timeout of a handshake without TLS that only asks why TLS failed */
     NET_DIALS_MAX = 512,
     NET_PARTED_MAX = 128
 };
@@ -48,9 +48,9 @@ struct net_worker {
     struct worker *worker;
     struct net_link *links;
     uv_timer_t tick;
-    uv_timer_t pause;    /* resumes reading on all paused links */
-    uint64_t checked_ms; /* last run of the tick timer */
-    uint64_t woken_ms;   /* last run that followed a pause of this process, or 0 */
+    uv_timer_t pause;    /* the timer that resumes reading on all paused links */
+    uint64_t checked_ms; /* when the tick timer last ran */
+    uint64_t woken_ms;   /* when the tick timer last found that this process had been paused, or 0 */
     struct poll_callback open, close;
     struct buffer_pool pool;
     uint8_t *buffer; /* scratch space for input being handled and output being encoded */
@@ -60,29 +60,29 @@ struct net_worker {
 struct dial_request {
     struct dial_request *next;
     struct net *net;
-    struct lookup *lookup;             /* the running lookup, or NULL; no attempt starts meanwhile */
+    struct lookup *lookup;             /* the running DNS lookup, or NULL; no attempt starts while it runs */
     struct lookup_addresses addresses; /* the host's addresses, for all attempts; empty before the lookup */
-    unsigned holds;                    /* references: one for the list, and one for each open lookup */
+    unsigned holds;                    /* the reference count: one for net->dials, and one for each open lookup */
     uint64_t deadline_ms;
-    uint64_t redial_ms; /* set after losing to the peer's dial, which may fail; 0: none */
+    uint64_t redial_ms; /* when to dial again, in case the peer's own dial, which won, fails; 0: not planned */
     uint32_t redials;
     struct net_dial_options options;
-    bool registered, connected;     /* how far the latest attempt has come (net_reason) */
+    bool registered, connected;     /* whether the latest attempt has got a port from epmd, and has connected */
     struct fallback plan;           /* the transport and the cookie of the next attempt */
-    struct net_reason before_probe; /* why the attempt before a probe failed */
-    bool offered;                   /* an attempt ended after its link request, so the peer may have link `number` */
+    struct net_reason before_probe; /* why the last attempt failed that was meant to become a link */
+    bool offered;                   /* an attempt has proposed the link `number`, so the peer may already have it */
     uint32_t number;
     char name[NAME_MAX_BYTES + 1];
 };
 
 enum attempt_stage {
-    ATTEMPT_LOOKUP, /* querying the peer's epmd */
+    ATTEMPT_LOOKUP, /* the attempt asks the peer's epmd for the port */
     ATTEMPT_CONNECTING,
-    ATTEMPT_DETECTING, /* accepted by a node with TLS; the first byte tells whether the peer uses it */
+    ATTEMPT_DETECTING, /* this node has TLS, and waits for the first byte to see whether the dialler uses it */
     ATTEMPT_HANDSHAKE,
-    ATTEMPT_AWAITS_NAME,    /* accepted; a link to another creation has the peer's name (net_twin_io.c) */
-    ATTEMPT_AWAITS_REQUEST, /* accepted and authenticated; waiting for the link request */
-    ATTEMPT_AWAITS_OLD,     /* waiting for an older link to the same peer to end */
+    ATTEMPT_AWAITS_NAME,    /* the dialler waits, because a link to another creation has its name */
+    ATTEMPT_AWAITS_REQUEST, /* the dialler has proved the cookie, and its link request has yet to arrive */
+    ATTEMPT_AWAITS_OLD,     /* the attempt waits for an older link to the same peer to end */
     ATTEMPT_ENDED,
 };
 
@@ -93,27 +93,27 @@ struct attempt {
     uint64_t deadline_ms;
     enum attempt_stage stage;
     bool dialling;
-    char name[NAME_MAX_BYTES + 1]; /* the peer's; empty if not yet known */
+    char name[NAME_MAX_BYTES + 1]; /* the peer's name; empty until it is known */
     uint32_t challenge;
-    struct fallback plan;             /* dialling: the transport and the cookie */
+    struct fallback plan;             /* the transport and the cookie that a dialling attempt uses */
     struct handshake_config config;   /* a copy of net->config, with this connection's transport */
-    uint64_t resumes;                 /* `conn` of the broken link to resume; 0 for a new link */
-    uint64_t resumed_first;           /* `resumes` at the handshake's start, kept if a restarted peer clears that */
-    uint32_t creation;                /* the creation of the peer of the link to resume */
-    uint64_t checks;                  /* `conn` of the link whose peer's address this attempt checks, or 0 */
-    bool probes;                      /* the check asks who answers at the known address, for a link that is in doubt */
-    bool checks_source;               /* the check dials the address that the peer has connected from */
-    char alias[NAME_MAX_BYTES + 1];   /* the name under which this node dials in a check */
-    struct link_request link_request; /* sent by the dialler */
+    uint64_t resumes;                 /* the `conn` of the broken link that the attempt resumes; 0 for a new link */
+    uint64_t resumed_first;           /* the initial value of `resumes`, which is cleared if the peer has restarted */
+    uint32_t creation;                /* the creation that the peer must have for the link to resume */
+    uint64_t checks;                  /* the `conn` of the link whose peer's address this attempt checks, or 0 */
+    bool probes;                      /* the attempt only asks who answers at the peer's address, for a link in doubt */
+    bool checks_source;               /* the attempt checks the address from which the peer has connected */
+    char alias[NAME_MAX_BYTES + 1];   /* the name under which this node dials when it only checks an address */
+    struct link_request link_request; /* the dialler's request to start or resume a link */
     bool request_sent;
     uint64_t claimed_ms;               /* when the attempt began to wait for the peer's name to be free, or 0 */
-    bool probed;                       /* the attempt has started a probe of the link that has that name */
-    struct lookup_addresses addresses; /* copied from the dial request, which may expire before the attempt ends */
-    uint32_t only_creation;            /* also copied from it: the only creation to accept; 0: any */
+    bool probed;                       /* the attempt has asked who answers for the link that has the peer's name */
+    struct lookup_addresses addresses; /* the host's addresses, copied because the dial request may expire first */
+    uint32_t only_creation;            /* the only creation that the dial request accepts; 0: any */
     int error;                         /* the negative errno that ended the attempt, or 0 */
     bool heard;                        /* handshake bytes have arrived */
     union socket_address address;      /* the remote address */
-    struct lookup *lookup;             /* the running lookup of a check; a dial request has its own */
+    struct lookup *lookup;             /* the running DNS lookup of an address check; a dial request has its own */
     struct epmd_query *query;
     struct connector *connector;
     uv_poll_t poll;
@@ -121,7 +121,7 @@ struct attempt {
     struct channel channel;
     unsigned handles;
     struct handshake handshake;
-    mesh_buf in; /* received, not yet consumed */
+    mesh_buf in; /* the input that has not yet been consumed */
     mesh_buf out;
     size_t out_at;
 };
@@ -131,37 +131,37 @@ enum { NET_REFUSALS_LOGGED = 256, NET_REFUSAL_LOG_MS = 60000 };
 struct net {
     /* Constant after the start. */
     struct runtime *runtime;
-    struct net_options options; /* with defaults filled in; owns its strings */
+    struct net_options options; /* the options with their defaults filled in; the net owns their strings */
     const struct net_ops *ops;
     void *context;
-    struct net_worker *parts; /* one per worker */
+    struct net_worker *parts; /* each worker's share of the links, by worker index */
     uint32_t part_count;
     uint16_t port;
-    struct handshake_config config; /* constant, except for `standing`, which belongs to worker 0 */
-    bool needs_standing;            /* set by net_ask_for_standing; worker 0 only */
+    struct handshake_config config; /* the handshakes' settings; only `standing` changes, on worker 0 */
+    bool needs_standing;            /* a dial that fails on a certificate asks for the peer's standing; worker 0 only */
     mesh_limits terms;
 
     pthread_mutex_t lock; /* a leaf lock; guards the next ten fields */
     pthread_cond_t changed;
     bool started, stopped;
-    int start_error;                 /* a negative errno; -ECANCELED: see `refused` */
+    int start_error;                 /* why the start failed: a negative errno, or -ECANCELED if ops->created failed */
     int refused;                     /* the result of ops->created */
-    struct net_link *links;          /* from handshake to end of link; only worker 0 modifies the list */
-    uint32_t parted[NET_PARTED_MAX]; /* a ring: the numbers of the last links given to net_disconnect */
+    struct net_link *links;          /* all links, until they have ended; only worker 0 modifies the list */
+    uint32_t parted[NET_PARTED_MAX]; /* a ring buffer with the numbers of the last links given to net_disconnect */
     uint64_t parted_count;
     struct net_twin twin;
-    _Atomic bool stopping; /* written under the lock; read without it by net_is_stopping */
+    _Atomic bool stopping; /* net_stop has begun; written under the lock, and read without it */
 
-    uint64_t stop_until_ns; /* constant once `stopping` is set */
+    uint64_t stop_until_ns; /* the deadline for the links to close; constant once `stopping` is set */
 
     /* Worker 0 only. */
     bool closing; /* the links are closing: they may resume, but no new one starts */
     struct poll_callback start, stop;
-    int listener; /* -1 once the acceptor owns it */
+    int listener; /* the listening socket; -1 once the acceptor owns it */
     struct acceptor acceptor;
     struct epmd_registration *registration;
     uv_timer_t deadline_timer;       /* checks the deadlines of attempts and dial requests */
-    struct credentials *credentials; /* NULL: without TLS */
+    struct credentials *credentials; /* the TLS certificates and key; NULL without TLS */
     struct wait_budget reload_budget;
     uv_timer_t reload_timer; /* checks the credential files for changes */
     struct peers peers;
@@ -169,25 +169,25 @@ struct net {
     struct dial_request *dials;
     uint32_t dial_count;
     uint64_t last_conn;  /* the last connection number assigned */
-    unsigned open_count; /* acceptor, registration, timers, attempts and lookups not yet closed */
+    unsigned open_count; /* how many timers, attempts, lookups, acceptors and registrations are still open */
     _Atomic uint32_t open_parts;
 
     struct net_logged_refusal {
         uint32_t key; /* a hash of the peer and the refusal */
         uint64_t until_ms;
-    } logged_refusals[NET_REFUSALS_LOGGED]; /* worker 0: recently logged refusals, which are not logged again yet */
+    } logged_refusals[NET_REFUSALS_LOGGED]; /* recently logged refusals, whose repeats are only counted (worker 0) */
     struct log_limit log_refused, log_skipped, log_accept, log_epmd;
 
-    /* Independent counters: any thread, relaxed. */
+    /* Any thread updates these counters. They are independent of each other, so relaxed order is enough. */
     _Atomic uint64_t accepted, dialled, rejected, ups, resumptions, bytes_in, bytes_out, messages_in;
-    _Atomic uint64_t fragment_ns; /* see net_last_fragment_ns. Relaxed: it orders nothing */
+    _Atomic uint64_t fragment_ns; /* when any link last carried a part of a large message, or 0 */
     _Atomic uint64_t refusals[REFUSAL_KINDS];
 };
 
 /* Messages that one worker has sent on another worker's link, and not yet moved into the outbox. */
 struct net_pack {
     _Alignas(64) struct outbox_pack pack;
-    struct poll_callback deferred; /* moves the pack into the outbox */
+    struct poll_callback deferred; /* the callback that moves the collected messages into the outbox */
     struct net_link *link;
     bool queued;
 };
@@ -197,28 +197,28 @@ struct net_link {
     _Atomic uint32_t refs;
     struct net *net;
     struct net_worker *part;
-    uint64_t conn; /* identifies the link locally: the number of its first connection */
+    uint64_t conn; /* the number of the link's first connection, which identifies the link in this node */
     uint64_t flags;
     uint32_t creation;
-    uint32_t hash;   /* hash of the peer's name */
-    uint32_t number; /* identifies a resumable link at both ends */
+    uint32_t hash;   /* the hash of the peer's name, which selects the link's worker */
+    uint32_t number; /* the number by which both ends know a resumable link */
     bool resumable;
     struct net_link_origin origin;
     char peer[NAME_MAX_BYTES + 1];
-    struct net_link *next;    /* in net->links, under its lock */
-    struct net_pack *packs;   /* one per worker, used only by that worker */
-    _Atomic bool takes_packs; /* a pack may be enqueued; written under the lock, read without it */
+    struct net_link *next;    /* the next link in net->links; guarded by net->lock */
+    struct net_pack *packs;   /* the messages that each worker has collected; only that worker uses its entry */
+    _Atomic bool takes_packs; /* workers may collect messages in `packs`; written under the lock, read without it */
 
     /* Worker 0 only. Apart from the phase, only a link to a C node uses these fields. */
     enum link_resume_phase resume_phase;
     union socket_address peer_address; /* the peer's listening address */
-    bool address_confirmed;            /* the peer has answered there; otherwise guessed from its connection */
+    bool address_confirmed;            /* the peer has answered at peer_address, which is otherwise only a guess */
     bool reached;                      /* the peer's port has accepted a dial from here */
-    bool direct; /* the broken connection had no relay, so a refusal by a reached port means that the peer is down */
+    bool direct; /* the broken connection had no proxy, so a port that now refuses means that the peer is down */
     enum net_end_reason break_reason;
     uint64_t noticed_ms; /* when worker 0 learned of the break */
-    uint64_t broken_at;  /* bytes received before the break */
-    uint64_t stalled_ms; /* heard_ms when the link stalled, or 0; it is probed while the two are equal */
+    uint64_t broken_at;  /* how many bytes had arrived when the connection broke */
+    uint64_t stalled_ms; /* heard_ms when the link stopped delivering, or 0; the link is stalled while they are equal */
     uint64_t twin_log_due_ms;
     uint64_t dialled_ms;
     uint64_t assigned_conn; /* the connection last handed to the link's worker */
@@ -230,14 +230,14 @@ struct net_link {
     bool flush_queued;  /* the `flush` callback is queued */
     bool measure_due;   /* the `flush` callback must call link_measure_taken */
 
-    pthread_mutex_t room_lock;     /* taken before `lock` */
+    pthread_mutex_t room_lock;     /* the mutex of `room`; it is taken before `lock` */
     pthread_cond_t room;           /* signalled when the outbox may have room, or the link ends */
-    _Atomic uint32_t room_waiters; /* waiters increment it before checking for room; notifiers read it afterwards */
+    _Atomic uint32_t room_waiters; /* the senders that wait for room; each counts itself before it checks for room */
 
     struct read_delay read_delay;
 
-    _Atomic bool up;                /* between `up` and `down`; release by the link's worker, acquire in net_find */
-    _Atomic bool end_requested;     /* the thread that sets it queues the `end` callback */
+    _Atomic bool up;                /* net_find may return the link; link_set_phase releases, and net_find acquires */
+    _Atomic bool end_requested;     /* the link is ending; the first requester queues the `end` callback */
     enum net_end_reason end_reason; /* why the end was requested; read by the `end` callback */
 
     /* The link's worker only. */
@@ -245,33 +245,33 @@ struct net_link {
     struct net_link *part_prev, *part_next;
     enum link_phase phase;
     enum link_traffic traffic;
-    uv_poll_t *poll; /* NULL in TRAFFIC_NONE */
+    uv_poll_t *poll; /* the libuv handle that polls the connection; NULL in TRAFFIC_NONE */
     struct reply_stream stream;
     struct channel channel;
     struct channel stalled;      /* a connection that is being replaced: open, but not read (link_retire) */
     X509 *certificate;           /* the peer's certificate, from the first connection; NULL without TLS */
-    int polled;                  /* the events being polled */
+    int polled;                  /* the libuv events that `poll` waits for */
     bool paused;                 /* the link is not read until part->pause fires */
-    enum frame_cause peer_cause; /* from the peer's end packet */
+    enum frame_cause peer_cause; /* the cause that the peer has stated in its end packet */
     bool out_of_memory;          /* an allocation in link_create failed */
-    uint64_t received_ms;        /* the start of the silence: heard_ms, plus the pauses of this process since then */
-    _Atomic uint64_t heard_ms;   /* the last input. Worker 0 also reads it; relaxed, since it orders nothing */
-    uint64_t resumed_ms;         /* when the connection replaced another, or 0 */
-    uint64_t busy_ms;            /* when the connection last had owed bytes, or a backlog that moved */
-    uint64_t ticked_ms;          /* last check of whether a tick is due */
+    uint64_t received_ms;        /* the time of the last input, moved forward by any pauses of this process */
+    _Atomic uint64_t heard_ms;   /* when input last arrived; worker 0 also reads it, relaxed, as it orders nothing */
+    uint64_t resumed_ms;         /* when the current connection replaced an earlier one, or 0 */
+    uint64_t busy_ms;            /* when messages were last unacknowledged, or a backlog was being written */
+    uint64_t ticked_ms;          /* when the last keep-alive was sent */
     struct frame_reader reader;
     struct outbox_batch batch;
-    struct atoms_out *atoms; /* NULL: the cache is not negotiated */
-    uint64_t connection;     /* number of the current or last connection */
-    uint64_t broken_ms;      /* when that connection broke */
-    uint64_t acked;          /* bytes acknowledged to the peer */
+    struct atoms_out *atoms; /* the cache of sent atoms; NULL if it was not negotiated */
+    uint64_t connection;     /* the number of the current connection, or of the last one */
+    uint64_t broken_ms;      /* when the last connection broke */
+    uint64_t acked;          /* how many received bytes this node has acknowledged */
     uint16_t dialler_port;   /* the port of the connection's dialling end, as seen here; 0: unknown */
-    bool relayed;            /* the peer sees another dialler_port, so a relay joins the two ends */
+    bool relayed;            /* the peer sees another dialler_port, so a proxy or NAT is between the nodes */
     bool ack_due;
-    uint8_t first_ack[FRAME_ACK_BYTES]; /* sent first on an accepted resuming connection */
-    mesh_buf early;                     /* packets received with the end of the handshake */
-    mesh_buf expected;                  /* see net_link_expect */
-    bool is_reset;        /* during link_fail: a write has taken the error, so the reads end as after a close */
+    uint8_t first_ack[FRAME_ACK_BYTES]; /* the acknowledgement that answers a peer's request to resume */
+    mesh_buf early;                     /* the packets that arrived together with the end of the handshake */
+    mesh_buf expected;                  /* the control tuple that is matched by its bytes (net_link_expect), or empty */
+    bool is_reset;        /* a write has consumed ECONNRESET, so the EOF that link_fail reads is no clean close */
     bool early_delivered; /* the input that came with this connection's handshake is delivered */
     struct read_pace pace;
 
@@ -319,13 +319,14 @@ void net_refused(struct net *net, mesh_bytes peer, enum refusal refusal);
 
 /* ---- net_link_io.c ---- */
 
-/* Creates a link after a handshake, and returns one reference. early is input received after the handshake; unsent is
- * its remaining output. Call on worker 0; deferring link->start then hands the link to its worker. */
+/* Creates a link after a handshake, and returns one reference. `early` is input that followed the handshake, and
+ * `unsent` is the handshake's remaining output. Call on worker 0; deferring link->start then hands the link to its
+ * worker. */
 struct net_link *link_create(struct net *net, struct channel channel, const struct handshake *h, uint64_t conn,
                              mesh_bytes early, mesh_bytes unsent);
 
-/* Moves the link to a new connection, and takes ownership of channel. If this node accepted it (!dialled), the peer has
- * reported `received` bytes. early is as for link_create. Call on worker 0. */
+/* Moves the link to a new connection, and takes ownership of channel. If the peer has dialled, `received` is the number
+ * of bytes that it reports having received. `early` is input that followed the handshake. Call on worker 0. */
 void link_resume(struct net_link *link, struct channel channel, uint64_t conn, bool dialled, uint64_t received,
                  mesh_bytes early);
 
@@ -335,13 +336,14 @@ void link_schedule_end(struct net_link *link, enum net_end_reason why);
 /* Whether this node has recently ended the link with this number on request. Thread-safe. */
 bool link_was_parted(struct net *net, uint32_t number);
 
-/* On the link's worker. link_end is idempotent. link_break handles a lost connection, and link_fail an error of it. */
+/* link_end ends the link unless it has ended. link_break ends it after a lost connection, or has it resumed if it is
+ * resumable. link_fail does so after an error, but first delivers the remaining input. Call on the link's worker. */
 void link_end(struct net_link *link, enum net_end_reason why, enum refusal refusal);
 void link_break(struct net_link *link, enum net_end_reason why);
 void link_fail(struct net_link *link, int error);
 
-/* On the link's worker. link_retire sets a stalled connection aside to resume the link, unless input has arrived since
- * heard_ms. link_close_stalled closes the connection that it has set aside, if there is one. */
+/* link_retire sets a stalled connection aside so that the link can resume, unless input has arrived since heard_ms.
+ * link_close_stalled closes the connection that was set aside, if there is one. Call both on the link's worker. */
 void link_retire(struct net_link *link, uint64_t heard_ms);
 void link_close_stalled(struct net_link *link);
 
@@ -355,7 +357,7 @@ void link_set_polled(struct net_link *link, int events);
 void link_flush(struct net_link *link);
 bool link_read_some(struct net_link *link);
 
-/* Handles input, and returns the number of messages that were delivered. */
+/* Decodes input and delivers its messages. Returns how many were delivered. */
 size_t link_feed(struct net_link *link, mesh_bytes in);
 
 /* The callbacks of link->stream, link->flush and link->end. */
@@ -370,10 +372,11 @@ static inline bool link_is_congested(const struct net_link *link)
 
 /* ---- net_close_io.c, on the link's worker ---- */
 
-/* Asks the kernel how much the peer has taken. Only this worker changes outbox.owed.written. */
+/* Asks the kernel how much output the peer's host has acknowledged, and records that in the outbox. It may read
+ * outbox.owed.written without the lock, because only the link's worker changes that. */
 void link_measure_taken(struct net_link *link);
 
-/* Returns the bytes of all messages that the peer has not taken. */
+/* Returns the bytes of all messages that the peer's host has not acknowledged, apart from housekeeping. */
 uint64_t link_count_owed(struct net_link *link);
 
 /* The callback of link->close. */
@@ -394,7 +397,7 @@ void link_close_outbox(struct net_link *link);
 /* Schedules a flush on the link's worker. Thread-safe. */
 void link_schedule_flush(struct net_link *link);
 
-/* The deferred callback of a net_pack. */
+/* The deferred callback that moves a worker's collected messages into the outbox. */
 void link_run_pack(struct worker *w, struct poll_callback *e);
 
 /* ---- net_worker_io.c ---- */
@@ -410,7 +413,8 @@ void net_worker_arm_timer(struct net_worker *part);
 void net_worker_add_link(struct net_link *link);
 void net_worker_remove_link(struct net_link *link);
 
-/* Initializes a worker's part. Its deferred callbacks open and close its handles; the last to close wakes net_stop. */
+/* Initializes a worker's part of the net. The callbacks part->open and part->close then open and close its timers. The
+ * last worker to close them wakes net_stop. */
 void net_worker_init(struct net_worker *part, struct net *net, struct worker *w);
 
 /* ---- net_attempt_io.c, on worker 0 ---- */
@@ -421,10 +425,10 @@ struct attempt *attempt_create(struct net *net, uint32_t challenge);
 /* Closes an attempt, removes it from the peer table, and continues any dial request for its peer. May free s. */
 void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusal);
 
-/* Like attempt_end, after a system call failed with a negative errno. A dial that was reset is retried at once. */
+/* Ends an attempt after a system call has failed with a negative errno. A dial that was reset is retried at once. */
 void attempt_fail(struct attempt *s, int error, enum net_end_reason why, enum refusal refusal);
 
-/* Callback for a closed handle that s->handles counts; context is the attempt. */
+/* Drops one count of s->handles when a handle has closed, and frees the attempt at zero. context is the attempt. */
 void attempt_release(void *context);
 
 /* Starts the handshake on a dialled or accepted socket. */
@@ -435,19 +439,19 @@ void attempt_accept(void *context, int fd);
 void attempt_check_deadlines(struct net *net, uint64_t now_ms);
 void attempt_end_all(struct net *net);
 
-/* Called when the link `conn` has ended and its `down` callback has returned. */
+/* Continues the attempt or the dial that waited for the link `conn`, once its `down` callback has returned. */
 void attempt_on_link_ended(struct net *net, const char *name, uint64_t conn);
 
 /* Finds a link by its `conn`. Returns NULL if there is no such link, or if it is ending. */
 struct net_link *attempt_find_link(struct net *net, uint64_t conn);
 
-/* Ends the attempts to resume a link. */
+/* Ends all attempts to resume the link `conn`. */
 void attempt_end_resuming(struct net *net, uint64_t conn);
 
 /* ---- net_twin_io.c, on worker 0 ---- */
 
-/* Decides whether an accepted attempt may take the name that it has sent, and reports a twin. A free name also gives
- * PEERS_REPLACE. */
+/* Decides whether a dialling peer may have the name that it has sent, and reports it if a running node already has that
+ * name. Returns PEERS_REPLACE for a free name too. */
 enum peers_verdict twin_judge(struct attempt *s);
 
 /* Whether an attempt to resume a link has found another creation at an address that is only a guess. */
@@ -461,36 +465,37 @@ bool locate_is_named(const struct net_link *link);
 /* Starts the search for the listening address of a peer that has dialled this node. */
 void locate_start(struct net_link *link);
 
-/* Starts a *probe*: a check of link->peer_address, which calls resume_on_probe_answered if that name answers. */
+/* Starts a *probe*, a partial handshake with link->peer_address. If a node with the peer's name answers there,
+ * resume_on_probe_answered is called. */
 void locate_probe(const struct net_link *link);
 
-/* Ends a check that has received a challenge with the peer's name. */
+/* Ends an attempt that checks an address, once a node with the peer's name has sent its challenge. */
 void locate_on_challenge(struct attempt *s);
 
 void locate_log_failure(const struct net_link *link);
 
-/* Continues the search after a check has ended, unless the address is known. */
+/* Continues the search for the peer's address after one check has ended, unless the address is confirmed. */
 void locate_on_check_ended(const struct attempt *s);
 
 /* ---- net_resume_io.c ---- */
 
-/* Creates an attempt to dial the link's peer, for which the caller starts the connector. NULL: none may start now. */
+/* Creates an attempt to dial the link's peer; the caller starts its connector. Returns NULL if none may start now. */
 struct attempt *resume_create_attempt(const struct net_link *link);
 
-/* Report a broken or stalled connection to worker 0. Called on the link's worker; the following functions run on
- * worker 0. */
+/* Report a broken or stalled connection to worker 0. Call both on the link's worker. The other functions of this
+ * section run on worker 0. */
 void resume_notify_broken(struct net_link *link, enum net_end_reason why);
 void resume_notify_stalled(struct net_link *link);
 
 void resume_on_probe_answered(const struct attempt *s);
 
-/* Dials a resumable link's peer: to resume the link if it is broken, otherwise to probe reachability. */
+/* Dials a resumable link's peer. That resumes a broken link; otherwise it only tests whether the port is reachable. */
 void resume_dial(struct net_link *link);
 
 /* Handles a dial answered by a different node. Ends the link if its peer is known to have listened at that address. */
 void resume_on_other_node(struct attempt *s);
 
-/* Called when an attempt to resume the link `conn` has ended. */
+/* Handles the end of an attempt to resume the link `conn`. After the first failure it dials again at once. */
 void resume_on_attempt_ended(struct net *net, uint64_t conn);
 
 /* Dials for the broken and stalled links that are due. Returns whether there is any such link. */
@@ -500,7 +505,7 @@ bool resume_redial_due(struct net *net, uint64_t now_ms);
 
 void dial_add(struct net *net, const char *name, struct net_dial_options options);
 
-/* Whether a dial's attempt, which has received the challenge, may prove the cookie to that creation. */
+/* Whether the dial accepts the creation that the peer has stated in its challenge, so that the handshake may go on. */
 bool dial_accepts_creation(const struct attempt *s);
 
 /* Removes the request for a name whose link is up. */
@@ -509,12 +514,12 @@ void dial_complete(struct net *net, const char *name);
 /* Returns the dial request for a name, or NULL. */
 struct dial_request *dial_find(struct net *net, const char *name);
 
-/* Judges a dial's attempt that has connected and failed. Returns whether its request has another transport or cookie to
- * try; otherwise completes *reason. */
+/* Handles a dialled attempt that has connected and then failed. Returns whether the dial request has another transport
+ * or cookie to try. If it has none, *reason explains the failure. */
 bool dial_fall_back(struct attempt *s, struct net_reason *reason);
 
-/* Continues any request for name after an attempt or a link has ended. `retry` means that this end does not count as a
- * failure of this node's dial. */
+/* Continues any dial request for name, after an attempt or a link has ended. With `retry`, the request dials again
+ * instead of failing for `reason`. */
 void dial_continue(struct net *net, const char *name, bool retry, struct net_reason reason);
 
 void dial_check_deadlines(struct net *net, uint64_t now_ms);
@@ -522,7 +527,7 @@ void dial_stop(struct net *net);
 
 /* ---- net_io.c, on worker 0 ---- */
 
-/* Reloads the credentials if their files have changed, and announces their expiry. */
+/* Reloads the TLS credentials if their files have changed, and logs a warning if they expire soon. */
 void net_reload_credentials(struct net *net);
 
 /* Starts the deadline timer unless it is running. The timer stops itself when nothing has a deadline. */

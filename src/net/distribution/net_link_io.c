@@ -52,7 +52,7 @@ struct net_link *link_create(struct net *net, struct channel channel, const stru
     link->channel = channel;
     link->stalled = CHANNEL_NONE;
     link->dialler_port = net_link_dialler_port_of(channel.fd, h->dialling);
-    link->ack_due = link->resumable && unsent.len == 0; /* an ack reports the port, but must not overtake `unsent` */
+    link->ack_due = link->resumable && unsent.len == 0; /* reports the port, unless it would overtake `unsent` */
     link->certificate = channel.tls != NULL ? tls_certificate(channel.tls) : NULL;
     frame_reader_init(&link->reader, &net->options.receive);
     link->reader.pool = link->outbox.pool = &link->part->pool;
@@ -61,7 +61,7 @@ struct net_link *link_create(struct net *net, struct channel channel, const stru
     if (link->flags & DIST_HDR_ATOM_CACHE) {
         link->atoms = atoms_out_create();
         if (link->atoms == NULL || !frame_reader_enable_atoms(&link->reader))
-            link->out_of_memory = true; /* net_link_start ends the link */
+            link->out_of_memory = true; /* net_link_start will end the link */
     }
     mesh_buf_init(&link->early);
     mesh_buf_init(&link->expected);
@@ -216,8 +216,8 @@ void link_close_stalled(struct net_link *link)
 
 /* ---- ending ------------------------------------------------------------------------------------------------------ */
 
-/* Sends the end packet, unless the peer has replaced the link or a packet is partly written. A peer that misses it gets
- * it when it redials. */
+/* Tells a C node that the link has ended, unless the peer has replaced the link or a packet is partly written. A peer
+ * that misses this packet gets it when it redials. */
 static void net_link_send_end(struct net_link *link, const struct net_reason *reason)
 {
     const mesh_bytes end = frame_end_packet(reason->intended);
@@ -226,8 +226,9 @@ static void net_link_send_end(struct net_link *link, const struct net_reason *re
         (void)channel_write(&link->channel, &end, 1);
 }
 
-/* Whether the end was intended. An older C node states no cause, and ends a link in the same way after a timeout. A
- * timeout is likely if it answers a resume, if this node was paused, or if this node's packets do not reach it. */
+/* Whether the link ends on request or for a stop. An older C node states no cause, and ends a link in the same way
+ * after a timeout. A timeout is assumed if its end answers a request to resume, if this process was paused, or if this
+ * node's packets do not reach the peer. */
 static bool net_link_is_end_intended(const struct net_link *link, enum net_end_reason why)
 {
     if (why == NET_DISCONNECTED || link->phase == LINK_CLOSING)
@@ -244,7 +245,7 @@ void link_end(struct net_link *link, enum net_end_reason why, enum refusal refus
     struct net *net = link->net;
     if (link->phase == LINK_ENDED)
         return;
-    /* A peer that keeps up and ends the link itself has declined the messages that crossed its last packet. */
+    /* If the peer closed a link that had no backlog, the messages still on their way do not count as lost. */
     const bool declined = why == NET_CLOSED && link_has_begun_output(link) && !link_is_congested(link);
     const struct net_reason reason = {.why = link->phase == LINK_CLOSING && declined ? NET_STOPPING : why,
                                       .refusal = refusal,
@@ -260,7 +261,7 @@ void link_end(struct net_link *link, enum net_end_reason why, enum refusal refus
     link_notify_room(link);
     net_worker_remove_link(link);
     if (why == NET_SILENT && channel_is_open(&link->channel))
-        socket_abort(link->channel.fd); /* reset: a FIN would queue behind data that the peer may never acknowledge */
+        socket_abort(link->channel.fd); /* a FIN would wait behind data that the silent peer may never acknowledge */
     net_link_close_channel(link);
     link_close_stalled(link);
     frame_reader_fini(&link->reader);
@@ -290,8 +291,8 @@ void link_break(struct net_link *link, enum net_end_reason why)
     net_link_await_resume(link, why);
 }
 
-/* The connection is read no further, since a resume states how much has arrived. It stays open until the peer uses the
- * next one, because a node up to 0.5 ends the link if a silent connection breaks. */
+/* The stalled connection is no longer read, because the request to resume states how many bytes have arrived. It stays
+ * open until the peer uses the next one, because a node up to 0.5 ends the link if a silent connection breaks. */
 void link_retire(struct net_link *link, uint64_t heard_ms)
 {
     if (link_read_some(link) || !link_is_connected(link) || link_heard_ms(link) != heard_ms)
@@ -303,15 +304,15 @@ void link_retire(struct net_link *link, uint64_t heard_ms)
     net_link_await_resume(link, NET_SILENT);
 }
 
-/* Handles an error of the connection. Input that arrived before it is delivered first, unless it would overtake the
- * input that came with the handshake. */
+/* Input that arrived before the error is delivered first, unless it would overtake the input that came with the
+ * handshake. */
 void link_fail(struct net_link *link, int error)
 {
     link->is_reset = error == -ECONNRESET;
     while (link->early_delivered && link_read_some(link))
         ;
     link->is_reset = false;
-    if (link_is_connected(link)) /* the reads did not reach the error */
+    if (link_is_connected(link)) /* otherwise a read has already handled the error */
         link_break(link, NET_BROKEN);
 }
 
@@ -319,7 +320,7 @@ void link_schedule_end(struct net_link *link, enum net_end_reason why)
 {
     if (atomic_exchange_explicit(&link->end_requested, true, memory_order_relaxed))
         return;
-    link->end_reason = why; /* only the first requester writes; the deferred callback publishes it */
+    link->end_reason = why; /* only the first requester gets here; queueing the callback publishes the reason */
     net_link_hold(link);
     worker_defer_to_poll(link->part->worker, &link->end);
 }
@@ -339,7 +340,7 @@ void net_abort(struct net_link *link)
         link_schedule_end(link, NET_ABORTED);
 }
 
-/* Remembers the link, since a peer that misses the end packet learns the cause when it tries to resume. */
+/* The link's number is remembered, so that a peer that misses the end packet learns the cause when it redials. */
 void net_disconnect(struct net_link *link)
 {
     struct net *net = link->net;
@@ -399,7 +400,7 @@ static void net_link_start(struct worker *w, struct poll_callback *e)
 /* A new connection, passed from worker 0 to the link's worker. */
 struct net_link_resumption {
     struct poll_callback deferred;
-    struct net_link *link; /* a counted reference */
+    struct net_link *link; /* the link to resume; holds a reference */
     struct channel channel;
     uint64_t conn;
     bool dialled;
@@ -431,7 +432,7 @@ static void net_link_switch_channel(struct net_link *link, const struct net_link
     net_count(&net->resumptions, 1);
     log_write(&net->runtime->log, MESH_LOG_INFO, "link resumed on a new connection",
               log_name("peer", mesh_str(link->peer)), log_number("ms", (int64_t)since_ms));
-    link->acked = link->reader.received; /* the link request or first_ack acknowledges these bytes */
+    link->acked = link->reader.received; /* the link request, or first_ack below, reports this count to the peer */
     if (!c->dialled) {
         frame_put_ack(link->first_ack, link->acked, link->dialler_port);
         outbox_begin(&link->batch, (mesh_bytes){link->first_ack, sizeof link->first_ack});
@@ -465,7 +466,7 @@ void link_resume(struct net_link *link, struct channel channel, uint64_t conn, b
                                       .received = received};
     mesh_buf_init(&c->early);
     if (mesh_buf_append(&c->early, early.data, early.len) != MESH_OK)
-        shutdown(channel.fd, SHUT_RDWR); /* force another reconnection */
+        shutdown(channel.fd, SHUT_RDWR); /* the input is lost, so break this connection; the peer resends on the next */
     link->assigned_conn = conn;
     link_set_resume_phase(link, RESUME_CONNECTED);
     worker_defer_to_poll(link->part->worker, &c->deferred);

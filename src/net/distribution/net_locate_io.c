@@ -25,7 +25,7 @@ bool locate_is_named(const struct net_link *link)
     return strcmp(text, locate_host_of(link->peer)) == 0;
 }
 
-/* Returns the link that a check is for, or NULL if the link has ended or its peer's address is confirmed. */
+/* Returns the link whose peer's address the attempt checks, or NULL if it has ended or the address is confirmed. */
 static struct net_link *locate_find_link(const struct attempt *s)
 {
     struct net_link *link = attempt_find_link(s->net, s->checks);
@@ -81,7 +81,7 @@ void locate_on_challenge(struct attempt *s)
     if (s->probes) {
         resume_on_probe_answered(s);
     } else if (link != NULL && link->creation == s->handshake.peer_creation) {
-        attempt_end_resuming(s->net, link->conn); /* they dial the guessed address, whose refusal proves nothing */
+        attempt_end_resuming(s->net, link->conn); /* they dial the old guess, where a refusal proves nothing */
         link->peer_address = s->address;
         link->reached = link->address_confirmed = true;
         socket_text(&s->address, text);

@@ -13,9 +13,9 @@
 #include "net/distribution/net_io.h"
 
 enum {
-    READS_PER_POLL = 4,          /* reads of NET_READ_BYTES before yielding to the worker's other work */
-    ACK_EVERY_BYTES = 64 * 1024, /* bytes received between acknowledgements */
-    ACK_LARGE_FACTOR = 4         /* multiplies ACK_EVERY_BYTES within a large message; its end is always acked */
+    READS_PER_POLL = 4,          /* the most reads before the worker turns to its other work */
+    ACK_EVERY_BYTES = 64 * 1024, /* an acknowledgement is due after this many received bytes */
+    ACK_LARGE_FACTOR = 4         /* within a large message, acknowledgements are this many times rarer */
 };
 
 static void net_link_refuse(struct net_link *link, enum refusal refusal)
@@ -117,7 +117,7 @@ size_t link_feed(struct net_link *link, mesh_bytes in)
     enum frame_event event = FRAME_TICK;
     size_t messages = 0;
     bool large = false;
-    worker_clock(link->part->worker); /* refresh once for all this input; deadlines start from it */
+    worker_clock(link->part->worker); /* reads the clock once for all this input; its calls' deadlines start here */
     while (why == REFUSAL_NONE && event != FRAME_END) {
         event = frame_read(&link->reader, &in, &frame, &why);
         if (event == FRAME_MORE)
@@ -183,7 +183,7 @@ static void net_link_on_pause_over(uv_timer_t *timer)
     }
 }
 
-/* Stops reading for a moment. Paused links share one timer, so this one may resume a little early. */
+/* Stops reading the link for a moment. Paused links share one timer, so this link may resume a little early. */
 static void net_link_pause_reading(struct net_link *link)
 {
     struct net_worker *part = link->part;

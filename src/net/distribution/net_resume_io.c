@@ -2,7 +2,7 @@
  * listening port until one succeeds or the peer is known to be down.
  *
  * A refused connection means that the peer has exited, but only if this node has reached that port before: some
- * networks never allow it. Behind a relay it means nothing, since the relay may be restarting. The accepting side
+ * networks never allow it. Behind a relay (a proxy) it means nothing, since that may be restarting. The accepting side
  * therefore looks for the port while the link is healthy (net_locate_io.c). epmd is not queried, because it may have
  * exited with the peer or restarted empty. Unanswered dials are repeated until the link times out (net_worker_io.c).
  *
@@ -19,14 +19,14 @@
 
 enum {
     RESUME_EVERY_MS = 250,
-    RESUME_PARALLEL_MS = 40,  /* delay before an unanswered attempt gets a parallel one */
-    RESUME_CONNECT_MS = 1000, /* connect timeout: the kernel's own SYN retransmission delay */
+    RESUME_PARALLEL_MS = 40,  /* the delay after which a second dial starts beside an unanswered one */
+    RESUME_CONNECT_MS = 1000, /* the connect timeout, which equals the kernel's delay before it repeats a SYN */
 };
 
-/* Notice about a link's connection, between the link's worker and worker 0. */
+/* A message about a link's connection, which the link's worker and worker 0 send each other. */
 struct resume_notice {
     struct poll_callback deferred;
-    struct net_link *link; /* a counted reference */
+    struct net_link *link; /* the link that the notice is about; holds a reference */
     uint64_t connection, received, heard_ms;
     enum net_end_reason why;
     bool relayed;
@@ -133,9 +133,9 @@ void resume_on_attempt_ended(struct net *net, uint64_t conn)
     resume_dial(link);
 }
 
-/* The kernel repeats a lost SYN only after a second, so unanswered attempts get parallel ones. They continue, because
- * the route may just be slow. The first parallel one comes early: a closing port may drop a SYN instead of refusing it.
- * Probes and further attempts leave half of the room for handshakes to others. */
+/* The kernel repeats a lost SYN only after a second, so new dials start beside unanswered ones. Those continue, because
+ * the route may just be slow. The second dial comes early, since a closing port may drop a SYN instead of refusing it.
+ * Probes, and dials beyond the second, start only while half of the limit on handshakes is free. */
 static void resume_dial_if_due(struct net_link *link, uint64_t now_ms)
 {
     const struct peers *peers = &link->net->peers;

@@ -11,8 +11,8 @@
 #include "base/util/threads/wait.h"
 #include "net/distribution/net_io.h"
 
-/* No wake-up is lost: a waiter that checked before the change held the spin lock earlier, so its count is visible here,
- * and room_lock is available only once it sleeps. */
+/* No wake-up is lost. A waiter that checked for room before the change has held the spin lock earlier, so its count is
+ * visible here. It also holds room_lock until it sleeps. */
 void link_notify_room(struct net_link *link)
 {
     if (atomic_load_explicit(&link->room_waiters, memory_order_relaxed) == 0)
@@ -98,14 +98,14 @@ void link_run_pack(struct worker *w, struct poll_callback *e)
 int net_send_packed(struct net_link *link, struct worker *w, const struct outbox_message *m)
 {
     struct net_pack *p = &link->packs[w->index];
-    if (!atomic_load_explicit(&link->takes_packs, memory_order_relaxed)) { /* or the link has ended */
+    if (!atomic_load_explicit(&link->takes_packs, memory_order_relaxed)) { /* also true once the link has ended */
         net_link_put_pack(link, &p->pack);
         return net_link_put(link, m);
     }
     if (w == link->part->worker)
         return net_link_put(link, m);
     if (!outbox_pack_add(&p->pack, m)) {
-        net_link_put_pack(link, &p->pack); /* the pack is full or the message too large; keep the order */
+        net_link_put_pack(link, &p->pack); /* enqueue the earlier messages first, to keep the order */
         if (!outbox_pack_add(&p->pack, m))
             return net_link_put(link, m);
     }
@@ -138,7 +138,7 @@ static void net_link_await_room(void *arg)
     struct net_link *link = a->link;
     int error = 0;
     pthread_mutex_lock(&link->room_lock);
-    atomic_fetch_add_explicit(&link->room_waiters, 1, memory_order_relaxed); /* published by the spin lock */
+    atomic_fetch_add_explicit(&link->room_waiters, 1, memory_order_relaxed); /* net_admit's spin lock publishes it */
     while (error == 0 && !net_admit(link, a->m->control.len + a->m->message.len, a->m->rank))
         error = wait_for_change(&link->room, &link->room_lock, a->until_ns);
     atomic_fetch_sub_explicit(&link->room_waiters, 1, memory_order_relaxed);

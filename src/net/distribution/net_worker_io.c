@@ -12,10 +12,11 @@
 
 enum {
     NET_CLOSE_CHECK_MS = 10,
-    NET_STALL_TWELFTHS = 5, /* twelfths of the silence limit after which a link is stalled: 1.25 s of 3 s */
+    NET_STALL_TWELFTHS = 5, /* a link is stalled after this many twelfths of its silence limit: 1.25 s of 3 s */
 };
 
-/* C nodes have the shorter limit, because a failed node's shards are unavailable until the failure is detected. */
+/* A C node may be silent for less time than a BEAM node, because its shards are unavailable until its failure is
+ * detected. */
 uint32_t net_worker_silence_ms(const struct net_link *link)
 {
     const struct net_options *o = &link->net->options;
@@ -24,12 +25,13 @@ uint32_t net_worker_silence_ms(const struct net_link *link)
 
 static uint32_t net_worker_interval_ms(const struct net_worker *part)
 {
-    const uint32_t ms = part->net->options.probe_ms / 4; /* probe_ms is the shorter limit */
+    const uint32_t ms = part->net->options.probe_ms / 4; /* probe_ms is the shorter of the two limits on silence */
     return ms > 0 ? ms : 1;
 }
 
-/* Four times per silence limit, sends a tick, or an acknowledgement on a resumable link. A busy link skips none: a
- * program built on ei only answers ticks, and a node up to 0.5 ends a link that breaks after half the limit. */
+/* Sends a keep-alive four times within the silence that the peer tolerates. On a resumable link it is an
+ * acknowledgement. A busy link sends them too, because a program built on OTP's ei library writes only to answer them,
+ * and a node up to 0.5 ends a link that breaks after half that silence. */
 static void net_worker_tick_link(struct net_link *link, uint64_t now_ms)
 {
     if (now_ms + net_worker_interval_ms(link->part) / 2 < link->ticked_ms + net_worker_silence_ms(link) / 4)
@@ -44,7 +46,8 @@ static void net_worker_tick_link(struct net_link *link, uint64_t now_ms)
     link_flush(link);
 }
 
-/* Reads once before deciding: after this process was paused, the peer's data may still be in the socket. */
+/* Whether the peer has been silent for too long. It reads first, because after a pause of this process the peer's data
+ * may still be in the socket. */
 static bool net_worker_link_is_silent(struct net_link *link, uint64_t now_ms)
 {
     if (now_ms - link->received_ms < net_worker_silence_ms(link))
@@ -56,8 +59,8 @@ static bool net_worker_link_is_silent(struct net_link *link, uint64_t now_ms)
 
 /* Whether a new connection may help a link that has missed a tick. TCP doubles its wait between retransmissions, and so
  * prolongs an outage. If the peer's host acknowledges everything, the peer is slow or paused, and dials would only add
- * to its load; a relay hides that difference. A connection that stalls right after a resume is not replaced again: the
- * path carries handshakes but no data, as with a wrong MTU, and the link must end. */
+ * to its load; a proxy between the nodes hides that difference. A connection that stalls right after a resume is not
+ * replaced again: the path carries handshakes but no data, as with a wrong MTU, and the link must end. */
 static bool net_worker_link_is_stalled(const struct net_link *link, uint64_t now_ms)
 {
     return link->resumable && link_is_connected(link) &&
@@ -98,7 +101,8 @@ static void net_worker_discount_pause(struct net_worker *part, uint64_t now_ms)
 
 static void net_worker_on_tick(uv_timer_t *timer);
 
-/* Arms the timer for the next aligned moment that is at least half an interval away, or sooner during a stop. */
+/* Arms the tick timer for the next multiple of its interval on the wall clock that is at least half an interval away.
+ * During a stop it fires sooner. */
 void net_worker_arm_timer(struct net_worker *part)
 {
     const uint64_t interval_ms = net_worker_interval_ms(part), left_ms = interval_ms - clock_wall_ms() % interval_ms;
@@ -111,7 +115,7 @@ static void net_worker_on_tick(uv_timer_t *timer)
     struct net_worker *part = timer->data;
     struct net_link *next;
     const uint64_t now_ms = uv_now(&part->worker->loop);
-    net_worker_arm_timer(part); /* first, because ending the last link stops the timer */
+    net_worker_arm_timer(part); /* this comes first, because ending the last link stops the timer */
     net_worker_discount_pause(part, now_ms);
     buffer_pool_expire(&part->pool);
     for (struct net_link *link = part->links; link != NULL; link = next) {

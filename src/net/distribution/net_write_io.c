@@ -7,7 +7,7 @@
 #include "base/util/container_of.h"
 #include "net/distribution/net_io.h"
 
-enum { FLUSH_BYTES = 1024 * 1024 }; /* bytes written before yielding to the worker's other work */
+enum { FLUSH_BYTES = 1024 * 1024 }; /* the bytes after which the worker turns to its other work */
 
 /* Enqueues an acknowledgement, so that the peer can free its sent data. Requires link->lock. */
 static void net_link_put_ack(struct net_link *link)
@@ -19,7 +19,8 @@ static void net_link_put_ack(struct net_link *link)
     outbox_put_raw(&link->outbox, (mesh_bytes){packet, sizeof packet});
 }
 
-/* Queues the end packet, without which the peer would resume the link. Returns false if the link needs none. */
+/* Ends a closing link's output. A resumable link first sends an end packet, or the peer would try to resume it. Returns
+ * whether there is such a packet to write. */
 static bool net_link_end_output(struct net_link *link)
 {
     link_set_traffic(link, TRAFFIC_OUTPUT_ENDED);

@@ -30,7 +30,7 @@ static void outbox_free_list(struct outbox_list *list)
     while (list->first != NULL) {
         struct outbox_item *item = outbox_list_take(list);
         if (item->large) {
-            outbox_list_move(list, &item->following); /* flatten, to avoid recursion */
+            outbox_list_move(list, &item->following); /* this loop frees them too, without recursion */
             outbox_free_large(item, NULL);
         } else {
             outbox_free_sent(item, NULL);
@@ -141,8 +141,8 @@ static size_t outbox_whole_bytes(const struct outbox_message *m)
     return FRAME_WHOLE_BYTES + m->control.len + m->message.len;
 }
 
-/* Whether a large message older than `sequence` is pending. Chained messages are newer than their predecessor, and need
- * no check. */
+/* Whether a large message older than `sequence` is pending. Messages in a `following` list are newer than the message
+ * that they wait for, and need no check. */
 static bool outbox_has_large_before(const struct outbox *o, uint64_t sequence)
 {
     const struct outbox_item *const lists[] = {o->active.first, o->queued.first, o->urgent.first};
@@ -290,7 +290,7 @@ static OFF_PATH bool outbox_has_room_for_large(const struct outbox *o, enum send
     return o->large_bytes < limit + limit / 4 * quarters[rank] + o->urgent_bytes;
 }
 
-/* A payload that its envelope may turn into a large message needs room under both limits. */
+/* A payload that may become a large message once its control tuple is added needs room under both limits. */
 ON_PATH bool outbox_admit(struct outbox *o, size_t bytes, enum send_rank rank)
 {
     if (rank == SEND_FORCED)
@@ -395,8 +395,8 @@ static size_t outbox_take_chunks(struct outbox *o, struct outbox_list *list, str
     return batch->chunk_bytes - before;
 }
 
-/* After a large message's last fragment, releases the items that waited for it. Its place goes to the sender that has
- * waited longest, before its own sender can take it again. */
+/* After a large message's last fragment, releases the items that waited for it. The sender that has waited longest
+ * starts its large message next, before the same sender can start another. */
 static void outbox_deactivate(struct outbox *o, struct outbox_item *item)
 {
     assert(item->large && item->writer.left == 0);
@@ -526,7 +526,7 @@ static bool outbox_encode_piece(struct outbox_batch *batch, struct atoms_out *at
     const size_t following = item->len - item->writer.at;
     const bool first = item->atoms == NULL;
     if (item->raw || packet->message.len == 0)
-        return false; /* the control tuple fills the fragment */
+        return false; /* the encoding has failed before, or the control tuple fills the fragment */
     if (first)
         item->atoms = atoms_fragmenter_create();
     batch->encoded = malloc(ATOMS_ENCODED_BYTES(packet->control.len + packet->message.len));
@@ -536,7 +536,7 @@ static bool outbox_encode_piece(struct outbox_batch *batch, struct atoms_out *at
         *encoded =
             (mesh_bytes){batch->encoded, atoms_put_first_fragment(atoms, item->atoms, packet->control, packet->message,
                                                                   following, batch->encoded, scratch)};
-        packet->header_len--; /* the encoded bytes include the header's N */
+        packet->header_len--; /* the encoded bytes include the header's count of atom references */
     } else {
         atoms_put_next_fragment(item->atoms, packet->message, following, batch->encoded, encoded);
     }
@@ -600,7 +600,7 @@ void outbox_finish(struct outbox *o, struct outbox_batch *batch)
         o->finished = item->next;
         o->large_count--;
         if (o->retains)
-            continue; /* its last retained fragment owns it */
+            continue; /* the record of the message's last fragment frees it when that is acknowledged */
         o->large_bytes -= item->len;
         outbox_free_large(item, o->pool);
     }

@@ -34,35 +34,35 @@
 #include "net/distribution/codec/atoms_out.h"
 #include "net/distribution/codec/frame.h"
 
-#define OUTBOX_BYTES (4u << 20)           /* default of outbox_limits.bytes */
-#define OUTBOX_LARGE_BYTES (64u << 20)    /* default of outbox_limits.large_bytes */
-#define OUTBOX_ACCEPTED_FACTOR 8u         /* at 100 Mbit/s, a call behind that many bytes is still in time */
+#define OUTBOX_BYTES (4u << 20)           /* the default of outbox_limits.bytes */
+#define OUTBOX_LARGE_BYTES (64u << 20)    /* the default of outbox_limits.large_bytes */
+#define OUTBOX_ACCEPTED_FACTOR 8u         /* multiplies the limit for SEND_ACCEPTED; 100 Mbit/s sends that in 3 s */
 #define OUTBOX_ENVELOPE_BYTES 4096u       /* the most that a control tuple and tags add to a payload */
-#define OUTBOX_ACTIVE_MAX 8u              /* large messages in flight: half of FRAME_UNFINISHED_MESSAGES */
-#define OUTBOX_URGENT_TURNS 8u            /* other messages get one batch in this many, so a huge state stops no call */
+#define OUTBOX_ACTIVE_MAX 8u              /* the most large messages in flight: half of what a receiver allows */
+#define OUTBOX_URGENT_TURNS 8u            /* a large urgent message leaves one batch in this many to the others */
 #define OUTBOX_SEGMENTS 32u               /* the most segments in one batch */
-#define OUTBOX_IN_FLIGHT_BYTES (1u << 20) /* unacknowledged bytes above this count as queued */
-#define OUTBOX_BATCH_BYTES 262144u        /* the limit on small messages per batch; one chunk may exceed it */
+#define OUTBOX_IN_FLIGHT_BYTES (1u << 20) /* unacknowledged bytes beyond this count towards the queue's limit */
+#define OUTBOX_BATCH_BYTES 262144u        /* the bytes of small messages that fill a batch; one chunk may exceed it */
 
 struct outbox_limits {
     size_t bytes;       /* the limit on queued small messages; 0: OUTBOX_BYTES */
     size_t large_bytes; /* the limit on queued large messages; 0: OUTBOX_LARGE_BYTES */
-    size_t max_message; /* the limit on control plus message, unless SEND_FORCED; 0: FRAME_MAX_MESSAGE */
+    size_t max_message; /* the limit on a message's size, except for SEND_FORCED; 0: FRAME_MAX_MESSAGE */
 };
 
-struct outbox_item; /* a chunk of packets, or a large message: outbox_item.h */
+struct outbox_item; /* a chunk of small packets, or one large message (outbox_item.h) */
 
 struct outbox_list {
     struct outbox_item *first;
     struct outbox_item **tail;
 };
 
-/* Owed bytes that have been written to the connection: at most `bytes` of them, all before the offset `end`. */
+/* Message bytes that are written but not acknowledged by the peer's host: at most `bytes`, all before offset `end`. */
 struct outbox_span {
     uint64_t bytes, end;
 };
 
-/* Bytes that have left the queues, but are still *owed*: the peer has not taken them (outbox_owed.c). */
+/* Message bytes that have left the queues, but are still *owed*: the peer's host has not acknowledged them. */
 struct outbox_owed {
     size_t batch;
     bool batch_marked;
@@ -74,56 +74,56 @@ struct outbox {
     struct outbox_list ready;        /* chunks of small messages that may be written now */
     struct outbox_list active;       /* large messages in flight, in round-robin order */
     struct outbox_list queued;       /* large messages that wait to become active */
-    struct outbox_list fences;       /* fences that wait for earlier large messages */
+    struct outbox_list fences;       /* small messages that must follow all earlier large ones, and wait for them */
     struct outbox_list urgent;       /* urgent chunks and large messages, which overtake all others */
     struct outbox_item *last_urgent; /* the last large message in `urgent`, or NULL */
     size_t urgent_bytes;             /* the total size of the large messages in `urgent` */
     uint32_t urgent_turn;
     uint32_t active_count, large_count;
-    uint64_t enqueued, dequeued;  /* total bytes that have entered and left `ready` */
-    uint64_t accepted_end;        /* `dequeued` reaches this when the last one-way message beyond the limit has left */
-    size_t bytes, large_bytes;    /* small and large bytes that count toward the limits, with the current batch */
+    uint64_t enqueued, dequeued;  /* the total bytes that have entered `ready`, and that have left it */
+    uint64_t accepted_end;        /* the value of `dequeued` once the last one-way message over the limit has left */
+    size_t bytes, large_bytes;    /* the queued bytes of small and of large messages, including the current batch */
     uint64_t sequence;            /* the sequence number of the last message enqueued */
     struct outbox_item *finished; /* large messages whose last fragment is in the batch */
-    struct buffer_pool *pool;     /* receives released blocks; or NULL */
+    struct buffer_pool *pool;     /* the pool that gets the blocks of sent large messages, or NULL */
     struct outbox_owed owed;
 
-    bool plain;                /* the peer lacks fragments; set by the owner before the first message */
+    bool plain;                /* the peer does not support fragments; set before the first message */
     bool retains;              /* written data is retained until acknowledged */
-    struct outbox_list sent;   /* retained chunks and fragments, in wire order */
-    struct outbox_list resend; /* retained items after those, to be written again */
+    struct outbox_list sent;   /* the chunks and fragments that await an acknowledgement, in wire order */
+    struct outbox_list resend; /* the unacknowledged items that must be written again, on a new connection */
     size_t sent_bytes;         /* the total size of the chunks in `sent` and `resend` */
-    uint64_t sent_from;        /* stream offset of the first retained item */
-    uint64_t acked;            /* stream offset acknowledged by the peer */
+    uint64_t sent_from;        /* the stream offset of the first item that is kept for resending */
+    uint64_t acked;            /* the stream offset that the peer has acknowledged */
 };
 
 struct outbox_message {
-    mesh_bytes control;  /* from control_put; empty for a compact frame */
-    mesh_bytes message;  /* may be empty */
-    struct block *block; /* contains message; if NULL, a large message is copied */
-    uint64_t sender;     /* ordering key: any number, including 0 */
-    uint8_t rank;        /* enum send_rank */
-    bool fence;          /* overtakes no message of any sender; must be small */
-    bool urgent;         /* all urgent messages must have the same sender */
-    bool housekeeping;   /* the end of the link makes the message obsolete, so it is never owed */
-    uint32_t modulus;    /* unless 0, a fence need only follow the senders whose low 32 bits are congruent to its own */
+    mesh_bytes control;  /* the control tuple from control_put; empty for a compact frame */
+    mesh_bytes message;  /* the term that follows the control tuple; may be empty */
+    struct block *block; /* the block that contains `message`; if it is NULL, a large message is copied */
+    uint64_t sender;     /* messages with the same sender stay in order; any number, including 0 */
+    uint8_t rank;        /* an enum send_rank, which says how full the queue may be for this message */
+    bool fence;          /* the message overtakes no earlier message of any sender; it must be small */
+    bool urgent;         /* the message overtakes all others; all urgent messages must have the same sender */
+    bool housekeeping;   /* the link's end makes the message obsolete, so it never counts as lost */
+    uint32_t modulus;    /* unless 0, a fence follows only senders that equal its own modulo this, in 32 bits */
 };
 
 /* The next bytes to write: segments at..count-1, of which the first may be partly written. All zero means empty. */
 struct outbox_batch {
     mesh_bytes segments[OUTBOX_SEGMENTS];
     uint32_t at, count;
-    struct outbox_list chunks; /* the memory of the first segments, one each; if o->retains, also a fragment record */
+    struct outbox_list chunks; /* the chunks behind the first segments; if o->retains, also a fragment's record */
     size_t chunk_bytes;
-    struct frame_packet packet; /* the fragment, in the last segments */
+    struct frame_packet packet; /* the batch's fragment of a large message, which fills the last segments */
     struct outbox_item *large;  /* the fragment's message, or NULL */
-    uint32_t fragment_at;       /* the fragment's first segment */
+    uint32_t fragment_at;       /* the index of the fragment's first segment */
     uint8_t *encoded;           /* the fragment's payload with cached atoms, or NULL */
 };
 
 #define OUTBOX_SCRATCH_BYTES (FRAME_PIECE_BYTES + 16u)
 
-/* limits may be NULL for the defaults. */
+/* Initializes an empty outbox. limits may be NULL for the defaults. */
 void outbox_init(struct outbox *o, const struct outbox_limits *limits);
 
 /* Frees all items. Call outbox_finish on any batch first. */
@@ -133,7 +133,7 @@ void outbox_fini(struct outbox *o);
  * MESH_EBUSY (the queue is full), MESH_ETOOBIG (over max_message), MESH_ENOMEM. */
 int outbox_put(struct outbox *o, const struct outbox_message *m);
 
-/* The common case of outbox_put: a compact frame that fits into the last chunk. Otherwise returns false. */
+/* Enqueues a compact frame if it fits into the last chunk, which is the common case. Otherwise returns false. */
 bool outbox_append(struct outbox *o, mesh_bytes frame);
 
 /* Small messages collected outside the outbox and enqueued together. All zero means empty. They keep their order, but
@@ -142,10 +142,10 @@ struct outbox_pack {
     struct outbox_item *chunk;
 };
 
-/* Returns false if the message is too large for a pack, or the pack is full. */
+/* Adds a message to the pack. Returns false if the message is too large for a pack, or the pack is full. */
 bool outbox_pack_add(struct outbox_pack *pack, const struct outbox_message *m);
 
-/* Whether a pack may be enqueued: there is room, and no large message that it could overtake. */
+/* Whether collected small messages may be enqueued: there is room, and no large message that they could overtake. */
 bool outbox_takes_packs(const struct outbox *o);
 
 /* Enqueues the pack's messages regardless of the limits, and empties it. */
@@ -188,17 +188,17 @@ void outbox_acknowledge(struct outbox *o, uint64_t bytes);
  * beyond the written data, or below an earlier acknowledgement. */
 bool outbox_rewind(struct outbox *o, uint64_t bytes);
 
-/* Returns the bytes of marked messages that the peer has not taken. With `mark`, it first marks all. Messages that
- * share a chunk or the connection's queue with a marked one may count too. */
+/* Returns the bytes of marked messages that the peer's host has not acknowledged. With `mark`, it first marks all. A
+ * message that shares a chunk or the socket's queue with a marked one may count too. */
 uint64_t outbox_count_owed(struct outbox *o, bool mark);
 
-/* Record that a batch with owed bytes has ended at this offset of the connection, and that the peer has taken all
- * before an offset. outbox_rewind starts a new connection. */
+/* The first records that a batch with messages has been written, up to this offset of the connection. The second
+ * records that the peer's host has acknowledged all before an offset. Offsets restart at outbox_rewind. */
 void outbox_note_written(struct outbox *o, uint64_t offset);
 void outbox_note_taken(struct outbox *o, uint64_t offset);
 
 /* Returns whether the limits allow a message of this rank, which the caller may then enqueue as SEND_FORCED. bytes may
- * omit the envelope. A one-way message that is admitted beyond the limit moves the room for calls behind it. */
+ * omit the envelope. A one-way message that is admitted beyond the limit takes no room from later calls. */
 bool outbox_admit(struct outbox *o, size_t bytes, enum send_rank rank);
 
 #endif

@@ -10,22 +10,23 @@
 struct outbox_item {
     struct outbox_item *next;
     bool large;
-    bool raw;    /* not to be encoded with cached atoms; for a large message, from now on */
-    bool marked; /* marked by outbox_count_owed, which counts only such items */
-    size_t owed; /* bytes that are not housekeeping, without the fragments already written */
-    size_t len;  /* used part of `bytes`; for a large message, control plus message */
+    bool raw;    /* the bytes, or a large message's further fragments, are sent without cached atoms */
+    bool marked; /* outbox_count_owed has marked the item, and counts only marked items */
+    size_t owed; /* the bytes whose loss would be reported, without the fragments already written */
+    size_t len;  /* the used part of `bytes`; for a large message, the size of control and message */
     size_t cap;
-    uint64_t sequence; /* the sequence number of a large message or a fence */
+    uint64_t sequence; /* the position of a large message or a fence among all enqueued messages */
 
     /* Large messages only. */
     uint64_t sender;
     uint64_t after; /* the message starts when outbox.dequeued reaches this */
     struct frame_writer writer;
     struct block *block;
-    struct atoms_fragmenter *atoms; /* created with the first fragment, if atoms are cached */
+    struct atoms_fragmenter *atoms; /* the atom encoder's state; created with the first fragment, if atoms are cached */
     struct outbox_list following;
 
-    /* Record of a written fragment that may be resent: writer is the state before it, and cap is its payload size. */
+    /* If `piece` is set, the item records a written fragment for resending. `writer` is then the state before that
+     * fragment, and `cap` is the size of its payload. */
     bool piece;
     struct outbox_item *ends; /* the large message, if this is its last fragment; else NULL */
 
@@ -115,10 +116,10 @@ static inline void outbox_add_packet(struct outbox_batch *batch, struct frame_wr
 /* Frees a chunk or a fragment record. The last fragment also frees its message. */
 void outbox_free_sent(struct outbox_item *item, struct buffer_pool *pool);
 
-/* Adds a record of batch->packet, a fragment of item, to the batch. */
+/* Adds a record to the batch, by which batch->packet, a fragment of item, can be resent. */
 void outbox_sent_record(struct outbox_batch *batch, struct outbox_item *item, size_t owed);
 
-/* Retains the batch's items. */
+/* Keeps the items of a finished batch until the peer acknowledges them. */
 void outbox_sent_retain(struct outbox *o, struct outbox_batch *batch);
 
 /* Fills a batch with items to resend. Returns false if there are none. */

@@ -1,5 +1,5 @@
-/* Accounts for the messages of an outbox that the peer has not taken, so that a leaving node can wait for them and
- * report their loss. Housekeeping does not count.
+/* Accounts for the messages of an outbox that have not reached the peer, so that a leaving node can wait for them and
+ * report their loss. Such bytes are *owed*, unless they are housekeeping, which the link's end makes obsolete.
  *
  * Owed bytes pass from the queued items to the batch, and from there to the connection. A sender only adds to its item;
  * the rare count walks the queues. */
@@ -33,7 +33,7 @@ uint64_t outbox_count_owed(struct outbox *o, bool mark)
     uint64_t bytes = owed->marked.bytes + (owed->batch_marked ? owed->batch : 0);
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
         bytes += outbox_count_list(lists[i], mark);
-    return bytes + outbox_count_list(&o->resend, true); /* marking does not visit retained items */
+    return bytes + outbox_count_list(&o->resend, true); /* items to resend always count as marked */
 }
 
 void outbox_note_written(struct outbox *o, uint64_t offset)

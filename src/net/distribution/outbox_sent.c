@@ -100,7 +100,7 @@ bool outbox_rewind(struct outbox *o, uint64_t bytes)
     outbox_acknowledge(o, bytes);
     outbox_list_move(&o->resend, &o->sent);
     struct outbox_item *first = o->resend.first;
-    const size_t offset = (size_t)(bytes - o->sent_from); /* acknowledged bytes within the first item */
+    const size_t offset = (size_t)(bytes - o->sent_from); /* how much of the first item the peer already has */
     if (offset == 0)
         return true;
     if (first == NULL || first->piece)

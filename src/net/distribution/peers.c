@@ -8,7 +8,7 @@
 #include "base/util/bytes.h"
 
 enum {
-    PEERS_CLAIM_MS = 1500, /* a dial's wait for its name: two ticks, and half of a starting node's wait for peers */
+    PEERS_CLAIM_MS = 1500, /* how long a dial waits for its name: two ticks, and half a starting node's wait */
     PEERS_RESUME_MS = 250, /* the time that a running peer gets to resume a broken link */
 };
 
@@ -130,10 +130,10 @@ enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_
 
 enum peers_verdict peers_judge_claim(const struct peers_claim *claim)
 {
-    /* The linked node is itself the twin: it took the name while the original was away, or dialled first. */
+    /* The linked node is the duplicate: it took the name while the original node was away, or it dialled first. */
     if (claim->holder == HANDSHAKE_OUTCAST && claim->standing == HANDSHAKE_ESTABLISHED)
         return PEERS_REPLACE;
-    /* Do not wait for a refused dial: a killed peer causes none if its address is gone or cannot be dialled. */
+    /* A broken link gives way without a refused redial, since a killed peer's address may be gone or unreachable. */
     if (claim->broken)
         return !claim->behind_relay && claim->broken_ms >= PEERS_RESUME_MS ? PEERS_REPLACE : PEERS_WAIT;
     const uint32_t half_ms = claim->silence_limit_ms / 2, wait_ms = half_ms < PEERS_CLAIM_MS ? half_ms : PEERS_CLAIM_MS;

@@ -34,7 +34,7 @@
 
 #include "net/distribution/codec/handshake.h"
 
-#define PEERS_HALF_OPEN_MAX 512 /* default limit on concurrent handshakes */
+#define PEERS_HALF_OPEN_MAX 512 /* the default limit on concurrent handshakes */
 
 /* A connection in its handshake, and the challenge issued on it. */
 struct peers_attempt {
@@ -56,11 +56,11 @@ struct peers {
     uint32_t half_open, half_open_max;
 };
 
-/* self is this node's name. half_open_max 0 selects the default. */
+/* Initializes an empty table. self is this node's name. A half_open_max of 0 selects the default. */
 void peers_init(struct peers *peers, mesh_bytes self, uint32_t half_open_max);
 void peers_fini(struct peers *peers);
 
-/* Returns the entry, valid until the table changes, or NULL. */
+/* Returns the named peer's entry, or NULL. The entry is valid until the table changes. */
 const struct net_peer *peers_find(const struct peers *peers, mesh_bytes name);
 
 /* Whether an unfinished handshake has issued this challenge; for handshake_config.outstanding. */
@@ -71,53 +71,53 @@ enum peers_answer {
     PEERS_IS_SELF,
     PEERS_IS_UP,
     PEERS_IS_PENDING, /* an attempt is in progress, in either direction: wait for it */
-    PEERS_FULL,       /* too many half-open connections */
+    PEERS_FULL,       /* too many handshakes are in progress */
 };
 
 /* Decides whether this node may dial. After PEERS_GO, conn is the outgoing attempt until peers_closed. */
 enum peers_answer peers_dial(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge);
 
-/* Like peers_dial, to resume a link to a peer that is up. conn must be admitted and already connected: a dial that
- * hangs must not block the peer's own attempt. */
+/* Decides whether this node may start a handshake to resume the link to a peer that is up. conn must be admitted
+ * (peers_admit) and already connected, because a dial that hangs must not block the peer's own attempt. */
 enum peers_answer peers_redial(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge);
 
-/* Reserves room for a half-open connection, until peers_closed. Returns false at the limit. */
+/* Counts a connection towards the limit on handshakes, until peers_closed. Returns false at the limit. */
 bool peers_admit(struct peers *peers);
 
-/* Returns the status for an admitted connection whose peer has sent its name (HANDSHAKE_NAMED). Sets *abort to 0, or to
- * a losing attempt, which the caller must close and pass to peers_closed. out_unconnected: there is an outgoing attempt
- * that has yet to connect. */
+/* Returns the handshake status for an accepted connection whose peer has sent its name. Sets *abort to 0, or to a
+ * losing attempt, which the caller must close and pass to peers_closed. out_unconnected says that this node's own dial
+ * has yet to connect. */
 enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge,
                                    bool out_unconnected, uint64_t *abort);
 
 /* Another creation of a linked C node has dialled: that node has restarted, or a *twin* runs under its name. */
 struct peers_claim {
     uint64_t waited_ms;               /* how long the dial has waited since its name arrived */
-    enum handshake_standing standing; /* the standing that the dialling node has stated */
+    enum handshake_standing standing; /* whether the dialling node says that it serves and has had peers */
     /* The next fields describe the existing link with that name. */
-    enum handshake_standing holder; /* the standing with which its peer connected */
+    enum handshake_standing holder; /* whether the link's peer served and had had peers when it connected */
     uint32_t silence_limit_ms;
     uint64_t silent_ms;
     bool broken;        /* the link has no connection */
     uint64_t broken_ms; /* how long the link has been broken; 0 while a handshake may resume it */
-    bool behind_relay;  /* this node dials its peer through a relay */
+    bool behind_relay;  /* this node reaches the link's peer through a proxy */
 };
 
 enum peers_verdict {
-    PEERS_WAIT,    /* ask again; the link ends within its silence limit if its peer is down */
-    PEERS_REPLACE, /* continue with peers_accept */
-    PEERS_TWIN,    /* answer HANDSHAKE_NAME_IN_USE */
+    PEERS_WAIT,    /* ask again later; if the old link's peer is down, that link soon ends */
+    PEERS_REPLACE, /* the dial may have the name: continue with peers_accept */
+    PEERS_TWIN,    /* a running node has the name: answer HANDSHAKE_NAME_IN_USE */
 };
 
-/* Decides whether a dial may replace the link with its name, which it may not while that link's peer answers. Call
- * before peers_accept: a waiting dial stays out of the table, so it cannot supersede attempts to resume the link. */
+/* Decides whether an incoming dial may replace the link that has its name. It may not while that link's peer answers.
+ * Call before peers_accept, so that a waiting dial is not in the table, and cannot supersede attempts to resume. */
 enum peers_verdict peers_judge_claim(const struct peers_claim *claim);
 
 /* Whether conn is still this node's outgoing attempt (HANDSHAKE_MUST_CONFIRM). */
 bool peers_is_current(const struct peers *peers, mesh_bytes name, uint64_t conn);
 
-/* Call on HANDSHAKE_AUTHENTICATED. False: conn has been superseded, and must be closed. True: first end *old, unless it
- * is 0, including its notifications and peers_closed; then call peers_set_up and handshake_finish. */
+/* Call on HANDSHAKE_AUTHENTICATED. Returns false if conn has been superseded, and must be closed. Otherwise first end
+ * the connection *old, unless it is 0, up to its peers_closed; then call peers_set_up and handshake_finish. */
 bool peers_authenticated(const struct peers *peers, mesh_bytes name, uint64_t conn, uint64_t *old);
 void peers_set_up(struct peers *peers, mesh_bytes name, uint64_t conn);
 

@@ -9,7 +9,7 @@
 /* At most one reply is sampled per millisecond; otherwise fast replies would be overrepresented. */
 enum read_delay_sampling { SAMPLE_NEXT, SAMPLE_NONE, SAMPLE_CLAIMED };
 
-/* Identifies a reference by its first two id words. The encoding is: tag, word count, node, creation, words. */
+/* Identifies a reference by its first two id words. It is encoded as a tag, a word count, node, creation and words. */
 static uint64_t read_delay_id_of(mesh_term ref)
 {
     const uint8_t *bytes = ref.data;
@@ -36,7 +36,7 @@ void read_delay_note_demonitor(struct read_delay *p, mesh_term ref)
     const uint64_t sample = atomic_load_explicit(&p->sample, memory_order_acquire);
     if (sample <= SAMPLE_CLAIMED || sample != read_delay_id_of(ref))
         return;
-    /* Allow for one millisecond caused by the read delay itself. */
+    /* The threshold includes the millisecond that the read delay itself may have added. */
     p->sample_was_slow = clock_now_ns() - p->replied_ns >= READ_DELAY_SLOW_NS + (uint64_t)READ_DELAY_MS * 1000000;
     atomic_store_explicit(&p->sample, SAMPLE_NONE, memory_order_relaxed);
 }
@@ -58,7 +58,7 @@ bool read_delay_should_pause(struct read_delay *p, uint64_t now_ms)
 {
     if (now_ms == p->checked_ms)
         return p->pause;
-    /* Relaxed: an independent counter. Increments by other workers may count in the next millisecond. */
+    /* Relaxed: the counter orders nothing. Increments by other workers may count in the next millisecond. */
     const uint32_t slow_replies = atomic_exchange_explicit(&p->slow_replies, 0, memory_order_relaxed);
     read_delay_start_sample(p, now_ms);
     p->pause =

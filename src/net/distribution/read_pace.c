@@ -1,13 +1,13 @@
-/* Sizes a link's reads by the room in its worker's run queue: see read_pace.h. */
+/* Sizes a link's reads by the room in its worker's run queue, so that excess input waits in the socket. */
 #include "net/distribution/read_pace.h"
 
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/minmax.h"
 
 enum {
-    READ_PACE_MIN_MESSAGES = POLL_TURNS / 8, /* fewer than the handlers between two polls, so that a backlog shrinks */
-    READ_PACE_FAST_NS = 250,                 /* the run queue may hold a message for each such period since a read */
-    READ_PACE_SLOW_NS = 2000,                /* a link reads a message for each such period, whatever is queued */
+    READ_PACE_MIN_MESSAGES = POLL_TURNS / 8, /* the smallest read; a poll handles more, so that a backlog shrinks */
+    READ_PACE_FAST_NS = 250,                 /* each such period since the last read allows one queued message */
+    READ_PACE_SLOW_NS = 2000,                /* a link reads one message per such period, however long the queue */
     READ_PACE_MAX_NS = 10000000,
 };
 

@@ -20,7 +20,7 @@ struct read_pace {
     size_t message_bytes; /* the mean size of the messages in that input; 0 if none ended in it */
 };
 
-/* Returns the bytes that this poll may read, at least 1, or SIZE_MAX for no limit. queued: the run queue's length. */
+/* Returns how many bytes this poll may read, at least 1, or SIZE_MAX for no limit. queued is the run queue's length. */
 size_t read_pace_allowance(const struct read_pace *p, uint64_t now_ns, uint32_t queued);
 
 /* Records a read whose messages have been delivered. */

@@ -10,12 +10,12 @@
 
 struct atoms_in_entry {
     uint32_t refs;
-    uint32_t len; /* the size of tag, length and text; at least TOKEN_SLACK_BYTES are readable */
+    uint32_t len; /* the size of the encoded atom; at least TOKEN_SLACK_BYTES of `bytes` are readable */
     uint8_t bytes[];
 };
 
 struct atoms_in {
-    struct atoms_in_entry *slots[ATOMS_SLOTS]; /* NULL: never defined */
+    struct atoms_in_entry *slots[ATOMS_SLOTS]; /* the cached atoms; NULL where the peer has never defined one */
 };
 
 enum { ATOMS_IN_FLAG_NEW = 8, FLAG_SEGMENT = 7, FLAG_LONG = 1, SHORT_TEXT_BYTES = 255 };
@@ -128,7 +128,7 @@ enum refusal atoms_read(struct atoms_in *in, struct cursor *c, uint8_t count, st
 /* An encoded fun contains its own size, which must be updated when its atoms are expanded. */
 struct atoms_in_fun {
     const uint8_t *end; /* where the fun ends in the input */
-    size_t size_at;     /* offset of the size field in the output */
+    size_t size_at;     /* the offset of the fun's size field in the output */
 };
 
 struct atoms_in_expansion {
@@ -294,7 +294,7 @@ struct block *atoms_expand_truncated(const struct atoms_refs *refs, mesh_bytes t
     struct atoms_in_expansion x;
     if (!atoms_in_begin(&x, refs, terms, (ATOMS_TEXT_BYTES + 3) * terms.len, NULL))
         return NULL;
-    (void)atoms_in_expand(&x); /* fails at the point of truncation */
+    (void)atoms_in_expand(&x); /* the expansion fails where the terms are cut off, as expected */
     (void)atoms_in_copy_pending(&x, 0);
     if (x.fun_count > 0) /* drop an incomplete fun, whose size is unknown */
         x.len = x.funs[0].size_at - 1;

@@ -24,26 +24,26 @@
 #include "net/distribution/codec/refusal.h"
 
 #define ATOMS_SLOTS 2048u
-#define ATOMS_REFERENCES 255u                           /* maximum per packet */
-#define ATOMS_TEXT_BYTES 1020u                          /* 255 characters */
-#define ATOMS_HEADER_BYTES (128u + 255u * (3u + 1020u)) /* a header's maximum size, excluding N */
+#define ATOMS_REFERENCES 255u                           /* the most cached atoms that one packet can use */
+#define ATOMS_TEXT_BYTES 1020u                          /* the longest atom: 255 characters of 4 bytes */
+#define ATOMS_HEADER_BYTES (128u + 255u * (3u + 1020u)) /* a header's maximum size, without its count of atoms */
 
 struct atoms_in; /* a connection's cache of received atoms */
 
 /* The atoms of one packet. Later packets that overwrite their cache slots do not affect them. */
 struct atoms_refs {
     uint32_t count;
-    size_t bytes; /* total encoded size */
+    size_t bytes; /* the total encoded size of the atoms */
     struct atoms_in_entry *list[];
 };
 
-/* Returns NULL if out of memory. The functions that destroy or free accept NULL. */
+/* Creates an empty cache, or returns NULL if out of memory. The functions that destroy or free accept NULL. */
 struct atoms_in *atoms_in_create(void);
 
 void atoms_in_destroy(struct atoms_in *in);
 
-/* Parses the header after its count N, which must not be 0. On success the caller frees *out. After a refusal the cache
- * is unusable, and the connection must be closed. */
+/* Parses a packet's atom references, after their count, which must not be 0. On success the caller frees *out. After a
+ * refusal the cache is unusable, and the connection must be closed. */
 enum refusal atoms_read(struct atoms_in *in, struct cursor *c, uint8_t count, struct atoms_refs **out);
 
 void atoms_refs_free(struct atoms_refs *refs);

@@ -10,20 +10,20 @@
 /* The atoms chosen for a packet's header, as pointers into its terms. */
 struct atoms_out_picks {
     uint32_t count;
-    uint8_t number[ATOMS_SLOTS]; /* per slot: 1-based index in `atoms`; 0 if unused by this packet */
+    uint8_t number[ATOMS_SLOTS]; /* each cache slot's 1-based index in `atoms`; 0 if this packet does not use it */
     uint16_t slots[ATOMS_REFERENCES];
     const uint8_t *atoms[ATOMS_REFERENCES];
 };
 
 struct atoms_out {
-    uint8_t *texts[ATOMS_SLOTS];  /* the peer's cache: length byte and text, or NULL */
-    struct atoms_out_picks picks; /* for the packet being encoded; otherwise empty */
+    uint8_t *texts[ATOMS_SLOTS];  /* a copy of the peer's cache: each slot's length byte and text, or NULL */
+    struct atoms_out_picks picks; /* the atoms of the packet that is being encoded; otherwise empty */
 };
 
-/* Scanner state, carried across fragments. */
+/* The state of the scan for atoms, which continues from one fragment to the next. */
 struct atoms_out_walk {
-    size_t raw;    /* bytes to copy before the next token */
-    uint32_t tail; /* raw bytes that follow the next atom */
+    size_t raw;    /* the bytes to copy unchanged before the next token */
+    uint32_t tail; /* the bytes of a pid, port or reference that follow its node's atom */
 };
 
 struct atoms_fragmenter {
@@ -31,7 +31,7 @@ struct atoms_fragmenter {
     struct atoms_out_walk walk;
 };
 
-enum { ATOMS_OUT_FLAG_NEW = 8, ATOMS_OUT_HEAD = 2 }; /* an atom's tag and length */
+enum { ATOMS_OUT_FLAG_NEW = 8, ATOMS_OUT_HEAD = 2 }; /* the head is an atom's tag and length byte */
 
 struct atoms_out *atoms_out_create(void)
 {
@@ -94,7 +94,8 @@ static unsigned atoms_out_find_pick(const struct atoms_out_picks *p, uint32_t sl
     return number != 0 && atoms_out_same_text(p->atoms[number - 1] + 1, atom + 1) ? number : 0;
 }
 
-/* Chooses between the atom's two slots, preferring one that caches it, then an empty one. ATOMS_SLOTS: both in use. */
+/* Chooses one of the atom's two cache slots: one that already has it, or else an empty one. Returns ATOMS_SLOTS if the
+ * packet uses both for other atoms. */
 static uint32_t atoms_out_choose(const struct atoms_out *out, const struct atoms_out_picks *p, uint32_t slot,
                                  const uint8_t *atom)
 {
@@ -107,7 +108,8 @@ static uint32_t atoms_out_choose(const struct atoms_out *out, const struct atoms
                                                                                                             : slot;
 }
 
-/* Returns the atom's 1-based index in the header, adding it unless out is NULL. 0: the atom must be sent in full. */
+/* Returns the atom's 1-based index in the header, adding it unless out is NULL. Returns 0 if it must be sent in
+ * full. */
 static unsigned atoms_out_pick(const struct atoms_out *out, struct atoms_out_picks *p, const uint8_t *atom)
 {
     uint32_t slot = atoms_out_slot_of(atom);
@@ -140,12 +142,12 @@ static void atoms_out_skip_token(struct atoms_out_walk *w, const uint8_t *at, si
     w->tail = token.tail;
 }
 
-/* Encodes a piece of terms, which `following` more bytes follow, and returns the end of the output. The output is no
- * longer than the piece, but up to TOKEN_SLACK_BYTES more may be overwritten. */
+/* Encodes one piece of the terms, after which `following` bytes remain, and returns the end of the output. The output
+ * is no longer than the piece, but up to TOKEN_SLACK_BYTES more may be overwritten. */
 static uint8_t *atoms_out_put_terms(const struct atoms_out *out, struct atoms_out_picks *p, struct atoms_out_walk *w,
                                     mesh_bytes piece, size_t following, uint8_t *to)
 {
-    if (piece.len == 0) /* its data may be NULL */
+    if (piece.len == 0) /* an empty piece may have NULL data */
         return to;
     const uint8_t *at = piece.data, *from = at, *stop = at + piece.len, *end = stop + following;
     while (at < stop) {

@@ -18,12 +18,12 @@
 #include <mesh/bytes.h>
 
 struct atoms_out;        /* a connection's cache of sent atoms */
-struct atoms_fragmenter; /* encoder state of a fragmented message */
+struct atoms_fragmenter; /* the encoder's state for one fragmented message */
 
-/* Maximum encoded size of len bytes of terms, including the header. */
+/* The maximum encoded size of len bytes of terms, including the header. */
 #define ATOMS_ENCODED_BYTES(len) ((len) + 656u)
 
-/* Maximum encoded size of several packets of len bytes in total, each with at least 3 bytes of framing. */
+/* The maximum encoded size of several packets of len bytes in total, each with at least 3 bytes of framing. */
 #define ATOMS_CHUNK_ENCODED_BYTES(len) (2u * (len) + 16u)
 
 /* The create functions return NULL if out of memory. The destroy functions accept NULL. */
@@ -31,16 +31,16 @@ struct atoms_out *atoms_out_create(void);
 
 void atoms_out_destroy(struct atoms_out *out);
 
-/* Encodes the header (from N on) and the terms (at most FRAME_PIECE_BYTES) into `to`, which has ATOMS_ENCODED_BYTES,
- * and returns the length. scratch must be 16 bytes longer than the terms. */
+/* Encodes the header, from its count of atoms on, and the terms into `to`, which has ATOMS_ENCODED_BYTES. Returns the
+ * length. The terms have at most FRAME_PIECE_BYTES, and scratch must be 16 bytes longer than they are. */
 size_t atoms_put(struct atoms_out *out, mesh_bytes terms, uint8_t *to, uint8_t *scratch);
 
 struct atoms_fragmenter *atoms_fragmenter_create(void);
 
 void atoms_fragmenter_destroy(struct atoms_fragmenter *fragmenter);
 
-/* Like atoms_put, for a first fragment: the control tuple and the first piece of the message, which has `following`
- * more bytes. The message must outlive the fragmenter. */
+/* Encodes a first fragment, with buffers as for atoms_put. It has the control tuple and the first piece of the message,
+ * after which `following` bytes remain. The message must outlive the fragmenter. */
 size_t atoms_put_first_fragment(struct atoms_out *out, struct atoms_fragmenter *fragmenter, mesh_bytes control,
                                 mesh_bytes piece, size_t following, uint8_t *to, uint8_t *scratch);
 

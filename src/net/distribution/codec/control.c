@@ -11,7 +11,7 @@
 /* The type and role of a tuple element. */
 enum control_element {
     CONTROL_END,
-    CONTROL_ANY,     /* unused: an old cookie, a trace token */
+    CONTROL_ANY,     /* any term that is ignored, such as an obsolete cookie or a trace token */
     CONTROL_TOKEN,   /* any term; may carry a trace context */
     CONTROL_FROM,    /* a pid */
     FROM_PEER,       /* a pid of the peer itself */
@@ -33,7 +33,7 @@ enum control_element {
 enum { ELEMENTS_MAX = 6, OPERATION_MAX = 37, ALTACT_SIG_SEND = 37 };
 
 struct control_shape {
-    uint8_t elements[ELEMENTS_MAX]; /* enum control_element; CONTROL_END after the last */
+    uint8_t elements[ELEMENTS_MAX]; /* the enum control_element of each element; CONTROL_END after the last */
     uint8_t kind;                   /* enum control_kind */
     bool known;
     bool message;
@@ -77,7 +77,7 @@ static const struct control_shape control_shapes[OPERATION_MAX + 1] = {
     [36] = CONTROL_SHAPE(CONTROL_UNLINK_ACK, false, CONTROL_ID, FROM_PEER, CONTROL_TO),
 };
 
-/* Flags of operation 37, which determine its shape. 1 requests priority, and is ignored. */
+/* The flags of ALTACT_SIG_SEND (operation 37), which determine its shape. Flag 1 asks for priority, and is ignored. */
 enum { ALTACT_TOKEN = 2, ALTACT_ALIAS = 4, ALTACT_NAME = 8, ALTACT_EXIT = 16, ALTACT_KNOWN = 31 };
 
 /* Whether every term that quick_check accepts is within the limits. */
@@ -274,7 +274,7 @@ static enum refusal control_read_elements(struct control_parser *in, const uint8
     return REFUSAL_NONE;
 }
 
-/* Reads operation 37: {Flags, From, To} or {Flags, From, To, Token}. */
+/* Reads the rest of an ALTACT_SIG_SEND (operation 37): {Flags, From, To} or {Flags, From, To, Token}. */
 static enum refusal control_read_altact(struct control_parser *in, uint32_t arity, struct control *c)
 {
     uint32_t flags = 0;
@@ -322,7 +322,7 @@ enum refusal control_read(mesh_bytes body, mesh_bytes peer, const mesh_limits *l
     if (refusal)
         return refusal;
     const bool has_version =
-        in.r.at < in.r.end && *in.r.at == TAG_VERSION; /* sent by nodes without fragments: frame.h */
+        in.r.at < in.r.end && *in.r.at == TAG_VERSION; /* a node without fragments repeats the version byte */
     mesh_term rest = {in.r.at + has_version, (size_t)(in.r.end - in.r.at) - has_version, NULL};
     if (message != (rest.len > 0))
         return message ? REFUSAL_NO_MESSAGE : REFUSAL_EXTRA_MESSAGE;

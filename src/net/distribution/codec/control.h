@@ -27,7 +27,7 @@
 #include "net/distribution/codec/refusal.h"
 
 enum control_kind {
-    CONTROL_SEND,         /* sets the fields to and message, and from if known; likewise below */
+    CONTROL_SEND,         /* uses the fields `to`, `message` and, if known, `from`; each kind below lists its own */
     CONTROL_SEND_NAME,    /* from, to (an atom), message */
     CONTROL_SEND_ALIAS,   /* from, to (a reference), message */
     CONTROL_LINK,         /* from, to */
@@ -35,7 +35,7 @@ enum control_kind {
     CONTROL_UNLINK,       /* id, from, to: must be acknowledged before any other signal to that process */
     CONTROL_UNLINK_ACK,   /* id, from, to */
     CONTROL_EXIT,         /* from, to, message (the reason): a linked process exited */
-    CONTROL_EXIT2,        /* from, to (a pid; with 37 also an atom or a reference), message (the reason) */
+    CONTROL_EXIT2,        /* from, to (a pid; from OTP 28 also an atom or a reference), message (the reason) */
     CONTROL_GROUP_LEADER, /* from (the leader), to: harmless; never sent by Mesh */
     CONTROL_MONITOR,      /* from, to (a pid or an atom), ref */
     CONTROL_DEMONITOR,    /* from, to (a pid or an atom), ref */
@@ -50,25 +50,25 @@ static inline bool control_is_relation(enum control_kind kind)
     return (kind >= CONTROL_LINK && kind <= CONTROL_EXIT) || (kind >= CONTROL_MONITOR && kind <= CONTROL_DOWN);
 }
 
-#define CONTROL_SPAWN_LINKED 1u /* flags of CONTROL_SPAWN_REPLY */
+#define CONTROL_SPAWN_LINKED 1u /* the flags of a CONTROL_SPAWN_REPLY */
 #define CONTROL_SPAWN_MONITORED 2u
 
 struct control {
     enum control_kind kind;
-    mesh_term from;    /* a pid; empty if unknown */
-    mesh_term to;      /* a pid, an atom or a reference */
-    mesh_term ref;     /* a reference */
-    mesh_term message; /* any term; `owner` is the block that contains it, or NULL */
-    mesh_bytes head;   /* when sending: a prefix of the message, separate to avoid a copy */
-    uint64_t id;       /* matches an unlink with its ack; not 0 */
+    mesh_term from;    /* the sender's pid; empty if it is unknown */
+    mesh_term to;      /* the recipient: a pid, an atom or a reference */
+    mesh_term ref;     /* the reference of a monitor or a spawn request */
+    mesh_term message; /* the payload or the exit reason; its `owner` is the block that contains it, or NULL */
+    mesh_bytes head;   /* a prefix of an outgoing message, kept apart to avoid a copy */
+    uint64_t id;       /* the number that pairs an unlink with its acknowledgement; never 0 */
 
-    const mesh_trace *trace; /* only for a send with `from`, to a pid or a name; or NULL */
+    const mesh_trace *trace; /* the trace context, or NULL; only a send from a pid to a pid or name has one */
 
-    mesh_term leader;  /* a pid */
-    mesh_bytes module; /* atom text, as is function */
+    mesh_term leader;  /* the pid of a spawned process's group leader */
+    mesh_bytes module; /* the names of the module and the function to spawn */
     mesh_bytes function;
     uint32_t arity;    /* the number of arguments, even if no function can have so many */
-    mesh_term options; /* any term: a BEAM answers unknown options with badopt */
+    mesh_term options; /* the options of a spawn, which may be any term; a BEAM answers unknown ones with badopt */
     uint32_t flags;
     mesh_term result;
 };

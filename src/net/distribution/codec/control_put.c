@@ -20,10 +20,10 @@ static int control_put_terms(mesh_buf *out, uint32_t op, const mesh_term *terms,
     return error;
 }
 
-/* The empty atom, for the unused element of operations 2, 6 and 16. */
+/* The empty atom, which fills the obsolete cookie element of a send (operations 2, 6 and 16). */
 static const mesh_term control_put_unused = {(const uint8_t[]){TAG_SMALL_ATOM_UTF8, 0}, 2, NULL};
 
-/* Encodes a send as operation 16 or 23, with the trace as its token. */
+/* Encodes a send with the trace context as its token: operation 16 to a name, or 23 to a pid. */
 static int control_put_send_traced(mesh_buf *out, const struct control *c)
 {
     const bool named = c->kind == CONTROL_SEND_NAME;
@@ -95,7 +95,7 @@ static int control_put_spawn_reply(mesh_buf *out, const struct control *c)
     return error ? error : mesh_put_term(out, c->result);
 }
 
-/* Uses operation 37 instead of 33 if the peer supports it (OTP 28 and later). */
+/* Encodes a send to an alias: as ALTACT_SIG_SEND (37) for OTP 28 and later, and otherwise as ALIAS_SEND (33). */
 static int control_put_send_alias(mesh_buf *out, const struct control *c, uint64_t flags)
 {
     enum { CONTROL_PUT_TO_ALIAS = 4 };

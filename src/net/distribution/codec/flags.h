@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define DIST_PUBLISHED (UINT64_C(1) << 0) /* a visible node, not a hidden one */
+#define DIST_PUBLISHED (UINT64_C(1) << 0) /* the node is visible, not hidden */
 #define DIST_EXTENDED_REFERENCES (UINT64_C(1) << 2)
 #define DIST_MONITOR (UINT64_C(1) << 3)
 #define DIST_FUN_TAGS (UINT64_C(1) << 4)
@@ -39,12 +39,12 @@
 #define DIST_MANDATORY_25_DIGEST (UINT64_C(1) << 26) /* implies all of DIST_MANDATORY_25 */
 #define DIST_SPAWN (UINT64_C(1) << 32)               /* needed for rpc:call since OTP 25 */
 #define DIST_NAME_ME (UINT64_C(1) << 33)             /* the dialling node asks to be assigned a name */
-#define DIST_V4_NC (UINT64_C(1) << 34)               /* 32 bits of id and serial in pids */
+#define DIST_V4_NC (UINT64_C(1) << 34)               /* a pid's id and serial have 32 bits each */
 #define DIST_ALIAS (UINT64_C(1) << 35)
-#define DIST_ALTACT_SIG (UINT64_C(1) << 37)     /* OTP 28: replaces the alias send operation */
-#define DIST_NATIVE_RECORDS (UINT64_C(1) << 38) /* OTP 29 */
+#define DIST_ALTACT_SIG (UINT64_C(1) << 37)     /* the send operation that replaces ALIAS_SEND from OTP 28 on */
+#define DIST_NATIVE_RECORDS (UINT64_C(1) << 38) /* terms may contain the native records of OTP 29 */
 
-/* Mesh extensions, which OTP ignores. This one identifies a C node; it is the highest bit below the sign. */
+/* The next flags are Mesh's own, and OTP ignores them. DIST_MESH, the highest bit below the sign, marks a C node. */
 #define DIST_MESH (UINT64_C(1) << 62)
 
 /* A link can resume on a new connection (docs/internals/protocol.md, "A link and its connections"). */
@@ -92,7 +92,8 @@ static inline bool flags_suffice(uint64_t theirs)
            (theirs & DIST_FRAGMENTS || !(theirs & DIST_HDR_ATOM_CACHE));
 }
 
-/* The flags in effect between two nodes. Hidden nodes are short-lived, and get no resumption or compact frames. */
+/* Returns the flags in effect between two nodes. Hidden nodes are short-lived, so their links are not resumable, and
+ * use no compact frames. */
 static inline uint64_t flags_negotiate(uint64_t ours, uint64_t theirs)
 {
     const uint64_t both = ours & flags_expand(theirs);

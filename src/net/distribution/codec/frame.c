@@ -24,17 +24,17 @@ enum {
     WHOLE_HEADER_BYTES = 3,
     FIRST_HEADER_BYTES = 19,
     NEXT_HEADER_BYTES = 18,
-    PACKET_FIRST_BYTES = 4096, /* initial buffer size for a partial packet */
+    PACKET_FIRST_BYTES = 4096, /* the initial size of the buffer for a partial packet */
 };
 
 struct frame_unfinished {
     uint64_t sequence;
-    uint64_t left;           /* countdown value of the latest fragment */
-    size_t size;             /* bytes received */
-    size_t len;              /* bytes stored */
-    enum refusal skipped;    /* why the rest is discarded, or REFUSAL_NONE */
-    struct block *block;     /* block->len is the capacity */
-    struct atoms_refs *refs; /* from the first fragment's header, or NULL */
+    uint64_t left;           /* the count in the latest fragment, which is 1 in the last one */
+    size_t size;             /* the bytes of the message that have arrived */
+    size_t len;              /* the bytes that are stored in `block` */
+    enum refusal skipped;    /* why the rest of the message is discarded, or REFUSAL_NONE */
+    struct block *block;     /* the stored bytes; block->len is the capacity */
+    struct atoms_refs *refs; /* the cached atoms that the first fragment has declared, or NULL */
 };
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
@@ -182,7 +182,7 @@ static struct frame_unfinished *frame_add(struct frame_reader *reader, uint64_t 
     return u;
 }
 
-/* Removes the entry. The caller owns its block and refs. */
+/* Removes an unfinished message from the reader, and returns it. The caller then owns its block and refs. */
 static struct frame_unfinished frame_remove(struct frame_reader *reader, struct frame_unfinished *u)
 {
     const struct frame_unfinished removed = *u;
@@ -330,7 +330,7 @@ static enum frame_event frame_next_fragment(struct frame_reader *reader, struct 
 
 /* ---- packets ----------------------------------------------------------------------------------------------------- */
 
-/* Delivers the body after a header, whose parsing gave why and refs. Frees refs. */
+/* Delivers the body that follows a header. `why` and refs are the results of parsing that header. Frees refs. */
 static enum frame_event frame_deliver_body(struct frame_reader *reader, struct cursor *c, enum refusal why,
                                            struct atoms_refs *refs, struct frame *out)
 {
@@ -427,7 +427,7 @@ static enum frame_event frame_read_length(struct frame_reader *reader, mesh_byte
     return reader->packet_len > MESH_BUF_MAX_BYTES ? frame_refuse(reader, REFUSAL_TOO_BIG) : FRAME_MORE;
 }
 
-/* How many bytes of the packet to store: all, or only a prefix if its message is certainly too large. */
+/* Returns how many bytes of the packet to store: all, or only a prefix if its message is certainly too large. */
 static size_t frame_stored_len(const struct frame_reader *reader)
 {
     const size_t headers = FRAME_OVERHEAD_BYTES + (reader->atoms ? ATOMS_HEADER_BYTES : 0);
@@ -485,7 +485,7 @@ static enum frame_event frame_read_one(struct frame_reader *reader, mesh_bytes *
     return frame_parse_packet(reader, frame_consume(in, reader->packet_len), out);
 }
 
-/* Fast path: a complete, unfragmented message without cached atoms. */
+/* Reads the common packet, a complete and unfragmented message without cached atoms. Returns false for any other. */
 static ON_PATH bool frame_read_fast(struct frame_reader *reader, mesh_bytes *in, struct frame *out)
 {
     const uint8_t *p = in->data;
@@ -565,7 +565,7 @@ void frame_put_plain(uint8_t *to, mesh_bytes control, mesh_bytes message)
     }
 }
 
-/* The part of `bytes`, which begin at offset `start` of the body, that lies in the body's range [from, to). */
+/* Returns the part of `bytes` that lies in the range [from, to) of the body. `bytes` begins at offset `start`. */
 static mesh_bytes frame_part_of(mesh_bytes bytes, size_t start, size_t from, size_t to)
 {
     size_t end = start + bytes.len;

@@ -42,19 +42,19 @@
 #include "net/distribution/codec/refusal.h"
 
 #define FRAME_PIECE_BYTES 65536u
-#define FRAME_MAX_MESSAGE (16u << 20) /* default of frame_limits.max_message */
-#define FRAME_MAX_UNFINISHED 1024u    /* default of frame_limits.unfinished: concurrent senders */
-#define FRAME_UNFINISHED_MESSAGES 16u /* default of frame_limits.unfinished_bytes, in units of max_message */
-#define FRAME_OVERHEAD_BYTES 19u      /* the longest header, without length and references */
-#define FRAME_WHOLE_BYTES 7u          /* length and header of an unfragmented message without references */
-#define FRAME_ACK_BYTES 15u           /* size of an acknowledgement packet */
-#define FRAME_PREFIX_BYTES 8192u      /* retained prefix of a skipped message; holds a control term and an id */
+#define FRAME_MAX_MESSAGE (16u << 20) /* the default of frame_limits.max_message */
+#define FRAME_MAX_UNFINISHED 1024u    /* the default of frame_limits.unfinished */
+#define FRAME_UNFINISHED_MESSAGES 16u /* frame_limits.unfinished_bytes defaults to this many times max_message */
+#define FRAME_OVERHEAD_BYTES 19u      /* the longest header, without the length field and atom references */
+#define FRAME_WHOLE_BYTES 7u          /* the framing of an unfragmented message without atom references */
+#define FRAME_ACK_BYTES 15u           /* the size of an acknowledgement packet */
+#define FRAME_PREFIX_BYTES 8192u      /* how much of a skipped message is kept: enough for a control term and an id */
 
 /* Limits on the memory used for one peer. 0 selects the default. */
 struct frame_limits {
-    size_t max_message;      /* bytes of a body after atom expansion; at most 1 GiB */
-    uint32_t unfinished;     /* number of partially received messages */
-    size_t unfinished_bytes; /* their total size, including referenced atoms */
+    size_t max_message;      /* the most bytes in a message, with its atoms expanded; at most 1 GiB */
+    uint32_t unfinished;     /* the most messages that may be partly received at once */
+    size_t unfinished_bytes; /* the most bytes in all partly received messages, including their cached atoms */
 };
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
@@ -71,48 +71,49 @@ enum frame_event {
 
 /* Why the peer has ended a link. The values are those on the wire. */
 enum frame_cause {
-    FRAME_UNSTATED, /* an older node, or a cause that this one does not know */
-    FRAME_LOST,     /* a timeout or an error */
-    FRAME_INTENDED, /* on request, or because the peer stops */
+    FRAME_UNSTATED, /* the peer is an older node, or has stated a cause that this node does not know */
+    FRAME_LOST,     /* the peer has had a timeout or an error */
+    FRAME_INTENDED, /* the peer was asked to disconnect, or is stopping */
 };
 
-/* A message body, possibly with 131 before the message term. The view is valid until the next call on the reader. If
- * block is set, it contains the body, and block_hold keeps that alive; otherwise the body points into the input. */
+/* A message body, which may have the version byte 131 before its second term. The view is valid until the next call on
+ * the reader. If block is set, it contains the body, and block_hold keeps that alive; otherwise the body points into
+ * the input. */
 struct frame {
     mesh_bytes body;
-    struct block *block;    /* or NULL */
-    uint64_t received;      /* FRAME_ACK only */
-    uint16_t port;          /* FRAME_ACK only; 0: not stated */
-    size_t size;            /* FRAME_SKIPPED only: size of the whole body on the wire; an estimate if untracked */
-    enum frame_cause cause; /* FRAME_END only */
+    struct block *block;    /* the block that contains the body, or NULL */
+    uint64_t received;      /* for FRAME_ACK, the bytes that the peer has received */
+    uint16_t port;          /* for FRAME_ACK, the dialler's port as the peer sees it; 0: not stated */
+    size_t size;            /* for FRAME_SKIPPED, the body's size on the wire, or an estimate of it */
+    enum frame_cause cause; /* for FRAME_END, why the peer has ended the link */
 };
 
 struct frame_unfinished; /* a partially received fragmented message */
 
 struct frame_reader {
     struct frame_limits limits;
-    uint8_t length[4]; /* length field of the current packet */
+    uint8_t length[4]; /* the length field of the current packet */
     uint8_t length_len;
     size_t packet_len;
-    size_t filled;           /* bytes of the current packet received, whether stored or not */
-    size_t dropped;          /* bytes discarded from the packet being parsed */
-    struct block *packet;    /* buffer for a partial packet, or NULL */
-    struct block *delivered; /* block of the last frame; released by the next call */
+    size_t filled;           /* the bytes of the current packet that have arrived, whether stored or not */
+    size_t dropped;          /* the bytes that were discarded from the end of the packet being parsed */
+    struct block *packet;    /* the buffer for a partial packet, or NULL */
+    struct block *delivered; /* the block of the last frame, which the next read releases */
     struct frame_unfinished *unfinished;
     uint32_t unfinished_count;
     size_t unfinished_cap;
     size_t unfinished_bytes;
-    uint64_t untracked;       /* unfinished messages beyond limits.unfinished, which were skipped at once */
-    struct atoms_in *atoms;   /* NULL: the cache is not negotiated */
-    struct buffer_pool *pool; /* for large blocks; set by the owner, or NULL */
-    enum refusal refused;     /* why the input was refused; sticky */
+    uint64_t untracked;       /* the messages beyond limits.unfinished whose fragments are being skipped */
+    struct atoms_in *atoms;   /* the cache of received atoms; NULL if it was not negotiated */
+    struct buffer_pool *pool; /* the pool for large blocks, which the owner may set; or NULL */
+    enum refusal refused;     /* why the input was refused; once it is set, every read fails */
     enum refusal skipped;     /* why the last message was skipped */
-    bool plain;               /* the peer lacks fragments; set by the owner before the first read */
+    bool plain;               /* the peer does not support fragments; set before the first read */
     bool resumable;           /* the link is resumable; set by the owner before the first read */
-    uint64_t received;        /* bytes of complete packets, excluding tick, ack and end packets */
+    uint64_t received;        /* the bytes of all complete packets, except tick, ack and end packets */
 };
 
-/* limits may be NULL for the defaults. Allocates nothing. */
+/* Initializes a reader without allocating. limits may be NULL for the defaults. */
 void frame_reader_init(struct frame_reader *reader, const struct frame_limits *limits);
 
 /* Enables the atom cache, before the first read. Returns false if out of memory. */
@@ -130,7 +131,7 @@ enum frame_event frame_read(struct frame_reader *reader, mesh_bytes *in, struct 
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
-#define FRAME_TICK_BYTES "\0\0\0\0" /* sent without the literal's terminating NUL */
+#define FRAME_TICK_BYTES "\0\0\0\0" /* a keep-alive packet, sent without the literal's terminating NUL */
 
 /* Returns the end packet, in static memory. */
 mesh_bytes frame_end_packet(bool intended);
@@ -140,7 +141,7 @@ void frame_put_ack(uint8_t to[FRAME_ACK_BYTES], uint64_t received, uint16_t port
 /* Encodes an unfragmented packet, which is FRAME_WHOLE_BYTES longer than control and message together. */
 void frame_put_whole(uint8_t *to, mesh_bytes control, mesh_bytes message);
 
-/* Size and encoding of a packet for a node that lacks fragments. */
+/* Return the size of a packet for a node that does not support fragments, and encode it. */
 size_t frame_plain_bytes(mesh_bytes control, mesh_bytes message);
 void frame_put_plain(uint8_t *to, mesh_bytes control, mesh_bytes message);
 
@@ -150,8 +151,8 @@ struct frame_writer {
     mesh_bytes control;
     mesh_bytes message;
     uint64_t sequence;
-    uint64_t left; /* packets remaining */
-    size_t at;     /* bytes of control and message already emitted */
+    uint64_t left; /* the packets that remain to be produced */
+    size_t at;     /* the bytes of control and message that are already in packets */
     bool fragmented;
 };
 
@@ -163,8 +164,8 @@ struct frame_packet {
     mesh_bytes message;
 };
 
-/* message may be empty. sequence must be unique among the connection's messages in flight. Returns MESH_ETOOBIG above 1
- * GiB, the most that a receiver accepts. */
+/* Starts splitting a message into packets. message may be empty, and sequence must be unique among the connection's
+ * messages in flight. Returns MESH_ETOOBIG above 1 GiB, the most that a receiver accepts. */
 int frame_writer_init(struct frame_writer *writer, mesh_bytes control, mesh_bytes message, uint64_t sequence);
 
 /* Produces the next packet; returns false if none remains. */

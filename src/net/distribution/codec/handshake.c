@@ -24,7 +24,7 @@ static const char *const handshake_statuses[] = {
     [HANDSHAKE_NAME_IN_USE] = "not_allowed",
 };
 
-/* The message that ends a rejection, without its last byte, which is the standing. */
+/* The start of the message that a C node appends to a rejection. One byte follows: its enum handshake_standing. */
 static const uint8_t handshake_standing_head[] = {0, 2, 'm'};
 
 static enum handshake_event handshake_fail(struct handshake *h, enum refusal why)
@@ -40,7 +40,7 @@ static enum handshake_event handshake_await(struct handshake *h, enum handshake_
     return event;
 }
 
-/* MD5 of the cookie and the challenge in decimal. Returns false if OpenSSL has no MD5, as in FIPS mode. */
+/* Computes the MD5 of the cookie and the decimal challenge. Returns false if OpenSSL has no MD5, as in FIPS mode. */
 static bool handshake_make_digest(const struct handshake *h, uint32_t challenge, uint8_t digest[HANDSHAKE_DIGEST_BYTES])
 {
     char text[16];
@@ -105,7 +105,7 @@ static void handshake_put_assigned_name(struct handshake *h)
     store_be32(p + word + 2 + len, h->peer_creation);
 }
 
-/* The flags to offer. A peer that requests a name accepts it only from a node that also sets DIST_NAME_ME. */
+/* Returns the flags to offer. A peer that requests a name accepts it only from a node that also sets DIST_NAME_ME. */
 static uint64_t handshake_offer(const struct handshake *h)
 {
     const bool has_tls = h->config->transport == HANDSHAKE_PLAIN_OR_TLS || h->config->transport == HANDSHAKE_NOT_PLAIN;
@@ -114,7 +114,7 @@ static uint64_t handshake_offer(const struct handshake *h)
     return h->assigns_name ? (flags & ~DIST_PUBLISHED) | DIST_NAME_ME : flags;
 }
 
-/* Sends the 'N' message: flags, the challenge when accepting, creation and name. */
+/* Sends the 'N' message, which has this node's flags, creation and name. The accepting side adds its challenge. */
 static void handshake_put_name(struct handshake *h)
 {
     char space[NAME_MAX_BYTES];
@@ -278,7 +278,7 @@ static enum refusal handshake_assign_name(struct handshake *h, mesh_bytes host)
         uint32_t creation;
     } random = {0, 0};
     char name[2 * NAME_MAX_BYTES];
-    if (!names_valid_alive(host)) /* also rejects an @ */
+    if (!names_valid_alive(host)) /* a valid host, like the part before the @, contains no @ */
         return REFUSAL_NAME;
     if (random_bytes(&random, sizeof random) != MESH_OK)
         return REFUSAL_MEMORY;
@@ -286,7 +286,7 @@ static enum refusal handshake_assign_name(struct handshake *h, mesh_bytes host)
     if (!names_valid_node(mesh_str(name)))
         return REFUSAL_NAME;
     h->assigns_name = true;
-    h->peer_creation = random.creation | 1; /* never 0 */
+    h->peer_creation = random.creation | 1; /* a creation is never 0 */
     bytes_to_text(h->peer, mesh_str(name));
     return REFUSAL_NONE;
 }
@@ -514,7 +514,7 @@ static enum handshake_event handshake_on_message(struct handshake *h, mesh_bytes
     }
 }
 
-/* The event to repeat in a state that consumes no input; otherwise HANDSHAKE_MORE. */
+/* Returns the event to repeat in a state that consumes no input, and otherwise HANDSHAKE_MORE. */
 static enum handshake_event handshake_pending_event(const struct handshake *h)
 {
     switch (h->state) {
@@ -553,7 +553,7 @@ static bool handshake_fill(struct handshake *h, mesh_bytes *in, size_t until)
     return h->in_len == until;
 }
 
-/* Detects a TLS record. As a message length, its first two bytes would exceed the maximum. */
+/* Whether the input begins a TLS record. No handshake message begins so, because that length would be too great. */
 static bool handshake_detect_tls(const struct handshake *h)
 {
     return h->config->transport != HANDSHAKE_TLS &&
@@ -571,7 +571,7 @@ static enum handshake_event handshake_refuse_tls(struct handshake *h)
     return handshake_fail(h, REFUSAL_NO_OWN_TLS);
 }
 
-/* Reads the reason and the standing that a C node may add after the status not_allowed. */
+/* Reads what a C node may add after the status not_allowed: the reason, and its enum handshake_standing. */
 static void handshake_read_reason(struct handshake *h, mesh_bytes rest)
 {
     struct cursor c = cursor_of(rest);

@@ -40,8 +40,8 @@
 #include "net/distribution/codec/names.h"
 #include "net/distribution/codec/refusal.h"
 
-#define HANDSHAKE_TIMEOUT_MS 7000        /* for the whole handshake; a BEAM allows this per step */
-#define HANDSHAKE_MESSAGE_MAX_BYTES 1024 /* for a received message, excluding its length */
+#define HANDSHAKE_TIMEOUT_MS 7000        /* the timeout of the whole handshake; a BEAM allows this per step */
+#define HANDSHAKE_MESSAGE_MAX_BYTES 1024 /* the limit on a received message, without its length field */
 #define HANDSHAKE_OUTPUT_MAX_BYTES 640
 #define HANDSHAKE_DIGEST_BYTES 16
 
@@ -49,31 +49,31 @@
  * then a status that gives C nodes the reason. */
 #define HANDSHAKE_ONLY_TLS_BYTES "\0\014snot_allowed\0\004stls"
 
-/* First bytes of a TLS record. */
+/* The values by which the first two bytes of a TLS record are recognized. */
 enum { HANDSHAKE_TLS_ALERT = 21, HANDSHAKE_TLS_HELLO = 22, HANDSHAKE_TLS_VERSION = 3 };
 
-/* The status that a node reports before authentication, so that a peer can judge a refusal
- * (node/transport/admission.c). */
+/* Whether a node serves and has had peers. A node states this before authentication, so that a peer that it refuses can
+ * tell which of the two is misconfigured (node/transport/admission.c). */
 enum handshake_standing {
-    HANDSHAKE_UNSTATED,    /* a BEAM node, or an older C node */
-    HANDSHAKE_NEWCOMER,    /* it is starting, or has only served alone */
-    HANDSHAKE_OUTCAST,     /* it does not serve, because its own peers refuse it */
-    HANDSHAKE_ESTABLISHED, /* it serves, and has had peers */
+    HANDSHAKE_UNSTATED,    /* the node is a BEAM node, or an older C node */
+    HANDSHAKE_NEWCOMER,    /* the node is starting, or has only served alone */
+    HANDSHAKE_OUTCAST,     /* the node does not serve, because its own peers refuse it */
+    HANDSHAKE_ESTABLISHED, /* the node serves, and has had peers */
 };
 
 enum handshake_transport {
-    HANDSHAKE_PLAIN,        /* this node has no certificate */
-    HANDSHAKE_TLS,          /* inside TLS */
-    HANDSHAKE_PLAIN_OR_TLS, /* plain, which this node allows only with a peer that has no certificate */
-    HANDSHAKE_NOT_PLAIN,    /* plain, which this node does not allow: the peer's first message is rejected */
+    HANDSHAKE_PLAIN,        /* no TLS, because this node has no certificate */
+    HANDSHAKE_TLS,          /* the handshake runs inside TLS */
+    HANDSHAKE_PLAIN_OR_TLS, /* no TLS, which this node allows only if the peer has no certificate */
+    HANDSHAKE_NOT_PLAIN,    /* no TLS, although this node requires it, so the first message is rejected */
 };
 
-/* Shared by all handshakes of a node, and must outlive them. */
+/* A node's settings for handshakes. They must outlive every handshake that uses them. */
 struct handshake_config {
     mesh_bytes name; /* this node's alive@host; must satisfy names_valid_node */
     mesh_bytes cookie;
-    mesh_bytes old_cookie; /* also accepted; empty if there is none */
-    uint64_t flags;        /* offered to peers */
+    mesh_bytes old_cookie; /* a second cookie that is accepted too; empty if there is none */
+    uint64_t flags;        /* the distribution flags that this node offers */
     uint32_t creation;     /* identifies this incarnation of the node; never 0 */
 
     /* Whether any handshake of this node, possibly this one, has issued this challenge and awaits its answer. Answering
@@ -96,8 +96,8 @@ enum handshake_status {
 
 enum handshake_event {
     HANDSHAKE_MORE,          /* more input is needed */
-    HANDSHAKE_NAMED,         /* accepting: the peer's name is known; call handshake_answer */
-    HANDSHAKE_MUST_CONFIRM,  /* dialling: the peer already has a connection; call handshake_confirm */
+    HANDSHAKE_NAMED,         /* the dialling peer has sent its name; call handshake_answer */
+    HANDSHAKE_MUST_CONFIRM,  /* the dialled peer already has a connection; call handshake_confirm */
     HANDSHAKE_AUTHENTICATED, /* the cookie matches: end any old connection, then call handshake_finish */
     HANDSHAKE_DONE,          /* all further input is packets (frame.h) */
     HANDSHAKE_FAILED,        /* write any output, then close; the reason is h->why */
@@ -122,22 +122,22 @@ struct handshake {
     enum handshake_state state;
     enum refusal why; /* the reason for HANDSHAKE_FAILED */
     bool dialling;
-    bool assigns_name;            /* accepting: this node assigns the peer's name */
-    bool any_name;                /* dialling: accept a peer with any name; set after handshake_dial */
+    bool assigns_name;            /* the dialling peer has asked this node to assign it a name */
+    bool any_name;                /* a dial accepts a peer with any name; set it after handshake_dial */
     bool old_cookie;              /* the digests use the old cookie; when dialling, set it after handshake_dial */
-    uint32_t old_cookie_creation; /* dialling: if not 0, old_cookie applies only to a peer with this creation */
+    uint32_t old_cookie_creation; /* unless 0, a dial uses the old cookie only if the peer has this creation */
     uint32_t challenge;           /* the challenge that this side has issued */
     uint64_t deadline_ms;
 
     /* The peer's name is valid after dialling or HANDSHAKE_NAMED; the other fields after HANDSHAKE_AUTHENTICATED.
      * After REFUSAL_OTHER_NAME, the name and the creation are those of the node that answered. */
-    char peer[NAME_MAX_BYTES + 1]; /* a C string */
+    char peer[NAME_MAX_BYTES + 1]; /* the peer's name, terminated by NUL */
     uint64_t peer_flags;           /* the flags as the peer sent them */
     uint64_t flags;                /* the negotiated flags */
     uint32_t peer_creation;
-    enum handshake_standing peer_standing; /* also set after a refusal, if the peer has stated it */
+    enum handshake_standing peer_standing; /* whether the peer says that it serves; also set after a refusal */
 
-    uint8_t ack[HANDSHAKE_DIGEST_BYTES]; /* accepting: the answer to the peer's challenge */
+    uint8_t ack[HANDSHAKE_DIGEST_BYTES]; /* the digest with which the accepting side answers the challenge */
     size_t in_len;
     size_t out_len;
     uint8_t in[4 + HANDSHAKE_MESSAGE_MAX_BYTES];
@@ -167,7 +167,8 @@ enum handshake_event handshake_finish(struct handshake *h);
 /* Returns HANDSHAKE_FAILED (REFUSAL_TIMEOUT) if an unfinished handshake is past its deadline, else HANDSHAKE_MORE. */
 enum handshake_event handshake_tick(struct handshake *h, uint64_t now_ms);
 
-/* Returns the standing that ends a peer's rejection, or HANDSHAKE_UNSTATED. The rejection may be any bytes. */
+/* Returns the enum handshake_standing that a C node appends to a rejection, or else HANDSHAKE_UNSTATED. The rejection
+ * may be any bytes. */
 enum handshake_standing handshake_read_standing(mesh_bytes rejection);
 
 /* Takes the pending output. The view is valid until the next call on this handshake. */

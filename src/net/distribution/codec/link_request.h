@@ -15,7 +15,7 @@
 #include <mesh/bytes.h>
 
 #define LINK_REQUEST_BYTES 19u
-#define LINK_REQUEST_MAX_BYTES 256u /* allows for later versions */
+#define LINK_REQUEST_MAX_BYTES 256u /* the longest request accepted, since later versions may add fields */
 
 struct link_request {
     bool is_new;

@@ -64,7 +64,7 @@ enum refusal {
 #define REFUSAL_ENUM(name, text) REFUSAL_##name,
     REFUSALS(REFUSAL_ENUM)
 #undef REFUSAL_ENUM
-        REFUSAL_KINDS, /* array size for counters, including REFUSAL_NONE */
+        REFUSAL_KINDS, /* the number of kinds, including REFUSAL_NONE */
 };
 
 /* Returns a static string without a full stop; "none" for REFUSAL_NONE. Thread-safe. */

@@ -10,10 +10,10 @@ enum { TRUNCATED_LEVELS = 8, TRUNCATED_CHILDREN = 64 }; /* deeper or wider terms
 
 /* A container with missing elements. */
 struct truncated_level {
-    const uint8_t *at; /* its first byte */
+    const uint8_t *at; /* the container's first byte */
     bool is_map;
-    uint32_t count; /* pairs, for a map */
-    uint64_t left;  /* missing elements, excluding a truncated child with its own level */
+    uint32_t count; /* the container's size as encoded; a map counts pairs */
+    uint64_t left;  /* the elements that are missing, except a truncated child that has its own level */
 };
 
 struct truncated_levels {
@@ -77,7 +77,7 @@ int truncated_repair(mesh_bytes prefix, const char *atom, mesh_buf *out)
     struct truncated_levels levels = {.count = 0};
     if (prefix.len == 0 || head_skip(&at, end) != MESH_OK)
         return MESH_EBADTERM;
-    at += at < end && *at == TAG_VERSION; /* sent by nodes without fragments: frame.h */
+    at += at < end && *at == TAG_VERSION; /* a node without fragments repeats the version byte */
     while (truncated_descend(&levels, &at, end))
         ;
     const size_t before = out->len;

@@ -14,7 +14,7 @@ enum {
     REPLY_REGISTERED_16 = 121,
     REPLY_REGISTERED_32 = 118,
     REPLY_FOUND = 119,
-    FIXED_NODE_BYTES = 8, /* port, type, protocol, highest, lowest */
+    FIXED_NODE_BYTES = 8, /* the size of a node's port, type, protocol, and highest and lowest version */
 };
 
 /* Parses a port number; returns 0 if it is invalid. */

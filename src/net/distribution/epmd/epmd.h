@@ -22,19 +22,19 @@
 
 #define EPMD_PORT 4369
 #define EPMD_EXTRA_MAX_BYTES 255
-#define EPMD_REQUEST_MAX_BYTES (13 + 255 + EPMD_EXTRA_MAX_BYTES) /* excluding the length field */
+#define EPMD_REQUEST_MAX_BYTES (13 + 255 + EPMD_EXTRA_MAX_BYTES) /* the longest request, without its length field */
 #define EPMD_NAMES_MAX_BYTES (1u << 20)                          /* the maximum size of a reply to a names request */
 
 enum epmd_type { EPMD_VISIBLE = 77, EPMD_HIDDEN = 72 };
 
 /* A node's registration. name and extra are views. */
 struct epmd_node {
-    mesh_bytes name; /* the part before the @ */
+    mesh_bytes name; /* the part of the node's name before the @ */
     mesh_bytes extra;
     uint16_t port;
     uint8_t type;     /* usually an enum epmd_type; only handshake flags decide visibility */
-    uint8_t protocol; /* 0: TCP over IPv4 */
-    uint16_t highest; /* versions of the handshake: 6 */
+    uint8_t protocol; /* the transport protocol; 0 means TCP over IPv4 */
+    uint16_t highest; /* the range of handshake versions that the node supports; Mesh has only 6 */
     uint16_t lowest;
 };
 
@@ -51,10 +51,10 @@ int epmd_put_lookup(mesh_buf *out, mesh_bytes name);
 int epmd_put_names(mesh_buf *out);
 
 enum epmd_read {
-    EPMD_MORE,     /* incomplete: call again with more bytes, from the start of the reply */
+    EPMD_MORE,     /* the reply is incomplete: call again with more bytes, from its start */
     EPMD_COMPLETE, /* the result is set */
-    EPMD_DENIED,   /* register: the name is in use; lookup: no such node */
-    EPMD_REFUSED,  /* invalid reply; *why is set */
+    EPMD_DENIED,   /* the name to register is in use, or the node that was looked up is unknown */
+    EPMD_REFUSED,  /* the reply is invalid, and *why says how */
 };
 
 /* Parses the reply to a registration, given all bytes so far. The registration lasts as long as the connection. */
@@ -78,7 +78,7 @@ enum epmd_op { EPMD_REGISTER = 120, EPMD_LOOKUP = 122, EPMD_NAMES = 110, EPMD_KI
 
 struct epmd_request {
     enum epmd_op op;
-    struct epmd_node node; /* views into the request; a lookup sets only the name */
+    struct epmd_node node; /* the node, whose strings point into the request; a lookup sets only the name */
 };
 
 /* Parses a request without its length field. */
@@ -86,7 +86,7 @@ enum refusal epmd_read_request(mesh_bytes body, struct epmd_request *out);
 
 /* Each function appends a reply to out, and can fail like mesh_buf_reserve. */
 int epmd_put_registered(mesh_buf *out, bool in_use, uint32_t creation, uint16_t highest);
-int epmd_put_found(mesh_buf *out, const struct epmd_node *node); /* NULL: no such node */
+int epmd_put_found(mesh_buf *out, const struct epmd_node *node); /* a NULL node means that none was found */
 int epmd_put_name_line(mesh_buf *out, const struct epmd_node *node);
 
 #endif

@@ -15,12 +15,12 @@ struct epmd_query {
     void *context;
     uv_timer_t timer;
     uv_poll_t poll;
-    struct lookup *lookup;       /* NULL unless looking up */
-    struct connector *connector; /* NULL unless connecting */
+    struct lookup *lookup;       /* the running DNS lookup, or NULL */
+    struct connector *connector; /* the running connect, or NULL */
     mesh_buf request, reply;
     unsigned handles;
     uint16_t port;
-    int fd; /* -1: none */
+    int fd; /* the connected socket, or -1 */
     bool done;
 };
 

@@ -27,7 +27,7 @@ struct epmd_query_fns {
 struct epmd_query *epmd_query_start(uv_loop_t *loop, const char *host, uint16_t port, mesh_bytes alive,
                                     const struct epmd_query_fns *fns, void *context);
 
-/* Like epmd_query_start, for a host that has been looked up. */
+/* Starts a query as epmd_query_start does, but at addresses that are already known. */
 struct epmd_query *epmd_query_start_at(uv_loop_t *loop, const struct lookup_addresses *addresses, uint16_t port,
                                        mesh_bytes alive, const struct epmd_query_fns *fns, void *context);
 

@@ -30,19 +30,19 @@ struct epmd_registration {
     void *context;
     uv_loop_t *loop;
     uv_timer_t timer;
-    struct connector *connector;     /* NULL unless connecting */
-    struct epmd_register_conn *conn; /* NULL unless connected */
+    struct connector *connector;     /* the running connect to epmd, or NULL */
+    struct epmd_register_conn *conn; /* the connection to epmd, or NULL */
     struct epmd_io *server;          /* the embedded epmd, or NULL */
     mesh_buf request;
     char *addresses;
     struct logger *logger;
     unsigned handles, tries;
-    uint32_t failures; /* failed attempts since the last registration */
+    uint32_t failures; /* the attempts that have failed since the last registration */
     uint16_t epmd_port;
     bool may_serve;
     bool was_registered; /* the node has been registered at least once */
     bool registered;     /* the node is registered now */
-    bool stopped;        /* stopped, or failed permanently */
+    bool stopped;        /* the registration was stopped, or has failed permanently */
 };
 
 static void epmd_register_attempt(struct epmd_registration *r);
@@ -200,7 +200,7 @@ static void epmd_register_on_connected(void *context, int fd, const union socket
         return;
     }
     struct epmd_register_conn *c = must_calloc(1, sizeof *c);
-    ssize_t n = socket_write(fd, &request, 1); /* fits into a new socket's send buffer */
+    ssize_t n = socket_write(fd, &request, 1); /* the request always fits into a new socket's send buffer */
     int error = n < 0 ? (int)n : (size_t)n < request.len ? -EIO : uv_poll_init(r->loop, &c->poll, fd);
     if (error != 0) {
         free(c);
@@ -264,7 +264,7 @@ struct epmd_registration *epmd_register_start(uv_loop_t *loop, const struct epmd
     r->timer.data = r;
     r->handles = 1;
     if (error != MESH_OK)
-        r->tries = FIRST_TRIES; /* out of memory: fail after the first attempt */
+        r->tries = FIRST_TRIES; /* the request could not be encoded, so give up after the first attempt */
     epmd_register_attempt(r);
     return r;
 }

@@ -20,8 +20,8 @@ struct epmd_register_options {
     bool hidden;
     uint16_t epmd_port;
     bool serve;            /* start an epmd if none runs */
-    const char *addresses; /* for the embedded epmd: see epmd_io_options */
-    struct logger *logger; /* for the embedded epmd; must outlive the registration */
+    const char *addresses; /* where an embedded epmd listens, in the format of ERL_EPMD_ADDRESS; NULL: everywhere */
+    struct logger *logger; /* the logger of an embedded epmd; must outlive the registration */
 };
 
 struct epmd_register_fns {
@@ -32,7 +32,7 @@ struct epmd_register_fns {
      * owner must still call epmd_register_stop. */
     void (*failed)(void *context, int error);
 
-    /* The registration was lost or could not be renewed, and will be retried. error is as for `failed`. */
+    /* The registration was lost or could not be renewed, and will be retried. error is a negative errno. */
     void (*lost)(void *context, int error);
 
     /* Called last, after the registration has been freed. */

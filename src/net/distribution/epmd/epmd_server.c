@@ -185,7 +185,7 @@ enum epmd_action epmd_conn_feed(struct epmd_server *server, struct epmd_conn *co
     *why = REFUSAL_NONE;
     if (in.len == 0)
         return EPMD_WAIT;
-    if (conn->done) /* one request per connection */
+    if (conn->done) /* a connection carries only one request */
         return epmd_server_refuse(conn, REFUSAL_UNEXPECTED, why);
     if (epmd_conn_expired(conn, now_ms))
         return epmd_server_refuse(conn, REFUSAL_TIMEOUT, why);

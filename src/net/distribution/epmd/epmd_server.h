@@ -9,24 +9,24 @@
 
 #include "net/distribution/epmd/epmd.h"
 
-#define EPMD_NODES_MAX 1024   /* registered names */
-#define EPMD_WAITING_MAX 1024 /* open connections that are not registrations */
+#define EPMD_NODES_MAX 1024   /* the most names that may be registered */
+#define EPMD_WAITING_MAX 1024 /* the most open connections, apart from those of registered nodes */
 #define EPMD_REQUEST_TIMEOUT_MS 5000
 
 struct epmd_entry; /* a registered node */
 
 struct epmd_server {
-    struct epmd_entry *entries; /* newest first */
+    struct epmd_entry *entries; /* the registered nodes, newest first */
     uint32_t count;
-    uint32_t waiting;  /* connections without a registration */
+    uint32_t waiting;  /* the open connections that have not registered a node */
     uint32_t creation; /* the creation that the next registration gets */
     uint16_t port;
 };
 
 struct epmd_conn {
-    struct epmd_entry *entry; /* NULL unless this is a registration */
+    struct epmd_entry *entry; /* the node that this connection has registered, or NULL */
     uint64_t deadline_ms;
-    size_t len; /* bytes in request */
+    size_t len; /* the bytes of the request that have arrived */
     bool local;
     bool done; /* the request was answered or refused */
     uint8_t request[2 + EPMD_REQUEST_MAX_BYTES];
@@ -35,13 +35,13 @@ struct epmd_conn {
 /* The next step for the socket's owner. */
 enum epmd_action {
     EPMD_WAIT,  /* keep reading */
-    EPMD_CLOSE, /* write out, then close; *why is set if the request was refused */
-    EPMD_KEEP,  /* write out, and keep the connection open as a registration */
-    EPMD_STOP,  /* write out, then stop the server (kill request) */
+    EPMD_CLOSE, /* write the reply, then close; *why is set if the request was refused */
+    EPMD_KEEP,  /* write the reply, and keep the connection open while the node is registered */
+    EPMD_STOP,  /* write the reply to a kill request, then stop the server */
 };
 
-/* port is the server's own, which names replies include. first_creation should be random, so that a restarted node gets
- * a new creation even if its epmd was restarted or replaced too. */
+/* Initializes an empty server. port is its own port, which it reports with the list of names. first_creation should be
+ * random, so that a restarted node gets a new creation even if its epmd was restarted or replaced too. */
 void epmd_server_init(struct epmd_server *server, uint16_t port, uint32_t first_creation);
 
 /* Frees the names. The server's connections need no teardown, and must not be used afterwards. */

@@ -31,7 +31,7 @@ struct epmd_io_client {
     int fd;
     mesh_buf out;
     size_t written; /* the bytes of `out` that have been written */
-    bool last;      /* close after writing out */
+    bool last;      /* the connection closes once `out` is written */
     struct epmd_conn conn;
 };
 
@@ -211,7 +211,7 @@ static void epmd_io_on_sweep(uv_timer_t *timer)
         uv_timer_stop(timer);
 }
 
-/* Takes ownership of fd. */
+/* Adds a client with the connection fd, and takes ownership of fd. */
 static void epmd_io_add_client(struct epmd_io *io, int fd, bool is_local)
 {
     struct epmd_io_client *client = must_calloc(1, sizeof *client);

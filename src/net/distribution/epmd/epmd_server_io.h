@@ -9,7 +9,7 @@
 #include "base/util/log/log.h"
 #include "net/distribution/epmd/epmd_server.h"
 
-#define EPMD_ADDRESSES_MAX 8 /* listening addresses */
+#define EPMD_ADDRESSES_MAX 8 /* the most addresses that a server listens on */
 
 struct epmd_io;
 
@@ -18,7 +18,7 @@ struct epmd_io_options {
      * added, because local nodes register there. NULL or empty: all addresses. */
     const char *addresses;
     uint16_t port;         /* the port to listen on; 0: any free port */
-    struct logger *logger; /* outlives the server */
+    struct logger *logger; /* the logger, which must outlive the server */
 
     /* Called on a local `epmd -kill`. The server runs until epmd_io_stop, which the callback may call. May be NULL. */
     void (*killed)(void *context);

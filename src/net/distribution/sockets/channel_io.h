@@ -7,9 +7,9 @@
 #include "net/distribution/sockets/tls_io.h"
 
 struct channel {
-    int fd;          /* -1: none */
-    struct tls *tls; /* NULL without TLS */
-    uint64_t sent;   /* without TLS: the bytes written */
+    int fd;          /* the socket, or -1 if the channel is closed */
+    struct tls *tls; /* the TLS session, or NULL without TLS */
+    uint64_t sent;   /* the bytes written so far; counted only without TLS */
     bool shut;       /* channel_end_output has shut down writing */
 };
 
@@ -34,7 +34,7 @@ static inline size_t channel_read_min_bytes(const struct channel *channel)
     return channel->tls != NULL ? TLS_READ_MIN_BYTES : 1;
 }
 
-/* Reads like socket_read. size must be at least channel_read_min_bytes. */
+/* Returns the bytes read, 0 at EOF, or a negative errno. size must be at least channel_read_min_bytes. */
 static inline ssize_t channel_read(const struct channel *channel, void *into, size_t size)
 {
     return channel->tls != NULL ? tls_read(channel->tls, channel->fd, into, size)
@@ -47,8 +47,7 @@ static inline bool channel_has_more(const struct channel *channel, ssize_t n, si
     return channel->tls != NULL ? tls_has_more(channel->tls) : (size_t)n == size;
 }
 
-/* Whether TLS has read the end of the stream or an error. The next read reports it, whether the socket is ready or not.
- */
+/* Whether TLS has seen the end of the stream or an error. The next read reports it, even if the socket is idle. */
 static inline bool channel_has_ended(const struct channel *channel)
 {
     return channel->tls != NULL && tls_has_ended(channel->tls);
@@ -66,7 +65,7 @@ static inline bool channel_has_output(const struct channel *channel)
     return channel->tls != NULL && tls_has_output(channel->tls);
 }
 
-/* Offsets in the TCP stream: the end of all output so far, and of the part that the peer's host has acknowledged. */
+/* Return the offsets in the TCP stream where all output ends, and where the part acknowledged by TCP ends. */
 static inline uint64_t channel_offset(const struct channel *channel)
 {
     return channel->tls != NULL ? tls_produced(channel->tls) : channel->sent;
@@ -79,7 +78,7 @@ static inline uint64_t channel_taken(const struct channel *channel)
     return sent > unacknowledged ? sent - unacknowledged : 0;
 }
 
-/* Like channel_flush, and then shuts down writing. Idempotent. */
+/* Sends buffered output, and then shuts down writing. Returns 0, or a negative errno if output remains. Idempotent. */
 static inline int channel_end_output(struct channel *channel)
 {
     if (channel->tls != NULL)

@@ -22,8 +22,8 @@ struct connect_socket {
     int fd;
 };
 
-/* An address. `first` is NULL unless it is being tried, and stays open beside `fresh` in case the route is just slow.
- */
+/* An address to connect to. `first` is its first socket, or NULL unless the address is being tried. That socket stays
+ * open beside the latest one, `fresh`, in case the route is just slow. */
 struct connect_target {
     union socket_address address;
     struct connect_socket *first, *fresh;
@@ -64,7 +64,7 @@ static void connect_on_socket_closed(uv_handle_t *handle)
     free(container_of((uv_poll_t *)handle, struct connect_socket, poll));
 }
 
-/* Stops polling *at, if there is one, and closes its descriptor unless that is `keep`. */
+/* Stops polling the socket *at, if there is one, and closes its descriptor unless that is `keep`. */
 static void connect_drop(struct connect_socket **at, int keep)
 {
     struct connect_socket *s = *at;
@@ -103,7 +103,7 @@ static void connect_on_timer(uv_timer_t *timer)
     connect_try_next(timer->data);
 }
 
-/* Records an error, but keeps ECONNREFUSED: that the host answers says more than another address without a route. */
+/* Records an error, but keeps an earlier ECONNREFUSED, which says more than a missing route to another address. */
 static void connect_note_error(struct connector *c, int error)
 {
     if (c->error != -ECONNREFUSED || descriptors_exhausted(error))

@@ -21,12 +21,12 @@ struct connect_fns {
     void (*closed)(void *context);
 };
 
-/* Starts connecting to at least one address; fns must outlive the connector. Never fails or calls back synchronously.
- */
+/* Starts connecting to one of the addresses, of which there must be at least one. fns must outlive the connector. Never
+ * fails or calls back synchronously. */
 struct connector *connect_start(uv_loop_t *loop, const struct lookup_addresses *addresses, uint16_t port,
                                 const struct connect_fns *fns, void *context);
 
-/* Like connect_start, for a single address and port. */
+/* Starts connecting to a single address, which includes the port. */
 struct connector *connect_start_to(uv_loop_t *loop, const union socket_address *address, const struct connect_fns *fns,
                                    void *context);
 

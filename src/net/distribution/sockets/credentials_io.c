@@ -36,7 +36,7 @@ struct credentials_stamp {
     dev_t device;
 };
 
-/* The files, and one check of them. While that runs, the other thread owns all but the paths, which are constant. */
+/* One check of the TLS files for changes. While it runs, its thread owns all fields except the constant paths. */
 struct credentials_check {
     struct offload call;
     char *paths[CREDENTIALS_FILES];
@@ -52,13 +52,13 @@ struct credentials {
     struct credentials_check *check;
     bool is_checking;
     struct logger *logger;
-    int64_t tried_s; /* time of the last load */
+    int64_t tried_s; /* when the files were last loaded, whether or not that succeeded */
     SSL_CTX *context;
     struct expiry expiry[EXPIRY_PARTS];
     mesh_reason refusal; /* the last refusal that was logged, at refusal_logged_s */
     int64_t refusal_logged_s;
 
-    /* For credentials_read_status; relaxed, since they order nothing. */
+    /* credentials_read_status reads these on any thread. Relaxed order is enough, since they order nothing. */
     _Atomic int64_t expires_s[EXPIRY_PARTS];
     _Atomic bool refused;
 };
@@ -175,7 +175,7 @@ static SSL_CTX *credentials_load(const struct credentials_check *c, int64_t now_
 
 /* ---- Changes of the files ---- */
 
-/* Reads the stamps of all files. Also reports why a file cannot be opened, which OpenSSL does not. */
+/* Reads the metadata of all files. Also reports why a file cannot be opened, which OpenSSL does not. */
 static int credentials_read_stamps(const struct credentials_check *c, struct credentials_stamp *stamps,
                                    mesh_reason *error)
 {
@@ -243,7 +243,7 @@ static void credentials_warn(const struct credentials *c, int file, const char *
               log_bytes("why", mesh_str(warning.text)));
 }
 
-/* Takes ownership of a context that has had the self-test t, and uses it from now on. */
+/* Takes ownership of a context, and uses it from now on. t is the result of its self-test. */
 static void credentials_adopt(struct credentials *c, SSL_CTX *context, const struct tls_selftest *t)
 {
     SSL_CTX_free(c->context);
@@ -308,7 +308,7 @@ static int credentials_replace(struct credentials *c, SSL_CTX *context, int64_t 
     return MESH_OK;
 }
 
-/* Logs a refusal when the files or the reason have changed, and otherwise once an hour. */
+/* Logs that new files cannot be used: when the files or the reason have changed, and otherwise once an hour. */
 static void credentials_refuse(struct credentials *c, const mesh_reason *error, bool changed, int64_t now_s)
 {
     atomic_store_explicit(&c->refused, true, memory_order_relaxed);

@@ -49,7 +49,7 @@ struct credentials_status {
     bool refused;                    /* the files differ from the credentials in use, and cannot replace them */
 };
 
-/* Thread-safe. The fields are read one by one. */
+/* Returns the expiry times, and whether a reload has failed. Thread-safe, but the fields are read one by one. */
 struct credentials_status credentials_read_status(const struct credentials *c);
 
 /* Whether the certificate is valid for a host name (wildcards allowed) or an IP address. */

@@ -1,5 +1,5 @@
-/* Announces the expiry of TLS certificates. See expiry_io.h. The file has the _io suffix only because it
- * formats dates with time.h. */
+/* Logs when TLS certificates are about to expire, or have expired. The file has the _io suffix only because it formats
+ * dates with time.h. */
 #include "net/distribution/sockets/expiry_io.h"
 
 #include <time.h>
@@ -13,7 +13,7 @@ const char *expiry_format_time(int64_t time_s, char out[EXPIRY_TIME_BYTES])
     return out;
 }
 
-/* A clock that was set back makes a message due, so that it cannot postpone the next one. */
+/* Whether a log message is due. It also is if the clock was set back, so that this cannot postpone the next message. */
 static bool expiry_is_due(const struct expiry *e, int64_t now_s)
 {
     if (e->at_s == 0 || e->at_s - now_s > EXPIRY_WARNING_S)

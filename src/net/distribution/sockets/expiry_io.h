@@ -21,8 +21,8 @@ enum expiry_part {
 };
 
 struct expiry {
-    int64_t at_s;     /* 0: there is no such certificate */
-    int64_t logged_s; /* time of the last message; 0: none yet */
+    int64_t at_s;     /* when the certificate expires; 0: there is no such certificate */
+    int64_t logged_s; /* when the expiry was last logged; 0: not yet */
     char subject[128];
 };
 

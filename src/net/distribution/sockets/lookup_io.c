@@ -21,24 +21,24 @@
 enum {
     LOOKUP_CHECK_MS = 50,
     LOOKUP_PATIENCE_MS = 500,    /* the wait for the resolver before the last known addresses are used */
-    LOOKUP_REPEAT_MS = 2000,     /* the wait before an unanswered job is repeated; the resolver itself takes 5 s */
-    LOOKUP_LONG_GONE_MS = 10000, /* a host that has been unknown for so long is asked for only every LOOKUP_REPEAT_MS */
+    LOOKUP_REPEAT_MS = 2000,     /* the wait before a second getaddrinfo starts; the resolver's own wait is 5 s */
+    LOOKUP_LONG_GONE_MS = 10000, /* a host unknown for this long is looked up only every LOOKUP_REPEAT_MS */
     LOOKUP_JOBS_MAX = 512,
-    LOOKUP_REPEAT_JOBS_MAX = 64, /* no job is repeated while so many run */
+    LOOKUP_REPEAT_JOBS_MAX = 64, /* no second getaddrinfo starts for a host while this many run in all */
     LOOKUP_UNTRUSTED_JOBS_MAX = 16,
-    LOOKUP_HOSTS_MAX = 1024, /* exceeded only by hosts that have a lookup or a job */
+    LOOKUP_HOSTS_MAX = 1024, /* the table's size; only hosts that are being looked up can exceed it */
 };
 
 struct lookup_host {
     struct lookup_host *next;
     struct lookup *waiting;
     unsigned jobs;
-    const struct lookup_job *newest; /* the job started last; NULL once it has ended */
-    uint64_t started_ms;             /* when the newest job started */
+    const struct lookup_job *newest; /* the call of getaddrinfo that started last; NULL once it has ended */
+    uint64_t started_ms;             /* when the last call of getaddrinfo started */
     uint64_t trusted_ms;             /* when the last trusted lookup started, or 0 */
-    uint64_t settled_ms;             /* when the job began whose answer is recorded: addresses, or no such host */
-    uint64_t unknown_ms;             /* since when every job has found no such host, or 0 */
-    int error;                       /* the result of the last job */
+    uint64_t settled_ms;             /* when the call began that last found addresses, or no such host */
+    uint64_t unknown_ms;             /* since when the resolver has always found no such host, or 0 */
+    int error;                       /* the result of the last call of getaddrinfo */
     struct lookup_addresses known;
     char name[];
 };
@@ -58,7 +58,7 @@ struct lookup {
     unsigned handles;
     uint64_t started_ms;
     bool untrusted;
-    struct lookup *next; /* under the table's lock, like `answered` */
+    struct lookup *next; /* the next lookup of the host; the table's lock guards this and `answered` */
     bool answered;
 };
 
@@ -140,7 +140,7 @@ static void lookup_end_job(struct lookup_job *job, int error, const struct looku
 {
     struct lookup_host *host = job->host;
     pthread_mutex_lock(&lookup_table.lock);
-    if (job->started_ms >= host->settled_ms) /* otherwise a later job has overtaken it */
+    if (job->started_ms >= host->settled_ms) /* otherwise a later call has already answered */
         lookup_record(job, error, addresses);
     if (host->newest == job)
         host->newest = NULL;

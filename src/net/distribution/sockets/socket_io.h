@@ -30,7 +30,7 @@ MUST_CHECK int socket_listen(const union socket_address *address);
 /* Listens on all addresses: dual-stack if IPv6 is available, else IPv4 only. */
 MUST_CHECK int socket_listen_all(uint16_t port);
 
-/* The socket's local port. */
+/* Returns the socket's local port, or 0 after an error. */
 uint16_t socket_port(int fd);
 
 MUST_CHECK int socket_accept(int listener);
@@ -76,7 +76,7 @@ void socket_close(int fd);
 ssize_t socket_write(int fd, const mesh_bytes *segments, uint32_t count);
 ssize_t socket_read(int fd, void *into, size_t size);
 
-/* Like socket_read of one byte, which stays in the socket. */
+/* Reads one byte without removing it from the socket. Returns 1, 0 at EOF, or a negative errno. */
 ssize_t socket_peek(int fd, uint8_t *byte);
 
 #endif

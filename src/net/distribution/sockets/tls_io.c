@@ -25,10 +25,10 @@
 #include "net/distribution/sockets/socket_io.h"
 
 enum {
-    TLS_RECORD_BYTES = 16384,                         /* maximum plaintext per record */
-    TLS_HEAD_BYTES = TLS_RECORD_BYTES + 2304,         /* exceeds the size of an encrypted record */
-    TLS_UNSENT_BYTES = 4 * TLS_RECORD_BYTES,          /* bytes encrypted per socket write */
-    TLS_OUT_RETAINED_BYTES = TLS_RECORD_BYTES + 4096, /* a larger buffer is freed when it is empty */
+    TLS_RECORD_BYTES = 16384,                         /* the most plaintext in one record */
+    TLS_HEAD_BYTES = TLS_RECORD_BYTES + 2304,         /* where ciphertext starts in a read: past one record */
+    TLS_UNSENT_BYTES = 4 * TLS_RECORD_BYTES,          /* how much is encrypted for one write to the socket */
+    TLS_OUT_RETAINED_BYTES = TLS_RECORD_BYTES + 4096, /* a larger output buffer is freed when it is empty */
 };
 
 struct tls {
@@ -38,10 +38,10 @@ struct tls {
     mesh_buf out;
     size_t out_at;
     uint64_t sent;
-    bool got_bytes; /* any bytes from the peer */
-    bool got_data;  /* any application data from the peer */
+    bool got_bytes; /* some bytes have arrived from the peer */
+    bool got_data;  /* some decrypted data has arrived from the peer */
     bool more;
-    bool ended; /* closed by the peer, or failed: nothing more is read */
+    bool ended; /* the peer has closed the session, or TLS has failed; nothing more is read */
     enum refusal refusal;
     enum handshake_standing standing;
 };
@@ -114,7 +114,7 @@ static enum refusal tls_classify_certificate_error(long verified)
 static enum refusal tls_classify_alert(int alert)
 {
     switch (alert) {
-    case SSL_AD_PROTOCOL_VERSION: /* sent by a C node without TLS: handshake.c */
+    case SSL_AD_PROTOCOL_VERSION: /* a C node without TLS answers with this alert */
         return REFUSAL_NO_TLS;
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_UNSUPPORTED_CERTIFICATE:
@@ -250,11 +250,11 @@ int tls_flush(struct tls *t, int fd)
     return 0;
 }
 
-/* Position of the next record in the segments. */
+/* The position in the caller's segments at which the next record's plaintext begins. */
 struct tls_source {
     const mesh_bytes *segments;
     uint32_t left;
-    size_t at; /* offset in the first segment */
+    size_t at; /* the offset in the first remaining segment */
 };
 
 /* Returns the next record's plaintext, or nothing at the end. Copies only if the record spans several segments. */
@@ -357,7 +357,7 @@ ssize_t tls_read(struct tls *t, int fd, void *into, size_t size)
         t->in = (mesh_bytes){at, (size_t)n};
         len = tls_decrypt(t, into, size);
     }
-    (void)tls_flush(t, fd); /* handshake messages or an alert; the next read reports any error */
+    (void)tls_flush(t, fd); /* sends any handshake messages or alert; the next read reports an error */
     t->got_data |= len > 0;
     if (len > 0)
         return (ssize_t)len;

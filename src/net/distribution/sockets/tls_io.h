@@ -18,7 +18,7 @@
 #include "net/distribution/codec/refusal.h"
 #include "net/distribution/sockets/credentials_io.h"
 
-#define TLS_READ_MIN_BYTES 49152u /* minimum buffer size for tls_read */
+#define TLS_READ_MIN_BYTES 49152u /* the smallest buffer that tls_read accepts */
 
 struct tls;
 
@@ -28,8 +28,9 @@ struct tls *tls_create(const struct credentials *credentials, mesh_bytes host);
 /* Sends close_notify on fd if that is possible without waiting, and frees t. */
 void tls_destroy(struct tls *t, int fd);
 
-/* Like socket_write; returns the bytes accepted. -EAGAIN: the socket is full or the handshake is incomplete. -EPROTO:
- * TLS failed. Accepted but unsent bytes are buffered until the next call or tls_flush. */
+/* Encrypts and writes the segments. Returns the bytes accepted, -EAGAIN if the socket is full or the handshake is
+ * incomplete, -EPROTO if TLS has failed, or another negative errno. Unsent bytes wait for the next call or
+ * tls_flush. */
 ssize_t tls_write(struct tls *t, int fd, const mesh_bytes *segments, uint32_t count);
 
 /* Sends buffered output. Returns 0 if none remains, -EAGAIN if the socket is full, or another negative errno. */
@@ -44,7 +45,8 @@ uint64_t tls_sent(const struct tls *t);
 /* Adds close_notify to the buffered output, once. Reading continues. */
 void tls_end_output(struct tls *t);
 
-/* Like socket_read; -EPROTO: TLS failed. size must be at least TLS_READ_MIN_BYTES. No plaintext stays buffered. */
+/* Reads and decrypts input. Returns the bytes, 0 at EOF, or a negative errno, which is -EPROTO if TLS has failed. size
+ * must be at least TLS_READ_MIN_BYTES. No plaintext stays buffered. */
 ssize_t tls_read(struct tls *t, int fd, void *into, size_t size);
 
 /* Whether the socket may have more input after the last tls_read. */
@@ -56,7 +58,7 @@ bool tls_has_ended(const struct tls *t);
 /* Why TLS failed, or REFUSAL_TLS_ENDED if the connection closed before any application data; else REFUSAL_NONE. */
 enum refusal tls_refusal(const struct tls *t);
 
-/* The standing that a peer without TLS has appended to its alert. */
+/* Returns the enum handshake_standing that a C node without TLS has appended to its alert. */
 enum handshake_standing tls_peer_standing(const struct tls *t);
 
 /* Whether any bytes have arrived. */
@@ -65,7 +67,7 @@ bool tls_has_heard(const struct tls *t);
 /* Whether the peer's certificate is valid for this host. Call after the handshake. */
 bool tls_matches_host(const struct tls *t, mesh_bytes host);
 
-/* The peer's certificate, which the caller frees with X509_free. */
+/* Returns the peer's certificate, which the caller frees with X509_free. */
 X509 *tls_certificate(const struct tls *t);
 
 #endif

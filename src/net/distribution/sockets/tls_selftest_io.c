@@ -1,5 +1,5 @@
-/* A TLS handshake in memory. See tls_selftest_io.h. The verification continues after each fault, so that one fault
- * cannot hide another. */
+/* Tests TLS credentials by a handshake with themselves, in memory. The verification continues after each fault, so that
+ * one fault cannot hide another. */
 #include "net/distribution/sockets/tls_selftest_io.h"
 
 #include <stdio.h>
@@ -107,8 +107,8 @@ static struct expiry tls_selftest_latest_expiry(X509_STORE *trusted, const X509 
     return latest;
 }
 
-/* Only the CA at the end of the chain counts, so an old one may expire in a bundle unnoticed. Without such a CA, the
- * bundle counts until its last certificate expires. chain may be NULL. */
+/* Records when the certificate, its chain and its CA expire. Only the CA at the end of the chain counts, so an unused
+ * one in the CA file may expire unnoticed. Without such a CA, the file's latest expiry counts. chain may be NULL. */
 static void tls_selftest_read_expiry(struct tls_selftest *t, SSL_CTX *context, const STACK_OF(X509) * chain)
 {
     X509_STORE *trusted = SSL_CTX_get_cert_store(context);
