@@ -9,6 +9,8 @@
  * holds or claims a shard. Otherwise the node waits until the dials of all of them have ended without a doubt, and
  * until any running node that lists one of them has had time to dial. A peer that is established knows such nodes
  * already. */
+#include <assert.h>
+
 #include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
@@ -17,6 +19,31 @@ enum {
     BOOT_REDIAL_MS = 1200, /* a running node dials the nodes that it lists at least once a second */
     BOOT_BAR_MS = 200,     /* requests wait this long after a refusal, because another peer may accept this node */
 };
+
+/* The phases that may follow each phase, as bits. phases.h describes them. */
+static const unsigned boot_transitions[] = {
+    [BOOT_WAITING] = 1U << BOOT_REFUSED | 1U << BOOT_DONE,
+    [BOOT_REFUSED] = 1U << BOOT_WAITING | 1U << BOOT_BARRED | 1U << BOOT_DONE,
+    [BOOT_BARRED] = 1U << BOOT_WAITING | 1U << BOOT_UNBARRING,
+    [BOOT_REVOKED] = 1U << BOOT_WAITING | 1U << BOOT_RESTORING,
+    [BOOT_UNBARRING] = 1U << BOOT_DONE | 1U << BOOT_REVOKED,
+    [BOOT_RESTORING] = 1U << BOOT_DONE | 1U << BOOT_REVOKED,
+    [BOOT_DONE] = 1U << BOOT_REVOKED,
+};
+
+static void boot_set_phase(struct cluster *c, enum boot_phase next)
+{
+    assert(boot_transitions[c->boot] & 1U << next);
+    assert(next == BOOT_DONE || c->config.discovery);
+    assert(next != BOOT_REVOKED || !c->ever_linked);
+    c->boot = next;
+}
+
+/* Returns whether the wait of rule 8 has ended. */
+static bool boot_has_waited(const struct cluster *c)
+{
+    return c->boot == BOOT_DONE || c->boot == BOOT_UNBARRING || c->boot == BOOT_RESTORING;
+}
 
 static bool boot_is_in_doubt(const struct cluster *c)
 {
@@ -57,77 +84,84 @@ static bool boot_is_refused(const struct cluster *c)
 /* Fails the waiting requests once a refusal has lasted. Other dials get up to boot_ms to succeed. */
 static void boot_bar(struct cluster *c)
 {
-    if (c->barred_ms == 0)
-        c->barred_ms = c->now_ms + BOOT_BAR_MS;
-    const uint64_t due_ms = c->barred_ms + (c->discovered ? 0 : c->config.boot_ms);
-    if (c->barred)
+    if (boot_is_barred(c))
         return;
+    if (c->boot == BOOT_WAITING) {
+        boot_set_phase(c, BOOT_REFUSED);
+        c->barred_ms = c->now_ms + BOOT_BAR_MS;
+    }
+    const uint64_t due_ms = c->barred_ms + (c->discovered ? 0 : c->config.boot_ms);
     if (c->now_ms < due_ms) {
         wake_by(c, due_ms);
         return;
     }
-    c->barred = true;
+    boot_set_phase(c, BOOT_BARRED);
     for (uint32_t i = 0; i < c->capability_count; i++)
         action_shard(c, CLUSTER_WAKE, c->capabilities[i], CLUSTER_ALL, 0);
 }
 
-static void boot_set_revoked(struct cluster *c, bool revoked)
+void cluster_revoke_boot(struct cluster *c)
 {
-    c->boot_revoked = revoked;
+    if (!c->config.discovery || !boot_has_waited(c) || c->ever_linked || boot_has_link(c))
+        return;
+    c->refusal = CLUSTER_REFUSED_BY_CLUSTER;
+    c->dirty = true;
+    boot_set_phase(c, BOOT_REVOKED);
     for (uint32_t i = 0; i < c->capability_count; i++) {
         c->capabilities[i]->replan = true;
-        if (revoked)
-            busy_supersede(c, c->capabilities[i], NO_MEMBER);
+        busy_supersede(c, c->capabilities[i], NO_MEMBER);
     }
 }
 
-void cluster_revoke_boot(struct cluster *c)
+/* Undoes the effects of a refusal that has ended. */
+static void boot_unbar(struct cluster *c)
 {
-    if (!c->config.discovery || !c->booted || c->ever_linked || boot_has_link(c))
-        return;
-    c->booted = false;
-    c->refusal = CLUSTER_REFUSED_BY_CLUSTER;
-    c->barred = c->dirty = true;
-    boot_set_revoked(c, true);
+    for (uint32_t i = 0; boot_is_revoked(c) && i < c->capability_count; i++)
+        c->capabilities[i]->replan = true;
+    boot_set_phase(c, boot_has_waited(c) ? BOOT_DONE : BOOT_WAITING);
 }
 
 void boot_run(struct cluster *c)
 {
-    if (!boot_is_done(c) && boot_is_refused(c)) {
+    if (!c->config.discovery)
+        return;
+    if (!boot_has_waited(c) && boot_is_refused(c)) {
         boot_bar(c);
         return;
     }
-    c->barred = false;
-    c->barred_ms = 0;
-    if (c->boot_revoked)
-        boot_set_revoked(c, false);
-    if (!c->config.discovery)
-        return;
-    c->booted = c->booted || c->now_ms >= boot_deadline(c);
-    if (!c->booted)
+    if (c->boot == BOOT_REFUSED || boot_is_barred(c))
+        boot_unbar(c);
+    if (c->boot == BOOT_WAITING && c->now_ms >= boot_deadline(c))
+        boot_set_phase(c, BOOT_DONE);
+    if (c->boot == BOOT_WAITING)
         wake_by(c, boot_deadline(c));
-    c->knows_cluster |= c->booted && c->discovered && c->synced;
+    c->knows_cluster |= c->boot == BOOT_DONE && c->discovered && c->synced;
 }
 
 bool cluster_is_discovering(const struct cluster *c)
 {
-    return c->open > 0 || (c->config.discovery && !c->knows_cluster && !c->barred);
+    return c->open > 0 || (c->config.discovery && !c->knows_cluster && !boot_is_barred(c));
 }
 
 bool boot_is_done(const struct cluster *c)
 {
-    return !c->config.discovery || c->booted;
+    return !c->config.discovery || boot_has_waited(c);
 }
 
 bool boot_delays_service(const struct cluster *c)
 {
-    return !boot_is_done(c) && (c->members[SELF].entry_count > 0 || c->barred || c->config.needs_discovered);
+    return !boot_is_done(c) && (c->members[SELF].entry_count > 0 || boot_is_barred(c) || c->config.needs_discovered);
 }
 
 void cluster_all_linked(struct cluster *c)
 {
-    c->booted |= !c->ever_linked && !boot_is_refused(c);
     c->dirty = true;
+    if (boot_has_waited(c) || c->ever_linked || boot_is_refused(c))
+        return;
+    if (boot_is_barred(c))
+        boot_set_phase(c, boot_is_revoked(c) ? BOOT_RESTORING : BOOT_UNBARRING);
+    else
+        boot_set_phase(c, BOOT_DONE);
 }
 
 void cluster_discovered(struct cluster *c)
@@ -139,7 +173,7 @@ void cluster_discovered(struct cluster *c)
 
 void cluster_met_established(struct cluster *c)
 {
-    c->dirty |= !c->booted;
+    c->dirty |= !boot_has_waited(c);
     c->met_established = true;
 }
 
@@ -152,7 +186,7 @@ void cluster_set_doubt(struct cluster *c, bool is_in_doubt)
 
 void boot_receive_doubt(struct cluster *c, uint16_t slot, bool is_in_doubt)
 {
-    c->dirty |= !c->booted && is_in_doubt != c->members[slot].in_doubt;
+    c->dirty |= !boot_has_waited(c) && is_in_doubt != c->members[slot].in_doubt;
     c->members[slot].in_doubt = is_in_doubt;
 }
 
@@ -165,6 +199,6 @@ void cluster_set_refusal(struct cluster *c, enum cluster_refusal refusal)
 enum cluster_admission cluster_admission_of(const struct cluster *c)
 {
     if (!boot_is_done(c))
-        return c->barred ? CLUSTER_BARRED : CLUSTER_BOOTING;
+        return boot_is_barred(c) ? CLUSTER_BARRED : CLUSTER_BOOTING;
     return c->ever_linked ? CLUSTER_ESTABLISHED : CLUSTER_FOUNDER;
 }

@@ -79,6 +79,8 @@ static const char *check_references(const struct cluster *c, const struct cluste
     INVARIANT(entries == cap->entries, "a capability counts its table entries");
     INVARIANT(queued == cap->queued, "a capability counts its queued snapshots");
     INVARIANT(active == cap->node_count, "a view counts its active nodes");
+    INVARIANT(c->drain == DRAIN_NONE ? !capability_rejoins(cap) : cap->registration != REGISTRATION_ACTIVE,
+              "a capability's phase agrees with the drain");
     return NULL;
 }
 

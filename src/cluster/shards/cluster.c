@@ -184,7 +184,7 @@ int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)
 
 bool cluster_is_serving(const struct cluster *c)
 {
-    return !c->suspect && c->quorum && !c->boot_revoked;
+    return !c->suspect && c->quorum && !boot_is_revoked(c);
 }
 
 uint64_t cluster_epoch(const struct cluster *c, mesh_bytes capability, uint32_t shard)

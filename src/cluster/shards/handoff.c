@@ -286,7 +286,7 @@ static void handoff_send_grants(struct cluster *c, uint16_t to, struct handoff *
     out->unsent = *at;
     if (*at == NULL)
         out->last = before;
-    c->dirty = c->dirty || first.cap->leaving; /* the capability may have left now */
+    c->dirty = c->dirty || capability_is_withdrawn(first.cap); /* the capability may have left now */
     struct shards set = {NULL, 0, 0};
     handoff_sort_grants(shards, count, first.cap->record_count, &set);
     handoff_release_again(c, to, &first, &set);
@@ -714,7 +714,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
     if (error)
         return error;
     progress_note(c, slot);
-    if (known && c->is_vacated && c->members[slot].merges) {
+    if (known && c->drain == DRAIN_VACATED && c->members[slot].merges) {
         handoff_decline(c, cap, slot, m);
         return MESH_OK;
     }

@@ -589,7 +589,7 @@ bool cluster_may_share_capability(const struct cluster *c, uint16_t peer)
 {
     const struct member *m = &c->members[peer];
     for (uint32_t i = 0; m->kind == CLUSTER_C && i < m->entry_count; i++)
-        if (m->entries[i].capability->registered)
+        if (capability_is_registered(m->entries[i].capability))
             return true;
     return m->link == LINK_OPEN;
 }
@@ -738,7 +738,7 @@ static void members_check_suspect(struct cluster *c)
 
 bool members_may_claim(const struct cluster *c)
 {
-    return c->synced && boot_is_done(c) && c->quorum && !c->suspect && !c->draining;
+    return c->synced && boot_is_done(c) && c->quorum && !c->suspect && c->drain == DRAIN_NONE;
 }
 
 void members_run(struct cluster *c)

@@ -41,7 +41,7 @@ uint16_t partial_find_bridge(const struct cluster *c, uint16_t except)
 /* Whether the linked nodes that have the capability all have the same links, and hence the same view. */
 static bool partial_servers_agree(const struct cluster *c, const struct cluster_cap *cap)
 {
-    uint64_t agreed = cap->registered ? c->digest : 0;
+    uint64_t agreed = capability_is_registered(cap) ? c->digest : 0;
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         if (!is_ready(c, slot) || !views_listed(c, cap, slot))
             continue;
@@ -57,7 +57,8 @@ bool partial_may_block(const struct cluster *c, const struct cluster_request *r)
     const struct cluster_cap *cap = capability_find(c, r->key.capability);
     if (!c->partitioned || cap == NULL || c->now_ms < c->progress_ms + c->config.claim_ms / 2)
         return false;
-    if (c->unlinked_count > 0 && (cap->registered || r->from != SELF)) /* a pure caller lets the servers decide */
+    if (c->unlinked_count > 0 &&
+        (capability_is_registered(cap) || r->from != SELF)) /* a pure caller lets the servers decide */
         return true;
     return !partial_servers_agree(c, cap) && c->now_ms >= c->topology_ms + c->config.join_ms / PARTIAL_BRIDGE_PART;
 }

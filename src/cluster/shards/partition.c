@@ -87,7 +87,7 @@ void partition_link_down(struct cluster *c, uint16_t slot)
     m->lost = true;
     c->partitioned_ms = c->lost_ms = c->now_ms;
     for (uint32_t i = 0; i < m->entry_count; i++)
-        m->entries[i].capability->follows_loss |= !m->entries[i].capability->registered;
+        m->entries[i].capability->follows_loss |= !capability_is_registered(m->entries[i].capability);
 }
 
 void partition_peer_ready(struct cluster *c, uint16_t slot)

@@ -18,7 +18,7 @@ enum {
 
 static bool plan_may_hold(const struct cluster *c, const struct cluster_cap *cap)
 {
-    return cap->registered && !cap->leaving && !cap->excluded && c->quorum && !c->boot_revoked && !c->draining;
+    return cap->registration == REGISTRATION_ACTIVE && !cap->excluded && c->quorum && !boot_is_revoked(c);
 }
 
 /* Returns when shards with a live holder may move. */
@@ -60,8 +60,8 @@ static void plan_collect_wanted(struct cluster *c, struct cluster_cap *cap, stru
 static void plan_release_unclaimed(struct cluster *c, struct cluster_cap *cap)
 {
     struct shards given = {NULL, 0, 0};
-    const bool is_gone = cap->node_count == 0 && !(cap->rejoins && c->keeps_unclaimed);
-    bool end = is_gone || !c->quorum || c->boot_revoked || views_is_closed(cap);
+    const bool is_gone = cap->node_count == 0 && !(capability_rejoins(cap) && c->keeps_unclaimed);
+    bool end = is_gone || !c->quorum || boot_is_revoked(c) || views_is_closed(cap);
     for (uint32_t s = 0; (end || cap->beam) && cap->held > 0 && s < cap->record_count; s++) {
         if (cap->records[s].state != SHARD_HELD)
             continue;

@@ -84,7 +84,7 @@ bool cluster_get_view(struct cluster *c, mesh_bytes capability, struct cluster_v
     views_refresh(c, cap);
     if (!cap->any)
         return false;
-    bool own = cap->registered && !cap->excluded;
+    bool own = capability_is_registered(cap) && !cap->excluded;
     *view = (struct cluster_view){.strategy = cap->strategy,
                                   .place = own ? cap->own.place : NULL,
                                   .context = own ? cap->own.context : NULL,
@@ -166,7 +166,7 @@ void cluster_read_health(const struct cluster *c, struct cluster_health *health)
     for (uint32_t i = 0; i < c->capability_count && health->excluded.len == 0; i++) {
         const struct cluster_cap *cap = c->capabilities[i];
         const bool is_refuted = cap->standing.state == STANDING_REFUTED;
-        if (!cap->registered || cap->leaving || !(cap->excluded || is_refuted))
+        if (cap->registration != REGISTRATION_ACTIVE || !(cap->excluded || is_refuted))
             continue;
         health->excluded = capability_name(cap);
         health->for_store = is_refuted || views_differs_only_in_store(c, cap, SELF);

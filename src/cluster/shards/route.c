@@ -76,7 +76,7 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
                                                   int *error)
 {
     struct cluster_cap *cap = capability_find(c, r->key.capability);
-    if (!c->quorum || c->barred)
+    if (!c->quorum || boot_is_barred(c))
         return cluster_route_refuse(MESH_ENOQUORUM, error);
     if (cap != NULL)
         views_refresh(c, cap);
@@ -108,7 +108,7 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
     /* Until its hello, a peer seems to lack keys and live clients. */
     if (r->from == SELF && linked(c, r->hint) && c->members[r->hint].link == LINK_READY && !expected_here)
         target = r->hint;
-    if (target == NO_MEMBER && cap->node_count == 0 && c->draining)
+    if (target == NO_MEMBER && cap->node_count == 0 && c->drain != DRAIN_NONE)
         return cluster_route_refuse(MESH_ENOCAPABILITY, error);
     if (target == SELF || target == NO_MEMBER)
         return CLUSTER_WAIT;

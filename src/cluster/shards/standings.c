@@ -159,7 +159,8 @@ static enum cluster_trust standings_trust(const struct cluster_cap *cap)
 {
     if (cap->standing.group == 0 || (cap->standing.state == STANDING_PROVEN && !standings_is_outside(cap)))
         return CLUSTER_TRUSTED;
-    const bool may_prove = cap->registered && cap->store == cap->own.store && cap->standing.state != STANDING_REFUTED;
+    const bool may_prove =
+        capability_is_registered(cap) && cap->store == cap->own.store && cap->standing.state != STANDING_REFUTED;
     return may_prove ? CLUSTER_PENDING : CLUSTER_REFUTED;
 }
 
@@ -270,7 +271,7 @@ static void standings_review_all(struct cluster *c)
     c->proofs.doubts = c->proofs.notifies = false;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (cap->standing.group == 0 || !cap->registered)
+        if (cap->standing.group == 0 || !capability_is_registered(cap))
             continue;
         announces |= standings_review(c, cap);
         const enum cluster_trust trust = standings_trust(cap);

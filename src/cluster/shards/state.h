@@ -10,6 +10,7 @@
 #include "base/util/alloc.h"
 #include "cluster/shards/cluster.h"
 #include "cluster/shards/message.h"
+#include "cluster/shards/phases.h"
 
 enum {
     SELF = 0, /* this node's slot */
@@ -278,8 +279,7 @@ struct cluster_cap {
     uint32_t place;   /* this record's index in the cluster's `capabilities` */
     uint32_t entries; /* references from all members' tables */
 
-    bool registered, leaving;
-    bool rejoins; /* leaving because of a drain, and restored by cluster_undrain */
+    enum registration_phase registration;
     struct cluster_capability own;
     uint64_t store_since_ms; /* since_ms of this node's entry */
     bool was_durable;        /* set by cluster_mark_durable */
@@ -377,18 +377,17 @@ struct cluster {
     bool synced;
     bool ever_linked;
     uint64_t first_link_ms, last_link_ms; /* when the first and the latest link came up */
-    bool booted;                          /* rule 8 is satisfied */
-    bool discovered;                      /* discovery has delivered a result */
-    bool in_doubt;                        /* see cluster_set_doubt */
-    bool met_established;                 /* see cluster_met_established */
+
+    enum boot_phase boot;
+    bool discovered;      /* discovery has delivered a result */
+    bool in_doubt;        /* see cluster_set_doubt */
+    bool met_established; /* see cluster_met_established */
     uint64_t discovered_ms;
     bool knows_cluster; /* the first discovery has ended, and its nodes have announced their capabilities */
     enum cluster_refusal refusal;
     bool peer_holds;    /* a peer held a shard when it was linked */
     bool peer_claims;   /* a peer has claimed or announced a shard */
-    uint64_t barred_ms; /* when the refusal that delays the boot makes requests fail; 0: there is none */
-    bool barred;        /* barred_ms has come, and requests fail */
-    bool boot_revoked;  /* the node has served, and waits to boot again; it holds nothing, as without a quorum */
+    uint64_t barred_ms; /* in BOOT_REFUSED: the earliest time at which requests begin to fail */
 
     uint32_t lost;             /* members with `lost` set */
     uint32_t partition_causes; /* the members' `overdue` and `has_lost` that are set */
@@ -422,7 +421,8 @@ struct cluster {
     struct proofs proofs;
 
     bool table_changed; /* this node's table has changed, and is not announced yet */
-    bool draining, is_vacated, closed;
+    enum drain_phase drain;
+    bool closed;          /* cluster_close has ended the exchange of states, with or without a drain */
     bool keeps_unclaimed; /* see cluster_keep_unclaimed */
     struct cluster_cap **capabilities;
     uint32_t capability_count;
@@ -460,6 +460,37 @@ static inline mesh_bytes member_name(const struct cluster *c, uint16_t slot)
 static inline mesh_bytes capability_name(const struct cluster_cap *cap)
 {
     return (mesh_bytes){cap->name, cap->len};
+}
+
+/* Returns whether the capability is in this node's table, even as leaving. */
+static inline bool capability_is_registered(const struct cluster_cap *cap)
+{
+    return cap->registration == REGISTRATION_ACTIVE || cap->registration == REGISTRATION_LEAVING ||
+           cap->registration == REGISTRATION_DRAINING;
+}
+
+/* Returns whether the capability is leaving this node, or has left it. */
+static inline bool capability_is_withdrawn(const struct cluster_cap *cap)
+{
+    return cap->registration != REGISTRATION_NONE && cap->registration != REGISTRATION_ACTIVE;
+}
+
+/* Returns whether cluster_undrain would make the capability active again. */
+static inline bool capability_rejoins(const struct cluster_cap *cap)
+{
+    return cap->registration == REGISTRATION_DRAINING || cap->registration == REGISTRATION_DRAINED;
+}
+
+/* Returns whether the node has lost the right to serve that an earlier boot gave it. */
+static inline bool boot_is_revoked(const struct cluster *c)
+{
+    return c->boot == BOOT_REVOKED || c->boot == BOOT_RESTORING;
+}
+
+/* Returns whether requests fail because peers have refused this node. */
+static inline bool boot_is_barred(const struct cluster *c)
+{
+    return c->boot == BOOT_BARRED || c->boot == BOOT_UNBARRING || boot_is_revoked(c);
 }
 
 static inline void record_promise(struct cluster_cap *cap, struct shard_record *record, uint16_t slot)

@@ -415,7 +415,8 @@ static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
 /* Whether the records still locate snapshots or moves here, or are needed after a drain. */
 static bool views_needs_records(const struct cluster_cap *cap)
 {
-    bool needed = cap->registered || cap->rejoins || cap->has_orphans || cap->conflicts != NULL ||
+    bool needed = capability_is_registered(cap) || capability_rejoins(cap) || cap->has_orphans ||
+                  cap->conflicts != NULL ||
                   cap->held + cap->claiming + cap->releasing + cap->queued + cap->busy_local + cap->busy_remote > 0;
     for (uint32_t s = 0; s < cap->record_count && !needed; s++)
         needed = cap->records[s].flags != 0;
@@ -510,7 +511,7 @@ struct ring *views_ring(struct cluster *c, struct cluster_cap *cap)
     if (cap->ring != NULL || cap->node_count == 0)
         return cap->ring;
     bool custom = cap->strategy == MESH_CUSTOM;
-    if (custom && !(cap->registered && !cap->excluded && cap->own.place != NULL))
+    if (custom && !(capability_is_registered(cap) && !cap->excluded && cap->own.place != NULL))
         return NULL;
     mesh_bytes *names = must_calloc(cap->node_count, sizeof *names);
     uint32_t *weights = must_calloc(cap->node_count, sizeof *weights);

@@ -70,7 +70,7 @@ static void capabilities_free_capability(struct cluster_cap *cap)
 
 static bool capabilities_is_unused(const struct cluster_cap *cap)
 {
-    return cap->entries == 0 && !cap->registered && cap->held + cap->releasing + cap->claiming == 0 &&
+    return cap->entries == 0 && !capability_is_registered(cap) && cap->held + cap->releasing + cap->claiming == 0 &&
            cap->claims == NULL && cap->busy_remote + cap->busy_local + cap->queued == 0;
 }
 
@@ -211,6 +211,31 @@ void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_byte
 
 /* ---- this node's own table ---- */
 
+/* The phases that may follow each phase, as bits. phases.h describes them. */
+static const unsigned capabilities_transitions[] = {
+    [REGISTRATION_NONE] = 1U << REGISTRATION_ACTIVE | 1U << REGISTRATION_ENDED,
+    [REGISTRATION_ACTIVE] = 1U << REGISTRATION_LEAVING | 1U << REGISTRATION_DRAINING,
+    [REGISTRATION_LEAVING] = 1U << REGISTRATION_ENDED | 1U << REGISTRATION_ACTIVE,
+    [REGISTRATION_DRAINING] = 1U << REGISTRATION_DRAINED | 1U << REGISTRATION_ACTIVE | 1U << REGISTRATION_LEAVING,
+    [REGISTRATION_DRAINED] = 1U << REGISTRATION_ACTIVE | 1U << REGISTRATION_ENDED,
+    [REGISTRATION_ENDED] = 1U << REGISTRATION_ACTIVE,
+};
+
+static void capabilities_set_registration(const struct cluster *c, struct cluster_cap *cap,
+                                          enum registration_phase next)
+{
+    assert(capabilities_transitions[cap->registration] & 1U << next);
+    cap->registration = next;
+    assert(c->drain == DRAIN_NONE ? !capability_rejoins(cap) : next != REGISTRATION_ACTIVE);
+}
+
+static void capabilities_set_drain(struct cluster *c, enum drain_phase next)
+{
+    assert((next == DRAIN_RUNNING) == (c->drain == DRAIN_NONE));
+    assert(next != DRAIN_VACATED || (c->drain == DRAIN_RUNNING && c->members[SELF].entry_count == 0));
+    c->drain = next;
+}
+
 /* Builds this node's entry. A refuted store is announced under another identity, so older nodes exclude it too. */
 static struct cluster_entry capabilities_own_entry(struct cluster_cap *cap)
 {
@@ -221,7 +246,7 @@ static struct cluster_entry capabilities_own_entry(struct cluster_cap *cap)
                                   .shards = cap->own.shards,
                                   .strategy = (uint8_t)cap->own.strategy,
                                   .weight = (uint8_t)cap->own.weight,
-                                  .leaving = cap->leaving,
+                                  .leaving = capability_is_withdrawn(cap),
                                   .store = refuted ? ~store | 1 : store,
                                   .since_ms = refuted ? STORE_REFUSED : cap->store_since_ms,
                                   .standing = cap->standing,
@@ -235,7 +260,7 @@ void capabilities_announce_own(struct cluster *c)
     struct cluster_entry *entries = must_calloc(CLUSTER_ENTRIES_MAX, sizeof *entries);
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (!cap->registered)
+        if (!capability_is_registered(cap))
             continue;
         cap->announced_view = cap->view;
         capabilities_add_entry(entries, &count, capabilities_own_entry(cap));
@@ -260,14 +285,14 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
         return MESH_EINVAL;
     if (!capabilities_valid_name(name))
         return MESH_EBADNAME;
-    if (c->draining)
+    if (c->drain != DRAIN_NONE)
         return MESH_ESTOPPING;
     struct cluster_cap *cap = capability_get(c, name);
-    if (cap == NULL || (!cap->registered && c->members[SELF].entry_count == CLUSTER_ENTRIES_MAX))
+    if (cap == NULL || (!capability_is_registered(cap) && c->members[SELF].entry_count == CLUSTER_ENTRIES_MAX))
         return MESH_ELIMIT;
-    if (cap->registered && (cap->own.shards != own->shards || cap->own.strategy != own->strategy))
+    if (capability_is_registered(cap) && (cap->own.shards != own->shards || cap->own.strategy != own->strategy))
         return MESH_EEXISTS;
-    if (cap->registered && !cap->leaving && cap->own.weight == own->weight && cap->own.store == own->store &&
+    if (cap->registration == REGISTRATION_ACTIVE && cap->own.weight == own->weight && cap->own.store == own->store &&
         cap->own.in_memory == own->in_memory && cap->own.durable == own->durable)
         return MESH_OK;
     if (cap->own.store != own->store) {
@@ -275,8 +300,9 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
         cap->standing = (struct standing){.group = own->store != 0 ? c->members[SELF].proof.session : 0};
     }
     cap->own = *own;
-    cap->registered = cap->stale = true;
-    cap->leaving = false;
+    cap->stale = true;
+    if (cap->registration != REGISTRATION_ACTIVE)
+        capabilities_set_registration(c, cap, REGISTRATION_ACTIVE);
     views_free_departed(c);
     capabilities_announce_own(c);
     return MESH_OK;
@@ -296,25 +322,30 @@ bool cluster_mark_durable(struct cluster *c, mesh_bytes name)
 int cluster_unregister(struct cluster *c, mesh_bytes name)
 {
     struct cluster_cap *cap = capability_find(c, name);
-    if (cap == NULL || !(cap->registered || cap->rejoins))
+    if (cap == NULL || !(capability_is_registered(cap) || capability_rejoins(cap)))
         return MESH_ENOCAPABILITY;
-    cap->rejoins = false;
-    if (cap->registered && !cap->leaving) {
-        cap->leaving = true;
+    if (cap->registration == REGISTRATION_ACTIVE) {
+        capabilities_set_registration(c, cap, REGISTRATION_LEAVING);
         capabilities_announce_own(c);
+    } else if (cap->registration == REGISTRATION_DRAINING) {
+        capabilities_set_registration(c, cap, REGISTRATION_LEAVING);
+    } else if (cap->registration == REGISTRATION_DRAINED) {
+        capabilities_set_registration(c, cap, REGISTRATION_ENDED);
     }
     return MESH_OK;
 }
 
 void cluster_drain(struct cluster *c)
 {
-    if (c->draining)
+    if (c->drain != DRAIN_NONE)
         return;
-    c->draining = true;
+    capabilities_set_drain(c, DRAIN_RUNNING);
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        cap->rejoins = cap->registered && !cap->leaving;
-        cap->leaving = true;
+        if (cap->registration == REGISTRATION_ACTIVE)
+            capabilities_set_registration(c, cap, REGISTRATION_DRAINING);
+        else if (cap->registration == REGISTRATION_NONE)
+            capabilities_set_registration(c, cap, REGISTRATION_ENDED);
         cap->replan = true;
     }
     capabilities_announce_own(c);
@@ -330,15 +361,14 @@ void cluster_keep_unclaimed(struct cluster *c, bool keep)
 
 void cluster_undrain(struct cluster *c)
 {
-    if (!c->draining)
+    if (c->drain == DRAIN_NONE)
         return;
-    c->draining = c->is_vacated = false;
+    capabilities_set_drain(c, DRAIN_NONE);
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (!cap->rejoins)
+        if (!capability_rejoins(cap))
             continue;
-        cap->registered = true;
-        cap->leaving = cap->rejoins = false;
+        capabilities_set_registration(c, cap, REGISTRATION_ACTIVE);
         cap->replan = true;
     }
     capabilities_announce_own(c);
@@ -353,7 +383,7 @@ static bool capabilities_is_drained(struct cluster *c, struct cluster_cap *cap)
 
 bool cluster_is_drained(struct cluster *c)
 {
-    bool drained = c->is_vacated;
+    bool drained = c->drain == DRAIN_VACATED;
     for (uint32_t i = 0; i < c->capability_count && drained; i++)
         drained = capabilities_is_drained(c, c->capabilities[i]);
     return drained;
@@ -374,7 +404,7 @@ static void capabilities_review_own(struct cluster *c)
     bool changed = false;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (!cap->registered)
+        if (!capability_is_registered(cap))
             continue;
         views_refresh(c, cap);
         if (cap->store_since_ms != STORE_REFUSED && capabilities_is_refused(cap)) {
@@ -392,17 +422,18 @@ static void capabilities_end_leaving(struct cluster *c)
     bool ended = false, remains = false;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (cap->registered && cap->leaving && capabilities_is_drained(c, cap)) {
-            cap->registered = false;
+        if (capability_is_registered(cap) && capability_is_withdrawn(cap) && capabilities_is_drained(c, cap)) {
+            capabilities_set_registration(c, cap, capability_rejoins(cap) ? REGISTRATION_DRAINED : REGISTRATION_ENDED);
             cap->seniority = SENIORITY_NONE;
             ended = true;
         }
-        remains = remains || cap->registered || cap->releasing > 0 || (c->draining && !capabilities_is_drained(c, cap));
+        remains = remains || capability_is_registered(cap) || cap->releasing > 0 ||
+                  (c->drain != DRAIN_NONE && !capabilities_is_drained(c, cap));
     }
     if (ended)
         capabilities_announce_own(c);
-    if (c->draining && !remains && !c->is_vacated) {
-        c->is_vacated = true;
+    if (c->drain == DRAIN_RUNNING && !remains) {
+        capabilities_set_drain(c, DRAIN_VACATED);
         action_plain(c, CLUSTER_DRAINED, 0);
     }
 }

@@ -81,6 +81,29 @@ TEST(a_revoked_boot_releases_the_shards_until_the_refusal_ends)
     pair_fini(&p);
 }
 
+TEST(a_link_to_a_beam_node_ends_a_refusal_at_the_next_run)
+{
+    for (int is_revoked = 0; is_revoked < 2; is_revoked++) {
+        struct pair p;
+        uint16_t peer;
+        int error = MESH_OK;
+        pair_init(&p, 1);
+        boot(&p, 0, is_revoked ? CLUSTER_NOT_REFUSED : CLUSTER_REFUSED_BY_NODE);
+        struct cluster *c = p.node[0].cluster;
+        pair_wait(&p, LONG_MS);
+        cluster_revoke_boot(c);
+        cluster_set_refusal(c, CLUSTER_REFUSED_BY_NODE);
+        assert_int_equal(cluster_link_up(c, mesh_str("beam@h"), 1, CLUSTER_BEAM, &peer), MESH_OK);
+        cluster_all_linked(c);
+        assert_int_equal(cluster_admission_of(c), CLUSTER_FOUNDER);
+        assert_int_equal(route(&p, &error), CLUSTER_REFUSED);
+        assert_int_equal(cluster_is_serving(c), !is_revoked);
+        pair_run(&p);
+        assert_int_equal(route(&p, &error), CLUSTER_SERVE);
+        pair_fini(&p);
+    }
+}
+
 TEST(two_linked_nodes_overrule_a_node_but_not_a_cluster)
 {
     struct pair p;

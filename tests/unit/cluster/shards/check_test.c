@@ -87,6 +87,7 @@ TEST(shard_errors_are_named)
     CORRUPT(f->a, f->a_cap->held, --, "counted by state");
     CORRUPT(f->a, f->a_cap->entries, --, "table entries");
     CORRUPT(f->a, f->a_cap->node_count, --, "active nodes");
+    CORRUPT(f->a, f->a->drain, = DRAIN_RUNNING, "agrees with the drain");
     CORRUPT(f->a, held->flags, |= SHARD_ORPHANS, "flags are legal");
     CORRUPT(f->a, moving->flags, |= SHARD_CONTESTED, "flags are legal");
     CORRUPT(f->a, held->flags, |= SHARD_PAUSED, "paused only while");
