@@ -28,6 +28,7 @@ static struct block *action_block_of(size_t len)
 static struct action_queued *action_add(struct cluster *c, struct block *block)
 {
     struct action_queued *a = c->spare;
+    assert((a != NULL) == (c->spare_count > 0) && (c->first == NULL) == (c->last == NULL));
     if (a != NULL) {
         c->spare = a->next;
         c->spare_count--;
@@ -55,6 +56,7 @@ struct block *action_message(struct writer *w)
 
 void action_send_block(struct cluster *c, uint16_t peer, struct block *block)
 {
+    assert(linked(c, peer) && c->members[peer].kind == CLUSTER_C);
     struct action_queued *a = action_add(c, block);
     a->is = (struct cluster_action){
         .kind = CLUSTER_SEND, .peer = peer, .message = {block->bytes, block->len}, .block = block};
@@ -97,6 +99,7 @@ void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct 
 void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct cluster_cap *cap, uint32_t shard,
                   uint64_t epoch)
 {
+    assert(shard == CLUSTER_ALL || shard < cap->record_count);
     struct block *block = action_block_of(cap->len);
     uint8_t *at = block->bytes;
     struct action_queued *a = action_add(c, block);

@@ -34,6 +34,7 @@ void backing_fini(struct cluster_cap *cap)
 {
     if (cap->backing == NULL)
         return;
+    assert(cap->records != NULL);
     for (uint32_t slot = 0; slot < CLUSTER_MEMBERS_MAX; slot++)
         free(cap->backing->backed[slot]);
     free(cap->backing->reported);

@@ -34,6 +34,7 @@ struct busy **busy_find(const struct cluster_cap *cap, const struct cluster_key 
 
 void busy_add(struct cluster_cap *cap, const struct cluster_key *key, uint16_t source, uint16_t at_node, bool local)
 {
+    assert(local == (source == SELF) && key->shard < cap->record_count);
     if (cap->busy == NULL)
         cap->busy = must_calloc(BUSY_BUCKETS, sizeof(struct busy *));
     struct busy **at = busy_find(cap, key);
@@ -56,6 +57,7 @@ void busy_make_local(struct cluster_cap *cap, struct busy *b)
 {
     if (b->local || !b->has_twin)
         return;
+    assert(cap->busy_remote > 0);
     b->second_source = b->source;
     b->second_node = b->node;
     b->source = b->node = SELF;
@@ -120,6 +122,7 @@ bool busy_forward(struct cluster *c, struct cluster_cap *cap, struct busy *b, co
 
 bool busy_ends_wait(struct busy *b, uint16_t slot, const struct cluster_state *state)
 {
+    assert(!b->local);
     const bool was_sender = bit_get(b->senders, slot);
     bit_clear(b->senders, slot);
     const uint16_t other = busy_next_slot(b->senders, 0);
@@ -157,6 +160,7 @@ void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, u
 /* Keeps the snapshots of a shard's busy processes here, because this node now holds the shard. */
 void busy_held(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
+    assert(cap->records[shard].state == SHARD_HELD);
     if (cap->busy_local + cap->busy_remote == 0)
         return;
     for (struct busy *b = cap->busy[shard % BUSY_BUCKETS]; b != NULL; b = b->next) {
@@ -238,6 +242,7 @@ void busy_offer(struct cluster *c, struct cluster_cap *cap, const struct shards 
 void busy_fetch(struct cluster *c, struct cluster_cap *cap, struct busy *b)
 {
     struct writer w;
+    assert(!b->local && is_ready(c, b->node));
     b->source = b->node;
     bit_set(b->senders, b->node);
     busy_begin_list(&w, cap, OP_FETCH, 1);

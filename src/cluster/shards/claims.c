@@ -79,6 +79,7 @@ static void claims_add_request(struct cluster *c, struct claim *claim, uint16_t 
 
 void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set)
 {
+    assert(set->count > 0 && members_may_claim(c));
     struct claim *claim = must_calloc(1, sizeof *claim);
     claim->seq = ++c->claim_seq;
     claim->opened_ms = c->now_ms;
@@ -176,6 +177,7 @@ static void claims_put_releases(struct cluster *c, const struct cluster_cap *cap
 static void claims_send(struct cluster *c, struct cluster_cap *cap, struct claim *claim, struct claim_request *request)
 {
     struct shards set = {NULL, 0, 0};
+    assert(is_ready(c, request->peer));
     for (uint32_t i = 0; i < claim->set.count; i++)
         if (claims_needs_request(claim, request, i))
             shards_push(&set, claim->set.at[i]);
@@ -490,6 +492,7 @@ static void claims_hold(struct cluster *c, struct cluster_cap *cap, uint32_t sha
 {
     struct shard_record *record = &cap->records[shard];
     assert(record->state == SHARD_CLAIMING && !(record->flags & SHARD_DEFERRED));
+    assert(c->synced && !c->suspect);
     record->state = SHARD_HELD;
     record->flags &= SHARD_MIXED;
     record_promise(cap, record, SELF);

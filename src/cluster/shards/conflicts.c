@@ -87,6 +87,7 @@ void conflicts_run(struct cluster *c, struct cluster_cap *cap)
 void conflicts_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     const uint16_t to = cap->records[shard].promise;
+    assert(cap->records[shard].state == SHARD_RELEASING);
     if (cap->conflicts == NULL)
         return;
     for (struct migration **at = &cap->conflicts->of_shard[shard]; *at != NULL;) {
@@ -134,6 +135,7 @@ void conflicts_fini(struct cluster_cap *cap)
     for (uint32_t s = 0; cap->conflicts != NULL && s < cap->record_count; s++)
         while (cap->conflicts->of_shard[s] != NULL)
             conflicts_drop(cap->conflicts, &cap->conflicts->of_shard[s]);
+    assert(cap->conflicts == NULL || cap->conflicts->bytes == 0);
     free(cap->conflicts);
     cap->conflicts = NULL;
 }

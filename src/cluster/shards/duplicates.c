@@ -7,6 +7,7 @@
  * and by their hash, because partitioned nodes may choose the same epoch. A snapshot that leaves unchanged may
  * legitimately return, so its entry is removed. For a snapshot that was forwarded at once, the filter instead records
  * each peer that still owes a copy, and drops only that peer's next one. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -56,6 +57,7 @@ static struct duplicate **duplicate_find(const struct cluster_cap *cap, const st
 static void duplicate_drop(struct duplicates *duplicates, struct duplicate **at)
 {
     struct duplicate *gone = *at;
+    assert(duplicates->count[gone->shard % DUPLICATE_BUCKETS] > 0);
     duplicates->count[gone->shard % DUPLICATE_BUCKETS]--;
     *at = gone->next;
     free(gone);

@@ -266,6 +266,7 @@ void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct que
     struct shards verdicts[VERDICT_COUNT] = {{NULL, 0, 0}};
     struct shards *moving = &verdicts[VERDICT_MOVING], *refused = &verdicts[VERDICT_REFUSED];
     uint32_t kept = 0;
+    assert(cap->pacing.shards >= claim->set.count);
     for (uint32_t i = 0; i < claim->set.count; i++) {
         const uint16_t shard = claim->set.at[i];
         const struct shard_record *record = &cap->records[shard];
@@ -345,6 +346,7 @@ void grants_notify(struct cluster *c, struct cluster_cap *cap)
 void grants_resume_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     struct shard_record *record = &cap->records[shard];
+    assert(record->state == SHARD_FREE);
     if (!(record->flags & SHARD_DEFERRED))
         return;
     record->flags &= (uint8_t)~SHARD_DEFERRED;

@@ -277,6 +277,7 @@ static void handoff_send_grants(struct cluster *c, uint16_t to, struct handoff *
            (*at)->last_claim == first.last_claim && (*at)->orphan_releases == first.orphan_releases &&
            count < CHUNK_ITEMS) {
         struct migration *p = *at;
+        assert(out->count > 0 && p->cap->queued > 0);
         shards[count++] = (uint16_t)p->shard;
         *at = p->next;
         out->count--;
@@ -311,6 +312,7 @@ int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_m
 {
     struct handoff *out = &c->members[slot].out;
     if (out->in_flight_bytes > 0) { /* otherwise the ack only answers a progress report */
+        assert(out->first != NULL && out->first != out->unsent);
         progress_note(c, slot);
         out->first->cap->reports = 0;
     }
@@ -369,6 +371,7 @@ void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct 
         const struct cluster_key key = migration_key(p);
         const struct cluster_state state = migration_state(c, p);
         handoff_store(c, cap, SELF, &key, &state);
+        assert(out->count > 0 && (!sent || out->in_flight_bytes >= migration_cost(p)));
         out->in_flight_bytes -= sent ? migration_cost(p) : 0;
         *at = p->next;
         if (out->last == p)
@@ -738,6 +741,7 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
         }
         handoff_drop_first(out);
     }
+    assert(out->count == 0 && !linked(c, slot));
     *out = (struct handoff){.last_parcel = 0};
     handoff_drop_pieces(&c->members[slot]);
     for (uint32_t i = 0; i < c->capability_count; i++) {

@@ -95,6 +95,7 @@ static void heal_end(struct cluster *c, struct cluster_cap *cap, struct peer_set
 {
     for (uint32_t s = 0; (*at)->count > 0 && s < cap->record_count; s++)
         heal_remove_shard(c, cap, *at, s);
+    assert((*at)->count == 0);
     peer_set_remove(at);
 }
 

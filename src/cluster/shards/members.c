@@ -206,6 +206,7 @@ static void members_links_changed(struct cluster *c, uint64_t by)
 void members_set_digest(struct cluster *c, uint16_t slot, uint64_t digest)
 {
     struct member *m = &c->members[slot];
+    assert(is_ready(c, slot));
     bool differed = m->digest != c->digest, differs = digest != c->digest;
     if (digest != m->digest)
         m->digest_ms = c->topology_ms = c->now_ms;
@@ -604,6 +605,7 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
     struct member *m = &c->members[peer];
     if (!linked(c, peer))
         return;
+    assert(m->kind != CLUSTER_C || (m->link == LINK_OPEN ? c->open : c->ready) > 0);
     partition_link_down(c, peer);
     if (m->kind == CLUSTER_C)
         *(m->link == LINK_OPEN ? &c->open : &c->ready) -= 1;
@@ -612,6 +614,7 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
     m->down_ms = c->now_ms;
     m->missing_count = 0;
     if (m->probed) {
+        assert(c->suspect && c->probes > 0);
         m->probed = false;
         c->probes--;
     }
@@ -637,6 +640,7 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
 void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs)
 {
     struct member *m = &c->members[slot];
+    assert(m->link == LINK_OPEN && m->kind == CLUSTER_C && c->open > 0);
     m->link = LINK_READY;
     m->version = version;
     c->open--;
@@ -698,6 +702,7 @@ int members_receive_probe(struct cluster *c, uint16_t slot, const struct cluster
     if (message_number(msg, F_ASK) == 1) {
         members_send_probe(c, slot, 0, message_number(msg, F_NONCE));
     } else if (m->probed && message_number(msg, F_NONCE) == c->nonce) {
+        assert(c->suspect && c->probes > 0);
         m->probed = false;
         c->probes--;
         c->dirty = true;

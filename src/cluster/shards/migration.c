@@ -1,4 +1,6 @@
 /* Migrating snapshots (process states in transit between nodes): conversion to and from a process's key and state. */
+#include <assert.h>
+
 #include "cluster/shards/migration.h"
 
 #include <string.h>
@@ -32,6 +34,7 @@ struct migration *migration_create(const struct cluster *c, struct cluster_cap *
 
 struct cluster_key migration_key(const struct migration *p)
 {
+    assert(!p->is_grant);
     return (struct cluster_key){
         capability_name(p->cap), {p->bytes, p->module_len}, {p->bytes + p->module_len, p->id_len}, p->shard};
 }

@@ -7,6 +7,7 @@
  *
  * Unacknowledged snapshots count as orphans too. A peer that requests a shard in transit to a third node gets copies of
  * the snapshots already queued and of those that follow. */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "cluster/shards/state.h"
@@ -83,6 +84,7 @@ void orphans_copy(struct cluster *c, struct cluster_cap *cap, const struct clust
 
 void orphans_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
+    assert(cap->records[shard].state == SHARD_FREE);
     for (struct peer_set **at = &cap->copies; *at != NULL;) {
         struct peer_set *l = *at;
         if (bit_get(l->bits, shard)) {

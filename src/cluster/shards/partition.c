@@ -12,6 +12,8 @@
  * States may still be under way when the last cause ends, and no message marks their end. So the partition continues
  * until no hand-off has made progress for PARTITION_LINGER_TIMEOUTS * claim_ms. A grant passes that period on, since
  * late states follow their shard. */
+#include <assert.h>
+
 #include "cluster/shards/state.h"
 
 enum { PARTITION_LINGER_TIMEOUTS = 30 };
@@ -33,6 +35,7 @@ static void partition_set_cause(struct cluster *c, bool *cause, bool holds)
 {
     if (*cause == holds)
         return;
+    assert(holds || c->partition_causes > 0);
     *cause = holds;
     c->partition_causes += holds ? 1 : -1U;
     partition_linger(c);
@@ -76,6 +79,7 @@ void partition_receive(struct cluster *c, uint16_t slot, const struct cluster_me
 void partition_link_down(struct cluster *c, uint16_t slot)
 {
     struct member *m = &c->members[slot];
+    assert(linked(c, slot));
     partition_set_cause(c, &m->overdue, false);
     partition_set_cause(c, &m->has_lost, false);
     if (m->link == LINK_OPEN || (partial_differs(c, slot) && m->missing_count > 0))
@@ -94,6 +98,7 @@ void partition_peer_ready(struct cluster *c, uint16_t slot)
 {
     if (!c->members[slot].lost)
         return;
+    assert(c->lost > 0);
     c->members[slot].lost = false;
     c->replaced = true;
     partition_linger(c);

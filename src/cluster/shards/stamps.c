@@ -276,6 +276,7 @@ static void stamps_begin_access(struct cluster *c)
 {
     struct proofs *own = &c->proofs;
     bool reads = false;
+    assert(!own->busy && !own->outdated);
     own->writes = own->must_write;
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         struct member_proof *p = &c->members[slot].proof;

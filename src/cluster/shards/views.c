@@ -13,6 +13,7 @@
  * A BEAM node would start durable processes from nothing, so it is excluded from a capability that has any.
  *
  * Views and rings are computed lazily. plan.c acts on a changed view. */
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,6 +35,7 @@ struct views_group {
 struct shard_record *views_records(struct cluster_cap *cap)
 {
     if (cap->records == NULL && cap->shards > 0) {
+        assert(cap->record_count == 0 && cap->held + cap->claiming + cap->releasing == 0);
         cap->records = must_calloc(cap->shards, sizeof *cap->records);
         cap->record_count = cap->shards;
         for (uint32_t s = 0; s < cap->record_count; s++)

@@ -1,5 +1,6 @@
 /* The `hello` that opens a link. Besides the sender's table of capabilities, it lists its held and orphaned shards, so
  * this file decides which of two holders keeps a shard (rule 6). */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/util/bytes.h"
@@ -111,6 +112,7 @@ void capabilities_merge_holds(struct cluster *c, struct cluster_cap *cap, const 
 {
     struct shards lost = {NULL, 0, 0}, kept = {NULL, 0, 0}, given = {NULL, 0, 0};
     struct shards *lists[] = {[OUTCOME_KEPT] = &kept, [OUTCOME_LOST] = &lost, [OUTCOME_GIVEN] = &given};
+    assert(is_ready(c, slot));
     views_records(cap);
     for (uint32_t i = 0; i < set->count; i++) {
         enum capabilities_outcome outcome = capabilities_resolve_hold(c, cap, set->at[i], slot, clock);

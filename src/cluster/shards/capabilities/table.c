@@ -183,6 +183,7 @@ void capabilities_set_store(struct member *m, mesh_bytes name)
 
 void capabilities_forget(struct cluster *c, uint16_t slot)
 {
+    assert(slot != SELF && !linked(c, slot));
     c->members[slot].proof = (struct member_proof){0};
     views_peers_changed(c);
     capabilities_set_store(&c->members[slot], (mesh_bytes){NULL, 0});
@@ -262,6 +263,7 @@ void capabilities_announce_own(struct cluster *c)
         struct cluster_cap *cap = c->capabilities[i];
         if (!capability_is_registered(cap))
             continue;
+        assert(count < CLUSTER_ENTRIES_MAX);
         cap->announced_view = cap->view;
         capabilities_add_entry(entries, &count, capabilities_own_entry(cap));
     }
