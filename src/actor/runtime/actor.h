@@ -34,49 +34,49 @@ struct shard_table;
 
 /* A registered module: a copy of the user's definition. */
 struct module {
-    mesh_module ops;      /* owns its name */
+    mesh_module ops;      /* the callbacks that the runtime calls, including all wrappers; owns its name */
     mesh_module given;    /* `ops` without the wrappers that check guard bytes (guard.h) */
-    mesh_module declared; /* as registered: `given` without the wrappers for typed fields (typed_state.h) */
+    mesh_module declared; /* the definition as registered, without the wrappers of guard.h and typed_state.h */
     struct build build;   /* identifies the binary that contains the module's handlers */
     uint32_t index;
-    bool has_spare_state; /* it declares no state, and ops.state_size is LOSSES_SPARE_BYTES: hazards/losses.h */
-    uint8_t pointers;     /* which kinds of pointers its state's fields contain: base/term/fields/fields.h */
-    bool is_plain;        /* its state has no values to copy, and the node does not check its handlers */
+    bool has_spare_state; /* the module declares no state, so it gets LOSSES_SPARE_BYTES of zeros (hazards/losses.h) */
+    uint8_t pointers; /* the kinds of pointers in the state, as flags like FIELDS_COPIED (base/term/fields/fields.h) */
+    bool is_plain;    /* a typed method may take the fast path: no state values need copying, and guard_states is off */
     /* Set by crash_limit_repeats to skip a callback that keeps crashing. Relaxed: a late reader crashes once more. */
     atomic_bool skips_snapshot, skips_terminate;
-    atomic_bool has_checked_members;  /* its state was checked for unlisted members (hazards/unlisted.h). Relaxed */
-    _Atomic uint64_t held_results;    /* unreleased results of calls to it (result_hold). Relaxed: read after a stop */
-    struct module_versions *versions; /* on a reloadable node, where ops forwards to one of them: versions.h */
-    struct schema_build *schemas;     /* NULL: it saves no data whose types are checked */
+    atomic_bool has_checked_members;  /* the search for unlisted members has run (hazards/unlisted.h). Relaxed */
+    _Atomic uint64_t held_results;    /* counts unreleased call results, to report leaks. Relaxed: read after a stop */
+    struct module_versions *versions; /* the versions that `ops` forwards to; NULL unless reloadable (versions.h) */
+    struct schema_build *schemas;     /* the schemas of the types that the module saves; NULL if none are checked */
     struct module *next;
 };
 
-/* This node's state for one shard of a capability: the hold, and the list of its actors. */
+/* This node's state for one shard of a capability: whether the node holds it, and the list of its actors. */
 struct local_shard {
     struct spin lock;  /* guards all fields; nests inside a stripe lock */
     _Atomic bool held; /* this node holds the shard, so processes may start. Also read without the lock */
     bool guarded;      /* each start needs a permit from routing.take, since the old holder may still run the process */
     bool paused;       /* some processes have ACTOR_PAUSED */
     bool stalls;       /* some processes may have ACTOR_STALLED */
-    uint32_t count;    /* live processes. Like `actors`, stored atomically for route_fetch */
+    uint32_t count;    /* the number of live processes. Stored atomically, like `actors`, for route_fetch's prefetch */
     uint32_t capacity;
-    struct actor **actors; /* unordered; actor->place is the index */
+    struct actor **actors; /* the shard's processes, unordered; actor->place is each one's index */
     uint64_t epoch;        /* the epoch at which this node's hold began */
     uint64_t token;        /* the fencing token, if it was raised above the epoch: epochs.h */
 };
 
-/* A capability that this node has or had. */
+/* A capability (a named set of shards in which processes run) that this node has, or had until it was removed. */
 struct capability {
     struct hash_node hashed; /* in runtime->capabilities_by_name; must be first */
     char *name;
     uint32_t shards;
     bool supervised;                /* only supervisors start its processes: no passivation, snapshots or restarts */
-    _Atomic bool closing;           /* gets no new work, but finishes what it has: closing.h */
-    _Atomic bool needs_search;      /* a lookup in the store is pending: durable_capabilities.h */
-    _Atomic uint32_t outdated_tick; /* when merge_outdate last ran. Relaxed: the shard's lock orders it */
-    _Atomic(struct shard_table *) table; /* NULL while the capability is retired: classes.h */
+    _Atomic bool closing;           /* the capability gets no new work, but finishes what it has (closing.h) */
+    _Atomic bool needs_search;      /* the store must still be searched for durable processes of this capability */
+    _Atomic uint32_t outdated_tick; /* the tick of the last merge_outdate. Relaxed: the shard's lock orders it */
+    _Atomic(struct shard_table *) table; /* the shards; NULL while the capability is retired (classes.h) */
     struct local_shard vacant;           /* stands in for every shard while `table` is NULL; never held */
-    struct class *classes;               /* under runtime->lock */
+    struct class *classes;               /* the capability's classes, linked by `sibling`; guarded by runtime->lock */
     _Atomic(struct capability *) next;
 };
 
@@ -88,19 +88,19 @@ struct class
     uint64_t salt;     /* mixed into the hash of an id */
     uint32_t state_at; /* offset of the state in an actor */
     uint32_t id_at;
-    uint32_t guard_bytes;             /* between the state and the id: guard.h */
-    _Atomic uint32_t index;           /* see class_index_of */
+    uint32_t guard_bytes;   /* the number of guard bytes between the state and the id, to detect overruns (guard.h) */
+    _Atomic uint32_t index; /* selects the class's statistics and cached routes; read it with class_index_of */
     _Atomic uint32_t max_mailbox;     /* a reload may change this and the next field */
     _Atomic uint32_t idle_timeout_ms; /* MESH_NEVER: its processes have no idle timeout */
-    bool reloadable;                  /* its actors point to their states: versions.h */
-    bool durable;                     /* its processes are durable, so calls to them wait for a store */
-    bool is_checked;                  /* the node checks this class's handlers for hazards */
-    bool absent;                      /* this node lacks the module or the capability: see absent.h */
-    uint32_t known;                   /* runtime->known when it was found to be absent */
+    bool reloadable; /* the state is allocated apart from the actor, so a reload can replace it (versions.h) */
+    bool durable;    /* its processes are durable, so calls to them wait for a store */
+    bool is_checked; /* the node checks this class's handlers for hazards (the option guard_states) */
+    bool absent;     /* this node lacks the module or the capability: see absent.h */
+    uint32_t known;  /* an absent class is outdated once runtime->known differs from this value */
     const struct state_ops *state_ops;
-    mesh_bytes module_name, capability_name; /* borrowed */
-    _Atomic(struct class *) next;            /* in the same bucket of the runtime's table of classes */
-    struct class *sibling;                   /* in capability->classes */
+    mesh_bytes module_name, capability_name; /* borrowed from the module and the capability */
+    _Atomic(struct class *) next;            /* the next class in the same bucket of runtime->buckets */
+    struct class *sibling;                   /* the next class of the same capability */
 };
 
 /* Returns the index of a class's statistics, back-off and cached routes. Relaxed: it changes only while the class has
@@ -110,43 +110,44 @@ static inline uint32_t class_index_of(const struct class *class)
     return atomic_load_explicit(&class->index, memory_order_relaxed);
 }
 
-/* How far an activation has got in starting. It begins as NEW or RESTARTING; only actor_set_phase changes that. */
+/* How far an activation has got in starting. The phase begins as NEW or RESTARTING; only actor_set_phase changes it. */
 enum actor_phase {
     PHASE_RUNNING,
-    PHASE_TENTATIVE,  /* started by a live client that it has not accepted yet, without a saved state: live/serve.c */
-    PHASE_DORMANT,    /* loaded for housekeeping; its module has not started: actor/durable/start.h */
-    PHASE_NEW = 4,    /* neither loaded nor started */
+    /* A live client has started the process, which had no saved state and has not yet accepted that client. */
+    PHASE_TENTATIVE,
+    PHASE_DORMANT,    /* the durable process is loaded, but its module has not started (actor/durable/start.h) */
+    PHASE_NEW = 4,    /* the state is not loaded, and the module has not started */
     PHASE_RESTARTING, /* like NEW, but after an earlier activation: the conditions for a start are checked again */
 };
 
 enum actor_flags {
-    ACTOR_PHASE = 7,         /* mask of the enum actor_phase, which is kept here so that the fast path tests one word */
+    ACTOR_PHASE = 7,         /* the bits that hold the enum actor_phase, so that the fast path tests a single word */
     ACTOR_FRESH = PHASE_NEW, /* the bit that only NEW and RESTARTING have */
     ACTOR_ENDING = 8,        /* an untrapped exit signal is in the inbox: calls return MESH_ESTOPPING */
-    ACTOR_ENDED = 16,        /* monitors and links have been notified of its end */
-    ACTOR_PAUSED = 32,       /* requests go to routing.take first: shard_pause */
-    ACTOR_SLOW = 64,         /* no fast path: it is durable, reloadable, overloaded, or in a strict test */
-    ACTOR_SAVED = 128,       /* this activation has saved a snapshot */
-    ACTOR_EVICTING = 256,    /* chosen for eviction, and not counted against the limit: lru.h */
-    ACTOR_COMPARES = 512,    /* checks the store for a later state before its next message: state_ops.compare */
-    ACTOR_MEMBER = 1024,     /* a member of a group or topic (registered.h), so it is not passivated */
-    ACTOR_CLOSED = 2048,     /* a release is pending, so new requests wait outside: route_admit */
-    ACTOR_AWAITED = 4096,    /* a request waits outside: routing.reopened must be called */
-    ACTOR_STALLED = 8192,    /* waits for the lease, outside the run queues: lease.h */
-    ACTOR_SUPERSEDED = 16384, /* outdated: runs no more handlers, and forwards its requests: lease.h, overdue.h */
+    ACTOR_ENDED = 16,        /* the process's monitors and links have been told that it has ended */
+    ACTOR_PAUSED = 32,       /* the shard is paused (shard_pause), so requests go to routing.take first */
+    ACTOR_SLOW = 64,   /* the process skips the fast path: it is durable, reloadable, overloaded, or in a strict test */
+    ACTOR_SAVED = 128, /* this activation has saved a snapshot */
+    ACTOR_EVICTING = 256,     /* the process is being evicted, and no longer counts against max_processes (lru.h) */
+    ACTOR_COMPARES = 512,     /* before its next message, the process must check the store for a later state */
+    ACTOR_MEMBER = 1024,      /* the process is in a group or a topic (registered.h), so it is not passivated */
+    ACTOR_CLOSED = 2048,      /* the process is about to move, so the mailbox refuses new requests (route_admit) */
+    ACTOR_AWAITED = 4096,     /* the closed mailbox has refused a request, so routing.reopened must be called */
+    ACTOR_STALLED = 8192,     /* the process is in no run queue until the node's lease is renewed (lease.h) */
+    ACTOR_SUPERSEDED = 16384, /* the process runs no more handlers, and forwards its requests (lease.h, overdue.h) */
     ACTOR_TRAPS = 32768,      /* exit signals become infos */
-    ACTOR_OVERDUE = ACTOR_ENDING | ACTOR_SUPERSEDED, /* a drain has interrupted it: overdue.h */
+    ACTOR_OVERDUE = ACTOR_ENDING | ACTOR_SUPERSEDED, /* a drain has interrupted the process (overdue.h) */
 };
 
 enum actor_fact {
-    ACTOR_HAS_CLIENTS = 1,    /* relations->audience exists */
-    ACTOR_HAS_TRANSFERS = 2,  /* an attempt of a fetch is pending: fetch_hooks.h */
-    ACTOR_FAILED_POST = 4,    /* an attempt to handle a post ended the last activation: posts_receive.c */
-    ACTOR_MAY_RELATE = 8,     /* a link, a monitor or a call by pid was queued; set by its sender: route_to_pid */
-    ACTOR_HAS_STOPPED = 16,   /* its last activation has ended by mesh_stop or mesh_forget */
-    ACTOR_HAS_DEFERRED = 32,  /* it has deferred replies; written under their lock: deferred_reply.h */
-    ACTOR_HAS_OPEN_PACK = 64, /* the last message that was pushed is a pack; written by its sender: pack.h */
-    ACTOR_HAS_OFFERS = 128,   /* senders may be waiting for room; set by them: offer.h */
+    ACTOR_HAS_CLIENTS = 1,    /* the process has live clients: relations->audience exists */
+    ACTOR_HAS_TRANSFERS = 2,  /* an attempt of one of the process's fetches is pending (fetch_hooks.h) */
+    ACTOR_FAILED_POST = 4,    /* the previous activation ended because it failed to handle a post */
+    ACTOR_MAY_RELATE = 8,     /* the mailbox may have a link, a monitor or a call by pid; set by their senders */
+    ACTOR_HAS_STOPPED = 16,   /* the previous activation ended by mesh_stop or mesh_forget */
+    ACTOR_HAS_DEFERRED = 32,  /* the process owes deferred replies; written under their lock (deferred_reply.h) */
+    ACTOR_HAS_OPEN_PACK = 64, /* the newest message is a pack that senders may append to; they set this (pack.h) */
+    ACTOR_HAS_OFFERS = 128,   /* senders may be waiting for room in the mailbox; they set this (offer.h) */
 };
 
 struct relations;
@@ -156,19 +157,19 @@ struct actor {
     uint16_t shard;
     _Atomic uint16_t flags;
     struct class *class;
-    /* Stale hints read `slot` and `inbox`, even in a free cell. */
+    /* A thread with a stale hint (route_hints.h) may read `slot` and `inbox` even after the actor is freed. */
     uint32_t slot;           /* index in the pid table; stored atomically */
     _Atomic uint32_t serial; /* numbers the activation; the pid's number is serial << 32 | slot */
     _Atomic(struct message *) inbox;
-    struct message *pending;   /* taken from the inbox, oldest first; owner only */
+    struct message *pending;   /* the messages taken from the inbox but not yet handled, oldest first; owner only */
     _Atomic uint32_t pushed;   /* counts the messages that enter the mailbox; written under the stripe lock */
-    _Atomic uint32_t taken;    /* counts the messages that leave the mailbox; written by the owner: actor_queued */
+    _Atomic uint32_t taken;    /* counts the messages that leave the mailbox; only the owner writes it */
     uint32_t place;            /* index in the shard list; under the shard's lock */
-    _Atomic uint32_t last_use; /* in ticks (TICK_SHIFT) */
-    _Atomic uint32_t waiting;  /* where its handler is suspended (waiting_at in coroutine.h), or 0 */
+    _Atomic uint32_t last_use; /* when the process last handled a message, in ticks of 2^TICK_SHIFT ns */
+    _Atomic uint32_t waiting;  /* the worker and coroutine of the suspended handler (packed by waiting_at), or 0 */
     uint16_t id_len;
-    _Atomic uint8_t facts;       /* enum actor_fact. Relaxed */
-    _Atomic uint8_t late_posts;  /* posts admitted to a long mailbox, minus posts dequeued: route.c. Relaxed */
+    _Atomic uint8_t facts;      /* a set of enum actor_fact flags. Relaxed */
+    _Atomic uint8_t late_posts; /* counts posts admitted to a long mailbox, to limit them (route_admit_post). Relaxed */
     struct relations *relations; /* links, monitors and the like; usually NULL. Owner only */
 };
 
@@ -234,7 +235,7 @@ static inline bool actor_has_deferred(const struct actor *a)
     return (atomic_load_explicit(&a->facts, memory_order_seq_cst) & ACTOR_HAS_DEFERRED) != 0;
 }
 
-/* Whether an idle process is exempt from passivation. */
+/* Whether the process has a group, a topic, live clients or a pending fetch. Each exempts it from passivation. */
 static inline bool actor_has_listeners(const struct actor *a)
 {
     return actor_is_member(a) || actor_has_clients(a) || actor_has_transfers(a);
@@ -245,7 +246,8 @@ static inline enum actor_phase actor_phase_of(const struct actor *a)
     return (enum actor_phase)(atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_PHASE);
 }
 
-/* RUNNING changes only to DORMANT or TENTATIVE, any other phase only to RUNNING. Owner only; other flags may race. */
+/* Changes the phase: from RUNNING to DORMANT or TENTATIVE, or from any other to RUNNING. Owner only. The XOR keeps the
+ * other flags, which other threads may change meanwhile. */
 static inline void actor_set_phase(struct actor *a, enum actor_phase to)
 {
     const enum actor_phase from = actor_phase_of(a);
@@ -291,7 +293,7 @@ static ON_PATH uint64_t actor_number(const struct actor *a)
     return (uint64_t)atomic_load_explicit(&a->serial, memory_order_relaxed) << 32 | a->slot;
 }
 
-/* Returns the number of messages in the mailbox. Each counter has one writer at a time, which saves a message two
+/* Returns the number of messages in the mailbox. Two counters, each with one writer at a time, spare every message two
  * atomic additions. Acquire: pairs with actor_count_taken, so that the difference is never negative. */
 static ON_PATH uint32_t actor_queued(const struct actor *a)
 {
@@ -401,8 +403,8 @@ static ON_PATH void actor_put_first(struct actor *a, struct message *m)
     actor_count_taken(a, -1);
 }
 
-/* Gives up ownership; `pending` must be empty. Fails, keeping ownership, if a message has arrived. Sequentially
- * consistent for lru_note_rest, which must follow. */
+/* Gives up ownership of the actor; `pending` must be empty. Fails, keeping ownership, if a message has arrived. The
+ * caller must then call lru_note_rest, which relies on the sequentially consistent order here. */
 static inline bool actor_rest(struct actor *a)
 {
     struct message *running = INBOX_RUNNING;

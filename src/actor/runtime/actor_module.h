@@ -7,7 +7,7 @@
 #include "actor/runtime/modules.h"
 #include "actor/runtime/reload/instance.h"
 
-/* Returns the module whose code a process runs, or would start with. Any class; owner only. */
+/* Returns the module whose code a process runs, or would start with, whether or not it is reloadable. Owner only. */
 static inline const struct module *actor_module(const struct actor *a)
 {
     if (__builtin_expect(!a->class->reloadable, 1))
@@ -16,7 +16,7 @@ static inline const struct module *actor_module(const struct actor *a)
     return v != NULL ? &v->module : module_serving(a->class->module);
 }
 
-/* Returns the state that the callbacks of that module get. Any class; owner only. */
+/* Returns the state that the process's callbacks get, whether or not it is reloadable. Owner only. */
 static inline void *actor_module_state(struct actor *a)
 {
     return a->class->reloadable ? instance_of(a)->state : actor_state(a);

@@ -24,7 +24,7 @@
 #include "base/util/literals.h"
 #include "base/util/log/limits.h"
 
-enum { CLASS_CAPABILITY_NAMES_MAX = 1 << 20 }; /* including those of retired capabilities, which are never freed */
+enum { CLASS_CAPABILITY_NAMES_MAX = 1 << 20 }; /* the limit includes retired capabilities, which are never freed */
 
 static struct capability *class_find_capability(struct runtime *rt, const char *name)
 {
@@ -79,7 +79,7 @@ static void class_list(struct runtime *rt, struct class *c)
     atomic_store_explicit(bucket, c, memory_order_release);
 }
 
-/* Undoes class_list. The class keeps its `next` pointer, for a concurrent lookup that has reached it. */
+/* Removes a class from the lookup tables. Its `next` stays valid, because a concurrent lookup may have reached it. */
 static void class_unlist(struct runtime *rt, struct class *c)
 {
     _Atomic(struct class *) *at = &rt->buckets[c->salt % CLASS_BUCKETS];
@@ -149,7 +149,7 @@ bool runtime_retire_capability(struct runtime *rt, struct capability *capability
         _Atomic(struct capability *) *at = &rt->capabilities;
         while (*at != capability)
             at = &atomic_load(at)->next;
-        *at = atomic_load(&capability->next); /* its `next` stays valid, for a walk that has reached it */
+        *at = atomic_load(&capability->next); /* capability->next stays valid, for concurrent walks of the list */
         for (struct class *c = capability->classes; c != NULL; c = c->sibling)
             class_unlist(rt, c);
     }
@@ -188,16 +188,16 @@ static void class_lay_out(const struct runtime *rt, struct class *c)
     c->state_at =
         (uint32_t)(size % 16 != 0 || size == 0 ? sizeof(struct actor) : (sizeof(struct actor) + 15) / 16 * 16);
     c->guard_bytes = guard_bytes_after(rt, c->state_at + size);
-    if (c->reloadable) { /* the size is 0, and the guard follows the separate state */
+    if (c->reloadable) { /* the state is allocated separately, with its guard bytes, so `size` is 0 */
         c->state_at += (uint32_t)sizeof(struct instance);
         c->guard_bytes = 0;
     }
     c->id_at = c->state_at + size + c->guard_bytes + c->state_ops->extra_bytes;
     if (c->module->ops.awake)
-        c->id_at += (uint32_t)sizeof(uint32_t); /* for shard_note_start */
+        c->id_at += (uint32_t)sizeof(uint32_t); /* room for the tick of the process's start (shard_note_start) */
 }
 
-/* Applies the node's defaults, and enables the passivation scan if the class has an idle timeout. */
+/* Sets a class's mailbox limit and idle timeout from its module or the node's defaults, and adapts the idle scan. */
 static void class_set_limits(struct runtime *rt, struct class *c)
 {
     const mesh_module *ops = &versions_latest(c->module)->ops;
@@ -251,7 +251,7 @@ static struct class *class_add(struct runtime *rt, uint64_t hash, const struct m
     return c;
 }
 
-/* Finds or creates the class of two names, and records in *names which of them are registered. */
+/* Finds or creates the class for two names. Sets names->module and ->capability if it had to look them up. */
 static int class_make(struct runtime *rt, struct absent_names *names, struct class **class)
 {
     const uint64_t hash = class_hash_names(rt, names->module_name, names->capability_name);
@@ -298,7 +298,7 @@ static ON_PATH uint32_t class_cache_index(const char *module, const char *capabi
     return (uint32_t)((uintptr_t)module + (uintptr_t)capability * 8) * 0x9e3779b1U / (UINT32_MAX / CLASS_CACHE + 1);
 }
 
-/* The slow path of runtime_class, which fills a cache. */
+/* The slow path of runtime_class: finds or creates the class, and puts it into the calling thread's cache. */
 static OFF_PATH int class_look_up(struct runtime *rt, struct worker *w, const char *module, const char *capability,
                                   struct class **class)
 {
@@ -312,7 +312,7 @@ static OFF_PATH int class_look_up(struct runtime *rt, struct worker *w, const ch
         *class = absent_class(rt, &names);
         (*class)->known = known;
     }
-    /* An unlisted class is looked up again each time, because its capability may appear. */
+    /* A class with the index CLASS_UNLISTED is not cached, because its capability may yet appear in the cluster. */
     const uint32_t index = class_cache_index(module, capability);
     if (w == NULL && rc == MESH_OK) {
         atomic_store_explicit(&rt->recent_classes[index], *class, memory_order_release);

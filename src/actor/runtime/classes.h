@@ -3,10 +3,10 @@
  * Entries are added at registration or the first call and live as long as the node, so pointers to them stay valid. A
  * class is absent if this node lacks its module or capability. It is then not registered here: see absent.h.
  *
- * Calls count no references, so a capability that was removed cannot be freed. It is retired instead: it leaves the
- * lists, and gives up its shard table and the indexes of its classes, which are the scarce parts. A stale pointer then
+ * Calls take no reference to a capability, so a removed capability cannot be freed. It is retired instead: it leaves
+ * the lists, and gives up its shard table and its classes' indexes, which are the scarce parts. A stale pointer then
  * finds shards that are not held, and classes with the index CLASS_UNLISTED. Adding the name again revives the same
- * objects. A walk of runtime->capabilities needs no lock, and may meet a retired capability, or one twice. */
+ * objects. A walk of runtime->capabilities needs no lock, but may see a retired capability, or the same one twice. */
 #ifndef ACTOR_RUNTIME_CLASSES_H
 #define ACTOR_RUNTIME_CLASSES_H
 
@@ -33,7 +33,7 @@ enum {
 struct class_cache_entry {
     const char *module;
     const char *capability;
-    struct class *class; /* if absent, the worker keeps its stock of references: class_set_keeper */
+    struct class *class; /* if the class is absent, this entry holds references to it (class_set_keeper) */
     bool literal;        /* both names are string literals, so their text need not be compared */
 };
 
@@ -50,15 +50,15 @@ mesh_module runtime_read_module(const mesh_module *given);
 
 /* The functions below are thread-safe. The caller must not hold runtime->lock. */
 
-/* Adds all modules or none. MESH_EEXISTS: modules[*clash] has the name of another definition; clash may be NULL. */
+/* Registers all the modules, or none. MESH_EEXISTS: modules[*clash] redefines a name in use. clash may be NULL. */
 int runtime_add_modules(struct runtime *rt, const mesh_module *const *modules, size_t count, size_t *clash);
 
-/* Adds a capability whose name is new, or revives a retired one with the same shard count. MESH_ENOMEM. MESH_ELIMIT:
- * there are no indexes for its classes. */
+/* Adds a capability whose name is new, or revives a retired one with the same shard count. Fails with MESH_ENOMEM, or
+ * with MESH_ELIMIT if its classes would exceed CLASSES_MAX, or the node has too many capability names. */
 int runtime_add_capability(struct runtime *rt, const char *name, uint32_t shards, struct capability **capability);
 
-/* Retires a capability, unless a shard is held or has a process. Its statistics pass to CLASS_UNLISTED. No other node
- * may have it, because no route to it may stay cached. */
+/* Retires a capability, and adds its statistics to those of CLASS_UNLISTED. Returns false if a shard is held or has a
+ * process. Call it only if no other node has the capability, because no route to it may stay cached. */
 bool runtime_retire_capability(struct runtime *rt, struct capability *capability);
 
 /* The number of classes that count towards CLASSES_MAX. */
@@ -67,13 +67,13 @@ uint32_t runtime_classes_listed(struct runtime *rt);
 /* Returns the class with this index, or NULL. May also be called under runtime->lock. */
 const struct class *runtime_class_at(struct runtime *rt, uint32_t index);
 
-/* Finds or creates a class. It may be absent if the node is in a cluster; otherwise that is MESH_ENOMODULE or
- * MESH_ENOCAPABILITY. MESH_ELIMIT: CLASSES_MAX is reached. w: the running worker or NULL. The caller must hold no lock,
- * and passes the class to class_release (absent.h). */
+/* Finds or creates a class, which the caller must pass to class_release (absent.h). If the node lacks the module or the
+ * capability, a cluster node gets an absent class, and any other MESH_ENOMODULE or MESH_ENOCAPABILITY. MESH_ELIMIT:
+ * CLASSES_MAX is reached. w: the running worker or NULL. The caller must hold no lock. */
 int runtime_class(struct runtime *rt, struct worker *w, const char *module, const char *capability,
                   struct class **class);
 
-/* The fast path of runtime_class, which returns NULL if it misses. An absent class is borrowed, and may be outdated. */
+/* Returns a cached class, or NULL. Unlike runtime_class, takes no reference, and an absent class may be outdated. */
 struct class *runtime_cached_class(struct runtime *rt, struct worker *w, const char *module, const char *capability);
 
 /* Like runtime_class, for names from a peer: never returns an absent class, so there is nothing to release. */
@@ -82,7 +82,7 @@ int runtime_class_here(struct runtime *rt, const char *module, const char *capab
 /* Whether the class is durable on this node. */
 bool runtime_is_durable(struct runtime *rt, const char *module, const char *capability);
 
-/* Look up a capability or a module by name; NULL if there is none. The capability may be a retired one. */
+/* Look up a capability or a module by name; NULL if there is none. A retired capability is found too. */
 struct capability *runtime_capability(struct runtime *rt, const char *name);
 const struct module *runtime_module(struct runtime *rt, const char *name);
 

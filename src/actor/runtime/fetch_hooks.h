@@ -1,6 +1,7 @@
 /* Hooks for fetches: the only interface of the runtime and the durable layer to src/actor/fetch.
  *
- * A function that takes a coroutine c runs on it, inside the runtime, and owns its process. */
+ * A hook that takes a coroutine c runs on c, inside the runtime, and owns its process. A *transfer* is one attempt of a
+ * fetch. A *waiter* is a durable process whose saved fetches wait for a free slot (actor/fetch/waiters.h). */
 #ifndef ACTOR_RUNTIME_FETCH_HOOKS_H
 #define ACTOR_RUNTIME_FETCH_HOOKS_H
 
@@ -28,24 +29,24 @@ struct fetch_hooks {
 
     /* Handles and consumes a MESSAGE_FETCH. This hook and the next three need relations->transfers. */
     enum fate (*handle)(struct coroutine *c, struct message *m);
-    /* Whether the hook keeps m, a request to end, to send it again when the process has no transfer left. */
+    /* Whether m, a request to end the process, must wait for its transfers. If so, the hook keeps m and resends it. */
     bool (*delays_end)(struct coroutine *c, struct message *m);
-    /* A durable activation is about to end: withdraws the claims that were not sent, by changes to its rows.
-     * For any other process, in user code: cancels the new fetches of c->speculation, whose restore has failed. */
+    /* For a durable process that is about to end, marks its unsent fetches as not attempted in their rows. For any
+     * other process, runs as user code and cancels the fetches that a failed restore (c->speculation) has started. */
     void (*withdraw)(struct coroutine *c);
-    /* The process has ended. Any thread; w: the running worker or NULL. */
+    /* Called, on any thread, when the process has ended. w: the running worker or NULL. */
     void (*on_exit)(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason);
 
-    /* Runs after a durable process is loaded, before its due work. Takes up what the node holds for it, and returns
-     * whether it is a waiter (actor/fetch/waiters.h). This hook and the next two run only if has_waiters is set. */
+    /* Gives a loaded durable process, before its due work, the slots and transfers that the node has kept for it.
+     * Returns whether the process is a waiter. This hook and the next two run only if has_waiters is set. */
     bool (*resume)(struct coroutine *c);
-    /* Notes the Unix time of the process's next work. is_idle: it will not use any offer that it has seen. */
+    /* Records the Unix time of the process's next work. is_idle: it will not use the slots offered to it so far. */
     void (*on_agenda)(struct gate *g, uint64_t next_ms, bool is_idle);
     /* Returns the time of a waiter's next work, or 0 if the process is no waiter. Any thread. */
     uint64_t (*next_ms)(struct runtime *rt, const struct class *class, mesh_bytes id);
 
     struct fetches *context;
-    _Atomic bool has_waiters; /* relaxed: a process makes only itself a waiter, and a poll may miss that */
+    _Atomic bool has_waiters; /* some process is a waiter. Relaxed: each sets it for itself, and a poll may miss it */
 };
 
 static inline bool fetch_hooks_have_waiters(const struct fetch_hooks *hooks)

@@ -109,7 +109,7 @@ void module_fini(struct module *m)
 
 /* ---- Registration ---- */
 
-/* The caller holds runtime->lock. */
+/* Registers a new module. The caller holds runtime->lock. */
 static void modules_add(struct runtime *rt, const mesh_module *definition, bool has_versions)
 {
     struct module *m = must_calloc(1, sizeof *m);
@@ -170,8 +170,8 @@ void modules_fini(struct runtime *rt)
 
 /* ---- Replacement ---- */
 
-/* Returns a setting that a reload must not change, if the definition changes one; otherwise NULL. These settings decide
- * how states are kept, so the classes and the rows in the store depend on them. */
+/* If the definition changes a setting that a reload must keep, returns a phrase that names it; otherwise NULL. These
+ * settings decide how states are kept, so the classes and the rows in the store depend on them. */
 static const char *module_fixed_change(const struct module *m, const mesh_module *definition)
 {
     const mesh_module *old = &m->given;
@@ -189,7 +189,8 @@ static const char *module_fixed_change(const struct module *m, const mesh_module
     return !has_snapshots && (ops.conflict != NULL) != (old->conflict != NULL) ? "has conflict" : NULL;
 }
 
-/* Whether a definition makes a new version. An unchanged one does if it was refused, so that processes try it again. */
+/* Whether a definition makes a new version of m. An unchanged definition does too if the latest version has refused a
+ * process's state, so that the processes try it again. */
 static bool module_is_replaced_by(const struct module *m, const mesh_module *definition)
 {
     return !module_equals(&versions_latest(m)->declared, definition) || versions_have_refusal(m);
@@ -211,7 +212,7 @@ static int modules_check_replacement(struct runtime *rt, const mesh_module *cons
     return MESH_OK;
 }
 
-/* Adds a module or a version. may_replace: the reload was counted; a refusal since the check must not add one. */
+/* Adds a module, or a new version of it. Adds a version only if may_replace, which says that the reload was counted. */
 static void modules_install(struct runtime *rt, const mesh_module *definition, bool may_replace)
 {
     struct module *m = modules_find(rt, definition->name);

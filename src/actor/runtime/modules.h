@@ -31,7 +31,7 @@ void modules_add_builtin(struct runtime *rt, const mesh_module *definition);
  * MESH_ELIMIT. */
 int modules_replace(struct runtime *rt, const mesh_module *const *modules, size_t count, mesh_reason *why);
 
-/* Applies the settings of a module's new version to its classes. The caller holds runtime->lock. In classes.c. */
+/* Applies the limits of a module's new version to its classes (in classes.c). The caller holds runtime->lock. */
 void classes_update_limits(struct runtime *rt, const struct module *m);
 
 /* Frees the modules of a stopped runtime. */

@@ -98,7 +98,7 @@ static void runtime_set_default(uint32_t *value, uint32_t fallback)
         *value = fallback;
 }
 
-/* One worker for each usable core, as long as their loops leave half of the descriptors to sockets and the program. */
+/* Returns one worker per usable core, or fewer if their event loops would take over half of the file descriptors. */
 static uint32_t runtime_fitting_workers(struct logger *log)
 {
     const uint32_t cores = cpus_usable() < 256 ? cpus_usable() : 256, limit = descriptors_limit();
@@ -172,8 +172,8 @@ static int runtime_init_threads(struct runtime *rt)
     return threads_init(&rt->worker_threads, &options);
 }
 
-/* The limit covers max_suspended, plus the running and cached coroutines of all workers. The reserve also has one for
- * each spare thread, and one for the wait for each task, which is never refused. */
+/* Sizes the pool of coroutines. User code gets max_suspended, plus the running and cached ones of all workers. The
+ * reserve adds one for each spare thread, and one for each task, because waiting for a task is never refused. */
 static int runtime_init_coroutines(struct runtime *rt)
 {
     rt->coroutine_max = rt->options.max_suspended + 2 * rt->options.workers + rt->options.max_threads;
@@ -215,7 +215,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->log_overdue = (struct log_limit)LOG_LIMIT(10);
     rt->log_cycles = (struct log_limit)LOG_LIMIT(10);
     rt->log_crashes = (struct log_limit)LOG_LIMIT(20);
-    rt->log_errors = (struct log_limit)LOG_LIMIT(1000); /* generous, since each line names a lost id */
+    rt->log_errors = (struct log_limit)LOG_LIMIT(1000); /* high, since each line names an id that has lost data */
     rt->log_refusals = (struct log_limit)LOG_LIMIT(20);
     rt->log_tasks = (struct log_limit)LOG_LIMIT(20);
     rt->log_conversions = (struct log_limit)LOG_LIMIT(10);
@@ -341,7 +341,7 @@ int runtime_stop(struct runtime *rt)
     runtime_close_shards(rt);
     enum { RUNTIME_STORE_POLL_MS = 250 };
     bool quiet, ending = true, waits = false, waited;
-    /* Repeat while processes end, shorten their mailboxes or wait for the store, and once more after that wait. */
+    /* Keep waiting while processes end, mailboxes shrink or the store is busy, and for one more round after that. */
     do {
         const uint64_t live = runtime_live(rt), queued = live > 0 ? closing_find_work(rt).queued : 0;
         quiet = runtime_drain(rt, ending ? rt->options.drain_ms : RUNTIME_STORE_POLL_MS);
@@ -390,7 +390,7 @@ void runtime_end_threads(struct runtime *rt)
         threads_fini(&rt->worker_threads);
     helpers_fini(rt);
     trim_stop(rt->trim);
-    watchdog_fini(&rt->watchdog); /* only now: a worker may have woken it in its last turn */
+    watchdog_fini(&rt->watchdog); /* last, because a worker may have woken the watchdog just before it exited */
 }
 
 void runtime_fini(struct runtime *rt)

@@ -67,9 +67,9 @@ struct worker;
 /* Hooks into the cluster, for messages whose shard this node does not hold. Set before the first call. If take is NULL,
  * such messages fail with MESH_EMOVED.
  *
- * take is called without a lock; w is the running worker, entered, or NULL. On success it owns r->message, and later
- * passes it to route_to_id, ticket_end or message_unref. It must not keep r, or anything else that r points to.
- * r->permit is nonzero for a message that a mailbox had accepted. */
+ * `take` is called without a lock; w is the running worker, after worker_enter, or NULL. On success the hook owns
+ * r->message, and later passes it to route_to_id, ticket_end or message_unref. It must not keep r, or anything else
+ * that r points to. r->permit is nonzero if a mailbox had already accepted the message. */
 struct routing_hooks {
     void *context;
     int (*take)(void *context, struct worker *w, const struct route *r);
@@ -78,15 +78,16 @@ struct routing_hooks {
                        const struct deadlock_probe *q);
     /* Sends a copy of a deadlock probe to the node of the server that r calls. */
     void (*send_server_probe)(void *context, const struct route *r, const struct deadlock_probe *q);
-    /* Whether earlier requests for an id may be queued behind `take`, so that a new one must follow them. Called only
-     * while `waiting` is not 0. */
+    /* Whether earlier requests for an id may still wait in the cluster layer, so that a new request must go through
+     * `take` to stay behind them. Called only while `waiting` is not 0. */
     bool (*has_waiting)(void *context, const struct class *class, mesh_bytes id);
     /* Called when a closed mailbox that has refused a request is reopened or removed. */
     void (*reopened)(void *context, const struct class *class, uint32_t shard);
     /* Whether any node of the cluster has a capability. Called without a lock. */
     bool (*has_capability)(void *context, const char *name);
     uint64_t hash; /* identifies this node in deadlock probes */
-    /* Decremented with release after a request was delivered; pairs with the acquire in routing_has_waiting. */
+    /* Counts the requests that wait in the cluster layer. The decrement after a delivery is a release, which pairs with
+     * the acquire in routing_has_waiting. */
     _Atomic uint32_t waiting;
 };
 
@@ -99,14 +100,14 @@ static inline bool routing_has_waiting(struct routing_hooks *e)
 /* Hooks for messages, monitors and links to remote processes. Set before the first call. If they are NULL, every remote
  * process counts as dead, with the reason :noconnection.
  *
- * Relations identify processes by number, so a linked or monitored remote process gets a proxy pid. It is valid while a
- * relation or message has it, and is never reused. Messages from such a process are ordinary signals.
+ * Links and monitors identify processes by number, so a linked or monitored remote process gets a local *proxy pid*.
+ * That is valid while a relation or a message uses it, and is never reused. Messages from it are ordinary signals.
  *
  * All hooks are called without a lock, on any thread, and do not suspend. */
 struct remote_hooks {
     void *context;
-    /* Returns whether the link to a node has room for a message with this many bytes of payload, or there is no link.
-     * The other hooks queue infos and casts regardless of that, so ask first. Takes only leaf locks. */
+    /* Whether the link to a node has room for a message with this many bytes of payload; true if there is no link. Call
+     * it before sending an info or a cast, which the other hooks queue unchecked. Takes only leaf locks. */
     bool (*admit)(void *context, mesh_bytes node, size_t bytes, enum send_rank rank);
     /* Sends an info, or an exit signal that is not from a link. signal->from: the sender, or 0. MESH_EBUSY: too many
      * messages wait for a connection; MESH_EINVAL: the pid is invalid; MESH_ENOMEM. */
@@ -118,15 +119,16 @@ struct remote_hooks {
     int (*relate)(void *context, const mesh_pid *pid, const struct signal *signal, uint64_t *number);
     /* Sends a DEMONITOR, UNLINK, DOWN or EXIT to a proxy pid. Succeeds even if the relation is gone. */
     int (*signal)(void *context, uint64_t number, const struct signal *signal);
-    /* Called when an UNLINK or a link's EXIT from a proxy pid has been handled or refused. Until then the receiver may
-     * look up that link. */
+    /* Called when an UNLINK or a link's EXIT from a proxy pid has been handled or refused. Until then the link must be
+     * kept, because the receiver may look it up. */
     void (*settled)(void *context, uint64_t number);
     /* Calls a server on behalf of the process `from` (0: none), or casts if m is NULL. Takes m and w like
      * routing_hooks.take, and sets *number to identify the call. Fails like `send`, with MESH_ESTOPPING, or with
      * MESH_EBUSY if too many calls are pending or the link has no room for a call. */
     int (*call)(void *context, struct worker *w, const struct call_server *to, uint64_t from, struct message *m,
                 uint64_t *number);
-    /* Encodes a call's id for find_call_monitor on the server's node. MESH_ENOPROCESS: it has ended; MESH_ENOMEM. */
+    /* Encodes a remote call's id, for find_call_monitor on the server's node. Fails with MESH_ENOPROCESS if the call
+     * has ended, or with MESH_ENOMEM. */
     int (*put_call_id)(void *context, uint64_t number, mesh_buf *out);
     /* Finds the monitor (`from` and `ref` of the message) under which a remote call arrived. False: there is none. */
     bool (*find_call_monitor)(void *context, mesh_term call_id, uint64_t *from, uint64_t *ref);
@@ -138,34 +140,34 @@ struct runtime {
     /* Constant after runtime_init. */
     mesh_node_options options; /* with all defaults filled in */
     char name[MESH_NAME_SIZE];
-    size_t name_size;       /* with its NUL */
-    uint32_t creation;      /* the creation in this node's pids */
+    size_t name_size;       /* the length of `name`, including its NUL */
+    uint32_t creation;      /* tells this run of the node from earlier runs in its pids, as in Erlang */
     struct siphash_key key; /* the secret hash key of the id table */
-    uint32_t max_relations; /* RELATIONS_MAX, except in tests */
+    uint32_t max_relations; /* the most monitors, groups or topics per process: RELATIONS_MAX, except in tests */
     struct worker *workers;
     uint32_t worker_count;
     struct state_kinds kinds;
-    struct state *state;     /* opaque here: actor/state/state.h */
-    struct durable *durable; /* opaque here: actor/durable/durable.h */
+    struct state *state; /* the data of the snapshot layer, which the runtime does not access (actor/state/state.h) */
+    struct durable *durable; /* the data of the durable layer, likewise opaque (actor/durable/durable.h) */
     uint64_t started_ns;
     uint64_t wall_ns;              /* the Unix time at which clock_now_ns was 0, as measured at the start */
-    void *owner;                   /* the mesh_node */
-    struct simulation *simulation; /* runs the workers turn by turn; NULL: threads do */
+    void *owner;                   /* the mesh_node that contains this runtime */
+    struct simulation *simulation; /* the test kit, which runs the workers on one thread; NULL outside it */
     struct routing_hooks routing;
     struct remote_hooks remote;
     struct client_hooks clients;
     struct fetch_hooks fetches;
 
     struct logger log;
-    bool uses_log_queue;                      /* base/util/log/log_queue.h */
-    struct limits *limits;                    /* counts refusals: base/util/log/limits.h */
-    struct log_limit log_bad_values;          /* for handlers that fail on a bad value: bad_value.h */
-    struct log_limit log_unanswered;          /* for timeouts of handlers' calls */
-    struct log_limit log_overdue;             /* for overdue processes: overdue.h */
-    struct log_limit log_cycles;              /* for deadlocks */
-    struct log_limit log_crashes, log_errors; /* for warnings and errors about one process */
-    struct log_limit log_refusals, log_tasks; /* for refused messages and failed tasks in C++ */
-    struct log_limit log_conversions;         /* for values that would change when read back */
+    bool uses_log_queue;             /* runtime_start has opened the log queue, so runtime_fini must close it */
+    struct limits *limits;           /* counts how often each limit was reached (base/util/log/limits.h) */
+    struct log_limit log_bad_values; /* limits the warnings about handlers that fail on a client's value */
+    struct log_limit log_unanswered; /* limits the warnings about handlers' calls that time out */
+    struct log_limit log_overdue;    /* limits the warnings about processes that delay a move or a reload (overdue.h) */
+    struct log_limit log_cycles;     /* limits the reports of deadlocks */
+    struct log_limit log_crashes, log_errors; /* limit the other warnings, and the errors, about single processes */
+    struct log_limit log_refusals, log_tasks; /* limit the reports of refused messages, and of failed C++ tasks */
+    struct log_limit log_conversions;         /* limits the warnings about values that would change when read back */
     struct id_table table;                    /* all processes, by class and id */
     struct pids pids;
     _Alignas(64) struct slab_pool cells;  /* the memory of actors */
@@ -174,21 +176,21 @@ struct runtime {
     _Alignas(64) struct backlog backlog;
     struct trim *trim;
     struct stack_pool stacks;
-    struct threads worker_threads; /* includes the spares that replace the thread of an overrunning handler */
-    struct threads threads;        /* for the node's own jobs. A direct caller must bound its own jobs */
+    struct threads worker_threads; /* run the workers; includes spares that take over from overrunning handlers */
+    struct threads threads;        /* run the node's own jobs. Code that uses this pool directly must limit its jobs */
     struct helpers helpers;
     struct backgrounds backgrounds;
     _Alignas(64) struct backoff backoff;
     struct crash_groups *crash_groups;
-    struct quarantine *quarantine; /* opaque here: quarantine.h */
-    struct reloads *reloads;       /* opaque here: versions.h. NULL unless the node is reloadable */
+    struct quarantine *quarantine; /* the ids whose handlers have crashed a node (crash/quarantine.h) */
+    struct reloads *reloads;       /* the record of reloads (reload/versions.h); NULL unless the node is reloadable */
     struct state_pins *pins;
     struct lru lru;
     struct absent_table *absent;
     struct registered registered;
     struct capability *_Atomic supervised; /* the capability of supervised processes; created on first use */
-    pthread_mutex_t supervised_lock;       /* guards that creation and the next field */
-    struct pending_spec *pending_specs;    /* for supervisors that are starting: supervisor_start.c */
+    pthread_mutex_t supervised_lock;       /* guards the creation of `supervised`, and pending_specs */
+    struct pending_spec *pending_specs; /* the specifications of supervisors that are starting (supervisor_start.c) */
     struct watchdog watchdog;
     struct samples samples;
     struct crash_state crash;
@@ -205,63 +207,63 @@ struct runtime {
     uint32_t module_count;
     uint32_t classes_listed;                 /* the number of classes that have an index */
     _Atomic uint32_t class_count;            /* the number of indexes that were ever used */
-    _Atomic(struct class *) *class_by_index; /* CLASSES_MAX entries: see runtime_class_at */
+    _Atomic(struct class *) *class_by_index; /* all classes by index (CLASSES_MAX entries), for runtime_class_at */
     _Atomic(struct class *) buckets[CLASS_BUCKETS];
-    _Atomic(struct class *) recent_classes[CLASS_CACHE]; /* the cache of threads that run no worker; not locked */
-    _Atomic uint32_t known;                              /* the number of modules and capabilities added */
+    _Atomic(struct class *) recent_classes[CLASS_CACHE]; /* the lock-free class cache for threads that run no worker */
+    _Atomic uint32_t known; /* counts added modules and capabilities; a change outdates cached absent classes */
 
     /* Read by every call and rarely written, so kept apart from the counters below. */
     _Alignas(64) _Atomic bool stopping; /* new calls are refused */
-    _Atomic uint32_t leaving;           /* see runtime_is_leaving */
+    _Atomic uint32_t leaving;           /* the number of drains, stops and removals of capabilities in progress */
     struct lease lease;
-    _Atomic bool ending;                 /* threads leave their workers */
-    _Atomic uint32_t partition_tick;     /* other nodes may change local states since this tick; 0: no partition */
-    _Atomic uint32_t quarantine_records; /* while 0, no id is quarantined */
+    _Atomic bool ending;                 /* tells the worker threads to exit */
+    _Atomic uint32_t partition_tick;     /* the tick at which a network partition began; 0: there is none */
+    _Atomic uint32_t quarantine_records; /* the number of quarantine records; while it is 0, lookups are skipped */
     _Atomic bool passivates;             /* some class has an idle timeout */
     _Atomic uint64_t round_ns;           /* the period of the passivation scan */
-    _Atomic(struct class_stats *) *shared_stats; /* CLASS_INDEXES entries, for plain threads: stats.h */
-    _Atomic(struct spans *) spans;               /* handlers' spans (tracing.h). Set once; NULL: none are recorded */
+    _Atomic(struct class_stats *) *shared_stats; /* by class index, the statistics that plain threads count (stats.h) */
+    _Atomic(struct spans *) spans; /* collects handlers' trace spans (tracing.h). Set once; NULL: none are recorded */
 
     _Alignas(64) struct spin coroutines_lock;
-    struct coroutine **coroutines; /* by index; coroutine_count entries are filled */
+    struct coroutine **coroutines; /* all coroutines by index; coroutine_count entries are filled */
     uint32_t coroutine_count;
-    uint32_t coroutine_max;           /* the limit for the waits of user code */
-    uint32_t coroutine_capacity;      /* including the node's reserve: coroutine.h */
-    _Atomic uint32_t coroutines_live; /* written under the lock; relaxed */
+    uint32_t coroutine_max;           /* the most coroutines that user code may occupy by waiting */
+    uint32_t coroutine_capacity;      /* coroutine_max plus a reserve for the node's own waits (coroutine.h) */
+    _Atomic uint32_t coroutines_live; /* the coroutines in use; written under coroutines_lock. Relaxed */
     struct coroutine *coroutines_free;
 
     struct spin thread_slots_lock;
     struct thread_slot *thread_slots; /* a list that only grows */
 
-    /* Read for every enqueued process, and written only by idle workers. */
+    /* These fields are read whenever a process is enqueued, and written only by idle workers. */
     _Alignas(64) _Atomic uint32_t polling; /* index + 1 of the spinning worker; 0: none */
-    _Atomic uint32_t sleepers;             /* workers that sleep until they are woken */
-    _Atomic uint32_t napping_workers;      /* workers that sleep for at most NAP_NS */
+    _Atomic uint32_t sleepers;             /* the number of workers that sleep until they are woken */
+    _Atomic uint32_t napping_workers;      /* the number of workers that sleep for at most NAP_NS */
 
-    /* Written by the calls of plain threads, such as the gateway's. One call fetches the line once for all of them. */
+    /* Calls from plain threads, such as the gateway's, write these fields. They share a cache line to save misses. */
     _Alignas(64) _Atomic uint64_t async; /* asynchronous calls that are not complete */
-    _Atomic uint64_t callers;            /* plain threads in a call, and others that a stop must wait for */
-    _Atomic uint64_t started;            /* processes that plain threads have started; workers count their own */
-    _Atomic uint32_t next;               /* round-robin counter for work from plain threads */
+    _Atomic uint64_t callers; /* counts the plain threads in a call, and other threads that a stop must wait for */
+    _Atomic uint64_t started; /* processes that plain threads have started; workers count their own */
+    _Atomic uint32_t next;    /* round-robin counter for work from plain threads */
 
-    /* Each of these groups has its own frequent writers, and so its own line. */
+    /* Each group below is written often, and by different threads, so each has its own cache line. */
     _Alignas(64) _Atomic uint32_t on_durable; /* coroutines that wait for a durable process to reply or start */
-    _Alignas(64) _Atomic uint64_t limited;    /* live processes, if there is a limit (max_processes) */
-    _Alignas(64) _Atomic uint64_t refs;       /* the last number of a reference or timer */
+    _Alignas(64) _Atomic uint64_t limited;    /* counts live processes against max_processes, if that is set */
+    _Alignas(64) _Atomic uint64_t refs;       /* the last number that was given to a reference or a timer */
     _Alignas(64) _Atomic uint64_t tasks;      /* tasks that have not ended */
-    _Atomic uint32_t services;                /* tasks from mesh_spawn_service; relaxed */
+    _Atomic uint32_t services;                /* the running tasks from mesh_spawn_service. Relaxed */
     _Alignas(64) _Atomic uint64_t blocking;   /* functions that block a helper thread */
     _Atomic uint32_t probes;                  /* deadlock probes queued at workers */
     _Atomic uint64_t stuck;                   /* handlers that were reported as stuck */
     _Alignas(64) _Atomic uint64_t epoch;      /* the latest epoch that was returned or observed: epochs.h */
-    _Atomic uint64_t ahead_us;                /* the sum of the epoch clock's jumps */
+    _Atomic uint64_t ahead_us;                /* how far the epoch clock has jumped ahead of the node's own, in total */
     _Atomic uint64_t min_token;               /* a lower bound for the fencing tokens of all shards */
 
     struct discards discards;
 };
 
-/* Whether the node drains, stops, or removes a capability. Each of these adds 1 before it can cause an error, and -1
- * when it is over. Relaxed: the lock or flag that causes the error publishes it. */
+/* Whether the node is draining, stopping, or removing a capability. Each increments `leaving` before it can cause an
+ * error, and decrements it at its end. Relaxed: the lock or flag that causes the error also publishes the count. */
 static inline bool runtime_is_leaving(const struct runtime *rt)
 {
     return __builtin_expect(atomic_load_explicit(&rt->leaving, memory_order_relaxed) != 0, 0);
@@ -282,7 +284,7 @@ MUST_CHECK int runtime_start(struct runtime *rt);
  * MESH_ESTUCK: no progress for drain_ms; it may be called again. */
 int runtime_stop(struct runtime *rt);
 
-/* Makes every worker run `deliver` with the item of a message, which it must free. May skip some without memory. */
+/* Makes every worker run `deliver`, which must free the message that p is part of. Skips workers if out of memory. */
 void runtime_defer_to_all(struct runtime *rt, void (*deliver)(struct worker *w, struct deferred *p));
 
 /* The next three functions are parts of runtime_stop, for the emergency drain. */
@@ -290,7 +292,7 @@ void runtime_defer_to_all(struct runtime *rt, void (*deliver)(struct worker *w, 
 /* Ends the hold on every shard, and asks all processes to end. That interrupts their suspended handlers. */
 void runtime_close_shards(struct runtime *rt);
 
-/* Refuses new calls, and waits for the pending ones of plain threads and mesh_call_async, without interrupting any. */
+/* Refuses new calls, and waits until until_ns for those of plain threads and mesh_call_async. Interrupts no call. */
 void runtime_finish_calls(struct runtime *rt, uint64_t until_ns);
 
 /* Like runtime_stop, but gives up after timeout_ms, and does not wait for processes that have crashed. */

@@ -35,32 +35,32 @@ struct signal;
 struct worker;
 
 struct state_ops {
-    uint32_t extra_bytes; /* reserved for the kind in each actor, between the state and the id */
+    uint32_t extra_bytes; /* the bytes that each actor reserves for this kind of state, between the state and the id */
     bool in_memory;       /* saved states are in this node's memory, and move with their shard */
 
     /* ---- Start and end of a process ---- */
 
-    /* Whether there is capacity to start a process for a call. Only the durable kind has it. */
+    /* Whether there is capacity to start a process for a call. Only the durable kind sets this member. */
     bool (*may_start)(struct runtime *rt);
-    /* Whether the start for m has to wait for capacity. If so, m is back in the mailbox, and with ACTOR_GONE, the
-     * kind owns the actor and schedules it later. */
+    /* Whether the start for m has to wait for capacity. If so, m is back in the mailbox. If *fate is then ACTOR_GONE,
+     * the caller has lost ownership of the actor, which this layer schedules later. */
     bool (*defer_start)(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
-    /* Loads the saved state into the process, or only prepares its deletion if `discard` is set. MESH_ENOPROCESS: there
-     * is none. */
+    /* Loads the saved state into the process, or only prepares its deletion if `discard` is set. Returns
+     * MESH_ENOPROCESS if no state is saved. */
     int (*restore)(struct coroutine *c, struct actor *a, bool discard);
     /* Saves the state, and logs and counts a failure. is_last: the process ends whatever the outcome, so the limits
      * that would keep it running do not apply. False: the process still has the only copy of its state. */
     bool (*save)(struct coroutine *c, struct actor *a, bool is_last);
-    /* For a strict test: passivates the idle process, restores it, and handles m. The snapshot is not saved, so a kill
-     * or a crash loses as much as it would have lost otherwise. NULL if passivating saves nothing new. */
+    /* For a strict test: passivates the idle process, restores it, and handles m. The snapshot is not saved, so a later
+     * kill or crash loses as much as without this rehearsal. NULL if a passivation would save nothing new. */
     enum fate (*rehearse)(struct coroutine *c, struct actor *a, struct message *m);
-    /* Deletes the saved state. request: the MESSAGE_FORGET, which it may fail, or NULL for mesh_stop. */
+    /* Deletes the saved state. request: the MESSAGE_FORGET, which gets the error of a failure; NULL for mesh_stop. */
     void (*forget)(struct coroutine *c, struct actor *a, struct message *request);
     /* Whether the process must not be passivated: a save is in flight, or its snapshot could not be kept.
      * has_timed_out: the only reason to passivate it is its idle timeout. */
     bool (*is_busy)(struct runtime *rt, const struct actor *a, bool has_timed_out);
-    /* Runs first when a process ends, and waits until its pending output is sent. False: it is durable, and its
-     * state may differ from the saved one. */
+    /* Runs first when a process ends, and waits until its pending output is sent. Returns false if the process is
+     * durable and its state may differ from the saved state. */
     bool (*flush)(struct coroutine *c, struct actor *a);
     /* Called when an ending process is about to refuse `failed` (may be NULL) and the list `refused`. */
     void (*on_dropped)(struct runtime *rt, struct actor *a, const struct message *failed,
@@ -68,17 +68,17 @@ struct state_ops {
 
     /* ---- Moves and merges ---- */
 
-    /* Ends the process for the MESSAGE_RELEASE m, and passes its state to the shard's release. */
+    /* Ends the process because its shard moves (m is the MESSAGE_RELEASE), and hands its state to that move. */
     enum fate (*release)(struct coroutine *c, struct actor *a, struct message *m, const struct process_ending *e);
     /* Called for a MESSAGE_RELEASE or MESSAGE_ANSWER that will not be handled. Does not consume m. w may be NULL. */
     void (*refuse)(struct runtime *rt, struct worker *w, const struct class *class, struct message *m);
-    /* Runs before a process's first message in a partition, and then at intervals, to tell reads from changes. */
+    /* Hashes the state during a partition, so that a merge can tell whether later messages have changed it. */
     void (*baseline)(struct coroutine *c, struct actor *a);
     /* Handles m for a process with ACTOR_COMPARES: first merges a state that another node has saved meanwhile. */
     enum fate (*compare)(struct coroutine *c, struct actor *a, struct message *m);
     /* Merges the conflicting state in m, and consumes m. */
     enum fate (*merge)(struct coroutine *c, struct actor *a, struct message *m);
-    /* Returns the conflicting state in m to the cluster, because its process has ended. Does not consume m. */
+    /* Gives the conflicting state in m back to the cluster layer, since its process has ended. Does not consume m. */
     void (*requeue)(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m);
 
     /* ---- Durable steps. The runtime calls most of them only while the coroutine or the message has a gate ---- */
@@ -89,22 +89,23 @@ struct state_ops {
     enum fate (*handle)(struct coroutine *c, struct actor *a, struct message *m);
     /* Ends the step without its save, and consumes m, which may be NULL. */
     enum fate (*fail)(struct step *s, enum step_cause cause, struct message *m, int error);
-    /* Called before a restore whose process survives a refusal (reload.h). The step is not saved until it ends. */
+    /* Sets a savepoint before a restore that may be undone (reload.h). Nothing is saved until the step ends. */
     struct savepoint_speculation *(*begin_speculation)(struct coroutine *c);
-    /* Called after that restore. Unless `accepted`, undoes what it did in the step, which may make the step void. */
+    /* Ends that restore. Unless `accepted`, undoes its changes in the step, which may force the step to fail. */
     void (*end_speculation)(struct coroutine *c, struct savepoint_speculation *spec, bool accepted);
-    /* Run as user code before and after a handler, on a node that checks its handlers: durable/step_digest.c. */
+    /* Detect whether a handler has changed the state or the rows, for the hazard checks of guard_states. `digest` runs
+     * before the handler and `has_changed` after it, both as user code (durable/step_digest.c). */
     struct step_digest (*digest)(struct step *s);
     bool (*has_changed)(struct step *s, const struct step_digest *before);
-    /* Called before the handler suspends. call: the call that it makes, which must not overtake its output; or NULL. */
+    /* Called before the handler suspends. call: the handler's call, if any, which must not overtake its output. */
     void (*on_suspend)(struct worker *w, struct coroutine *c, const struct dispatch *call);
     /* Called when the handler has an effect that a refused save cannot undo. */
     void (*on_effect)(const struct coroutine *c);
-    /* Called when user code sends a message, whether or not it has a receiver. */
+    /* Called when user code sends a message, even if the message has no receiver. */
     void (*on_send)(const struct coroutine *c);
-    /* Called when a full link refuses a message that user code sends. */
+    /* Called when a message from user code is refused because the link to its node is full. */
     void (*on_full_link)(const struct coroutine *c);
-    /* These queue the handler's output until its state is saved. */
+    /* These queue a handler's casts, signals and replies until its state is saved. */
     int (*cast)(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request);
     int (*cast_to_server)(struct coroutine *c, const struct call_server *to);
     int (*signal)(struct coroutine *c, const mesh_pid *pid, const struct signal *signal);
@@ -118,15 +119,15 @@ struct state_ops {
     int (*load)(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed);
     /* Called when the process has started from the loaded snapshot. */
     void (*on_restored)(struct runtime *rt, struct actor *a);
-    /* Writes and deletes the snapshot. MESH_EMOVED: the stored one is a later state of another activation. */
+    /* Write and delete the snapshot. MESH_EMOVED: another activation has stored a later state. */
     int (*put)(struct runtime *rt, struct actor *a, struct saved_state *state);
     int (*remove)(struct runtime *rt, struct actor *a);
-    /* Completes the version of a state that moves to another node. If it may replace a stored snapshot that `conflict`
-     * is to get, that is read into `rival`. */
+    /* Fills in state->version before the state moves to another node. If the state may replace a stored snapshot that
+     * the module's `conflict` callback should see, reads that snapshot into `rival`. */
     void (*prepare_move)(struct runtime *rt, struct actor *a, struct saved_state *state, mesh_buf *rival);
-    /* Saves a state from another node: see state_adopt. */
+    /* Saves a state from another node, unless the saved state wins. state_adopt has the errors and `conflict`. */
     int (*adopt)(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
-    /* Completes the version of the process's own state. False: `incoming` is a copy of a state that it has had. */
+    /* Fills in own->version before a merge. False: `incoming` is only a copy of a state that the process has had. */
     bool (*prepare_merge)(struct runtime *rt, struct actor *a, struct saved_state *own,
                           const struct saved_state *incoming);
     /* Called after the process's state has been merged with `incoming`. */
@@ -138,12 +139,13 @@ struct state_kinds {
     const struct state_ops *none;
     const struct state_ops *snapshots; /* memory or store */
     const struct state_ops *durable;
-    /* Whether a stopping node waits for its store, which has a deadline of its own. */
+    /* Whether a stopping node must keep waiting for its store, which has a deadline of its own. */
     bool (*delays_stop)(struct runtime *rt);
-    /* Run before a process of an `.awake` module starts for m, and when it ends: stored/awake_beacon.h. */
+    /* Record in the store that an `.awake` process is starting for m, or ending (stored/awake_beacon.h). begin_awake
+     * returns false if m is an outdated MESSAGE_WAKE, which must not start the process. */
     bool (*begin_awake)(struct coroutine *c, const struct message *m);
     void (*end_awake)(struct coroutine *c);
-    /* Restarts the processes that have an awake beacon and are not running: durable/awake_restart.h. */
+    /* Restarts the `.awake` processes that are recorded as running but are not (durable/awake_restart.h). */
     void (*restart_awake)(struct runtime *rt, uint32_t delay_ms);
     /* `wrap` adds the type checks to a new module, under runtime->lock. `before_save` must succeed before a snapshot is
      * written, and may block. Both are NULL without a built-in store: durable/schemas/schemas.h. */
