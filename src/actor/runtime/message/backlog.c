@@ -25,7 +25,7 @@ static ON_PATH uint64_t backlog_bytes(struct runtime *rt)
            atomic_load_explicit(&rt->messages.taken, memory_order_relaxed) * sizeof(struct message);
 }
 
-/* Timers are messages too, but have their own limit. They are subtracted only if the bound seems exceeded. */
+/* Whether queued messages exceed max_bytes. Timers have their own limit, so they are subtracted, but only if needed. */
 static bool backlog_exceeds(struct runtime *rt, uint64_t max_bytes)
 {
     const uint64_t bytes = backlog_bytes(rt);
@@ -37,7 +37,7 @@ bool backlog_is_full(struct runtime *rt)
     return backlog_exceeds(rt, rt->backlog.max_bytes);
 }
 
-/* A mailbox that is configured to hold more than the bound raises the bound for itself. */
+/* Returns the bound for a class's mailboxes (NULL: the node's bound). A very large max_mailbox raises the bound. */
 static uint64_t backlog_bound_of(const struct runtime *rt, const struct class *class)
 {
     const uint64_t own_bytes = class != NULL ? 2 * (uint64_t) class->max_mailbox * sizeof(struct message) : 0;

@@ -4,7 +4,7 @@
  * holds BACKLOG_MAX_BYTES, each mailbox accepts only BACKLOG_SHORT messages. Processes that keep up are then served as
  * before, so those that fill the node cannot lock out the others.
  *
- * The message pool counts messages by the batch. Only what it cannot see is charged here: the short messages of a
+ * The message pool counts whole messages, a batch at a time. Only other memory is charged here: the short messages of a
  * fan-out, and large payloads that wait in a long mailbox or a timer. A message to an idle process costs nothing. */
 #ifndef ACTOR_RUNTIME_MESSAGE_BACKLOG_H
 #define ACTOR_RUNTIME_MESSAGE_BACKLOG_H
@@ -28,7 +28,7 @@ enum {
 struct backlog {
     uint64_t max_bytes, max_timers; /* constant: BACKLOG_MAX_BYTES and TIMERS_MAX, except in tests */
     _Atomic uint64_t bytes;
-    _Atomic uint64_t peak_bytes; /* trim.c resets it */
+    _Atomic uint64_t peak_bytes; /* the maximum of `bytes` since trim.c last reset it */
 };
 
 /* The functions below are thread-safe, and may be called under any lock. */
@@ -38,11 +38,11 @@ void backlog_refund(struct runtime *rt, uint64_t bytes);
 
 bool backlog_is_full(struct runtime *rt);
 
-/* Whether the node is at seven eighths of the bound for a class's mailboxes (NULL: the lowest bound). Fan-outs are
- * refused from there on, so that those that were accepted still fit. */
+/* Whether queued messages take over seven eighths of the bound for a class's mailboxes (NULL: the lowest bound). New
+ * fan-outs are then refused, so that the accepted ones still fit. */
 bool backlog_is_nearly_full(struct runtime *rt, const struct class *class);
 
-/* Charges a large payload until its message is freed. */
+/* Counts a large payload against the bound, until its message is freed. */
 void backlog_charge_payload(struct runtime *rt, struct message *m);
 
 /* Whether backlog_admit is certain to accept a small message. */

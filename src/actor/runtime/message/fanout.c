@@ -14,17 +14,17 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/log/limits.h"
 
-enum { FANOUT_CHUNK = 15, FANOUT_BATCH_MAX = 4 * FANOUT_CHUNK /* receivers between which the worker can be moved */ };
+enum { FANOUT_CHUNK = 15, FANOUT_BATCH_MAX = 4 * FANOUT_CHUNK /* receivers per worker_enter in fanout_send */ };
 
-/* The reference counts are acquire-release, so that all reads happen before the free. */
+/* The term that all chunks of a fan-out share. Both reference counts are acquire-release, so reads precede the free. */
 struct fanout_body {
     _Atomic uint32_t refs; /* one for the sender, and one for each chunk */
-    struct block *block;   /* the term */
+    struct block *block;   /* holds the encoded term */
 };
 
 struct fanout_chunk {
     _Alignas(64) unsigned char entries[FANOUT_CHUNK][MESSAGE_SHORT_BYTES];
-    _Atomic uint32_t refs; /* entries that were neither expanded nor refused */
+    _Atomic uint32_t refs; /* counts the entries that were neither expanded nor refused, and the sender */
     struct fanout_body *body;
 };
 
@@ -33,7 +33,7 @@ struct fanout_sender {
     struct runtime *rt;
     mesh_term message;
     struct block *block;      /* a copy of the term; NULL if whole messages hold it inline */
-    struct fanout_body *body; /* NULL: whole messages are sent */
+    struct fanout_body *body; /* the term that short messages share; NULL if whole messages are sent */
 };
 
 static void fanout_release_body(struct runtime *rt, struct fanout_body *body)
@@ -99,7 +99,7 @@ struct message *fanout_expand(struct worker *w, struct message *entry)
 
 /* ---- Sending ---- */
 
-/* Pushes m, and counts a drop if the mailbox is full. False: the caller still owns m. */
+/* Pushes m to a process, and counts a drop if its mailbox is full. If this returns false, the caller still owns m. */
 static bool fanout_deliver(struct runtime *rt, struct worker *w, uint64_t to, struct message *m)
 {
     const int rc = route_to_pid(rt, w, to, m);
@@ -152,7 +152,7 @@ static int fanout_batch(const struct fanout_sender *s, struct worker *w, const u
     return rc;
 }
 
-/* Copies the term, if that is needed. Call fanout_end even after MESH_ENOMEM. */
+/* Copies the term into a shared block, unless each message can hold it inline. Call fanout_end even after an error. */
 static int fanout_begin(struct fanout_sender *s, uint32_t count)
 {
     if (count < FANOUT_CHUNK && s->message.len <= MESSAGE_INLINE)

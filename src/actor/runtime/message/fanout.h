@@ -15,15 +15,15 @@ struct worker;
 
 enum { FANOUT_SAMPLES = 16 };
 
-/* Decides whether a sender may start a fan-out to these processes, of which it examines FANOUT_SAMPLES. MESH_EBUSY: the
- * node is nearly full (backlog.h), and most of them are behind. Thread-safe. */
+/* Decides whether a fan-out to these processes may start. Returns MESH_EBUSY if the node is nearly full (backlog.h),
+ * and most of FANOUT_SAMPLES sampled receivers have long mailboxes. Thread-safe. */
 int fanout_admit(struct runtime *rt, const uint64_t *to, uint32_t count);
 
-/* Sends to the processes with these numbers. Skips those that have ended, and counts a drop for full mailboxes. w: the
- * running worker, entered, or NULL. After MESH_ENOMEM, some may have received it. */
+/* Sends to the processes with these numbers. Skips ended ones, and counts a drop for each full mailbox. w: the running
+ * worker, after worker_enter, or NULL. After MESH_ENOMEM, some processes may have received the message. */
 int fanout_push(struct runtime *rt, struct worker *w, const uint64_t *to, uint32_t count, mesh_term message);
 
-/* Like fanout_push, for user code on any thread. A long fan-out does not hold up the worker. */
+/* Like fanout_push, for user code on any thread. Sends in batches, so the watchdog can move the worker in between. */
 int fanout_send(struct runtime *rt, const uint64_t *to, uint32_t count, mesh_term message);
 
 /* Consumes a short message, and returns the info that it stands for. Without memory it counts a drop and returns NULL.

@@ -56,8 +56,8 @@ static void message_push(struct message_pool *pool, struct message_cache *cache,
         spin_unlock(&pool->lock);
 }
 
-/* Clears only the fields that are read before being written. message_put has released the payload blocks, and the
- * ticket keeps counting. */
+/* Prepares a message for reuse, clearing only the fields that are read before they are written. message_put has
+ * released the payload blocks. The ticket is kept, so that a stale mesh_from never matches. */
 static ON_PATH void message_reset(struct message *m)
 {
     m->by_link = m->by_pid = m->local = m->handed = false;
@@ -149,8 +149,8 @@ ON_PATH void message_unref(struct runtime *rt, struct worker *w, struct message 
     message_put(&rt->messages, worker_messages(w), m);
 }
 
-/* Returns a block that contains a long term and can be shared: its own, or that of the message being handled. NULL if
- * none is known, or the term is less than half of it. */
+/* Returns a block that already contains a long term, to avoid a copy: the term's own, or that of the message being
+ * handled. Returns NULL if no such block is known, or the term fills less than half of it. */
 static struct block *message_enclosing_block(mesh_term term)
 {
     struct block *block = term.owner != MESH_TERM_SOUND ? term.owner : NULL;

@@ -4,7 +4,7 @@
  * runtime (message_pool.h), so a stale mesh_from safely finds a ticket that does not match (ticket.h).
  *
  * A message is reference-counted. One reference passes from the sender to the mailbox and then to the handler. A call
- * has a second one for the waiting caller, and a third while `arm` is in flight. The last one returns it to a cache. */
+ * has a second for the waiting caller, and a third while `arm` is queued. The last release returns it to a cache. */
 #ifndef ACTOR_RUNTIME_MESSAGE_MESSAGE_H
 #define ACTOR_RUNTIME_MESSAGE_MESSAGE_H
 
@@ -49,17 +49,17 @@ enum message_kind {
 #include "actor/runtime/message/kinds.def"
 };
 
-/* The traits of a message's kind, for message_has_trait. kinds.def says why the lists differ. */
+/* The properties that a kind of message may have, for message_has_trait. kinds.def assigns them to the kinds. */
 enum message_trait {
-    IS_REQUEST = 1,        /* it can be sent to an id, and then follows its process to another node */
-    IS_ORDINARY = 2,       /* it counts against the mailbox's limit. Every other message is a *signal* */
-    HAS_TICKET = 4,        /* its sender waits for a reply: ticket.h */
-    RUNS_HANDLER = 8,      /* a handler may get the message itself */
-    NEEDS_LEASE = 16,      /* it waits while the node has no lease: lease.h */
-    NEEDS_MODULE = 32,     /* the module of a dormant process starts first */
-    FOLLOWS_RELOAD = 64,   /* a process with outdated code is reloaded first */
-    IS_HOUSEKEEPING = 128, /* it loads a durable process, and starts the module only if a handler must run */
-    MAY_BE_PASSED = 256,   /* live clients' calls (actor/live/turns.h) and offers may be reordered around it */
+    IS_REQUEST = 1,        /* the message can be sent to an id, and then follows its process to another node */
+    IS_ORDINARY = 2,       /* the message counts against max_mailbox. Every other message is a *signal* */
+    HAS_TICKET = 4,        /* the sender waits for a reply (ticket.h) */
+    RUNS_HANDLER = 8,      /* the message itself may be passed to a handler */
+    NEEDS_LEASE = 16,      /* the message is not handled while the node's lease is expired (lease.h) */
+    NEEDS_MODULE = 32,     /* a dormant process must start its module before it handles the message */
+    FOLLOWS_RELOAD = 64,   /* a process with outdated code is reloaded before it handles the message */
+    IS_HOUSEKEEPING = 128, /* the message loads a durable process, but starts its module only if a handler must run */
+    MAY_BE_PASSED = 256,   /* live clients' calls (actor/live/turns.h) and offers may be reordered around this kind */
     FOR_HANDLER = RUNS_HANDLER | NEEDS_LEASE | FOLLOWS_RELOAD, /* an abbreviation for kinds.def */
 };
 
@@ -73,10 +73,10 @@ enum message_once {
     MESSAGE_ONCE_RETRIED, /* an ordinary call that is handled a second time: actor/durable/retry.h */
 };
 
-/* Added to an enum message_once in requests and envelopes, for a call from a live client: client_hooks.h. */
+/* A flag that requests and envelopes add to their enum message_once if the call is from a live client. */
 enum { MESSAGE_FROM_CLIENT = 0x80 };
 
-/* Whether a request with this `once` needs a durable process. */
+/* Whether a request is a post or a call with a key, according to its `once`, and so needs a durable process. */
 static inline bool message_needs_durable(uint32_t once)
 {
     return (once & ~(uint32_t)MESSAGE_FROM_CLIENT) != MESSAGE_ONCE_NONE;
@@ -94,10 +94,10 @@ enum message_waiter {
     WAITER_THREAD,    /* a plain thread, on a futex */
     WAITER_DONE,      /* a callback on the home worker */
 
-    /* The rest are callbacks of upper layers, run immediately by the replying thread: see incoming.h. */
-    WAITER_PEER,     /* a remote call to an id */
-    WAITER_PID_CALL, /* a remote call to a pid */
-    WAITER_OPEN,     /* a call that no process handles */
+    /* For the kinds below, the replying thread runs a callback of an upper layer at once (incoming.h). */
+    WAITER_PEER,     /* a call from another node to an id */
+    WAITER_PID_CALL, /* a call from another node to a pid */
+    WAITER_OPEN,     /* a call that the node answers itself, without a process */
 };
 
 /* Reports the outcome of a call to an upper layer, with the context and tags of its struct incoming_request. Runs on
@@ -114,27 +114,27 @@ enum {
     EXIT_NORMAL, /* the reason is :normal: ignored unless trapped */
 };
 
-/* How a MESSAGE_CAST relates to the ending of its process, stored in its code. */
+/* Stored in the code of a MESSAGE_CAST: decides whether a failure during a stop or a move counts as a loss. */
 enum {
     CAST_PLAIN,
-    CAST_FOLLOW_UP, /* a handler has sent it to a closing capability, so it may be a part of endless work */
-    CAST_TOO_LATE,  /* a plain cast that first runs after the ending has begun: it is lost if it fails */
+    CAST_FOLLOW_UP, /* a handler sent the cast to a closing capability, so it may be part of an endless loop */
+    CAST_TOO_LATE,  /* the cast first ran after the stop or move had begun, so its failure is a loss */
 };
 
-/* A suspended call that led to this one. The chain of these detects a process that indirectly calls itself. */
+/* A suspended call that led to the present call. A chain of them detects a process that indirectly calls itself. */
 struct chain_entry {
     uint64_t pid;  /* number of the waiting process */
-    uint64_t call; /* its coroutine->call_number */
+    uint64_t call; /* the call_number of that process's coroutine, which identifies the call */
 };
 
 /* An encoded term: inline in the message if small, otherwise in a reference-counted block. */
 struct payload {
     const uint8_t *data; /* NULL: nil */
     size_t len;
-    struct block *block; /* NULL: data is in the message, or constant */
+    struct block *block; /* owns `data`; NULL if `data` is inside the message, or constant */
 };
 
-/* The contents of a MESSAGE_PACK: pack.h. */
+/* The header of a MESSAGE_PACK, which holds several short casts or infos (pack.h). */
 struct message_pack {
     uint16_t filled, taken; /* bytes used by all entries, and by those that have been dequeued */
     uint16_t count;         /* entries that are still queued */
@@ -144,37 +144,37 @@ struct message_pack {
 struct message {
     /* A call touches only the first four cache lines, because its two sides are often on different cores. Line 1: */
     _Alignas(64) struct deferred item; /* must be first; `next` links mailboxes, inbound lists and caches */
-    struct runtime *runtime;           /* constant; to read it from a stale mesh_from, use message_runtime */
+    struct runtime *runtime;           /* constant. For the message of a stale mesh_from, use message_runtime instead */
 
     /* Written by the sender before the push, read by the receiver. */
     uint8_t kind;
     uint8_t waiter; /* enum message_waiter */
     uint8_t chain_count;
     union {
-        uint8_t reply_lock;  /* index of the lock of a deferred reply */
-        uint8_t chunk_place; /* MESSAGE_SHORT: its index in its chunk */
+        uint8_t reply_lock;  /* for a deferred reply: the index of its lock in runtime->deferred_replies */
+        uint8_t chunk_place; /* MESSAGE_SHORT: the message's index in its chunk (fanout.c) */
     };
-    uint32_t class_index; /* for statistics */
+    uint32_t class_index; /* the index of the receiver's class, under which statistics are counted */
 
     /* These flags are adjacent, so that one store clears them. */
-    bool by_link; /* MESSAGE_EXIT: caused by a link, and ignored if that was removed */
-    bool by_pid;  /* sent to a pid: dropped when the process ends, and not kept for the next activation */
+    bool by_link; /* MESSAGE_EXIT: a link has caused the signal, which is ignored if the link was removed since */
+    bool by_pid;  /* the message was sent to a pid, so it is dropped rather than kept for the next activation */
     bool local;   /* both sides run on one worker, so refs needs no atomic read-modify-write */
-    bool handed;  /* WAITER_COROUTINE: the callee runs without a queue; home worker only */
+    bool handed;  /* WAITER_COROUTINE: the call was handed straight to the callee, past its mailbox. Home worker only */
     union {
-        bool completing; /* WAITER_DONE: the callback is queued or has run: call_async.c */
-        bool has_waited; /* MESSAGE_CAST: it was accepted while its shard had no holder */
+        bool completing; /* WAITER_DONE: the completion callback is queued or has run (call_async.c) */
+        bool has_waited; /* MESSAGE_CAST: the cast was accepted while no node held its shard */
     };
     union {
         bool timed_out;  /* WAITER_DONE: the deadline has passed */
-        bool from_timer; /* MESSAGE_INFO: a timer has sent it */
+        bool from_timer; /* MESSAGE_INFO: a timer has sent the message */
     };
-    bool answered; /* WAITER_DONE, if timed_out: the reply came before the callback ran */
+    bool answered; /* WAITER_DONE, if timed_out: the reply has arrived before the callback ran */
     bool traced;   /* `trace` is valid */
 
     _Atomic uint64_t ticket; /* odd while the call is open; a mesh_from carries the odd value */
     _Atomic uint32_t refs;
-    _Atomic uint32_t thread; /* WAITER_THREAD: the futex word, see call_thread.c */
+    _Atomic uint32_t thread; /* WAITER_THREAD: the futex word on which the caller waits (call_thread.c) */
     uint64_t pid;            /* number of the process that took the call or is its target; 0: none */
 
     /* Line 2. The thread that closes the ticket writes reply and error, and the caller reads them. */
@@ -184,14 +184,14 @@ struct message {
     };
     struct payload reply;
     int16_t error;
-    bool client; /* MESSAGE_CALL: it is from a live client: client_hooks.h */
+    bool client; /* MESSAGE_CALL: the call is from a live client (client_hooks.h) */
     union {
-        bool watched; /* if `client`: client_hooks.on_reply sees the outcome */
-        bool is_owed; /* a cast or an info: see message_set_owed */
+        bool watched; /* for a client's call: client_hooks.on_reply must see the outcome */
+        bool is_owed; /* for a cast or an info: it was accepted, and must not be freed unhandled (message_set_owed) */
     };
-    bool conflict;        /* MESSAGE_CAST: a conflicting state, for state_ops.merge */
-    bool allowed;         /* routing.take has seen it, so even a paused process handles it */
-    bool gated;           /* handled by a durable process: the reply goes through `gate` */
+    bool conflict;        /* MESSAGE_CAST: the body is a conflicting state from another node, for state_ops.merge */
+    bool allowed;         /* the cluster layer has routed the message here, so even a paused process handles it */
+    bool gated;           /* a durable process has handled the call, so the reply waits in `gate` for the save */
     uint8_t once;         /* enum message_once */
     uint64_t deadline_ns; /* 0: none */
 
@@ -204,8 +204,8 @@ struct message {
     const struct class *absent; /* holds a reference to the target's class if that is absent (absent.h), or NULL */
     struct worker *home;        /* the worker on which the caller waits, or NULL */
     union {
-        struct coroutine *coroutine; /* WAITER_COROUTINE; NULL once it has given up. Home worker only */
-        struct state_pin *pin;       /* WAITER_DONE: a reference until the callback has run, or NULL */
+        struct coroutine *coroutine; /* WAITER_COROUTINE: the caller, or NULL once it has given up. Home worker only */
+        struct state_pin *pin; /* WAITER_DONE: keeps the caller's state allocated until the callback has run, or NULL */
     };
     uint64_t since_ns; /* when the call was made */
     union {
@@ -216,41 +216,41 @@ struct message {
     void *done_context;
     union {
         struct {
-            uint64_t from;         /* pid number of the sending process; 0: none */
-            union {                /* depending on the kind; code that copies or clears any of them uses `ref` */
-                uint64_t ref;      /* a monitor's reference */
-                uint64_t code;     /* EXIT, CAST, CLIENTS, RETRY_RELEASE, RELOAD: a constant of that kind */
+            uint64_t from;     /* pid number of the sending process; 0: none */
+            union {            /* the member depends on the kind; code that copies or clears any of them uses `ref` */
+                uint64_t ref;  /* a monitor's reference */
+                uint64_t code; /* EXIT, CAST, CLIENTS, RETRY_RELEASE, RELOAD: a constant of that kind */
                 uint64_t subject;  /* ANSWER, POSTS, FETCH: identifies the key, the post or queue, or the fetch */
                 uint64_t last_use; /* PASSIVATE: the process's last_use when it was found idle */
-                uint64_t serial;   /* a timer and its ticks: reload.h */
+                uint64_t serial;   /* a timer and its ticks: a number that orders timers by age (reload.h) */
             };
         };
-        uint64_t tags[2]; /* WAITER_PEER, WAITER_OPEN */
+        uint64_t tags[2]; /* WAITER_PEER, WAITER_OPEN: passed to peer_done */
     };
-    struct chain_entry *chain; /* chain_count entries: &first, or allocated */
+    struct chain_entry *chain; /* the calls that led here: chain_count entries, at &first or allocated */
     struct chain_entry first;
-    struct deadline deadline;  /* WAITER_DONE: in the home worker's deadlines. A timer: in its worker's timers */
-    struct deferred arm;       /* WAITER_DONE: makes the home worker set that deadline */
+    struct deadline deadline;  /* the entry in w->deadlines (WAITER_DONE) or in a timer wheel (a timer) */
+    struct deferred arm;       /* WAITER_DONE: queued by a plain thread, so that the home worker sets `deadline` */
     struct message *list_next; /* links unreleased results, completions and free batches */
 
-    struct gate *gate;  /* if `gated`: where the reply waits for its save (gate.h) */
-    uint64_t gate_step; /* the step that handled it */
+    struct gate *gate;  /* if `gated`: the queue in which the reply waits until its step is saved (gate.h) */
+    uint64_t gate_step; /* the number of the durable step that handled the call */
 
     /* For a deferred reply; guarded by runtime->deferred_replies[reply_lock]. */
-    struct actor *replier; /* the process that lists it, or NULL */
+    struct actor *replier; /* the process that owes the reply and has it in its list, or NULL */
     struct message *reply_prev, *reply_next;
 
     uint32_t charged_bytes; /* the bytes of the body that count against the bound of backlog.h */
     union {
-        bool finished;   /* if timed_out: the callback has run, and the reply is outstanding */
-        bool interrupts; /* MESSAGE_EXIT: it has set ACTOR_ENDING */
+        bool finished;   /* WAITER_DONE, if timed_out: the callback has run, but the reply has not arrived yet */
+        bool interrupts; /* MESSAGE_EXIT: the signal has interrupted the receiver by setting ACTOR_ENDING */
     };
-    bool is_far;     /* a timer: it is in its worker's far_timers */
-    bool is_chained; /* a timer whose handler may have to set the next one: see timers_note_chain */
+    bool is_far;     /* for a timer: it is in its worker's coarse wheel, far_timers */
+    bool is_chained; /* for a timer: its handler may be expected to set the next timer (timers_note_chain) */
 
-    /* Valid if traced: see tracing.h. */
+    /* The trace context of a call or a cast (tracing.h). Valid only if `traced` is set. */
     mesh_trace trace;
-    uint64_t traced_ns; /* when it began to wait on this node */
+    uint64_t traced_ns; /* when the message began to wait on this node */
 };
 
 /* Whether m's kind has a trait. With a constant trait, this compiles to one test against a constant mask. */
@@ -262,13 +262,13 @@ static ON_PATH bool message_has_trait(const struct message *m, enum message_trai
     return (kinds >> m->kind & 1) != 0;
 }
 
-/* Tests the kind first, because a short message (fanout.h) has no field `once`. */
+/* Whether m is a post. The kind is tested first, because a short message (fanout.h) has no field `once`. */
 static inline bool message_is_post(const struct message *m)
 {
     return m->kind == MESSAGE_CALL && m->once == MESSAGE_ONCE_POST;
 }
 
-/* Whether freeing m releases anything else. */
+/* Whether m holds a reference to a payload block or an absent class, which freeing m must release. */
 static ON_PATH bool message_has_references(const struct message *m)
 {
     return ((uintptr_t)m->body.block | (uintptr_t)m->init_arg.block | (uintptr_t)m->reply.block |
@@ -284,22 +284,23 @@ void message_put(struct message_pool *pool, struct message_cache *cache, struct 
 /* Drops a reference; the last one frees the message. w: the running worker or NULL. */
 void message_unref(struct runtime *rt, struct worker *w, struct message *m);
 
-/* Marks a cast or an info as accepted (true), or as handled, forwarded or discarded (false). In checked builds,
- * message_put asserts that none is freed while it is owed. */
+/* Marks a cast or an info as accepted (true), or as handled, forwarded or discarded (false). To catch silent losses,
+ * message_put asserts in checked builds that the mark is clear. */
 static inline void message_set_owed(struct message *m, bool is_owed)
 {
     if (CHECKED_BUILD && (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) && m->once != MESSAGE_ONCE_POST)
         m->is_owed = is_owed && !m->conflict;
 }
 
-/* Like message_unref, for a message that was forwarded or discarded, and so is no longer owed. */
+/* Drops a reference to a message that was forwarded or discarded, and first clears the mark of message_set_owed. */
 static inline void message_finish(struct runtime *rt, struct worker *w, struct message *m)
 {
     message_set_owed(m, false);
     message_unref(rt, w, m);
 }
 
-/* Copies a term: up to MESSAGE_INLINE bytes into space, more into a block. MESH_ENOMEM; p is then nil. */
+/* Copy a term into p. payload_set uses `space` for up to MESSAGE_INLINE bytes, and otherwise calls payload_set_slow,
+ * which uses a block. After MESH_ENOMEM, p is nil. */
 int payload_set_slow(struct payload *p, mesh_term term);
 
 static ON_PATH int payload_set(struct payload *p, uint8_t *space, mesh_term term)
@@ -342,7 +343,7 @@ static inline void payload_drop(struct payload *p)
     *p = (struct payload){0};
 }
 
-/* Convert between a message and the `once` of a request or an envelope. */
+/* Convert between m->once with m->client, and the single `once` value in which requests and envelopes carry both. */
 static inline void message_set_once(struct message *m, uint32_t once)
 {
     m->once = (uint8_t)(once & ~(uint32_t)MESSAGE_FROM_CLIENT);
@@ -354,8 +355,9 @@ static inline uint8_t message_once_of(const struct message *m)
     return (uint8_t)((m->once != MESSAGE_ONCE_RETRIED ? m->once : 0) | (m->client ? MESSAGE_FROM_CLIENT : 0));
 }
 
-/* Returns the deadline that nested calls inherit from m, or 0. A live client passes on none: with a short timeout, or
- * by filling the mailbox, it could make them fail halfway. Nor does a post, which is handled even if it is late. */
+/* Returns the deadline that nested calls inherit from m, or 0. A live client's call passes on no deadline, because the
+ * client could then make nested calls fail halfway, with a short timeout or by filling the mailbox. A post passes on
+ * none either, because it is handled even if it is late. */
 static inline uint64_t message_inherited_deadline_ns(const struct message *m)
 {
     return m->kind == MESSAGE_CALL && !m->client && m->once != MESSAGE_ONCE_POST ? m->deadline_ns : 0;

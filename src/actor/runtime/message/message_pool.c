@@ -14,11 +14,11 @@
 enum { POOL_SLAB_BYTES = MESSAGE_BATCH * sizeof(struct message), POOL_SLABS = REGION_BYTES / POOL_SLAB_BYTES };
 
 struct message_region {
-    struct runtime *runtime; /* must be first: message_runtime. Constant, like next */
+    struct runtime *runtime; /* must be first, for message_runtime. Constant, like `next` */
     struct message_region *next;
     _Alignas(64) struct message_region *next_open;
     bool is_open;
-    uint64_t first_ticket; /* the ticket for a slab that becomes resident: above those of all released slabs */
+    uint64_t first_ticket; /* the initial ticket of a newly resident slab's messages; exceeds all released tickets */
     uint64_t free[POOL_SLABS];
     bool resident[POOL_SLABS];
 };
@@ -170,7 +170,7 @@ struct message_pool_usage message_pool_read_usage(struct message_pool *pool)
     return (struct message_pool_usage){resident, resident > peak ? resident - peak : 0};
 }
 
-/* Sorts the batches, but no more than can exist at the start, because workers keep returning new ones. */
+/* Marks the messages of the pool's batches as free in their regions. Bounded, since workers keep adding batches. */
 static void message_pool_sort_batches(struct message_pool *pool)
 {
     spin_lock(&pool->lock);
@@ -179,14 +179,14 @@ static void message_pool_sort_batches(struct message_pool *pool)
         pool->batches = batch->list_next;
         spin_unlock(&pool->lock);
         for (const struct message *m = batch; m != NULL; m = (const struct message *)m->item.next)
-            __builtin_prefetch(m); /* takes the cache misses without the lock */
+            __builtin_prefetch(m); /* load the messages into the cache while the lock is released */
         spin_lock(&pool->lock);
         message_pool_sort(pool, batch);
     }
     spin_unlock(&pool->lock);
 }
 
-/* Takes count slabs out of use, if they are free and occupy memory. */
+/* Reserves count slabs for message_pool_release. Returns false unless all are free and at least one is resident. */
 static bool message_pool_claim(struct message_pool *pool, struct message_region *region, uint32_t first, uint32_t count)
 {
     uint32_t free = 0, resident = 0;
@@ -227,7 +227,7 @@ static void message_pool_release(struct message_pool *pool, struct message_regio
     spin_unlock(&pool->lock);
 }
 
-/* Releases adjacent slabs together, because each system call interrupts the other cores. */
+/* Releases a region's free pages. Adjacent slabs go in one system call, since each call interrupts the other cores. */
 static void message_pool_trim_region(struct message_pool *pool, struct message_region *region)
 {
     const uint32_t per_page = (uint32_t)((pages_bytes() + POOL_SLAB_BYTES - 1) / POOL_SLAB_BYTES);

@@ -33,10 +33,10 @@ struct message_pool {
     struct message_region *regions;
     struct message_region *open; /* the regions that may have free messages outside batches */
     struct message *batches;     /* full batches, linked by list_next */
-    struct message_cache loose;  /* for plain threads */
+    struct message_cache loose;  /* the cache that all plain threads share */
     _Atomic uint64_t taken;      /* messages in use or in a cache; also read without the lock */
     uint64_t taken_peak;         /* the maximum of `taken` since the last message_pool_read_usage */
-    uint64_t resident;           /* messages that occupy memory */
+    uint64_t resident;           /* the number of messages whose pages are resident */
 };
 
 void message_pool_init(struct message_pool *pool, struct runtime *rt);

@@ -29,7 +29,7 @@ static ON_PATH bool pack_may_hold(const struct message *m)
            !message_has_references(m);
 }
 
-/* Returns the newest message if it is a pack with room for len bytes, or NULL. Relaxed: senders hold this lock. */
+/* Returns the newest message if it is a pack with room for len bytes, or NULL. Relaxed: the stripe lock orders it. */
 static ON_PATH struct message *pack_with_room(struct actor *a, size_t len)
 {
     struct message *pack = atomic_load_explicit(&a->inbox, memory_order_relaxed);
@@ -62,7 +62,7 @@ ON_PATH bool pack_append_cast(struct actor *a, mesh_bytes term)
     struct message *pack = pack_with_room(a, term.len);
     if (pack == NULL || pack->by_pid || pack->allowed)
         return false;
-    assert(pack->pack.kind == MESSAGE_CAST); /* infos go to pids */
+    assert(pack->pack.kind == MESSAGE_CAST); /* an info is always sent by pid, which was excluded above */
     pack_append(a, pack, term);
     return true;
 }
@@ -91,7 +91,7 @@ ON_PATH mesh_term pack_read(const struct message *pack, uint16_t *offset)
     return term;
 }
 
-/* Waits for a sender that may have found the pack in the inbox just before the owner took it. */
+/* Waits, by taking the stripe lock once, for a sender that may still be appending to the pack that the owner took. */
 static OFF_PATH void pack_close(struct runtime *rt, const struct actor *a)
 {
     struct id_table_stripe *stripe = route_stripe_of(rt, a);

@@ -18,13 +18,13 @@ struct actor;
 struct message;
 struct worker;
 
-enum { PACK_MIN_QUEUED = 4 }; /* in a shorter mailbox, whole messages are faster */
+enum { PACK_MIN_QUEUED = 4 }; /* in a shorter mailbox, separate messages are faster than a pack */
 
 /* Like actor_push, but may store m as an entry of a pack, and then frees it. w: the running worker or NULL. */
 bool pack_push(struct worker *w, struct actor *a, struct message *m);
 
-/* The parts of pack_push, for a plain cast to an id. pack_append_cast returns false if the inbox has no suitable pack
- * with room. pack_begin turns m into a pack whose only entry is m's term, and returns it. */
+/* The two halves of pack_push, for the fast path of casts. pack_append_cast returns false if the inbox has no suitable
+ * pack with room. pack_begin turns m into a pack whose only entry is m's term, and returns it. */
 bool pack_append_cast(struct actor *a, mesh_bytes term);
 struct message *pack_begin(struct message *m);
 

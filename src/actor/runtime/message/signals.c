@@ -112,7 +112,7 @@ int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid
     return rt->remote.send != NULL ? rt->remote.send(rt->remote.context, pid, signal) : MESH_ENOPROCESS;
 }
 
-/* Delays the signal of a durable process until its step is saved. If it does, returns true and sets *rc. */
+/* In a durable step, queues the signal until the step is saved, sets *rc and returns true. Otherwise returns false. */
 static bool signal_try_gate(struct runtime *rt, const mesh_pid *pid, const struct signal *signal, int *rc)
 {
     struct coroutine *c = coroutine_here();
@@ -168,7 +168,7 @@ static int signal_answer_self(struct mesh_process *self, const mesh_pid *pid, st
     return rc;
 }
 
-/* Creates a monitor or link, and sets *number to the other process, or 0. MESH_ENOPROCESS: it does not exist. */
+/* Sends a monitor or link signal, and sets *number to the target's number, or 0. MESH_ENOPROCESS: no such target. */
 static int signal_relate(struct runtime *rt, const mesh_pid *pid, const struct signal *signal, uint64_t *number)
 {
     if (signal_is_remote(rt, pid))

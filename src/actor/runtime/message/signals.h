@@ -22,7 +22,7 @@ struct signal {
     };
     bool by_link;
     struct block *who; /* DOWN, EXIT: the encoded pid, if `from` cannot identify it; or NULL. Borrowed */
-    void *context;     /* a struct wait_group for requests to end; for a call, the argument of done */
+    void *context;     /* the struct wait_group of a request to end the process; for a call, the argument of `done` */
     mesh_term term;
     const mesh_trace *trace; /* the trace context of a call or a cast, or NULL */
 };
@@ -36,24 +36,24 @@ int signal_send(struct runtime *rt, uint64_t to, const struct signal *signal);
  * there is no link. Any thread. */
 bool signal_link_admits(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_rank rank);
 
-/* Like signal_link_admits, but returns MESH_EBUSY and counts the limit. In a handler, SEND_ONE_WAY stands for
- * SEND_OF_HANDLER. */
+/* Like signal_link_admits, but returns MESH_EBUSY and counts the refusal. In a handler, the rank SEND_ONE_WAY is raised
+ * to SEND_OF_HANDLER. */
 int signal_admit(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_rank rank);
 
-/* Like signal_push, to a pid of any node, for signals that need no monitor or link. For an info, call signal_admit
- * first. Also fails like remote.send. */
+/* Like signal_push, but to a pid on any node. Only for signals that need no monitor or link. Before sending an info,
+ * call signal_admit. May also return the errors of remote_hooks.send. */
 int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid, const struct signal *signal);
 
 /* Like signal_push, for a signal that must arrive: without memory for the term, it sends nil instead. */
 int signal_push_reliably(struct runtime *rt, struct worker *w, uint64_t to, struct signal signal);
 
-/* Reports that a received signal has been handled or refused: see remote_hooks.settled. */
+/* Tells the remote layer that a remote UNLINK or link's EXIT was handled or refused, so it may forget the link. */
 void signal_settled(struct runtime *rt, const struct message *m);
 
 /* Returns the number of the process whose handler runs on the calling thread, or 0. */
 uint64_t signal_running(struct runtime *rt);
 
-/* Implement mesh_send and mesh_exit, in user code on any thread. A full link refuses no exit signal. */
+/* Implement mesh_send and mesh_exit, in user code on any thread. An exit signal is sent even if the link is full. */
 int signal_info(struct runtime *rt, const mesh_pid *pid, mesh_term message, enum send_rank rank);
 int signal_exit(struct runtime *rt, const mesh_pid *pid, mesh_term reason);
 

@@ -1,12 +1,11 @@
 /* Message timers: see timers.h. A timer is a message in a worker's wheel, under timers_lock, so that any thread may add
  * or cancel one. Like a call, it is identified by the message and its ticket.
  *
- * Expiring a slot visits all its timers, and the fine wheel does that every millisecond. So it holds only those of one
- * revolution. The others wait in a coarse wheel, where they expire TIMERS_NEAR_NS early, and then move.
+ * Advancing a wheel visits all timers in a slot, which the fine wheel does every millisecond. So it holds only the
+ * timers of one revolution. Later ones wait in a coarse wheel, and move over TIMERS_NEAR_NS before they are due.
  *
  * A repeating timer never enters a mailbox. It sends copies of itself, its *ticks*, which share a block with it. The
- * block's reference count tells whether a tick still exists, however that tick ends, so no other code has to report
- * back. */
+ * block's reference count tells whether a tick still exists, so the code that frees a tick need not report that. */
 #include "actor/runtime/message/timers.h"
 
 #include <stddef.h>
@@ -31,7 +30,7 @@
 #include "base/util/threads/shortage.h"
 
 #define TIMERS_NEAR_NS UINT64_C(1000000000)
-#define TIMERS_CLOSING_NS UINT64_C(100000000) /* a closing process's timers wait this long; a drain can be undone */
+#define TIMERS_CLOSING_NS UINT64_C(100000000) /* the delay of a closing process's timers; a drain may be undone */
 
 struct timers_signal {
     struct timers_signal *next;
@@ -39,12 +38,12 @@ struct timers_signal {
     enum message_kind kind;
 };
 
-/* The content of the block in the init_arg of a repeating timer and its tick. init_arg.data stays NULL. */
+/* The state that a repeating timer shares with its tick. It is stored in init_arg.block; init_arg.data stays NULL. */
 struct timers_series {
     atomic_bool has_ended; /* relaxed: it publishes nothing, and a process sees its own store in its next handler */
 };
 
-/* Returns NULL for a timer that fires once. */
+/* Returns the shared state of a repeating timer or its tick, or NULL for a timer that fires once. */
 static struct timers_series *timers_series_of(const struct message *m)
 {
     return m->init_arg.block != NULL ? (struct timers_series *)(void *)m->init_arg.block->bytes : NULL;
@@ -175,8 +174,8 @@ static int timers_admit(struct runtime *rt, mesh_term term)
     return shortage_strikes(SHORTAGE_TIMER) ? limit_refuse(rt->limits, LIMIT_TIMERS, MESH_ELIMIT) : MESH_OK;
 }
 
-/* Sets is_chained on a single timer that a process sets for itself while it starts, or while it handles another timer.
- * That other timer then has a successor and loses the mark, unless a durable step may still be undone. */
+/* Sets is_chained on a one-shot timer that a process sets for itself while it starts, or while it handles another
+ * timer. That timer now has a successor, so its flag is cleared, except in a durable step, which may be undone. */
 static void timers_note_chain(struct runtime *rt, uint64_t number, struct message *m)
 {
     const struct coroutine *c = callback_of(rt, number) != IN_RUNTIME ? coroutine_here() : NULL;

@@ -27,7 +27,7 @@ MUST_CHECK int timers_send_after(struct runtime *rt, struct timers_delay delay, 
                                  mesh_timer *timer);
 int timers_cancel(struct runtime *rt, mesh_timer timer);
 
-/* timers_send_after for the library's own processes. The limits, which user code can reach, do not apply. */
+/* Like timers_send_after, for the library's own processes. It ignores the limits, since user code can exhaust them. */
 MUST_CHECK int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term term,
                                      mesh_timer *timer);
 
@@ -35,14 +35,14 @@ MUST_CHECK int timers_send_unlimited(struct runtime *rt, struct timers_delay del
 uint64_t timers_due_ns(struct runtime *rt, mesh_timer timer);
 bool timers_move(struct runtime *rt, mesh_timer timer, uint64_t due_ns);
 
-/* Returns the first time after now_ns that is a whole number of intervals after the timer's message m was due. */
+/* Returns when a repeating timer m fires next: the first time after now_ns that is whole intervals after m was due. */
 uint64_t timers_next_tick_ns(const struct message *m, uint64_t now_ns);
 
 /* Whether a timer's message m is a tick, that is, from a repeating timer. */
 bool timers_is_tick(const struct message *m);
 
-/* End the repeating timer that sent m, and test whether it has ended; for a single timer, no effect and false. An ended
- * timer sends no more ticks, and is freed when it is due next. Thread-safe. */
+/* End the repeating timer that sent m, and test whether it has ended. For a one-shot timer they do nothing and return
+ * false. An ended timer sends no more ticks, and is freed when it is next due. Thread-safe. */
 void timers_end_series(const struct message *m);
 bool timers_series_has_ended(const struct message *m);
 

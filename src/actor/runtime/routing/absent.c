@@ -15,7 +15,7 @@
 
 enum {
     ABSENT_SLOTS_MAX = CLASS_INDEXES - CLASS_UNLISTED - 1,
-    ABSENT_SLOTS_KEPT = 64, /* up to this many, a capability that has gone keeps its statistics */
+    ABSENT_SLOTS_KEPT = 64, /* no slot is reused before this many exist, so old statistics are kept */
     ABSENT_PROBES = 16,     /* slots examined for reuse before a new one is taken */
 };
 
@@ -24,8 +24,8 @@ struct absent_slot {
     struct hash_node hashed; /* must be first */
     const struct module *module;
     uint32_t index;
-    uint64_t uses;            /* increases with each new class */
-    _Atomic uint32_t classes; /* live classes. Incremented under the lock; absent_drop pairs with absent_is_unused */
+    uint64_t uses; /* counts the classes that ever used the slot, to detect a use while the lock was released */
+    _Atomic uint32_t classes; /* counts the slot's live classes. Incremented under the lock; decremented with release */
     char capability[MESH_NAME_SIZE];
 };
 
@@ -44,10 +44,10 @@ struct absent_table {
 
 struct absent_object {
     struct class class;                    /* must be first */
-    _Atomic uint64_t refs;                 /* includes the keeper's stock */
-    _Atomic(const struct worker *) keeper; /* owns the stock, or NULL. Relaxed: others only see that it is not them */
+    _Atomic uint64_t refs;                 /* the reference count, including the references in `stock` */
+    _Atomic(const struct worker *) keeper; /* the worker that owns `stock`, or NULL. Relaxed: others never match it */
     uint64_t stock;                        /* the references that the keeper has not handed out */
-    struct absent_slot *slot;              /* NULL for CLASS_UNLISTED */
+    struct absent_slot *slot;              /* the slot that has the class's index; NULL for CLASS_UNLISTED */
     struct module module;                  /* `module` and `capability` are placeholders that have only a name */
     struct capability capability;
     char names[];
@@ -99,8 +99,8 @@ static bool absent_exists(struct runtime *rt, const char *name)
     return exists;
 }
 
-/* Whether a slot may be reused. Its cached routes expired when its capability left the cluster, and only a class of
- * the slot could cache another. Releases the lock meanwhile. */
+/* Whether a slot may be reused: no class uses it, and no node has its capability. Its cached routes have then expired,
+ * and no new route can be cached. Releases the lock meanwhile. */
 static bool absent_is_stale(struct runtime *rt, const struct absent_slot *slot)
 {
     char name[MESH_NAME_SIZE];

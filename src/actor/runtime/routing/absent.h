@@ -3,9 +3,9 @@
  * Their names come from callers and may be anything, so no table keeps them. An absent class is a reference-counted
  * object that lives as long as a request or a worker's cache needs it.
  *
- * Only its index is shared, which selects the statistics and the cached routes. There is one for each capability that
- * exists in the cluster, and for each local module that is called there. An index is reused once its capability has
- * gone. All other names share CLASS_UNLISTED, whose routes are not cached. */
+ * Absent classes with the same names share only an index, which selects the statistics and the cached routes. Each
+ * capability in the cluster gets an index, as does each local module that is called in it. An index is reused once its
+ * capability has gone. All other names share CLASS_UNLISTED, whose routes are not cached. */
 #ifndef ACTOR_RUNTIME_ROUTING_ABSENT_H
 #define ACTOR_RUNTIME_ROUTING_ABSENT_H
 
@@ -19,7 +19,7 @@ struct runtime;
 struct worker;
 
 struct absent_table *absent_create(void);
-/* Call it after the last absent class was released. NULL is allowed. */
+/* Frees the table, after the last absent class was released. NULL is allowed. */
 void absent_destroy(struct absent_table *table);
 
 /* The names in a request. module and capability are their local definitions; at least one is NULL. */
@@ -32,10 +32,10 @@ struct absent_names {
 /* Returns a new absent class with one reference. Thread-safe; the caller must hold no lock. */
 struct class *absent_class(struct runtime *rt, const struct absent_names *names);
 
-void absent_count(const struct worker *w, const struct class *class, int change); /* the slow path of class_count */
+void absent_count(const struct worker *w, const struct class *class, int change); /* class_count for an absent class */
 
-/* Takes (1) or drops (-1) a reference to a class, which may be NULL. Only absent classes count them. w: the running
- * worker, entered, or NULL. Thread-safe. */
+/* Takes (1) or drops (-1) a reference to a class, which may be NULL. Does nothing unless the class is absent. w: the
+ * running worker, after worker_enter, or NULL. Thread-safe. */
 static ON_PATH void class_count(const struct worker *w, const struct class *class, int change)
 {
     if (__builtin_expect(class != NULL && class->absent, 0))
@@ -52,22 +52,22 @@ static inline void class_release(const struct class *class)
     class_count(NULL, class, -1);
 }
 
-/* Gives the worker that caches a new class an inexhaustible stock of references, which class_count takes and returns
- * without atomic operations. With w NULL, that worker drops the stock. class may be NULL. */
+/* Gives w, the worker that caches an absent class, 2^62 references, which class_count takes and returns on w without
+ * atomic operations. That worker calls this again with w NULL to drop the unused ones. class may be NULL. */
 void class_set_keeper(const struct class *class, const struct worker *w);
 
-/* Calls visit for each index of a capability and a module (NULL: any), under a lock that keeps the statistics of all
- * indexes in place. Returns how many there were. */
+/* Calls visit for each absent class index that matches a capability and a module (NULL: any), and returns their number.
+ * Holds a lock meanwhile, so that no statistics move between indexes. */
 uint32_t absent_each_index(struct runtime *rt, const char *capability, const struct module *module,
                            void (*visit)(struct runtime *rt, void *context, uint32_t index), void *context);
 
 enum { ABSENT_ERRORS_MAX = 256 }; /* the most (capability, module) pairs whose errors are counted separately */
 
-/* Counts an error under the names of an absent class, since its index does not tell modules apart. False, without
- * counting: no node has these names, or the table is full. Thread-safe; takes a leaf lock. */
+/* Counts an error under the names of an absent class, since several modules may share its index. Returns false, without
+ * counting, if no node has these names or the table is full. Thread-safe; takes a leaf lock. */
 bool absent_count_error(struct runtime *rt, const struct class *class, int error);
 
-/* Calls visit, under a leaf lock, with the MESH_ERROR_SLOTS counts of each pair. The names live as long as rt. */
+/* Calls visit with the error counts of each capability and module, under a leaf lock. The names live as long as rt. */
 void absent_each_errors(struct runtime *rt,
                         void (*visit)(void *context, const char *capability, const char *module,
                                       const uint64_t *errors),

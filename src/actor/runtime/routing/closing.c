@@ -84,11 +84,11 @@ static void closing_scan_shard(struct runtime *rt, struct capability *cap, uint3
 static uint64_t closing_count_handled(struct runtime *rt)
 {
     mesh_times handlers = {0}, calls;
-    (void)stats_read_times(rt, NULL, NULL, &handlers, &calls); /* fails only with a filter */
+    (void)stats_read_times(rt, NULL, NULL, &handlers, &calls); /* fails only if a capability or module is given */
     return handlers.count;
 }
 
-/* Work can move to a process that the scan has passed. The sending handler then ends, so `handled` reveals that. */
+/* A handler may send work to a process that the scan has passed. That handler then ends, which changes `handled`. */
 struct closing_work closing_find_work(struct runtime *rt)
 {
     struct closing_work work = {.handled = closing_count_handled(rt)};

@@ -11,7 +11,7 @@
  * 2. Refuse the store last. Its callbacks may call until the last save.
  * 3. Answer while linked. A stopping node answers the claims and lists of its peers until its transport stops.
  *
- * The flags are relaxed, because work that slips in only prolongs the wait. All functions are thread-safe. */
+ * The flags are relaxed, because work that is admitted just after the closing only prolongs the wait. Thread-safe. */
 #ifndef ACTOR_RUNTIME_ROUTING_CLOSING_H
 #define ACTOR_RUNTIME_ROUTING_CLOSING_H
 
@@ -23,8 +23,8 @@ static inline bool capability_is_closing(const struct capability *cap)
     return atomic_load_explicit(&cap->closing, memory_order_relaxed);
 }
 
-/* Marks a capability as closing, unless it is supervised. The mark refuses work only while runtime_is_leaving, so that
- * the fast paths need to test nothing else. */
+/* Sets whether a capability is closing; a supervised one never is. The flag refuses work only while runtime_is_leaving
+ * is true, so that the fast paths need to test nothing else. */
 void closing_set(struct capability *cap, bool closing);
 
 /* Returns the error with which a closing capability refuses the calling thread's request, or MESH_OK. */
@@ -40,7 +40,7 @@ bool closing_delays_timers(struct runtime *rt, uint64_t number);
 /* Like closing_delays_timers, for the due work (such as reminders) of a process that need not be running. */
 bool closing_delays_wakeup(struct runtime *rt, const struct class *class, mesh_bytes id);
 
-/* The remaining work of all processes. A supervised process may never rest, so only its queued messages count. */
+/* The remaining work of all processes. A supervised process may never be idle, so only its queued messages count. */
 struct closing_work {
     uint64_t queued;  /* messages in mailboxes; while this number falls, the work is not endless */
     uint64_t handled; /* messages handled since the node started */
@@ -49,7 +49,8 @@ struct closing_work {
     bool deferred;    /* a process owes a reply */
 };
 
-/* Scans all processes for remaining work. During a stop, this also makes processes end their fetches. */
+/* Scans all processes for remaining work. Also signals the idle processes that have pending fetches, so that they
+ * notice a stop and end these fetches. */
 struct closing_work closing_find_work(struct runtime *rt);
 
 #endif

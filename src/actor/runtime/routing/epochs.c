@@ -25,7 +25,7 @@ static uint64_t epochs_raise(_Atomic uint64_t *word, uint64_t min)
 
 /* ---- The clock ---- */
 
-/* The epoch clock without its jumps. Negative before the start of a node whose wall clock was near 1970. */
+/* Returns the epoch clock's time without its jumps. It may be negative if the node's wall clock started near 1970. */
 static int64_t epochs_own_us(const struct runtime *rt, uint64_t at_ns)
 {
     return (int64_t)(rt->wall_ns + at_ns) / 1000;
@@ -48,8 +48,8 @@ uint64_t epochs_latest(const struct runtime *rt)
     return atomic_load_explicit(&rt->epoch, memory_order_relaxed);
 }
 
-/* The epoch was rounded down, and made before the time is read here. So the clock never passes that of the epoch's
- * source, and two nodes cannot push each other forward. */
+/* The epoch's time was rounded down, and was taken before the local time is read here. So this clock never passes the
+ * clock that made the epoch, and two nodes cannot keep pushing each other forward. */
 uint64_t epochs_observe(struct runtime *rt, uint64_t epoch)
 {
     if (epoch >= EPOCH_LIMIT || epoch <= epochs_latest(rt))
@@ -86,7 +86,7 @@ void epochs_raise_token(struct runtime *rt, const struct actor *a, uint64_t toke
 {
     assert(token < EPOCH_LIMIT);
     struct local_shard *local = actor_shard(a);
-    epochs_observe(rt, token); /* so that the next hold of the shard exceeds it */
+    epochs_observe(rt, token); /* so that the epoch of the shard's next hold exceeds the token */
     spin_lock(&local->lock);
     if (local->token < token)
         local->token = token;

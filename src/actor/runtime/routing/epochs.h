@@ -35,8 +35,8 @@ void epochs_observe_stored(struct runtime *rt, uint64_t epoch);
 
 /* ---- Fencing tokens ----
  *
- * A token is at least the epoch of the shard's hold. It is kept apart from that epoch, which orders states, so raising
- * it does not change which of two states wins. */
+ * A token is a number that grows with each new holder of a shard, so other systems can reject an earlier holder. It is
+ * at least the epoch of the hold, but is stored apart, so that raising it does not change which of two states wins. */
 
 /* Returns the fencing token of a process, which is the value of mesh_epoch. */
 uint64_t epochs_token(const struct runtime *rt, const struct actor *a);

@@ -34,7 +34,7 @@ bool lease_stall(struct runtime *rt, struct actor *a, uint64_t now_ns)
     return stalls;
 }
 
-/* Moves states that peers sent during the stall to the front, to merge them before older messages run. Owner only. */
+/* Moves conflicting states from peers to the front of the mailbox, to merge them before other messages. Owner only. */
 static void lease_put_conflicts_first(struct actor *a)
 {
     struct message *conflicts = NULL, **last_conflict = &conflicts, *others = NULL, **last_other = &others;
@@ -90,7 +90,7 @@ void lease_supersede(struct runtime *rt, struct local_shard *local)
 {
     assert(!local->held);
     for (uint32_t i = 0; i < local->count; i++) {
-        /* Only a running process is sure to get a release, which ends it and so clears the flag. */
+        /* Skip processes that have not started: they may never get the MESSAGE_RELEASE that clears the flag. */
         uint16_t flags = atomic_load_explicit(&local->actors[i]->flags, memory_order_relaxed);
         while ((flags & ACTOR_FRESH) == 0 &&
                !atomic_compare_exchange_weak_explicit(&local->actors[i]->flags, &flags, flags | ACTOR_SUPERSEDED,

@@ -44,11 +44,11 @@ bool lease_has_lapsed(struct lease *lease, uint64_t since_ns, uint64_t now_ns);
 void lease_renew(struct runtime *rt, uint64_t until_ns);
 void lease_revoke(struct runtime *rt);
 
-/* Stalls a process whose next message is pending. True: the caller has lost ownership, and must not touch the actor
- * again. False: the lease was renewed or the shard released meanwhile. */
+/* Suspends the scheduling of a process that has a pending message, until the lease is renewed. After true, the caller
+ * must not touch the actor: it has lost ownership. False: the lease was renewed or the shard released meanwhile. */
 bool lease_stall(struct runtime *rt, struct actor *a, uint64_t now_ns);
 
-/* Supersedes the running processes of a shard that is not held. The caller holds the shard's lock. */
+/* Sets ACTOR_SUPERSEDED on the started processes of a shard that is not held. The caller holds the shard's lock. */
 void lease_supersede(struct runtime *rt, struct local_shard *local);
 
 #endif

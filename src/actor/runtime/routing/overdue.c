@@ -35,7 +35,7 @@ static void overdue_mark(void *context, const struct shard_member *p)
         overdue_log(scan->runtime, info.class, (mesh_bytes){id, info.id_len}, "move");
 }
 
-/* Repeats a release that waits for deferred replies, which makes it give them up. Every scan sends this signal, so a
+/* Makes an overdue process give up the deferred replies that its release waits for. Every scan sends this signal, so a
  * full mailbox is skipped: the signals must not pile up behind a blocked handler. */
 static void overdue_retry_release(void *context, const struct shard_member *p)
 {
@@ -54,7 +54,7 @@ static void overdue_visit(struct overdue_scan *scan, void (*visit)(void *context
             shard_each_remaining(cap, visit, scan);
 }
 
-/* An interrupted handler must still await its task, so the task's own wait has to end too. */
+/* Ends the waits of this worker's overdue handlers, and of their tasks, which an interrupted handler still awaits. */
 static void overdue_interrupt_waits(struct worker *w, struct deferred *p)
 {
     coroutine_arm_waits(w);

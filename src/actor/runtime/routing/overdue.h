@@ -1,8 +1,8 @@
 /* Overdue processes: the deadlines for a process that delays its move or its reload.
  *
- * An overdue process fails its deferred calls (deferred_reply.h). On a draining node it is also interrupted: the calls
- * of its handler return MESH_ESTOPPING, and its queued requests follow it unhandled. A rebalance interrupts no handler,
- * because that delays only its own id. A handler that computes or is in mesh_blocking cannot be interrupted. */
+ * An overdue process fails its deferred calls (deferred_reply.h). On a draining node it is also interrupted: its
+ * handler's calls return MESH_ESTOPPING, and its queued requests go to the new node. A rebalance interrupts no handler,
+ * since a slow one delays only its own id. A handler that computes or is in mesh_blocking cannot be interrupted. */
 #ifndef ACTOR_RUNTIME_ROUTING_OVERDUE_H
 #define ACTOR_RUNTIME_ROUTING_OVERDUE_H
 
@@ -23,7 +23,7 @@ enum {
  * patience_ns. Call it repeatedly, to catch waits that begin later. Any thread, without a lock. */
 void overdue_interrupt(struct runtime *rt, uint64_t patience_ns);
 
-/* Logs that a process is overdue. delays: "move" or "reload". Any thread, without a lock. */
+/* Logs that a process is overdue. `delays` names what waits for it: "move" or "reload". Any thread, without a lock. */
 void overdue_log(struct runtime *rt, const struct class *class, mesh_bytes id, const char *delays);
 
 #endif

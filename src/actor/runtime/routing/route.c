@@ -39,8 +39,8 @@ static ON_PATH bool route_acquire_known(struct worker *w, const struct route *r)
     return false;
 }
 
-/* Gives the message to the just acquired actor, and passes its ownership to the run queue. False: the mailbox is
- * closed, and the ownership is given up. */
+/* Gives the message to r->known, which the caller has just acquired, and enqueues that actor. If its mailbox is closed,
+ * releases the actor instead and returns false. */
 static bool route_queue_known(struct worker *w, const struct route *r)
 {
     struct actor *a = r->known;
@@ -68,16 +68,16 @@ static bool route_is_cycle(struct runtime *rt, struct actor *a, const struct mes
     return false;
 }
 
-/* Whether m must not queue behind a release, which ends the process. Such a request would have to be forwarded, and the
- * sender's next one could overtake it on a direct route. The call of a suspended handler is exempt: its sender sends
- * nothing more before the reply, and cycles are found only in mailboxes (deadlock.h). */
+/* Whether m must not queue behind a MESSAGE_RELEASE, which ends the process. m would then be forwarded, and the
+ * sender's next request could overtake it on a direct route. The call of a suspended handler is exempt: its sender
+ * sends nothing more before the reply, and cycles are found only in mailboxes (deadlock.h). */
 static bool route_is_ordered(const struct message *m)
 {
     return message_has_trait(m, IS_REQUEST) && !m->by_pid && !m->conflict && m->chain_count == 0;
 }
 
-/* Whether a closed mailbox rejects m. The flags are set and read in one step, so that route_reopen either comes first
- * or sees ACTOR_AWAITED. */
+/* Whether a closed mailbox refuses m. One atomic operation sets ACTOR_AWAITED and reads ACTOR_CLOSED, so that
+ * route_reopen either comes first or sees ACTOR_AWAITED. */
 static OFF_PATH bool route_is_closed_to(struct actor *a, const struct message *m)
 {
     return route_is_ordered(m) &&
@@ -117,15 +117,15 @@ static OFF_PATH int route_admit_post(struct runtime *rt, struct actor *a, struct
     const uint8_t late = atomic_load_explicit(&a->late_posts, memory_order_relaxed);
     const bool is_late = queued >= max / 4;
     if (is_late && late >= min_u64(max / 16 + 1, UINT8_MAX))
-        return MESH_EBUSY; /* the post's sender retries, and counts that instead of a refusal */
+        return MESH_EBUSY; /* not counted as a refusal: the post's sender retries, and counts the retry */
     const int rc = backlog_admit(rt, a, m);
     if (rc == MESH_OK && is_late)
         atomic_fetch_add_explicit(&a->late_posts, 1, memory_order_relaxed);
     return rc;
 }
 
-/* Two kinds of cast may exceed max_mailbox: a state from another node, which would be lost, and casts that have waited
- * for their shard. Those arrive in a burst, and each full mailbox would force a retry of all of them. */
+/* Whether a cast may exceed max_mailbox. A state from another node may, or it would be lost. So may casts that have
+ * waited for their shard: they arrive in a burst, and each full mailbox would force a retry of all of them. */
 static bool route_may_exceed_mailbox(const struct message *m, uint32_t queued)
 {
     enum { ROUTE_WAITED_MAX = 16384 };
@@ -153,8 +153,8 @@ ON_PATH int route_admit(struct runtime *rt, struct actor *a, struct message *m)
     return backlog_admit(rt, a, m);
 }
 
-/* Whether the message must carry the request's init_arg to a process that exists. A queued message may start the next
- * activation. For a direct one, see process_copy_init_arg. */
+/* Whether the request's init_arg must be copied into the message even if the process exists: a queued message may start
+ * the next activation. For a direct call, process_copy_init_arg copies it only when that happens. */
 static ON_PATH bool route_needs_init_arg(const struct route *r)
 {
     return r->init_arg.data != NULL && !r->direct;
@@ -203,7 +203,7 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
             route_shard(r);
             path_fetch(r->local);
         }
-    } else if (r->known != w->fetched) { /* prefetching again would steal the lines from the core that runs it */
+    } else if (r->known != w->fetched) { /* a second prefetch would take the cache lines from the actor's core */
         w->fetched = r->known;
         path_fetch(r->known);
         path_fetch((const char *)r->known + r->class->state_at);
@@ -248,7 +248,7 @@ static ON_PATH struct actor *route_lock_id(struct runtime *rt, struct route *r, 
     return route_find(*stripe, r->hash, r->class, r->id);
 }
 
-/* The slow path, for a process that has no hint, is busy, or has not started. */
+/* The slow path of route_to_id, for a process that has no hint, is busy, or has not started. */
 __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct worker *w, struct route *r)
 {
     struct id_table_stripe *stripe;
@@ -286,7 +286,7 @@ ON_PATH int route_to_id(struct runtime *rt, struct worker *w, struct route *r)
             return route_by_table(rt, w, r);
         return atomic_load_explicit(&rt->stopping, memory_order_relaxed) ? MESH_ESTOPPING : route_to_cluster(rt, w, r);
     }
-    if (!route_needs_init_arg(r) && route_acquire_known(w, r)) { /* the slow path copies an init_arg */
+    if (!route_needs_init_arg(r) && route_acquire_known(w, r)) { /* only the slow path copies an init_arg */
         if (r->direct)
             r->actor = r->known;
         if (r->direct || route_queue_known(w, r))

@@ -16,7 +16,8 @@ struct local_shard;
 struct runtime;
 struct worker;
 
-/* Why a cast got MESH_EBUSY, so that its sender can wait for room (offer.h). Such a refusal is not counted. */
+/* Says what was full when a cast got MESH_EBUSY, so that its sender can wait for room (offer.h). Such a refusal is not
+ * counted as a reached limit. */
 struct route_obstacle {
     uint64_t pid;  /* the number of the process whose mailbox is full, or 0 */
     uint16_t peer; /* the slot of the peer whose link is full, or 0 */
@@ -29,22 +30,22 @@ struct route {
     mesh_bytes id;
     mesh_term init_arg;
     struct message *message;
-    bool direct; /* in: take ownership instead of pushing, if possible. Needs a worker */
-    /* If not 0, routing.take has already allowed a start under this epoch (1 if the shard has none), and is not
-     * consulted again. */
+    bool direct; /* in: if the actor is idle, acquire it instead of pushing the message. Needs a worker */
+    /* If not 0, the cluster layer has allowed the process to start under this epoch (1 if the shard has no epoch), so
+     * routing.take is not called again. */
     uint64_t permit;
-    uint32_t timeout_ms;             /* as in a request; for call_batch.h */
-    struct actor *actor;             /* out: the acquired actor; the message was not pushed then */
-    struct route_obstacle *obstacle; /* out; may be NULL */
+    uint32_t timeout_ms;             /* the call's timeout, from which call_batch.c computes the deadline */
+    struct actor *actor;             /* out: the actor, if `direct` has acquired it; the message was then not pushed */
+    struct route_obstacle *obstacle; /* out: what was full, after MESH_EBUSY; may be NULL */
 
     /* Set by route_prepare. */
-    uint64_t hash, hint;       /* hash is 0 until the id table is needed */
-    struct actor *known;       /* the hinted actor, or NULL */
-    struct local_shard *local; /* cached by route_shard, or NULL; only for prefetching */
+    uint64_t hash, hint;       /* the id's hashes for the id table (0 until needed) and for the worker's hints */
+    struct actor *known;       /* the actor that the worker's hint names, which may be stale; or NULL */
+    struct local_shard *local; /* the shard, as cached by route_shard, or NULL; used only for prefetching */
     uint32_t shard;            /* valid if `local` is set */
 
     const struct call_server *server; /* if not NULL, the destination is this server, and class is NULL */
-    uint64_t remote_call;             /* the number from remote.call, or 0 */
+    uint64_t remote_call;             /* identifies a call to a remote server (set by remote_hooks.call), or 0 */
 };
 
 /* Initializes a route that is not `direct`, for route_prepare. On the hot path, so it sets only what it must. */
@@ -65,7 +66,7 @@ static inline void route_init(struct route *r, struct class *class, mesh_bytes i
  * be cleared, but not set. Here and below, w is the running worker or NULL. */
 void route_prepare(struct runtime *rt, struct worker *w, struct route *r);
 
-/* The second stage of prefetching. Call it once the cache lines that route_prepare requested have had time to load. */
+/* Prefetches the id table's bucket and the shard's list. Call it once route_prepare's prefetches have had some time. */
 void route_fetch(struct runtime *rt, struct route *r);
 
 /* Finds or starts the process, and pushes the message or takes ownership. Consumes the message unless it fails. */
@@ -78,8 +79,8 @@ int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r);
 uint64_t route_number(struct runtime *rt, const struct class *class, mesh_bytes id);
 
 /* Starts the process of r, which was not in the id table, and delivers the message. A failure has no visible effect:
- * MESH_EMOVED (it may not start here), MESH_ESTOPPING, MESH_EBACKOFF, MESH_ELIMIT, MESH_ENOMEM, or as route_deliver.
- * A call or cast to a quarantined id is consumed, and the call answered with MESH_EBACKOFF. */
+ * MESH_EMOVED (it may not start here), MESH_ESTOPPING, MESH_EBACKOFF, MESH_ELIMIT, MESH_ENOMEM, or as route_deliver. A
+ * call or cast to a quarantined id is consumed instead, and the call is answered with MESH_EBACKOFF. */
 int route_activate(struct runtime *rt, struct worker *w, struct route *r);
 
 /* Removes an ending actor from all tables and frees it. If messages are queued, returns false instead: the actor gets a
@@ -92,12 +93,12 @@ void route_discard(struct runtime *rt, struct worker *w, struct actor *a);
 /* Whether the mailbox has a request that could be overtaken if it were forwarded to another node. Owner only. */
 bool route_has_ordered_requests(const struct actor *a);
 
-/* ---- For the other route_*.c ---- */
+/* ---- For the other route_*.c files ---- */
 
 /* Releases an actor that was acquired but not run, and enqueues it if a message has arrived meanwhile. */
 void route_put_back(struct runtime *rt, struct worker *w, struct actor *a);
 
-/* Reopens a mailbox that a release had closed. Owner only. */
+/* Clears ACTOR_CLOSED, and tells the cluster layer if the mailbox has refused a request meanwhile. Owner only. */
 void route_reopen(struct runtime *rt, struct actor *a);
 
 /* Checks whether m may be pushed to a: MESH_ECYCLE, MESH_EBUSY, or MESH_EMOVED if closed. Under the stripe lock. */

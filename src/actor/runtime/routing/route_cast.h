@@ -12,8 +12,8 @@
 struct runtime;
 struct worker;
 
-/* Sends a term of 1 to MESSAGE_INLINE bytes to the address in `to`, or returns false without effect. home: the worker
- * of the sending handler or task. w: the same, entered, or NULL if the sender has overrun. */
+/* Casts a term of 1 to MESSAGE_INLINE bytes to `to`, or returns false without effect. home: the worker of the sending
+ * handler or task. w: the same worker, after worker_enter, or NULL if the watchdog has moved it to another thread. */
 bool route_cast(struct runtime *rt, struct worker *w, struct worker *home, const mesh_request *to, mesh_bytes term);
 
 #endif

@@ -1,4 +1,4 @@
-/* Hints: a worker's set-associative cache from class and id to actor. Its overrunning handlers also read it.
+/* Hints: a worker's set-associative cache from class and id to actor. Handlers that have lost the worker read it too.
  *
  * A hint may be stale, and its memory may hold another actor. So the worker first acquires the actor, which succeeds
  * only for a live, idle one (slab.h), or locks the process that has its pid slot. It then compares the id. The hash is

@@ -1,5 +1,5 @@
-/* Routing by pid: see route_pid.h. A pid's slot names the actor's stripe in the id table, and that stripe's lock keeps
- * the actor from being freed. */
+/* Routing by pid: see route_pid.h. A pid's slot in the pid table says which stripe of the id table has the actor, and
+ * that stripe's lock keeps the actor from being freed. */
 #include "actor/runtime/routing/route_pid.h"
 
 #include <string.h>
@@ -85,7 +85,7 @@ static void route_interrupt_if_ending(struct runtime *rt, struct actor *a, struc
         coroutine_interrupt(rt, waiting, actor_number(a));
 }
 
-/* Whether list m has an interrupting signal. An exit that is now unlinked or trapped does not count. Owner only. */
+/* Whether the list m has a signal that still interrupts: an unlinked or trapped exit no longer does. Owner only. */
 static bool route_any_is_interrupting(const struct actor *a, const struct message *m)
 {
     for (; !inbox_is_empty(m); m = (const struct message *)m->item.next)
@@ -115,7 +115,7 @@ bool route_mark_overdue(struct runtime *rt, uint64_t number)
     struct actor *a = route_lock_actor(rt, number, &stripe);
     if (a == NULL)
         return false;
-    /* Only a process that has started before the end of the hold is sure to get a release, which ends it. */
+    /* Skip a process that has not started or has ended: it may never get the MESSAGE_RELEASE that would end it. */
     const bool marks = (atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_FRESH | ACTOR_ENDED)) == 0 &&
                        !actor_is_overdue(a) && !shard_is_held(a->class->capability, a->shard);
     if (marks) /* relaxed: worker_defer publishes it to the workers that interrupt the waits */

@@ -14,8 +14,8 @@ struct worker;
 /* Pushes a message. Fails with MESH_ENOPROCESS or, unless m is a signal, MESH_EBUSY. w: the running worker or NULL. */
 int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct message *m);
 
-/* Lets a process make calls again after it has dequeued, unlinked or trapped the signal that interrupted them, unless
- * it is ending or overdue, or another such signal is queued. On its coroutine. */
+/* Clears ACTOR_ENDING, so that a process may call again, after it has dequeued, unlinked or trapped the signal that set
+ * it. Does nothing if the process is ending or overdue, or another such signal is queued. Call it on its coroutine. */
 void route_end_interruption(struct runtime *rt, struct actor *a);
 
 /* Whether the process is alive. This turns false before any monitor or link is notified of the end. Thread-safe. */
@@ -28,17 +28,17 @@ bool route_mark_overdue(struct runtime *rt, uint64_t number);
 enum process_activity {
     ACTIVITY_IDLE,
     ACTIVITY_RUNNING,   /* a handler is running or scheduled */
-    ACTIVITY_SUSPENDED, /* in a call, for example */
+    ACTIVITY_SUSPENDED, /* a handler is waiting, for example for the reply to a call */
 };
 
 struct process_info {
     const struct class *class;
-    uint32_t messages; /* the length of its mailbox */
-    uint32_t waiting;  /* actor->waiting. Stable on the worker that it names, until that runs another handler */
+    uint32_t messages; /* the number of messages in the mailbox */
+    uint32_t waiting;  /* a copy of actor->waiting; on the worker that it names, valid until another handler runs */
     uint16_t id_len;
     enum process_activity activity;
-    uint32_t last_use; /* in ticks, as in a MESSAGE_PASSIVATE */
-    bool has_deferred; /* it owes deferred replies */
+    uint32_t last_use; /* when the process last handled a message, in ticks of 2^TICK_SHIFT ns */
+    bool has_deferred; /* the process owes deferred replies */
 };
 
 /* Describes a process, and copies its id_len bytes to id unless that is NULL. False: it has ended. Thread-safe. */

@@ -82,7 +82,7 @@ static int route_shard_grow(struct runtime *rt, struct local_shard *local)
     return MESH_OK;
 }
 
-/* Lists a in its shard. A post may exceed max_shard by one, since its own sender may occupy the last place. */
+/* Adds a to its shard's list. A post may exceed max_shard by one, since its own sender may occupy the last place. */
 static int route_shard_add(struct runtime *rt, struct actor *a, const struct route *r)
 {
     const uint32_t max = rt->options.max_shard;
@@ -123,8 +123,8 @@ static void route_shard_remove(struct runtime *rt, struct actor *a)
 
 /* ---- Counting processes ---- */
 
-/* Counts a new process against max_processes, or fails at the limit. Called under the stripe lock once the process is
- * known not to exist, so that the limit counts processes and not attempts. spare: places beyond the limit. */
+/* Counts a new process, or returns false if it would exceed max_processes by more than `spare`. Called under the stripe
+ * lock once the process is known not to exist, so that the limit counts processes and not attempts. */
 static bool route_reserve_capacity(struct runtime *rt, uint32_t spare)
 {
     uint64_t max = rt->options.max_processes, now = atomic_load_explicit(&rt->limited, memory_order_relaxed);
@@ -143,7 +143,7 @@ static void route_return_capacity(struct runtime *rt)
         atomic_fetch_sub_explicit(&rt->limited, 1, memory_order_relaxed);
 }
 
-/* Each worker has its own counter, because every activation would contend for a shared one. */
+/* Counts a started process. Each worker has its own counter, because all starts would contend for a shared one. */
 static void route_count_started(struct runtime *rt, struct worker *w)
 {
     if (w == NULL)
@@ -153,7 +153,7 @@ static void route_count_started(struct runtime *rt, struct worker *w)
                               memory_order_relaxed);
 }
 
-/* Release: pairs with the acquire in runtime_live, whose caller may then free what the process used. */
+/* Counts an ended process. Release: pairs with runtime_live, whose caller may then free what the process used. */
 static void route_count_ended(struct worker *w)
 {
     atomic_store_explicit(&w->ended, atomic_load_explicit(&w->ended, memory_order_relaxed) + 1, memory_order_release);
@@ -172,8 +172,8 @@ uint64_t runtime_live(struct runtime *rt)
 
 /* ---- Starting ---- */
 
-/* Inserts a new actor with its message into all tables. *full: max_processes is reached. Under the stripe lock.
- * The shard list comes last: a scan may read the pid there at once, and its request must then wait for this lock. */
+/* Inserts a new actor with its message into all tables, under the stripe lock. Sets *full at max_processes. The shard
+ * list comes last, because a scan may read the pid there at once; the scan's signal then waits for the stripe lock. */
 static int route_enter(struct runtime *rt, struct worker *w, struct id_table_stripe *stripe, struct actor *a,
                        struct route *r, uint32_t spare, bool *full)
 {
@@ -195,7 +195,7 @@ static int route_enter(struct runtime *rt, struct worker *w, struct id_table_str
     }
     perturb();
     route_count_started(rt, w);
-    atomic_store_explicit(&slot->actor, a, memory_order_release); /* after the store to `stripe`: route_lock_slot */
+    atomic_store_explicit(&slot->actor, a, memory_order_release); /* last, so that route_lock_slot sees `stripe` */
     if (rt->options.max_processes != 0)
         lru_add(&rt->lru, a, w != NULL ? w->now_ns : clock_now_ns());
     if (r->direct) {
@@ -224,7 +224,7 @@ static bool route_may_start_here(struct runtime *rt, struct route *r)
 }
 
 /* Refuses a message for a quarantined id. A call is answered here, because a returned error could not carry the reason.
- * Its sender has not begun to wait yet, so the answer takes the path of one from another thread. */
+ * The caller is not waiting yet, so the answer is queued as if it came from another thread (w is NULL). */
 static OFF_PATH int route_refuse_quarantined(struct runtime *rt, struct worker *w, struct route *r, const char *signal)
 {
     struct message *m = r->message;
@@ -288,9 +288,9 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     return rc;
 }
 
-/* Returns the places beyond max_processes that m may take if no process is idle. Later starts evict more processes.
- * - A process is busy while it sends a post, so it cannot make room for the receiver.
- * - Each refusal of a supervised child would count as a restart, and a few would end the tree. */
+/* Returns how many places beyond max_processes m may take if no idle process can be evicted. Later starts evict more. A
+ * post gets one, since its sender is busy and so cannot make room for the receiver. A supervised child is not limited,
+ * since each refusal would count as a restart, and a few would end the supervision tree. */
 static uint32_t route_spare_places(const struct message *m)
 {
     if (m->kind == MESSAGE_START && m->from != 0)

@@ -17,7 +17,7 @@
 #include "base/util/load.h"
 #include "base/util/siphash.h"
 
-/* The key for route_key_matches. */
+/* The class and id to look for in the id table, as route_key_matches takes them. */
 struct route_key {
     const struct class *class;
     mesh_bytes id;
@@ -86,8 +86,8 @@ static inline struct id_table_stripe *route_stripe_of(struct runtime *rt, const 
     return &rt->table.stripes[atomic_load_explicit(&pids_slot(&rt->pids, a->slot)->stripe, memory_order_relaxed)];
 }
 
-/* Returns the process in a slot of the pid table with its stripe locked, or NULL with nothing locked. It may not have
- * run yet. index may be any number. Acquire: whoever sees a new process in the slot also sees its stripe. */
+/* Returns the process in a slot of the pid table, which may not have run yet, and locks its stripe. Returns NULL with
+ * nothing locked if there is none; index may be any number. Acquire: a new process is seen together with its stripe. */
 static ON_PATH struct actor *route_lock_slot(struct runtime *rt, uint32_t index, struct id_table_stripe **stripe)
 {
     struct pid_slot *slot = pids_slot(&rt->pids, index);

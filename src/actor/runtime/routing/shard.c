@@ -12,7 +12,7 @@
 
 enum { SHARD_CHUNK = 8 };
 
-/* Where an awake process keeps its start tick: unaligned, before state_ops' extra bytes. Under the shard's lock. */
+/* Returns the address of an awake process's start tick, which is unaligned. It is written under the shard's lock. */
 static char *shard_start_tick(struct actor *a)
 {
     return actor_id(a) - a->class->state_ops->extra_bytes - sizeof(uint32_t);
@@ -44,8 +44,8 @@ uint32_t shard_idle_since(struct actor *a, uint32_t last_use)
     return started > last_use ? started : last_use;
 }
 
-/* Reads up to SHARD_CHUNK processes below *place. Scans run backwards: a process that ends between two chunks is
- * replaced by the last one, so none is missed. */
+/* Reads up to SHARD_CHUNK processes below *place. Scans run backwards so that they miss no process: when a process ends
+ * between two chunks, the last entry of the list takes its place. */
 static uint32_t shard_read_members(struct capability *cap, uint32_t shard, uint32_t *place, struct shard_member *seen)
 {
     uint32_t n = 0;

@@ -20,27 +20,27 @@ void shard_hold(struct capability *cap, uint32_t shard, uint64_t epoch);
 /* Makes the processes of a held shard merge what another node has saved, before their next message. */
 void shard_compare_with_store(struct capability *cap, uint32_t shard);
 
-/* Forbids starts: they fail with MESH_EMOVED. Returns the epoch of the hold that ends. */
+/* Ends this node's hold of a shard, so that starts fail with MESH_EMOVED. Returns the epoch of that hold. */
 uint64_t shard_end_hold(struct runtime *rt, struct capability *cap, uint32_t shard);
 
-/* Ends the hold, and asks all processes to end with :shutdown. The group `idle`, if any, waits for the idle ones. */
+/* Ends the hold, and asks all processes to end with :shutdown. Adds the idle ones to the group `idle`, if not NULL. */
 void shard_close(struct runtime *rt, struct capability *cap, uint32_t shard, struct wait_group *idle);
 
 /* Asks the processes that have been idle for idle_ms to passivate. group may be NULL. */
 void shard_passivate(struct runtime *rt, struct capability *cap, uint32_t shard, uint32_t idle_ms,
                      struct wait_group *group);
 
-/* Makes the processes that remain after a release end without running another handler: see lease.h. */
+/* Makes the processes that remain in a shard that is no longer held end without running another handler (lease.h). */
 void shard_supersede(struct runtime *rt, struct capability *cap, uint32_t shard);
 
 /* Sets whether a start in a held shard must go through routing.take first. False also ends a pause. */
 void shard_set_guarded(struct capability *cap, uint32_t shard, bool guarded);
 
-/* Guards the shard, and also diverts requests for its running processes to routing.take. Running handlers continue. */
+/* Makes all requests for the shard go through routing.take, even those for running processes. Handlers continue. */
 void shard_pause(struct capability *cap, uint32_t shard);
 
-/* Tells the live clients of a paused shard's processes to join again, since another node may have run these too.
- * Call it at the end of the pause: a {:left, Client} before the merge would make a stale state the later change. */
+/* Tells the live clients of a paused shard's processes to join again, since another node may have run these too. Call
+ * it only when the pause ends: handling {:left, Client} before the merge would make a stale state look newer. */
 void shard_reset_clients(struct runtime *rt, struct capability *cap, uint32_t shard);
 
 bool shard_is_held(struct capability *cap, uint32_t shard);
@@ -53,11 +53,11 @@ bool shard_has_process(struct capability *cap, uint32_t shard, const mesh_store_
 
 /* ---- Scans ---- */
 
-enum { SHARD_USE_OUTDATED = 1 }; /* the last_use that merge_outdate sets */
+enum { SHARD_USE_OUTDATED = 1 }; /* merge_outdate sets last_use to this, so that the state loses every merge */
 
-/* Record and read the tick from which a process counts as idle. That is usually last_use, with two exceptions. An awake
- * process starts without a message, so its owner records the start after `init` or `restore`. An outdated process has
- * lost its last_use, and counts from merge_outdate. shard_idle_since needs the shard's lock. */
+/* Record and read the tick since which a process counts as idle. That is usually last_use, with two exceptions. An
+ * `.awake` process starts without a message, so its owner calls shard_note_start after `init` or `restore`. If
+ * merge_outdate has overwritten last_use, the time of that call counts. shard_idle_since needs the shard's lock. */
 void shard_note_start(struct actor *a);
 uint32_t shard_idle_since(struct actor *a, uint32_t last_use);
 
@@ -68,9 +68,9 @@ bool shard_has_just_started(struct actor *a);
 struct shard_member {
     uint64_t number;
     uint32_t last_use;
-    uint32_t idle_since; /* in ticks; 0 if the process is busy */
-    bool busy;           /* it is in a handler, or has messages */
-    bool has_deferred;   /* it owes deferred replies */
+    uint32_t idle_since; /* the tick since which the process is idle; 0 if it is busy */
+    bool busy;           /* the process is in a handler, or has messages */
+    bool has_deferred;   /* the process owes deferred replies */
     bool has_clients, has_transfers;
 };
 
@@ -87,19 +87,19 @@ struct shard_scan {
     struct sweep_job job; /* must be first */
     struct capability *capability;
     uint32_t shard;
-    uint32_t place;           /* private */
+    uint32_t place;           /* the scan's position in the shard's list; private */
     struct wait_group *group; /* counts the scan as pending until it ends; may be NULL */
     /* Called for each process. w: worker 0, or NULL in shard_scan_start. Returns false if the pid has ended. The scan
-     * then reads that place again, because the actor may have stayed for its next activation. */
+     * then reads that entry again, because the same actor may have restarted under a new pid. */
     bool (*visit)(struct runtime *rt, struct worker *w, const struct shard_scan *scan, const struct shard_member *p);
-    struct wait_group *second;     /* a second group, which is told when the scan ends; may be NULL */
-    uint32_t now_tick, idle_ticks; /* for shard_passivate */
+    struct wait_group *second;     /* another wait group, in which the scan counts as one pending item; may be NULL */
+    uint32_t now_tick, idle_ticks; /* for shard_passivate: the start of the scan, and the idle time to look for */
 };
 
 /* Starts a scan. *scan is copied, so it may be on the caller's stack. */
 void shard_scan_start(struct runtime *rt, const struct shard_scan *scan);
 
-/* Sends a request to end to a visited process, as a pending item of `group` (may be NULL). False: it is gone. */
+/* Sends a process a signal that asks it to end, and makes `group` (may be NULL) wait for that. False: not sent. */
 bool shard_request_end(struct runtime *rt, struct worker *w, uint64_t number, struct signal request,
                        struct wait_group *group);
 

@@ -29,7 +29,7 @@ int shard_table_attach(struct shard_table_pool *pool, struct capability *cap)
     return MESH_OK;
 }
 
-/* Locks the shards up to the first that is in use, and returns their number. */
+/* Locks the shards in order, and stops before the first that is held or has a process. Returns how many it locked. */
 static uint32_t shard_table_lock_unused(struct local_shard *shards, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
@@ -68,7 +68,7 @@ bool shard_table_detach(struct shard_table_pool *pool, struct capability *cap)
             spin_unlock(&table->shards[i].lock);
         return false;
     }
-    /* Sequentially consistent, since the system call that releases most of the locks is no atomic operation. */
+    /* Sequentially consistent, because most of the locks are released by madvise, which is no atomic operation. */
     atomic_store(&cap->table, NULL);
     shard_table_clear(table->shards, cap->shards);
     table->next = pool->unused[order];

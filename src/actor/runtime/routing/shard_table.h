@@ -16,7 +16,7 @@
 enum { SHARD_TABLE_ORDERS = 17 }; /* a table has room for 2^order shards */
 
 struct shard_table {
-    struct shard_table *next; /* in the pool */
+    struct shard_table *next; /* the next unused table in the pool */
     struct local_shard shards[];
 };
 
@@ -28,12 +28,12 @@ struct shard_table_pool {
 /* Attaches a table, with no shard held, to a capability that has none. Fails with MESH_ENOMEM. */
 int shard_table_attach(struct shard_table_pool *pool, struct capability *cap);
 
-/* Takes a capability's table back. Returns false, without effect, if a shard is held or has a process. */
+/* Moves a capability's table to the pool. Returns false, without effect, if a shard is held or has a process. */
 bool shard_table_detach(struct shard_table_pool *pool, struct capability *cap);
 
 void shard_table_pool_fini(struct shard_table_pool *pool);
 
-/* Returns a shard without locking it. It may be another capability's, unless the caller knows of a process in it. */
+/* Returns a shard without locking it. Unless the caller knows of a process in it, its table may have been reused. */
 static inline struct local_shard *shard_at(struct capability *cap, uint32_t shard)
 {
     /* Acquire: pairs with the release in shard_table_attach, so that the table is seen empty. */
@@ -53,7 +53,7 @@ static inline struct local_shard *shard_lock(struct capability *cap, uint32_t sh
     }
 }
 
-/* The shard of an actor that is in its list. */
+/* Returns the shard of an actor, which must be in that shard's list. */
 static inline struct local_shard *actor_shard(const struct actor *a)
 {
     return shard_at(a->class->capability, a->shard);
