@@ -222,7 +222,7 @@ static void crash_write_command(const char **files, const uintptr_t *in_file, si
     crash_write_line(&line);
 }
 
-/* Writes the frames beyond `trampoline`, to which the signal handler returns. */
+/* Writes the crashed code's stack: the frames above `trampoline`, the address to which the signal handler returns. */
 static void crash_write_stack(const void *trampoline)
 {
     void *addresses[CRASH_WALKED] = {NULL};
@@ -293,9 +293,9 @@ static void crash_await_turn(const struct coroutine *culprit, bool first)
     }
 }
 
-/* Leaves the signal to the action that it had before. A fault recurs when its instruction is retried, with the right
- * address for the next handler or the core dump. A signal that was sent must be sent again; it stays blocked until our
- * handler returns. The kernel would discard it for PID 1, which therefore exits with the code that a shell reports. */
+/* Passes the signal on to its previous action. A fault recurs when its instruction is retried, with the right address
+ * for the next handler or the core dump. A signal from kill or raise is sent again, and stays blocked until our handler
+ * returns. The kernel would discard it for PID 1, which therefore exits with the code that a shell reports. */
 static void crash_pass_on(int number, const siginfo_t *info, const struct sigaction *before)
 {
     sigaction(number, before, NULL);
@@ -319,7 +319,7 @@ static void crash_on_signal(int number, siginfo_t *info, void *context)
     crash_write_stack(__builtin_return_address(0));
     struct thread_slot *thread = thread_slot_current();
     struct coroutine *culprit = crash_culprit(thread, number, info);
-    /* Decided before the drain starts: a crash in the drain must not replace this one in the exit status and core. */
+    /* Decide this before the drain starts, so that a crash in the drain cannot replace the exit status and the core. */
     const bool first = !atomic_exchange_explicit(&crash_installed.crashed, true, memory_order_relaxed);
     if (culprit != NULL)
         crash_request_drain(culprit, thread, crash_signals[index].name);
@@ -395,7 +395,7 @@ static size_t crash_frame_text(uintptr_t address, char *text, size_t size)
     return n > 0 ? (size_t)n : 0;
 }
 
-/* Names frames on a thread other than the watchdog, since that takes the loader's lock, which dlopen may hold long. */
+/* A job that resolves frames to names. It runs off the watchdog, since dlopen may hold the loader's lock for long. */
 struct crash_naming {
     struct offload call;
     void *frame[CRASH_FRAMES];
@@ -530,7 +530,7 @@ void crash_leave(struct thread_slot *thread)
 
 void crash_run_blocking(struct coroutine *c, void (*fn)(void *arg), void *arg)
 {
-    char memory[CRASH_STACK_BYTES]; /* above the frames of fn, so their overflow leaves it intact */
+    char memory[CRASH_STACK_BYTES]; /* the signal stack; it lies above fn's frames, so it survives their overflow */
     const stack_t ours = {.ss_sp = memory, .ss_size = sizeof memory};
     stack_t before;
     sigaltstack(&ours, &before);

@@ -28,7 +28,7 @@ struct thread_slot;
 
 /* The buffer for one stack trace, in each thread slot. */
 struct crash_trace {
-    _Atomic uint32_t state; /* TRACE_… in crash.c; also the requester's futex word */
+    _Atomic uint32_t state; /* a TRACE_… constant of crash.c; the watchdog also waits on it as a futex */
     uint32_t turn;          /* thread_slot.turn when the trace was taken, which identifies the handler */
     int count;
     void *frame[CRASH_FRAMES];
@@ -55,8 +55,8 @@ void crash_thread_fini(struct thread_slot *thread);
 void crash_run_blocking(struct coroutine *c, void (*fn)(void *arg), void *arg);
 
 /* Formats the stack of the handler that a slot's thread has run since `turn`, innermost first, as "name+0x12 <
- * name+0x34". Returns the length, or 0 if the handler has ended, or after CRASH_TRACE_MS without the stack or
- * CRASH_NAMING_MS without its names. Watchdog only. */
+ * name+0x34". Returns the length. Returns 0 if the handler has ended, if the stack does not arrive within
+ * CRASH_TRACE_MS, or if resolving the names takes over CRASH_NAMING_MS. Only the watchdog may call this. */
 size_t crash_trace_text(struct thread_slot *thread, uint32_t turn, char text[CRASH_TEXT_BYTES]);
 
 #endif

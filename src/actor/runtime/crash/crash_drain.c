@@ -23,7 +23,8 @@
 
 void crash_state_init(struct runtime *rt)
 {
-    /* Four threads per signal: a worker, the crashed process, its log line and its report. The rest run steps. */
+    /* Each signal needs four threads: to replace the worker, to end the process, to log, and to blame the id. The other
+     * 16 run the steps of the drain. */
     const struct threads_options options = {.name = "mesh", .max = 4 * CRASH_MAX + 16};
     if (rt->options.crash_reports && threads_init(&rt->crash.threads, &options) == MESH_OK)
         rt->crash.crashes = must_calloc(CRASH_MAX, sizeof *rt->crash.crashes);
@@ -61,7 +62,7 @@ bool crash_await_flag(_Atomic uint32_t *flag, uint64_t until_ns)
     return true;
 }
 
-/* A job of crash_run_until. It is never freed, because the program is about to end. */
+/* A function that crash_run_until runs on another thread. It is never freed, because the program is about to end. */
 struct crash_job {
     void (*fn)(void *arg);
     void *arg;
@@ -138,7 +139,7 @@ static void crash_replace_thread(struct runtime *rt, struct thread_slot *thread)
 static void crash_drain(void *arg)
 {
     struct runtime *rt = arg;
-    /* Quarantining the id may last until CRASH_BLAMED. The extra 1 % lets its caller get the error first. */
+    /* Quarantining the id may last until CRASH_BLAMED. The extra 1 % lets the process's caller get its error first. */
     (void)crash_await_flag(&rt->crash.crashes[0].settled, crash_deadline_ns(rt, CRASH_BLAMED + 1));
     rt->crash.drain(rt);
     crash_set_flag(&rt->crash.drain_done);

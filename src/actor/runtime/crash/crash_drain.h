@@ -17,11 +17,11 @@ struct thread_slot;
 
 enum {
     CRASH_DRAIN_MS = 5000, /* the longest that the drain takes, unless drain_ms is less */
-    CRASH_GRACE_MS = 250,  /* time beyond the drain, to notice the crash and to finish */
-    CRASH_MAX = 512,       /* signals that one drain handles; a worker that crashes later is not replaced */
+    CRASH_GRACE_MS = 250,  /* extra time after the drain's deadline, for noticing the crash and finishing */
+    CRASH_MAX = 512,       /* the most fatal signals that one drain handles; later crashed workers are not replaced */
 };
 
-/* Points in time, in percent of the drain's duration. Each step may hang, so each has its own deadline. */
+/* The deadlines of the drain's steps, in percent of its duration. Each step may hang, so each has its own. */
 enum crash_deadline {
     CRASH_BLAMED = 10,      /* the peers and the store have the crashed id's quarantine record */
     CRASH_HANDED_OVER = 62, /* processes are handed over; allows 3 s for a silent peer to be replaced */
@@ -35,7 +35,7 @@ enum crash_deadline {
 /* One fatal signal. The crashed thread writes the first three fields, and then sets `filled`. */
 struct crash {
     struct coroutine *coroutine; /* the crashed coroutine, which never continues */
-    struct thread_slot *thread;  /* NULL: a helper thread has crashed, in the coroutine's blocking function */
+    struct thread_slot *thread;  /* the crashed thread's slot; NULL if it was a helper thread in a blocking function */
     const char *signal;          /* the signal's name */
     _Atomic bool filled;
     _Atomic uint32_t settled; /* futex word: 1 once the id is quarantined and the caller has its error */
@@ -45,11 +45,11 @@ struct crash {
 struct crash_state {
     /* Constant after the node's start. */
     struct crash *crashes;             /* CRASH_MAX entries; NULL without crash_reports */
-    struct threads threads;            /* for the drain alone, because the node's own pool may be exhausted */
+    struct threads threads;            /* threads for the drain alone, because the node's own pool may be exhausted */
     void (*drain)(struct runtime *rt); /* runs the steps, on a plain thread */
 
     _Atomic uint64_t since_ns;   /* the time of the first fatal signal; 0: none */
-    _Atomic uint32_t count;      /* signals so far; may exceed CRASH_MAX */
+    _Atomic uint32_t count;      /* the number of fatal signals so far; may exceed CRASH_MAX */
     _Atomic uint32_t lost;       /* processes that have crashed and ended, but stay in the tables */
     _Atomic uint32_t drain_done; /* futex word: 1 when the drain is done */
     uint32_t noticed;            /* the signals that crash_notice has handled; watchdog only */

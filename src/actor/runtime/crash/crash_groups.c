@@ -34,7 +34,7 @@ static size_t crash_word_len(const char *text)
     return len;
 }
 
-/* Whether a word is likely to vary between crashes. An atom does only if it has a separate number, as in :user_17. */
+/* Whether a word is likely to vary between crashes. In an atom, only a separate number counts, as in :user_17. */
 static bool crash_word_varies(const char *word, size_t len, bool is_atom)
 {
     for (size_t i = 0; i < len; i++)

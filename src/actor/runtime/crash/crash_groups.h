@@ -15,7 +15,7 @@ struct crash_groups;
 
 enum { CRASH_GROUPS_MAX = 128, CRASH_GROUPS_PER_MODULE = 16, CRASH_REASON_SIZE = 256 };
 
-#define CRASH_GROUP_QUIET_NS UINT64_C(600000000000) /* a pattern this long without a crash may be replaced */
+#define CRASH_GROUP_QUIET_NS UINT64_C(600000000000) /* after this long without a crash, a pattern may be replaced */
 
 struct crash_group {
     uint64_t crashes;

@@ -1,9 +1,9 @@
 /* The end of a process or task whose code got a fatal signal: see crash_process.h.
  *
- * The crashed coroutine never continues, so other threads stand in for it, and run no user code of that process. Its
- * actor stays in the tables: the state and the id may be corrupt, and the core dump should show them. Nobody gives up
- * its ownership, so it is never scheduled again, and a thread polls its mailbox instead. A shard's release finds it
- * busy, and hands the other processes over at once. The process's own release is answered only after the id is blamed
+ * The crashed coroutine never continues, so other threads act for it, and run no user code of that process. Its actor
+ * stays in the tables: the state and the id may be corrupt, and the core dump should show them. The actor is never
+ * released, so it is never scheduled again, and a thread polls its mailbox instead. When its shard moves, it counts as
+ * busy, so the other processes are handed over at once. Its own MESSAGE_RELEASE is answered only after the id is blamed
  * and its earlier durable steps are saved, so the next holder knows of both. */
 #include "actor/runtime/crash/crash_process.h"
 
@@ -21,9 +21,9 @@
 #include "base/util/threads/wait.h"
 
 enum {
-    CRASH_POLL_NS = 1000000, /* the interval for polling the mailbox, or for a task's waiter */
-    CRASH_LOG_NS = 20000000, /* how long the log may delay the report */
-    CRASH_REPEATS_MAX = 8,   /* see crash_limit_repeats */
+    CRASH_POLL_NS = 1000000, /* how often to poll the crashed process's mailbox, or for a crashed task's waiter */
+    CRASH_LOG_NS = 20000000, /* how long logging the crash may delay the quarantine of the id */
+    CRASH_REPEATS_MAX = 8,   /* after this many crashes, a module's terminate or snapshot is skipped */
 };
 
 /* The process or task that has crashed. It lives on the stack of crash_end_process. */
@@ -32,7 +32,7 @@ struct crash_victim {
     struct crash *crash;
     struct coroutine *coroutine; /* the crashed coroutine, or the handler that awaits the crashed task */
     mesh_term reason;
-    uint64_t report_ns; /* the deadline of the report */
+    uint64_t report_ns; /* the deadline for telling the peers and the store about the quarantine */
     _Atomic uint32_t ended;
 };
 
@@ -83,7 +83,7 @@ static void crash_fail_calls(const struct crash_victim *v)
     }
 }
 
-/* Completes the release that the process was carrying out, with the snapshot if that was taken before the signal. */
+/* If the process crashed while its shard was moving, completes its part of that move, with any snapshot it took. */
 static void crash_finish_release(const struct crash_victim *v)
 {
     const struct coroutine *c = v->coroutine;

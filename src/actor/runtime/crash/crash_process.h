@@ -5,8 +5,8 @@
 struct crash;
 struct runtime;
 
-/* Quarantines the process's id, ends the process in place of its coroutine, and refuses its messages until the program
- * ends. arg is a struct crash. For a process it never returns, so it needs a thread of its own. */
+/* Quarantines the crashed process's id, ends the process on behalf of its coroutine, and refuses its messages until the
+ * program ends. arg is a struct crash. If a process has crashed, this never returns, so it needs its own thread. */
 void crash_end_process(void *arg);
 
 /* Stops calling a module's `terminate` or `snapshot` once it has crashed in several ending processes. Otherwise a

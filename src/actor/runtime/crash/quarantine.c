@@ -1,7 +1,7 @@
 /* A node's quarantine records, and their enforcement: see quarantine.h.
  *
  * Records are kept for a day, and every start of a process consults them. A bit filter over the hashes of their ids
- * spares other ids the lock. */
+ * lets the starts of most other ids skip the lock. */
 #include "actor/runtime/crash/quarantine.h"
 
 #include <assert.h>
@@ -21,15 +21,15 @@ enum { QUARANTINE_FILTER_WORDS = 256, QUARANTINE_SIGNAL_NAMES = 16 };
 struct quarantine {
     struct quarantine_hooks hooks; /* constant once the runtime runs; NULL in a runtime without a node */
 
-    /* Written under the lock. Relaxed, like runtime->quarantine_records: a start that must see a record is ordered
-     * after it by the handover of its shard. */
+    /* One bit for the hash of each recorded id; written under the lock. Relaxed, like runtime->quarantine_records: the
+     * handover of a shard orders a record before any start that must see it. */
     _Atomic uint64_t filter[QUARANTINE_FILTER_WORDS];
     _Atomic int64_t unclean_ms; /* when a node's crash or kill was last noticed; INT64_MIN: never */
 
     pthread_mutex_t lock; /* a leaf lock; guards the fields below */
     struct quarantine_table table;
     uint64_t imposed;                                              /* quarantines imposed since the start */
-    char signals[QUARANTINE_SIGNAL_NAMES][QUARANTINE_SIGNAL_SIZE]; /* append-only, for quarantine_status.signal */
+    char signals[QUARANTINE_SIGNAL_NAMES][QUARANTINE_SIGNAL_SIZE]; /* the names that statuses point to; append-only */
 };
 
 void quarantine_init(struct runtime *rt)
@@ -128,7 +128,7 @@ ON_PATH const char *quarantine_refusal(struct runtime *rt, const struct class *c
 
 /* ---- Changes ---- */
 
-/* Brings the lock-free summary of the table up to date. Requires the lock. */
+/* Rebuilds the filter and the count that lookups read without the lock, and counts evictions. Requires the lock. */
 static void quarantine_update_filter(struct runtime *rt)
 {
     struct quarantine *q = rt->quarantine;
@@ -182,7 +182,8 @@ static void quarantine_log(struct runtime *rt, const struct quarantine_record *r
                   log_name("from", mesh_str(from)));
 }
 
-/* Passes a merge to the hook and logs it, without the lock. Logs last, since a crashed thread may block the log. */
+/* Passes a change to the hook and logs it. Call it without the lock. The log comes last, because a crashed thread may
+ * be blocking it. */
 static void quarantine_announce(struct runtime *rt, const struct quarantine_record *r, enum quarantine_change change,
                                 enum quarantine_source source, const char *from)
 {

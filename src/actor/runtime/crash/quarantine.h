@@ -35,15 +35,15 @@ void quarantine_fini(struct runtime *rt);
 struct quarantine_status quarantine_look_up(struct runtime *rt, const struct class *class, mesh_bytes id,
                                             uint64_t saved_message);
 
-/* Returns the signal for which m must be refused instead of starting the id's process, or NULL. Housekeeping is never
- * refused: MESSAGE_FORGET runs no user code, and src/actor/durable checks before it starts the module for a saved
- * message. */
+/* If the id is quarantined, returns the name of its fatal signal, and m must not start the process. Otherwise returns
+ * NULL. Housekeeping is never refused: MESSAGE_FORGET runs no user code, and src/actor/durable checks the quarantine
+ * itself before it starts the module for a saved message. */
 const char *quarantine_refusal(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m);
 
-/* Blames an id, and the saved message that it was handling, for a fatal signal. Tells the peers and the store, and
- * returns when they have it, or after wait_ms while that continues. Peers get it before any shard that is handed over
- * afterwards. Does nothing for a supervised process. On a worker, wait_ms must be 0.
- * signal: a name of at most 23 letters, digits and underscores, such as "SIGSEGV". */
+/* Blames an id, and the saved message that it was handling, for a fatal signal. Sends the record to the peers and the
+ * store, and waits up to wait_ms (0 on a worker) for them; sending continues after that. Peers get the record before
+ * any shard that is handed over later. Does nothing for a supervised process. signal: a name of at most 23 letters,
+ * digits and underscores, such as "SIGSEGV". */
 void quarantine_blame(struct runtime *rt, const struct class *class, mesh_bytes id, uint64_t saved_message,
                       const char *signal, uint32_t wait_ms);
 

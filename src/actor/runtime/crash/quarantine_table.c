@@ -47,7 +47,7 @@ static bool quarantine_blame_outranks(const struct quarantine_suspect *a, const 
     return a->signals != b->signals ? a->signals > b->signals : a->message > b->message;
 }
 
-/* Adds a blamed message. Keeps each message's best entry, and the top QUARANTINE_MESSAGES_MAX. False: no change. */
+/* Merges a blamed message into r, which keeps the QUARANTINE_MESSAGES_MAX latest, each once. False: no change. */
 static bool quarantine_add_blame(struct quarantine_record *r, const struct quarantine_suspect *blame)
 {
     uint32_t at = 0;
@@ -65,7 +65,7 @@ static bool quarantine_add_blame(struct quarantine_record *r, const struct quara
     return true;
 }
 
-/* Orders two records of one key and era by their latest signal. */
+/* Whether a is newer than b, of two records with the same key and era: it has more signals, or else ends later. */
 static bool quarantine_is_later(const struct quarantine_record *a, const struct quarantine_record *b)
 {
     if (a->signals != b->signals)

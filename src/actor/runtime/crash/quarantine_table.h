@@ -1,4 +1,4 @@
-/* The rule of the quarantine, as a pure state machine: events and the time go in. See quarantine.h for its purpose.
+/* The rules of the quarantine, as a pure state machine: callers pass in events and the time. See quarantine.h.
  *
  * A fatal signal quarantines an id for first_ms. Each further signal doubles that, up to an hour. A record is forgotten
  * a day after its quarantine has ended.
@@ -7,7 +7,7 @@
  * so they may be exchanged in any order and any number of times. The higher *era* (a version number) wins, then the
  * higher count of signals, then the later end. A *lift*, which ends a quarantine, starts a new era without signals.
  *
- * Times are those of the owner's monotonic clock, and travel as ages. The wall clock only numbers eras, and an era
+ * Each node keeps times on its monotonic clock, and sends them as ages. The wall clock only numbers eras, and an era
  * always exceeds the one that it replaces, so a skewed or stepped clock neither undoes a lift nor hides a signal. */
 #ifndef ACTOR_RUNTIME_CRASH_QUARANTINE_TABLE_H
 #define ACTOR_RUNTIME_CRASH_QUARANTINE_TABLE_H
@@ -18,10 +18,10 @@
 #include <mesh/bytes.h>
 
 enum {
-    QUARANTINE_RECORDS_MAX = 256,   /* when full, the record whose quarantine ends first is evicted */
-    QUARANTINE_MESSAGES_MAX = 8,    /* per record; beyond it, the message that was blamed longest ago is forgotten */
+    QUARANTINE_RECORDS_MAX = 256,   /* a full table evicts the record whose quarantine ends first */
+    QUARANTINE_MESSAGES_MAX = 8,    /* the most blamed messages per record; the one blamed longest ago is dropped */
     QUARANTINE_SIGNAL_SIZE = 24,    /* bytes for a signal's name, with its NUL */
-    QUARANTINE_MAX_MS = 3600000,    /* the limit of doubling */
+    QUARANTINE_MAX_MS = 3600000,    /* the longest that doubling makes a quarantine */
     QUARANTINE_QUIET_MS = 86400000, /* the time from a quarantine's end until its record is forgotten */
 };
 
@@ -30,9 +30,9 @@ struct quarantine_key {
     uint64_t build; /* identifies the module's build: base/util/build_id.h */
 };
 
-/* The signals that one saved message was blamed for. */
+/* A saved message that was being handled at a fatal signal, and how often that has happened. */
 struct quarantine_suspect {
-    uint64_t message; /* coroutine->saved_message; not 0 */
+    uint64_t message; /* identifies the message, as coroutine->saved_message does; never 0 */
     uint32_t signals;
     uint32_t latest; /* the record's count of signals when this message was last blamed */
 };
@@ -90,7 +90,8 @@ struct quarantine_record quarantine_after_signal(const struct quarantine_table *
                                                  const char *signal, uint64_t message, uint32_t first_ms,
                                                  struct quarantine_time time);
 
-/* Sets *lift to a record that ends the id's quarantine in one build, ignoring key->build. False: none is left. */
+/* Sets *lift to a record that ends the id's quarantine in one of its builds, ignoring key->build. Returns false if no
+ * build has a signal left to lift. */
 bool quarantine_after_lift(const struct quarantine_table *t, const struct quarantine_key *key,
                            struct quarantine_time time, struct quarantine_record *lift);
 

@@ -17,7 +17,7 @@
 
 /* ---- The method ---- */
 
-/* Sets *name to the atom that a message is, or begins with. Only in a typed call is a string a name, and not data. */
+/* Sets *name to the atom that a message is, or begins with. If takes_string is set, a string also counts as a name. */
 static void diagnosis_read_name(mesh_term message, bool takes_string, mesh_bytes *name)
 {
     mesh_reader r = mesh_reader_of(message);
@@ -28,7 +28,7 @@ static void diagnosis_read_name(mesh_term message, bool takes_string, mesh_bytes
         (void)mesh_read_binary(&r, name);
 }
 
-/* Looks inside reminders and fetch results for the program's own message, and inside clients' calls for their name. */
+/* Sets *name to the method of a message. Unwraps reminders, fetch results and live clients' calls to find it. */
 static void diagnosis_find_method(mesh_term message, bool takes_string, mesh_bytes *name)
 {
     diagnosis_read_name(message, takes_string, name);
@@ -58,7 +58,7 @@ mesh_bytes diagnosis_method(const struct coroutine *c)
 
 /* ---- The cause ---- */
 
-/* Begins the record of an error. Returns NULL outside a process. */
+/* Starts recording a function's error in the running coroutine, and returns that. Returns NULL outside a process. */
 static struct coroutine *diagnosis_begin(const char *function, int error)
 {
     struct coroutine *c = coroutine_here();
@@ -135,7 +135,7 @@ OFF_PATH int diagnosis_check_request(const mesh_request *r, int rc)
     return rc;
 }
 
-/* A missing capability is reported only without a cluster or faults, since it also vanishes with its last node. */
+/* A missing capability is reported only outside a cluster, or in a test without faults: its last node may have left. */
 OFF_PATH int diagnosis_check_receiver(const mesh_request *r, int rc)
 {
     struct coroutine *c = coroutine_here();
@@ -150,7 +150,7 @@ OFF_PATH int diagnosis_check_receiver(const mesh_request *r, int rc)
     return rc;
 }
 
-/* Reads the text only if it lies in a loaded file, because no other pointer is known to be readable. */
+/* Reads the first byte only if it lies in a loaded binary, as a literal does; no other pointer is known to be valid. */
 void diagnosis_check_bytes(const struct coroutine *c, const char *member, mesh_bytes bytes)
 {
     if (bytes.len == 0 && bytes.data != NULL && c->self.actor->class->is_checked &&

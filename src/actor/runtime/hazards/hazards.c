@@ -44,7 +44,7 @@ bool hazard_is_intended(const struct module *newest, mesh_bytes module, const ch
     return is_listed;
 }
 
-/* Records a report, and returns how many there are now. Returns 0 if it is not new, or the table is full. */
+/* Records a hazard at a site, and returns how many are recorded. Returns 0 if it is known, or the table is full. */
 static uint32_t hazard_add(struct hazards *hazards, enum hazard hazard, const struct hazard_site *site)
 {
     const mesh_bytes module = mesh_str(site->module->name), place = site->place.bytes;

@@ -51,7 +51,7 @@ void losses_note_setup(const struct coroutine *c, const char *subject)
         hazard_report_in(c, HAZARD_ONLY_IN_INIT, log_name("method", mesh_str("init")), subject);
 }
 
-/* ---- Timers. They cannot be found by their process, so it keeps a list, which may include ended ones ---- */
+/* ---- Timers. The wheels cannot be searched by process, so each keeps a list of its timers, even ended ones ---- */
 
 struct losses_timers {
     size_t count, capacity;
@@ -71,7 +71,7 @@ static size_t losses_count_timers(const struct coroutine *c)
     return list != NULL ? list->count : 0;
 }
 
-/* Short timers are not reported: one without a delay continues the callback's work, and others often collect events. */
+/* Short timers are not reported: a zero delay only continues the callback's work, and others often batch events. */
 void losses_note_timer(struct coroutine *c, mesh_timer timer, uint64_t delay_ms)
 {
     enum { LOSSES_LONG_TIMER_MS = 1000 };
@@ -104,7 +104,7 @@ void losses_check_end(struct coroutine *c, const struct process_ending *e)
     const char *occasion = ending_rules[e->cause].occasion;
     const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
     losses_check_spare_state(c);
-    /* A test usually ends before the call that has timed out expires. No other thread can answer it there. */
+    /* A test usually ends before a timed-out call is expired, so check it now. No other thread can answer in a test. */
     const struct message *call =
         c->self.runtime->simulation != NULL && a->relations != NULL ? a->relations->deferred_replies : NULL;
     if (call != NULL && call->deadline_ns != 0 && call->deadline_ns <= c->worker->now_ns)
@@ -141,8 +141,8 @@ static bool losses_has_dependants(const struct coroutine *c)
            state_pins_has(c->self.runtime, actor_module_state(a));
 }
 
-/* The call is not reported if the process may still have its mesh_from, which begins with the call's address: in its
- * state, or in memory that terminate frees. C++ drops unkept calls itself, and a keyed repeat has run no handler. */
+/* The call is not reported if the process may still keep its mesh_from, which contains the call's address, in its state
+ * or in memory that terminate frees. C++ drops unkept calls itself, and a repeated call with a key ran no handler. */
 void losses_check_expired(struct coroutine *c, const struct message *call)
 {
     struct actor *a = c->self.actor;

@@ -11,14 +11,14 @@ struct coroutine;
 struct message;
 struct process_ending;
 
-/* A module without a state still gets a pointer to one. Without guard bytes, that points to this many zeros, so that a
- * forgotten field table is reported, and usually does not overwrite the process's id. */
+/* The callbacks of a module without a state still get a state pointer. Without guard_states, it points to this many
+ * zeros, so that a write caused by a forgotten field table is reported, and usually spares the process's id. */
 enum { LOSSES_SPARE_BYTES = 32 };
 
-/* Reports a write to the spare bytes. The fast path skips this, so it runs after the first message, and at the end. */
+/* Reports a write to the spare bytes. To spare the fast path, it runs only after the first message and at the end. */
 void losses_check_spare_state(const struct coroutine *c);
 
-/* Notes that the running callback has set up `subject`, such as a timer, which lasts only for this activation. */
+/* Reports that init has set up `subject`, such as a timer, if no code of the module would renew it after a restore. */
 void losses_note_setup(const struct coroutine *c, const char *subject);
 
 /* Records a timer that the process has set for itself. */
@@ -27,11 +27,10 @@ void losses_note_timer(struct coroutine *c, mesh_timer timer, uint64_t delay_ms)
 /* Reports a deferred call that has expired, if nothing shows that the process meant to answer it. */
 void losses_check_expired(struct coroutine *c, const struct message *call);
 
-/* Reports the losses of an activation whose module has started, and which ends now. */
+/* Reports the state, timers or subscriptions that an ending activation loses. Its module must have started. */
 void losses_check_end(struct coroutine *c, const struct process_ending *e);
 
-/* In a strict test, passivates an idle process before m, and gives m to the next activation. False: nothing was
- * done. */
+/* In a strict test, passivates an idle process and gives m to its next activation. Returns false if it did not. */
 bool losses_provoke(struct coroutine *c, struct message *m, enum fate *fate);
 
 #endif

@@ -14,7 +14,7 @@
 #include "base/util/log/log.h"
 #include "base/util/reason.h"
 
-/* The bytes of a listed member. */
+/* The byte range that a listed member occupies in its struct. */
 struct unlisted_span {
     const char *name;
     size_t begin, end, align;
@@ -36,7 +36,7 @@ static struct unlisted_span unlisted_next(const mesh_field *rows, size_t offset)
     return next;
 }
 
-/* Adds the place of a gap to a description. */
+/* Appends the position of a gap to the text in *gaps, by naming the member before it. */
 static void unlisted_add_gap(const struct unlisted_span *before, mesh_reason *gaps)
 {
     const bool is_first = before->name == NULL || before->name[0] == '\0';
@@ -44,7 +44,7 @@ static void unlisted_add_gap(const struct unlisted_span *before, mesh_reason *ga
                  is_first ? "the first member" : "the member after ", is_first ? "" : before->name);
 }
 
-/* Describes the gaps between the listed members: all, or those that are more than padding. */
+/* Describes the gaps between the listed members in *gaps. Unless `all` is set, skips those that may be padding. */
 static void unlisted_describe_gaps(const mesh_field *rows, bool all, mesh_reason *gaps)
 {
     struct unlisted_span last = {0};
@@ -71,7 +71,8 @@ static void unlisted_check_rows(const struct coroutine *c, const mesh_field *row
         hazard_report_in(c, HAZARD_UNLISTED_MEMBER, log_name("type", mesh_str(rows->owner_name)), gap.text);
 }
 
-/* Whether the compiler knows of bytes in a struct that are neither padding nor listed. See MESH_FIELDS. */
+/* Whether a struct has bytes that are neither padding nor listed. MESH_FIELDS supplies a `convert` function that clears
+ * the padding, if the compiler supports that. */
 static bool unlisted_is_incomplete(const mesh_field *rows)
 {
     const mesh_field *end = rows;

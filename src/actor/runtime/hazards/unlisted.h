@@ -1,7 +1,7 @@
-/* The hazard of a member that a saved struct does not list. It shows as a gap between the listed members that is more
- * than padding. A struct that was compiled before release 0.5 has no alignments, and is not reported.
+/* Finds members that a saved struct's field table does not list. They show as gaps between the listed members that are
+ * larger than padding. A struct compiled before release 0.5 records no alignments, and is not reported.
  *
- * These functions check the nested structs too. They allocate, so they are for nodes that check their handlers. */
+ * These functions check nested structs too. They allocate, so call them only on nodes with guard_states. */
 #ifndef ACTOR_RUNTIME_HAZARDS_UNLISTED_H
 #define ACTOR_RUNTIME_HAZARDS_UNLISTED_H
 

@@ -8,10 +8,10 @@
 #include "actor/runtime/actor.h"
 
 enum {
-    HANDLER_SAMPLES_FIRST = 16,   /* the first capacity of a ring */
-    HANDLER_SAMPLES_RAMP = 32,    /* samples between two doublings of a weight */
-    HANDLER_SAMPLES_BATCH = 64,   /* samples copied per acquisition of the lock */
-    HANDLER_WEIGHT_MAX = 1 << 24, /* so that a distance fits `skip` */
+    HANDLER_SAMPLES_FIRST = 16,   /* the initial capacity of the ring */
+    HANDLER_SAMPLES_RAMP = 32,    /* after a stratum exceeds its share, its weight doubles every this many samples */
+    HANDLER_SAMPLES_BATCH = 64,   /* the samples that a reader copies before it briefly releases the lock */
+    HANDLER_WEIGHT_MAX = 1 << 24, /* keeps the distance between two samples within the int32_t `skip` */
 };
 
 /* ---- Rates ---- */
@@ -23,9 +23,9 @@ static uint32_t handler_sampler_draw(struct handler_sampler *s, uint32_t bound)
     return (uint32_t)((s->random >> 32) * bound >> 32);
 }
 
-/* Distances between samples are uniform from 1 to 2 * weight - 1. A new weight begins at a random point within such a
- * distance, whose remainder is distributed exactly like the lesser of these two draws. So even the first handlers are
- * each recorded with probability 1 / weight. */
+/* Sets a stratum's weight, and draws its first countdown. Distances between samples are uniform from 1 to 2 * weight -
+ * 1. Counting starts at a random point within such a distance, and the rest of that is distributed like the lesser of
+ * the two draws. So even the first handlers are each recorded with probability 1 / weight. */
 static void handler_sampler_set_weight(struct handler_sampler *s, size_t stratum, uint64_t wanted, uint32_t quota)
 {
     const uint32_t weight = wanted < HANDLER_WEIGHT_MAX ? (uint32_t)wanted : HANDLER_WEIGHT_MAX;
@@ -39,7 +39,8 @@ static void handler_sampler_set_weight(struct handler_sampler *s, size_t stratum
     s->skip[stratum] = (int32_t)(a < b ? a : b);
 }
 
-/* Half of the budget is divided by count, for precision about frequent ids, and half equally, for the rare ones. */
+/* Half of the budget is divided in proportion to the strata's counts, which gives precision for frequent ids. The other
+ * half is divided equally, so that rare ids are sampled too. */
 void handler_sampler_begin_period(struct handler_sampler *s, uint64_t now_ns)
 {
     const double periods = 1 + (double)(now_ns - s->period_end_ns) / (double)HANDLER_SAMPLES_PERIOD_NS;

@@ -7,7 +7,7 @@
  * random, so no periodic pattern of calls is favoured.
  *
  * Once a period, the worker divides HANDLER_SAMPLES_BUDGET among the strata by their recent counts. A stratum that
- * exceeds its share halves its rate at once. So a handler pays for one decrement, and the rest is a fixed cost per
+ * exceeds its share halves its rate at once. So each handler costs one decrement, and the rest is a fixed cost per
  * second. Only the worker writes its sampler; the lock is contended only while a reader copies. */
 #ifndef ACTOR_RUNTIME_METRICS_HANDLER_SAMPLES_H
 #define ACTOR_RUNTIME_METRICS_HANDLER_SAMPLES_H
@@ -26,8 +26,8 @@ struct class;
 #define HANDLER_SAMPLES_WINDOW_NS UINT64_C(5000000000) /* older samples are not read */
 
 enum {
-    HANDLER_SAMPLES_BUDGET = 512, /* samples per period */
-    HANDLER_SAMPLES_MAX = 4096,   /* kept per worker; a power of two */
+    HANDLER_SAMPLES_BUDGET = 512, /* the samples that a worker aims to record per period */
+    HANDLER_SAMPLES_MAX = 4096,   /* the most samples that a worker keeps; a power of two */
     HANDLER_SAMPLE_ID_BYTES = 54,
     HANDLER_STRATUM_BUCKETS = 8, /* the histogram's buckets per power of two */
     HANDLER_STRATA = HISTOGRAM_BUCKETS / HANDLER_STRATUM_BUCKETS,
@@ -38,7 +38,7 @@ struct handler_sample {
     uint64_t number;   /* the number of the process, which may have ended */
     uint64_t ended_ns; /* when the handler returned */
     uint64_t took_ns;
-    uint32_t weight;  /* the number of handlers that it stands for */
+    uint32_t weight;  /* the number of handlers that this sample represents */
     uint32_t id_hash; /* tells apart ids that are longer than `id` */
     uint16_t id_len;  /* the length of the whole id */
     char id[HANDLER_SAMPLE_ID_BYTES];
@@ -47,18 +47,18 @@ struct handler_sample {
 struct handler_stratum {
     uint32_t weight; /* one handler in this many is recorded */
     uint32_t quota;  /* samples left until the weight doubles */
-    uint64_t count;  /* estimated handlers in this period */
+    uint64_t count;  /* the estimated number of handlers in this period */
 };
 
 struct handler_sampler {
     /* Worker's thread only. */
-    int32_t skip[HANDLER_STRATA]; /* handlers that pass before the next sample */
+    int32_t skip[HANDLER_STRATA]; /* for each stratum, the handlers to skip before the next sample */
     uint64_t period_end_ns;
     uint64_t random;
     struct handler_stratum strata[HANDLER_STRATA];
 
-    struct spin lock;            /* a leaf lock. The worker writes the rest under it, and reads it without */
-    uint32_t capacity;           /* a power of two, or 0; grows while the window needs more */
+    struct spin lock;            /* a leaf lock for the fields below; the worker needs it only to write them */
+    uint32_t capacity;           /* the size of the ring: 0 or a power of two; grows until the ring covers the window */
     uint64_t oldest, written;    /* the ring has the samples numbered oldest to written - 1 */
     struct handler_sample *ring; /* sample n is at n % capacity */
 };
@@ -70,7 +70,7 @@ void handler_sampler_fini(struct handler_sampler *s);
 /* Records a handler whose countdown has run out. */
 void handler_sampler_record(struct handler_sampler *s, struct actor *a, uint64_t took_ns, uint64_t now_ns);
 
-/* Counts a handler of a that has just returned. The caller runs the sampler's worker, and owns a. */
+/* Counts a handler of the process a that has just returned, and may sample it. Call it on the worker, owning a. */
 static ON_PATH void handler_sampler_note(struct handler_sampler *s, struct actor *a, size_t bucket, uint64_t took_ns,
                                          uint64_t now_ns)
 {

@@ -60,7 +60,7 @@ uint64_t samples_request(struct samples *s, uint64_t now_ns)
         samples_begin(&s->now, now_ns);
     }
     atomic_store_explicit(&s->until_ns, now_ns + SAMPLES_DURATION_NS, memory_order_relaxed);
-    const uint64_t since_ns = min_u64(s->last.began_ns, now_ns); /* another reader may have a later time */
+    const uint64_t since_ns = min_u64(s->last.began_ns, now_ns); /* another reader may have passed a later now_ns */
     pthread_mutex_unlock(&s->lock);
     return since_ns;
 }

@@ -75,7 +75,7 @@ static void stats_raise_max(struct histogram *h, uint64_t ns)
 void stats_note_call(struct runtime *rt, uint32_t class_index, uint64_t ns)
 {
     struct histogram *h = &stats_shared(rt, class_index)->call_ns;
-    /* Unlike histogram_add this has many writers. */
+    /* histogram_add allows only one writer, but many threads write this histogram. */
     atomic_fetch_add_explicit(&h->counts[histogram_bucket(ns)], 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&h->sum_ns, ns, memory_order_relaxed);
     stats_raise_max(h, ns);
@@ -198,7 +198,7 @@ static void stats_read_now(struct runtime *rt, struct capability *only, const st
         out->suspended += atomic_load_explicit(&rt->workers[i].suspended, memory_order_relaxed);
 }
 
-/* Selects classes; NULL matches all. */
+/* Selects classes by capability and module. A NULL member matches all. */
 struct stats_filter {
     struct capability *cap;
     const struct module *mod;
@@ -213,7 +213,7 @@ static int stats_resolve_filter(struct runtime *rt, const char *capability, cons
     return module != NULL && q->mod == NULL ? MESH_ENOMODULE : MESH_OK;
 }
 
-/* Returns the totals, which the caller frees: 4 KiB is too much for a handler's stack. */
+/* Sums the statistics of the matching classes. The caller frees the result, which is too big for a handler's stack. */
 static struct stats_sums *stats_sum(struct runtime *rt, const struct stats_filter *q)
 {
     struct stats_sums *sums = must_calloc(1, sizeof *sums);

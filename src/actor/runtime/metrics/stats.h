@@ -25,18 +25,18 @@ struct class_stats {
     _Atomic uint64_t count[COUNTERS];
     struct histogram handler_ns;
     struct histogram call_ns;
-    _Atomic uint64_t errors[MESH_ERROR_SLOTS]; /* by code: stats_note_error */
-    struct overload_starts starts;             /* not read by other threads */
+    _Atomic uint64_t errors[MESH_ERROR_SLOTS]; /* the errors that senders have got, by error code (stats_note_error) */
+    struct overload_starts starts; /* how the class's starts keep up (overload.h); not read by other threads */
 };
 
-/* Increments a counter of the running worker, its only writer. */
+/* Increments a counter in the running worker's set. That has one writer, so no atomic addition is needed. */
 static inline void stats_count(struct class_stats *s, enum counter c)
 {
     atomic_store_explicit(&s->count[c], atomic_load_explicit(&s->count[c], memory_order_relaxed) + 1,
                           memory_order_relaxed);
 }
 
-/* Increments a shared counter. Thread-safe. */
+/* Increments a counter in the set that plain threads share. Thread-safe. */
 void stats_note_shared(struct runtime *rt, uint32_t class_index, enum counter counter);
 
 /* Counts an event of a class. w: the running worker, or NULL in any other thread. */
@@ -48,8 +48,8 @@ static ON_PATH void stats_note(struct runtime *rt, struct worker *w, uint32_t cl
         stats_note_shared(rt, class_index, counter);
 }
 
-/* Counts a message that was refused before it reached a process, and returns error. class is NULL for a server, which
- * is not counted. */
+/* Counts a message that was refused before it reached a process, and returns error. Counts nothing if class is NULL, as
+ * it is for a message to a server. */
 int stats_note_refused(struct runtime *rt, struct worker *w, const struct class *class, int error);
 
 /* Counts the error that the sender of a call or cast gets, and returns it. Only the node where the request entered the
@@ -68,11 +68,11 @@ static ON_PATH void stats_count_call(struct worker *w, const struct message *m)
     histogram_add(&worker_stats(w, m->class_index)->call_ns, w->now_ns > m->since_ns ? w->now_ns - m->since_ns : 0);
 }
 
-/* Adds the statistics of a class index that no message uses to those of another, and clears them. Thread-safe. */
+/* Moves the statistics of the class index `from`, which no message may still use, to the index `to`. Thread-safe. */
 void stats_move(struct runtime *rt, uint32_t from, uint32_t to);
 
-/* Reads the statistics of a capability and a module (NULL: all), and keeps stats->size. Briefly locks each shard, and
- * with a module visits each process. Any thread that holds no lock. MESH_ENOCAPABILITY, MESH_ENOMODULE. */
+/* Reads the statistics of a capability and a module (NULL: all), keeping stats->size. Briefly locks each shard, so hold
+ * no lock; if a module is given, visits each process. Any thread. Fails with MESH_ENOCAPABILITY or MESH_ENOMODULE. */
 int stats_read(struct runtime *rt, const char *capability, const char *module, mesh_stats *stats);
 
 /* Like stats_read, for the durations of handlers and calls. Also works for a capability that this node only calls. */

@@ -3,8 +3,8 @@
  * Messages and coroutines keep their trace in a cold cache line, and the flag `traced` in a hot one. So an untraced
  * call only tests two flags and clears one. Plain threads keep their trace in a thread-local variable.
  *
- * A span covers all work for one message: a start, the handler, and the end after a crash. If no span is recorded, the
- * trace is passed on unchanged, so that no span refers to a missing parent. */
+ * A span covers all work for one message: starting the process, the handler, and ending the process after a crash. If
+ * no span is recorded, the trace is passed on unchanged, so that no span refers to a missing parent. */
 #ifndef ACTOR_RUNTIME_METRICS_TRACING_H
 #define ACTOR_RUNTIME_METRICS_TRACING_H
 
@@ -16,7 +16,7 @@
 
 /* ---- The current trace; NULL means none ---- */
 
-/* The trace of the calling thread or its coroutine. The pointer is valid until the next set or suspension. */
+/* Get and set the trace of the calling thread or its coroutine. The pointer is valid until a set or a suspension. */
 const mesh_trace *tracing_here(void);
 void tracing_set_here(const mesh_trace *trace);
 
@@ -66,17 +66,17 @@ static inline const mesh_trace *tracing_of_message(const struct message *m)
 
 /* ---- Spans; on the thread that runs c ---- */
 
-/* Begins handling the traced message m. span must stay valid until tracing_end. */
+/* Makes the trace of m current, and opens a span if it is sampled. span must stay valid until tracing_end. */
 void tracing_begin(struct coroutine *c, const struct message *m, struct span *span);
 
-/* Begins handling a reminder or a returned post. Without a trace (NULL), it is sampled like a request. */
+/* Like tracing_begin, for a reminder or a returned post. If trace is NULL, a new trace may be sampled. */
 void tracing_begin_saved(struct coroutine *c, const mesh_trace *trace, enum span_kind kind, struct span *span);
 void tracing_end(struct coroutine *c);
 
-/* Records an error; reason.data may be NULL. This and the next function do nothing without a span. */
+/* Records an error in the span; reason.data may be NULL. This function and the next do nothing without a span. */
 void tracing_fail(struct coroutine *c, int error, mesh_term reason);
 
-/* Marks the message as a duplicate. */
+/* Notes in the span that the message is a duplicate. */
 static inline void tracing_note_repeat(struct coroutine *c)
 {
     if (c->span != NULL)

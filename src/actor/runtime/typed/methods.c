@@ -24,18 +24,18 @@
 
 enum {
     METHODS_NONE = -1,         /* returned instead of an error: the message names no method */
-    METHODS_FRAME_BYTES = 192, /* the largest frame that stays on the stack, with its strings */
-    METHODS_UNSET = 0xa5,      /* fills a checked method's result, to detect that it was not set */
-    METHODS_NEAR = 2048        /* this near the mark counts as unset: one random int32 in a million */
+    METHODS_FRAME_BYTES = 192, /* the largest frame of arguments, with their strings, that is kept on the stack */
+    METHODS_UNSET = 0xa5, /* with guard_states, a result is first filled with this byte, to detect that it is not set */
+    METHODS_NEAR = 2048   /* an int32 this close to that fill counts as unset; one random value in a million does */
 };
 
-/* One message for a method. */
+/* A call, cast or info that is being dispatched to a method. */
 struct methods_call {
     mesh_process *self;
     void *state;
     const mesh_from *from; /* NULL unless it is a call */
     mesh_term message;
-    const mesh_cpp_client_call *client; /* NULL unless a live client has made it */
+    const mesh_cpp_client_call *client; /* NULL unless the message is a live client's call */
 };
 
 union methods_frame {
@@ -75,14 +75,14 @@ static int methods_answer(const struct methods_call *call, int rc, mesh_term res
     return call->from != NULL ? mesh_reply(*call->from, result.len > 0 ? result : mesh_constant(":ok")) : MESH_OK;
 }
 
-/* Whether an unset result can be detected: a small integer may equal any mark, and a struct may keep its defaults. */
+/* Whether the result may be filled with METHODS_UNSET. A small integer could equal that, and a struct has defaults. */
 static bool methods_may_mark(const struct methods_call *call, const mesh_field *result)
 {
     return call->self->actor->class->is_checked && result->kind != MESH_FIELD_STRUCT_ &&
            (result->size >= sizeof(int32_t) || result->kind == MESH_FIELD_BOOL_);
 }
 
-/* Whether a result still has the mark. An integer that was only added to is still near it. */
+/* Whether a result still holds METHODS_UNSET. An integer near that value counts too: it was only added to. */
 static bool methods_has_mark(const mesh_field *row, const uint8_t *result)
 {
     uint8_t mark[sizeof(mesh_term)];
@@ -131,7 +131,7 @@ static OFF_PATH int methods_run(const struct methods_call *call, const mesh_meth
     mesh_term scalar = {0};
     LOCAL_BUF(result);
     frame->result = &scalar;
-    if (row->kind == MESH_FIELD_STRUCT_) /* off the stack, since its members may point to each other */
+    if (row->kind == MESH_FIELD_STRUCT_) /* not on the stack, where pointers between its members would look dangling */
         frame->result = memset(arena_must_allocate(&scratch_of(c)->memory, row->size), 0, row->size);
     (void)fields_set_value_default(row, frame->result); /* a default owns no memory */
     if (methods_may_mark(call, row))
@@ -165,7 +165,7 @@ static int methods_read(const struct methods_call *call, const mesh_field *first
 }
 
 /* Reads a client's payload: the one argument after the client, or a list of several. It is ignored if the method takes
- * none. If it does not fit as it stands, it is converted as for a typed route. */
+ * no further argument. If its types do not match, it is converted by the rules of a typed HTTP route. */
 static int methods_read_payload(const struct methods_call *call, const mesh_method *method, mesh_frame_ *frame,
                                 mesh_reason *why)
 {
@@ -193,7 +193,7 @@ static int methods_read_payload(const struct methods_call *call, const mesh_meth
     return rc ? rc : methods_read(call, first, &given, frame, why);
 }
 
-/* Reads the arguments of a method, and runs it or refuses the message. arguments: NULL for a client. */
+/* Reads a method's arguments, then runs it or refuses the message. `arguments` is NULL for a live client's call. */
 static int methods_invoke(const struct methods_call *call, const mesh_method *method, struct method_message *arguments)
 {
     const mesh_typed_method_ *type = method_type_of(method);
@@ -227,7 +227,7 @@ static int methods_dispatch(const struct methods_call *call, bool takes_string)
     return method != NULL ? methods_invoke(call, method, &opened) : METHODS_NONE;
 }
 
-/* A client reaches only methods that take a client first, and `join` and `left` only by joining and leaving. */
+/* Dispatches a live client's call. The method must take a client first; `join` and `left` cannot be called by name. */
 static int methods_dispatch_public(const struct methods_call *call)
 {
     const mesh_cpp_client_call *client = call->client;
@@ -240,7 +240,8 @@ static int methods_dispatch_public(const struct methods_call *call)
     return methods_invoke(call, method, NULL);
 }
 
-/* Most messages are told apart by their first bytes: a client's call is a tuple of 3 or 4, an atom and a map. */
+/* Whether a message is a live client's call. Its first bytes rule out most other messages: a client's call is a tuple
+ * of 3 or 4 elements that begins with an atom and a map. */
 static bool methods_is_of_client(mesh_term message, mesh_cpp_client_call *out)
 {
     return message.len > 16 && (message.data[1] == 3 || message.data[1] == 4) && message.data[3] <= 7 &&
@@ -264,8 +265,8 @@ static OFF_PATH int methods_handle_any_call(mesh_process *self, void *state, mes
 
 /* ---- The fast path: the usual encoding of a method that takes only integers, bytes and short strings ---- */
 
-/* Reads an argument, and returns its end, or NULL. A string is copied to *text, which is advanced. Empty strings, and
- * all on a checked node, take the slow path, because the hazard checks look for them in the scratch. */
+/* Reads an argument, and returns its end, or NULL for the slow path. Copies a string to *text, and advances that. Empty
+ * strings, and all with guard_states, take the slow path, because the hazard checks look for them in the scratch. */
 static ON_PATH const uint8_t *methods_read_usual(const mesh_process *self, const mesh_field *row, const uint8_t *term,
                                                  union methods_frame *frame, uint8_t **text)
 {
@@ -288,7 +289,7 @@ static ON_PATH const uint8_t *methods_read_usual(const mesh_process *self, const
     return term + METHOD_BINARY_HEAD + bytes.len;
 }
 
-/* Returns the method and fills its frame, or returns NULL. */
+/* Returns the method that a message names, and fills the frame with its arguments. NULL: the slow path must do that. */
 static ON_PATH const mesh_method *methods_open_usual(mesh_process *self, mesh_term message, union methods_frame *frame)
 {
     const size_t skipped = message.data[0] == TAG_SMALL_TUPLE ? 0 : 2; /* a bare name has no tuple header */
@@ -310,7 +311,7 @@ static ON_PATH const mesh_method *methods_open_usual(mesh_process *self, mesh_te
     return NULL;
 }
 
-/* Begins a method that can do without methods_run: neither its state nor its result needs checks or copies. */
+/* Whether a method can skip methods_run, since its state and result need no checks or copies. If so, begins it. */
 static ON_PATH bool methods_begin_plain(mesh_process *self, const mesh_typed_method_ *type)
 {
     if (!actor_module(self->actor)->is_plain ||
@@ -321,7 +322,7 @@ static ON_PATH bool methods_begin_plain(mesh_process *self, const mesh_typed_met
     return true;
 }
 
-/* Ends a method from methods_begin_plain that has failed, refused or used its scratch. */
+/* Ends a method that skipped methods_run, if it has failed, refused or used its scratch, or the fast reply failed. */
 static OFF_PATH int methods_end_plain(mesh_process *self, const mesh_from *from, int rc, mesh_term result)
 {
     rc = methods_outcome(self, rc);

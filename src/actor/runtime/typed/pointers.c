@@ -14,14 +14,14 @@
 #include "base/term/pattern.h"
 #include "base/util/log/log.h"
 
-enum { POINTERS_VIEWS_MAX = 256 }; /* the most that one callback tracks; a mistake in a loop shows early */
+enum { POINTERS_VIEWS_MAX = 256 }; /* the most views that a callback tracks; a faulty loop shows early */
 
 /* ---- Rows and results ---- */
 
 struct pointers_view {
     struct pointers_view *next;
     mesh_bytes bytes;
-    uint64_t cursor; /* 1 + the cursor whose current row this is; 0: it has ended */
+    uint64_t cursor; /* 1 + the cursor whose current row this is; 0: the row or result is no longer valid */
 };
 
 static bool pointers_may_track(const struct coroutine *c)
@@ -85,7 +85,7 @@ static void pointers_report(const struct pointers_check *check, enum hazard haza
     hazard_report_in(check->coroutine, hazard, log_name("member", mesh_str(check->visitor.member)), NULL);
 }
 
-/* Whether an address is in memory that ends with the running callback. */
+/* Whether an address is in memory that is invalid after the running callback: its message, stack or scratch. */
 static bool pointers_is_temporary(const struct coroutine *c, const void *address)
 {
     const bool is_in_message =

@@ -17,7 +17,7 @@ struct scratch *scratch_of(struct coroutine *c)
     return c->scratch;
 }
 
-/* Whether an address is in a state that nothing copies after a callback. */
+/* Whether an address is in the process's state, and that state has no members that are copied after a callback. */
 static bool scratch_is_in_uncopied_state(struct actor *a, const void *address)
 {
     const struct module *module = actor_module(a);

@@ -1,7 +1,7 @@
 /* The scratch of a callback or task: its temporary memory, and the facts that decide how a typed method ends.
  *
- * It is created on first use, and freed with the results when the callback returns, so one that needs none pays
- * nothing. Only the code that runs on the coroutine uses it, or its blocking function. */
+ * The scratch is created on first use, so a callback that needs none pays nothing. It is freed, with the callback's
+ * results, when the callback returns. Only the code on the coroutine, or its blocking function, may use it. */
 #ifndef ACTOR_RUNTIME_TYPED_SCRATCH_H
 #define ACTOR_RUNTIME_TYPED_SCRATCH_H
 
@@ -16,10 +16,10 @@ struct scratch {
     mesh_term refusal;        /* the reason of mesh_refusef, or empty */
     mesh_term callee_refusal; /* the reason of the latest mesh_invoke that was refused, or empty */
     int status;               /* the HTTP status of `refusal` */
-    int failure;              /* the error of the first effect that has failed */
+    int failure;              /* the error of the first post, reminder, table write or broadcast that has failed */
 
-    /* On a node that checks its handlers; see pointers.h. */
-    const void *block; /* the pointer behind the state, which an overrun would change */
+    /* Used only with guard_states, to check the pointers in the state (pointers.h). */
+    const void *block; /* a copy of the pointer that is stored after the state, to detect an overrun of the state */
     bool tracks_views;
     uint32_t view_count;
     struct pointers_view *views;
@@ -27,8 +27,8 @@ struct scratch {
 
 struct scratch *scratch_of(struct coroutine *c);
 
-/* Returns the arena for the new values of the struct or list `owner`, or NULL if it must own them itself: outside a
- * callback, and in a state that is not copied. If owner is NULL, returns the calling code's arena. Any thread. */
+/* Returns the arena for new values of the struct or list `owner`. Returns NULL if `owner` must own them itself: outside
+ * a callback, or in a state that is not copied. If owner is NULL, returns the calling code's arena. Any thread. */
 struct arena **scratch_memory_for(const void *owner);
 
 /* Copies a term into the scratch. Aborts without memory. */

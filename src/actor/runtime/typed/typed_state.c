@@ -1,5 +1,5 @@
-/* Modules with a field table: see typed_state.h. The unknown fields of a restored state are kept in the process's
- * relations, so that a process without any pays nothing. */
+/* Modules with a field table: see typed_state.h. Fields of a snapshot that the table does not list are kept in the
+ * process's relations, so that a process without such fields pays nothing. */
 #include "actor/runtime/typed/typed_state.h"
 
 #include <mesh/messages.h>
@@ -33,7 +33,7 @@ static void typed_state_release(mesh_process *self, void *state)
     relations_drop_unknown_fields(self->actor->relations);
 }
 
-/* Returns the pointer that follows a state with copied members, or NULL. */
+/* Returns the block that holds a state's copied values, or NULL. Its address is stored right after the state. */
 static const void *typed_state_block(const struct module *module, void *state)
 {
     return (module->pointers & FIELDS_COPIED) != 0 ? *(void **)fields_tail(module->declared.fields, state) : NULL;
@@ -55,7 +55,7 @@ void typed_state_end_reading(mesh_process *self, void *state)
         guard_report_overrun(self->actor, fields_size(module->declared.fields));
 }
 
-/* A crash that the callback has asked for keeps its reason. */
+/* If the callback has asked for a crash (MESH_ECRASHED), its reason takes precedence over an error of the copy. */
 int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
 {
     const struct module *module = actor_module(self->actor);
@@ -114,7 +114,7 @@ static int typed_state_init(mesh_process *self, void *state, mesh_term init_arg)
     return rc;
 }
 
-/* In a durable step the failure crashes the process, and its callers get the reason. Elsewhere only the log does. */
+/* In a durable step the failure crashes the process, and its callers get the reason. Elsewhere it is only logged. */
 void typed_state_report_text(mesh_process *self, int rc, const char *problem)
 {
     if (self->coroutine->step != NULL && self->coroutine->ending == NULL) {
@@ -154,11 +154,11 @@ static int typed_state_snapshot(mesh_process *self, const void *state, mesh_buf 
     const mesh_term unknown =
         relations != NULL && relations->unknown_fields != NULL ? *relations->unknown_fields : (mesh_term){0};
     struct fields_fault fault;
-    if (self->actor->class->is_checked) /* terminate may clear a literal before it is freed */
+    if (self->actor->class->is_checked) /* literals are allowed if terminate may clear them before the free */
         pointers_check_owned(self->coroutine, typed_state_module(self)->fields, state,
                              typed_state_module(self)->terminate == NULL);
     mesh_buf_clear(out);
-    out->sound = ~out->len; /* marks the output sound, until a term is copied in */
+    out->sound = ~out->len; /* marks the output as a valid term; copying in an unchecked term clears the mark */
     const int rc = fields_write(typed_state_module(self)->fields, state, unknown, out, &fault);
     out->sound = rc == MESH_OK && out->sound != 0 ? ~out->len : 0;
     if (rc != MESH_OK)

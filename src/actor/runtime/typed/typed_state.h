@@ -1,8 +1,8 @@
 /* Modules with a field table (mesh/fields.h).
  *
- * Their init, snapshot, restore and terminate are replaced at registration by wrappers that use the table and then call
- * the module's own callback. So are the handlers, if the state has values to copy. The rest of the runtime sees an
- * ordinary module. The wrappers run as user code. */
+ * At registration, their init, snapshot, restore and terminate are replaced by wrappers that use the table and then
+ * call the module's own callback. The handlers are wrapped too if the state points to values that must be copied. The
+ * rest of the runtime sees an ordinary module. The wrappers run as user code. */
 #ifndef ACTOR_RUNTIME_TYPED_TYPED_STATE_H
 #define ACTOR_RUNTIME_TYPED_TYPED_STATE_H
 
@@ -15,8 +15,8 @@ int typed_state_check(const mesh_module *module, mesh_reason *why);
 /* Installs the wrappers and the size of the state, if the module has a table. */
 void typed_state_wrap(mesh_module *ops);
 
-/* Call these around a callback that may change the state. typed_state_end copies its values (fields/memory.h), and
- * returns the callback's result rc, or the error that crashes the process. dead: from pointers_dead_stack. */
+/* Call these around a callback that may change the state. typed_state_end copies what the state points to (memory.h),
+ * and returns the callback's result rc, or an error that crashes the process. dead: from pointers_dead_stack. */
 void typed_state_begin(mesh_process *self, void *state);
 int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc);
 
