@@ -12,7 +12,7 @@ enum { SPARE_MAX = 256 };
 struct action_queued {
     struct action_queued *next;
     struct cluster_action is;
-    struct block *block; /* a reference to the bytes of `is`, or NULL */
+    struct block *block; /* owns the bytes that `is` points to, or NULL */
 };
 
 static struct block *action_block_of(size_t len)
@@ -161,7 +161,7 @@ void action_stamp(struct cluster *c, uint64_t stamp)
     action_add(c, NULL)->is = (struct cluster_action){.kind = CLUSTER_STAMP, .number = stamp};
 }
 
-/* Keeps the entry for reuse, since a broadcast needs one for each peer. */
+/* Disposes of an action. Up to SPARE_MAX entries are kept for reuse, since a broadcast needs one for each peer. */
 static void action_drop(struct cluster *c, struct action_queued *a)
 {
     if (a == NULL)

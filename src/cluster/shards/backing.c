@@ -1,9 +1,9 @@
 /* Rule 11: under the policy `majority`, a node holds a shard only while a majority backs that hold.
  *
- * Being linked to a majority is not enough. When cuts change, a peer may promise a shard to another node while its link
- * to the holder is down, and the holder would count that peer again once the link is back. So each node reports to each
- * peer which shards it currently promises to that peer. A node promises a shard to one node at a time and any two
- * majorities overlap, so two holders cannot both be backed once the reports have arrived.
+ * Being linked to a majority is not enough. As links fail and return, a peer may promise a shard to another node while
+ * its link to the holder is down, and the holder would count that peer again once the link is back. So each node
+ * reports to each peer which shards it currently promises to that peer. A node promises a shard to one node at a time
+ * and any two majorities overlap, so two holders cannot both be backed once the reports have arrived.
  *
  * A report replaces the previous one, and ends with its link. A peer without CLUSTER_BACKING sends none, and counts as
  * backing every shard. */
@@ -114,7 +114,7 @@ bool backing_from(const struct cluster *c, const struct cluster_cap *cap, uint32
     return !backing_applies(c, slot) || (backed != NULL && bit_get(backed, shard));
 }
 
-/* Releases the held shards that lack a majority. Returns whether a remaining one lacks the backing of some peer. */
+/* Releases the held shards that no majority backs. Returns whether any shard still held is not backed by all peers. */
 static bool backing_release_unbacked(struct cluster *c, struct cluster_cap *cap)
 {
     struct shards lost = {NULL, 0, 0};
@@ -141,7 +141,7 @@ static bool backing_release_unbacked(struct cluster *c, struct cluster_cap *cap)
     return incomplete;
 }
 
-/* Repeats `hold` to peers that do not back it. They may have ignored it for a later claim that never completed. */
+/* Resends `hold` to peers that do not back a held shard. They may have ignored it for a later claim that failed. */
 static void backing_repeat_holds(struct cluster *c, struct cluster_cap *cap)
 {
     struct shards set = {NULL, 0, 0};

@@ -2,13 +2,13 @@
  *
  * A node that claims before it has found its cluster starts second copies of the cluster's processes. So it waits for
  * its first links, or long enough to conclude that it is the first node. A peer that refuses the connection proves that
- * it is not, and the node then waits for as long as that lasts. A node that has booted and has had a link is never
- * stopped.
+ * it is not the first, and the node then waits until the refusal ends. A node that has booted and has had a link is
+ * never stopped.
  *
  * Starting nodes that have found each other may all have missed the cluster. So a link ends the wait only if a peer
- * holds or claims a shard. Otherwise the node waits until the dials of all of them have ended without a doubt, and
- * until any running node that lists one of them has had time to dial. A peer that is established knows such nodes
- * already. */
+ * holds or claims a shard. Otherwise the node waits until none of the starting nodes suspects that an unreached node is
+ * running, and until any running node that lists one of them has had time to dial. The second wait is skipped if a peer
+ * is CLUSTER_ESTABLISHED, since it already knows such nodes. */
 #include <assert.h>
 
 #include "base/util/minmax.h"
@@ -16,11 +16,11 @@
 
 enum {
     BOOT_SETTLE_MS = 100,  /* the first links have settled when no new one has come for this time */
-    BOOT_REDIAL_MS = 1200, /* a running node dials the nodes that it lists at least once a second */
+    BOOT_REDIAL_MS = 1200, /* the wait for a dial from a running node, which dials at least once a second */
     BOOT_BAR_MS = 200,     /* requests wait this long after a refusal, because another peer may accept this node */
 };
 
-/* The phases that may follow each phase, as bits. phases.h describes them. */
+/* For each phase of the boot, a bit mask of the phases that may follow it. phases.h describes the phases. */
 static const unsigned boot_transitions[] = {
     [BOOT_WAITING] = 1U << BOOT_REFUSED | 1U << BOOT_DONE,
     [BOOT_REFUSED] = 1U << BOOT_WAITING | 1U << BOOT_BARRED | 1U << BOOT_DONE,
@@ -39,7 +39,7 @@ static void boot_set_phase(struct cluster *c, enum boot_phase next)
     c->boot = next;
 }
 
-/* Returns whether the wait of rule 8 has ended. */
+/* Returns whether the wait before the first claim (rule 8) has ended. */
 static bool boot_has_waited(const struct cluster *c)
 {
     return c->boot == BOOT_DONE || c->boot == BOOT_UNBARRING || c->boot == BOOT_RESTORING;
@@ -81,7 +81,7 @@ static bool boot_is_refused(const struct cluster *c)
     return !boot_has_link(c) || (c->refusal == CLUSTER_REFUSED_BY_CLUSTER && !c->peer_claims);
 }
 
-/* Fails the waiting requests once a refusal has lasted. Other dials get up to boot_ms to succeed. */
+/* Makes requests fail once a refusal has lasted BOOT_BAR_MS, plus boot_ms if the first dials are still under way. */
 static void boot_bar(struct cluster *c)
 {
     if (boot_is_barred(c))

@@ -131,12 +131,12 @@ bool busy_ends_wait(struct busy *b, uint16_t slot, const struct cluster_state *s
     return b->source == slot || (was_sender && state->epoch != 0);
 }
 
-/* Cancels the peer's wait for this process, if it waits. */
+/* Tells the peer to stop waiting for this process's snapshot, if it is waiting. */
 static void busy_cancel(struct cluster *c, struct cluster_cap *cap, struct busy *b, uint16_t slot)
 {
     const struct cluster_key key = busy_key_of(cap, b);
     if (bit_get(b->receivers, slot))
-        handoff_add_busy(c, cap, &key, &busy_cancelled, slot); /* queued ahead, or the snapshot could overtake it */
+        handoff_add_busy(c, cap, &key, &busy_cancelled, slot); /* ahead, so that no snapshot overtakes it */
     bit_clear(b->receivers, slot);
 }
 
@@ -147,7 +147,7 @@ static void busy_cancel_all(struct cluster *c, struct cluster_cap *cap, struct b
         busy_cancel(c, cap, b, slot);
 }
 
-/* Makes the peer to which a shard is granted the receiver of the shard's busy processes that have none. */
+/* Directs the snapshots of a shard's busy processes to the peer `to`, unless another peer already awaits them. */
 void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to)
 {
     if (cap->busy_local + cap->busy_remote == 0)
@@ -200,7 +200,7 @@ void busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap
     writer_must(mesh_put_empty(&w->buf));
 }
 
-/* Begins a message that lists count processes. The caller appends them and mesh_put_empty. */
+/* Begins a message that lists `count` processes. The caller appends them, and ends the list with mesh_put_empty. */
 static void busy_begin_list(struct writer *w, const struct cluster_cap *cap, enum op op, uint32_t count)
 {
     writer_begin(w, MESSAGE_VERSION, op);
@@ -209,7 +209,7 @@ static void busy_begin_list(struct writer *w, const struct cluster_cap *cap, enu
     writer_list(w, F_BUSY, count);
 }
 
-/* Returns whether b is local, in one of the peer's shards, and not covered by a grant to that peer. */
+/* Returns whether b is busy here, in a shard of `set` that is not held here, and not yet awaited by the peer. */
 static bool busy_is_unreported(const struct cluster_cap *cap, const struct busy *b, const struct shards *set,
                                uint16_t slot)
 {
@@ -267,7 +267,8 @@ void busy_supersede(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
     free(superseded);
 }
 
-/* Fetches or abandons the snapshots that the lost peer owed. Abandoning one cancels the waits of its receivers. */
+/* Handles the loss of a peer that owed snapshots of busy processes. Each is fetched from the node that runs the
+ * process, or else abandoned, which also cancels the waits of the peers that expect it from this node. */
 void busy_link_down(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
 {
     bool any = false;
@@ -316,7 +317,7 @@ static bool busy_is_held_or_claimed(const struct cluster_cap *cap, uint32_t shar
     return cap->records[shard].state == SHARD_HELD || cap->records[shard].state == SHARD_CLAIMING;
 }
 
-/* Handles a peer's report of an id that is already tracked: the same process, or a second one to await too. */
+/* Handles a peer's report of a busy process whose id is already tracked. It may be a second process with that id. */
 static void busy_update_known(struct cluster *c, struct cluster_cap *cap, struct busy *known, uint16_t slot,
                               uint16_t at)
 {
@@ -324,7 +325,7 @@ static void busy_update_known(struct cluster *c, struct cluster_cap *cap, struct
         busy_cancel_all(c, cap, known);
     else /* the peer is returning the shard, and must not wait for this node */
         busy_cancel(c, cap, known, slot);
-    if (known->node == NO_MEMBER) /* it was reported before its node was known here */
+    if (known->node == NO_MEMBER) /* the first report named a node that was unknown here */
         known->node = at;
     if (at != known->node && at != NO_MEMBER) {
         known->second_source = slot;
@@ -389,7 +390,7 @@ static void busy_handle_still(struct cluster *c, struct cluster_cap *cap, const 
     if (at_node != slot || !busy_is_held_or_claimed(cap, key->shard))
         return;
     if (known != NULL && !known->local && known->node == slot) {
-        known->source = slot; /* bypass the forwarders */
+        known->source = slot; /* the process runs on this peer, so bypass the nodes that forwarded for it */
         bit_set(known->senders, slot);
     } else if (known != NULL) {
         busy_update_known(c, cap, known, slot, at_node);

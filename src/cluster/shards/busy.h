@@ -4,52 +4,52 @@
 
 #include "cluster/shards/state.h"
 
-enum { BUSY_MAX = 65536 /* the most busy processes per capability, local and remote each */ };
+enum { BUSY_MAX = 65536 /* the most local busy processes per capability, and the most remote ones */ };
 
 /* A busy process, on this node or reported by a peer. */
 struct busy {
     struct busy *next;
     uint32_t shard;
-    uint16_t source;                     /* the peer to which its requests go, or SELF */
-    uint16_t node;                       /* the member on which it runs */
-    uint16_t second_source, second_node; /* the same for a second busy process with this id, after a partition */
+    uint16_t source;                     /* the peer to which the process's requests go, or SELF */
+    uint16_t node;                       /* the member on which the process runs */
+    uint16_t second_source, second_node; /* `source` and `node` of a second process with this id, after a partition */
     bool local;
-    bool has_twin;                     /* a partition left a process with this id here, which waits to merge */
-    uint64_t receivers[CLUSTER_WORDS]; /* peers that await its snapshot; several during a partial partition */
-    uint64_t senders[CLUSTER_WORDS];   /* peers that have reported it, and will each send its snapshot */
+    bool has_twin;                     /* a partition left a second process with this id here, to be merged */
+    uint64_t receivers[CLUSTER_WORDS]; /* the peers that await the snapshot; several during a partial partition */
+    uint64_t senders[CLUSTER_WORDS];   /* the peers that have reported the process; each will send the snapshot */
     uint32_t module_len, id_len;
     uint8_t bytes[];
 };
 
-/* The state (epoch 0, no snapshot) that cancels a wait: the snapshot will not come by this route. */
+/* A state with epoch 0 and no snapshot. Sending it tells a peer that the awaited snapshot will not come from here. */
 extern const struct cluster_state busy_cancelled;
 
-/* Returns the link to the process, or its chain's final NULL link; NULL if the table is not allocated. */
+/* Returns the chain pointer that leads to the process, or its chain's final NULL pointer. NULL if there is no table. */
 struct busy **busy_find(const struct cluster_cap *cap, const struct cluster_key *key);
 
-/* Adds a process, unless it is known. source: the reporting peer, or SELF; at_node: where it runs. */
+/* Adds a process, unless it is known. `source` is the peer that reported it, or SELF; it runs on at_node. */
 void busy_add(struct cluster_cap *cap, const struct cluster_key *key, uint16_t source, uint16_t at_node, bool local);
 
-/* Forwards the snapshot to the process's receivers. Returns whether it had any. */
+/* Forwards a busy process's snapshot to the peers that await it. Returns whether there were any. */
 bool busy_forward(struct cluster *c, struct cluster_cap *cap, struct busy *b, const struct cluster_state *state);
 
-/* Makes the entry track two processes: the awaited remote one, and its local twin, which has become busy too. */
+/* If b is remote and its local twin has become busy too, makes b track the twin first and the remote process second. */
 void busy_make_local(struct cluster_cap *cap, struct busy *b);
 
 /* Ends the wait for a snapshot. Returns true if the entry was removed, false if it now tracks the second process. */
 bool busy_end(struct cluster *c, struct cluster_cap *cap, struct busy **at);
 
-/* Records a snapshot or cancellation from a peer. Returns whether it ends the wait, as the first snapshot from any
- * sender or the last cancellation does. */
+/* Records a snapshot or a cancellation from a peer. Returns whether the wait for the process is over, which it is after
+ * the first snapshot from any sender, or after the last sender's cancellation. */
 bool busy_ends_wait(struct busy *b, uint16_t slot, const struct cluster_state *state);
 
-/* Requests the snapshot from the node that runs the process, because the forwarder is lost. */
+/* Requests a busy process's snapshot directly from the node that runs it, because no peer will forward it any more. */
 void busy_fetch(struct cluster *c, struct cluster_cap *cap, struct busy *b);
 
 void busy_link_down(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
 
-/* Reads a shard, a module and an id. The shard is recomputed if the sender's count, `shards`, is not the current one.
- * Sets *error to MESH_EBADTERM if they are invalid. */
+/* Reads a shard, a module and an id. The shard is recomputed from the id if `shards`, the sender's shard count, differs
+ * from the one used here. Sets *error to MESH_EBADTERM if the values are invalid. */
 struct cluster_key busy_read_key(struct items *it, const struct cluster_cap *cap, uint64_t shards, int *error);
 
 #endif

@@ -172,7 +172,7 @@ static const char *check_busy(const struct cluster *c, const struct cluster_cap 
     return NULL;
 }
 
-/* Checks the sets of shards that a heal awaits from peers or, unless `heal`, whose snapshots are copied to peers. */
+/* Checks the per-peer sets of shards in cap->heals if `heal` is true, and otherwise those in cap->copies. */
 static const char *check_peer_sets(const struct cluster *c, const struct cluster_cap *cap, bool heal)
 {
     for (const struct peer_set *set = heal ? cap->heals : cap->copies; set != NULL; set = set->next) {

@@ -5,8 +5,8 @@
  * is down.
  *
  * A peer may answer that it has promised the shard to a third node. Once that node has granted it, the claim is
- * repeated with this release. The release carries the third node's last claim number, so an old message cannot break a
- * later promise. A peer that refuses because of its view sends `again` when the view changes.
+ * repeated with a "release" that says so. The release carries the third node's last claim number, so an old message
+ * cannot break a later promise. A peer that refuses because of its view sends `again` when the view changes.
  *
  * A shard that is no longer wanted stays in the claim until all answers have arrived: a granter may already be sending
  * snapshots, which must not arrive after the shard has moved on. */
@@ -19,7 +19,7 @@
 #include "cluster/shards/state.h"
 
 enum {
-    AGAIN_MS = 5,          /* the least time between two transmissions to a peer */
+    AGAIN_MS = 5,          /* the least time between two transmissions of a claim to one peer */
     CLAIMS_RETRY_MS = 500, /* blocked shards are retried after this time, even without `again` */
 };
 
@@ -111,8 +111,8 @@ static bool claims_is_open(const struct claim_request *request, uint32_t i)
            request->answers[i] == ANSWER_MOVING;
 }
 
-/* A shard is never requested while an answer is open: one answer could be a refusal that ends the claim, while the
- * other sends snapshots here. */
+/* Returns whether shard i must be requested from the peer. It is never requested while an earlier request is
+ * unanswered: one answer could be a refusal that ends the claim, while the other sends snapshots here. */
 static bool claims_needs_request(const struct claim *claim, const struct claim_request *request, uint32_t i)
 {
     return claim->status[i] == CLAIM_WANTED && request->answers[i] != ANSWER_GRANTED && !claims_is_open(request, i);
@@ -124,8 +124,8 @@ static bool claims_has_renounced(const struct claim_request *request, uint32_t i
     return request->answers[i] == ANSWER_GRANTED || request->answers[i] == ANSWER_PROMISED;
 }
 
-/* Collects the requested shards that `other` renounced at the same claim number as shard `from`. Returns false unless
- * `from` is the first of that group. */
+/* Collects into `set` the shards to request that `other` has renounced with the same claim number as the shard at index
+ * `from`. Returns false unless `from` is the first of them, so that each group is listed once. */
 static bool claims_released_by(const struct claim *claim, const struct claim_request *request,
                                const struct claim_request *other, uint32_t from, struct shards *set)
 {
@@ -211,7 +211,7 @@ static struct claim *claims_find(struct cluster_cap *cap, uint64_t seq)
     return claim;
 }
 
-/* Repeats the request to the peers that promised shard i to `by`, which has renounced it. */
+/* Repeats the request to the peers that answered `promised` for shard i, because the peer `by` no longer wants it. */
 static void claims_retry_promisers(struct claim *claim, const struct claim_request *by, uint32_t i)
 {
     for (uint32_t j = 0; j < claim->count && by->named; j++)
@@ -219,7 +219,7 @@ static void claims_retry_promisers(struct claim *claim, const struct claim_reque
             claims_send_again(claim, &claim->requests[j]);
 }
 
-/* Records a peer's grant of shard i, with which the peer also renounces this node's earlier promise of it. */
+/* Records a peer's grant of shard i. If this node had promised the shard to that peer, the grant ends the promise. */
 static void claims_grant(struct cluster_cap *cap, struct claim *claim, struct claim_request *request, uint32_t i)
 {
     if (request->answers[i] == ANSWER_GRANTED || claim->status[i] == CLAIM_ENDED)
@@ -251,12 +251,12 @@ static void claims_record_answer(struct cluster_cap *cap, struct claim *claim, s
             claim->due_ms = 0;
         if (answer == ANSWER_PROMISED)
             claims_retry_promisers(claim, request, (uint32_t)i);
-        claim->changed = true; /* a dropped shard may end now */
+        claim->changed = true; /* this may be the last answer that a dropped shard was waiting for */
     }
 }
 
-/* The peer has promised set to claim seq of `other`. If `other` has renounced that claim, repeat the request. If it has
- * claimed again since it granted, its grant is void and is requested again. */
+/* Handles the answer that `set` is promised to claim `seq` of the peer `other`. If `other` has renounced that claim,
+ * the request is repeated. If `other` has claimed again since it granted, its grant is void and is requested again. */
 static void claims_promised_to(struct claim *claim, struct claim_request *request, const struct shards *set,
                                struct claim_request *other, uint64_t seq)
 {
@@ -314,7 +314,8 @@ static int claims_read_answer(struct cluster_cap *cap, struct claim *claim, stru
     return error;
 }
 
-/* Sends `hurry` for queued shards of which a second holder's states have come, so that both stop changing (rule 9). */
+/* Sends `hurry` for the queued shards of which this node has states from a second holder. The granter then releases
+ * them at once; otherwise its states would keep changing, and win the merge as the later ones (rule 9). */
 static void claims_hurry(struct cluster *c, const struct cluster_cap *cap, struct claim *claim)
 {
     struct shards set = {NULL, 0, 0};
@@ -339,14 +340,14 @@ int claims_receive_grant(struct cluster *c, uint16_t slot, const struct cluster_
     int error = busy_receive(c, slot, m);
     struct claim *claim = claims_find(cap, message_number(m, F_SEQ));
     struct claim_request *request = claim != NULL ? claims_find_request(claim, slot) : NULL;
-    if (!error && request == NULL) /* the claim has ended, or there was none */
+    if (!error && request == NULL) /* the claim has ended, or the grant answers no claim */
         return grants_receive_unclaimed(c, cap, slot, m);
     if (error)
         return error;
     if (message_has(m, F_DIGEST))
         members_set_digest(c, slot, message_number(m, F_DIGEST));
     if (request->stuck)
-        claim->due_ms = 0; /* schedules the next timeout */
+        claim->due_ms = 0; /* makes the next run schedule a new timeout */
     request->stuck = false;
     request->waited_ms = c->now_ms;
     error = claims_read_answer(cap, claim, request, m, F_SET, ANSWER_GRANTED);
@@ -408,7 +409,7 @@ void claims_link_down(struct cluster *c, uint16_t slot)
             claims_remove_request(claim, slot);
 }
 
-/* Drops the shards that the ring no longer assigns to this node, or all of them unless it may hold shards. */
+/* Stops claiming the shards that are yielded or that the ring no longer assigns here; all shards if `may` is false. */
 void claims_drop(struct cluster *c, struct cluster_cap *cap, bool may)
 {
     for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next)
@@ -445,7 +446,7 @@ static bool claims_still_open(const struct claim *claim, uint32_t i)
     return false;
 }
 
-/* Grants from before a change of links may block the node that the views now name. The plan claims the shards again. */
+/* Grants from before a change of links may block the shards' new owner, so they are given up. plan.c claims again. */
 void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t since_ms)
 {
     for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next)
@@ -535,7 +536,8 @@ static void claims_verify_grants(struct cluster *c, const struct cluster_cap *ca
 static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct claim *claim)
 {
     struct shards held = {NULL, 0, 0}, dropped = {NULL, 0, 0};
-    uint64_t *leaving = handoff_queued_shards(c, cap); /* these wait for the `ack`, which any `left` precedes */
+    /* A shard with snapshots in transit is held only after their `ack`, since the receiver sends `left` first. */
+    uint64_t *leaving = handoff_queued_shards(c, cap);
     claim->changed = false;
     for (uint32_t i = 0; i < claim->set.count; i++) {
         const bool ready = c->synced && !c->suspect && !bit_get(leaving, claim->set.at[i]);
@@ -560,7 +562,7 @@ static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct cla
     shards_fini(&dropped);
 }
 
-/* Handles a peer's silence for claim_ms. The policy `available` counts it as a grant; `majority` keeps waiting. */
+/* Handles a peer that has not answered for claim_ms. The policy `available` assumes a grant; `majority` waits on. */
 static void claims_time_out(struct cluster *c, struct cluster_cap *cap, struct claim *claim,
                             struct claim_request *request)
 {
@@ -623,7 +625,7 @@ static void claims_run_requests(struct cluster *c, struct cluster_cap *cap, stru
     claim->due_ms = UINT64_MAX;
     for (uint32_t i = 0; i < claim->count; i++)
         due = min_u64(due, claims_run_request(c, cap, claim, &claim->requests[i]));
-    /* A forced grant may have made other requests due. */
+    /* A grant that was assumed after a timeout may have made other requests due. */
     claim->due_ms = claim->due_ms == 0 ? c->now_ms + AGAIN_MS : due;
 }
 
@@ -653,7 +655,7 @@ void claims_peer_ready(struct cluster *c)
     c->dirty = true;
 }
 
-/* A pause does not count towards timeouts: no answer was read, and peers on the same machine were paused too. */
+/* Adds a pause of this node to the timeouts: it read no answers, and peers on the same machine were paused too. */
 void claims_extend_timeouts(struct cluster *c, uint64_t gap_ms)
 {
     for (uint32_t i = 0; i < c->capability_count; i++)
@@ -662,7 +664,8 @@ void claims_extend_timeouts(struct cluster *c, uint64_t gap_ms)
                 claim->requests[j].waited_ms += gap_ms;
 }
 
-/* Picks a relay: the holder, else a bridge that has promised the shard, else a bridge that has refused it. */
+/* Picks the peer for a claimed shard's requests: its holder, else a bridge (partial.c) that has promised the shard to
+ * another node, else a bridge that has refused it. Returns NO_MEMBER if there is none, or the shard is in transit. */
 static uint16_t claims_best_relay(const struct cluster *c, const struct claim *claim, uint32_t i, uint16_t holder)
 {
     uint16_t promiser = NO_MEMBER, refuser = NO_MEMBER;

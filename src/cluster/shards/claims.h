@@ -6,7 +6,7 @@
 
 enum claim_answer {
     ANSWER_UNSENT,
-    ANSWER_OPEN, /* sent and unanswered */
+    ANSWER_OPEN, /* the request was sent, and is not answered yet */
     ANSWER_REFUSED,
     ANSWER_PROMISED,
     ANSWER_QUEUED,
@@ -16,20 +16,20 @@ enum claim_answer {
 
 enum claim_status {
     CLAIM_WANTED,
-    CLAIM_DROPPED, /* no longer wanted; waits for open answers */
+    CLAIM_DROPPED, /* the shard is no longer wanted, but stays in the claim until all answers have arrived */
     CLAIM_ENDED,
 };
 
-/* One peer's part in a claim. The arrays are parallel to the claim's set. */
+/* The state of a claim at one peer. Both arrays have an element for each shard of the claim's set. */
 struct claim_request {
     uint16_t peer;
     bool sent, again;
     bool named;           /* other peers have said that they promised shards to this peer */
     bool stuck;           /* policy `majority`: the peer has timed out, and has not answered since */
     uint64_t sent_ms;     /* when the request was last sent */
-    uint64_t waited_ms;   /* start of the timeout: the last request or answer */
+    uint64_t waited_ms;   /* when the timeout began: at the last request or answer */
     uint8_t *answers;     /* enum claim_answer */
-    uint32_t *last_claim; /* the peer's last claim when it answered, which it has thereby renounced */
+    uint32_t *last_claim; /* the number of the peer's latest claim when it answered; it renounces those up to it */
 };
 
 struct claim {
@@ -39,9 +39,9 @@ struct claim {
     struct shards set;
     uint16_t *missing;  /* per shard: the number of peers that have not granted it */
     uint8_t *status;    /* per shard: enum claim_status */
-    uint32_t remaining; /* shards that have not ended */
-    bool changed;       /* some shard may be complete, so claims_finish must look */
-    uint64_t due_ms;    /* the next transmission or timeout */
+    uint32_t remaining; /* the number of shards that are not CLAIM_ENDED */
+    bool changed;       /* some shard may now be held or given up, so claims_finish must run */
+    uint64_t due_ms;    /* when the next request must be sent, or the next timeout expires */
     struct claim_request *requests;
     uint32_t count, capacity;
 };

@@ -52,7 +52,7 @@ uint64_t cluster_clock(struct cluster *c)
     return c->clock;
 }
 
-/* Ignores values that do not fit 63 bits. */
+/* Advances the hybrid clock to a peer's value. Values from INT64_MAX upwards are ignored. */
 void cluster_clock_seen(struct cluster *c, uint64_t clock)
 {
     if (clock > c->clock && clock < INT64_MAX)
@@ -129,7 +129,7 @@ uint64_t cluster_wake_ms(const struct cluster *c)
     return c->dirty ? c->now_ms : min_u64(c->wake_ms, c->idle_ms);
 }
 
-/* Differing links are never steady, because time alone can then make a peer a bridge. */
+/* The state is not steady while peers have other links, because routes then change with time alone (partial.c). */
 bool cluster_is_steady(const struct cluster *c)
 {
     return !c->dirty && c->now_ms < c->wake_ms && c->differing == 0 && c->unlinked_count == 0;

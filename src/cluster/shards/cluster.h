@@ -46,19 +46,19 @@ struct limits;
 struct cluster_config {
     mesh_bytes name; /* the full node name */
     uint32_t creation;
-    bool discovery;         /* claim nothing until the cluster is found, or boot_ms after cluster_discovered */
-    bool needs_discovered;  /* until it may claim, the node counts as starting even without a capability */
+    bool discovery;         /* delay claims until the cluster is found, or boot_ms after cluster_discovered */
+    bool needs_discovered;  /* the node reports that it is starting until it may claim, even with no capability */
     uint32_t join_ms;       /* a node that peers reach and this node does not counts as down after this time */
-    uint32_t claim_ms;      /* timeout of a claim, after which the policy decides */
-    uint32_t boot_ms;       /* the time limit of the wait that `discovery` describes */
-    uint32_t suspect_ms;    /* a longer gap between calls of cluster_begin is a pause: probe before serving */
+    uint32_t claim_ms;      /* the timeout of a claim; `available` then takes the shards, and `majority` waits */
+    uint32_t boot_ms;       /* how long a starting node with `discovery` looks for its cluster */
+    uint32_t suspect_ms;    /* a longer gap between calls of cluster_begin means that the node was paused */
     uint32_t quiet_ms;      /* shards are rebalanced once the view has been stable for this time */
     uint32_t majority_of;   /* 0: policy `available`; n: policy `majority`, in a cluster of n nodes */
     uint32_t window_bytes;  /* the most bytes of unacknowledged snapshots per peer */
     uint32_t message_bytes; /* the largest message that this node's links carry; at least 16 KiB */
     struct rings *rings;    /* a ring cache shared with other clusters, or NULL */
     uint32_t rules_off;     /* tests only: bit n disables rule n */
-    struct limits *limits;  /* counts refusals; may be NULL */
+    struct limits *limits;  /* counts how often each limit is reached; may be NULL */
 };
 
 struct cluster *cluster_create(const struct cluster_config *config, uint64_t now_ms, uint64_t wall_ms);
@@ -66,7 +66,7 @@ void cluster_destroy(struct cluster *c); /* NULL is allowed */
 
 /* ---- events ----------------------------------------------------------------------------------------------------- */
 
-/* Sets the time for the events that follow. now_ms is monotonic and includes suspend; wall_ms may step. */
+/* Sets the time for the events that follow. now_ms is monotonic and includes system suspend; wall_ms may jump. */
 void cluster_begin(struct cluster *c, uint64_t now_ms, uint64_t wall_ms);
 void cluster_run(struct cluster *c);
 
@@ -76,38 +76,38 @@ void cluster_set_backlog(struct cluster *c, uint64_t age_ms);
 /* Returns the deadline for the next cluster_run. */
 uint64_t cluster_wake_ms(const struct cluster *c);
 
-/* Whether no event or deadline awaits a run. A run then changes no route, unless it has an action. */
+/* Returns whether no event or deadline is pending. A run in that state changes routes only if it emits an action. */
 bool cluster_is_steady(const struct cluster *c);
 
 /* Reports that discovery has delivered its first result, and that each of those nodes has been dialled once. */
 void cluster_discovered(struct cluster *c);
 
-/* Reports a peer that is CLUSTER_ESTABLISHED by its handshake, so that not all nodes are just starting (rule 8). */
+/* Reports that a peer's handshake says CLUSTER_ESTABLISHED. That shortens the wait before the first claim (rule 8). */
 void cluster_met_established(struct cluster *c);
 
-/* Sets whether an unreached node may well be running. If so, this node and its starting peers then make their first
- * claim only after a peer holds or claims a shard (rule 8). The caller must end a doubt in bounded time. */
+/* Sets whether an unreached node may be running. While that doubt lasts, this node and its starting peers make no first
+ * claim until a peer holds or claims a shard (rule 8). The caller must end the doubt in bounded time. */
 void cluster_set_doubt(struct cluster *c, bool is_in_doubt);
 
 /* Reports, after cluster_discovered, that this node is linked to all nodes that its peers know. If none is a C node,
  * claims may start at once (rule 8). */
 void cluster_all_linked(struct cluster *c);
 
-/* Whether unknown capabilities may be about to appear: the first discovery is under way, or a new peer has yet to send
- * its hello. Meanwhile cluster_route answers a local call for one with CLUSTER_WAIT, and sets *error to
- * MESH_ENOCAPABILITY. No CLUSTER_WAKE marks the end of this time. */
+/* Returns whether unknown capabilities may be about to appear: the first discovery is under way, or a new peer has yet
+ * to send its hello. Meanwhile cluster_route answers a local call to an unknown capability with CLUSTER_WAIT, and sets
+ * the error to MESH_ENOCAPABILITY. No CLUSTER_WAKE marks the end of this time. */
 bool cluster_is_discovering(const struct cluster *c);
 
-/* Whether peers that the settings name refuse this node. It matters only until the node may first claim (rule 8). */
+/* Whether configured peers refuse this node's connections. It matters only until the node may first claim (rule 8). */
 enum cluster_refusal {
     CLUSTER_NOT_REFUSED,
-    CLUSTER_REFUSED_BY_NODE,    /* claim nothing without a link */
-    CLUSTER_REFUSED_BY_CLUSTER, /* claim nothing until a linked peer does */
+    CLUSTER_REFUSED_BY_NODE,    /* this node claims nothing while it has no link */
+    CLUSTER_REFUSED_BY_CLUSTER, /* this node claims nothing until a linked peer claims or holds a shard */
 };
 
 enum cluster_admission {
     CLUSTER_BOOTING,
-    CLUSTER_BARRED,      /* the node is booting, a refusal holds it up, and requests fail */
+    CLUSTER_BARRED,      /* the node cannot finish booting because peers refuse it, and requests fail */
     CLUSTER_FOUNDER,     /* the node has booted, and has never been linked to a C node */
     CLUSTER_ESTABLISHED, /* the node has booted and has been linked; this is final */
 };
@@ -115,14 +115,14 @@ enum cluster_admission {
 void cluster_set_refusal(struct cluster *c, enum cluster_refusal refusal);
 enum cluster_admission cluster_admission_of(const struct cluster *c);
 
-/* Makes a founder without links release its shards and boot again, as CLUSTER_REFUSED_BY_CLUSTER. Has no effect on any
- * other node. */
+/* Makes a CLUSTER_FOUNDER that has no links release its shards and boot again, with the refusal
+ * CLUSTER_REFUSED_BY_CLUSTER. Has no effect on any other node. */
 void cluster_revoke_boot(struct cluster *c);
 
 enum cluster_kind {
-    CLUSTER_C,      /* speaks the protocol of docs/internals/protocol.md */
-    CLUSTER_BEAM,   /* may run Elixir Mesh: see cluster_beam_capabilities */
-    CLUSTER_HIDDEN, /* takes no part in the cluster */
+    CLUSTER_C,      /* a C node, which speaks the protocol of docs/internals/protocol.md */
+    CLUSTER_BEAM,   /* an Erlang or Elixir node, which may run Elixir Mesh */
+    CLUSTER_HIDDEN, /* a hidden node, which takes no part in the cluster */
 };
 
 /* Reports a new link. *peer receives its number, valid until cluster_link_down. Returns MESH_EEXISTS if this name is
@@ -150,7 +150,7 @@ struct cluster_capability {
     mesh_place_fn place;
     void *context;
     uint64_t store; /* identifies the store of the capability's saved states; 0: none */
-    bool in_memory; /* its snapshots have no store, so this node leaves it to any node with one */
+    bool in_memory; /* snapshots are kept only in memory, so any node with a store excludes this one */
     bool durable;   /* the capability is known to have durable processes, which BEAM nodes cannot serve */
 };
 
@@ -165,9 +165,9 @@ enum cluster_database {
     CLUSTER_WENT_BACK, /* the database lacks an earlier commit of this node */
 };
 
-/* Reports the connection to the database, before the first registration with a store and whenever it changes. A session
- * is nonzero, and equal only on nodes that share the connection. Without this call, equal identities count as the
- * same store. */
+/* Reports the connection to the database, before the first registration with a store and whenever it changes. `session`
+ * is nonzero, and equal only on nodes that share the connection. Without this call, nodes whose stores have the same
+ * identity are assumed to share one, without a proof. */
 void cluster_store_connected(struct cluster *c, uint64_t session, enum cluster_database database);
 
 /* Reports that commits fail or are slow, so that the node finds out whether it can still write. */
@@ -179,7 +179,7 @@ struct cluster_stamp {
     uint64_t stamp;
 };
 
-/* Answers CLUSTER_STAMP with the stamps that were read. Report a new session first. */
+/* Answer CLUSTER_STAMP with the stamps that were read, or with a failure. A new session must be reported first. */
 void cluster_stamps_read(struct cluster *c, const struct cluster_stamp *stamps, size_t count);
 void cluster_stamps_failed(struct cluster *c);
 
@@ -187,14 +187,14 @@ void cluster_stamps_failed(struct cluster *c);
  * if it is registered with other options, or MESH_ESTOPPING during a drain. */
 int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_capability *capability);
 
-/* Records that a capability has turned out to have durable processes. Returns whether that is news. */
+/* Records that a capability has turned out to have durable processes. Returns true unless that was already known. */
 bool cluster_mark_durable(struct cluster *c, mesh_bytes name);
 
 /* Starts to remove a capability, which is `leaving` until its last process is gone. May return MESH_ENOCAPABILITY. */
 int cluster_unregister(struct cluster *c, mesh_bytes name);
 
-/* Replaces the capabilities of a BEAM node. It places `shards` shards (at most RING_SHARDS_MAX) by modulo; 0 means a
- * custom strategy, with which it shares nothing with C nodes. */
+/* Replaces the capabilities of a BEAM node. That node places `shards` shards (at most RING_SHARDS_MAX) by modulo. 0
+ * means that it has a custom strategy, and then it cannot share a capability with C nodes. */
 void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_bytes *names, size_t count,
                                uint32_t shards);
 
@@ -217,11 +217,11 @@ void cluster_drain(struct cluster *c);
 /* Sets whether a drain keeps serving the shards of a capability that has no other node. By default it releases them. */
 void cluster_keep_unclaimed(struct cluster *c, bool keep);
 
-/* Whether a drain has ended, and no node has come since then that could take the snapshots that remain here. */
+/* Returns whether a drain has ended, and no node has joined since that could take the snapshots that remain here. */
 bool cluster_is_drained(struct cluster *c);
 
-/* Ends the exchange of states for good. Unacknowledged, conflicting and later ones come as CLUSTER_ADOPT, and peers
- * keep theirs. All other messages are still answered. */
+/* Ends the exchange of process states for good. Unacknowledged and conflicting states, and any reported later, come
+ * back as CLUSTER_ADOPT. Peers' states are ignored, so the peers keep them. All other messages are still answered. */
 void cluster_close(struct cluster *c);
 
 /* Cancels a drain and restores the capabilities from before it. */
@@ -239,19 +239,19 @@ void cluster_busy(struct cluster *c, const struct cluster_key *key);
 /* The saved state of a process. */
 struct cluster_state {
     uint64_t epoch;      /* the epoch under which the process last ran */
-    uint64_t age_ms;     /* the time since the last change; CLUSTER_UNCHANGED: none since `init` */
+    uint64_t age_ms;     /* the time since the last change, or CLUSTER_UNCHANGED if there was none since `init` */
     mesh_bytes snapshot; /* a validated term; empty if there is no state */
     bool awake;          /* the next holder must start the process; implies a snapshot */
-    bool stateless;      /* the entry only carries `awake`; implies a snapshot, which is unused */
-    bool exact;          /* a store must save it under exactly this epoch */
+    bool stateless;      /* there is no state, only the request in `awake`; the snapshot is a placeholder */
+    bool exact;          /* a store must save the state under exactly this epoch */
     bool deleted;        /* a store must delete the state; implies `exact` and an unused snapshot */
 };
 
 #define CLUSTER_UNCHANGED INT64_MAX
-#define CLUSTER_ANCIENT (INT64_MAX / 2) /* an age that loses to every other change */
+#define CLUSTER_ANCIENT (INT64_MAX / 2) /* an age so great that any other change wins a merge */
 
-/* After CLUSTER_RELEASE: passes on the state of an ended or passivated process. Those of busy processes follow after
- * cluster_released; for them it returns true, because requests may be waiting for the next run. */
+/* Reports the state of an ended or passivated process after CLUSTER_RELEASE. A busy process reports its state later,
+ * after cluster_released; the result is then true, because requests for it may be waiting for the next run. */
 bool cluster_snapshot(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
 
 /* Completes a CLUSTER_RELEASE: every process of the shard has been reported by cluster_snapshot or cluster_busy. */
@@ -261,8 +261,8 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard);
  * remote process until it ends; its state then arrives as CLUSTER_CONFLICT. */
 void cluster_report_local(struct cluster *c, const struct cluster_key *key);
 
-/* Queues the state of a CLUSTER_ADOPT whose process already has a state here. It is delivered as CLUSTER_CONFLICT at
- * the shard's holder, now or later. Returns false if it cannot be queued; the caller must then choose a state. */
+/* Queues a state from CLUSTER_ADOPT if its process already has another state here. The shard's holder gets it as
+ * CLUSTER_CONFLICT, now or later. Returns false if it cannot be queued; the caller must then choose one of the two. */
 bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
 
 /* Like cluster_queue_conflict, for a process that cannot start now. This node delivers the state a second later. */
@@ -271,7 +271,7 @@ bool cluster_delay_conflict(struct cluster *c, const struct cluster_key *key, co
 /* Returns whether any conflicting state is queued. */
 bool cluster_has_conflicts(const struct cluster *c);
 
-/* Queues a conflicting state again whose process ended before merging it. If that fails, it comes as CLUSTER_ADOPT. */
+/* Requeues a conflicting state if its process ended before merging it. On failure, it comes back as CLUSTER_ADOPT. */
 void cluster_requeue_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
 
 /* ---- actions ---------------------------------------------------------------------------------------------------- */
@@ -280,19 +280,19 @@ enum cluster_action_kind {
     CLUSTER_SEND,           /* send message to peer, in order */
     CLUSTER_HOLD,           /* processes may start in shard, under epoch */
     CLUSTER_RENEW,          /* raise the fencing tokens of capability's held shards to epoch */
-    CLUSTER_RELEASE,        /* end shard's processes; answer with cluster_busy, _snapshot, then _released */
+    CLUSTER_RELEASE,        /* end shard's processes; call cluster_busy or cluster_snapshot, then cluster_released */
     CLUSTER_PAUSE,          /* serve nothing in shard while cluster_needs_routing is true */
-    CLUSTER_SUPERSEDE,      /* shard's remaining processes may run elsewhere too: end them before their next handler */
+    CLUSTER_SUPERSEDE,      /* end shard's remaining processes before their next handler: they may run elsewhere */
     CLUSTER_ADOPT,          /* save state for key, unless a more recently changed one is here */
-    CLUSTER_CONFLICT,       /* merge state with key's local state: the later change wins, `conflict` gets the other */
+    CLUSTER_CONFLICT,       /* merge state with key's local one: the later wins, the other goes to `conflict` */
     CLUSTER_OUTDATE,        /* mark shard's local states as older than any other */
-    CLUSTER_BUSY_ELSEWHERE, /* key is busy at another node; call cluster_report_local if it runs here too */
+    CLUSTER_BUSY_ELSEWHERE, /* key's process is busy elsewhere; call cluster_report_local if it runs here too */
     CLUSTER_WAKE,           /* route the requests parked in shard (or CLUSTER_ALL) again */
-    CLUSTER_STAMP,          /* read all nodes' stamps; unless number is 0, atomically make it this node's stamp */
+    CLUSTER_STAMP,          /* read all nodes' stamps; a nonzero `number` atomically becomes this node's stamp */
     CLUSTER_TRUST,          /* a result of cluster_trust_of has changed */
     CLUSTER_CLOSE,          /* close the link to peer */
     CLUSTER_DIAL,           /* connect to the node named `text`, of the creation `number`, to which a peer is linked */
-    CLUSTER_LOG,            /* log note, about peer, capability or both */
+    CLUSTER_LOG,            /* log `note`, which is about `peer`, `capability` or both */
     CLUSTER_DRAINED,        /* the drain is complete; requests in flight may still be forwarded */
 };
 
@@ -308,13 +308,13 @@ enum cluster_note {
     CLUSTER_NOTE_QUORUM_LOST,
     CLUSTER_NOTE_QUORUM,
     CLUSTER_NOTE_SUSPECT,  /* this node was paused for `number` ms, and probes its peers */
-    CLUSTER_NOTE_SERVING,  /* the probes are answered */
-    CLUSTER_NOTE_UNBACKED, /* `number` shards were released for lack of a backing majority */
+    CLUSTER_NOTE_SERVING,  /* the node serves again after a pause */
+    CLUSTER_NOTE_UNBACKED, /* `number` shards were released because no majority of the nodes backed them */
     CLUSTER_NOTE_PARTIAL,  /* `number` peers, such as `peer`, have had other links than this node for some time */
     CLUSTER_NOTE_HEALED,   /* all peers have the same links again */
     CLUSTER_NOTE_UNPROVEN, /* peer is too old to prove that it shares the store */
     CLUSTER_NOTE_PROVING,  /* capability has waited `number` ms for the proof of its store */
-    CLUSTER_NOTE_PROVEN,   /* that wait has ended, or a refuted store was proven */
+    CLUSTER_NOTE_PROVEN,   /* capability's store was proven, after such a wait or after it had been refuted */
     CLUSTER_NOTE_UNMERGED, /* the wait for peer's snapshots of `number` shards has timed out */
 };
 
@@ -327,15 +327,15 @@ struct cluster_action {
     mesh_bytes capability; /* set for HOLD, RENEW, RELEASE, WAKE, LOG */
     uint32_t shard;        /* set for HOLD, PAUSE, RELEASE, WAKE */
     uint64_t epoch;        /* set for HOLD, RENEW */
-    bool follows_loss;     /* HOLD: the first since a peer was lost with shards, or before this node served.
-                            * RENEW: the first since a lost peer has returned or been replaced */
+    bool follows_loss;     /* HOLD: the first hold since a peer was lost with shards, or before this node served.
+                            * RENEW: the first renewal since a lost peer has returned or been replaced */
     bool acknowledges;     /* SEND: the message must wait until earlier states are saved; others may overtake it */
     bool stranded;         /* ADOPT: the state is too large for peer, which starts the process without it */
     struct cluster_key key;
     struct cluster_state state; /* set for ADOPT, CONFLICT */
     enum cluster_note note;
-    uint64_t number; /* STAMP, DIAL, LOG; RELEASE: the shard count, which may not be this node's own */
-    mesh_bytes text; /* DIAL; LOG: an explanation, or empty */
+    uint64_t number; /* set for STAMP, DIAL, LOG; RELEASE: the cluster's shard count, which may not be ours */
+    mesh_bytes text; /* DIAL: the node's name. LOG: an explanation, or empty */
 };
 
 /* Takes the next action. Returns false if there is none. */
@@ -345,10 +345,12 @@ bool cluster_next(struct cluster *c, struct cluster_action *action);
 
 struct cluster_request {
     struct cluster_key key;
-    uint16_t from;      /* the sending peer; 0: this node; UINT16_MAX: a lost peer, or parked and free to go back */
+    /* The peer that sent the request, or 0 for this node. UINT16_MAX if that peer is lost, or if the request was parked
+     * and so may be sent back to it. */
+    uint16_t from;
     uint16_t hint;      /* for a local request, the peer that a MOVED answer named, or 0 */
-    uint8_t hops;       /* transmissions; after parking, 0 at the origin and at most CLUSTER_HOPS_MAX - 1 elsewhere */
-    bool moved;         /* the sender understands MOVED: a call from a C node */
+    uint8_t hops;       /* times sent; after parking, 0 at the origin and below CLUSTER_HOPS_MAX elsewhere */
+    bool moved;         /* the sender can be redirected with MOVED: the request is a call from a C node */
     bool followed;      /* a peer has sent the request here by CLUSTER_FOLLOW */
     bool is_cast;       /* the request is a cast, whose sender would get no error after a wait */
     uint64_t waited_ms; /* the time since a call's first CLUSTER_WAIT at this node; 0 for a cast */
@@ -357,7 +359,7 @@ struct cluster_request {
 enum cluster_decision {
     CLUSTER_SERVE,   /* serve the request on this node */
     CLUSTER_TO,      /* forward to *peer, with one more hop */
-    CLUSTER_FOLLOW,  /* forward as `followed`: *peer has released the shard but still runs the process */
+    CLUSTER_FOLLOW,  /* forward with `followed` set: *peer has released the shard but still runs the process */
     CLUSTER_MOVED,   /* redirect the origin to *peer */
     CLUSTER_WAIT,    /* park until CLUSTER_WAKE of the shard, or the deadline */
     CLUSTER_REFUSED, /* fail with *error */
@@ -365,7 +367,7 @@ enum cluster_decision {
 
 enum {
     CLUSTER_HOPS_MAX = 2,
-    CLUSTER_RELAY_HOPS_MAX = 4, /* the limit if the request's sender has other links than this node */
+    CLUSTER_RELAY_HOPS_MAX = 4, /* the hop limit if the request's sender has other links than this node */
 };
 
 enum cluster_decision cluster_route(struct cluster *c, const struct cluster_request *request, uint16_t *peer,
@@ -376,22 +378,22 @@ bool cluster_needs_relay(const struct cluster *c, mesh_bytes capability, uint32_
 
 /* ---- queries ---- */
 
-/* Returns whether this node may run processes: it is not suspect after a pause, has its quorum, and its boot is not
- * revoked. */
+/* Returns whether this node may run processes: it is not probing its peers after a pause, has its quorum, and has not
+ * been stopped by cluster_revoke_boot. */
 bool cluster_is_serving(const struct cluster *c);
 
 /* Returns when the latest partition began, or 0 if there is none. During a partition, other nodes may have states of
- * the processes that run here: partition.c. */
+ * the processes that run here. partition.c lists the causes. */
 uint64_t cluster_partitioned_ms(const struct cluster *c);
 
 /* Returns when the link to a peer with capabilities last ended, or 0. */
 uint64_t cluster_lost_ms(const struct cluster *c);
 
-/* Whether the outcomes of saves in the current session may be used for a capability. */
+/* Whether a capability may rely on the results of saves in the current database session. */
 enum cluster_trust {
     CLUSTER_TRUSTED,
-    CLUSTER_PENDING, /* not until the store is proven to be that of the other nodes */
-    CLUSTER_REFUTED, /* never, because the other nodes use another store */
+    CLUSTER_PENDING, /* the capability must wait until its store is proven to be that of the other nodes */
+    CLUSTER_REFUTED, /* the capability may not rely on them, because the other nodes use another store */
 };
 
 enum cluster_trust cluster_trust_of(struct cluster *c, mesh_bytes capability);
@@ -401,15 +403,15 @@ bool cluster_trusts_all(const struct cluster *c);
 
 /* Optional protocol features, which a node announces in its hello. */
 enum cluster_feature {
-    CLUSTER_POSTS = 1,       /* actor/durable/posts/posts.h */
-    CLUSTER_KEYS = 2,        /* actor/durable/keys/keys.h */
-    CLUSTER_RECALLS = 4,     /* node/core/calls/recalls.h */
-    CLUSTER_BACKING = 8,     /* has the policy `majority` and reports its promises */
-    CLUSTER_KEY_LOOKUP = 16, /* looks idempotency keys up in the store, and so can serve a process with many */
+    CLUSTER_POSTS = 1,       /* receives exactly-once casts (actor/durable/posts/posts.h) */
+    CLUSTER_KEYS = 2,        /* receives calls with idempotency keys (actor/durable/keys/keys.h) */
+    CLUSTER_RECALLS = 4,     /* lets a sender take its parked requests back (node/core/calls/recalls.h) */
+    CLUSTER_BACKING = 8,     /* has the policy `majority`, and reports its promises with `backs` */
+    CLUSTER_KEY_LOOKUP = 16, /* looks idempotency keys up in the store, so a process may have many of them */
     CLUSTER_DURABLE = 32,    /* excludes BEAM nodes from a capability with durable processes */
-    CLUSTER_CLIENTS = 64,    /* actor/live/clients.h */
-    CLUSTER_BEACONS = 128,   /* tells the beacon of a running process from a snapshot: actor/state/awake.h */
-    CLUSTER_PACING = 256,    /* releases claimed shards in batches: pacing.c */
+    CLUSTER_CLIENTS = 64,    /* serves the live clients of gateways (actor/live/clients.h) */
+    CLUSTER_BEACONS = 128,   /* distinguishes a request to start a process from a snapshot (actor/state/awake.h) */
+    CLUSTER_PACING = 256,    /* releases claimed shards in batches (pacing.c) */
 };
 
 bool cluster_supports(const struct cluster *c, uint16_t peer, enum cluster_feature feature);
@@ -426,7 +428,7 @@ bool cluster_is_releasing(const struct cluster *c, mesh_bytes capability, uint32
 /* Returns when a hand-off to or from this node last made or reported progress, or 0. */
 uint64_t cluster_progress_ms(const struct cluster *c);
 
-/* Returns whether a peer is linked and has the capability, even as leaving. */
+/* Returns whether a peer is linked and has the capability, even if the peer has marked it as leaving. */
 bool cluster_peer_has(const struct cluster *c, mesh_bytes capability, uint16_t peer);
 
 /* Returns the peer on which a process is still busy although its shard has moved, or an empty name. */
@@ -435,7 +437,7 @@ mesh_bytes cluster_busy_node(const struct cluster *c, const struct cluster_key *
 /* Returns the epoch under which a process may start; 0 if its shard is not held or it is busy from an earlier hold. */
 uint64_t cluster_start_epoch(const struct cluster *c, const struct cluster_key *key);
 
-/* The hybrid clock. cluster_clock returns a value above all earlier ones, including those seen from peers. */
+/* cluster_clock_seen records a peer's hybrid clock. cluster_clock returns a value above all returned or seen so far. */
 void cluster_clock_seen(struct cluster *c, uint64_t clock);
 uint64_t cluster_clock(struct cluster *c);
 
@@ -450,15 +452,15 @@ uint32_t cluster_nodes(struct cluster *c, mesh_bytes capability, mesh_bytes *nam
 /* Returns the name of a shard's presumed holder, valid until the next event; empty if unknown. */
 mesh_bytes cluster_holder(const struct cluster *c, mesh_bytes capability, uint32_t shard);
 
-/* Convert between a linked peer's name and number, where 0 is this node. For other nodes: false, and empty. */
+/* Convert between a node's name and its number, where 0 is this node. An unlinked node gives false, or no name. */
 bool cluster_peer(const struct cluster *c, mesh_bytes name, uint16_t *peer);
 mesh_bytes cluster_name(const struct cluster *c, uint16_t peer);
 
-/* Returns whether each start in a held shard must go through cluster_route, because a process is busy from an earlier
- * hold or snapshots are awaited. */
+/* Returns whether a process of a held shard may start only after cluster_route has agreed. That is so while a process
+ * is busy from an earlier hold, or while snapshots are awaited. */
 bool cluster_needs_routing(const struct cluster *c, mesh_bytes capability, uint32_t shard);
 
-/* Returns whether cluster_route decides alike for all ids of a shard: no process is busy from an earlier hold. */
+/* Returns whether all ids of a shard have the same route, which is so unless a process is busy from an earlier hold. */
 bool cluster_routes_uniformly(const struct cluster *c, mesh_bytes capability, uint32_t shard);
 
 /* Iterates over the known capabilities, from index 0 until *exists is false. The name is empty if no node has it. */
@@ -473,10 +475,10 @@ struct cluster_view {
     uint32_t nodes;  /* the number of active nodes, which are not leaving */
     uint32_t held;   /* shards that this node holds */
     bool disagree;   /* some nodes have other options, and are excluded */
-    uint64_t digest; /* equal on nodes with the same active nodes and placement */
+    uint64_t digest; /* a hash of the active nodes and the placement, for comparing views */
 };
 
-/* Returns false if no node has the capability, not even as leaving. */
+/* Fills in *view. Returns false if no node has the capability, not even one that is leaving. */
 bool cluster_get_view(struct cluster *c, mesh_bytes capability, struct cluster_view *view);
 
 /* Shards in transit to or from this node. An unknown node has an empty name. Names are valid until the next event. */
@@ -491,12 +493,12 @@ uint32_t cluster_moves(const struct cluster *c, struct cluster_move *moves, uint
 struct cluster_stats {
     bool joins;         /* this node has found an older cluster, and has not joined it yet */
     uint32_t linked;    /* C peers whose hello has arrived */
-    uint32_t vacancies; /* lost peers in whose place no node has begun to serve */
+    uint32_t vacancies; /* lost peers that no new node has replaced yet */
     uint32_t earlier;   /* linked C peers of an earlier release, which lack CLUSTER_CLIENTS */
     uint32_t capabilities;
     uint32_t held, claiming, releasing; /* numbers of shards in these states */
     bool synced;                        /* this node is linked to all of its peers' peers (rule 3) */
-    bool boots;                         /* rule 8 delays this node's claims, or the node is barred */
+    bool boots;                         /* this node may not claim yet: it seeks its cluster, or is refused (rule 8) */
     uint64_t claims, claims_forced;     /* shards claimed since the start, and those taken by timeout */
     uint64_t conflicts;                 /* shards that had two holders and were released here */
     uint64_t handoffs_queued;           /* entries of the hand-off queues */
@@ -507,9 +509,9 @@ void cluster_read_stats(const struct cluster *c, struct cluster_stats *stats);
 
 /* The conditions that prevent this node from serving, as of the last run. */
 struct cluster_health {
-    bool boots; /* as in cluster_stats */
+    bool boots; /* this node may not claim yet: it seeks its cluster, or is refused (rule 8) */
     bool quorum;
-    uint32_t nodes, majority_of; /* the nodes that count towards a majority; the configured total */
+    uint32_t nodes, majority_of; /* the linked nodes that count towards a majority, and the configured total */
     mesh_bytes excluded;         /* a capability that this node may not serve, valid until the next event; or empty */
     bool for_store;              /* the exclusion is due to the store, and not to the placement options */
 };

@@ -28,7 +28,7 @@ bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, co
     p->next = cap->conflicts->of_shard[key->shard];
     cap->conflicts->of_shard[key->shard] = p;
     cap->conflicts->bytes += migration_cost(p);
-    duplicates_forget(cap, key, state, NO_MEMBER); /* its later delivery is no duplicate */
+    duplicates_forget(cap, key, state, NO_MEMBER); /* so that it is not dropped as a duplicate on delivery */
     handoff_flag_orphans(cap, key->shard);
     c->dirty = true;
     return true;

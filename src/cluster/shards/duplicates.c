@@ -31,7 +31,7 @@ static uint64_t duplicate_hash(mesh_bytes snapshot)
     return snapshot.len > 0 ? siphash13((struct siphash_key){0, 0}, snapshot.data, snapshot.len) : 0;
 }
 
-/* A peer's cancellation (epoch 0) matches any copy that it owes. */
+/* Returns whether an entry is for this snapshot. A peer's cancellation (epoch 0) matches any copy that it owes. */
 static bool duplicate_matches(const struct duplicate *e, const struct cluster_key *key,
                               const struct cluster_state *state, uint16_t from)
 {
@@ -42,7 +42,7 @@ static bool duplicate_matches(const struct duplicate *e, const struct cluster_ke
     return e->epoch == state->epoch && e->hash == duplicate_hash(state->snapshot);
 }
 
-/* Returns the link to the entry, or its chain's final NULL link; NULL if the filter is not allocated. */
+/* Returns the chain pointer that leads to the entry, or its chain's final NULL pointer. NULL if there is no filter. */
 static struct duplicate **duplicate_find(const struct cluster_cap *cap, const struct cluster_key *key,
                                          const struct cluster_state *state, uint16_t from)
 {

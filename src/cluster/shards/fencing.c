@@ -1,15 +1,15 @@
-/* Renewal of fencing tokens.
+/* Renewal of fencing tokens: the growing numbers by which external systems reject the writes of stale processes.
  *
- * A partitioned node takes over the others' shards under higher epochs. If the partition heals, the keeper's new hold
- * exceeds them. If that node is restarted instead, its epochs are forgotten, and an external system that has seen them
- * as fencing tokens would reject the surviving processes for ever. Any new link may be to such a node, so the held
- * shards get the current clock as their token. The following `links` message carries a later clock, so the next holder
- * exceeds it.
+ * A partitioned node takes over the others' shards under higher epochs. If the partition heals, the node that keeps a
+ * shard gets a still higher epoch. If the partitioned node is restarted instead, its epochs are forgotten, and an
+ * external system that has seen them as fencing tokens would reject the surviving processes for ever. Any new link may
+ * be to such a node, so the held shards get the current clock as their token. The following `links` message carries a
+ * later clock, so the next holder's epoch exceeds the token.
  *
- * A renewal must not lift a stale process above a newer one that still runs. It therefore waits until all linked nodes
- * have had the same links for quiet_ms, by when a shard with two holders is released or paused. While nodes are lost,
- * only a side that outnumbers them renews. Such a side then stops counting them, since a killed node's name may never
- * return.
+ * A renewal must not give a stale process a higher token than a newer one that still runs. It therefore waits until all
+ * linked nodes have had the same links for quiet_ms, by when a shard with two holders is released or paused. While
+ * nodes are lost, only a side that outnumbers them renews. Such a side then stops counting them, since a killed node's
+ * name may never return.
  *
  * The renewal after a lost node's return or replacement also makes the processes read what that node has saved. */
 #include "base/util/minmax.h"
@@ -29,8 +29,8 @@ void fencing_peer_serves(struct cluster *c)
     }
 }
 
-/* Counts the lost nodes that may form a larger side. If more were lost than were ever linked at once, some of them have
- * only replaced others. */
+/* Counts the lost nodes that may be running on the other side of a partition. The count is at most the number of peers
+ * that were linked at once, since any further ones have only replaced others. */
 static uint32_t fencing_count_rivals(const struct cluster *c)
 {
     uint32_t count = 0;

@@ -5,8 +5,8 @@
  * answer has a verdict for every shard of the claim. A held shard is queued for its hand-off (pacing.c), and its grant
  * follows its last snapshot.
  *
- * Nodes that hold nothing promise too, so a claimer that cannot reach the holder is blocked by any common peer.
- * Requests are routed by the promises. */
+ * Nodes that hold no shard record promises too, so a claimer that cannot reach the holder is blocked by any peer that
+ * reaches both. A request is routed to the node to which its shard is promised. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -76,7 +76,7 @@ static bool grants_has_released(const struct grants_released_list *r, const stru
 static bool grants_view_names(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot)
 {
     uint16_t owner = views_owner(c, cap, shard);
-    if (owner == NO_MEMBER) /* a custom strategy that this node lacks */
+    if (owner == NO_MEMBER) /* this node may lack the custom strategy, and then accepts any active claimer */
         return cap->strategy == MESH_CUSTOM && bit_get(cap->active, slot);
     return owner == slot;
 }
@@ -106,7 +106,7 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
     c->dirty = true;
 }
 
-/* Decides on one claimed shard. leaving: the shard has snapshots in a hand-off queue. */
+/* Returns the verdict on one shard of a peer's claim. `leaving` says that it has snapshots in a hand-off queue. */
 static enum grants_verdict grants_decide(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot,
                                          uint32_t seq, const struct grants_released_list *r, bool leaving)
 {
@@ -114,7 +114,7 @@ static enum grants_verdict grants_decide(struct cluster *c, struct cluster_cap *
     if (!grants_view_names(c, cap, shard, slot) || record->flags & SHARD_PAUSED)
         return VERDICT_REFUSED;
     if (record->state == SHARD_HELD) {
-        if (!leaving && cap->pacing.shards < cap->record_count) /* the second test bounds the queue */
+        if (!leaving && cap->pacing.shards < cap->record_count) /* the second test limits the queued shards */
             return VERDICT_QUEUED;
         grants_release(c, cap, shard, slot, seq);
         return VERDICT_MOVING;
@@ -130,7 +130,7 @@ static enum grants_verdict grants_decide(struct cluster *c, struct cluster_cap *
     }
     if (grants_promised_elsewhere(c, record, shard, slot, r))
         return VERDICT_PROMISED;
-    if (record->state == SHARD_CLAIMING) /* two claimers that promised it to each other would both wait */
+    if (record->state == SHARD_CLAIMING) /* if two claimers promised it to each other, both would wait */
         return VERDICT_REFUSED;
     if (leaving && record->seq != 0) /* refused until the last claimer acknowledges the snapshots, or they return */
         return VERDICT_REFUSED;
@@ -154,8 +154,8 @@ static bool grants_holds_all(const struct cluster_cap *cap, const struct shards 
     return true;
 }
 
-/* Sorts the shards of a claim by verdict. Snapshots sent without a claim, as in a heal, may be in flight to a node that
- * has already granted the shard, so the claimer gets copies. A grant never overtakes queued snapshots. */
+/* Sorts the shards of a claim by verdict. Snapshots that were sent without a claim, as in a heal, may be in flight to a
+ * node that has already granted the shard, so the claimer gets copies. Grants wait behind queued snapshots. */
 static void grants_decide_all(struct cluster *c, struct cluster_cap *cap, uint16_t slot, uint32_t seq,
                               const struct shards *requested, const struct grants_released_list *r,
                               struct shards *verdicts)
@@ -191,7 +191,8 @@ static void grants_put_verdict(struct writer *w, enum cluster_field f, const str
         writer_set(w, f, set, total);
 }
 
-/* Collects the shards with the same grantee and claim as shard i. Returns false unless i is the first of that group. */
+/* Collects the shards promised to the same node and claim as the one at index i. Returns false unless i is the first of
+ * them, so that each group is listed once. */
 static bool grants_next_group(const struct cluster_cap *cap, const struct shards *promised, uint32_t i,
                               struct shards *group)
 {
@@ -237,7 +238,7 @@ static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t s
     if (cap != NULL)
         busy_offer(c, cap, &verdicts[VERDICT_GRANTED], slot);
     if (verdicts[VERDICT_GRANTED].count + verdicts[VERDICT_MOVING].count > 0)
-        backing_report(c, cap, slot); /* the grant counts only with this report, so it goes first */
+        backing_report(c, cap, slot); /* sent first: the claimer needs this `backs` to use the grant */
     writer_begin(&w, MESSAGE_VERSION, OP_GRANT);
     writer_number(&w, F_CLOCK, cluster_clock(c));
     writer_number(&w, F_DIGEST, c->digest);
@@ -358,8 +359,8 @@ void grants_resume_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t
     }
 }
 
-/* Ends a promise. If the grantee never announced its hold, peers may still take this node for the holder, so the shard
- * is added to *given, to be yielded. */
+/* Ends a promise. If the grantee never announced its hold, peers may still regard this node as the holder, so the shard
+ * is added to *given, for which the caller sends `yield`. */
 static void grants_end_promise(struct cluster_cap *cap, uint32_t shard, struct shards *given)
 {
     struct shard_record *record = &cap->records[shard];
@@ -451,9 +452,8 @@ int grants_receive_hold(struct cluster *c, uint16_t slot, const struct cluster_m
     struct shards set = {NULL, 0, 0};
     int error;
     struct cluster_cap *cap = grants_read_set(c, m, &set, &error);
-    if (cap != NULL)
-        capabilities_merge_holds(c, cap, &set, slot,
-                                 message_number(m, F_CLOCK)); /* after a forced claim, both may hold it */
+    if (cap != NULL) /* this node may hold the shards too, if a claim has timed out */
+        capabilities_merge_holds(c, cap, &set, slot, message_number(m, F_CLOCK));
     shards_fini(&set);
     return error;
 }
@@ -481,7 +481,7 @@ int grants_receive_yield(struct cluster *c, uint16_t slot, const struct cluster_
         struct shard_record *record = &cap->records[set.at[i]];
         if (record->flags & SHARD_CONTESTED) {
             record->flags &= (uint8_t)~SHARD_CONTESTED;
-            shards_push(&kept, set.at[i]); /* others may have accepted the peer's hold */
+            shards_push(&kept, set.at[i]); /* repeat `hold`: other nodes may regard the peer as the holder */
         }
         if (record->promise != slot || record->state == SHARD_RELEASING || record->flags & SHARD_DEFERRED)
             continue;

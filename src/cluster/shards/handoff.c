@@ -9,7 +9,7 @@
  * Of two states the later change wins, so a snapshot carries its age; no clocks are compared.
  *
  * A snapshot that is too large for one message goes ahead of its `parcel` in pieces, so no limit of a link applies to
- * it. A node of an earlier release takes no pieces: such a snapshot is saved here instead, and reported.
+ * it. An earlier release accepts no pieces, so such a snapshot is saved here instead, marked `stranded`.
  *
  * An unexpected snapshot for a held shard may conflict with a local state, after a partition, a forced claim or a lost
  * link. */
@@ -27,7 +27,7 @@
 #include "cluster/shards/state.h"
 
 enum {
-    HANDOFF_CHUNK_BYTES = 64 << 10, /* the limit per message, so that progress shows on a slow link too */
+    HANDOFF_CHUNK_BYTES = 64 << 10, /* the most bytes per message, so that a slow link shows progress too */
     CHUNK_ITEMS = 1024,
     HANDOFF_FIELDS_BYTES = 2048, /* the size of a message without its snapshots and their keys */
     HANDOFF_ROOM_MIN = 8192,     /* enough for any key and a part of its snapshot */
@@ -43,14 +43,14 @@ uint32_t handoff_announced_room(const struct cluster *c)
     return (uint32_t)min_u64(handoff_own_room(c), HANDOFF_CHUNK_BYTES);
 }
 
-/* The limit of one message to a peer, in units of migration_cost. A peer that names none is assumed to have ours. */
+/* Returns the most bytes, by migration_cost, for one message to a peer. If it announced no limit, ours is used. */
 static size_t handoff_room(const struct cluster *c, uint16_t to)
 {
     const uint64_t theirs = c->members[to].room;
     return theirs == 0 ? handoff_own_room(c) : min_u64(max_u64(theirs, HANDOFF_ROOM_MIN), handoff_announced_room(c));
 }
 
-/* Creates an entry for a peer's queue. A snapshot on which the peer would close the link is left out and saved here. */
+/* Creates a queue entry. A snapshot too large for an older peer, which would close the link, is saved here instead. */
 static struct migration *handoff_create(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                                         const struct cluster_state *state, uint16_t to)
 {
@@ -61,11 +61,11 @@ static struct migration *handoff_create(struct cluster *c, struct cluster_cap *c
          mesh_term_check(snapshot.data, snapshot.len, NULL, NULL) != MESH_ETOOBIG))
         return p;
     free(p);
-    action_stranded(c, to, key, state); /* not as an orphan, which would be offered to the same peer again */
+    action_stranded(c, to, key, state); /* not flagged as an orphan, or this peer would be offered it again */
     return migration_create(c, cap, key, &(struct cluster_state){.epoch = state->epoch});
 }
 
-/* Inserts p at the end of the queue, or among its first unsent entries. */
+/* Inserts p at *at, which is the end of the queue or a position among its first unsent entries. */
 static void handoff_put(struct cluster *c, struct handoff *out, struct migration **at, struct migration *p)
 {
     p->next = *at;
@@ -132,7 +132,7 @@ static void handoff_drop_first(struct handoff *out)
 
 /* ---- sending ---- */
 
-/* Sends as much of a snapshot in pieces as does not fit into a `parcel`, and returns their length. */
+/* Sends the start of a snapshot in `piece` messages until the rest fits into a `parcel`. Returns the bytes sent. */
 static size_t handoff_send_pieces(struct cluster *c, uint16_t to, const struct migration *p)
 {
     const uint8_t *snapshot = migration_state(c, p).snapshot.data;
@@ -151,7 +151,7 @@ static size_t handoff_send_pieces(struct cluster *c, uint16_t to, const struct m
     return sent;
 }
 
-/* Encodes one item of a `parcel`. sent: the bytes of its snapshot that have gone ahead in pieces. */
+/* Encodes one item of a `parcel`. `sent` is the number of its snapshot's bytes that were already sent in pieces. */
 static void handoff_put_item(const struct cluster *c, uint16_t to, struct writer *w, const struct migration *p,
                              size_t sent)
 {
@@ -165,7 +165,7 @@ static void handoff_put_item(const struct cluster *c, uint16_t to, struct writer
     if (p->snapshot_len == 0)
         return;
     const bool is_empty = p->deleted || (p->stateless && cluster_supports(c, to, CLUSTER_BEACONS));
-    writer_must(mesh_put_binary(&w->buf, is_empty ? mesh_str("") : rest)); /* older nodes skip an empty one */
+    writer_must(mesh_put_binary(&w->buf, is_empty ? mesh_str("") : rest)); /* older nodes skip an empty snapshot */
     writer_must(mesh_put_uint(&w->buf, state.age_ms));
     if (p->awake || p->exact)
         writer_must(mesh_put_uint(&w->buf, p->awake));
@@ -248,7 +248,8 @@ static void handoff_sort_grants(uint16_t *at, uint32_t count, uint32_t total, st
  * peer that awaits a grant ignores `left`. */
 static void handoff_release_again(struct cluster *c, uint16_t to, const struct migration *grant, struct shards *set)
 {
-    const bool overtaken = grant->orphan_releases != grant->cap->orphan_releases; /* by queued snapshots */
+    /* If orphans were released since the grant was queued, their snapshots may be behind it in the queue. */
+    const bool overtaken = grant->orphan_releases != grant->cap->orphan_releases;
     uint32_t count = 0;
     for (uint32_t i = 0; i < set->count; i++) {
         const struct shard_record *record = &grant->cap->records[set->at[i]];
@@ -287,7 +288,7 @@ static void handoff_send_grants(struct cluster *c, uint16_t to, struct handoff *
     out->unsent = *at;
     if (*at == NULL)
         out->last = before;
-    c->dirty = c->dirty || capability_is_withdrawn(first.cap); /* the capability may have left now */
+    c->dirty = c->dirty || capability_is_withdrawn(first.cap); /* a leaving capability may be finished now */
     struct shards set = {NULL, 0, 0};
     handoff_sort_grants(shards, count, first.cap->record_count, &set);
     handoff_release_again(c, to, &first, &set);
@@ -353,8 +354,8 @@ static bool handoff_is_in_set(const struct migration *p, const struct cluster_ca
     return p->cap == cap && !p->is_grant && (set == NULL || shards_find(set, p->shard) >= 0);
 }
 
-/* Makes orphans of the snapshots of these shards (NULL: all) that the peer has not acknowledged. An entry
- * without a snapshot ends the peer's wait for a busy process, so it is dropped only if it has been sent. */
+/* Takes the unacknowledged snapshots of these shards (NULL: all) out of the peer's queue, and stores them as orphans.
+ * An entry without a snapshot ends the peer's wait for a busy process, so it is dropped only if it has been sent. */
 void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
 {
     struct handoff *out = &c->members[slot].out;
@@ -418,7 +419,7 @@ void handoff_outdate(struct cluster *c)
 
 /* ---- events from the runtime ---- */
 
-/* Converts a key to the cluster's shard count. The runtime uses this node's own, which may differ. */
+/* Recomputes a key's shard for the cluster's shard count. The runtime uses this node's own count, which may differ. */
 static struct cluster_key handoff_renumber(const struct cluster_cap *cap, struct cluster_key key)
 {
     if (cap->record_count != 0 && cap->own.shards != 0 && cap->record_count != cap->own.shards)
@@ -464,7 +465,7 @@ static bool handoff_pass_on(struct cluster *c, struct cluster_cap *cap, const st
     if (!passed)
         handoff_store(c, cap, SELF, key, state);
     if (was_busy)
-        action_shard(c, CLUSTER_WAKE, cap, key->shard, 0); /* after the snapshot from which the process restarts */
+        action_shard(c, CLUSTER_WAKE, cap, key->shard, 0); /* only now: the process must restart from its snapshot */
     c->dirty = true;
     return was_busy;
 }
@@ -497,7 +498,7 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)
     cap->reports = 0;
     bool wanted = is_ready(c, record->promise);
     if (wanted && record->flags & SHARD_ORPHANS)
-        grants_release(c, cap, shard, record->promise, record->seq); /* again, for orphans from before the claim */
+        grants_release(c, cap, shard, record->promise, record->seq); /* release again, to send the stored orphans */
     else if (wanted)
         handoff_queue_grant(c, cap, shard, record->promise, record->seq);
     if (record->state == SHARD_FREE)
@@ -536,14 +537,15 @@ void handoff_accept(struct cluster *c, struct cluster_cap *cap, uint16_t slot, c
         duplicates_add(c, cap, key, state, NO_MEMBER);
 }
 
-/* Handles one snapshot. Epoch 0 is a cancellation: a holder or claimer then fetches from the process's node. */
+/* Handles one received snapshot. Epoch 0 is a cancellation: the sender will not forward a busy process's snapshot, so a
+ * holder or claimer fetches it from the node that runs the process. */
 static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uint16_t slot,
                                  const struct cluster_key *key, const struct cluster_state *state)
 {
     struct shard_record *record = &cap->records[key->shard];
     struct busy **at = busy_find(cap, key);
     if (duplicates_forget(cap, key, state, slot))
-        state = &busy_cancelled; /* a duplicate, but its sender may have reported the process again */
+        state = &busy_cancelled; /* drop the copy, but end any new wait for this sender */
     const bool known = at != NULL && *at != NULL, away = known && !(*at)->local;
     const bool has_twin = away && (*at)->has_twin;
     bool awaited = away && busy_ends_wait(*at, slot, state);
@@ -568,7 +570,7 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
         action_shard(c, CLUSTER_WAKE, cap, key->shard, 0);
 }
 
-/* The default age, for peers that send none: the time since the hold began. */
+/* Returns the time since the hold with this epoch began. It is the age of a snapshot from a peer that sends no age. */
 static uint64_t handoff_age_of_hold(const struct cluster *c, uint64_t epoch)
 {
     return c->wall_ms > epoch >> 16 ? c->wall_ms - (epoch >> 16) : 0;
@@ -609,7 +611,7 @@ int handoff_receive_piece(struct cluster *c, uint16_t slot, const struct cluster
     return handoff_append_piece(from->pieces, message_bytes(m, F_DATA));
 }
 
-/* Decodes an item's state. pieces, unless NULL, has the start of its snapshot, and the result then points into it. */
+/* Decodes an item's state. Unless NULL, `pieces` has the start of the snapshot, and the result then points into it. */
 static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct items *it, uint32_t arity,
                               mesh_buf *pieces, struct cluster_state *state)
 {
@@ -638,8 +640,9 @@ static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct 
     return error;
 }
 
-/* An earlier release sends a beacon as a nil that has not changed since `init`. If it could not start the process, it
- * passes that nil on without `awake`. */
+/* Recognises a beacon: an item that only asks the holder to start the process. An earlier release sends it as a nil
+ * that has not changed since `init`. If such a node could not start the process, it passes the nil on without
+ * `awake`. */
 static void handoff_detect_beacon(const struct cluster *c, uint16_t from, struct cluster_state *state)
 {
     const mesh_bytes nil = {term_nil().data, term_nil().len};
@@ -671,8 +674,9 @@ static void handoff_decline(struct cluster *c, struct cluster_cap *cap, uint16_t
     free(bits);
 }
 
-/* A process that ran with another store, or with none, has not started from this node's saved state. So its state gets
- * the lowest store epoch, and counts only where there is no other. A copy of the database does have its ancestors. */
+/* Demotes a state from a node with another store, or with snapshots in memory: it does not descend from the state saved
+ * here. It gets the lowest epoch, and so is used only if there is no other. A state from a copy of this node's database
+ * is left alone, since it does have the same ancestors. */
 static void handoff_demote_foreign(const struct cluster_cap *cap, const struct cluster_entry *sender,
                                    struct cluster_state *state)
 {
@@ -713,7 +717,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         }
         handoff_drop_pieces(&c->members[slot]);
     }
-    handoff_drop_pieces(&c->members[slot]); /* any that are left belong to a skipped snapshot */
+    handoff_drop_pieces(&c->members[slot]); /* any remaining pieces belong to a skipped snapshot */
     if (error)
         return error;
     progress_note(c, slot);
@@ -722,7 +726,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         return MESH_OK;
     }
     if (known)
-        handoff_announce_orphans(c, cap); /* before the `ack`, after which a claiming sender holds the shards */
+        handoff_announce_orphans(c, cap); /* must precede the `ack`, which lets a claiming sender hold the shards */
     handoff_send_ack(c, slot, message_number(m, F_SEQ));
     return MESH_OK;
 }
@@ -751,12 +755,12 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
     orphans_link_down(c, slot);
 }
 
-/* Offers orphaned snapshots to a peer. If it supports `keep`, they stay here until it requests them: it may have passed
- * the shards on, and no claimer would find snapshots in flight to it. */
+/* Offers orphaned snapshots to a peer. If the peer supports `keep`, they stay here until it requests them: it may have
+ * passed the shards on, and the next claimer would not find snapshots that are in flight to it. */
 void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
     struct shards orphans = {NULL, 0, 0};
-    if (!cap->has_orphans) /* called often, and there are thousands of records */
+    if (!cap->has_orphans) /* a shortcut: this is called often, and there are thousands of records */
         return;
     cap->has_orphans = false;
     for (uint32_t s = 0; s < cap->record_count; s++) {
@@ -774,7 +778,7 @@ void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
     shards_fini(&orphans);
 }
 
-/* Whether the shard's owner takes snapshots, which an Elixir Mesh node does not. */
+/* Returns whether the node that the ring names for a shard accepts snapshots, which an Elixir Mesh node does not. */
 static bool handoff_takes_snapshots(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     const uint16_t owner = cap->beam ? views_owner(c, cap, shard) : NO_MEMBER;

@@ -43,14 +43,15 @@ bool heal_awaits(const struct cluster_cap *cap, uint32_t shard)
     return false;
 }
 
-/* Once no peer is awaited, renews the hold under an epoch above the peers' epochs, or completes the release. */
+/* Ends a shard's pause once no peer owes snapshots of it. A held shard resumes under an epoch above the peers' epochs,
+ * and a shard that is being released completes its release. */
 static void heal_end_shard(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     struct shard_record *record = &cap->records[shard];
     if (!(record->flags & SHARD_PAUSED) || heal_awaits(cap, shard))
         return;
     record->flags &= (uint8_t)~SHARD_PAUSED;
-    cap->notify = true; /* claims were refused meanwhile */
+    cap->notify = true; /* peers' claims were refused while the shard was paused */
     c->dirty = true;
     if (record->state == SHARD_RELEASING) {
         cluster_released(c, capability_name(cap), shard);

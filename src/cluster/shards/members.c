@@ -23,13 +23,13 @@
 
 enum {
     ANNOUNCE_MS = 20,     /* minimum batching delay for link changes */
-    ANNOUNCE_PEER_MS = 8, /* under churn, the delay grows up to this much per peer */
+    ANNOUNCE_PEER_MS = 8, /* while links keep changing, the delay grows up to this much per peer */
     ANNOUNCE_MAX_MS = 640,
-    CHECK_MS = 50,         /* the time between checks of rule 3 while digests differ */
+    CHECK_MS = 50,         /* the time between checks of `synced` while a peer's digest differs */
     LIST_DELAY_MS = 100,   /* digests may differ this long before a list is requested */
     LIST_RETRY_MS = 500,   /* the least time between two requests for a peer's list */
-    LIST_REQUESTS_MAX = 8, /* consecutive peers asked for the same list in one check */
-    DIAL_DELAY_MS = 500,   /* `global` normally makes the link within this time, but tries only once */
+    LIST_REQUESTS_MAX = 8, /* the most peers in a row that one check asks for the same list */
+    DIAL_DELAY_MS = 500,   /* wait before dialling a peer's peer: OTP's `global` does it, but only once */
     DIAL_EVERY_MS = 1000,
     FLAP_MS = 60000, /* link failures older than this are forgotten */
     DAMPING_MAX_MS = 30000,
@@ -167,14 +167,14 @@ static uint64_t members_longest_batch_ms(const struct cluster *c)
     return max_u64(ANNOUNCE_MS, min_u64((uint64_t)ANNOUNCE_PEER_MS * (c->open + c->ready), ANNOUNCE_MAX_MS));
 }
 
-/* Returns the last batching delay while link changes keep coming, otherwise 0. The window does not depend on that
- * delay: a large cluster takes longer than a short delay to process one announcement of each node. */
+/* Returns the last batching delay if a link change was announced recently, otherwise 0. "Recently" is measured by the
+ * longest delay, not the last: a large cluster needs longer than a short delay to process one announcement per node. */
 static uint64_t members_churn_ms(const struct cluster *c)
 {
     return c->now_ms < c->announced_ms + 2 * members_longest_batch_ms(c) ? c->batch_ms : 0;
 }
 
-/* Returns the next batching delay. It quadruples under churn, since N starting nodes each tell N peers N changes. */
+/* Returns the next batching delay. It quadruples while links keep changing, since N starting nodes send N^3 updates. */
 static uint32_t members_batch_ms(const struct cluster *c)
 {
     return (uint32_t)max_u64(ANNOUNCE_MS, min_u64(4 * members_churn_ms(c), members_longest_batch_ms(c)));
@@ -290,7 +290,7 @@ static bool members_identity_linked(const struct cluster *c, uint64_t identity)
     return false;
 }
 
-/* Like members_identity_linked, but by the index: scanning the slots for each entry of a list would be quadratic. */
+/* Returns whether a node is linked. It uses the hash table, as a scan of the slots per list entry is quadratic. */
 static bool members_hash_linked(const struct cluster *c, uint64_t hash, uint64_t identity)
 {
     for (uint32_t i = (uint32_t)hash % INDEX_SIZE; c->index[i] != NO_MEMBER; i = (i + 1) % INDEX_SIZE) {
@@ -319,8 +319,8 @@ static void members_add_unlinked(struct cluster *c, uint64_t identity, mesh_byte
                                                               c->now_ms, c->now_ms + DIAL_DELAY_MS,      false};
 }
 
-/* Removes the nodes that are linked by now, or that no peer lists any more. An outdated list counts until the next
- * one arrives, or every change of a peer's links would restart the waits for these nodes. */
+/* Removes from c->unlinked the nodes that are linked by now, or that no peer lists any more. An outdated list counts
+ * until the next one arrives; otherwise every change of a peer's links would restart the waits for these nodes. */
 static void members_prune_unlinked(struct cluster *c)
 {
     uint32_t kept = 0;
@@ -374,7 +374,7 @@ int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_
     return error;
 }
 
-/* ---- rule 3 ---- */
+/* ---- being linked to all of the peers' peers (rule 3) ---- */
 
 /* Reuses the list of another peer with the same digest, so that few peers have to be asked. */
 static bool members_copy_list(struct cluster *c, struct member *m)
@@ -481,17 +481,17 @@ static int64_t members_unread_ms(const struct cluster *c, uint64_t clock)
     const int64_t ms = (int64_t)(c->wall_ms - (clock >> 16));
     const int64_t pause_ms = (int64_t)c->pause_ms;
     if (clock == 0 || c->now_ms >= c->resumed_ms + c->pause_ms || ms <= 0 || ms > 2 * pause_ms)
-        return 0; /* the clocks differ too much to tell */
+        return 0; /* the pause is long past, or the clocks are unknown or differ too much */
     return ms < pause_ms ? ms : pause_ms;
 }
 
-/* Estimates a message's delay beyond that of the link's fastest one, by which the ages in it are corrected. */
+/* Estimates how much longer a message took than the link's fastest one. That delay is added to the ages in it. */
 void members_update_delay(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock)
 {
     struct member *m = &c->members[slot];
     const int64_t shift_ms = (int64_t)(c->now_ms - sent_ms);
     const int64_t unread_ms = members_unread_ms(c, clock);
-    const bool fresh = clock != 0 && (uint64_t)unread_ms <= c->now_ms - c->resumed_ms; /* sent after the pause */
+    const bool fresh = clock != 0 && (uint64_t)unread_ms <= c->now_ms - c->resumed_ms; /* sent after our pause */
     /* An estimate from the wall clocks includes their skew, and is used only until a fresh message arrives. */
     if (m->shift_ms == INT64_MAX || (m->shift_guessed && fresh)) {
         m->shift_guessed = !fresh && unread_ms > 0;
@@ -509,7 +509,8 @@ static uint64_t members_damped_until(const struct cluster *c, uint64_t downs)
     return downs < 2 ? 0 : c->now_ms + min_u64(retry_delay_ms(&damping, min_u64(downs, 8), 0), DAMPING_MAX_MS);
 }
 
-/* A client does not vote: it has neither a capability nor the policy. Older nodes announce no policy, and all vote. */
+/* A client does not vote: it has neither a capability nor the policy `majority`. Older nodes do not announce their
+ * policy, so all of them vote. */
 bool members_is_voter(const struct cluster *c, uint16_t slot)
 {
     const struct member *m = &c->members[slot];
@@ -538,7 +539,7 @@ static void members_check_quorum(struct cluster *c)
     }
 }
 
-/* Forgets all that belonged to the previous link: another program or release may have taken the name. */
+/* Clears a member's state from its previous link, because another program or release may have taken the name. */
 static void members_reset(struct member *m)
 {
     assert(m->link == LINK_DOWN && m->entries == NULL && m->store == NULL && m->pieces == NULL && m->out.first == NULL);
@@ -718,9 +719,9 @@ static bool members_awaits_states(const struct cluster *c)
     return false;
 }
 
-/* Suspicion ends when every link has answered or ended. A lost peer may have taken this node's shards, so the node also
- * waits up to boot_ms until it has as many peers as before and is synced again, and then for the snapshots of pending
- * heals. */
+/* Lets the node serve again after a pause, once every peer has answered its probe or is down. A lost peer may have
+ * taken this node's shards, so the node also waits up to boot_ms until it has as many peers as before and is synced
+ * again, and then for the snapshots of pending heals. */
 static void members_check_suspect(struct cluster *c)
 {
     if (!c->suspect || c->probes > 0)
@@ -749,7 +750,7 @@ bool members_may_claim(const struct cluster *c)
 void members_run(struct cluster *c)
 {
     boot_run(c);
-    members_check_quorum(c); /* a table may have changed */
+    members_check_quorum(c); /* a peer's new table may have changed the number of voters */
     if (c->announce_ms <= c->now_ms) {
         c->announce_ms = UINT64_MAX;
         c->announced_ms = c->now_ms;

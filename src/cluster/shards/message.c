@@ -265,6 +265,6 @@ void writer_list(struct writer *w, enum cluster_field f, uint32_t count)
 
 mesh_bytes writer_end(struct writer *w)
 {
-    store_be32(w->buf.data + w->map_at + 1, w->pairs); /* after the map's tag */
+    store_be32(w->buf.data + w->map_at + 1, w->pairs); /* the map's size follows its tag byte */
     return mesh_buf_bytes(&w->buf);
 }

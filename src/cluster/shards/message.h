@@ -18,63 +18,63 @@
 #define MESSAGE_ITEMS_MAX 65536u /* the most elements of a list in a message */
 
 #define MESSAGE_OPS(X)                                                                                                 \
-    X(HELLO, "hello")   /* on link-up: versions, table, links, holds */                                                \
+    X(HELLO, "hello")   /* the first message on a link: versions, capabilities, links and held shards */               \
     X(TABLE, "table")   /* the sender's capabilities have changed */                                                   \
-    X(LINKS, "links")   /* the digest of the sender's links; may request the list */                                   \
+    X(LINKS, "links")   /* a hash of the sender's links; may request the full `list` */                                \
     X(LIST, "list")     /* the nodes that the sender is linked to */                                                   \
-    X(CLAIM, "claim")   /* requests shards */                                                                          \
-    X(GRANT, "grant")   /* the answer, shard by shard */                                                               \
+    X(CLAIM, "claim")   /* the sender asks to hold these shards */                                                     \
+    X(GRANT, "grant")   /* the answer to `claim`, with a verdict for each shard */                                     \
     X(AGAIN, "again")   /* refused shards may be claimed again */                                                      \
     X(HOLD, "hold")     /* the sender now holds these shards */                                                        \
     X(YIELD, "yield")   /* the sender has given up these shards, or its claim */                                       \
     X(BACKS, "backs")   /* the shards that the sender currently promises to the receiver */                            \
     X(KEEP, "keep")     /* the sender keeps these shards, and requests the receiver's snapshots */                     \
     X(LEFT, "left")     /* the sender has orphaned snapshots of these shards */                                        \
-    X(PARCEL, "parcel") /* snapshots of a shard that moves */                                                          \
-    X(FETCH, "fetch")   /* requests snapshots of busy processes whose forwarder is lost */                             \
+    X(PARCEL, "parcel") /* the snapshots of processes whose shard moves to the receiver */                             \
+    X(FETCH, "fetch")   /* requests snapshots of busy processes that no other node will forward */                     \
     X(STILL, "still")   /* these processes of the receiver's shards are busy at the sender */                          \
-    X(ACK, "ack")       /* snapshots have been stored */                                                               \
+    X(ACK, "ack")       /* the sender has stored the snapshots of all parcels up to `seq` */                           \
     X(PROBE, "probe")   /* liveness check after a pause, or its answer */                                              \
-    X(PROVE, "prove")   /* the sender has written a stamp to its store, and requests one of the receiver */            \
-    X(PROOF, "proof")   /* the answer */                                                                               \
+    X(PROVE, "prove")   /* the sender has written a stamp to its database, and asks for a `proof` */                   \
+    X(PROOF, "proof")   /* the answer to `prove`, with the sender's own new stamp */                                   \
     X(PIECE, "piece")   /* leading bytes of the first snapshot in the next `parcel` */                                 \
-    X(HURRY, "hurry")   /* these queued shards must be released at once */
+    X(HURRY, "hurry")   /* the receiver must release these `queued` shards at once */
 
 #define MESSAGE_FIELDS(X)                                                                                              \
     X(CLOCK, "clock", NUMBER)     /* the sender's hybrid clock */                                                      \
-    X(VERSIONS, "versions", LIST) /* [Version] */                                                                      \
-    X(COUNTER, "counter", NUMBER) /* the table's version */                                                            \
-    X(ENTRIES, "entries", LIST)   /* [{Capability, Strategy, Shards, Weight, State}] */                                \
+    X(VERSIONS, "versions", LIST) /* the protocol versions that the sender speaks */                                   \
+    X(COUNTER, "counter", NUMBER) /* the version of the sender's table of capabilities */                              \
+    X(ENTRIES, "entries", LIST)   /* that table: [{Capability, Strategy, Shards, Weight, State, ...}] */               \
     X(STORE, "store", BYTES)      /* the name of the sender's durable store */                                         \
-    X(DIGEST, "digest", NUMBER)   /* digests the sender's links */                                                     \
-    X(NODES, "nodes", LIST)       /* [{Name, Creation}] */                                                             \
-    X(HOLDS, "holds", LIST)       /* [{Capability, Shards, Set}] */                                                    \
-    X(LEFT, "left", LIST)         /* like holds, for orphaned snapshots */                                             \
-    X(DOWNS, "downs", NUMBER)     /* recent failures of this link */                                                   \
-    X(LOST, "lost", NUMBER)       /* peers that the sender has lost */                                                 \
+    X(DIGEST, "digest", NUMBER)   /* a hash of the sender and the C nodes that it is linked to */                      \
+    X(NODES, "nodes", LIST)       /* the sender's C peers: [{Name, Creation}] */                                       \
+    X(HOLDS, "holds", LIST)       /* the shards that the sender holds: [{Capability, Shards, Set}] */                  \
+    X(LEFT, "left", LIST)         /* the shards of which the sender has orphaned snapshots, in the same form */        \
+    X(DOWNS, "downs", NUMBER)     /* the number of recent failures of this link */                                     \
+    X(LOST, "lost", NUMBER)       /* the number of peers that the sender has lost */                                   \
     X(SPLIT, "split", NUMBER)     /* 1: the sender is in a partition */                                                \
     X(FOUNDER, "founder", NUMBER) /* the identity of the first node of the sender's cluster */                         \
-    X(AGE, "age", NUMBER)         /* that cluster's age in ms */                                                       \
+    X(AGE, "age", NUMBER)         /* the age of the sender's cluster, in ms */                                         \
     X(DOUBT, "doubt", NUMBER)     /* 1: the sender is starting, and a node that it lists may be running */             \
     X(CAP, "capability", BYTES)                                                                                        \
-    X(SHARDS, "shards", NUMBER) /* the shard count that sets are counted in */                                         \
-    X(SEQ, "seq", NUMBER)       /* numbers a claim or a `parcel` */                                                    \
+    X(SHARDS, "shards", NUMBER) /* the capability's shard count at the sender */                                       \
+    X(SEQ, "seq", NUMBER)       /* the sequence number of a claim or a `parcel` */                                     \
     X(SET, "set", BYTES)                                                                                               \
     X(RELEASES, "releases", LIST) /* [{Node, Seq, Set}]: shards that Node has renounced */                             \
-    X(REFUSED, "refused", BYTES)  /* a set: the granter's view names another node */                                   \
-    X(MOVING, "moving", BYTES)    /* a set: granted after the hand-off */                                              \
-    X(QUEUED, "queued", BYTES)    /* a set: still served by the granter, which answers again */                        \
-    X(PROMISED, "promised", LIST) /* [{Node, Seq, Set}]: promised to another */                                        \
-    X(MINE, "mine", NUMBER)       /* the granter renounces its claims up to this one */                                \
-    X(BUSY, "busy", LIST)         /* [{Shard, Module, Id, Node}]: still inside a handler at Node */                    \
+    X(REFUSED, "refused", BYTES)  /* the shards that the granter refuses, as when its ring names another node */       \
+    X(MOVING, "moving", BYTES)    /* the shards that will be granted once their snapshots are sent */                  \
+    X(QUEUED, "queued", BYTES)    /* the shards that the granter still serves; another answer follows */               \
+    X(PROMISED, "promised", LIST) /* [{Node, Seq, Set}]: shards promised to claim Seq of another Node */               \
+    X(MINE, "mine", NUMBER)       /* the granter's latest claim; it renounces the shards up to that claim */           \
+    X(BUSY, "busy", LIST)         /* [{Shard, Module, Id, Node}]: processes still inside a handler at Node */          \
     X(ITEMS, "items", LIST)       /* [{Shard, Module, Id, Epoch} or {Shard, Module, Id, Epoch, Snapshot, Age}] */      \
     X(ASK, "ask", NUMBER)         /* 1: a request; 0: an answer */                                                     \
     X(NONCE, "nonce", NUMBER)                                                                                          \
     X(NOW, "now", NUMBER)         /* the sender's monotonic clock, in ms */                                            \
-    X(KNOWS, "knows", NUMBER)     /* enum cluster_feature */                                                           \
-    X(SESSION, "session", NUMBER) /* the sender's connection to its database */                                        \
-    X(TROUBLE, "trouble", NUMBER) /* enum store_trouble */                                                             \
-    X(STAMP, "stamp", NUMBER)     /* the value that the sender has last written */                                     \
+    X(KNOWS, "knows", NUMBER)     /* the sender's features, as bits of enum cluster_feature */                         \
+    X(SESSION, "session", NUMBER) /* identifies the sender's connection to its database */                             \
+    X(TROUBLE, "trouble", NUMBER) /* the sender's database problems, as bits of enum store_trouble */                  \
+    X(STAMP, "stamp", NUMBER)     /* the stamp that the sender has last written to its database */                     \
     X(SAW, "saw", NUMBER)         /* 1: the sender has read the receiver's stamp */                                    \
     X(ROOM, "room", NUMBER)       /* the bytes of snapshots that the sender accepts in one message */                  \
     X(DATA, "data", BYTES)
@@ -134,19 +134,20 @@ struct items {
 
 struct items message_items(const struct cluster_message *m, enum cluster_field f);
 
-/* Opens the next tuple, of at least `min` elements. Returns false at the end of the list, or if *error is or gets
- * set. */
+/* Opens the next tuple, which must have at least `min` elements. Returns false at the end of the list, on an error,
+ * which it writes to *error, or if *error is already set. */
 bool message_items_next(struct items *it, uint32_t min, uint32_t *arity, int *error);
 
 /* Skips the elements of the open tuple beyond the first `read`. */
 void items_close(struct items *it, uint32_t arity, uint32_t read, int *error);
 
-/* Read one element of the open tuple. They set *error on failure, and return an empty result if it is set. */
+/* Each function reads one element of the open tuple. It sets *error on failure, and returns an empty value or 0
+ * whenever *error is set. */
 mesh_bytes items_bytes(struct items *it, int *error);
 uint64_t items_number(struct items *it, uint64_t max, int *error);
 mesh_bytes items_atom(struct items *it, int *error);
 
-/* A message being encoded: begin, fields in any order, end. A failed allocation aborts. */
+/* A message being encoded: call writer_begin, add fields in any order, then writer_end. A failed allocation aborts. */
 struct writer {
     mesh_buf buf;
     size_t map_at; /* offset of the map's header */
@@ -160,7 +161,7 @@ void writer_set(struct writer *w, enum cluster_field f, const struct shards *set
 /* Appends the list element {Name, Number, Set}, where Set is a set of shards below total. */
 void writer_set_item(struct writer *w, mesh_bytes name, uint64_t number, const struct shards *set, uint32_t total);
 
-/* Begins a list. The caller appends count elements and, unless count is 0, mesh_put_empty. */
+/* Begins a list. The caller appends `count` elements and, unless count is 0, ends the list with mesh_put_empty. */
 void writer_list(struct writer *w, enum cluster_field f, uint32_t count);
 
 /* Returns the finished message, valid until the caller calls mesh_buf_fini(&w->buf). */

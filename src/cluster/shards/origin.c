@@ -6,9 +6,9 @@
  * an origin, and between them the later change wins.
  *
  * Links to the older cluster come up one by one, so a node with state keeps its own origin until it is synced and no
- * such link is new for quiet_ms. A node without state joins at once. Meanwhile it may pass the older cluster's
- * snapshots to a node of a third cluster, which must outdate its own first; so `parcel` carries the oldest origin that
- * its sender has seen. The receiver outdates the snapshots if it has seen an older one. */
+ * such link has come up for quiet_ms. A node without state joins at once. A joining node may pass the older cluster's
+ * snapshots to a node of a third cluster, which must outdate its own states first; so `parcel` carries the oldest
+ * origin that its sender has seen. The receiver outdates the snapshots if it has seen an older one. */
 #include "cluster/shards/state.h"
 
 void origin_init(struct cluster *c)
@@ -22,7 +22,7 @@ void origin_put(const struct cluster *c, struct writer *w, const struct origin *
     writer_number(w, F_AGE, (uint64_t)((int64_t)c->now_ms - f->ms));
 }
 
-/* Whether two origins are so close that they count as equally old. The lower founder is then chosen. */
+/* Returns whether two origins are within quiet_ms, and so count as equally old. The lower founder then wins. */
 static bool origin_is_same_age(const struct cluster *c, const struct origin *a, const struct origin *b)
 {
     const int64_t close_ms = c->config.quiet_ms;
@@ -81,9 +81,9 @@ static bool origin_read(const struct cluster *c, uint16_t slot, const struct clu
     return true;
 }
 
-/* Equally old origins take the earlier time, whichever founder wins. Otherwise each node of a staggered start could
- * make the cluster younger, until its first nodes looked like an older cluster. With the same founder only a clear
- * difference counts, so that clock errors do not accumulate. */
+/* Gives two equally old origins the earlier of their times, whichever founder wins. Otherwise each node of a staggered
+ * start could make the cluster younger, until its first nodes looked like an older cluster. With the same founder, only
+ * a clear difference counts, so that clock errors do not accumulate. */
 static void origin_backdate(struct cluster *c, struct origin *ours, struct origin *theirs)
 {
     const bool same = ours->founder == theirs->founder;
@@ -102,8 +102,8 @@ static void origin_join(struct cluster *c)
     members_announce(c);
 }
 
-/* Outdates the states in shards that have received no snapshots. Queued snapshots are included: a copy may reach the
- * older cluster, and must not win there against its own successor. */
+/* Marks the local states as older than any other, except in shards that have received snapshots. Queued snapshots are
+ * included: a copy may reach the older cluster, and must not win there against a later version of itself. */
 static void origin_outdate(struct cluster *c)
 {
     for (uint32_t i = 0; i < c->capability_count; i++) {
@@ -127,7 +127,7 @@ void origin_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
     if (theirs.founder == c->origin.founder || !origin_precedes(c, &theirs, &c->origin))
         return;
     if (c->members[slot].older && theirs.founder == c->oldest.founder)
-        return; /* every `links` message repeats it */
+        return; /* already handled: every `links` message repeats the origin */
     if (!origin_is_joining(c) || origin_is_clearly_older(c, &theirs, &c->oldest))
         origin_begin(c);
     if (origin_precedes(c, &theirs, &c->oldest))
@@ -163,7 +163,7 @@ static bool origin_is_mixed(const struct cluster *c)
     return false;
 }
 
-/* Joins the older cluster once its links are stable. If it has gone without sending a snapshot, nothing changes. */
+/* Joins the older cluster once the links are stable. If it has gone without sending a snapshot, it is forgotten. */
 void origin_run(struct cluster *c)
 {
     const uint64_t due_ms = c->oldest_seen_ms + c->config.quiet_ms;

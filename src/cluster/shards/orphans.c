@@ -57,12 +57,12 @@ void orphans_send(struct cluster *c, struct cluster_cap *cap, uint32_t shard, ui
     struct shard_record *record = &cap->records[shard];
     const bool moves = record->state == SHARD_RELEASING || record->flags & SHARD_DEFERRED;
     if (moves && record->promise == slot)
-        return; /* the running release already sends this peer everything */
+        return; /* the release in progress already sends this peer all snapshots */
     if (moves) {
         peer_set_add(&cap->copies, slot, shard, cap->record_count);
         heal_forget(c, cap, shard, slot);
     } else if (record->state == SHARD_CLAIMING && record->flags & SHARD_ORPHANS) {
-        record_promise(cap, record, slot); /* more snapshots may be in flight, so the claim ends first */
+        record_promise(cap, record, slot); /* our claim must end first: it may bring more snapshots */
         record->seq = 0;
         record->epoch = cluster_clock(c);
         record->flags |= SHARD_DEFERRED;

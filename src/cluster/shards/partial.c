@@ -9,7 +9,7 @@
 #include "cluster/shards/state.h"
 
 enum {
-    PARTIAL_BRIDGE_PART = 3, /* divides join_ms: peers notice a failed node within that time of each other */
+    PARTIAL_BRIDGE_PART = 3, /* peers notice a failed node within join_ms / this of each other */
     PARTIAL_WAKE_MS = 250,   /* the time between two attempts to route the waiting requests */
 };
 
@@ -38,7 +38,7 @@ uint16_t partial_find_bridge(const struct cluster *c, uint16_t except)
     return NO_MEMBER;
 }
 
-/* Whether the linked nodes that have the capability all have the same links, and hence the same view. */
+/* Returns whether the linked nodes that have the capability all have the same links, and hence the same view. */
 static bool partial_servers_agree(const struct cluster *c, const struct cluster_cap *cap)
 {
     uint64_t agreed = capability_is_registered(cap) ? c->digest : 0;
@@ -57,8 +57,8 @@ bool partial_may_block(const struct cluster *c, const struct cluster_request *r)
     const struct cluster_cap *cap = capability_find(c, r->key.capability);
     if (!c->partitioned || cap == NULL || c->now_ms < c->progress_ms + c->config.claim_ms / 2)
         return false;
-    if (c->unlinked_count > 0 &&
-        (capability_is_registered(cap) || r->from != SELF)) /* a pure caller lets the servers decide */
+    /* For its own calls to a capability that it does not serve, this node considers only the servers' links. */
+    if (c->unlinked_count > 0 && (capability_is_registered(cap) || r->from != SELF))
         return true;
     return !partial_servers_agree(c, cap) && c->now_ms >= c->topology_ms + c->config.join_ms / PARTIAL_BRIDGE_PART;
 }

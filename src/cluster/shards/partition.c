@@ -1,7 +1,8 @@
 /* Decides whether this node is in a partition: another node may have states of the processes that run here.
  *
- * The runtime then tells reads from changes, at the cost of a snapshot per process. Otherwise a process that starts
- * from `init` and is only read would have the later change, and replace the real state. A partition lasts while
+ * During a partition the runtime distinguishes reads from changes, at the cost of a snapshot per process. Otherwise a
+ * process that starts from `init` and is only read would have the later change, and replace the real state. A partition
+ * lasts while
  *
  * - a peer that served is lost;
  * - a peer is overdue: a wait between it and this node has timed out, although the link is up;
@@ -10,8 +11,8 @@
  * - the node has states, and finds an older cluster (origin.c).
  *
  * States may still be under way when the last cause ends, and no message marks their end. So the partition continues
- * until no hand-off has made progress for PARTITION_LINGER_TIMEOUTS * claim_ms. A grant passes that period on, since
- * late states follow their shard. */
+ * until no hand-off has made progress for PARTITION_LINGER_TIMEOUTS * claim_ms. A grant starts the same period at the
+ * claimer, since late states follow their shard. */
 #include <assert.h>
 
 #include "cluster/shards/state.h"
@@ -30,7 +31,7 @@ void partition_assume(struct cluster *c)
     partition_linger(c);
 }
 
-/* Sets a member's `overdue` or `has_lost`. */
+/* Sets or clears a member's flag `overdue` or `has_lost`, and updates the count of the partition's causes. */
 static void partition_set_cause(struct cluster *c, bool *cause, bool holds)
 {
     if (*cause == holds)
@@ -83,7 +84,7 @@ void partition_link_down(struct cluster *c, uint16_t slot)
     partition_set_cause(c, &m->overdue, false);
     partition_set_cause(c, &m->has_lost, false);
     if (m->link == LINK_OPEN || (partial_differs(c, slot) && m->missing_count > 0))
-        partition_assume(c); /* the peer may have served, or was the way to nodes that do */
+        partition_assume(c); /* the peer may have run processes, or was the route to nodes that do */
     if (!cluster_peer_serves(c, slot))
         return;
     c->lost += !m->lost;

@@ -2,8 +2,8 @@
  *
  * Shards without a live holder are claimed at once. Other shards move when the view has been stable for quiet_ms (or
  * after ten times that), so ten joining nodes cause one rebalancing instead of ten; flap damping (members.c) may delay
- * it further. The old holder serves meanwhile. They are claimed in batches, which limits what a claim that times
- * out takes.
+ * it further. The old holder serves meanwhile. Such shards are claimed in batches, which limits how many are taken by
+ * force if a claim times out.
  *
  * The shards of a leaving node are claimed at once, and it paces their release (pacing.c). A node of an earlier release
  * does not, so its shards are claimed in batches too. */
@@ -13,7 +13,7 @@
 enum {
     QUIET_TIMES = 10, /* the longest wait for a stable view, in units of quiet_ms */
     MOVES_MAX = 128,
-    MOVES_LOW_WATER = 64, /* the next batch starts when at most this many are in transit */
+    MOVES_LOW_WATER = 64, /* the next batch starts when at most this many shards are being claimed */
 };
 
 static bool plan_may_hold(const struct cluster *c, const struct cluster_cap *cap)
@@ -70,7 +70,7 @@ static void plan_release_unclaimed(struct cluster *c, struct cluster_cap *cap)
             shards_push(&given, s);
     }
     if (given.count > 0)
-        grants_give_up(c, cap, &given); /* without a promise, which a BEAM node would never end */
+        grants_give_up(c, cap, &given); /* not promised to a BEAM node, which would never end the promise */
     shards_fini(&given);
 }
 

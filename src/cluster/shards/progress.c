@@ -1,16 +1,17 @@
 /* Progress of hand-offs, and reports of it: a wait for a peer does not time out while shards are still moving.
  *
- * A hand-off is silent while its release waits for the store, a stack or a handler, and while the peer's store delays
- * the acknowledgements that open the window. A peer that took the shard then would restart its processes from older
- * states. The report is an empty `parcel`, which nodes of every release count as progress. Reports end when the
- * hand-off has stood still for PROGRESS_REPORTS_MAX intervals, so that a stuck node cannot keep its shards for good. */
+ * A hand-off sends nothing while its release waits for the store, a stack or a handler, and while the peer's store
+ * delays the acknowledgements that open the window. A peer that took the shard then would restart its processes from
+ * older states. So this node sends a report: an empty `parcel`, which nodes of every release count as progress. Reports
+ * end when the hand-off has stood still for PROGRESS_REPORTS_MAX intervals, so that a stuck node cannot keep its shards
+ * for good. */
 #include "base/util/minmax.h"
 #include "cluster/shards/claims.h"
 #include "cluster/shards/migration.h"
 #include "cluster/shards/state.h"
 
 enum {
-    PROGRESS_PER_TIMEOUT = 4, /* reports per claim_ms */
+    PROGRESS_PER_TIMEOUT = 4, /* the number of reports within claim_ms */
     PROGRESS_REPORTS_MAX = 30 * PROGRESS_PER_TIMEOUT,
 };
 
@@ -25,13 +26,14 @@ uint64_t cluster_progress_ms(const struct cluster *c)
     return c->progress_ms;
 }
 
-/* Progress and backlog extend the wait: the answer may be behind any snapshots, or among the unhandled messages. */
+/* Progress and backlog extend the wait, since the answer may be queued behind snapshots or among unhandled messages. */
 uint64_t progress_deadline_ms(const struct cluster *c, uint16_t slot, uint64_t since_ms)
 {
     return max_u64(since_ms, c->members[slot].progress_ms) + c->config.claim_ms + c->backlog_ms;
 }
 
-/* Whether reports should keep a wait alive. Under `majority` a claim's timeout is harmless, and lets requests fail. */
+/* Returns whether reports should keep a peer's wait from timing out; seq is its claim, or 0 for a heal. Under the
+ * policy `majority`, a claim's timeout takes no shard and only lets requests fail, so it is not prevented. */
 static bool progress_protects(const struct cluster *c, uint32_t seq)
 {
     return c->config.majority_of == 0 || seq == 0;
@@ -48,12 +50,12 @@ static void progress_collect_receivers(const struct cluster *c, const struct clu
             bit_set(peers, copy->peer);
 }
 
-/* Marks the peers that await a release. One that only waits for a heal is left out, or two nodes could prolong each
- * other's wait. */
+/* Adds to the bitmap the peers that await a release. A release that only waits for a heal is left out; otherwise two
+ * nodes could prolong each other's wait. */
 static void progress_collect_releases(const struct cluster *c, const struct cluster_cap *cap, uint64_t *peers)
 {
     for (const struct queued_claim *claim = cap->pacing.claims; claim != NULL; claim = claim->next)
-        bit_set(peers, claim->peer); /* with either policy, since the claim's shards are still served */
+        bit_set(peers, claim->peer); /* under both policies, since the claim's shards are still served */
     for (uint32_t s = 0; cap->releasing > 0 && s < cap->record_count; s++) {
         const struct shard_record *record = &cap->records[s];
         if (record->state == SHARD_RELEASING && !(record->flags & SHARD_PAUSED))
@@ -69,8 +71,8 @@ static bool progress_is_unanswered(const struct claim *claim, uint32_t i)
     return false;
 }
 
-/* Marks the peers that await orphans which stay here until a silent peer answers a dropped claim, or its link ends.
- * Returns whether there are such orphans. A peer that has answered `moving` may itself wait for a heal. */
+/* Adds to the bitmap the peers whose orphans stay here until another peer answers a dropped claim or is lost. Returns
+ * whether there are such orphans. The answer `moving` ends the reports: its sender may itself be waiting for a heal. */
 static bool progress_collect_deferred(const struct cluster *c, const struct cluster_cap *cap, uint64_t *peers)
 {
     bool any = false;
@@ -103,7 +105,7 @@ static void progress_report(struct cluster *c, const struct cluster_cap *cap, co
         writer_begin(&w, MESSAGE_VERSION, OP_PARCEL);
         writer_bytes(&w, F_CAP, capability_name(cap));
         writer_number(&w, F_SHARDS, cap->record_count);
-        writer_number(&w, F_SEQ, 0); /* its `ack` covers no snapshot */
+        writer_number(&w, F_SEQ, 0); /* 0, so that the peer's `ack` acknowledges no snapshot */
         writer_list(&w, F_ITEMS, 0);
         action_send(c, slot, &w);
         c->progress_ms = c->now_ms;

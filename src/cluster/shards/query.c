@@ -26,7 +26,7 @@ bool cluster_all_support(const struct cluster *c, enum cluster_feature feature)
 
 bool cluster_supports_deadlock_probes(const struct cluster *c, uint16_t peer)
 {
-    return linked(c, peer) && c->members[peer].shift_ms != INT64_MAX; /* such peers send `now` in their hello */
+    return linked(c, peer) && c->members[peer].shift_ms != INT64_MAX; /* supporting peers send `now` in their hello */
 }
 
 bool cluster_needs_routing(const struct cluster *c, mesh_bytes capability, uint32_t shard)

@@ -13,7 +13,7 @@ struct rings {
     struct cached_ring {
         struct ring *ring; /* NULL: unused */
         uint64_t view;
-        uint64_t used; /* `lookups` at its last use */
+        uint64_t used; /* the value of `lookups` when this ring was last used */
         enum mesh_strategy strategy;
     } cached[RINGS_MAX];
     uint64_t lookups;
@@ -23,8 +23,8 @@ struct rings {
 /* Releases the cached rings. A zeroed struct is an empty cache. */
 void rings_fini(struct rings *r);
 
-/* Returns a reference to the ring that ring_create would build, or NULL without memory. view: hash of names and
- * weights. */
+/* Returns a reference to the ring that ring_create would build, or NULL if memory is exhausted. `view` is a hash of the
+ * nodes' names and weights, and serves as the cache key. */
 struct ring *rings_get(struct rings *r, uint64_t view, enum mesh_strategy strategy, const mesh_bytes *nodes,
                        const uint32_t *weights, size_t count, uint32_t shards);
 

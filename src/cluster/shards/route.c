@@ -2,21 +2,21 @@
  *
  * A request goes to the node to which its shard is promised, unless that node has dropped the capability (it may exit
  * before its link ends); otherwise to the ring's owner, which will claim the shard. A former holder knows the next one,
- * because it granted. A misrouted call from a C node is answered MOVED; casts and requests from BEAM nodes are
- * forwarded. After two hops a request is parked, and it never goes back. Between nodes that support recalls,
- * src/node/core/ parks it for its origin instead.
+ * since it granted it the shard. A misrouted call from a C node is answered MOVED; casts and requests from BEAM nodes
+ * are forwarded. After two hops a request is parked, and it never returns to its sender without waiting. Between nodes
+ * that support recalls, src/node/core/ parks it for its origin instead.
  *
  * During a partial partition (partial.c), requests for an unreachable holder go to a bridge. A bridge forwards calls
  * too, since MOVED could name a node that their sender cannot reach.
  *
- * One exception: a request that followed a busy process, which has ended meanwhile, returns to the forwarder. The
- * process's snapshot precedes it on the same stream, so it cannot loop. */
+ * Only a request that followed a busy process, which has ended meanwhile, returns to its sender at once. The process's
+ * snapshot precedes it on the same stream, so it cannot loop. */
 #include "cluster/shards/state.h"
 
 /* During a partial partition: how long a call waits at one node, and how long its origin keeps sending it again. */
 enum { ROUTE_WAIT_MAX_MS = 500, ROUTE_RETRIES_MS = 1000 };
 
-/* Returns the peer to ask, SELF, or NO_MEMBER. */
+/* Returns the member to which a shard's requests go: a peer, SELF, or NO_MEMBER if there is none. */
 static uint16_t cluster_route_target_of(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     const struct shard_record *record = cap->records != NULL ? &cap->records[shard] : NULL;
@@ -31,7 +31,7 @@ static uint16_t cluster_route_target_of(struct cluster *c, struct cluster_cap *c
     return owner;
 }
 
-/* Returns a peer that may reach the holder, or SELF. For a shard that the ring assigns here but is not held here. */
+/* For a shard that belongs to this node but is not held yet, returns a peer that may reach its holder, or else SELF. */
 static uint16_t cluster_route_relay(const struct cluster *c, const struct cluster_cap *cap,
                                     const struct cluster_request *r)
 {
@@ -46,7 +46,7 @@ static enum cluster_decision cluster_route_forward(struct cluster *c, const stru
     const bool relays = partial_differs(c, r->from), redirects = r->from != SELF && r->moved && !relays;
     bool exhausted = !redirects && r->hops >= (relays ? CLUSTER_RELAY_HOPS_MAX : CLUSTER_HOPS_MAX);
     bool back = r->from != SELF && target == r->from;
-    if (exhausted && !r->followed && !c->reroutes) /* the last change may have come while the request was in flight */
+    if (exhausted && !r->followed && !c->reroutes) /* retry soon: the wake-up may have preceded the request */
         c->reroutes = c->dirty = true;
     if ((exhausted || back) && !r->followed)
         return CLUSTER_WAIT;
@@ -105,7 +105,7 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
     if (target == SELF)
         target = cluster_route_relay(c, cap, r);
     const bool expected_here = target == SELF && record != NULL && record->state == SHARD_CLAIMING;
-    /* Until its hello, a peer seems to lack keys and live clients. */
+    /* Follow a hint only after the peer's hello. Until then it seems to support no idempotency keys or live clients. */
     if (r->from == SELF && linked(c, r->hint) && c->members[r->hint].link == LINK_READY && !expected_here)
         target = r->hint;
     if (target == NO_MEMBER && cap->node_count == 0 && c->drain != DRAIN_NONE)

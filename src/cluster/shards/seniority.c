@@ -1,4 +1,4 @@
-/* Seniority: of nodes with different shard counts or strategies for a capability, those that had it first serve it.
+/* Seniority: if nodes disagree on a capability's shard count or strategy, those that had it first serve it.
  *
  * A node's seniority is the clock at which its placement was first used. It inherits that of the peers that it agrees
  * with, so a cluster does not become younger when its nodes restart. A node with another placement has none, so it does
@@ -10,13 +10,14 @@
 #include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
-/* Ranks a node by seniority. One with a refused store is last: it must not exclude a server that restarts. */
+/* Returns a node's rank by seniority; the lowest wins. A node whose store was refused ranks last, so that it cannot
+ * exclude a server that restarts. */
 static uint64_t seniority_rank(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     const struct cluster_entry *e = views_visible(c, cap, slot);
     if (e->seniority != SENIORITY_UNKNOWN && e->since_ms == STORE_REFUSED)
         return UINT64_MAX;
-    return slot == SELF ? cap->seniority : e->seniority; /* a hello may have had a later value than the last table */
+    return slot == SELF ? cap->seniority : e->seniority; /* a hello may have sent a newer value than our entry has */
 }
 
 static bool seniority_precedes(const struct cluster *c, const struct cluster_cap *cap, uint16_t a, uint16_t b)
@@ -25,7 +26,8 @@ static bool seniority_precedes(const struct cluster *c, const struct cluster_cap
     return of_a != of_b ? of_a < of_b : bytes_compare(member_name(c, a), member_name(c, b)) < 0;
 }
 
-/* Returns the entry of the most senior C node, or NULL. like: only active nodes with its shard count and store. */
+/* Returns the entry of the most senior C node, or NULL. Unless `like` is NULL, only active nodes with the same shard
+ * count and store as that entry are considered. */
 static const struct cluster_entry *seniority_find_first(const struct cluster *c, const struct cluster_cap *cap,
                                                         const struct cluster_entry *like)
 {
@@ -41,7 +43,7 @@ static const struct cluster_entry *seniority_find_first(const struct cluster *c,
     return first != NO_MEMBER ? views_visible(c, cap, first) : NULL;
 }
 
-/* A node with only another strategy can take over all states, so it succeeds the last senior node that leaves. */
+/* If the senior node is leaving, an active node with its shard count and store decides: it can take over all states. */
 const struct cluster_entry *seniority_choose(const struct cluster *c, const struct cluster_cap *cap)
 {
     const struct cluster_entry *first = seniority_find_first(c, cap, NULL);
@@ -60,7 +62,7 @@ static uint64_t seniority_next(struct cluster *c, const struct cluster_cap *cap)
     return earliest != SENIORITY_NONE ? earliest : cluster_clock(c);
 }
 
-/* An inherited value is announced only when it decides something, since each `table` goes to all peers. */
+/* A changed seniority is announced only if it affects the choice of placement, since each `table` goes to all peers. */
 bool seniority_update(struct cluster *c, struct cluster_cap *cap)
 {
     if (!cap->reviews_seniority)

@@ -42,7 +42,7 @@ int32_t shards_find(const struct shards *s, uint32_t shard)
     return -1;
 }
 
-/* Returns the index after the range that begins at index i. */
+/* Returns the index just after the run of consecutive shards that begins at index i. */
 static uint32_t shards_range_end(const struct shards *s, uint32_t i)
 {
     do

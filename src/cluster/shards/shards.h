@@ -17,7 +17,7 @@
 
 /* A zeroed struct is the empty set. */
 struct shards {
-    uint16_t *at; /* strictly ascending */
+    uint16_t *at; /* the shard numbers, in strictly ascending order */
     uint32_t count, capacity;
 };
 
@@ -60,12 +60,12 @@ static inline void bit_clear(uint64_t *bits, uint32_t i)
 struct peer_set {
     struct peer_set *next;
     uint16_t peer;
-    uint32_t count;       /* bits that are set */
-    uint64_t progress_ms; /* a time that the list's owner maintains */
+    uint32_t count;       /* the number of shards in the set */
+    uint64_t progress_ms; /* used by heal.c: when the wait for this peer began or last advanced */
     uint64_t bits[];
 };
 
-/* Returns the link to the peer's set, or the list's final NULL link. */
+/* Returns the list pointer that leads to the peer's set, or the list's final NULL pointer. */
 struct peer_set **peer_set_find(struct peer_set **list, uint16_t peer);
 /* Adds a shard below total to the peer's set, which is created if needed. Returns false if it was there. */
 bool peer_set_add(struct peer_set **list, uint16_t peer, uint32_t shard, uint32_t total);

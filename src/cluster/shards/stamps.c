@@ -1,7 +1,8 @@
 /* The proof that this node and one peer use the same database: each reads a stamp that the other has just written.
  *
- * An identity cannot tell a database from its dump, template or promoted standby, which contain everything that was
- * written before the copy. One direction is not enough either, since a logical replica receives the original's writes.
+ * A stored identity cannot distinguish a database from its dump, template or promoted standby, which contain all that
+ * was written before the copy. One direction is not enough either, since a logical replica receives the original's
+ * writes.
  *
  *    this node                           peer
  *    writes its stamp A
@@ -17,13 +18,13 @@
 #include "cluster/shards/state.h"
 
 enum {
-    STAMPS_MISSES = 2,       /* failed proofs needed to refute; a single one may be due to a deleted row */
-    STAMPS_REPEAT_MS = 1000, /* the delay after a refutation; it grows by this with each further one */
-    STAMPS_REPEAT_TIMES = 3, /* the most that this delay is multiplied by */
-    STAMPS_RETRY_MS = 100,   /* the delay after a failed access; it grows likewise */
+    STAMPS_MISSES = 2,       /* this many failed proofs refute a store; one alone may be due to a deleted row */
+    STAMPS_REPEAT_MS = 1000, /* the delay before repeating a refuted proof; each failure adds this much */
+    STAMPS_REPEAT_TIMES = 3, /* that delay grows to at most this multiple of STAMPS_REPEAT_MS */
+    STAMPS_RETRY_MS = 100,   /* the delay after a failed database access; each further failure adds this much */
     STAMPS_RETRY_TIMES = 10,
     STAMPS_STALL_MS = 3000,     /* a node is stalled after this long without an answer from its database */
-    STAMPS_OVERDUE_MS = 4000,   /* the same for a peer's answer; a frozen peer cannot report its stall */
+    STAMPS_OVERDUE_MS = 4000,   /* a peer is stalled after this long without a `proof`; it may be frozen */
     STAMPS_TROUBLED_MS = 10000, /* the least time between two writes that only check the connection */
 };
 
@@ -33,7 +34,7 @@ static void stamps_touch(struct cluster *c)
     c->dirty = true;
 }
 
-/* Whether a stored stamp is the announced one or a later one. A node counts its stamps up from a random number. */
+/* Returns whether a stored stamp is the announced one or a later one. A node's stamps count up from a random number. */
 static bool stamps_is_fresh(uint64_t stored, uint64_t announced)
 {
     return stored != 0 && stored - announced <= UINT32_MAX;
@@ -83,7 +84,7 @@ void cluster_store_connected(struct cluster *c, uint64_t session, enum cluster_d
     own->trouble |= database == CLUSTER_WENT_BACK ? TROUBLE_WENT_BACK : 0;
     c->proofs.is_replaced |= database != CLUSTER_CONTINUED;
     if (before == 0)
-        c->proofs.stamp = (session ^ c->members[SELF].identity) >> 1; /* far from wrapping around to 0 */
+        c->proofs.stamp = (session ^ c->members[SELF].identity) >> 1; /* halved, so that it never wraps to 0 */
     else
         stamps_begin_session(c);
     capabilities_announce_own(c);
@@ -107,8 +108,8 @@ void stamps_put_session(const struct cluster *c, struct writer *w)
     writer_number(w, F_TROUBLE, own->trouble);
 }
 
-/* An idle node would notice a failover only when a peer needs its proof, and that peer would then wait for a second
- * series of timeouts. So it checks its own connection as soon as a peer is stalled. */
+/* Records a peer's database session. If the peer has stalled, this node checks its own connection at once. Otherwise an
+ * idle node would notice a failover only when a peer needs its proof, and that peer would wait for timeouts twice. */
 void stamps_receive_session(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct member_proof *p = &c->members[slot].proof;
@@ -154,7 +155,7 @@ int stamps_receive_prove(struct cluster *c, uint16_t slot, const struct cluster_
     if (c->members[SELF].proof.session == 0)
         return MESH_OK;
     p->request = message_number(m, F_STAMP);
-    p->reply = REPLY_WANTED; /* an access in progress began too early for this stamp */
+    p->reply = REPLY_WANTED; /* a database access in progress began too early to see this stamp */
     stamps_touch(c);
     return MESH_OK;
 }
@@ -212,7 +213,7 @@ static void stamps_conclude(struct cluster *c, struct member_proof *p, bool same
         p->retry_ms = c->now_ms + (uint64_t)STAMPS_REPEAT_MS * (p->misses - STAMPS_MISSES + 1U);
 }
 
-/* Advances the steps that waited for the access. stored: the peer's stamp in the database, or 0. */
+/* Advances a peer's proofs after a database access. `stored` is the peer's stamp in the database, or 0. */
 static void stamps_advance(struct cluster *c, struct member_proof *p, uint64_t stored)
 {
     if (p->ask == ASK_WRITING)
@@ -225,7 +226,7 @@ static void stamps_advance(struct cluster *c, struct member_proof *p, uint64_t s
     }
 }
 
-/* Ends the access. Returns whether it ran within one session. */
+/* Ends the database access. Returns false if the session has changed meanwhile, so that its result is void. */
 static bool stamps_end_access(struct cluster *c)
 {
     const bool current = !c->proofs.outdated;
@@ -248,7 +249,7 @@ void cluster_stamps_read(struct cluster *c, const struct cluster_stamp *stamps, 
             stamps_advance(c, &c->members[slot].proof, stamps[i].stamp);
     }
     for (uint16_t slot = 1; slot < c->member_count; slot++)
-        stamps_advance(c, &c->members[slot].proof, 0); /* the peers without a row */
+        stamps_advance(c, &c->members[slot].proof, 0); /* advances the peers that have no stamp in the database */
     if (own->writes) {
         own->has_written = true;
         own->must_write = false;
@@ -271,7 +272,7 @@ void cluster_stamps_failed(struct cluster *c)
     own->retry_ms = c->now_ms + (uint64_t)STAMPS_RETRY_MS * own->failures;
 }
 
-/* Starts an access for all steps that wait for one, including those of a failed access. */
+/* Starts one database access for all proofs that need one, including those whose last access has failed. */
 static void stamps_begin_access(struct cluster *c)
 {
     struct proofs *own = &c->proofs;

@@ -9,25 +9,25 @@
  * - when it meets a witness that precedes it.
  *
  * In the last two cases it keeps its shards, since the usual outcome is that nothing has changed. If the proof fails,
- * the node is refuted: it is excluded like one with another store, and keeps asking.
+ * the node is refuted: it is excluded like one with another store, and keeps requesting proofs.
  *
  * After a failover no witness is left, or only stalled ones. The group then holds an election: a node becomes the first
- * witness of a new term if it shares its database with more than half of the group. Nodes whose database has gone back
- * only break ties. Without such a majority all wait, since either database may be the copy. A node that has found its
- * previous database or that one's standby, with all its commits, does not count stalled peers: otherwise one node that
- * cannot reach the database would stop a healthy one at its next reconnect. When two terms meet, the earlier one wins,
- * because its nodes have not changed their database; but a stalled node has been outvoted. */
+ * witness of a new term if it shares its database with more than half of the group. Nodes whose database has lost
+ * commits only break ties. Without such a majority all wait, since either database may be the copy. A node that has
+ * found its previous database or that one's standby, with all its commits, does not count stalled peers: otherwise one
+ * node that cannot reach the database would stop a healthy one at its next reconnect. When two terms meet, the earlier
+ * one wins, because its nodes have not changed their database; but a stalled node counts as outvoted. */
 #include "base/util/bytes.h"
 #include "cluster/shards/state.h"
 
 enum {
-    STANDINGS_STEP_MS = 500,              /* after each such step, more witnesses are asked, and one more node stands */
-    STANDINGS_FANOUT = 4,                 /* the factor by which each step multiplies the witnesses asked */
-    STANDINGS_LOG_MS = 5000,              /* a wait for a proof is logged after this time */
-    STANDINGS_VOTE = CLUSTER_MEMBERS_MAX, /* a node's votes; they outweigh all that have gone back, with one each */
+    STANDINGS_STEP_MS = 500, /* at this interval, more witnesses are asked and one more node is a candidate */
+    STANDINGS_FANOUT = 4,    /* each interval multiplies the number of witnesses asked by this */
+    STANDINGS_LOG_MS = 5000, /* a wait for a proof is logged after this time */
+    STANDINGS_VOTE = CLUSTER_MEMBERS_MAX, /* a node's votes; more than all nodes that lost commits, at one each */
 };
 
-/* Returns the entry of a peer in the chosen group, or NULL. A refuted one has another store. */
+/* Returns a peer's entry if the peer is in the chosen group, or NULL. A refuted peer announces another store. */
 static const struct cluster_entry *standings_peer(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     const struct cluster_entry *e = is_ready(c, slot) ? views_visible(c, cap, slot) : NULL;
@@ -52,7 +52,7 @@ struct standings_witness {
     bool stalled;
 };
 
-/* Finds the first witness among the peers: one that can write, then the earliest term, then the lowest name. */
+/* Finds the preferred witness among the peers: one that can write, then the earliest term, then the lowest name. */
 static struct standings_witness standings_first_witness(const struct cluster *c, const struct cluster_cap *cap)
 {
     struct standings_witness first = {.slot = NO_MEMBER, .stalled = true};
@@ -79,8 +79,8 @@ static bool standings_must_defer(const struct cluster *c, const struct cluster_c
     return c->members[first.slot].proof.met && standings_name_precedes(c, first.slot, SELF);
 }
 
-/* Applies the results of the proofs with the witnesses of the first one's term, and requests more. The group's age is
- * inherited, so that it survives a rolling restart. */
+/* Applies the results of the proofs with the witnesses that have the same term as `first`, and requests more proofs. An
+ * admitted node inherits the group's since_ms, so that the group's age survives a rolling restart. */
 static void standings_consult(struct cluster *c, struct cluster_cap *cap, struct standings_witness first)
 {
     uint32_t more = 0;
@@ -132,7 +132,7 @@ static bool standings_may_skip(const struct cluster *c, const struct cluster_cap
            standings_peer(c, cap, slot)->standing.term <= cap->standing.term;
 }
 
-/* Runs an election. A node cannot outvote a peer before it has written, which shows if its database has gone back. */
+/* Runs an election. A node must write before it can outvote a peer: only a write shows if its database lost commits. */
 static void standings_elect(struct cluster *c, struct cluster_cap *cap)
 {
     const bool stands = c->now_ms >= cap->election_ms + (uint64_t)STANDINGS_STEP_MS * standings_rank(c, cap);
@@ -171,7 +171,7 @@ enum cluster_trust cluster_trust_of(struct cluster *c, mesh_bytes capability)
         return CLUSTER_TRUSTED;
     views_refresh(c, cap);
     const enum cluster_trust trust = standings_trust(cap);
-    c->proofs.notifies |= trust != cap->trust; /* it may change back before the next run */
+    c->proofs.notifies |= trust != cap->trust; /* notify even if the trust changes back before the next run */
     return trust;
 }
 
@@ -204,7 +204,7 @@ static void standings_log_older_peers(struct cluster *c, const struct cluster_ca
     }
 }
 
-/* Logs a long wait for a proof, naming a peer that it depends on, and its end. */
+/* Logs a long wait for a proof, with a peer that the proof depends on. Also logs the end of that wait. */
 static void standings_log_wait(struct cluster *c, struct cluster_cap *cap, enum cluster_trust trust)
 {
     if (trust == CLUSTER_TRUSTED && (cap->pending_logged || cap->trust == CLUSTER_REFUTED))
@@ -257,7 +257,7 @@ static bool standings_review(struct cluster *c, struct cluster_cap *cap)
            cap->standing.state != before.state;
 }
 
-/* Clears `met` after a review, except for stalled peers, which are compared when they recover. */
+/* Clears each peer's flag `met` after a review. A stalled peer keeps it, so that it is compared when it recovers. */
 static void standings_end_meetings(struct cluster *c)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++)

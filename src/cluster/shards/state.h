@@ -1,8 +1,8 @@
 /* Internal data and functions of the cluster state machine (cluster.h), grouped by the file that implements them.
  *
- * Terms: a member is this node or a peer, and its slot is its number. A C peer is ready once its hello has arrived. A
- * process is busy if it was inside a handler when its shard was released. A snapshot is orphaned if it is stored at a
- * node that does not hold its shard. Rule numbers refer to docs/internals/protocol.md. */
+ * Terms: a member is this node or a peer, and its slot is its index in `members`. A C peer is ready once its hello has
+ * arrived. A process is busy if it was inside a handler when its shard was released. A snapshot is orphaned if it is
+ * stored at a node that does not hold its shard. Rule numbers refer to docs/internals/protocol.md. */
 #ifndef CLUSTER_SHARDS_STATE_H
 #define CLUSTER_SHARDS_STATE_H
 
@@ -33,37 +33,37 @@ enum member_link {
 
 enum standing_state {
     STANDING_PROVEN,
-    STANDING_UNPROVEN, /* the node keeps its shards, but uses no outcome of a save */
-    STANDING_REFUTED,  /* the node is excluded */
+    STANDING_UNPROVEN, /* the node keeps its shards, but does not rely on the result of any save */
+    STANDING_REFUTED,  /* the node uses another database, and may not serve the capability */
 };
 
-/* The state of a node's proof that it shares the database, for one capability: see standings.c. */
+/* How far a node has proven that it uses the same database as a capability's other nodes (standings.c). */
 struct standing {
-    uint64_t group; /* shared by the nodes that have proven to each other; 0: the node takes no part in proofs */
-    uint32_t term;  /* elections that the group has held */
+    uint64_t group; /* the id of the nodes that have proven to share a database; 0: the node does no proofs */
+    uint32_t term;  /* the number of elections that the group has held */
     uint8_t state;  /* enum standing_state */
 };
 
-/* A capability in a node's table. capabilities_same_entry compares all fields. */
+/* One entry of a node's table of capabilities. A new field must also be compared in capabilities_same_entry. */
 struct cluster_entry {
     struct cluster_cap *capability;
     uint32_t shards;
     uint8_t strategy, weight;
     bool leaving;
-    uint64_t store, since_ms; /* the store (0: none), and the Unix time of its first use */
+    uint64_t store, since_ms; /* the store's identity (0: none), and the Unix time of its first use */
     struct standing standing;
     bool durable;       /* the capability is known to have durable processes */
-    uint64_t seniority; /* the lowest decides the placement: seniority.c */
+    uint64_t seniority; /* the node with the lowest value decides the strategy and the shard count */
 };
 
-#define SENIORITY_UNKNOWN 0      /* the seniority of a BEAM node, or of one of an earlier release */
-#define SENIORITY_NONE INT64_MAX /* the node has another placement than the chosen one, or has not compared them */
+#define SENIORITY_UNKNOWN 0      /* the seniority of BEAM nodes and of earlier releases, which send none */
+#define SENIORITY_NONE INT64_MAX /* the node's placement is not the chosen one, or was not compared yet */
 
-/* The since_ms of a refused store. It stays refused until the node restarts: if it took over after the other nodes had
- * stopped, their saved state would appear lost. */
+/* The value of since_ms for a store that was refused because other nodes use another one. It stays refused until the
+ * node restarts: if it took over after those nodes had stopped, their saved state would appear lost. */
 #define STORE_REFUSED UINT64_MAX
 
-/* The store that a node with snapshots in memory announces once it is refused. Until then it announces none. */
+/* The store identity that a node with in-memory snapshots announces once a peer has a real store; until then, 0. */
 #define STORE_OF_MEMORY UINT64_C(1)
 
 enum { STORE_NAME_MAX = 160 }; /* bytes; a longer name is truncated */
@@ -74,8 +74,8 @@ struct migration;
 struct handoff {
     struct migration *first, *last;
     struct migration *unsent;   /* the first unsent entry, or NULL */
-    struct migration *priority; /* the last unsent entry from handoff_add_busy, or NULL */
-    size_t in_flight_bytes;     /* sent, not acknowledged */
+    struct migration *priority; /* the last unsent entry that handoff_add_busy put ahead, or NULL */
+    size_t in_flight_bytes;     /* the bytes that were sent and are not acknowledged yet */
     uint32_t count;
     uint32_t last_parcel; /* the sequence number of the last parcel */
 };
@@ -85,13 +85,13 @@ enum store_trouble {
     TROUBLE_WENT_BACK = 2, /* the node's database lacks one of its earlier commits */
 };
 
-/* The steps of this node's request for a proof, and of its answer to the peer's. */
+/* The steps of a database proof (stamps.c): of this node's request to a peer, and of its reply to the peer's. */
 enum stamps_ask { ASK_NONE, ASK_WANTED, ASK_WRITING, ASK_SENDING, ASK_SENT, ASK_ANSWERED, ASK_READING };
 enum stamps_reply { REPLY_NONE, REPLY_WANTED, REPLY_WRITING, REPLY_SENDING };
 
 enum stamps_result { STAMPS_UNKNOWN, STAMPS_SAME, STAMPS_DIFFERENT };
 
-/* A member's database, and the proofs between it and this node: see stamps.c. Zeroed when its link ends. */
+/* A member's database session, and the proofs that it shares this node's database. Zeroed when its link ends. */
 struct member_proof {
     uint64_t session; /* identifies the member's connection to its database; 0: none */
     uint8_t trouble;  /* enum store_trouble */
@@ -99,35 +99,35 @@ struct member_proof {
     bool logged;      /* CLUSTER_NOTE_UNPROVEN has been logged for this peer */
 
     enum stamps_ask ask;
-    uint64_t asked, answer; /* this node's stamp in `prove`, and the peer's in `proof` */
+    uint64_t asked, answer; /* the stamp that this node sent in `prove`, and the peer's stamp from `proof` */
     bool answer_saw;
-    uint64_t overdue_ms;       /* when the peer counts as stalled, unless it answers `prove`; 0: it has answered */
+    uint64_t overdue_ms;       /* the deadline for the peer's `proof`, after which it is stalled; 0: none */
     enum stamps_result result; /* the proof's result, valid for the current sessions of both nodes */
     uint8_t misses;            /* consecutive proofs that have failed */
-    uint64_t retry_ms;         /* no new request before this time */
+    uint64_t retry_ms;         /* the earliest time for the next request */
 
     enum stamps_reply reply;
-    uint64_t request; /* the peer's stamp in `prove` */
+    uint64_t request; /* the stamp that the peer sent in `prove` */
     bool request_saw;
 };
 
-/* This node's use of its database for proofs. */
+/* The state of this node's database accesses, which read and write the stamps for proofs (stamps.c). */
 struct proofs {
     uint64_t stamp;       /* the last stamp passed to CLUSTER_STAMP */
-    bool busy;            /* a CLUSTER_STAMP is unanswered */
-    bool writes;          /* that CLUSTER_STAMP writes a stamp */
-    bool outdated;        /* the session has changed since that CLUSTER_STAMP began */
+    bool busy;            /* a database access (CLUSTER_STAMP) is in progress */
+    bool writes;          /* the access in progress writes a stamp */
+    bool outdated;        /* the node has reconnected to the database since that access began */
     bool must_write;      /* the next access must write, even if no peer needs a stamp */
     bool has_written;     /* a stamp has been written on the current database connection */
-    bool is_replaced;     /* CLUSTER_REPLACED was reported, and is not proven or refuted yet */
+    bool is_replaced;     /* the database may have been replaced by a copy, and the proofs are still pending */
     uint32_t failures;    /* consecutive failed accesses */
     uint64_t retry_ms;    /* when to try again after a failure */
-    uint64_t stall_ms;    /* when the node counts as stalled unless the database has answered; 0: it has */
-    uint64_t troubled_ms; /* reports of trouble are ignored before this time */
-    bool stamps_changed;  /* stamps_run has work */
-    uint64_t review_ms;   /* when standings_run has work */
-    bool notifies;        /* CLUSTER_TRUST is due, even if `trust` is unchanged */
-    bool doubts;          /* some capability is not trusted */
+    uint64_t stall_ms;    /* the deadline for the database's answer, after which this node is stalled; 0: none */
+    uint64_t troubled_ms; /* cluster_store_troubled does nothing before this time */
+    bool stamps_changed;  /* stamps_run has messages to send or an access to start */
+    uint64_t review_ms;   /* when standings_run must next review the capabilities */
+    bool notifies;        /* CLUSTER_TRUST must be emitted, even if no capability's `trust` has changed */
+    bool doubts;          /* the store of some capability is not CLUSTER_TRUSTED */
 };
 
 struct member {
@@ -141,40 +141,40 @@ struct member {
     uint64_t identity;  /* a hash of the name and the creation */
 
     uint64_t counter;              /* the version of the member's capability table */
-    struct cluster_entry *entries; /* sorted by their capability's place */
+    struct cluster_entry *entries; /* the member's capabilities, sorted by cluster_cap.place */
     uint32_t entry_count;
     char *store; /* the name of the member's store, for error messages, or NULL */
     struct member_proof proof;
 
     uint64_t digest;    /* the digest of the member's links, as last announced */
     uint64_t digest_ms; /* when that digest last changed */
-    bool relist;        /* a link was lost since its list arrived, so `missing` may be incomplete */
-    uint64_t listed;    /* the digest that `missing` belongs to; 0: none */
-    uint64_t *missing;  /* identities in its list of links that were not linked here */
+    bool relist;        /* we have lost a link since the peer's `list` came, so `missing` may be incomplete */
+    uint64_t listed;    /* the digest of the `list` from which `missing` was computed; 0: none */
+    uint64_t *missing;  /* the identities of the nodes that the peer is linked to and this node was not */
     uint32_t missing_count;
-    uint64_t differs_ms;   /* since when its digest differs from ours */
-    uint64_t requested_ms; /* when its list was last requested */
+    uint64_t differs_ms;   /* when the peer's digest began to differ from ours */
+    uint64_t requested_ms; /* when this node last requested the peer's list of links */
 
-    uint32_t downs; /* recent link failures */
+    uint32_t downs; /* the number of recent failures of the link */
     uint64_t down_ms;
     uint64_t damped_ms; /* flap damping: the member causes no rebalancing until this time */
-    bool probed;        /* our probe is unanswered */
-    bool in_doubt;      /* the member has announced a doubt: see cluster_set_doubt */
+    bool probed;        /* the peer has not answered the probe that this node sent after a pause */
+    bool in_doubt;      /* the peer is starting, and a node that it has not reached may be running */
     uint64_t features;  /* enum cluster_feature */
-    uint64_t room;      /* F_ROOM of its hello; 0: it does not support `piece` */
-    mesh_buf *pieces;   /* the pieces of a snapshot received since its last `parcel`, or NULL */
-    bool merges;        /* the peer supports `left` and `keep` */
+    uint64_t room;      /* the most snapshot bytes that the peer takes per message; 0: it takes no `piece` */
+    mesh_buf *pieces;   /* the bytes of the `piece` messages since the peer's last `parcel`, or NULL */
+    bool merges;        /* the peer supports the messages `left` and `keep`, which collect orphans */
     bool lost;          /* the link is down, and the peer may still be serving */
-    bool overdue;       /* a wait between it and this node has timed out, and it has sent nothing since */
+    bool overdue;       /* this node or the peer has timed out on the other, and the peer is silent since */
     bool has_lost;      /* the peer reports that it has lost peers */
-    uint64_t heard_ms;  /* when its last message arrived */
+    uint64_t heard_ms;  /* when the peer's last message arrived */
     bool older;         /* the peer has announced an older cluster than ours */
-    int64_t shift_ms;   /* our clock minus its clock, by the fastest message on this link */
-    bool shift_guessed; /* shift_ms comes from a message that waited during our pause */
-    uint64_t late_ms;   /* delay of the last message beyond the fastest */
+    int64_t shift_ms;   /* our clock minus the peer's, measured with the link's fastest message */
+    bool shift_guessed; /* shift_ms is an estimate, from a message that waited while this node was paused */
+    uint64_t late_ms;   /* how much longer the peer's last message took than its fastest one */
 
     struct handoff out;
-    uint64_t progress_ms; /* the last progress of a hand-off, in either direction */
+    uint64_t progress_ms; /* when a hand-off to or from this peer last made progress */
 };
 
 /* A node that peers are linked to and this node is not. */
@@ -188,26 +188,27 @@ struct unlinked_node {
 };
 
 enum record_state {
-    SHARD_FREE,      /* not held here */
-    SHARD_CLAIMING,  /* in an open claim */
-    SHARD_HELD,      /* processes may start */
-    SHARD_RELEASING, /* processes end, and their snapshots go to `promise`, if any */
+    SHARD_FREE,      /* this node neither holds nor claims the shard */
+    SHARD_CLAIMING,  /* this node has claimed the shard, and waits for the grants */
+    SHARD_HELD,      /* this node holds the shard, so its processes may start here */
+    SHARD_RELEASING, /* the shard's processes are ending; their snapshots go to the node in `promise`, if any */
 };
 
 enum record_flags {
     SHARD_ORPHANS = 1,   /* orphaned snapshots are stored here */
-    SHARD_DEFERRED = 2,  /* the claim was dropped; `promise` holds the shard, and gets the orphans once it ends */
+    SHARD_DEFERRED = 2,  /* the node in `promise` holds the shard, and gets the orphans once our dropped claim ends */
     SHARD_CONTESTED = 4, /* a peer has announced that it holds the shard too */
-    SHARD_YIELDED = 8,   /* not to be claimed before the yield ends: yield.c */
-    SHARD_GIVEN = 16,    /* handed to `promise`, which has not announced its hold yet */
-    SHARD_PAUSED = 32,   /* a heal awaits a peer's snapshots: serving and the end of a release wait */
+    SHARD_YIELDED = 8,   /* the shard was left to a BEAM node, and must not be claimed for now (yield.c) */
+    SHARD_GIVEN = 16,    /* the shard was handed to the node in `promise`, which has not sent `hold` yet */
+    SHARD_PAUSED = 32,   /* the shard is not served, and its release cannot end, until a peer's snapshots arrive */
     SHARD_MIXED = 64,    /* snapshots of other nodes have arrived since an older cluster was found */
 };
 
-/* This node's record of one shard. promise is the presumed holder: SELF while held, otherwise the grantee (rule 5), and
- * seq the number of its claim. A promise ends with the grantee's link. check.c lists the legal flags of each state. */
+/* This node's record of one shard. `promise` is the presumed holder: SELF while the shard is held, otherwise the peer
+ * that it was granted to (rule 5). `seq` is the number of that peer's claim. A promise ends with that peer's link.
+ * check.c lists the legal flags of each state. */
 struct shard_record {
-    uint64_t epoch; /* the hold's epoch while held; otherwise the clock of the promise */
+    uint64_t epoch; /* the epoch of the hold while the shard is held; otherwise the clock when it was promised */
     uint32_t seq;
     uint16_t promise;
     uint8_t state;
@@ -217,10 +218,10 @@ struct shard_record {
 enum { BUSY_BUCKETS = 64, DUPLICATE_BUCKETS = 64 };
 
 struct backing {
-    uint16_t *reported;                    /* by shard: its promise as of the last reports */
-    uint64_t *backed[CLUSTER_MEMBERS_MAX]; /* by slot: the shards in that peer's last report, as bits; or NULL */
-    uint64_t check_ms;                     /* when the held shards are checked next; UINT64_MAX: all peers back them */
-    uint64_t repeat_ms; /* when `hold` is repeated to the peers that do not back it; 0: there are none */
+    uint16_t *reported;                    /* for each shard, the node that it was promised to at the last reports */
+    uint64_t *backed[CLUSTER_MEMBERS_MAX]; /* for each peer, a bitmap of the shards that it backs; or NULL */
+    uint64_t check_ms;                     /* when to check the held shards; UINT64_MAX: all peers back them */
+    uint64_t repeat_ms; /* when to resend `hold` to the peers that do not back this node; 0: there are none */
 };
 
 struct duplicate {
@@ -228,11 +229,11 @@ struct duplicate {
     uint64_t epoch, until_ms;
     uint64_t hash; /* the snapshot's hash */
     uint32_t shard, module_len, id_len;
-    uint16_t from; /* NO_MEMBER: any sender */
+    uint16_t from; /* the peer from which a copy is expected; NO_MEMBER: any peer */
     uint8_t bytes[];
 };
 
-/* Each bucket is in order of arrival. */
+/* A hash table, by shard, of recently received snapshots (duplicates.c). Each bucket is in order of arrival. */
 struct duplicates {
     struct duplicate *first[DUPLICATE_BUCKETS];
     uint32_t count[DUPLICATE_BUCKETS];
@@ -243,7 +244,7 @@ struct conflicts {
     struct migration *of_shard[];
 };
 
-/* The shards of a peer's claim that this node has answered with `queued`. */
+/* The shards of a peer's claim that this node still serves, and will release in batches (pacing.c). */
 struct queued_claim {
     struct queued_claim *next;
     struct shards set;
@@ -258,14 +259,14 @@ struct pacing {
     uint64_t credit_ms; /* the time that may still be spent waiting for processes to end */
 
     /* The remaining fields describe the last batch. */
-    uint32_t batch;  /* the batch's limit, in shards */
-    uint32_t ending; /* the releases and busy processes that were under way before the batch */
+    uint32_t batch;  /* the most shards that the batch could release */
+    uint32_t ending; /* the number of releases and busy processes that were under way before the batch */
     uint16_t peer;
-    uint64_t began_ms, ends_ms; /* the start and the end of the wait for its processes */
+    uint64_t began_ms, ends_ms; /* the start and the end of the wait for the batch's processes to end */
     uint64_t bytes;             /* the size of the snapshots queued since the batch began */
 };
 
-/* The treatment of BEAM nodes that have a capability with durable processes. */
+/* How BEAM nodes are treated if they have a capability with durable processes, whose states they cannot read. */
 enum durable_beam {
     DURABLE_BEAM_NONE,     /* there are no such nodes */
     DURABLE_BEAM_EXCLUDED, /* C nodes serve all shards */
@@ -277,33 +278,33 @@ struct cluster_cap {
     uint64_t name_hash;
     uint32_t len;
     uint32_t place;   /* this record's index in the cluster's `capabilities` */
-    uint32_t entries; /* references from all members' tables */
+    uint32_t entries; /* the number of members' table entries that point to this record */
 
     enum registration_phase registration;
     struct cluster_capability own;
-    uint64_t store_since_ms; /* since_ms of this node's entry */
-    bool was_durable;        /* set by cluster_mark_durable */
+    uint64_t store_since_ms; /* the Unix time since which this node uses its store, or STORE_REFUSED */
+    bool was_durable;        /* the capability has turned out to have durable processes */
     struct standing standing;
-    bool outside;             /* announced as `proving`, because the view has another group */
-    enum cluster_trust trust; /* as of the last CLUSTER_TRUST */
-    uint64_t pending_ms;      /* since when `trust` is not CLUSTER_TRUSTED */
-    uint64_t election_ms;     /* since when the group has no witness; 0: it has */
+    bool outside;             /* this node is not in the chosen `group`, and announces itself as `proving` */
+    enum cluster_trust trust; /* the trust in the store, as last reported by CLUSTER_TRUST */
+    uint64_t pending_ms;      /* when `trust` ceased to be CLUSTER_TRUSTED */
+    uint64_t election_ms;     /* when the group's current election began; 0: there is none */
     bool pending_logged;
     uint64_t seniority;
-    bool reviews_seniority;  /* the view was refreshed since seniority_update */
+    bool reviews_seniority;  /* the view was refreshed, so seniority_update must recompute `seniority` */
     uint64_t announced_view; /* `view` at the time of the last `table` message */
 
-    /* The view, set by views_refresh. */
-    bool stale;        /* an entry has changed since the last refresh */
-    bool any;          /* some node has the capability, even as leaving */
+    /* The view: what views_refresh derives from the tables of all linked nodes. */
+    bool stale;        /* a table entry has changed, so the view must be recomputed */
+    bool any;          /* some node has the capability, even if it is leaving */
     bool disagree;     /* some nodes have other options, and are excluded */
-    bool excluded;     /* this node is excluded */
-    bool awaits_proof; /* some nodes are not active only because they are of another group */
+    bool excluded;     /* this node has other options, and may not serve the capability */
+    bool awaits_proof; /* some nodes are inactive only until they prove that they share the database */
     bool beam;         /* a BEAM node has the capability too, and takes part */
     enum durable_beam durable_beam;
     enum mesh_strategy strategy;
-    uint64_t store;  /* nodes with another store are excluded; 0: no node has one */
-    uint64_t group;  /* nodes of another group are not active; 0: no node has one */
+    uint64_t store;  /* the chosen store, which excludes nodes with another one; 0: no node has one */
+    uint64_t group;  /* the chosen group (standings.c); nodes of other groups are inactive. 0: there is none */
     uint32_t shards; /* the shard count; 0: no node has the capability */
     uint64_t view;   /* hash of the ring's inputs; 0: no ring */
     uint16_t *nodes; /* active members, sorted by name once the ring is built */
@@ -319,103 +320,103 @@ struct cluster_cap {
     uint32_t held, claiming, releasing;
     bool replan;                     /* claims may have to be opened or dropped */
     uint64_t move_ms;                /* when rebalancing is due; UINT64_MAX: never */
-    uint64_t yield_ms;               /* when yielded shards may be claimed again; 0: there are none */
-    bool moves_pending;              /* more moves wait for those in progress */
-    uint64_t blocked[CLUSTER_WORDS]; /* peers whose claims were refused or blocked */
-    bool notify;                     /* the blocked peers must be sent `again` */
-    bool promises_changed;           /* a promise has changed since backing_report */
+    uint64_t yield_ms;               /* when shards left to a BEAM node may be claimed again; 0: there are none */
+    bool moves_pending;              /* more shards are to be claimed once the current batch has arrived */
+    uint64_t blocked[CLUSTER_WORDS]; /* bitmap of the peers that were answered `refused` or `promised` */
+    bool notify;                     /* the peers in `blocked` must be sent `again`, so that they retry */
+    bool promises_changed;           /* a shard's promise has changed since the last backing_report */
     struct backing *backing;         /* NULL unless the policy `majority` has needed it */
     struct claim *claims;
     struct pacing pacing;
     struct peer_set *heals;
-    struct peer_set *copies;       /* shards being released whose snapshots are copied to a peer */
-    struct busy **busy;            /* BUSY_BUCKETS chains, or NULL */
+    struct peer_set *copies;       /* for each peer, the shards being released whose snapshots it gets copies of */
+    struct busy **busy;            /* a hash table of the busy processes, by shard; or NULL */
     struct duplicates *duplicates; /* the filter of duplicate snapshots, or NULL */
     struct conflicts *conflicts;   /* the queued conflicting snapshots, or NULL */
     uint32_t busy_remote, busy_local;
-    uint32_t queued;          /* entries in the hand-off queues */
-    uint32_t orphan_releases; /* releases of shards that were not held, to pass on orphans */
+    uint32_t queued;          /* the number of this capability's entries in the hand-off queues */
+    uint32_t orphan_releases; /* how often a shard that was not held was released to pass on its orphans */
     uint64_t report_ms;       /* when the next progress report is due; 0: no hand-off is under way */
     uint32_t reports;         /* progress reports sent since a release ended or a snapshot was acknowledged */
-    bool unmapped_orphans;    /* orphans are here, but there are no records to flag */
-    bool announce_orphans;    /* handoff_announce_orphans has work to do */
+    bool unmapped_orphans;    /* orphaned snapshots are stored here, but `records` is NULL and cannot flag them */
+    bool announce_orphans;    /* orphaned snapshots must be offered to the peers in the next run */
     bool follows_loss;        /* the next CLUSTER_HOLD reports the loss of a peer */
     bool has_orphans;         /* some record may have SHARD_ORPHANS */
 };
 
 /* The origin of a cluster: its first node, and when that started. */
 struct origin {
-    uint64_t founder; /* a member's identity */
-    int64_t ms;       /* when it started, by this node's clock; may be negative */
+    uint64_t founder; /* the identity of the first node, as in struct member */
+    int64_t ms;       /* when the first node started, by this node's clock; may be negative */
 };
 
-struct action_queued; /* actions.c */
+struct action_queued; /* an entry of the queue of actions, defined in actions.c */
 
 struct cluster {
-    struct cluster_config config; /* name is unused: see members[SELF] */
+    struct cluster_config config; /* config.name is empty; the node's name is in members[SELF] */
     uint64_t now_ms, wall_ms, wake_ms;
-    uint64_t idle_ms;        /* when to run even if nothing is due */
+    uint64_t idle_ms;        /* when to run even if nothing is due, so that idling is not taken for a pause */
     bool dirty;              /* a run is needed before wake_ms */
-    uint64_t clock;          /* hybrid: Unix ms << 16 | counter */
+    uint64_t clock;          /* the hybrid logical clock: Unix ms << 16 | counter */
     uint64_t renewal;        /* the pending fencing token for held shards, or 0 */
-    uint32_t vacancies;      /* lost peers in whose place no node has begun to serve */
+    uint32_t vacancies;      /* the number of lost peers that no new node has replaced yet */
     bool replaced;           /* a lost peer has returned or been replaced since the last renewal */
-    uint64_t outnumbered_ms; /* when this side last outnumbered the lost peers, whose links had ended before */
+    uint64_t outnumbered_ms; /* when this side last outnumbered the lost peers; earlier losses no longer count */
     uint32_t most_peers;     /* the most peers linked at once since outnumbered_ms */
 
-    struct member *members; /* CLUSTER_MEMBERS_MAX slots */
+    struct member *members; /* an array of CLUSTER_MEMBERS_MAX members, indexed by slot */
     uint16_t member_count;  /* all slots in use are below this number */
     uint16_t *index;        /* hash table of slots by name; NO_MEMBER: empty */
-    uint32_t open, ready;   /* linked C peers before and after their hello */
-    bool recount;           /* differing is out of date */
-    uint32_t differing;     /* ready peers whose digest differs from ours */
+    uint32_t open, ready;   /* the number of linked C peers still without a hello, and the number with one */
+    bool recount;           /* `differing` is out of date, and must be recounted */
+    uint32_t differing;     /* the number of ready peers whose digest of links differs from ours */
     uint64_t digest, announced;
     uint64_t announce_ms;  /* when to announce `digest`; UINT64_MAX: nothing to announce */
     uint64_t announced_ms; /* when the digest was last announced */
     uint32_t batch_ms;     /* the batching delay of the latest announcement */
-    uint64_t check_ms;     /* the next check of rule 3; UINT64_MAX: none */
+    uint64_t check_ms;     /* when to recompute `synced` (rule 3); UINT64_MAX: never */
     bool synced;
     bool ever_linked;
     uint64_t first_link_ms, last_link_ms; /* when the first and the latest link came up */
 
     enum boot_phase boot;
     bool discovered;      /* discovery has delivered a result */
-    bool in_doubt;        /* see cluster_set_doubt */
-    bool met_established; /* see cluster_met_established */
+    bool in_doubt;        /* a node that this one has not reached may be running */
+    bool met_established; /* a peer has been met that has booted and has had links */
     uint64_t discovered_ms;
     bool knows_cluster; /* the first discovery has ended, and its nodes have announced their capabilities */
     enum cluster_refusal refusal;
-    bool peer_holds;    /* a peer held a shard when it was linked */
-    bool peer_claims;   /* a peer has claimed or announced a shard */
+    bool peer_holds;    /* some peer's hello has listed a held shard */
+    bool peer_claims;   /* some peer has sent `claim` or `hold` */
     uint64_t barred_ms; /* in BOOT_REFUSED: the earliest time at which requests begin to fail */
 
-    uint32_t lost;             /* members with `lost` set */
-    uint32_t partition_causes; /* the members' `overdue` and `has_lost` that are set */
+    uint32_t lost;             /* the number of members with `lost` set */
+    uint32_t partition_causes; /* how many of the members' flags `overdue` and `has_lost` are set */
     uint64_t lost_ms;          /* when a peer was last lost */
     uint64_t partitioned_ms;   /* when the latest partition began */
-    uint64_t healed_ms;        /* until when the partition lasts after its last cause has ended */
+    uint64_t healed_ms;        /* when the partition ends, if none of its causes remains */
 
     struct block *links;   /* cached `list` message, which many peers may request */
-    uint64_t links_digest; /* the digest that `links` belongs to */
+    uint64_t links_digest; /* this node's digest at the time when `links` was encoded */
     struct unlinked_node *unlinked;
     uint32_t unlinked_count;
-    uint64_t links_ms;    /* the last change of this node's links to C nodes */
-    uint64_t topology_ms; /* the last change of this node's links, or of a peer's */
-    bool partitioned;     /* a partial partition is in effect */
+    uint64_t links_ms;    /* when this node's links to C nodes last changed */
+    uint64_t topology_ms; /* when the links of this node or of a peer last changed */
+    bool partitioned;     /* a partial partition is in effect: not all peers are linked to each other */
     bool reroutes;        /* a request is parked because it has used up its hops */
-    uint64_t reroute_ms;  /* when parked requests are routed again, if either of those flags is set */
+    uint64_t reroute_ms;  /* when to route parked requests again, if one of the two flags above is set */
 
     struct origin origin, oldest; /* the origins of this node's cluster, and of the oldest one found */
     uint64_t oldest_seen_ms;
 
-    uint64_t progress_ms;          /* see cluster_progress_ms */
-    uint64_t backlog_ms;           /* see cluster_set_backlog */
-    uint64_t pause_ms, resumed_ms; /* length and end of this node's last pause */
+    uint64_t progress_ms;          /* when a hand-off to or from this node last made or reported progress */
+    uint64_t backlog_ms;           /* the age of the oldest message that has arrived but is not handled yet */
+    uint64_t pause_ms, resumed_ms; /* how long this node was last paused, and when it resumed */
     bool suspect;
     uint32_t probes; /* the number of unanswered probes */
     uint64_t nonce;
-    uint64_t alone_ms;       /* until then a suspect node waits for its lost links */
-    uint32_t expected_peers; /* the C peers that a suspect node waits for, until alone_ms */
+    uint64_t alone_ms;       /* the time until which a node that was paused waits for lost links to return */
+    uint32_t expected_peers; /* the number of C peers that a node waits for after a pause, until alone_ms */
     bool quorum;
 
     struct proofs proofs;
@@ -423,10 +424,10 @@ struct cluster {
     bool table_changed; /* this node's table has changed, and is not announced yet */
     enum drain_phase drain;
     bool closed;          /* cluster_close has ended the exchange of states, with or without a drain */
-    bool keeps_unclaimed; /* see cluster_keep_unclaimed */
+    bool keeps_unclaimed; /* a drain keeps serving the shards that no other node can take */
     struct cluster_cap **capabilities;
     uint32_t capability_count;
-    uint16_t *capability_index; /* hash table by name: index + 1, or 0 */
+    uint16_t *capability_index; /* hash table by name; a cell has an index into `capabilities` plus 1, or 0 */
     uint32_t claim_seq;
     struct rings *rings, own_rings;
 
@@ -462,7 +463,7 @@ static inline mesh_bytes capability_name(const struct cluster_cap *cap)
     return (mesh_bytes){cap->name, cap->len};
 }
 
-/* Returns whether the capability is in this node's table, even as leaving. */
+/* Returns whether the capability is in this node's table, even if it is leaving. */
 static inline bool capability_is_registered(const struct cluster_cap *cap)
 {
     return cap->registration == REGISTRATION_ACTIVE || cap->registration == REGISTRATION_LEAVING ||
@@ -481,7 +482,7 @@ static inline bool capability_rejoins(const struct cluster_cap *cap)
     return cap->registration == REGISTRATION_DRAINING || cap->registration == REGISTRATION_DRAINED;
 }
 
-/* Returns whether the node has lost the right to serve that an earlier boot gave it. */
+/* Returns whether the node had served alone, and has had to stop because an existing cluster refuses it. */
 static inline bool boot_is_revoked(const struct cluster *c)
 {
     return c->boot == BOOT_REVOKED || c->boot == BOOT_RESTORING;
@@ -499,8 +500,8 @@ static inline void record_promise(struct cluster_cap *cap, struct shard_record *
     record->promise = slot;
 }
 
-/* Returns whether peers may take this node for the holder until it yields. A shard that is being claimed needs no
- * `yield`: its claim ends with `hold` or `yield` anyway, and an earlier one would end the promises that it has got. */
+/* Returns whether peers may regard this node as the shard's holder until it sends `yield`. A shard that is being
+ * claimed needs none: its claim ends with `hold` or `yield` anyway, and an earlier `yield` would undo its grants. */
 static inline bool record_needs_yield(const struct shard_record *record)
 {
     return record->flags & SHARD_GIVEN && record->state != SHARD_CLAIMING;
@@ -513,13 +514,12 @@ static inline void wake_by(struct cluster *c, uint64_t ms)
 }
 
 /* actions.c: each function enqueues an action, with a copy of its arguments */
-/* Sends the writer's message and frees it. NO_MEMBER: to all linked C nodes, also before their hello. */
+/* Sends the writer's message to a peer, and frees it. NO_MEMBER means all linked C nodes, even before their hello. */
 void action_send(struct cluster *c, uint16_t peer, struct writer *w);
-void action_send_ack(struct cluster *c, uint16_t peer, struct writer *w); /* likewise; sets `acknowledges` */
-struct block *action_message(struct writer *w); /* frees the writer, and returns a reference */
-void action_send_block(struct cluster *c, uint16_t peer, struct block *block); /* consumes a reference */
-/* Sends a set of shards to a peer, or to all (NO_MEMBER). An empty set is sent only as `backs`, where it has a meaning.
- */
+void action_send_ack(struct cluster *c, uint16_t peer, struct writer *w); /* the same, with `acknowledges` set */
+struct block *action_message(struct writer *w); /* moves the message into a new block, and frees the writer */
+void action_send_block(struct cluster *c, uint16_t peer, struct block *block); /* takes over the reference */
+/* Sends a set of shards to a peer, or to all (NO_MEMBER). An empty set is not sent, except in a `backs` message. */
 void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct cluster_cap *cap,
                      const struct shards *set);
 void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct cluster_cap *cap, uint32_t shard,
@@ -535,7 +535,7 @@ void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t pee
 void action_stamp(struct cluster *c, uint64_t stamp);
 void actions_fini(struct cluster *c);
 
-/* boot.c: rule 8 */
+/* boot.c: when a starting node may make its first claim (rule 8) */
 void boot_run(struct cluster *c);
 void boot_receive_doubt(struct cluster *c, uint16_t slot, bool is_in_doubt);
 bool boot_is_done(const struct cluster *c);
@@ -544,18 +544,19 @@ bool boot_delays_service(const struct cluster *c);
 /* members.c */
 uint16_t member_find(const struct cluster *c, mesh_bytes name);                                /* NO_MEMBER if none */
 const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint64_t identity); /* NULL if none */
-bool members_is_voter(const struct cluster *c, uint16_t slot); /* the peer counts towards a majority */
-uint32_t members_count_voters(const struct cluster *c);        /* including this node */
+bool members_is_voter(const struct cluster *c, uint16_t slot); /* whether the peer counts towards a majority */
+uint32_t members_count_voters(const struct cluster *c);        /* the count includes this node */
 void members_run(struct cluster *c);
 void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs);
-void members_announce(struct cluster *c); /* schedules `links`, even if no link has changed */
+void members_announce(struct cluster *c); /* schedules a `links` message, even if no link has changed */
 void members_set_digest(struct cluster *c, uint16_t slot, uint64_t digest);
 int members_receive_links(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int members_receive_probe(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void members_suspect(struct cluster *c, uint64_t gap_ms);
 void members_update_delay(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock);
-bool members_may_claim(const struct cluster *c); /* synced, booted, with a quorum, and neither suspect nor draining */
+/* Returns whether this node is synced, has booted, has its quorum, and is neither suspect nor draining. */
+bool members_may_claim(const struct cluster *c);
 void members_init(struct cluster *c, mesh_bytes name, uint32_t creation);
 void members_fini(struct cluster *c);
 
@@ -574,7 +575,7 @@ void capabilities_free_all(struct cluster *c);
 
 /* capabilities/encoding.c */
 void capabilities_put_entries(struct cluster *c, struct writer *w);
-void capabilities_send_table(struct cluster *c); /* to all peers */
+void capabilities_send_table(struct cluster *c); /* sends this node's capabilities to all C peers */
 int capabilities_receive_table(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 
 /* capabilities/hello.c */
@@ -588,10 +589,11 @@ int capabilities_receive_keep(struct cluster *c, uint16_t slot, const struct clu
 void views_refresh(struct cluster *c, struct cluster_cap *cap);
 void views_free_departed(struct cluster *c); /* frees the unneeded records of capabilities that no node has */
 struct ring *views_ring(struct cluster *c, struct cluster_cap *cap); /* builds it if needed; may return NULL */
-/* Returns the entry of this node or a ready peer, or NULL. */
+/* Returns a member's table entry for the capability; NULL if it has none, or is a peer that is not ready. */
 const struct cluster_entry *views_visible(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
-bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot); /* also if it is leaving */
-/* Returns whether an excluded node differs only in its store. */
+/* Returns whether this node or a ready peer has the capability, even if it is leaving. */
+bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
+/* Returns whether an excluded node has the chosen strategy and shard count, so that only its store differs. */
 bool views_differs_only_in_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
 uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* NO_MEMBER if there is no ring */
 struct shard_record *views_records(struct cluster_cap *cap);                      /* allocates them if needed */
@@ -607,20 +609,20 @@ static inline bool views_is_closed(const struct cluster_cap *cap)
 }
 
 /* seniority.c */
-/* Returns the entry whose placement counts. NULL if no C node has the capability, or if an earlier release has it. */
+/* Returns the entry that decides the placement. NULL if no C node has the capability, or an earlier release does. */
 const struct cluster_entry *seniority_choose(const struct cluster *c, const struct cluster_cap *cap);
 /* Updates this node's seniority for a registered capability. Returns whether its table must be announced. */
 bool seniority_update(struct cluster *c, struct cluster_cap *cap);
 
 /* stamps.c */
-void stamps_request(struct cluster *c, uint16_t slot); /* starts a proof, unless one is running or was just refuted */
+void stamps_request(struct cluster *c, uint16_t slot); /* starts a proof, unless one is running or just failed */
 enum stamps_result stamps_result_of(const struct cluster *c, uint16_t slot);
-bool stamps_is_stalled(const struct cluster *c, uint16_t slot);     /* the member cannot write, or is overdue */
+bool stamps_is_stalled(const struct cluster *c, uint16_t slot);     /* it cannot write, or its `proof` is late */
 void stamps_put_session(const struct cluster *c, struct writer *w); /* adds the session to a table message */
 void stamps_receive_session(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int stamps_receive_prove(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int stamps_receive_proof(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-void stamps_run(struct cluster *c); /* after capabilities_run, so that a proof follows the table with its session */
+void stamps_run(struct cluster *c); /* call after capabilities_run, so that peers know the session before a proof */
 
 /* standings.c */
 void standings_reconnected(struct cluster *c);
@@ -635,13 +637,13 @@ static inline void standings_touch(struct cluster *c)
 
 /* plan.c */
 void plan_run(struct cluster *c, struct cluster_cap *cap);
-bool plan_has_next_batch(const struct cluster_cap *cap); /* enough moves have finished to start more */
+bool plan_has_next_batch(const struct cluster_cap *cap); /* whether enough moves have ended to start more */
 
 /* pacing.c */
 /* Queues the shards of a peer's claim for release in batches. Takes ownership of set's contents. */
 void pacing_add(struct cluster *c, struct cluster_cap *cap, uint16_t peer, uint32_t seq, struct shards *set);
-void pacing_drop(struct cluster_cap *cap, uint16_t peer);    /* forgets the peer's claims; NO_MEMBER: all */
-void pacing_run(struct cluster *c, struct cluster_cap *cap); /* call after handoff_run, which may make room */
+void pacing_drop(struct cluster_cap *cap, uint16_t peer);    /* drops the peer's queued claims; NO_MEMBER: all */
+void pacing_run(struct cluster *c, struct cluster_cap *cap); /* call after handoff_run, which may drain the queues */
 
 /* yield.c */
 void yield_end(struct cluster_cap *cap); /* call when the view has changed */
@@ -654,10 +656,10 @@ void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set)
 void claims_drop(struct cluster *c, struct cluster_cap *cap, bool may);
 void claims_request_again(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot);
 void claims_drop_one(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
-/* Drops the shards that a peer has refused or promised elsewhere, from the claims opened up to since_ms. */
+/* Stops claiming the shards that a peer has refused or promised elsewhere, in the claims opened up to since_ms. */
 void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t since_ms);
-/* Returns the peer that still serves a claimed shard, or blocks the claim and can route towards the holder; or
- * NO_MEMBER. */
+/* Returns the peer that should get the requests for a shard that this node is still claiming: the peer that serves it,
+ * or one that blocks the claim and can reach the holder. Returns NO_MEMBER if there is none. */
 uint16_t claims_find_relay(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard);
 void claims_run(struct cluster *c, struct cluster_cap *cap);
 int claims_receive_grant(struct cluster *c, uint16_t slot, const struct cluster_message *m);
@@ -671,31 +673,33 @@ void claims_fini(struct cluster_cap *cap);
 
 /* grants.c */
 int grants_receive_claim(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+/* Handles a `grant` that matches no open claim: a late one, or one that follows snapshots sent without a claim. */
 int grants_receive_unclaimed(struct cluster *c, struct cluster_cap *cap, uint16_t slot,
-                             const struct cluster_message *m); /* a late grant, or one without a claim */
+                             const struct cluster_message *m);
 int grants_receive_hold(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int grants_receive_yield(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-/* Releases up to `batch` shards of a queued claim, plus the urgent ones (or NULL). Refuses the shards that the claimer
- * can no longer get. Both kinds are removed from the claim. */
+/* Releases up to `batch` shards of a queued claim, plus those in `urgent`, which may be NULL. Refuses the shards that
+ * the claimer can no longer get. The released and the refused shards are removed from the claim. */
 void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct queued_claim *claim, uint32_t batch,
                           const struct shards *urgent);
 int grants_receive_hurry(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void grants_notify(struct cluster *c, struct cluster_cap *cap);
 void grants_link_down(struct cluster *c, uint16_t slot);
-void grants_resume_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* a dropped claim has ended */
+/* Completes the hand-off of a SHARD_DEFERRED shard, now that the dropped claim for it has ended. */
+void grants_resume_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
 void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
-/* Accepts the peer's `hold`, made at this clock, unless a later promise is known. Returns whether it did. */
+/* Records the peer as the holder as of `clock`, unless a later promise is known. Returns whether it was recorded. */
 bool grants_accept_hold(struct cluster *c, struct cluster_cap *cap, struct shard_record *record, uint16_t slot,
                         uint64_t clock);
 /* Releases held shards that no node has claimed, and notifies all peers. */
 void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set);
 
 /* backing.c */
-/* Reports to the peers whose promises have changed, and to the grantee (or NO_MEMBER) in any case. */
+/* Sends `backs` to each peer whose promised shards have changed, and in any case to `grantee`, unless NO_MEMBER. */
 void backing_report(struct cluster *c, struct cluster_cap *cap, uint16_t grantee);
 int backing_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void backing_link_changed(struct cluster *c, uint16_t slot);
-/* Whether the peer backs this node's hold or claim. Always true without the policy `majority`. */
+/* Returns whether the peer currently promises the shard to this node. Always true without the policy `majority`. */
 bool backing_from(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard, uint16_t slot);
 void backing_run(struct cluster *c, struct cluster_cap *cap);
 void backing_fini(struct cluster_cap *cap); /* call before the records are freed */
@@ -708,14 +712,14 @@ void fencing_run(struct cluster *c);
 /* partition.c */
 void partition_note_overdue(struct cluster *c, uint16_t slot);
 void partition_assume(struct cluster *c);  /* begins or prolongs a partition that ends by itself */
-void partition_prolong(struct cluster *c); /* prolongs such a partition, but begins none */
-void partition_receive(struct cluster *c, uint16_t slot, const struct cluster_message *msg); /* sees every message */
-void partition_link_down(struct cluster *c, uint16_t slot); /* call before the member changes */
+void partition_prolong(struct cluster *c); /* restarts the timer that ends a partition, if it is running */
+void partition_receive(struct cluster *c, uint16_t slot, const struct cluster_message *msg); /* call on each message */
+void partition_link_down(struct cluster *c, uint16_t slot); /* call before the member is marked as down */
 void partition_peer_ready(struct cluster *c, uint16_t slot);
 
 /* partial.c */
-bool partial_differs(const struct cluster *c, uint16_t slot);   /* the peer has other links than this node */
-bool partial_is_bridge(const struct cluster *c, uint16_t slot); /* the peer reaches a node that this one cannot */
+bool partial_differs(const struct cluster *c, uint16_t slot);   /* whether the peer has other links than ours */
+bool partial_is_bridge(const struct cluster *c, uint16_t slot); /* whether the peer reaches a node that we cannot */
 uint16_t partial_find_bridge(const struct cluster *c, uint16_t except); /* NO_MEMBER if there is none */
 /* Returns whether a partial partition may be why a request waits, rather than a hand-off or a busy process. */
 bool partial_may_block(const struct cluster *c, const struct cluster_request *r);
@@ -734,8 +738,8 @@ void handoff_flag_orphans(struct cluster_cap *cap, uint32_t shard);
 /* Stores a snapshot on this node, as an orphan unless the shard is held. */
 void handoff_store(struct cluster *c, struct cluster_cap *cap, uint16_t from, const struct cluster_key *key,
                    const struct cluster_state *state);
-/* Stores or merges an incoming snapshot, unless it is a duplicate. away: the process was busy elsewhere, and is not
- * here. */
+/* Stores an incoming snapshot or merges it with the local state, unless it is a duplicate. `away` says that the process
+ * was busy on another node and has no copy here, so that there is nothing to merge. */
 void handoff_accept(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_key *key,
                     const struct cluster_state *state, bool away);
 void handoff_queue_grant(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
@@ -744,10 +748,10 @@ void handoff_run(struct cluster *c, uint16_t slot);
 uint64_t *handoff_queued_shards(const struct cluster *c, const struct cluster_cap *cap);
 /* Copies the unacknowledged snapshots of these shards to another peer, except for shards that are held here again. */
 void handoff_copy(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t to);
-/* Applies migration_outdate to all queued snapshots. */
+/* Marks all queued snapshots as older than any other state, because an older cluster was found (rule 10). */
 void handoff_outdate(struct cluster *c);
 void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
-uint32_t handoff_announced_room(const struct cluster *c); /* the value of F_ROOM in this node's hello */
+uint32_t handoff_announced_room(const struct cluster *c); /* the most snapshot bytes that we take per message */
 int handoff_receive_piece(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
@@ -758,16 +762,16 @@ void handoff_announce_orphans(struct cluster *c, struct cluster_cap *cap);
 void handoff_fini(struct cluster *c);
 
 /* duplicates.c */
-/* Records a received snapshot. from: the peer that will send a second copy; NO_MEMBER: it stays here, so drop any copy.
- */
+/* Records a received snapshot, so that a second copy is dropped. `from` is the peer that will send that copy. It is
+ * NO_MEMBER if the snapshot stays on this node, and a copy from any peer is then dropped. */
 void duplicates_add(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                     const struct cluster_state *state, uint16_t from);
 /* Returns the epoch for an outgoing snapshot: the one that it arrived with, if it is unchanged. */
 uint64_t duplicates_epoch(const struct cluster_cap *cap, const struct cluster_key *key,
                           const struct cluster_state *state);
 bool duplicates_has(const struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state);
-/* Removes an entry, because the snapshot leaves unchanged (NO_MEMBER) or its copy has arrived. Returns whether it
- * existed. */
+/* Removes a snapshot from the filter, because the copy from the peer `from` has arrived or, with NO_MEMBER, because the
+ * snapshot leaves this node unchanged. Returns whether it was in the filter. */
 bool duplicates_forget(struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state,
                        uint16_t from);
 void duplicates_link_down(struct cluster_cap *cap, uint16_t slot);
@@ -775,12 +779,12 @@ void duplicates_fini(struct cluster_cap *cap);
 
 /* origin.c */
 void origin_init(struct cluster *c);
-/* Writes an origin to a message: c->origin or c->oldest. */
+/* Writes the founder and the age of a cluster to a message. f is &c->origin or &c->oldest. */
 void origin_put(const struct cluster *c, struct writer *w, const struct origin *f);
 void origin_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-/* Returns whether the sender had yet to find the oldest cluster that this node has found. */
+/* Returns whether this node knows a clearly older cluster than the parcel's sender did; its snapshots then lose. */
 bool origin_is_outdated(const struct cluster *c, uint16_t slot, const struct cluster_message *parcel);
-bool origin_is_joining(const struct cluster *c); /* an older cluster was found, and is not joined yet */
+bool origin_is_joining(const struct cluster *c); /* whether an older cluster was found, and is not joined yet */
 void origin_run(struct cluster *c);
 
 /* heal.c */
@@ -792,18 +796,18 @@ void heal_extend_timeouts(struct cluster *c, uint64_t gap_ms);
 void heal_link_down(struct cluster *c, uint16_t peer);
 bool heal_is_pending(const struct cluster_cap *cap); /* whether the snapshots of any shard are awaited */
 bool heal_awaits(const struct cluster_cap *cap, uint32_t shard);
-/* Stops waiting for the peer, which itself waits for this shard's release. */
+/* Stops waiting for the peer's snapshots of a shard, because that peer itself waits for the shard's release. */
 void heal_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
 void heal_run(struct cluster *c, struct cluster_cap *cap);
 void heal_fini(struct cluster_cap *cap);
 
 /* conflicts.c */
-void conflicts_run(struct cluster *c, struct cluster_cap *cap); /* delivers the states whose process can run */
+void conflicts_run(struct cluster *c, struct cluster_cap *cap); /* delivers the states whose process can now run */
 /* Passes on a released shard's conflicting states, after its other snapshots. */
 void conflicts_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
 void conflicts_outdate(const struct cluster *c, struct cluster_cap *cap);
-void conflicts_flush(struct cluster *c,
-                     struct cluster_cap *cap); /* emits all as CLUSTER_ADOPT; call before the records are freed */
+/* Emits all queued conflicting states as CLUSTER_ADOPT. Call it before the records are freed. */
+void conflicts_flush(struct cluster *c, struct cluster_cap *cap);
 void conflicts_fini(struct cluster_cap *cap);
 
 /* progress.c */
@@ -813,19 +817,20 @@ uint64_t progress_deadline_ms(const struct cluster *c, uint16_t slot, uint64_t s
 void progress_run(struct cluster *c, struct cluster_cap *cap);
 
 /* orphans.c */
-void orphans_collect(const struct cluster *c, const struct cluster_cap *cap, struct shards *set); /* for the hello */
+/* Collects the shards that the hello lists as having orphans, which include unacknowledged snapshots. */
+void orphans_collect(const struct cluster *c, const struct cluster_cap *cap, struct shards *set);
 void orphans_await(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 int orphans_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-/* Answers `keep` for a shard that is not held here: sends the peer its orphans, and then a grant. */
+/* Answers the peer's `keep` for a shard that is not held here: sends it the orphaned snapshots, and then a grant. */
 void orphans_send(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot);
-/* Copies a snapshot of a shard being released to the peers that orphans_send has recorded. */
+/* Copies a snapshot of a shard being released to the other peers that have requested the shard's snapshots. */
 void orphans_copy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                   const struct cluster_state *state);
 void orphans_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
 void orphans_link_down(struct cluster *c, uint16_t slot);
 void orphans_fini(struct cluster_cap *cap);
 
-/* busy.c; see also busy.h */
+/* busy.c: processes that were inside a handler when their shard moved. busy.h has their table. */
 int busy_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m); /* `fetch`, `still`, `grant` */
 /* Returns the peer that owes a busy process's snapshot, SELF if it is busy here, or NO_MEMBER if it is not busy. */
 uint16_t busy_source(const struct cluster_cap *cap, const struct cluster_key *key);
@@ -833,10 +838,10 @@ uint16_t busy_source(const struct cluster_cap *cap, const struct cluster_key *ke
 void busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap, const struct shards *set,
               uint16_t to);
 void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to);
-/* Sends `still` to the holder or claimer of these shards, for local busy processes that it does not await yet. */
+/* Tells the holder or claimer of these shards, with `still`, of the local busy processes that it does not await yet. */
 void busy_offer(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 void busy_held(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
-/* Supersedes the local busy processes that this peer awaits (NO_MEMBER: all of them), as they may restart elsewhere. */
+/* Emits CLUSTER_SUPERSEDE for the local busy processes that a peer (NO_MEMBER: any node) may now restart elsewhere. */
 void busy_supersede(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
 void busy_clear(struct cluster_cap *cap);
 

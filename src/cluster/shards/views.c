@@ -6,9 +6,9 @@
  * have it, only their groups count and all nodes place by modulo; a custom strategy there excludes all C nodes.
  *
  * Saved states need a shared store, so of nodes with different stores only those with the earliest one are active. A
- * node that saves nothing takes part, and one with snapshots in memory excludes itself (table.c). A copy of a
- * database has the same identity, so of the nodes with that store only the earliest group is active; standings.c lets
- * the others join it.
+ * node that saves nothing takes part, and one with snapshots in memory excludes itself. A copy of a database has the
+ * same identity, so of the nodes with that store only the earliest group is active; standings.c lets the others join
+ * it.
  *
  * A BEAM node would start durable processes from nothing, so it is excluded from a capability that has any.
  *
@@ -62,7 +62,7 @@ static void views_reset_records(struct cluster *c, struct cluster_cap *cap)
         const struct shard_record *record = &cap->records[s];
         if (record->state == SHARD_HELD)
             action_shard(c, CLUSTER_RELEASE, cap, s, 0);
-        /* Set now, because the next claim may arrive before the release has reported a snapshot. */
+        /* Flag the orphans now, because the next claim may arrive before the release has reported a snapshot. */
         cap->unmapped_orphans =
             cap->unmapped_orphans || record->flags & SHARD_ORPHANS || record->state == SHARD_RELEASING;
     }
@@ -153,7 +153,7 @@ static bool views_is_durable(const struct cluster *c, const struct cluster_cap *
     return false;
 }
 
-/* Every C node grants by its own view, so one that keeps the BEAM node in the ring would block the others' claims. */
+/* All C nodes must support the exclusion: one that kept the BEAM node in its ring would refuse the others' claims. */
 bool views_excludes_beam(const struct cluster *c, const struct cluster_cap *cap)
 {
     return cluster_all_support(c, CLUSTER_DURABLE) && views_is_durable(c, cap);
@@ -191,7 +191,7 @@ static bool views_in_group(const struct cluster_cap *cap, const struct cluster_e
     return e->standing.group == 0 || e->standing.group == cap->group;
 }
 
-/* Chooses the earliest group among the nodes with the chosen store. */
+/* Among the nodes with the chosen store, chooses the group (standings.c) that has used the store the longest. */
 static void views_choose_group(const struct cluster *c, struct cluster_cap *cap)
 {
     uint64_t first_ms = STORE_REFUSED;
@@ -207,7 +207,7 @@ static void views_choose_group(const struct cluster *c, struct cluster_cap *cap)
     }
 }
 
-/* Chooses the earliest store among the nodes with the chosen placement. */
+/* Among the nodes with the chosen placement, chooses the store that has been in use the longest. */
 static void views_choose_store(const struct cluster *c, struct cluster_cap *cap)
 {
     uint64_t first_ms = UINT64_MAX;
@@ -312,7 +312,7 @@ static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool
     cap->excluded = excluded;
 }
 
-/* Finds the excluded nodes, and logs a change. beam_changed: cap->durable_beam has just changed. */
+/* Finds the excluded nodes, and logs any change. beam_changed says that cap->durable_beam has just changed. */
 static void views_check_agreement(struct cluster *c, struct cluster_cap *cap, const struct views_group *best,
                                   bool beam_changed)
 {
@@ -414,7 +414,7 @@ static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
     return view != 0 ? view : 1;
 }
 
-/* Whether the records still locate snapshots or moves here, or are needed after a drain. */
+/* Returns whether the shard records are still needed: to track snapshots or moves, or to serve now or after a drain. */
 static bool views_needs_records(const struct cluster_cap *cap)
 {
     bool needed = capability_is_registered(cap) || capability_rejoins(cap) || cap->has_orphans ||
@@ -465,7 +465,7 @@ void views_refresh(struct cluster *c, struct cluster_cap *cap)
     cap->any = true;
     cap->replan = cap->reviews_seniority = true;
     uint64_t view = views_collect(c, cap);
-    views_release_ring(cap); /* cap->nodes is unsorted now; the cache still has an unchanged ring */
+    views_release_ring(cap); /* the ring needs cap->nodes sorted again; an unchanged one is still cached */
     if (view == cap->view && !first)
         return;
     cap->view = view;

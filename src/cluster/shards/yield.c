@@ -12,7 +12,7 @@ static bool cluster_yield_is_named(const uint64_t *bits, uint32_t shards, uint32
     return shard < shards && bit_get(bits, shard);
 }
 
-/* A BEAM node gets no shards if it has another shard count, or the capability has durable processes. */
+/* Returns whether a BEAM node may get shards: its shard count must match, and no durable processes may exclude it. */
 static bool cluster_yield_applies(const struct cluster *c, const struct cluster_cap *cap, uint32_t shards)
 {
     return cap != NULL && cap->shards == shards && !views_excludes_beam(c, cap);
@@ -36,7 +36,7 @@ void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bit
         }
         cap->records[s].flags |= SHARD_YIELDED;
     }
-    action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given); /* peers must stop taking this node for the holder */
+    action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given); /* peers must stop regarding this node as the holder */
     shards_fini(&given);
     cap->yield_ms = until_ms;
     cap->replan = true;

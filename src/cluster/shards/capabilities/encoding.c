@@ -1,4 +1,4 @@
-/* A node's table of capabilities in a `table` or `hello` message. Later releases append elements to an entry. */
+/* Encodes and decodes a node's table of capabilities in `table` and `hello`. Later releases may extend an entry. */
 #include "base/placement/strategy.h"
 #include "base/util/bytes.h"
 #include "cluster/shards/state.h"
@@ -12,7 +12,7 @@ static void capabilities_put_placement(struct writer *w, enum mesh_strategy stra
     writer_must(mesh_put_uint(&w->buf, shards));
 }
 
-/* Encodes an entry. Older nodes read only its first placement, and treat any state but `active` as out of the ring. */
+/* Encodes an entry. Older nodes read only the first of its two placements, and put only `active` nodes in the ring. */
 static void capabilities_put_entry(struct writer *w, const struct cluster_entry *e)
 {
     const struct cluster_cap *cap = e->capability;
@@ -56,7 +56,7 @@ void capabilities_send_table(struct cluster *c)
     action_send(c, NO_MEMBER, &w);
 }
 
-/* An unknown strategy counts as custom. */
+/* Returns the strategy with this name. An unknown name counts as MESH_CUSTOM. */
 static enum mesh_strategy capabilities_strategy_named(mesh_bytes name)
 {
     for (int which = MESH_CAPPED; which < MESH_CUSTOM; which++)

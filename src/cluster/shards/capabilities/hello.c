@@ -63,13 +63,13 @@ void capabilities_send_hello(struct cluster *c, uint16_t slot)
 }
 
 enum capabilities_outcome {
-    OUTCOME_NONE, /* nothing to announce */
+    OUTCOME_NONE, /* no message needs to be sent */
     OUTCOME_KEPT,
     OUTCOME_LOST,
-    OUTCOME_GIVEN, /* the shard went to a third node; peers may still take this node for its holder */
+    OUTCOME_GIVEN, /* this node gave the shard to a third node, but peers may still regard it as the holder */
 };
 
-/* Applies rule 6 to one shard that a peer holds. */
+/* Handles a shard that a peer holds. If this node does too, the ring's owner wins, or else the lower name (rule 6). */
 static enum capabilities_outcome capabilities_resolve_hold(struct cluster *c, struct cluster_cap *cap, uint32_t shard,
                                                            uint16_t slot, uint64_t clock)
 {
@@ -132,8 +132,8 @@ void capabilities_merge_holds(struct cluster *c, struct cluster_cap *cap, const 
     action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
 }
 
-/* Sends the snapshots that the peer requests. If both nodes kept a shard, as their views differ, the lower name
- * wins. */
+/* Handles `keep`: sends the peer the snapshots that it requests. If both nodes have decided to keep a shard, because
+ * their views differ, the node with the lower name keeps it. */
 int capabilities_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
@@ -155,7 +155,7 @@ int capabilities_receive_keep(struct cluster *c, uint16_t slot, const struct clu
         else
             heal_await(c, cap, set.at[i], slot);
         if (!lower && !(record->flags & SHARD_CONTESTED))
-            shards_push(&kept, set.at[i]); /* the peer has not had our `keep` yet */
+            shards_push(&kept, set.at[i]); /* this node has not sent the peer `keep` for the shard yet */
         record->flags |= SHARD_CONTESTED;
     }
     capabilities_yield(c, cap, &lost, slot);
@@ -194,7 +194,7 @@ static int capabilities_read_sets(struct cluster *c, uint16_t slot, const struct
     return error;
 }
 
-/* Returns the highest common version, or 0. */
+/* Returns the highest protocol version that both nodes speak, or 0 if there is none. */
 static uint32_t capabilities_common_version(const struct cluster_message *m)
 {
     mesh_reader r = mesh_reader_of(m->field[F_VERSIONS].list);

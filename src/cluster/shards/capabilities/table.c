@@ -2,7 +2,7 @@
  *
  * A node announces its whole table at each change, with a growing counter that identifies stale tables.
  *
- * A capability's record is reused only if nothing refers to it and CLUSTER_CAPABILITIES_MAX are known. */
+ * A capability's record is reused only if nothing refers to it and the limit of CLUSTER_CAPABILITIES_MAX is reached. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +21,7 @@ bool capabilities_valid_name(mesh_bytes name)
 
 enum { CAPABILITY_INDEX_SIZE = 2 * CLUSTER_CAPABILITIES_MAX };
 
-/* Returns the name's cell in the index, or the empty cell for it. */
+/* Returns the hash table's cell that has this name, or else the empty cell in which it belongs. */
 static uint16_t *capabilities_index_cell(const struct cluster *c, mesh_bytes name, uint64_t hash)
 {
     for (size_t i = hash % CAPABILITY_INDEX_SIZE;; i = (i + 1) % CAPABILITY_INDEX_SIZE) {
@@ -87,7 +87,7 @@ static struct cluster_cap *capabilities_make_capability(mesh_bytes name, uint32_
     return cap;
 }
 
-/* Finds or creates a capability; NULL if too many are known. An unreferenced one may be freed by the next call. */
+/* Finds or creates a capability; NULL if too many are known. The next call may free a record that nothing refers to. */
 struct cluster_cap *capability_get(struct cluster *c, mesh_bytes name)
 {
     struct cluster_cap *cap = capability_find(c, name);
@@ -125,8 +125,8 @@ void capabilities_free_all(struct cluster *c)
     free(c->capabilities);
 }
 
-/* Inserts an entry in the order of places, and counts its reference at once, so that the capability is not reused while
- * other entries are read. Returns false for a duplicate. */
+/* Inserts an entry, keeping the array sorted by cluster_cap.place. The reference is counted at once, so that the
+ * capability's record is not reused while further entries are read. Returns false for a duplicate. */
 bool capabilities_add_entry(struct cluster_entry *entries, uint32_t *count, struct cluster_entry entry)
 {
     uint32_t at = *count;
@@ -157,8 +157,8 @@ static bool capabilities_same_entry(const struct cluster_entry *a, const struct 
            a->standing.state == b->standing.state && a->durable == b->durable && a->seniority == b->seniority;
 }
 
-/* Replaces a member's table. Only the views of changed entries become stale, because each costs a pass over all shards,
- * and a node sends a table for each capability that it registers or finishes draining. */
+/* Replaces a member's table. Only the views of changed entries are marked stale, because refreshing a view visits all
+ * its shards, and a node sends a whole table for each capability that it registers or finishes draining. */
 void capabilities_set_entries(struct cluster *c, struct member *m, struct cluster_entry *entries, uint32_t count)
 {
     for (uint32_t old = 0, next = 0; old < m->entry_count || next < count;) {
@@ -212,7 +212,7 @@ void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_byte
 
 /* ---- this node's own table ---- */
 
-/* The phases that may follow each phase, as bits. phases.h describes them. */
+/* For each phase of a registration, a bit mask of the phases that may follow it. phases.h describes the phases. */
 static const unsigned capabilities_transitions[] = {
     [REGISTRATION_NONE] = 1U << REGISTRATION_ACTIVE | 1U << REGISTRATION_ENDED,
     [REGISTRATION_ACTIVE] = 1U << REGISTRATION_LEAVING | 1U << REGISTRATION_DRAINING,
@@ -237,7 +237,7 @@ static void capabilities_set_drain(struct cluster *c, enum drain_phase next)
     c->drain = next;
 }
 
-/* Builds this node's entry. A refuted store is announced under another identity, so older nodes exclude it too. */
+/* Builds this node's entry. A store whose proof failed gets another identity, so that older nodes exclude it too. */
 static struct cluster_entry capabilities_own_entry(struct cluster_cap *cap)
 {
     const bool refuted = cap->standing.state == STANDING_REFUTED;
@@ -376,7 +376,7 @@ void cluster_undrain(struct cluster *c)
     capabilities_announce_own(c);
 }
 
-/* A leaving capability is gone once no shard, busy process or snapshot for other nodes remains here. */
+/* Returns whether no shard, busy process or snapshot for other nodes remains here, so that the capability can leave. */
 static bool capabilities_is_drained(struct cluster *c, struct cluster_cap *cap)
 {
     return cap->held + cap->releasing + cap->claiming + cap->busy_local + cap->busy_remote + cap->queued == 0 &&
