@@ -17,8 +17,8 @@ static bool bad_value_is_certain(int rc)
     return rc == MESH_ETOOBIG || rc == MESH_EBADID || rc == MESH_EBADNAME || rc == MESH_EBADJSON;
 }
 
-/* Returns the HTTP status of the refusal, or 0 for a crash. A typed method passes on every error that it does not
- * catch, whereas a handler in C returns most of them in order to crash. */
+/* Returns the HTTP status with which the error rc refuses a message, or 0 if it crashes the process. A typed method
+ * returns every error that it does not catch, but a plain C handler returns most errors in order to crash. */
 static unsigned bad_value_status_of(struct actor *a, int rc)
 {
     static const uint16_t statuses[] = {
@@ -32,7 +32,7 @@ static unsigned bad_value_status_of(struct actor *a, int rc)
     return is_listed && (bad_value_is_certain(rc) || actor_is_typed(a)) ? statuses[rc] : 0;
 }
 
-/* Builds the refusal for a client. It gives only a name, because the reason of another process may be private. */
+/* Builds the error reply for a client. It contains only a name, because another process's reason may be private. */
 static bool bad_value_build_refusal(struct coroutine *c, int rc, mesh_buf *refusal)
 {
     const mesh_term reason = payload_term(&c->self.reason);
@@ -47,7 +47,7 @@ static bool bad_value_build_refusal(struct coroutine *c, int rc, mesh_buf *refus
     return status != 0 && mesh_build(refusal, "{:error, ~u, %{reason: ~s}}", status, name) == MESH_OK;
 }
 
-/* Builds the refusal of mesh_roll_back. Only a client and a typed route get the status. */
+/* Builds the error reply for mesh_roll_back. It includes the HTTP status only for a live client or a typed route. */
 static bool bad_value_build_roll_back(const struct coroutine *c, const struct message *m, mesh_buf *refusal)
 {
     const unsigned status = c->self.requests.status;
@@ -60,8 +60,9 @@ static bool bad_value_build_roll_back(const struct coroutine *c, const struct me
            (m->client || annotation_set(refusal) == MESH_OK);
 }
 
-/* Whether to blame a value that reached the handler indirectly, since any message may relay one. A process without
- * clients usually crashes, to reset its state and timers. Fetch errors count too: a crash would cut open streams. */
+/* Whether to blame a client's value although m is not from a client: any message may relay such a value. A process
+ * without clients usually crashes instead, which resets its state and timers. Invalid arguments of a fetch count as bad
+ * values too, because a crash would abort the process's open streams. */
 static bool bad_value_is_passed_on(const struct coroutine *c, const struct message *m, int rc)
 {
     struct actor *a = c->self.actor;
@@ -101,10 +102,11 @@ bool bad_value_fail_message(struct coroutine *c, struct message *m, int rc)
 {
     uint8_t space[MESSAGE_INLINE];
     LOCAL_BUF(refusal);
-    const bool ends_chain = m->kind == MESSAGE_INFO && m->from_timer && m->is_chained; /* a start renews it */
+    /* A failed handler may not have set the next timer of its chain. Let it crash, so that the restart sets one. */
+    const bool ends_chain = m->kind == MESSAGE_INFO && m->from_timer && m->is_chained;
     if (ends_chain || !bad_value_explains(c, m, rc, &refusal))
         return false;
-    /* The stop of a tentative process that has refused its last client is not the handler's request. */
+    /* Cancel the handler's stop, but not the one with which a tentative process ends after refusing its last client. */
     if (!actor_is_tentative(c->self.actor) || actor_has_deferred(c->self.actor))
         c->self.requests.stop = false;
     c->self.requests.checkpoint = false;

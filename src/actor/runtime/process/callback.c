@@ -10,7 +10,7 @@
 #include "actor/runtime/process/process_activation.h"
 #include "base/util/log/log.h"
 
-/* Whatever is not listed is allowed. A test compares this table with the manual and with the API's results. */
+/* The rules by callback and operation; the default is ALLOW. A test compares them with the manual and the API. */
 static const uint8_t callback_table[CALLBACK_COUNT][OPERATION_COUNT] = {
     /* clang-format off */
     /*                         request relate  event   message fetch   table */
@@ -58,7 +58,7 @@ int callback_start(struct coroutine *c, enum callback callback, const mesh_term 
     return rc;
 }
 
-/* Reports a hazard, except for messages that a module may ignore: trapped exits, leaving clients and fetch results. */
+/* Discards the message and reports a hazard, unless a module may ignore it: a conflict, exit, :left or :fetched. */
 OFF_PATH int callback_drop_message(mesh_process *self, mesh_term message)
 {
     const struct message *m = self->coroutine->current;
@@ -78,7 +78,7 @@ OFF_PATH int callback_drop_call(const struct coroutine *c, mesh_from from)
     return MESH_OK;
 }
 
-/* A split step takes a snapshot in mid-handler, so this must not release the handler's results (process_after_user). */
+/* A step that suspends may be saved in mid-handler. So this skips process_after_user, which frees call results. */
 int callback_snapshot(struct coroutine *c, mesh_buf *out)
 {
     const struct module *module = c->self.actor->class->module;

@@ -11,7 +11,7 @@
  * terminate. A failed restore also sets the process's reason. */
 int callback_start(struct coroutine *c, enum callback callback, const mesh_term *snapshot);
 
-/* Run snapshot and terminate, unless they keep getting fatal signals. A skipped snapshot fails with MESH_ECRASHED. */
+/* These run `snapshot` and `terminate`, but skip one that keeps getting fatal signals (snapshot: MESH_ECRASHED). */
 int callback_snapshot(struct coroutine *c, mesh_buf *out);
 void callback_terminate(struct coroutine *c, enum callback callback, mesh_term reason);
 
@@ -19,21 +19,21 @@ void callback_terminate(struct coroutine *c, enum callback callback, mesh_term r
 int callback_drop_message(mesh_process *self, mesh_term message);
 int callback_drop_call(const struct coroutine *c, mesh_from from);
 
-/* Makes the running step, if any, save the state. Not used for `snapshot`, which an inspection may run too. */
+/* Notes that user code runs, so that the durable step saves the state. Not for `snapshot`, which inspections run. */
 static ON_PATH void callback_mark_step(struct coroutine *c)
 {
     if (c->step != NULL)
         c->step->ran_user_code = true;
 }
 
-/* Leaves the runtime for a callback. For speed, process.c calls the handlers itself. */
+/* Records which callback begins, and switches to user code. For speed, process.c then calls the handlers directly. */
 static ON_PATH void callback_enter(struct worker *w, struct coroutine *c, enum callback callback)
 {
     c->self.callback = (uint8_t)callback;
     user_begin(w);
 }
 
-/* Withdraws the requests of a callback whose work is discarded. */
+/* Cancels what a callback has requested, such as a stop or a checkpoint, because its work is discarded. */
 static inline void callback_withdraw_requests(struct coroutine *c)
 {
     c->self.requests = (struct process_requests){.access = c->self.requests.access};
@@ -68,7 +68,7 @@ static inline bool callback_is_start(const mesh_process *self)
     return self->callback == IN_START || self->callback == IN_REPLACING_RESTORE;
 }
 
-/* Whether terminate is running, and no other state of this activation follows. */
+/* Whether terminate is running because the activation ends, and not because its state is being replaced. */
 static inline bool callback_is_last(const mesh_process *self)
 {
     return self->callback == IN_TERMINATE || self->callback == IN_UNSAVED_TERMINATE;

@@ -42,7 +42,7 @@ enum discard_cause discard_cause_of(int error)
     case MESH_ENOMODULE:
     case MESH_EDENIED:
     case MESH_EBACKOFF:
-    case MESH_EINVAL: /* this and the next three: malformed requests of remote clients */
+    case MESH_EINVAL: /* this and the next three errors mean that a remote client's request is malformed */
     case MESH_ENOMATCH:
     case MESH_EBADID:
     case MESH_EBADNAME:
@@ -116,7 +116,7 @@ void discard_open_account(struct runtime *rt, struct discard_account *account)
         atomic_store_explicit(&account->before[kind], discard_count_losses(rt, kind), memory_order_release);
 }
 
-/* Acquire: pairs with discard_open_account, so that no count is older than the one that is subtracted. */
+/* The acquire pairs with discard_open_account, so the current counts are never below the recorded one. */
 uint64_t discard_losses(const struct runtime *rt, const struct discard_account *account, enum discard_kind kind)
 {
     const uint64_t before = atomic_load_explicit(&account->before[kind], memory_order_acquire);

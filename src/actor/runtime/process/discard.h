@@ -1,8 +1,8 @@
-/* Accounting of discarded states and accepted messages, from which a drain or a stop learns whether it lost any.
+/* Counts discarded states and accepted but discarded messages, so that a drain or a stop can tell if it lost any.
  *
  * Every discard is counted by its kind and its cause. It is a *loss*, which fails any drain or stop in progress, unless
- * it is an info or its cause is exempt below. All functions are thread-safe, and w is the running worker or NULL. Those
- * that log must be called without a lock. */
+ * it is an info or its cause is exempt in discard.def. All functions are thread-safe, and w is the running worker or
+ * NULL. Those that log must be called without a lock. */
 #ifndef ACTOR_RUNTIME_PROCESS_DISCARD_H
 #define ACTOR_RUNTIME_PROCESS_DISCARD_H
 
@@ -23,14 +23,14 @@ enum discard_cause {
     DISCARD_CAUSES
 };
 
-/* A baseline: the node's losses before its latest drain, or its stop, began. */
+/* The counts of losses at the start of a drain or a stop, from which its own losses are computed. */
 struct discard_account {
     _Atomic uint64_t before[DISCARD_KINDS];
 };
 
-enum { DISCARD_STRIPES = 8 }; /* so that workers which end many processes do not share a counter */
+enum { DISCARD_STRIPES = 8 }; /* copies of each counter, so that workers rarely write the same one */
 
-/* The counts are relaxed. An account is read after the wait for the processes and requests that could add to it. */
+/* The counters use relaxed order: a drain or stop reads them only after waiting for all that could add to them. */
 struct discards {
     _Alignas(64) _Atomic uint64_t count[DISCARD_STRIPES][DISCARD_KINDS][DISCARD_CAUSES];
     struct discard_account drain, stop;
@@ -40,7 +40,7 @@ struct discards {
 
 void discards_init(struct discards *discards);
 
-/* Returns the cause for an accepted message that fails with this error. */
+/* Returns the discard cause for a message that was accepted, and then fails with this error. */
 enum discard_cause discard_cause_of(int error);
 
 /* Like discard_cause_of, for a message that has not waited on this node: its MESH_EBUSY means a full mailbox. */
@@ -49,7 +49,7 @@ static inline enum discard_cause discard_cause_of_refusal(int error)
     return error == MESH_EBUSY ? DISCARD_FULL_MAILBOX : discard_cause_of(error);
 }
 
-/* Counts a discard without logging it. The caller must log a loss. */
+/* Counts a discard without logging it. If the discard is a loss, the caller must log it. */
 void discard(struct runtime *rt, const struct worker *w, enum discard_kind kind, enum discard_cause cause);
 
 /* Counts a discarded state, and logs it with its key. */
@@ -63,11 +63,11 @@ void discard_message(struct runtime *rt, struct worker *w, uint32_t class_index,
 void discard_log_cast(struct runtime *rt, enum discard_cause cause, mesh_bytes capability, mesh_bytes module,
                       int error);
 
-/* The first starts an account at the present counts, and the second returns the losses since then. */
+/* discard_open_account records the current counts, and discard_losses returns the losses of a kind since then. */
 void discard_open_account(struct runtime *rt, struct discard_account *account);
 uint64_t discard_losses(const struct runtime *rt, const struct discard_account *account, enum discard_kind kind);
 
-/* Implements mesh_discard_read. False: index is past the last pair of a kind and a cause. */
+/* Implements mesh_discard_read. Returns false if index is beyond the last combination of kind and cause. */
 bool discard_read(const struct runtime *rt, size_t index, mesh_discard *out);
 
 #endif

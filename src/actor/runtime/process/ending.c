@@ -1,4 +1,4 @@
-/* The outcomes of endings, and the errors that they excuse: see ending.h. */
+/* What each cause of an ending leads to, and which errors do not count as crashes during one: see ending.h. */
 #include "actor/runtime/process/ending.h"
 
 #include "actor/runtime/actor_module.h"
@@ -32,7 +32,8 @@ bool ending_has_begun(const struct runtime *rt, const struct actor *a)
     return atomic_load_explicit(&rt->stopping, memory_order_relaxed) || !atomic_load(&actor_shard(a)->held);
 }
 
-/* Whether a crash of a is a loss: its ending has begun, its capability closes, or a link shut down. */
+/* Whether the process is about to end, so that a crash now counts as a loss: its ending has begun, its capability is
+ * closing, or a linked process has ended in an orderly way. */
 static bool ending_is_near(const struct runtime *rt, struct actor *a)
 {
     const bool leaves = capability_is_closing(a->class->capability) || ending_has_begun(rt, a);
@@ -46,7 +47,7 @@ void ending_note_cast(const struct runtime *rt, const struct actor *a, struct me
         m->code = CAST_TOO_LATE;
 }
 
-/* Whether rc is an error that C handlers return in order to crash. A wrong entry shows, since the crash is a loss. */
+/* Whether C handlers typically return rc in order to crash. A wrong entry is noticed, as it causes a reported loss. */
 static bool ending_blames_program(int rc)
 {
 #define ENDING_ERROR(name, text) MESH_##name,
@@ -74,7 +75,7 @@ bool ending_excuses(const struct coroutine *c, int rc)
     if (ending_is_near(rt, a) || (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0)
         return true;
     return (rc == MESH_ESTOPPING || rc == MESH_ENOCAPABILITY) && runtime_is_leaving(rt) &&
-           !a->class->capability->supervised; /* the callee is ending with this node */
+           !a->class->capability->supervised; /* the callee is ending because this node leaves */
 }
 
 /* ---- Discards ---- */

@@ -29,7 +29,7 @@ enum { GUARD_POISONS = 0 };
 
 enum {
     GUARD_BYTES = 64,
-    GUARD_GRAIN = 8, /* AddressSanitizer can poison a range only up to a multiple of this */
+    GUARD_GRAIN = 8, /* a range that AddressSanitizer poisons must end at a multiple of this */
     GUARD_ID_SHOWN = 64,
 };
 
@@ -72,12 +72,12 @@ void guard_arm(struct actor *a)
 
 /* ---- Checking ---- */
 
-/* One run of a callback. It has a copy of the id, which lies behind the guard and may be overwritten too. */
+/* One run of a callback. It keeps a copy of the id, which follows the guard bytes and may be overwritten too. */
 struct guard_run {
     struct actor *actor;
     const char *callback;
     char id[GUARD_ID_SHOWN];
-    struct step_digest before; /* the step before the handler ran; only for a durable process */
+    struct step_digest before; /* a summary of the durable step's changes before the handler ran */
 };
 
 /* Returns the index of the first guard byte that has changed, or the guard's size if none has. */
@@ -96,9 +96,9 @@ static _Noreturn void guard_abort(const struct guard_run *run, size_t offset, co
     const struct module *module = actor_module(a);
     const size_t size = module->declared.fields != NULL ? fields_size(module->declared.fields) : module->ops.state_size;
     char id[GUARD_ID_SHOWN + 1] = "";
-    for (size_t i = 0; i < a->id_len && i < GUARD_ID_SHOWN; i++) /* an id must not control the terminal */
+    for (size_t i = 0; i < a->id_len && i < GUARD_ID_SHOWN; i++) /* replace bytes that could control a terminal */
         id[i] = (char)(run->id[i] >= ' ' && run->id[i] < 0x7f ? run->id[i] : '?');
-    /* Not fprintf: on an unbuffered stream, it takes 8 KiB of the handler's stack. */
+    /* This avoids fprintf, which takes 8 KiB of the handler's stack on an unbuffered stream. */
     char line[2 * MESH_NAME_SIZE];
     snprintf(line, sizeof line,
              "%smesh: write beyond the state of process module=\"%s\" id=\"%s\" at offset %zu (state_size is %zu), %s "
@@ -162,7 +162,7 @@ static const mesh_module *guard_begin_handler(struct guard_run *run, mesh_proces
 {
     struct coroutine *c = self->coroutine;
     const mesh_module *module = guard_begin(run, self, callback);
-    if (self->runtime->simulation != NULL && self->runtime->simulation->is_strict) /* for losses_provoke */
+    if (self->runtime->simulation != NULL && self->runtime->simulation->is_strict) /* enables losses_provoke */
         atomic_fetch_or_explicit(&self->actor->flags, ACTOR_SLOW, memory_order_relaxed);
     if (c->step != NULL)
         run->before = coroutine_step_ops(c)->digest(c->step);
@@ -189,7 +189,8 @@ static int guard_end_handler(const struct guard_run *run, const mesh_process *se
         hazard_report(c, HAZARD_COMMITTED_REFUSAL, NULL);
     if ((requests->notes & NOTED_CAST) != 0)
         hazard_report(c, HAZARD_UNSAVED_CAST, NULL);
-    const bool defers = c->current->kind == MESSAGE_CALL && ticket_is_open(c->current); /* a timer may end the wait */
+    /* A handler that defers its reply may use an unsaved timer to end the wait, so that is no hazard. */
+    const bool defers = c->current->kind == MESSAGE_CALL && ticket_is_open(c->current);
     if ((requests->notes & NOTED_TIMER) != 0 && !defers)
         hazard_report(c, HAZARD_UNSAVED_TIMER, NULL);
     return rc;
@@ -197,7 +198,7 @@ static int guard_end_handler(const struct guard_run *run, const mesh_process *se
 
 /* ---- The wrappers ---- */
 
-/* Whether a test has killed the node. It is stopped at the test's end, and then runs only terminate, to free states. */
+/* Whether a test has killed the node. Such a node runs only terminate, to free the states when the test ends. */
 static bool guard_is_killed(const mesh_process *self)
 {
     const struct simulation *test = self->runtime->simulation;

@@ -1,9 +1,9 @@
-/* Guard bytes behind the state of a process, which identify the code that writes beyond its state.
+/* Guard bytes after the state of a process, which identify the code that writes beyond its state.
  *
- * Without them an overrun usually faults later, in a neighbour. They exist only on a node with the option guard_states,
- * which checks them around each callback, and in builds with AddressSanitizer, which poisons them. Other nodes pay
- * nothing for each message: the checks are wrappers that replace a module's callbacks when it is registered. The same
- * wrappers look for the hazards that cost time to detect (hazards/hazards.h). */
+ * Without them an overrun usually faults later, in a neighbour. The bytes exist only on a node with the option
+ * guard_states, which checks them around each callback, and in builds with AddressSanitizer, which poisons them. Other
+ * nodes pay nothing for each message: the checks are wrappers that replace a module's callbacks when it is registered.
+ * The same wrappers look for the hazards that are costly to detect (hazards/hazards.h). */
 #ifndef ACTOR_RUNTIME_PROCESS_GUARD_H
 #define ACTOR_RUNTIME_PROCESS_GUARD_H
 
@@ -20,14 +20,14 @@ uint32_t guard_bytes_after(const struct runtime *rt, uint32_t state_end);
 /* Returns the number of guard bytes behind a separately allocated state (instance.h). AddressSanitizer needs none. */
 uint32_t guard_bytes_of_instance(const struct runtime *rt);
 
-/* Fills the guard of a new actor whose class has one, or of a new separate state. */
+/* Writes the pattern into the guard bytes of a new actor (which must have some) or of a separately allocated state. */
 void guard_arm(struct actor *a);
 
-/* Replaces the callbacks in ops with ones that check the guard, and call those of the module's `given`. If the guard
- * has changed, they print the module, the id and the offset to standard error, and abort. */
+/* Replaces the callbacks in ops with wrappers that check the guard bytes around the originals in module->given. If the
+ * bytes have changed, a wrapper prints the module, the id and the offset to standard error, and aborts. */
 void guard_wrap(mesh_module *ops);
 
-/* Reports, like a changed guard, a write to the library's own data between a state and its guard, and aborts. */
+/* Reports that user code has overwritten the library's data between a state and its guard bytes, and aborts. */
 _Noreturn void guard_report_overrun(struct actor *a, size_t offset);
 
 #endif

@@ -64,8 +64,8 @@ static void lru_splice(struct lru *lru, uint32_t to, uint32_t from)
     links[from].next = links[from].prev = from;
 }
 
-/* Moves the window so that it includes `now`, and returns its last tick. That is later than `now` if another thread
- * has read the clock later and taken the lock first. */
+/* Advances the window of ticks until it includes `now`, and returns its last tick. That tick is later than `now` if
+ * another thread has read the clock later but taken the lock first. */
 static uint32_t lru_advance(struct lru *lru, uint32_t now)
 {
     for (int n = 0; n < LRU_TICKS && (int32_t)(now - lru->first_tick) >= LRU_TICKS; n++)
@@ -108,10 +108,10 @@ int lru_init(struct lru *lru, uint64_t max_processes, uint64_t now_ns)
     *lru = (struct lru){0};
     if (max_processes == 0)
         return MESH_OK;
-    const uint64_t slots = max_processes + max_processes / 8 + LRU_SPARE; /* workers cache free slots */
+    const uint64_t slots = max_processes + max_processes / 8 + LRU_SPARE; /* extra, since workers cache free slots */
     lru->slots = slots < PIDS_REMOTE / 2 ? (uint32_t)slots : (uint32_t)(PIDS_REMOTE / 2);
     lru->scan_tick = lru->first_tick = (uint32_t)(now_ns >> TICK_SHIFT) - LRU_TICKS + 1;
-    lru->links = calloc((size_t)lru->slots + LRU_TICKS + 1, sizeof *lru->links); /* pages are touched lazily */
+    lru->links = calloc((size_t)lru->slots + LRU_TICKS + 1, sizeof *lru->links); /* unused pages cost no memory */
     lru->unlisted = calloc(lru->slots, sizeof *lru->unlisted);
     if (lru->links == NULL || lru->unlisted == NULL)
         return MESH_ENOMEM;
@@ -216,7 +216,7 @@ bool lru_evict(struct runtime *rt, struct worker *w)
         lru->evicting < max / 8 + LRU_EVICTING_MIN ? lru_choose(rt, (uint32_t)(now_ns >> TICK_SHIFT)) : NULL;
     if (a != NULL) {
         lru->evicting++;
-        /* Acquire-release: either this precedes the exchange in route_remove, or it sees the new pid number. */
+        /* Acquire-release: either route_remove's exchange sees this flag, or this thread sees the new pid number. */
         atomic_fetch_or_explicit(&a->flags, ACTOR_EVICTING, memory_order_acq_rel);
         number = actor_number(a);
         signal.last_use = atomic_load_explicit(&a->last_use, memory_order_relaxed);

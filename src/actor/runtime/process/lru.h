@@ -3,7 +3,7 @@
  * Processes are listed by the tick of their last recorded use. Calls do not update the lists. Instead, eviction
  * examines the oldest entry and moves it to a later list if it has been used since, in amortized constant time.
  *
- * Eviction unlists a busy process, so it is not examined again until it may have become idle. It sets `unlisted` and
+ * Eviction removes a busy process from the lists until it may have become idle. The evicting thread sets `unlisted` and
  * then reads the process's inbox and deferred replies. A thread that changes those then reads `unlisted`. All four
  * accesses are sequentially consistent, so at least one side sees the other. */
 #ifndef ACTOR_RUNTIME_PROCESS_LRU_H
@@ -21,27 +21,28 @@ struct worker;
 
 enum {
     LRU_TICKS = 4096,    /* one list per tick, nine minutes in all; older processes share one sorted list */
-    LRU_SCAN_MAX = 4096, /* entries after which an eviction settles for the oldest idle one that it has seen */
+    LRU_SCAN_MAX = 4096, /* after examining this many entries, an eviction takes the oldest idle one so far */
 };
 
 struct lru_link {
-    uint32_t next, prev; /* circular, with a head */
-    uint32_t tick;       /* the tick of the list that it is in */
+    uint32_t next, prev; /* indexes into `links`; each list is circular and has a head entry */
+    uint32_t tick;       /* the tick of the list that contains this entry */
 };
 
 struct lru {
-    struct lru_link *links; /* by pid slot, then LRU_TICKS + 1 list heads; NULL: no limit */
-    _Atomic bool *unlisted; /* by pid slot; also read without the lock */
+    struct lru_link *links; /* one per pid slot, then LRU_TICKS + 1 list heads; NULL without a process limit */
+    _Atomic bool *unlisted; /* per pid slot: the process is busy, and in no list. Also read without the lock */
     uint32_t slots;
 
     _Alignas(64) struct spin lock; /* guards the arrays above and the fields below */
-    uint32_t count;                /* listed processes */
+    uint32_t count;                /* the number of processes in the lists */
     uint32_t first_tick;           /* the oldest tick that has its own list */
     uint32_t scan_tick;            /* the lists of earlier ticks are empty */
     uint64_t evicting;             /* processes being evicted, which do not count against the limit */
 };
 
-/* Fails with MESH_ENOMEM. With max_processes 0 it allocates nothing; only lru_note_rest and lru_fini are then valid. */
+/* Initializes the lists, or fails with MESH_ENOMEM. If max_processes is 0, it allocates nothing, and only lru_note_rest
+ * and lru_fini may then be called. */
 int lru_init(struct lru *lru, uint64_t max_processes, uint64_t now_ns);
 void lru_fini(struct lru *lru);
 
@@ -49,22 +50,22 @@ void lru_fini(struct lru *lru);
 void lru_add(struct lru *lru, const struct actor *a, uint64_t now_ns);
 bool lru_remove(struct lru *lru, struct actor *a);
 
-/* The slow path of lru_note_rest. */
+/* Returns an unlisted process to the lists, as the most recently used. This is the slow path of lru_note_rest. */
 void lru_relist(struct lru *lru, uint32_t slot);
 
-/* Must follow actor_rest, and a deferred reply from another thread than the owner. The process in the pid slot may have
- * ended since. The caller holds no leaf lock. */
+/* Makes a process that may have become idle evictable again. Call it after actor_rest, and after a non-owner sends a
+ * deferred reply. The process in the pid slot may have ended since. The caller holds no leaf lock. */
 static inline void lru_note_rest(struct lru *lru, uint32_t slot)
 {
     if (slot < lru->slots && atomic_load_explicit(&lru->unlisted[slot], memory_order_seq_cst))
         lru_relist(lru, slot);
 }
 
-/* Asks the longest idle process to passivate, and subtracts it from runtime->limited. False: all are busy, or too many
- * are being evicted. w: the running worker or NULL. The caller holds no lock. */
+/* Asks the process that has been idle longest to passivate, and subtracts it from runtime->limited. Returns false if
+ * all are busy, or too many are being evicted. w is the running worker or NULL. The caller holds no lock. */
 bool lru_evict(struct runtime *rt, struct worker *w);
 
-/* Counts a process against the limit again, if it was used before its eviction. The caller cleared ACTOR_EVICTING. */
+/* Counts a process against the limit again when its eviction is cancelled. The caller has cleared ACTOR_EVICTING. */
 void lru_cancel_eviction(struct runtime *rt);
 
 #endif

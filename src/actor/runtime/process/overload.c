@@ -13,20 +13,20 @@
 enum {
     OVERLOAD_SAMPLES = 8,
     OVERLOAD_LOOK_AHEAD = 32,    /* messages examined at each end of a mailbox */
-    OVERLOAD_STEP_NS = 10000000, /* the most that counts of the time between two misses, unless a handler is longer */
+    OVERLOAD_STEP_NS = 10000000, /* caps the time counted between two misses, unless handlers take longer */
 };
 
-/* The margin is reset this often, because callers that retry at once could keep it high after the overload. */
+/* The margin is reset at this interval, because callers that retry at once could keep it high after the overload. */
 #define OVERLOAD_RESET_NS UINT64_C(30000000000)
 
 struct overload_process {
     struct overload overload;
     uint64_t began_ns; /* when the running call began; 0 if it is spared, or there is none */
-    uint64_t count;    /* samples taken so far */
+    uint64_t count;    /* the number of handler durations recorded so far */
     uint64_t took_ns[OVERLOAD_SAMPLES];
 };
 
-/* Whether a call would be answered in time. */
+/* How likely a call is to be answered in time. OVERLOAD_TIGHT means in time, but without the margin. */
 enum overload_chance { OVERLOAD_LATE, OVERLOAD_TIGHT, OVERLOAD_SAFE };
 
 static uint64_t overload_timeout_ns(const struct message *m)
@@ -47,13 +47,13 @@ static void overload_note_miss(struct overload *o, const struct message *m, uint
     o->until_ns = max_u64(o->until_ns, now_ns + overload_timeout_ns(m) + OVERLOAD_SAMPLES * handler_ns);
 }
 
-/* Whether m has a clearly longer timeout than the expired calls. The 25 % allow for variation in transit. */
+/* Whether m is exempt because its timeout is over 25 % longer than the expired calls'. That allows for transit time. */
 static bool overload_spares(const struct overload *o, const struct message *m)
 {
     return m->deadline_ns == 0 || overload_timeout_ns(m) > o->timeout_ns + o->timeout_ns / 4;
 }
 
-/* earliest_ns: when the call's handler would end. */
+/* Rates the chance that the call m is answered in time, if its handler would end at earliest_ns. */
 static enum overload_chance overload_chance_of(const struct overload *o, const struct message *m, uint64_t earliest_ns)
 {
     if (overload_spares(o, m) || m->deadline_ns >= earliest_ns + min_u64(o->margin_ns, overload_timeout_ns(m) / 2))
@@ -61,7 +61,7 @@ static enum overload_chance overload_chance_of(const struct overload *o, const s
     return m->deadline_ns >= earliest_ns ? OVERLOAD_TIGHT : OVERLOAD_LATE;
 }
 
-/* Never shed: posts, which are saved; retried calls, which have run; and an endpoint's own calls (no tenant). */
+/* Whether m may be shed. Exempt are saved posts, retried calls (which have run), and an endpoint's own calls. */
 static bool overload_may_refuse(const struct runtime *rt, const struct actor *a, const struct message *m)
 {
     return (m->once == MESSAGE_ONCE_NONE || m->once == MESSAGE_ONCE_KEY) &&
@@ -75,7 +75,7 @@ static struct overload_starts *overload_starts_of(struct worker *w, const struct
     return &worker_stats(w, class_index_of(a->class))->starts;
 }
 
-/* A first miss restarts the measurement of the load rate, because its cause may be a stall that has ended. */
+/* Records a missed start. The first miss resets the measured load rate, which a past stall may have distorted. */
 static void overload_note_missed_start(struct overload_starts *s, const struct message *m, uint64_t now_ns)
 {
     if (now_ns >= s->overload.until_ns) {
@@ -85,7 +85,7 @@ static void overload_note_missed_start(struct overload_starts *s, const struct m
     overload_note_miss(&s->overload, m, 0, now_ns);
 }
 
-/* Loads for live clients are not counted: they take turns by subject, and so do not wait in the common queue. */
+/* Loads for live clients are not counted: they are scheduled fairly by subject, outside the common queue. */
 void overload_begin_load(struct worker *w, const struct actor *a, const struct message *m)
 {
     struct overload_starts *s = overload_starts_of(w, a);
@@ -110,8 +110,8 @@ void overload_end_load(struct worker *w, const struct actor *a, const struct mes
         overload_note_missed_start(s, m, w->now_ns);
 }
 
-/* Estimates how long a new load would wait. While the store keeps up, loads end as fast as they begin, which says
- * nothing about its capacity. So the estimate is bounded by the time that a load has really taken. */
+/* Estimates how long a new load would wait. While the store keeps up, loads end as fast as they begin, so their rate
+ * says nothing about its capacity. The estimate is therefore capped at four times the latest measured wait. */
 static uint64_t overload_load_wait_ns(const struct overload_starts *s, uint64_t now_ns)
 {
     return s->loaded > 0 ? min_u64((now_ns - s->since_ns) / s->loaded * s->loading, 4 * s->took_ns) : 0;
@@ -143,7 +143,7 @@ static uint64_t overload_handler_ns(const struct overload_process *p)
     return second_ns;
 }
 
-/* Whether one of the first messages of a list is a call with a better chance. */
+/* Whether the list that begins at m has, near its start, a call whose chance is better than `chance`. */
 static bool overload_has_better(const struct overload *o, const struct message *m, uint64_t earliest_ns,
                                 enum overload_chance chance)
 {

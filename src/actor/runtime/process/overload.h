@@ -1,14 +1,14 @@
-/* Load shedding. A process that is offered more than it can handle would always run the call that is about to expire,
+/* Load shedding. A process that gets more calls than it can handle would always run the call that is about to expire,
  * and so answer none in time. Instead it refuses a call that will probably be late, in favour of one that will not.
  *
- * Shedding begins only when a call has expired, and spares calls with longer timeouts. So a backlog that is answered in
- * time sees none, even beside an impatient caller. While shedding lasts, a call needs as much time as recent handlers
- * have taken, plus a margin for what the process cannot measure: its commit, and the way to a remote caller. The margin
- * grows only while calls keep missing, so a process that is catching up after a stall has almost none. Shedding ends
- * when no call has missed for about one timeout.
+ * Shedding begins only when a call has expired, and spares calls with longer timeouts. So callers that are answered in
+ * time are not refused because of an impatient one. While shedding lasts, a call must have as much time left as recent
+ * handlers took, plus a margin for delays that the process cannot measure: its commit, and the reply's trip to a remote
+ * caller. The margin grows only while calls keep *missing* (expiring or being refused), so it stays small in a process
+ * that is catching up after a stall. Shedding ends when no call has missed for about one timeout.
  *
- * The calls that start the processes of a class are judged in the same way on each worker. They need the time until
- * the earlier loads have ended.
+ * Each worker applies the same rule to the calls that start the processes of a class. Such a call must have enough time
+ * left for the earlier loads from the store to finish.
  *
  * All functions run on the coroutine that owns the actor. */
 #ifndef ACTOR_RUNTIME_PROCESS_OVERLOAD_H
@@ -21,7 +21,7 @@ struct actor;
 struct message;
 struct worker;
 
-/* A period in which calls *miss*: they expire, or are refused. */
+/* A period of load shedding, during which calls *miss*: they expire, or are refused. */
 struct overload {
     uint64_t until_ns;  /* when the period ends, unless another call misses */
     uint64_t missed_ns; /* when the last call missed */
@@ -30,7 +30,7 @@ struct overload {
     uint64_t reset_ns;   /* when margin_ns and timeout_ns start from zero again */
 };
 
-/* The starts of one class on one worker. Zeroed at first. */
+/* Tracks how fast one worker loads the states of one class's starting processes. It is initially zeroed. */
 struct overload_starts {
     struct overload overload;
     uint32_t loading; /* loads that have not ended */
@@ -39,14 +39,14 @@ struct overload_starts {
     uint64_t took_ns; /* the time from the latest call to the end of its load */
 };
 
-/* Records that the call m has expired in a's mailbox or handler. A process that has started then leaves the fast path,
- * and gets relations->overload. */
+/* Records that the call m has expired in a's mailbox or handler. If the process has started and has more messages, it
+ * begins to shed load: it leaves the fast path, and relations->overload is allocated. */
 void overload_note_expired(struct worker *w, struct actor *a, const struct message *m);
 
-/* Whether to refuse the call m, which a is about to handle. a has not started, or has relations->overload. */
+/* Whether to refuse the call m, which a is about to handle. Only if a has not started or has relations->overload. */
 bool overload_refuses(struct worker *w, struct actor *a, const struct message *m);
 
-/* Call it after each message of a process that has relations->overload, which it frees once shedding has ended. */
+/* Call it after each message of a process with relations->overload. It frees that record once shedding has ended. */
 void overload_after_message(struct worker *w, struct actor *a);
 
 /* Call these before and after loading a's state for the message m. */

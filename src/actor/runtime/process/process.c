@@ -33,8 +33,8 @@
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 
-/* Returns the time at which a long handler counts as having changed its state. If the node was paused meanwhile, the
- * state must not look later than the changes that other nodes made. */
+/* Returns the time to record for a long handler's change of the state: its end, or its start if the lease lapsed
+ * meanwhile. After a pause of this node, the state must not look newer than the changes that other nodes have made. */
 static OFF_PATH uint64_t process_changed_ns(struct runtime *rt, uint64_t began_ns, uint64_t now_ns)
 {
     return lease_has_lapsed(&rt->lease, began_ns, now_ns) ? began_ns : now_ns;
@@ -49,7 +49,7 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
     c->current = NULL;
     const uint64_t now_ns = worker_clock(w), took_ns = now_ns - began_ns;
     w->turns += 1 + (uint32_t)min_u64(took_ns / TURNS_EACH_NS, TURNS_MAX - 1);
-    const size_t bucket = histogram_add(&stats->handler_ns, took_ns); /* safe: c is back on its worker */
+    const size_t bucket = histogram_add(&stats->handler_ns, took_ns); /* safe to write: c has its worker again */
     const bool is_long = __builtin_expect(bucket >= histogram_bucket((uint64_t)1 << TICK_SHIFT), 0);
     const uint64_t used_ns = is_long ? process_changed_ns(w->runtime, began_ns, now_ns) : now_ns;
     atomic_store_explicit(&a->last_use, (uint32_t)(used_ns >> TICK_SHIFT), memory_order_relaxed);
@@ -57,7 +57,7 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
     return rc;
 }
 
-/* Counters are updated before user_begin, after which another thread may own the worker. */
+/* Runs handle_call. It updates the counters first, because another thread may take the worker during user code. */
 static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
                                     mesh_term term, bool inherits_deadline)
 {
@@ -68,7 +68,7 @@ static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struc
     void *state = actor_state(a);
     c->interrupted = c->has_replied = false;
     c->current = m;
-    c->deadline_ns = inherits_deadline ? m->deadline_ns : 0; /* see message_inherited_deadline_ns */
+    c->deadline_ns = inherits_deadline ? m->deadline_ns : 0; /* nested calls inherit this deadline */
     stats_count(stats, COUNT_CALLS);
     callback_enter(w, c, IN_HANDLER);
     const int rc = __builtin_expect(ops->handle_call != NULL, 1) ? ops->handle_call(&c->self, state, from, term)
@@ -128,7 +128,7 @@ static OFF_PATH int process_note_failure(struct coroutine *c, const struct messa
     return rc;
 }
 
-/* The result of a handler whose step is void or rolled back is an error, so that process_crash discards the step. */
+/* Returns a handler's result, or an error if its step is void or rolled back, so that the step is discarded. */
 static ON_PATH int process_result_of(struct coroutine *c, const struct message *m, const mesh_term *term, int rc)
 {
     if (__builtin_expect(c->step != NULL, 0) && (c->step->void_error != MESH_OK || c->self.requests.roll_back))
@@ -136,8 +136,8 @@ static ON_PATH int process_result_of(struct coroutine *c, const struct message *
     return __builtin_expect(rc == MESH_OK, 1) ? rc : process_note_failure(c, m, term, rc);
 }
 
-/* Whether a partition is in progress, and the process has not yet run in the current interval (state_ops.baseline). A
- * lost node may never return, so the intervals grow from a second to at most an eighth of the partition's age. */
+/* Whether state_ops.baseline is due: the cluster is partitioned, and the process has not run in the current interval. A
+ * lost node may never return, so the intervals grow from a second to an eighth of the partition's age. */
 static ON_PATH bool process_needs_baseline(const struct worker *w, struct actor *a)
 {
     enum { PROCESS_BASELINE_MIN_TICKS = 8, PROCESS_BASELINE_FRACTION = 8 };
@@ -159,8 +159,8 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
         w = c->worker;
     }
     const bool only_read = c->self.requests.access == ACCESS_NONE || c->self.requests.access == ACCESS_READS;
-    c->self.requests.access =
-        only_read && !m->conflict ? ACCESS_UNDECLARED : ACCESS_WRITES; /* a merge may replace the state */
+    /* A merge always counts as a write, because it may replace the state. */
+    c->self.requests.access = only_read && !m->conflict ? ACCESS_UNDECLARED : ACCESS_WRITES;
     callback_mark_step(c);
     if (m->kind == MESSAGE_CALL)
         return process_result_of(
@@ -168,12 +168,13 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     return process_result_of(c, m, &term, process_run_one_way(w, c, a, m, term));
 }
 
-/* Whether a handler's error does not crash the process. MESH_EREPLIED only means that a caller gave up. An interrupted
- * process fails just its message, and keeps its state for its end; a durable one discards its step. */
+/* Returns true if a handler's error does not crash the process. That holds for MESH_EREPLIED (the caller gave up) and,
+ * in a non-durable process, for a client's bad value or an interruption by an ending. Then only the message fails, and
+ * the state is kept. A durable process discards its step instead. */
 static OFF_PATH bool process_excuse(struct coroutine *c, struct actor *a, struct message *m, int rc)
 {
     const mesh_term term = payload_term(&m->body);
-    (void)process_note_failure(c, m, &term, rc); /* the fast path has not noted it yet */
+    (void)process_note_failure(c, m, &term, rc); /* the fast path has not recorded the failure yet */
     if (!a->class->durable && bad_value_fail_message(c, m, rc))
         return true;
     if (a->class->durable || !ending_excuses(c, rc))
@@ -183,7 +184,8 @@ static OFF_PATH bool process_excuse(struct coroutine *c, struct actor *a, struct
     process_log(c->self.runtime, MESH_LOG_WARN, "handler interrupted; its state is kept", a,
                 process_reason_of(c, rc, space));
     process_discard(c->worker, a->class, m, is_lost ? DISCARD_INTERRUPTED : DISCARD_EXCUSED, is_lost ? rc : MESH_OK);
-    c->self.requests.stop = c->self.requests.stop && actor_is_tentative(a); /* a failed handler deletes no state */
+    /* Cancel a requested stop, unless the process is tentative: a failed handler must not delete a state. */
+    c->self.requests.stop = c->self.requests.stop && actor_is_tentative(a);
     if (m->kind == MESSAGE_CALL)
         ticket_fail(c->self.runtime, c->worker, m, MESH_ENOREPLY, (mesh_term){0});
     return true;
@@ -207,7 +209,7 @@ __attribute__((noinline)) static enum fate process_checkpoint_or_stop(struct cor
     return process_end(c, &e);
 }
 
-/* Tests `stop` and `checkpoint` with one instruction. `forget` needs no test, because it implies `stop`. */
+/* Whether the handler wants a stop or a checkpoint, in one comparison. `forget` implies `stop`, so it needs no test. */
 static ON_PATH bool process_has_requests(const struct coroutine *c)
 {
     static const struct process_requests none;
@@ -276,7 +278,7 @@ static ON_PATH bool process_is_overloaded(const struct actor *a)
     return a->relations != NULL && a->relations->overload != NULL;
 }
 
-/* Refuses a call that would be late. */
+/* Refuses a call that the overloaded process would answer too late. */
 static OFF_PATH enum fate process_shed(struct worker *w, struct actor *a, struct message *m)
 {
     struct runtime *rt = w->runtime;
@@ -293,8 +295,8 @@ static bool process_is_routable(const struct message *m)
     return message_has_trait(m, IS_REQUEST) && !m->by_pid && !m->conflict;
 }
 
-/* Refuses or defers a request that would start the process while there is no capacity for its load. Only a call is
- * refused: a cast has been accepted, and its sender could not learn of it. False: the process starts now. */
+/* Refuses or delays a request that would start the process while there is no capacity to load it. A cast is never
+ * refused, since its sender could not be told. Returns false if the process may start now. */
 static OFF_PATH bool process_delay_start(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
                                          enum fate *fate)
 {
@@ -318,8 +320,8 @@ static void process_reroute(struct runtime *rt, struct worker *w, struct actor *
         process_refuse(rt, w, a->class, m, error, term_nil());
 }
 
-/* Diverts a request while the shard waits for states from another node. The requests behind it follow at once, or they
- * would overtake it when the pause ends. False: the message is handled anyway. */
+/* Reroutes a request while the shard waits for states from another node. The requests behind it are rerouted too, or
+ * they would overtake it when the pause ends. Returns false if m must be handled here anyway. */
 __attribute__((noinline, cold)) static bool process_divert_paused(struct runtime *rt, struct worker *w, struct actor *a,
                                                                   struct message *m)
 {
@@ -347,8 +349,8 @@ void process_put_back(struct coroutine *c, struct actor *a, struct message *m)
     actor_put_first(a, m);
 }
 
-/* Whether m would run a handler of a process that the cluster places. A process that has not started, in a shard that
- * is not held, only passes its messages on. */
+/* Whether m needs the node's lease (lease.h), because it would run a handler of a process that the cluster places. A
+ * process that has not started, in a shard that this node does not hold, only forwards its messages. */
 static OFF_PATH bool process_needs_lease(struct actor *a, const struct message *m)
 {
     const bool is_superseded = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0;
@@ -358,7 +360,7 @@ static OFF_PATH bool process_needs_lease(struct actor *a, const struct message *
     return !actor_is_fresh(a) || shard_is_held(a->class->capability, a->shard);
 }
 
-/* Stalls the process, or disposes of m if it is superseded. */
+/* Makes the process wait for the lease with m queued. A superseded process reroutes or rejects m instead. */
 static OFF_PATH enum fate process_handle_unleased(struct worker *w, struct coroutine *c, struct actor *a,
                                                   struct message *m)
 {
@@ -369,7 +371,7 @@ static OFF_PATH enum fate process_handle_unleased(struct worker *w, struct corou
     }
     if (!process_is_routable(m))
         return process_reject_stale_pid(rt, w, a, m);
-    /* Until a release closes the mailbox, the cluster routes m back here. So no release may wait for replies. */
+    /* The cluster routes m back here until a release closes the mailbox, so the release must not wait for replies. */
     if (actor_has_deferred(a))
         deferred_reply_retry_releases(rt, w, a, NULL);
     if (actor_is_overdue(a) && actor_has_transfers(a)) /* a release that waits for fetches has reopened the mailbox */
@@ -384,7 +386,7 @@ enum {
         ACTOR_PHASE | ACTOR_PAUSED | ACTOR_SLOW | ACTOR_COMPARES | ACTOR_SUPERSEDED | ACTOR_ENDING | ACTOR_CLOSED
 };
 
-/* A post never expires: behind slow handlers, a resent copy would be just as late. */
+/* Whether a call is past its deadline. A post never expires: behind slow handlers, a resent copy would be as late. */
 static ON_PATH bool process_call_has_expired(const struct worker *w, const struct message *call)
 {
     return w->now_ns > call->deadline_ns && call->deadline_ns != 0 && call->once != MESSAGE_ONCE_POST;
@@ -393,7 +395,7 @@ static ON_PATH bool process_call_has_expired(const struct worker *w, const struc
 static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struct message *m)
 {
     m->pid = actor_number(a);
-    if (m->waiter == WAITER_COROUTINE) /* otherwise another thread may be reading m->local */
+    if (m->waiter == WAITER_COROUTINE) /* for other waiters, another thread may be reading m->local */
         m->local = m->home == w;
 }
 
@@ -412,7 +414,7 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
         if (m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY)
             return process_apply_requests(c, a, a->class->state_ops->handle(c, a, m));
     }
-    if (__builtin_expect(!message_has_trait(m, IS_ORDINARY), 0)) /* a signal: it may run init, but no handler */
+    if (__builtin_expect(!message_has_trait(m, IS_ORDINARY), 0)) /* signals have their own dispatcher */
         return process_apply_requests(c, a, process_handle_signal(rt, w, c, a, m));
     if (m->kind == MESSAGE_CALL)
         process_accept_call(w, a, m);
@@ -424,11 +426,11 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
     return process_after_handler(rt, c, a, m, rc);
 }
 
-/* Copies the caller's init_arg into a call that bypassed the mailbox, since it may still start an activation. */
+/* Copies the caller's init_arg into a call that bypassed the mailbox, since the call may yet start an activation. */
 static int process_copy_init_arg(const struct worker *w, struct message *m)
 {
     if (m->home != w || m->coroutine == NULL || m->init_arg.data != NULL)
-        return MESH_OK; /* any init_arg was copied in an earlier pass */
+        return MESH_OK; /* there is nothing to copy, or an earlier pass has copied it */
     const mesh_term init_arg = m->coroutine->on_route->init_arg;
     return init_arg.data != NULL ? payload_set_slow(&m->init_arg, init_arg) : MESH_OK;
 }
@@ -480,7 +482,7 @@ enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, 
     return process_dispatch(c, a, m);
 }
 
-/* Out of line: the span would make the frame of every call larger. */
+/* Runs process_admit in a tracing span. Not inlined, because the span would enlarge the stack frame of every call. */
 __attribute__((noinline)) static enum fate process_admit_traced(struct worker *w, struct coroutine *c, struct actor *a,
                                                                 struct message *m)
 {
@@ -491,7 +493,7 @@ __attribute__((noinline)) static enum fate process_admit_traced(struct worker *w
     return fate;
 }
 
-/* Whether process_admit would only run the message's handler. */
+/* Whether m may take the fast path, because process_admit would do nothing but run its handler. */
 static ON_PATH bool process_is_plain(struct worker *w, struct actor *a, const struct message *m)
 {
     if (__builtin_expect((atomic_load_explicit(&a->flags, memory_order_relaxed) & PROCESS_UNUSUAL) != 0 || m->traced ||
@@ -523,7 +525,7 @@ static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, str
         fate = process_apply_requests(c, a, fate);
         if (fate == ACTOR_KEPT && process_is_overloaded(a))
             overload_after_message(c->worker, a);
-        assert(!c->self.requests.forget); /* only a durable process can set it */
+        assert(!c->self.requests.forget); /* only a durable process can request this */
     }
     assert(!process_has_requests(c));
     if (CHECKED_BUILD)
@@ -558,12 +560,12 @@ static ON_PATH bool process_yield(struct worker *w, struct actor *a, uint32_t co
     return a->pending == NULL && process_follow_callers(w, a);
 }
 
-/* Returns the next message, or NULL after giving up ownership. */
+/* Returns the process's next message. Returns NULL after giving up ownership, if it is idle or has to yield. */
 static ON_PATH struct message *process_next(struct worker *w, struct actor *a, uint32_t count, uint64_t began_ns)
 {
     for (;;) {
         const bool waits = process_has_messages(a);
-        /* Handle at least one message, so that a stolen process does not go straight back. */
+        /* Yield only after at least one message, so that a stolen process does not return to its old worker at once. */
         if (waits && count > 0 && process_yield(w, a, count, began_ns))
             return NULL;
         struct message *m = waits ? actor_next_on(a, w) : call_batch_take_for(w, a);

@@ -28,10 +28,10 @@ mesh_term process_exit_reason(const struct message *m, uint8_t space[MESSAGE_INL
 /* Whether an exit reason is :normal, :shutdown or {:shutdown, _}. */
 bool process_reason_is_normal(mesh_term reason);
 
-/* The rest is for process_*.c and the implementations of state_ops.h. a is the process that c runs. Reload c->worker
- * after any function that runs user code. */
+/* The remaining functions are for process_*.c and the implementations of state_ops.h. In each, a is the process that c
+ * runs. Read c->worker again after any function that runs user code. */
 
-/* Refuses, diverts or delays m, or else dispatches it, in a step if the process is durable. Consumes m. */
+/* Consumes m: refuses, reroutes or delays it, or else dispatches it (within a step, if the process is durable). */
 enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, struct message *m);
 
 /* Starts the process if necessary, and handles and consumes a message that was admitted. */
@@ -40,7 +40,7 @@ enum fate process_dispatch(struct coroutine *c, struct actor *a, struct message 
 /* Returns m to the front of the mailbox. */
 void process_put_back(struct coroutine *c, struct actor *a, struct message *m);
 
-/* Removes an actor that has not started and has no messages, after one was dropped. */
+/* Call it after dropping a message. It removes the actor if that has not started and has no other messages. */
 enum fate process_keep_or_remove(struct runtime *rt, struct worker *w, struct actor *a);
 
 /* Runs the handler for m (a call, cast, info or conflict), passing `term` as the message, and returns its result. */
@@ -52,15 +52,15 @@ int process_run_client_call(struct coroutine *c, struct actor *a, struct message
 /* Acts on the handler's result rc and on its requests, and consumes m. */
 enum fate process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc);
 
-/* Handles and consumes a signal (see IS_ORDINARY). */
+/* Handles and consumes a signal, which is any message without the trait IS_ORDINARY. */
 enum fate process_handle_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                 struct message *m);
 
-/* Applies the queued changes to the links and monitors of an ending process, so that exactly the current ones get its
- * reason. The other messages stay in the mailbox, in order. fails_calls: queued calls get it too. Owner only. */
+/* Applies an ending process's queued changes of links and monitors, so that exactly the current ones are notified.
+ * Other messages stay queued, in order. fails_calls says that the queued calls will fail too. Owner only. */
 void process_take_relations(struct runtime *rt, struct worker *w, struct actor *a, bool fails_calls);
 
-/* Answers a request of OTP's sys (sys.c). */
+/* Answers a system message of OTP's sys module, such as get_state. Defined in sys.c. */
 void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request);
 
 static inline bool process_has_messages(const struct actor *a)
@@ -68,7 +68,7 @@ static inline bool process_has_messages(const struct actor *a)
     return a->pending != NULL || atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_RUNNING;
 }
 
-/* Re-enters the runtime after user code, and releases the results and the scratch that it left. */
+/* Re-enters the runtime after user code, and frees the call results and scratch memory that the code has left. */
 static inline struct worker *process_after_user(struct coroutine *c)
 {
     struct worker *w = user_end(c);
@@ -77,7 +77,7 @@ static inline struct worker *process_after_user(struct coroutine *c)
     return w;
 }
 
-/* Whether a process may be passivated. has_timed_out: as for state_ops.is_busy. Owner only. */
+/* Whether a process may be passivated. has_timed_out says that the only reason is its idle timeout. Owner only. */
 bool process_is_idle(struct runtime *rt, struct actor *a, bool has_timed_out);
 
 #endif

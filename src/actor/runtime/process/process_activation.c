@@ -59,13 +59,13 @@ void process_log(struct runtime *rt, mesh_log_level level, const char *text, str
 
 /* ---- Starting ---- */
 
-/* A restarted actor repeats the checks that were made when it was created. The quarantine is always checked, because
- * the actor may have been created for housekeeping. */
+/* Checks whether the process may start now. A restarting actor repeats the checks that were made at its creation. The
+ * quarantine is always checked, because the actor may have been created only for housekeeping. */
 static int process_may_start(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m)
 {
     if (quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m) != NULL)
         return MESH_EBACKOFF;
-    if (actor_phase_of(a) == PHASE_NEW && !m->by_pid) /* a signal by pid has no init_arg, so it is checked below */
+    if (actor_phase_of(a) == PHASE_NEW && !m->by_pid) /* a message by pid has no init_arg, so it is checked below */
         return MESH_OK;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
@@ -99,7 +99,7 @@ static int process_restore(struct coroutine *c, struct actor *a, const struct me
     return rc;
 }
 
-/* Not inlined, like the other starts and ends: their buffers would enlarge the frame of every call. */
+/* This and the functions that end a process are not inlined: their buffers would enlarge every call's stack frame. */
 __attribute__((noinline)) int process_start(struct coroutine *c, struct actor *a, struct message *m,
                                             const mesh_term *snapshot)
 {
@@ -142,7 +142,7 @@ void process_discard(struct worker *w, const struct class *class, const struct m
         discard(m->runtime, w, DISCARD_STATE, DISCARD_CONFLICT);
     } else if (m->kind != MESSAGE_CAST) {
         discard(m->runtime, w, m->kind == MESSAGE_CALL ? DISCARD_REPLY : DISCARD_INFO, cause);
-    } else if (m->once != MESSAGE_ONCE_POST) { /* a post is sent again */
+    } else if (m->once != MESSAGE_ONCE_POST) { /* a post is not lost, because its sender repeats it */
         discard(m->runtime, w, DISCARD_CAST, cause);
         if (error != MESH_OK)
             discard_log_cast(m->runtime, cause, class->capability_name, class->module_name, error);
@@ -202,14 +202,14 @@ static int process_error_behind(const struct message *m, int error)
 /* How to refuse or forward a message that an ending process leaves behind. */
 struct process_refusal {
     const struct class *class;
-    mesh_bytes id; /* a copy of the process's id; data is NULL without a cluster */
+    mesh_bytes id; /* a copy of the process's id, for forwarding; data is NULL outside a cluster */
     mesh_term reason;
     int error;
     enum discard_cause cause;
     bool moves;
 };
 
-/* Refuses m, except that a request follows a moved process, and a conflicting state returns to the cluster. */
+/* Refuses m. But a request is forwarded if its process has moved, and a conflicting state goes back to the cluster. */
 static OFF_PATH void process_refuse_or_pass_on(struct worker *w, struct message *m, struct process_refusal how)
 {
     struct runtime *rt = w->runtime;
@@ -221,7 +221,7 @@ static OFF_PATH void process_refuse_or_pass_on(struct worker *w, struct message 
     }
     if (how.id.data != NULL && how.moves && wanted && !m->by_pid) {
         const struct route r = {.class = (struct class *)how.class, .id = how.id, .message = m, .permit = 1};
-        if (m->gated) /* drop the gate of the step whose start was refused */
+        if (m->gated) /* release the gate of the durable step whose start was refused */
             how.class->state_ops->release_gate(m->gate);
         m->gated = false;
         how.error = rt->routing.take(rt->routing.context, w, &r);
@@ -299,7 +299,7 @@ void process_lost(struct runtime *rt, struct actor *a, mesh_term reason)
     process_notify_exit(rt, NULL, a, reason);
 }
 
-/* Removes the actor, and then refuses the message that has failed and those of the list `refused`. */
+/* Removes the actor, and then refuses or forwards e->failed and the messages in the list `refused`. */
 static OFF_PATH enum fate process_remove_and_refuse(struct coroutine *c, const struct process_ending *e, int error,
                                                     struct message *refused, enum discard_cause cause)
 {
@@ -309,14 +309,14 @@ static OFF_PATH enum fate process_remove_and_refuse(struct coroutine *c, const s
                                   e->reason, error != MESH_OK ? error : MESH_ECRASHED,
                                   cause,     .moves = error == MESH_EMOVED};
     const bool is_overdue = actor_is_overdue(a);
-    /* Count as a caller, so that a stop which sees the removal waits until the losses are counted. */
+    /* Count this thread in rt->callers, so that a stop which sees the removal waits until the losses are counted. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_relaxed);
     if (rt->routing.take != NULL)
         how.id.data = must_copy(actor_id(a), a->id_len);
     const enum fate fate = route_remove(rt, c->worker, a) ? ACTOR_GONE : ACTOR_KEPT;
     if (e->failed != NULL)
         process_refuse_or_pass_on(c->worker, e->failed, how);
-    how.moves = how.moves || (error == MESH_ECRASHED && is_overdue); /* overdue: queued requests follow it */
+    how.moves = how.moves || (error == MESH_ECRASHED && is_overdue); /* forward an overdue process's requests */
     for (struct message *m; (m = refused) != NULL;) {
         refused = (struct message *)m->item.next;
         how.error = process_error_behind(m, error);
@@ -359,7 +359,7 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     if (kind->on_dropped != NULL)
         kind->on_dropped(rt, a, e->failed, refused);
     if (rule->error != MESH_ECRASHED && actor_has_deferred(a))
-        process_notify_links(rt, w, a, e->reason); /* first, so a linked caller is marked before its call fails */
+        process_notify_links(rt, w, a, e->reason); /* first, so a linked caller is interrupted before its call fails */
     deferred_reply_fail_all(rt, w, a);
     process_notify_exit(rt, w, a, e->reason);
     if (!dormant)
@@ -485,15 +485,16 @@ struct process_ending process_note_crash(struct coroutine *c, struct message *m,
         e.failed = m;
         return e;
     }
+    /* A cast that has crashed counts as discarded only if the process saves no state whose loss would count. */
     if ((e.cause == ENDING_INTERRUPTED_STEP || e.cause == ENDING_LINK_ENDED) && message_has_trait(m, IS_ORDINARY))
         process_discard(c->worker, class, m, DISCARD_INTERRUPTED, MESH_ESTOPPING);
-    else if (m->conflict || (class->state_ops->put == NULL && m->kind == MESSAGE_CAST)) /* else its state is counted */
+    else if (m->conflict || (class->state_ops->put == NULL && m->kind == MESSAGE_CAST))
         process_discard(c->worker, class, m, ending_mailbox_cause(c, e.cause, MESH_ECRASHED), MESH_OK);
     message_finish(c->self.runtime, c->worker, m);
     return e;
 }
 
-/* Whether the next holder of the shard may repeat a start that has failed. */
+/* Whether a failed start may be repeated on the node that holds the shard next. */
 static bool process_may_start_elsewhere(const struct coroutine *c)
 {
     const struct actor *a = c->self.actor;
@@ -524,7 +525,7 @@ struct process_ending process_note_failed_start(struct coroutine *c, struct mess
     }
     const bool was_interrupted =
         rc == MESH_EINIT && (c->self.requests.notes & NOTED_FAILURE) != 0 && ending_excuses(c, c->refused);
-    if (was_interrupted) /* links that it has made must see an orderly end */
+    if (was_interrupted) /* the processes that init or restore has linked to must see an orderly end */
         e.reason = process_atom_term("shutdown", space);
     return e;
 }

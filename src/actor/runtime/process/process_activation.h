@@ -1,6 +1,6 @@
 /* Start and end of an activation of a process, and the notification of its callers, monitors and links.
  *
- * Unless noted, these run inside the runtime on c, the coroutine of the process a. Reload c->worker afterwards. */
+ * Unless noted, these run inside the runtime on c, the coroutine of the process a. Read c->worker again afterwards. */
 #ifndef ACTOR_RUNTIME_PROCESS_PROCESS_ACTIVATION_H
 #define ACTOR_RUNTIME_PROCESS_PROCESS_ACTIVATION_H
 
@@ -23,18 +23,18 @@ struct runtime;
 struct wait_group;
 struct worker;
 
-/* A callback for the worker of an ending process, if the process is suspended at or after at_ns. It must not block. */
+/* A callback that the worker runs if an ending process is still suspended at at_ns or later. It must not block. */
 struct process_alarm {
-    uint64_t at_ns; /* 0: it has fired, or is cancelled */
+    uint64_t at_ns; /* 0 once the alarm has fired or is cancelled */
     void (*fire)(struct process_alarm *alarm);
 };
 
 /* How a process ends. */
 struct process_ending {
     enum ending_cause cause;
-    mesh_term reason; /* for terminate, monitors, links */
+    mesh_term reason; /* the exit reason, which terminate, monitors and links get */
     bool started;     /* init or restore has succeeded, so terminate must run */
-    int refusal;      /* ENDING_REFUSED_START: the error for the queued messages, in place of the table's */
+    int refusal;      /* for ENDING_REFUSED_START: the queued messages' error, overriding ending_rules */
     /* Called after monitors and links are notified, and before the actor leaves the id table. May be NULL. */
     void (*before_removal)(const struct process_ending *e);
     struct wait_group *group;    /* the wait group of a release, which counts the process as pending; or NULL */
@@ -42,19 +42,19 @@ struct process_ending {
     struct process_alarm *alarm; /* fires if the ending is still suspended at its time; or NULL */
 };
 
-/* Runs init or restore for the activation's first message m, unless it is a MESSAGE_FORGET. MESH_EINIT: the module
- * failed. MESH_EEXISTS: m is an outdated MESSAGE_WAKE. Other errors: the process may not start here now. After an
- * error, call process_fail_start. snapshot: replaces the saved state, or is NULL. */
+/* Runs init or restore for the activation's first message m, unless m is a MESSAGE_FORGET. snapshot, if not NULL,
+ * replaces the saved state. Returns MESH_EINIT if the module failed, MESH_EEXISTS if m is an outdated MESSAGE_WAKE, or
+ * another error if the process may not start here now. After an error, call process_fail_start. */
 int process_start(struct coroutine *c, struct actor *a, struct message *m, const mesh_term *snapshot);
 
-/* The part of process_start that runs init. Returns its result. */
+/* Runs the module's init for the first message m, and returns its result. This is a part of process_start. */
 int process_run_init(struct coroutine *c, struct actor *a, const struct message *m);
 
 enum replacement { REPLACE_RELOAD, REPLACE_UNDO, REPLACE_MERGE };
 
-/* Terminates the state of a running process, and gives it one that restore makes from the snapshot. It keeps its pid,
- * relations, names and timers. v: the version to which a reload switches; otherwise NULL. After an error, a reload has
- * left the old state in place, and in the other cases the activation must end. */
+/* Replaces the state of a running process with one restored from the snapshot, and terminates the old state. The pid,
+ * relations, names and timers stay. v is the version to which a reload switches, or else NULL. After an error, a reload
+ * leaves the old state in place, and in the other cases the activation must end. */
 int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacement why, struct module_version *v);
 
 /* Empties the mailbox into a list, oldest first. Owner only. */
@@ -63,30 +63,31 @@ struct message *process_take_mailbox(struct actor *a);
 /* Ends the activation. Callers are notified last, so that their next request finds the next activation. */
 enum fate process_end(struct coroutine *c, const struct process_ending *e);
 
-/* Calls process_end for an idle process whose state is saved. */
+/* Ends an idle process by passivation. The caller has already saved its state. */
 enum fate process_end_passivated(struct coroutine *c);
 
-/* Deletes the saved state and calls process_end, for the MESSAGE_FORGET m, which is consumed. */
+/* Handles and consumes the MESSAGE_FORGET m: deletes the saved state, and ends the process. */
 enum fate process_end_forgotten(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
-/* Calls process_end after the handler of m has returned the error rc. Consumes m, which may be NULL. */
+/* Ends the process because the handler of m has returned the error rc. Consumes m, which may be NULL. */
 enum fate process_crash(struct coroutine *c, struct message *m, int rc);
 
-/* Calls process_end after a failed start. m and the queued messages fail with rc. */
+/* Ends the process after process_start has returned the error rc, and fails or forwards m and the queued messages. */
 enum fate process_fail_start(struct coroutine *c, struct message *m, int rc);
 
-/* The first halves of process_crash and process_fail_start: they report the failure, and return an ending with m. */
+/* These report a crash or a failed start, and return the ending for the caller to pass to process_end. They take m. */
 struct process_ending process_note_crash(struct coroutine *c, struct message *m, int rc, uint8_t space[MESSAGE_INLINE]);
 struct process_ending process_note_failed_start(struct coroutine *c, struct message *m, int rc,
                                                 uint8_t space[MESSAGE_INLINE]);
 
-/* Returns the ending of a durable step whose callback has returned rc, for an error that ending_excuses. */
+/* Logs that an ending has interrupted a durable step (ending_excuses accepts rc), and returns how the process ends. */
 struct process_ending process_note_interruption(struct coroutine *c, int rc, uint8_t space[MESSAGE_INLINE]);
 
-/* Logs and traces a crash. If it fails the queued calls, it also counts towards the back-off. */
+/* Logs and traces a crash. A crash that fails the queued calls also counts towards the restart back-off. */
 void process_report_crash(struct coroutine *c, const struct process_ending *e);
 
-/* Queues a signal first in an ending process's mailbox, so that it restarts. body must be static. False: no memory. */
+/* Puts a signal at the front of an ending process's mailbox, so that the process restarts. body must be static. Returns
+ * false if there is no memory. */
 bool process_wake_next(struct coroutine *c, enum message_kind kind, mesh_term body);
 
 /* Consumes a message without handling it, and notifies its sender if possible. w: the running worker or NULL. */
@@ -101,7 +102,7 @@ void process_refuse_for(enum discard_cause cause, struct worker *w, const struct
 void process_discard(struct worker *w, const struct class *class, const struct message *m, enum discard_cause cause,
                      int error);
 
-/* Notifies the waiting callers, monitors and links of a process that got a fatal signal. Plain thread. */
+/* Notifies the callers, monitors and links of a process that got a fatal signal. Runs on a plain thread. */
 void process_lost(struct runtime *rt, struct actor *a, mesh_term reason);
 
 /* ---- Reasons ---- */

@@ -9,11 +9,11 @@
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/runtime.h"
 
-/* The parts of a process that belong to one of its two states. */
+/* The parts of a process that are swapped when it switches between its old and its new state. */
 struct process_side {
     struct module_version *version;
     void *state;
-    mesh_term *unknown_fields; /* typed_state.h */
+    mesh_term *unknown_fields; /* restored fields that the module does not know: typed_state.h */
 };
 
 /* Swaps in another version and state, and returns the previous ones. */
@@ -28,7 +28,7 @@ static struct process_side process_exchange(struct actor *a, struct process_side
     return previous;
 }
 
-/* Restores the new state beside the old one, which is terminated only on success, and otherwise stays. */
+/* Restores the new state while the old one still exists. Terminates the old one on success, and otherwise keeps it. */
 static int process_replace_beside(struct coroutine *c, mesh_term snapshot, struct module_version *v, mesh_term reason)
 {
     struct actor *a = c->self.actor;

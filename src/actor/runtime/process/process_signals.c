@@ -24,7 +24,7 @@
 
 /* ---- Signals that become infos ---- */
 
-/* Reads the pid that a DOWN or EXIT is about. */
+/* Reads the pid of the process that a DOWN or EXIT message is about. */
 static void process_read_subject(struct runtime *rt, const struct message *m, mesh_pid *pid)
 {
     mesh_reader r = mesh_reader_of(payload_term(&m->init_arg));
@@ -53,12 +53,12 @@ static int process_run_info(struct worker *w, struct coroutine *c, struct actor 
         rc = process_build_info(w->runtime, m, term_nil(), &info);
     if (rc == MESH_OK)
         rc = process_run_handler(w, c, a, m, mesh_buf_term(&info));
-    return rc; /* a process that misses a DOWN or EXIT crashes, or it would wait forever */
+    return rc; /* an error crashes the process, which could otherwise wait forever for this DOWN or EXIT */
 }
 
 /* ---- Requests to end ---- */
 
-enum { PROCESS_RESAVE_TICKS = 448 }; /* a minute */
+enum { PROCESS_RESAVE_TICKS = 448 }; /* about a minute: the delay before a failed save is repeated */
 
 /* Saves an idle process for its passivation. Returns false if the process must stay, for one of two reasons:
  * - The save has failed. Until the process handles a message, the next attempt would probably fail too, and is delayed.
@@ -106,15 +106,15 @@ static enum fate process_passivate(struct runtime *rt, struct worker *w, struct 
     return fate;
 }
 
-/* A process leaves only after its deferred replies and queued requests. True: the release m will be delivered again. */
+/* Postpones the release m until the deferred replies and queued requests are done. Returns true if it was postponed. */
 static bool process_postpones_release(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0)
         return false; /* no handler will run to send the replies */
     if (deferred_reply_delay_release(rt, w, a, m))
         return true;
-    /* If the mailbox was reopened after m entered it, requests may be behind m, so m is queued again. Acquire: pairs
-     * with route_to_pid, so that a closed mailbox shows every request that it has admitted. */
+    /* If the mailbox was reopened after m entered it, requests may be behind m, so queue m again. The acquire pairs
+     * with route_to_pid: once the mailbox is closed, every request that it has admitted is visible. */
     const bool closed = (atomic_load_explicit(&a->flags, memory_order_acquire) & ACTOR_CLOSED) != 0;
     return rt->routing.reopened != NULL && (!closed || route_has_ordered_requests(a)) &&
            route_to_pid(rt, w, actor_number(a), m) == MESH_OK;
@@ -144,7 +144,7 @@ __attribute__((noinline)) static enum fate process_release(struct runtime *rt, s
     return fate;
 }
 
-/* Whether a signal is from the process's remote supervisor. Like a GenServer, the process obeys it even if it traps. */
+/* Whether an exit signal is from the remote supervisor. As in a GenServer, trapping exits does not stop it. */
 static bool process_is_of_parent(const struct actor *a, const struct message *m)
 {
     const struct block *parent = a->relations != NULL && !actor_has_clients(a) ? a->relations->parent : NULL;
@@ -193,7 +193,7 @@ static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struc
     bool traps = linked && (flags & ACTOR_TRAPS) != 0, obeys = traps && process_is_of_parent(a, m);
     bool is_info = traps && !obeys && m->code != EXIT_KILL && m->code != EXIT_PARENT;
     bool ends = linked && !is_info && (obeys || m->code != EXIT_NORMAL);
-    if (m->interrupts && m->code != EXIT_KILL) /* allow calls again, in later handlers or in terminate */
+    if (m->interrupts && m->code != EXIT_KILL) /* allow the process to make calls again, in handlers or terminate */
         route_end_interruption(rt, a);
     if (is_info)
         return process_after_handler(rt, c, a, m, process_run_info(w, c, a, m));
@@ -231,8 +231,8 @@ static void process_update_relation(struct actor *a, const struct message *m)
     }
 }
 
-/* Applies m if it changes a relation of this activation, and returns whether it did. Unless `fails_calls` is set, the
- * monitor of a call from another node reports :noproc, so that the caller may repeat it. */
+/* Applies m if it changes a link or monitor of this activation, and returns whether it did. Unless fails_calls is set,
+ * the monitor of a remote call by pid is answered with :noproc, so that the caller may repeat the call. */
 static bool process_apply_queued(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m,
                                  bool fails_calls)
 {
@@ -254,7 +254,8 @@ static bool process_apply_queued(struct runtime *rt, struct worker *w, struct ac
 
 void process_take_relations(struct runtime *rt, struct worker *w, struct actor *a, bool fails_calls)
 {
-    if (!actor_has_fact(a, ACTOR_MAY_RELATE)) /* avoids quadratic time if a process stops after each message */
+    /* Skip the scan if no such message was queued, or stopping after each message would take quadratic time. */
+    if (!actor_has_fact(a, ACTOR_MAY_RELATE))
         return;
     actor_set_fact(a, ACTOR_MAY_RELATE, false);
     struct message *arrived = actor_take(a);

@@ -38,7 +38,7 @@ void registered_fini(struct registered *names)
     pthread_mutex_destroy(&names->lock);
 }
 
-/* The caller holds the lock. */
+/* Returns the entry of a name, even if its process has ended, or NULL. The caller holds the lock. */
 static struct registered_name *registered_lookup(struct runtime *rt, mesh_bytes name)
 {
     const uint64_t hash = siphash13(rt->key, name.data, name.len);
@@ -74,7 +74,7 @@ static bool registered_is_purge_due(struct registered *names)
     return names->table.count >= REGISTERED_PURGE_MIN && names->table.count >= 2 * names->purged_count;
 }
 
-/* The caller holds the lock. */
+/* Adds a name, unless a live process has it or the table is full. The caller holds the lock. */
 static int registered_put(struct runtime *rt, mesh_bytes name, uint64_t number)
 {
     struct registered_name *old = registered_lookup(rt, name);

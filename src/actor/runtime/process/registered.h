@@ -18,7 +18,7 @@ struct worker;
 
 enum { REGISTERED_MAX = 65536 };
 
-/* Called without a lock when a process with ACTOR_MEMBER has ended. w: the running worker or NULL. */
+/* A hook that runs, without a lock, when a member of a group or topic has ended. w is the running worker or NULL. */
 struct registered_watcher {
     void (*gone)(void *context, struct worker *w, uint64_t number);
     void *context;
@@ -35,11 +35,11 @@ struct registered {
 void registered_init(struct registered *names);
 void registered_fini(struct registered *names);
 
-/* Registers a name. Fails with MESH_EEXISTS, MESH_ENOPROCESS (no such process) or MESH_ELIMIT. Any thread. */
+/* Registers a name for the process `number`. Any thread. Fails with MESH_EEXISTS, MESH_ENOPROCESS or MESH_ELIMIT. */
 int registered_add(struct runtime *rt, mesh_bytes name, uint64_t number);
 /* Unregisters a name. MESH_ENOPROCESS: no live process has it. Any thread. */
 int registered_remove(struct runtime *rt, mesh_bytes name);
-/* Returns the number of the process, or 0. Any thread; takes the table's lock and a stripe lock. */
+/* Returns the pid number of the live process with this name, or 0. Any thread; takes `lock` and a stripe lock. */
 uint64_t registered_find(struct runtime *rt, mesh_bytes name);
 
 /* Calls visit, under the lock, for each name, including those of processes that have ended. Any thread. */

@@ -46,8 +46,8 @@ void relations_free(struct relations *relations)
 
 /* ---- Lookup ----
  *
- * A long list's array is followed, in the same allocation, by the bucket heads and each entry's next link, both stored
- * as index + 1. Monitors are hashed by ref, links by pid. */
+ * A long list has a hash index after its array, in the same allocation: first the bucket heads, then each entry's next
+ * link, all stored as index + 1. Monitors are hashed by ref, links by pid. */
 
 static bool relations_have_chains(const struct relation_list *list)
 {

@@ -20,12 +20,12 @@ struct overload_process;
 struct owned_transfers;
 struct reload_timers;
 
-/* The limit for each of a process's subscriptions, groups in a scope, and monitors. Links need none, because there is
- * at most one to each process. */
+/* The most subscriptions, groups in a scope, or monitors that one process may have. Links need no limit, because there
+ * is at most one to each process. */
 enum { RELATIONS_MAX = 1 << 20 };
 
 struct relation {
-    uint64_t pid; /* the other process; 0 if it does not exist */
+    uint64_t pid; /* the pid number of the other process; 0 if that does not exist */
     uint64_t ref; /* identifies a monitor; 0 for a link */
 };
 
@@ -38,34 +38,34 @@ struct relations {
     struct relation_list watchers; /* the monitors that watch this process */
     struct relation_list watching; /* the monitors that this process has set */
     struct relation_list links;
-    union {                        /* a supervised process has no live clients */
-        struct block *parent;      /* the encoded pid of a remote supervisor (a reference), or NULL */
-        struct audience *audience; /* if actor_has_clients: actor/live/audience.h */
+    union {                        /* these never coexist: a supervised process has no live clients */
+        struct block *parent;      /* a counted reference to a remote supervisor's encoded pid, or NULL */
+        struct audience *audience; /* the live clients, if actor_has_clients: actor/live/audience.h */
     };
-    struct message *deferred_replies; /* see deferred_reply.h */
-    struct message *releases; /* release requests that wait for those replies; same lock, linked by reply_next */
-    bool check_pending;       /* a MESSAGE_EXPIRE_REPLIES is scheduled */
-    bool replies_overlap;     /* a call was deferred since a release began to wait */
-    uint8_t awake_start;      /* enum awake_beacon_start: actor/state/stored/awake_beacon.c */
-    bool is_large;            /* its snapshot was logged as being over half of max_state */
-    uint32_t unsaved_tick;    /* when its passivation last failed to save it, or 0 */
+    struct message *deferred_replies; /* the list of calls whose replies are deferred: deferred_reply.h */
+    struct message *releases;         /* releases that wait for those replies; under their lock, linked by reply_next */
+    bool check_pending;               /* a MESSAGE_EXPIRE_REPLIES is scheduled */
+    bool replies_overlap;             /* a call was deferred since a release began to wait */
+    uint8_t awake_start;              /* the process's enum awake_beacon_start (actor/state/stored/awake_beacon.c) */
+    bool is_large;                    /* it has been logged that the snapshot exceeds half of max_state */
+    uint32_t unsaved_tick;            /* when a save for passivation last failed, or 0 */
     union {
-        struct merge_baseline *baseline; /* if not durable: owned; NULL unless it has run in a partition */
+        struct merge_baseline *baseline; /* non-durable: owned; NULL unless the process has run in a partition */
         uint64_t since_ms;               /* if durable: the Unix time at which the process started */
     };
-    struct gate *gate;         /* where a durable process's output waits for its save, or NULL */
-    mesh_term *unknown_fields; /* a map of the restored fields that its module does not know, or NULL: typed_state.h */
+    struct gate *gate;                  /* where a durable process's output waits for its save, or NULL */
+    mesh_term *unknown_fields;          /* a map of the restored fields that the module does not know, or NULL */
     struct owned_transfers *transfers;  /* the HTTP attempts of its fetches, or NULL: fetch_hooks.h */
-    struct overload_process *overload;  /* owned; NULL unless calls have expired lately: overload.h */
-    struct reload_timers *timers;       /* owned; timers that have replaced earlier ones, or NULL: reload.h */
-    struct losses_timers *own_timers[]; /* has one owned element if class->is_checked: hazards/losses.h */
+    struct overload_process *overload;  /* the state of load shedding (overload.h); owned, or NULL */
+    struct reload_timers *timers;       /* timers that have replaced earlier ones (reload.h); owned, or NULL */
+    struct losses_timers *own_timers[]; /* one owned list for hazards/losses.h; exists only if class->is_checked */
 };
 
 /* Returns the actor's relations, and allocates them on first use. */
 struct relations *relations_of(struct actor *a);
 void relations_free(struct relations *relations);
 
-/* Frees unknown_fields. relations may be NULL. */
+/* Frees relations->unknown_fields and sets it to NULL. relations may be NULL. */
 void relations_drop_unknown_fields(struct relations *relations);
 
 void relation_add(struct relation_list *list, uint64_t pid, uint64_t ref);

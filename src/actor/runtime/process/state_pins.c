@@ -15,7 +15,7 @@
 
 enum { STATE_PINS_STRIPES = 64 };
 
-/* Under the lock of its stripe, except for the constant `state`. */
+/* The lock of the pin's stripe guards all fields except `state`, which is constant. */
 struct state_pin {
     struct hash_node hashed; /* must be first */
     void *state;
@@ -24,7 +24,7 @@ struct state_pin {
 
     /* The memory that the last reference frees. */
     const mesh_field *fields; /* describes the values to free, or NULL */
-    void *copy;          /* the old state, if its address was reused: the pin is then retired, and not in the table */
+    void *copy;          /* a copy of the old state if its address was reused; this *retired* pin is not in the table */
     struct actor *actor; /* the removed actor that contains the state, or NULL */
     bool owns_state;
 };
@@ -56,7 +56,7 @@ void state_pins_destroy(struct state_pins *pins)
     free(pins);
 }
 
-/* A bijection, so the hash identifies the state. */
+/* Hashes a state's address. The function is a bijection, so equal hashes mean the same state. */
 static uint64_t state_pins_hash(const void *state)
 {
     return __builtin_bswap64((uintptr_t)state * UINT64_C(0x9e3779b97f4a7c15));
@@ -109,7 +109,7 @@ struct state_pin *state_pins_hold(struct runtime *rt)
     return pin;
 }
 
-/* Frees the pinned fields. Needs the stripe's lock, because the process may be about to free or reuse the state. */
+/* Frees the pinned state's strings and terms. The caller holds the stripe's lock, as the state may be reused next. */
 static void state_pins_clear_fields(struct state_pin *pin)
 {
     if (pin->fields != NULL)
@@ -150,7 +150,7 @@ void state_pins_release(struct runtime *rt, struct state_pin *pin)
 
 /* ---- The process ---- */
 
-/* Leaves the given parts for the state's pin to free. False: there is no pin, and no other thread can create one. */
+/* Lets the state's pin free the given parts later. Returns false if there is no pin; no other thread can add one. */
 static bool state_pins_defer(struct runtime *rt, const void *state, const mesh_field *fields, struct actor *actor,
                              bool owns_state)
 {
@@ -195,7 +195,7 @@ void state_pins_free_state(struct runtime *rt, void *state)
 
 bool state_pins_keep_actor(struct runtime *rt, struct actor *a)
 {
-    /* INBOX_RUNNING keeps a stale hint from acquiring the actor. */
+    /* The inbox stays INBOX_RUNNING, so that no worker can acquire the removed actor through a stale hint. */
     assert(atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_RUNNING);
     return !a->class->reloadable && state_pins_defer(rt, actor_state(a), NULL, a, false);
 }
@@ -203,7 +203,7 @@ bool state_pins_keep_actor(struct runtime *rt, struct actor *a)
 void state_pins_reset(struct runtime *rt, struct actor *a)
 {
     if (a->class->reloadable)
-        return; /* each of its states is a new allocation */
+        return; /* a reloadable process allocates each state anew, so no address is reused */
     struct state_pins_stripe *stripe = state_pins_stripe_of(rt, actor_state(a));
     spin_lock(&stripe->lock);
     struct state_pin *pin = state_pins_find(stripe, actor_state(a));

@@ -1,11 +1,11 @@
-/* Pins keep the memory of a state while tasks and asynchronous calls may point into it.
+/* Pins keep a process's state allocated while tasks and asynchronous calls may point into it.
  *
- * Each task and completion has a reference to the pin of the state whose callback started it, directly or through other
- * tasks, completions and blocking functions. A process does not wait for them: it switches, ends or moves as usual, and
- * its terminate may stop them. But the last reference frees the state, so a late write cannot reach another process.
+ * Each task and completion holds a reference to the pin of the state whose callback started it, directly or through
+ * other tasks, completions and blocking functions. A process reloads, ends or moves without waiting for them, and its
+ * terminate may stop them. But only the last reference frees the state, so a late write cannot hit another process.
  *
- * A pin exists only while it has references, in a table by the state's address, so an idle process pays nothing. There
- * are at most as many pins as tasks and asynchronous calls, which have limits, and which a stopping node waits for. */
+ * A pin exists only while it has references, in a table keyed by the state's address, so an idle process pays nothing.
+ * There are at most as many pins as tasks and asynchronous calls, which have limits, and which a stop waits for. */
 #ifndef ACTOR_RUNTIME_PROCESS_STATE_PINS_H
 #define ACTOR_RUNTIME_PROCESS_STATE_PINS_H
 
@@ -22,7 +22,7 @@ struct state_pins;
 struct state_pins *state_pins_create(void);
 void state_pins_destroy(struct state_pins *pins);
 
-/* Returns a reference to the pin of the state that the calling code works for, or NULL if rt has none. Any thread. */
+/* Pins the state for which the calling code works, and returns a reference; NULL if there is none in rt. Any thread. */
 struct state_pin *state_pins_hold(struct runtime *rt);
 
 /* Drops a reference; NULL is ignored. Any thread that holds no runtime lock. */
@@ -31,7 +31,7 @@ void state_pins_release(struct runtime *rt, struct state_pin *pin);
 /* Sets the coroutine (may be NULL) whose blocking function the calling thread runs, and returns the previous one. */
 const struct coroutine *state_pins_work_for(const struct coroutine *c);
 
-/* Returns the calling thread's coroutine, or else the one that it works for, or NULL. */
+/* Returns the calling thread's coroutine, or else the one whose blocking function the thread runs, or NULL. */
 const struct coroutine *state_pins_caller(void);
 
 /* The remaining functions are only for the thread that owns the state's process. */
@@ -39,11 +39,11 @@ const struct coroutine *state_pins_caller(void);
 /* Whether a task or an asynchronous call may still use the state. */
 bool state_pins_has(struct runtime *rt, const void *state);
 
-/* Free the strings and terms of a state, or a state from malloc (may be NULL): now, or when its pin is released. */
+/* These free a state's strings and terms, or a malloc'ed state (may be NULL). If it is pinned, they do so later. */
 void state_pins_free_fields(struct runtime *rt, void *state, const mesh_field *fields);
 void state_pins_free_state(struct runtime *rt, void *state);
 
-/* Leaves a removed actor for the pin of its state to free. False: there is no pin, and the caller frees the actor. */
+/* Lets the state's pin free a removed actor later. Returns false if there is no pin, so the caller must free it. */
 bool state_pins_keep_actor(struct runtime *rt, struct actor *a);
 
 /* Zeroes the state in an actor for the id's next activation. Tasks may still use its address and its old values. */

@@ -17,13 +17,13 @@
 
 enum {
     SWEEP_SHARDS = 512, /* shards that the cursor scans per turn */
-    SWEEP_CHUNK = 8,    /* processes collected per hold of a shard's lock */
-    SWEEP_STEPS = 64,   /* job steps per turn */
-    SWEEP_AHEAD = 4,    /* queued work per worker above which the sweep pauses */
+    SWEEP_CHUNK = 8,    /* the most processes that are collected each time a shard is locked */
+    SWEEP_STEPS = 64,   /* the most job steps in one turn */
+    SWEEP_AHEAD = 4,    /* the sweep pauses once the run queues hold this many entries per worker */
 };
 
-#define TURN_NS UINT64_C(10000000)        /* the pause between two turns of one round */
-#define ROUND_NS UINT64_C(1000000000)     /* the pause between two rounds */
+#define TURN_NS UINT64_C(10000000)        /* the pause between two turns of a scan */
+#define ROUND_NS UINT64_C(1000000000)     /* the pause between scans while none is needed */
 #define SWEEP_PAUSE_NS UINT64_C(50000)    /* the pause while the run queues are full */
 #define SWEEP_FORCED_NS UINT64_C(1000000) /* how often a job advances while calls fill the queues */
 
@@ -87,7 +87,7 @@ bool sweep_has_jobs(struct sweep *s)
     return has;
 }
 
-/* Queues a job before or after the others of its urgency. */
+/* Queues a job before (if `first`) or after the other jobs of the same urgency. */
 static void sweep_put(struct sweep *s, struct sweep_job *job, bool first)
 {
     spin_lock(&s->lock);
@@ -129,7 +129,7 @@ static struct sweep_job *sweep_take(struct sweep *s)
     return job;
 }
 
-/* Runs one step of the first job. False: there is no job, or no room. */
+/* Runs one step of the first job. Returns false if there is no job, or the run queues are too full. */
 static bool sweep_step(struct worker *w)
 {
     struct sweep_job *job = sweep_take(&w->sweep);
@@ -156,7 +156,7 @@ static uint64_t sweep_jobs(struct worker *w)
         steps++;
     if (!sweep_has_jobs(&w->sweep))
         return UINT64_MAX;
-    /* Poll again at once even if the own queue is full, because a pause in the loop would take a millisecond. */
+    /* Poll again at once even if this worker's queue is full, because a sleep in the libuv loop takes a millisecond. */
     if (steps > 0 || runq_count(&w->queue) > 0)
         sweep_wake(w);
     return w->now_ns + SWEEP_PAUSE_NS;
@@ -169,7 +169,7 @@ struct sweep_candidate {
     uint32_t last_use;
 };
 
-/* Collects the processes from *place on that have been idle for their timeout. */
+/* Collects up to SWEEP_CHUNK processes of a shard, from index *place on, whose idle timeout has passed. */
 static uint32_t sweep_collect(struct capability *cap, uint32_t shard, uint32_t *place, uint32_t now_tick,
                               struct sweep_candidate *found)
 {
@@ -190,7 +190,7 @@ static uint32_t sweep_collect(struct capability *cap, uint32_t shard, uint32_t *
     return n;
 }
 
-/* Asks the idle processes of the cursor's shard to passivate. False: the run queue is full, and the cursor stays. */
+/* Asks the idle processes of the cursor's shard to passivate. Returns false if a full run queue has interrupted it. */
 static bool sweep_shard(struct runtime *rt, struct worker *w, uint32_t now_tick)
 {
     struct sweep_candidate found[SWEEP_CHUNK];

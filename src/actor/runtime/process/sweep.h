@@ -1,8 +1,8 @@
 /* Sweeps: incremental work on many processes, paced so that it does not delay calls.
  *
  * Asking a million processes to end at once would fill the run queues. So worker 0 sends the requests in chunks,
- * between its handlers and only while the queues are short. It enqueues the processes on itself, because waiting for
- * another worker takes longer than a process takes to end. If they are slow, other workers steal them. */
+ * between its handlers and only while the queues are short. It puts the processes into its own run queue, because
+ * waiting for another worker takes longer than a process takes to end. If they end slowly, other workers steal them. */
 #ifndef ACTOR_RUNTIME_PROCESS_SWEEP_H
 #define ACTOR_RUNTIME_PROCESS_SWEEP_H
 
@@ -17,16 +17,17 @@ struct worker;
 struct sweep_job {
     struct sweep_job *next;
     bool urgent;        /* runs before other jobs, because calls wait for it */
-    bool here;          /* its steps enqueue on w; otherwise they start processes, which spread over all workers */
-    bool runs_handlers; /* handlers may be slow, so full queues get a chunk only after the previous one has run */
-    /* Returns true after the last step, which frees the job. w: worker 0 on its own stack, or NULL in sweep_start. */
+    bool here;          /* its steps enqueue on worker 0; if false, they start processes on all workers */
+    bool runs_handlers; /* it runs handlers, so full queues get a chunk only after the previous one has run */
+    /* Runs one step. The last step frees the job and returns true. w is worker 0, on its thread's own stack, or NULL if
+     * sweep_start runs the step. */
     bool (*step)(struct runtime *rt, struct worker *w, struct sweep_job *job);
 };
 
 void sweep_init(struct sweep *s);
 
-/* Starts a job on the calling thread if it is urgent or the only one, and leaves the rest to worker 0. Any thread that
- * holds no runtime lock. */
+/* Starts a job. If it is urgent or the only one, the calling thread runs steps while the run queues have room. Worker 0
+ * runs the rest. Any thread that holds no runtime lock may call this. */
 void sweep_start(struct runtime *rt, struct sweep_job *job);
 
 /* Whether any job is queued. Thread-safe. */

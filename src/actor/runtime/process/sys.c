@@ -26,7 +26,7 @@ static const char *sys_module_of(const struct mesh_process *self)
     return self->actor->class->module->ops.name;
 }
 
-/* Writes the snapshot, or no_snapshot. */
+/* Encodes the process's snapshot into out, or the atom no_snapshot if its module has no snapshot function. */
 static int sys_put_state(struct mesh_process *self, mesh_buf *out)
 {
     if (self->actor->class->module->ops.snapshot == NULL)
@@ -35,7 +35,7 @@ static int sys_put_state(struct mesh_process *self, mesh_buf *out)
     return rc == MESH_OK ? term_check_snapshot(mesh_buf_bytes(out)) : rc;
 }
 
-/* Tools such as observer parse these lists. OTP's headers are charlists. */
+/* Builds the reply to get_status in OTP's format, with charlists as headers, for tools such as observer. */
 static int sys_build_status(const struct mesh_process *self, mesh_term state, mesh_buf *out)
 {
     mesh_pid pid;
@@ -119,6 +119,6 @@ void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request)
     }
     if (rc == MESH_OK)
         ticket_answer_on(self->runtime, self->coroutine->worker, from, mesh_buf_term(&reply));
-    else /* no memory */
+    else /* there was no memory for the reply */
         ticket_fail(self->runtime, self->coroutine->worker, from.call, MESH_ENOREPLY, (mesh_term){0});
 }

@@ -10,10 +10,10 @@
 
 struct wait_group {
     void (*on_empty)(void *context); /* called without the lock when `pending` reaches 0; may be NULL. Constant */
-    void *context;                   /* constant */
+    void *context;                   /* the argument of on_empty; constant */
     pthread_mutex_t lock;            /* guards the rest */
     pthread_cond_t emptied;
-    uint64_t pending; /* processes that have not ended or refused yet, and scans */
+    uint64_t pending; /* processes that have neither ended nor refused yet, plus unfinished scans */
     uint64_t settled; /* items that are no longer pending */
     uint64_t ending;  /* processes that have begun to end */
     uint64_t ended;
@@ -24,10 +24,10 @@ struct wait_group {
 struct wait_group *wait_group_create(void);
 void wait_group_unref(struct wait_group *g);
 
-/* Adds a pending item. This and the next three functions do nothing if g is NULL. */
+/* Adds a pending item. This and the next four functions do nothing if g is NULL. */
 void wait_group_add(struct wait_group *g);
 
-/* Counts a scan that begins (1) or ends (-1). The scan is a pending item, too. */
+/* Counts a scan that begins (change is 1) or ends (-1). The caller also counts the scan as a pending item. */
 void wait_group_count_scan(struct wait_group *g, int change);
 
 /* Counts a process that has begun to end. wait_group_done must follow. */
@@ -36,14 +36,13 @@ void wait_group_begin_end(struct wait_group *g);
 /* Undoes wait_group_begin_end for a process that stays after all. */
 void wait_group_cancel_end(struct wait_group *g);
 
-/* Removes a pending item. ended: the item is a process, and it has ended rather than refused. */
+/* Removes a pending item. Pass true for `ended` if the item is a process that has ended, rather than refused to. */
 void wait_group_done(struct wait_group *g, bool ended);
 
-/* Waits until nothing is pending. False: no item has settled for timeout_ms. */
+/* Waits until nothing is pending. Returns false if timeout_ms pass in which no item finishes. */
 bool wait_group_wait(struct wait_group *g, uint32_t timeout_ms);
 
-/* After a failed wait: whether a scan or the end of a process is stuck, as opposed to a handler that was already
- * running. */
+/* After a failed wait: whether a scan or an ending process is stuck, rather than a handler that was already running. */
 bool wait_group_is_stuck(struct wait_group *g);
 
 #endif
