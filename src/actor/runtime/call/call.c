@@ -62,7 +62,7 @@ static int call_set_chain(struct coroutine *c, struct message *m, uint64_t numbe
     return MESH_OK;
 }
 
-/* Marks the process as waiting, before the call is visible. Returns MESH_ESTOPPING if the process must end. */
+/* Marks the process as waiting, before the call is sent. Returns MESH_ESTOPPING if the process must end. */
 static int call_announce(struct worker *w, struct coroutine *c, struct message *m)
 {
     struct actor *a = c->self.actor;
@@ -71,7 +71,7 @@ static int call_announce(struct worker *w, struct coroutine *c, struct message *
     if (rc != MESH_OK)
         return rc;
     atomic_store_explicit(&c->call_number, number, memory_order_release);
-    /* Sequentially consistent: pairs with route_interrupt_if_ending. */
+    /* Sequentially consistent: either route_interrupt_if_ending sees this wait, or this thread sees ACTOR_ENDING. */
     atomic_store_explicit(&a->waiting, waiting_at(w, c), memory_order_seq_cst);
     perturb();
     const bool is_ending = (atomic_load_explicit(&a->flags, memory_order_seq_cst) & ACTOR_ENDING) != 0;
@@ -103,8 +103,8 @@ static ON_PATH bool call_must_stop(struct runtime *rt, struct coroutine *c)
            !coroutine_grant_grace(c);
 }
 
-/* Reports an overload if the handler's own deadline has passed. Handlers whose calls inherit their deadline end on
- * time, so their queued calls never expire, which is the usual sign of an overload. */
+/* Reports an overload if the handler's own deadline has passed. The usual sign of an overload, a call that expires in
+ * the mailbox, never appears if handlers end on time because their nested calls inherit the deadline. */
 static void call_note_timeout(struct worker *w, struct actor *a)
 {
     const struct coroutine *c = worker_running(w);
@@ -112,11 +112,11 @@ static void call_note_timeout(struct worker *w, struct actor *a)
         overload_note_expired(w, a, c->current);
 }
 
-/* Counts an error, and logs a timeout. Cycles through deferred replies or a BEAM node show only in this log message. */
+/* Counts a call's error, and logs a timeout: the only trace of a deadlock through deferred replies or a BEAM node. */
 __attribute__((noinline, cold)) static void call_note_error(struct runtime *rt, struct worker *w, struct actor *a,
                                                             const struct route *r, int error)
 {
-    if (r->permit == 0) /* with a permit, this was a start or a repair, not a call: see struct dispatch */
+    if (r->permit == 0) /* a request with a permit is a start, a forget or an edit, and does not count as a call */
         stats_note_error(rt, w, r->class, error);
     if (a != NULL && error == MESH_ETIMEOUT)
         call_note_timeout(w, a);
@@ -130,7 +130,7 @@ __attribute__((noinline, cold)) static void call_note_error(struct runtime *rt, 
                     log_name("of_module", mesh_str(r->class->module->ops.name)), log_bytes("of_id", r->id));
 }
 
-/* Creates the message of a call and its route, unless it is refused. w is NULL in an overrunning handler. */
+/* Checks that c may make a call now, and creates its message and route. w is NULL in an overrunning handler. */
 static ON_PATH int call_admit(struct runtime *rt, struct worker *w, struct coroutine *c, const struct dispatch *d,
                               struct route *r)
 {
@@ -169,11 +169,11 @@ static OFF_PATH int call_check_overrunning(struct runtime *rt, struct coroutine 
     return MESH_OK;
 }
 
-/* Makes c the waiter of an admitted call. */
+/* Opens the ticket of an admitted call, and records c as the coroutine that waits for its reply. */
 static ON_PATH void call_open(struct worker *w, struct coroutine *c, const struct dispatch *d, struct route *r)
 {
     struct message *m = r->message;
-    class_count(w, r->class, 1); /* after a timeout, the route may outlive the message */
+    class_count(w, r->class, 1); /* hold the class: after a timeout, the route may outlive the message */
     r->timeout_ms = d->timeout_ms;
     tracing_attach(m, tracing_of(c));
     m->waiter = WAITER_COROUTINE;
@@ -227,7 +227,7 @@ static ON_PATH int call_end_answered(struct coroutine *c, const struct route *r,
     return m->error;
 }
 
-/* Publishes the wait for deadlock detection and exit signals. MESH_ESTOPPING: the process must end. */
+/* Makes the wait visible to deadlock probes and exit signals. Returns MESH_ESTOPPING if the process must end. */
 static ON_PATH int call_begin_wait(struct worker *w, struct coroutine *c, struct message *m)
 {
     if (c->self.actor != NULL)
@@ -319,7 +319,7 @@ OFF_PATH int call_run(struct runtime *rt, const mesh_request *request, mesh_resu
     return call_wait(rt, &d, result);
 }
 
-/* call_wait, specialized for the common case. */
+/* This is call_wait, specialized for the common case: a handler or task of this node that still has its worker. */
 ON_PATH int call_run_inline(struct runtime *rt, const mesh_request *request, mesh_result *result)
 {
     struct thread_slot *thread = thread_slot_current();
@@ -340,7 +340,7 @@ int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit,
     return call_wait(rt, &d, result);
 }
 
-/* Sends a MESSAGE_FORGET or MESSAGE_EDIT. The back-off must not refuse it, since it may remove the crashes' cause. */
+/* Sends a MESSAGE_FORGET or MESSAGE_EDIT. It clears the crash back-off, since the message may remove the cause. */
 static int call_repair(struct runtime *rt, const mesh_request *request, enum message_kind kind, mesh_result *result)
 {
     const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms, .permit = 1, .kind = kind};
@@ -412,7 +412,8 @@ static bool call_is_gated(const struct runtime *rt, const struct coroutine *c)
     return __builtin_expect(c != NULL && c->step != NULL, 0) && c->self.runtime == rt;
 }
 
-/* Marks the current cast if its handler failed to cast to itself: such a loop is endless, so its end is no loss. */
+/* If a cast's handler failed to cast to its own process, marks the current cast as CAST_FOLLOW_UP. Such a loop would
+ * never finish, so its interruption does not count as a loss. */
 static OFF_PATH void call_note_refused_cast(const struct coroutine *c, const mesh_request *request)
 {
     struct actor *a = c->self.actor;

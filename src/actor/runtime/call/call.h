@@ -15,11 +15,11 @@ struct worker;
 /* The target of a call or cast to a server: a pid, or a name that is registered on another node. */
 struct call_server {
     uint64_t number;     /* the pid number of a local process; 0: the server is remote */
-    const mesh_pid *pid; /* NULL: by name */
+    const mesh_pid *pid; /* NULL if the server is addressed by name and node */
     mesh_bytes name, node;
     mesh_term message;
     const mesh_trace *trace;     /* the trace context of a cast, or NULL */
-    struct offer_waiter *waiter; /* if set, the call is an offer (offer.h); with number 0, the sender only sleeps */
+    struct offer_waiter *waiter; /* makes the call an offer (offer.h); if number is 0, the sender only sleeps */
 };
 
 /* Returns the node of a remote server. */
@@ -32,35 +32,34 @@ static inline mesh_bytes call_server_node(const struct call_server *to)
  * other thread. Always sets the result. Fails like mesh_call, or with MESH_EMOVED if the shard is not held. */
 int call_run(struct runtime *rt, const mesh_request *request, mesh_result *result);
 
-/* Like call_run, but inlined. Only mesh_call uses it. */
+/* Like call_run, but inlined for speed. Only mesh_call uses it. */
 int call_run_inline(struct runtime *rt, const mesh_request *request, mesh_result *result);
 
-/* Starts a process under a permit (struct route) without calling it, and links it to the local process `parent` (0:
- * none). The result has the new pid. Otherwise like call_run. */
+/* Starts a process without calling it, under a permit (see struct route), and links it to the local process `parent`
+ * unless that is 0. The result has the new pid. Threads and errors are as for call_run. */
 int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit, uint64_t parent, mesh_result *result);
 
 /* Ends the process of an id and deletes its saved state, even an unreadable one, so that the next message runs init. A
- * passivated process is not started; a durable one keeps what mesh_forget keeps. Errors of call_run, and: MESH_EMOVED:
- * retry at another node; MESH_ENOTSAVED: the state changed meanwhile; MESH_EINVAL: the module saves no state,
- * or the store has no `forget`. */
+ * passivated process is not started, and a durable one keeps what mesh_forget keeps. Besides call_run's errors, it
+ * returns MESH_EMOVED (retry at another node), MESH_ENOTSAVED (the state changed meanwhile), or MESH_EINVAL (the module
+ * saves no state, or the store has no `forget`). */
 int call_forget(struct runtime *rt, const mesh_request *request);
 
-/* Has a durable process of this node apply the edit in the payload (actor/durable/delivery/letter_edits.h), without
- * starting its module. Errors as for call_forget, and MESH_ENOTDURABLE. *result must be empty, and is released by the
- * caller. */
+/* Makes a local durable process apply the edit in the payload (actor/durable/delivery/letter_edits.h), without starting
+ * its module. Fails like call_forget, or with MESH_ENOTDURABLE. *result must be empty; the caller releases it. */
 int call_edit(struct runtime *rt, const mesh_request *request, mesh_result *result);
 
-/* Like call_run, to a server. timeout_ms: as in a request. */
+/* Like call_run, but calls a server by pid or name. timeout_ms has the same meaning as in a mesh_request. */
 int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t timeout_ms, mesh_result *result);
 
-/* Implement mesh_cast and its form for servers, in user code on any thread. They never wait. obstacle may be NULL. */
+/* These implement casts by id and to a server, in user code on any thread, and never wait. obstacle may be NULL. */
 int call_cast(struct runtime *rt, const mesh_request *request, struct route_obstacle *obstacle);
 int call_server_cast(struct runtime *rt, const struct call_server *to);
 
-/* Tries route_cast from user code, for a request without init_arg. False: nothing was sent. */
+/* Tries the fast path (route_cast) for a cast without init_arg, from user code. Returns false if nothing was sent. */
 bool call_cast_fast(struct runtime *rt, const mesh_request *to, mesh_bytes term);
 
-/* Casts from inside the runtime. w: the running worker, entered, or NULL. trace may be NULL. */
+/* Casts from inside the runtime. w is the running worker (after worker_enter), or NULL. trace may be NULL. */
 int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace);
 
 #endif

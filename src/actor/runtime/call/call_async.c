@@ -1,8 +1,8 @@
 /* Completion of asynchronous calls: see call_async.h.
  *
  * A call completes at its reply or its deadline, whichever is first. It then waits in w->completions until a coroutine
- * runs its callback. Only the home worker accesses the deadline and that list. So a call from a plain thread is armed
- * by a deferred callback, which holds a reference to the message because the reply may arrive first.
+ * runs its callback. Only the home worker accesses the deadline and that list. So a plain thread sets the deadline with
+ * a deferred callback, which holds a reference to the message because the reply may arrive first.
  *
  * The reply is delivered even after the deadline. The caller's reference is dropped when both the delivery (`answered`)
  * and the callback (`finished`) have happened. */
@@ -145,7 +145,7 @@ static struct message *call_async_next(struct worker *w)
     return m;
 }
 
-/* Fills in the callback's result, which the runtime keeps owning, and returns its error. */
+/* Fills in the result that the callback gets, and returns the call's error. The runtime still owns the result. */
 static int call_async_outcome(struct worker *w, struct message *m, mesh_result *result)
 {
     /* The reply of an expired call must not be read: another thread may be writing it. */

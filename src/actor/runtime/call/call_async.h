@@ -1,5 +1,5 @@
-/* Asynchronous calls (mesh_call_async). The callback runs on the call's home worker: the caller's, or for a plain
- * thread the one that also gets the process, so that the call wakes only one worker. */
+/* Asynchronous calls (mesh_call_async). The callback runs on the call's *home* worker, which is the caller's. For a
+ * plain thread, it is the worker that will also run the callee, so that the call wakes only one worker. */
 #ifndef ACTOR_RUNTIME_CALL_CALL_ASYNC_H
 #define ACTOR_RUNTIME_CALL_CALL_ASYNC_H
 
@@ -16,7 +16,7 @@ enum { CALL_ASYNC_MAX = 1 << 22 };
 
 /* Implements mesh_call_async for validated arguments. After an error, done is not called. */
 int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn done, void *context);
-/* Like call_async, from inside the runtime. w: the running worker, entered, or NULL. trace may be NULL. */
+/* Like call_async, from inside the runtime. w is the running worker (after worker_enter); w and trace may be NULL. */
 int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
                   mesh_done_fn done, void *context);
 

@@ -93,7 +93,7 @@ OFF_PATH void call_batch_cancel(struct worker *w, struct coroutine *c)
     call_batch_drop_oldest(s);
 }
 
-/* Whether the two oldest calls go to the same busy process. Relaxed: like the hint, it is a guess. */
+/* Whether the two oldest calls go to the same busy process. The load is relaxed, because this is only a heuristic. */
 static bool call_batch_target_is_busy(struct call_batch *s)
 {
     const struct actor *a = (*call_batch_at(s, 0))->route->known;
@@ -142,7 +142,7 @@ ON_PATH void call_batch_send_next(struct worker *w, struct coroutine *self)
     const int rc = dispatch_send(w->runtime, w, c->self.actor, r);
     w->streak++;
     if (__builtin_expect(rc != MESH_OK, 0)) {
-        /* The caller may retry at once. It must yield to the run queue or, if that is empty, to a poll. */
+        /* The caller may retry at once, so make sure that the run queue or, if that is empty, a poll gets a turn. */
         w->turns += runq_count(&w->queue) == 0;
         coroutine_resume(w, c, rc);
         return;
@@ -162,7 +162,7 @@ ON_PATH struct message *call_batch_take_for(struct worker *w, struct actor *a)
     struct coroutine *c = *call_batch_at(s, 0);
     const struct route *r = c->route;
     if (__builtin_expect(r->known != a, 1) || c->ready || routing_has_waiting(&w->runtime->routing) ||
-        !actor_has_started(a) || /* a start needs the init_arg */
+        !actor_has_started(a) || /* a call that starts the process needs its init_arg */
         !route_has_key(a, r->class, r->id))
         return NULL;
     call_batch_stamp(w);

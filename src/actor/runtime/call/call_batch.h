@@ -1,8 +1,8 @@
-/* Call batch: the calls of a worker's handlers and tasks that are made but not yet sent. Worker's thread only.
+/* Call batch: the calls that a worker's handlers and tasks have made but not yet sent. Only its thread uses it.
  *
  * If several callers are ready, each makes its call before the first is sent. This has three benefits. The callees'
- * memory is prefetched meanwhile. A call costs about one stack switch instead of two. And calls to one process are
- * handled under one acquisition, so the process moves between cores once for all of them; while another worker runs it,
+ * memory is prefetched meanwhile. A call costs about one stack switch instead of two. And the calls to one process are
+ * handled in one run, so the process moves between cores once for all of them; while another worker runs the process,
  * the batch grows.
  *
  * The clock is read once per batch, and timeouts count from then. A single call is sent at once. If callers turn out to
@@ -20,21 +20,21 @@ struct worker;
 
 enum {
     CALL_BATCH_USUAL = 4,  /* the normal size of a batch */
-    CALL_BATCH_MAX = 64,   /* its maximum size, while the target is busy */
-    CALL_BATCH_NS = 10000, /* the maximum time to fill it */
-    CALL_BATCH_EAGER = 64, /* how many calls are timed individually after a slow batch */
+    CALL_BATCH_MAX = 64,   /* the largest size, to which a batch may grow while its callee is busy */
+    CALL_BATCH_NS = 10000, /* the longest time that a batch waits for more calls */
+    CALL_BATCH_EAGER = 64, /* after a slow batch, this many calls each read the clock */
 
-    CALL_BATCH_QUEUED_MAILBOX = 1024, /* the least max_mailbox for which a call may queue: call_batch_is_direct */
+    CALL_BATCH_QUEUED_MAILBOX = 1024, /* call_batch_is_direct queues calls only if max_mailbox is at least this */
 };
 
 struct call_batch {
     uint32_t first, count; /* the occupied range of `ring` */
-    uint32_t threshold;    /* the count at which calls are sent; 0: sending now */
+    uint32_t threshold;    /* the calls are sent when `count` reaches this; 0 while they are being sent */
     uint32_t usual;        /* CALL_BATCH_USUAL, but less in a simulation, which runs one handler at a time */
     uint32_t untimed;      /* how many of the newest calls have no timestamp yet */
-    uint32_t eager;        /* remaining calls to time individually */
-    bool last_unhinted;    /* the newest call has no hint */
-    uint64_t until_ns;     /* a call after this time closes the batch */
+    uint32_t eager;        /* how many more calls must each read the clock */
+    bool last_unhinted;    /* no hint (route_hints.h) was found for the callee of the newest call */
+    uint64_t until_ns;     /* the batch is sent once the clock is seen to have passed this time */
     struct coroutine *ring[CALL_BATCH_MAX];
 };
 
@@ -50,16 +50,16 @@ static inline bool call_batch_is_full(const struct call_batch *s)
  * sent. If the call is refused, c resumes with the error. */
 void call_batch_add(struct worker *w, struct coroutine *c);
 
-/* Gives the untimed calls their start times and deadlines. */
+/* Sets the start time and the deadline of each batched call that has none yet. */
 void call_batch_stamp(struct worker *w);
 
 /* Removes the unsent call of c, which was refused, timed out or was interrupted. */
 void call_batch_cancel(struct worker *w, struct coroutine *c);
 
-/* Sends the oldest call and runs its process on `self` if that is idle, or grows the (non-empty) batch. */
+/* Sends the oldest call of a non-empty batch, and runs an idle callee on `self`. It may let the batch grow instead. */
 void call_batch_send_next(struct worker *w, struct coroutine *self);
 
-/* Takes the oldest call if it is for a, or returns NULL. The caller owns a, whose mailbox is empty. */
+/* Removes and returns the oldest call if its callee is a; otherwise NULL. The caller owns a, whose mailbox is empty. */
 struct message *call_batch_take_for(struct worker *w, struct actor *a);
 
 #endif

@@ -1,7 +1,7 @@
 /* Blocking calls from plain threads: see call_thread.h.
  *
  * The thread spins for spin_us while its replies tend to arrive that soon (spin_backoff.h). It then sleeps on a futex
- * word in the message. If it gives up at its deadline, the replying thread drops its reference. */
+ * word in the message. If the caller gives up at its deadline, the replying thread drops the caller's reference. */
 #include "actor/runtime/call/call_thread.h"
 
 #include <linux/futex.h>
@@ -58,7 +58,7 @@ static void call_thread_spin(const struct runtime *rt, struct message *m)
     call_thread_spins = spin_backoff_after_spin(call_thread_spins, is_answered);
 }
 
-/* Sleeps until the reply. Returns false at the deadline; the thread has then lost the message. */
+/* Sleeps until the reply. Returns false at the deadline, after which this thread must not touch the message. */
 static bool call_thread_wait(struct runtime *rt, const struct route *r)
 {
     struct message *m = r->message;
@@ -132,7 +132,7 @@ static int call_thread_run(struct runtime *rt, const struct dispatch *d, uint64_
     /* Do not spin if all workers sleep: the one that is woken may need this core. */
     const bool wants_spin =
         rt->options.spin_us > 0 && atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
-    class_hold(r.class); /* the route may outlive the message */
+    class_hold(r.class); /* keep the class alive, since the route may outlive the message */
     rc = dispatch_send(rt, NULL, NULL, &r);
     if (rc == MESH_OK) {
         rc = call_thread_finish(rt, &r, wants_spin, result);

@@ -11,11 +11,11 @@ struct message;
 struct runtime;
 struct worker;
 
-/* Calls from a thread that runs no worker of rt. latest_ns: an upper bound for the deadline, or 0. Fails like
- * mesh_call. The result is set after MESH_OK, and after errors that have a reason. */
+/* Makes a blocking call from a thread that runs no worker of rt. latest_ns, unless 0, is the latest deadline. Fails
+ * like mesh_call. The result is set after MESH_OK, and after errors that have a reason. */
 int call_in_thread(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, mesh_result *result);
 
-/* Wakes the calling thread after the reply has been written. w: the running worker or NULL. */
+/* Wakes the thread that waits for the call m, whose reply has been written. w is the running worker or NULL. */
 void call_thread_wake(struct runtime *rt, struct worker *w, struct message *m);
 
 #endif

@@ -118,7 +118,7 @@ static void deadlock_name(struct deadlock_probe *q, struct actor *a)
     }
 }
 
-/* Encodes [{Module, Id}]. If names are missing, the last element is their count. */
+/* Encodes the cycle as a list of {Module, Id}. If some names did not fit, the last element is their count. */
 static int deadlock_encode_cycle(const struct deadlock_probe *q, mesh_buf *out)
 {
     const uint32_t others = q->probe.span - q->named;
@@ -185,7 +185,7 @@ static void deadlock_end(struct deadlock_probe *q)
     free(q);
 }
 
-/* Sends the probe to the worker in `where` (see waiting_at), or drops it if that is 0. */
+/* Sends the probe to the worker that `where` encodes (see waiting_at). Drops it if `where` is 0, or at the limit. */
 static void deadlock_send(struct runtime *rt, uint32_t where, struct deadlock_probe *q)
 {
     if (where == 0 || atomic_load_explicit(&rt->probes, memory_order_relaxed) >= DEADLOCK_PROBES_MAX) {
@@ -200,7 +200,7 @@ static void deadlock_send(struct runtime *rt, uint32_t where, struct deadlock_pr
     worker_defer(&rt->workers[where >> WAITING_BITS], &q->item);
 }
 
-/* Returns where a process is suspended, or 0. */
+/* Returns the worker and coroutine on which a process is suspended, encoded as by waiting_at, or 0 if it is not. */
 static uint32_t deadlock_where(struct runtime *rt, uint64_t number)
 {
     struct process_info info;
@@ -244,13 +244,13 @@ static void deadlock_forward(struct worker *w, const struct coroutine *c, struct
     }
 }
 
-/* Advances the probe at the coroutine c of this worker. */
+/* Shows the probe the wait of c, a coroutine of this worker, and then forwards or ends it, or breaks the cycle. */
 static void deadlock_step(struct worker *w, const struct coroutine *c, struct deadlock_probe *q)
 {
     struct message *queued = NULL;
     const struct probe_observation seen = deadlock_observe(w, c, q, &queued);
     const enum probe_next next = probe_step(&q->probe, &seen);
-    if (next == PROBE_BREAK_CYCLE && queued != NULL) /* the second test always holds if the first does */
+    if (next == PROBE_BREAK_CYCLE && queued != NULL) /* PROBE_BREAK_CYCLE implies that `queued` is set */
         deadlock_break_cycle(w, c->self.actor, queued, q);
     if (next != PROBE_FORWARD) {
         deadlock_end(q);
@@ -271,7 +271,7 @@ static void deadlock_arrive(struct worker *w, struct deferred *p)
     struct runtime *rt = w->runtime;
     const uint32_t where = q->task != NULL ? task_where(q->task) : deadlock_where(rt, q->number);
     atomic_fetch_sub_explicit(&rt->probes, 1, memory_order_relaxed);
-    coroutine_arm_waits(w); /* sets since_ns of the waits */
+    coroutine_arm_waits(w); /* this sets each wait's since_ns, which the probe reads */
     /* If `where` names this worker, which runs nothing else now, the coroutine cannot change. */
     if (where != 0 && where >> WAITING_BITS == w->index)
         deadlock_step(w, rt->coroutines[waiting_coroutine(where)], q);

@@ -1,8 +1,8 @@
 /* Deadlock detection: carries the probes of probe.h between workers and nodes, and breaks the cycles they find.
  *
  * A handler starts a probe after waiting DEADLOCK_PROBE_MS for a reply, and again at doubling intervals. The probe is
- * sent to the worker on which the next process is suspended. Only there are that process and its mailbox stable, so the
- * call that closes a cycle can be removed without a lock.
+ * sent to the worker on which the next process is suspended. On that worker, the process cannot run or dequeue, so the
+ * call that closes a cycle can be removed from its mailbox without a lock.
  *
  * A task that a handler has spawned counts as a process. Any other wait (a blocking function, a deferred reply, a BEAM
  * node) ends the probe, because the source of the reply is unknown. */
@@ -28,16 +28,16 @@ enum {
     DEADLOCK_BUSY_MS = 10,       /* the retry interval while DEADLOCK_PROBES_MAX is reached */
     DEADLOCK_PROBES_MAX = 4096,  /* the most probes that may be queued at this node's workers */
     DEADLOCK_NAMES_BYTES = 1024, /* room for the names in a cycle; further processes are only counted */
-    DEADLOCK_ID_MAX = 64,        /* ids in those names are cut to this many bytes */
+    DEADLOCK_ID_MAX = 64,        /* the ids in those names are truncated to this many bytes */
 };
 
 #define DEADLOCK_TASK UINT64_MAX /* stands for a task where a process number is expected */
 
 struct deadlock_probe {
-    struct deferred item;   /* must be first. This and the next four fields are local to the node */
+    struct deferred item;   /* must be first. This and the next four fields are not sent to other nodes */
     uint64_t number;        /* the process to observe next, unless `task` is set */
     struct mesh_task *task; /* the task to observe next (a counted reference), or NULL */
-    uint64_t from, ref;     /* the monitor of the followed call, if it came from another node; otherwise ref is 0 */
+    uint64_t from, ref;     /* the monitor of the followed call, if that call is remote; otherwise ref is 0 */
 
     struct probe probe;
     uint32_t hops;  /* hops between nodes since the probe last found a process */
@@ -52,12 +52,12 @@ uint64_t deadlock_first_ns(const struct coroutine *c);
 /* Starts a probe for c, and returns the time of the next one. Runs on c's worker, between handlers. */
 uint64_t deadlock_start_probe(struct worker *w, struct coroutine *c);
 
-/* Forwards a probe to the process of an id, locally or by routing.send_probe. Consumes q, which comes from malloc. w:
- * the running worker, entered, or NULL. */
+/* Forwards a probe to the process of an id, on this node or through routing.send_probe. Consumes q, which comes from
+ * malloc. w is the running worker (after worker_enter), or NULL. */
 void deadlock_follow(struct runtime *rt, struct worker *w, const struct class *class, mesh_bytes id,
                      struct deadlock_probe *q);
 
-/* Like deadlock_follow, to a local process by number. */
+/* Like deadlock_follow, but forwards the probe to the local process with this pid number. */
 void deadlock_follow_to(struct runtime *rt, uint64_t number, struct deadlock_probe *q);
 
 #endif

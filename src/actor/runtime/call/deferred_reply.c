@@ -28,10 +28,10 @@
 #include "base/util/hot_path.h"
 #include "base/util/minmax.h"
 
-#define DEFERRED_CHECK_NS UINT64_C(100000000)       /* also the minimum time between two checks */
-#define DEFERRED_KEY_NS UINT64_C(10000000000)       /* the least extension for a call with an idempotency key */
+#define DEFERRED_CHECK_NS UINT64_C(100000000)       /* the minimum time between two checks for expired calls */
+#define DEFERRED_KEY_NS UINT64_C(10000000000)       /* a call with an idempotency key gets at least this much longer */
 #define DEFERRED_CHECK_MAX_NS UINT64_C(10000000000) /* the longest gap between checks: new calls may expire sooner */
-#define DEFERRED_OPEN_NS UINT64_C(1000000000)       /* how long the mailbox stays open after a release */
+#define DEFERRED_OPEN_NS UINT64_C(1000000000)       /* how long the mailbox stays open after a release has arrived */
 
 enum { DEFERRED_SCAN_MAX = 64 }; /* a longer list is not searched for each removed monitor */
 
@@ -54,8 +54,9 @@ static struct message *deferred_reply_unlink(struct actor *a, struct message *m)
     if (m->reply_next != NULL)
         m->reply_next->reply_prev = m->reply_prev;
     m->replier = NULL;
+    /* Sequentially consistent, so that an eviction and this thread cannot miss each other's change: see lru.h. */
     if (a->relations->deferred_replies == NULL)
-        atomic_fetch_and_explicit(&a->facts, (uint8_t)~ACTOR_HAS_DEFERRED, memory_order_seq_cst); /* see lru.h */
+        atomic_fetch_and_explicit(&a->facts, (uint8_t)~ACTOR_HAS_DEFERRED, memory_order_seq_cst);
     struct message *releases = a->relations->deferred_replies == NULL ? a->relations->releases : NULL;
     if (releases != NULL)
         a->relations->releases = NULL;
@@ -74,7 +75,7 @@ static void deferred_resend_releases(struct runtime *rt, struct worker *w, const
     }
 }
 
-/* When a deferred call fails. A call with a key fails well before the key expires, or a retry would run it again. */
+/* Returns when a deferred call expires. A call must expire before its idempotency key, or a retry runs it again. */
 static uint64_t deferred_expiry_ns(const struct message *m)
 {
     if (m->once != MESSAGE_ONCE_DEFERRED)
@@ -93,7 +94,7 @@ static void deferred_schedule_check(struct worker *w, struct actor *a, uint64_t 
 
 /* ---- Deferring and replying ---- */
 
-/* Lists m, whose ticket was just seen open. The list takes over the handler's reference. */
+/* Adds the unanswered call m to the process's deferred replies. The list takes over the handler's reference. */
 static void deferred_reply_add(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
     struct relations *relations = relations_of(a);
@@ -113,7 +114,7 @@ static void deferred_reply_add(struct runtime *rt, struct worker *w, struct acto
     actor_set_fact(a, ACTOR_HAS_DEFERRED, true);
     bool deferred = ticket_return(m, ticket);
     struct message *releases = NULL;
-    if (!deferred) /* answered meanwhile */
+    if (!deferred) /* another thread has answered the call meanwhile */
         releases = deferred_reply_unlink(a, m);
     uint64_t late_ns = deferred && m->deadline_ns != 0 ? deferred_expiry_ns(m) : 0;
     spin_unlock(lock);
@@ -176,7 +177,7 @@ void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor 
         struct message *m = a->relations->deferred_replies;
         bool deferred;
         (void)deferred_reply_unlink(a, m);
-        if (ticket_close(m, ticket_value(m), &deferred)) { /* fails if a reply is in progress */
+        if (ticket_close(m, ticket_value(m), &deferred)) { /* fails if another thread is replying */
             m->reply_next = ended;
             ended = m;
         }
@@ -207,10 +208,10 @@ void deferred_reply_count_given_up(struct runtime *rt, struct actor *a)
 
 /* Selects the calls whose callers have given up. */
 struct deferred_filter {
-    uint64_t now_ns;  /* calls that have expired by now */
-    uint64_t next_ns; /* out: the next expiry */
-    bool unmonitored; /* calls by pid whose monitor was removed */
-    bool all;         /* every call, because the process cannot wait for them */
+    uint64_t now_ns;  /* select the calls that have expired by this time */
+    uint64_t next_ns; /* output: the earliest expiry among the remaining calls */
+    bool unmonitored; /* select the calls by pid whose monitor was removed */
+    bool all;         /* select every call, because the process cannot wait for them */
 };
 
 static bool deferred_is_abandoned(const struct message *m, struct deferred_filter *search)
@@ -237,7 +238,7 @@ static void deferred_fail_abandoned(struct runtime *rt, struct worker *w, struct
         bool deferred;
         next = m->reply_next;
         if (!deferred_is_abandoned(m, search) ||
-            !ticket_close(m, ticket_value(m), &deferred)) /* fails if a reply is in progress */
+            !ticket_close(m, ticket_value(m), &deferred)) /* fails if another thread is replying */
             continue;
         releases = deferred_reply_unlink(a, m);
         m->reply_next = ended;
@@ -284,9 +285,9 @@ void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct ac
         deferred_schedule_check(w, a, w->now_ns + DEFERRED_CHECK_NS);
 }
 
-/* ---- Releases and reloads that wait. Their since_ns is the start of the wait, and deadline_ns the next retry ---- */
+/* ---- Releases and reloads that wait: their since_ns is the start of the wait, and deadline_ns the next retry ---- */
 
-enum { DEFERRED_RETRY_CROWDED = 1 }; /* the ref of a MESSAGE_RETRY_RELEASE from deferred_reply_reopen */
+enum { DEFERRED_RETRY_CROWDED = 1 }; /* the code of a MESSAGE_RETRY_RELEASE from deferred_reply_reopen */
 
 struct deferred_phase {
     uint64_t until_ns;
@@ -307,7 +308,7 @@ static struct deferred_phase deferred_phase_at(const struct runtime *rt, const s
         return (struct deferred_phase){.until_ns = reopens_ns, .closed = true};
     if (now_ns < overdue_ns)
         return (struct deferred_phase){.until_ns = overdue_ns};
-    /* Only replies that are being sent at this moment remain to wait for. */
+    /* The deferred calls now fail, so the wait continues only for replies that other threads are sending. */
     return (struct deferred_phase){.until_ns = now_ns + DEFERRED_CHECK_NS, .closed = true, .overdue = true};
 }
 
@@ -317,7 +318,7 @@ static bool deferred_keep_release(struct runtime *rt, struct actor *a, struct me
     spin_lock(lock);
     const bool has_deferred = a->relations->deferred_replies != NULL;
     assert(has_deferred || a->relations->releases == NULL);
-    if (has_deferred) { /* there can be several, if the shard returned and was released again */
+    if (has_deferred) { /* several releases can wait, if the shard returned and was released again */
         m->reply_next = a->relations->releases;
         a->relations->releases = m;
     }
@@ -344,7 +345,7 @@ bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct a
         overdue_log(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m->kind == MESSAGE_RELEASE ? "move" : "reload");
         actor_confirm(a); /* the handler has not refused these calls, so their failure must not erase its state */
         if (m->kind == MESSAGE_RELEASE && a->relations->links.count > 0)
-            return false; /* process_end fails them, after it has signalled the links */
+            return false; /* process_end fails the calls, after it has signalled the linked processes */
         deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.all = true});
     }
     const bool waits = deferred_keep_release(rt, a, m);

@@ -5,7 +5,7 @@
  * the process is overdue (overdue.h).
  *
  * A reply may depend on a later request, so the mailbox is open while a move waits. But then new calls could keep the
- * list from ever emptying. So if a call is deferred in the first second, the mailbox closes for two seconds.
+ * list from ever emptying. So if a call is deferred in the wait's first second, the mailbox then closes for two.
  *
  * A caller that times out does not notify the process, so the process checks shortly after each deadline. Callers on
  * BEAM nodes have no deadline here; they remove the monitor under which they called.
@@ -28,39 +28,39 @@ struct worker;
 
 enum { DEFERRED_REPLY_LOCKS = 64 };
 
-/* How long a call with an idempotency key outlives its deadline, since retries need its reply. Tests lower it. */
+/* How long a deferred call with an idempotency key stays open past its deadline, for retries. Tests lower it. */
 extern uint32_t deferred_reply_key_ms;
 
-/* Consumes the handler's reference to m after it has returned, and lists m if it is an open call. Owner only. */
+/* Call it after m's handler returns. Consumes the handler's reference, and lists m if it is unanswered. Owner only. */
 void deferred_reply_on_return(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
 
-/* Unlists m when its deferred reply is delivered. w: the running worker or NULL. */
+/* Removes the call m from its process's list when its deferred reply is sent. w is the running worker or NULL. */
 void deferred_reply_on_sent(struct runtime *rt, struct worker *w, struct message *m);
 
-/* Keeps a MESSAGE_RELEASE or MESSAGE_RELOAD until the process has no deferred replies or the wait enters its next
- * phase, then sends it again. Returns false, and leaves m with the caller, if it has none now. Owner only. */
+/* Keeps the MESSAGE_RELEASE or MESSAGE_RELOAD m until all deferred replies are sent or the wait enters its next phase,
+ * then resends it. Returns false, leaving m with the caller, if there is nothing to wait for. Owner only. */
 bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
 
-/* Resets the wait of a release or reload that must now wait for something else, so that it later starts afresh. Returns
- * the time until which its present phase keeps the mailbox closed, or 0. Owner only. */
+/* Resets the wait of the release or reload m, which must now wait for something else and later starts afresh. Returns
+ * the time until which the current phase of the wait keeps the mailbox closed, or 0. Owner only. */
 uint64_t deferred_reply_end_wait(const struct runtime *rt, const struct actor *a, struct message *m);
 
-/* Resends what deferred_reply_delay_release kept. m: the MESSAGE_RETRY_RELEASE that asks, or NULL. Owner only. */
+/* Resends the messages that deferred_reply_delay_release kept. m is a MESSAGE_RETRY_RELEASE or NULL. Owner only. */
 void deferred_reply_retry_releases(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m);
 
-/* Asks an idle process whose mailbox is closed for the sake of its deferred replies to reopen it. The request may get
- * lost. Thread-safe. */
+/* Asks an idle process to reopen its mailbox, which it has closed in order to finish its deferred replies before a
+ * move. Delivery of this request is not guaranteed. Thread-safe. */
 void deferred_reply_reopen(struct runtime *rt, const struct class *class, mesh_bytes id);
 
 /* Fails all deferred calls of a process with MESH_ENOREPLY. w: the running worker or NULL. Owner only. */
 void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor *a);
 
-/* Counts the deferred calls for which other nodes still wait as discarded. Owner only. */
+/* Counts a discarded reply for each deferred call that a remote caller still waits for. Owner only. */
 void deferred_reply_count_given_up(struct runtime *rt, struct actor *a);
 
-/* Both fail abandoned calls with MESH_ETIMEOUT. deferred_reply_expire fails those past their deadline, or all (with
- * MESH_ENOREPLY) if the process is superseded. deferred_reply_on_demonitor fails those whose monitor was removed, but
- * leaves a long list to the next check. Owner only. */
+/* These fail the deferred calls whose callers have given up, with MESH_ETIMEOUT. deferred_reply_expire checks deadlines
+ * and monitors, and fails all calls (with MESH_ENOREPLY) if the process is superseded. deferred_reply_on_demonitor
+ * checks only monitors, and leaves a long list to the next timed check. Owner only. */
 void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a);
 void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct actor *a);
 

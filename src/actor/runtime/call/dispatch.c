@@ -37,7 +37,7 @@ ON_PATH int dispatch_make_request(struct runtime *rt, struct worker *w, const me
         return MESH_ENOMEM;
     }
     if (__builtin_expect(r->class->absent, 0))
-        m->absent = r->class; /* takes over the reference */
+        m->absent = r->class; /* the message takes over the reference to the class */
     m->kind = (uint8_t)kind;
     m->class_index = class_index_of(r->class);
     if (__builtin_expect(request->reserved != 0, 0))

@@ -36,7 +36,7 @@ static ON_PATH void incoming_reply_to_peer(struct runtime *rt, struct worker *w,
     message_unref(rt, w, m);
 }
 
-/* Sets the value's `owner` to the reply's block, so that the callback can forward the reply without a copy. */
+/* Runs the callback of a call by pid. The value's `owner` is the reply's block, so it can be forwarded uncopied. */
 static OFF_PATH void incoming_reply_to_pid_call(struct runtime *rt, struct worker *w, struct message *m)
 {
     mesh_result result = {0};
@@ -87,7 +87,7 @@ static ON_PATH int incoming_fill(struct message *m, const struct incoming_reques
     return MESH_OK;
 }
 
-/* Opens a call. The caller sets its callback. */
+/* Opens m's ticket, and adds the waiter's reference. The caller of this function sets the callback. */
 static ON_PATH void incoming_expect_reply(struct worker *w, struct message *m, enum message_waiter waiter,
                                           void *context)
 {
@@ -122,7 +122,8 @@ ON_PATH int incoming_send_inline(struct runtime *rt, struct worker *w, const str
         rc = s->via_routing ? route_to_cluster(rt, w, &r) : route_to_id(rt, w, &r);
     if (rc == MESH_OK)
         return MESH_OK;
-    if (rc != MESH_EMOVED && s->once != MESSAGE_ONCE_POST && s->signal != MESSAGE_DUE) /* these are retried, not lost */
+    /* Count a refusal, except for moved processes, posts and due work, which are retried and so are not lost. */
+    if (rc != MESH_EMOVED && s->once != MESSAGE_ONCE_POST && s->signal != MESSAGE_DUE)
         stats_note_refused(rt, w, s->class, rc);
     message_put(&rt->messages, worker_messages(w), m);
     return rc;

@@ -13,7 +13,7 @@
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 
-enum { OFFER_RETRY_MS = 1, OFFER_BATCHES = 4 /* wake-ups per full mailbox */ };
+enum { OFFER_RETRY_MS = 1, OFFER_BATCHES = 4 /* how often senders are woken while a full mailbox empties */ };
 
 /* ---- The queue for links ---- */
 
@@ -35,11 +35,11 @@ static void offer_leave_queue(struct offer_queue *q, struct offer_waiter *waiter
     spin_unlock(&q->lock);
     waiter->peer = 0;
     if (sleeper.call != NULL)
-        (void)ticket_drop(sleeper); /* fails if the sleeper has woken by itself */
+        (void)ticket_drop(sleeper); /* fails harmlessly if that sender has already woken */
 }
 
-/* Queues a sender for the link that has refused its last try. It keeps its place if that try names no obstacle. Returns
- * whether it is behind another sender. */
+/* Queues a sender for the link that refused its last attempt, and returns whether another sender is ahead of it. The
+ * sender keeps its place if that attempt reported no obstacle. */
 static bool offer_join_queue(struct offer_queue *q, struct offer_waiter *waiter)
 {
     const uint16_t peer =
@@ -95,7 +95,7 @@ static int offer_send(struct runtime *rt, struct offer_waiter *waiter, uint32_t 
     return rc;
 }
 
-/* Waits for room once. MESH_OK: the cast was sent. MESH_EBUSY: try again. Any other error is final. */
+/* Waits for room once. Returns MESH_OK if the cast was sent, and MESH_EBUSY to try again. Other errors are final. */
 static int offer_wait(struct runtime *rt, struct offer_waiter *waiter, uint32_t left_ms)
 {
     waiter->sleeps_long = offer_join_queue(&rt->offers, waiter);
@@ -115,7 +115,7 @@ static int offer_try(struct runtime *rt, struct offer_waiter *waiter)
     return call_cast(rt, waiter->request, &waiter->obstacle);
 }
 
-/* Casts, waiting for room until the deadline. Only the last attempt counts a refusal. latest_ns: a bound, or 0. */
+/* Casts, waiting for room until the timeout or latest_ns (unless 0). Only the last attempt counts as a refusal. */
 static int offer_cast_by(struct runtime *rt, const mesh_request *request, uint64_t latest_ns)
 {
     struct offer_waiter waiter = {.request = request};
@@ -141,7 +141,8 @@ int offer_cast_wait(struct runtime *rt, const mesh_request *request)
     const uint64_t latest_ns = c != NULL ? c->deadline_ns : 0;
     if (c != NULL && c->self.runtime == rt)
         return offer_cast_by(rt, request, latest_ns);
-    atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst); /* keeps the node alive, as in call_in_thread */
+    /* As in call_in_thread, counting this caller keeps the node from being freed during the wait. */
+    atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst);
     const int rc = offer_cast_by(rt, request, latest_ns);
     atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
     return rc;
@@ -155,7 +156,7 @@ int offer_admit(struct runtime *rt, struct actor *a, struct message *offer)
     const uint32_t queued = actor_queued(a), max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
     if (queued < max - max / OFFER_BATCHES ||
         (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0)
-        return MESH_ENOPROCESS; /* the obstacle is gone, so the sender tries again at once */
+        return MESH_ENOPROCESS; /* the mailbox has room or is closed, so the sender retries at once */
     if (queued >= (uint64_t)max + rt->options.max_suspended)
         return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
     actor_set_fact(a, ACTOR_HAS_OFFERS, true);
@@ -175,7 +176,7 @@ static void offer_move_cast(struct message *cast, struct message *offer)
     if (offer->body.block != NULL)
         cast->body = offer->body;
     else
-        (void)payload_set(&cast->body, cast->inline_body, payload_term(&offer->body)); /* inline, so it cannot fail */
+        (void)payload_set(&cast->body, cast->inline_body, payload_term(&offer->body)); /* it fits inline: no failure */
     offer->body = offer->init_arg = (struct payload){0};
     offer->charged_bytes = 0;
 }
@@ -215,8 +216,8 @@ static void offer_accept_at(struct worker *w, struct actor *a, struct message **
     *at = cast != NULL ? cast : message_of_item(next);
 }
 
-/* The walk stops at a signal that may end the process, which would drop the casts behind it. If ACTOR_HAS_OFFERS is
- * cleared just after a sender has set it, that offer is accepted when it leaves the mailbox. */
+/* The walk stops at a signal that may end the process, since the casts behind it would be dropped. If this clears
+ * ACTOR_HAS_OFFERS just after a sender has set it, that sender's offer is accepted when it leaves the mailbox. */
 OFF_PATH void offer_accept_due(struct worker *w, struct actor *a)
 {
     const uint32_t max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
@@ -232,7 +233,8 @@ OFF_PATH void offer_accept_due(struct worker *w, struct actor *a)
             continue;
         }
         at = (struct message **)&m->item.next;
-        if (*at == NULL && (*at = actor_take(a)) == NULL) /* a sender may still append to the newest pack */
+        /* Stop at the newest message: if it is a pack, a sender may still be adding to it. */
+        if (*at == NULL && (*at = actor_take(a)) == NULL)
             break;
         ahead += m->kind == MESSAGE_PACK ? m->pack.count : 1;
     }

@@ -1,14 +1,14 @@
-/* Waiting for room: the casts of mesh_cast_wait that a full mailbox or link has refused.
+/* Waiting for room: the casts of mesh_cast_wait that a full mailbox or a full link to a peer has refused.
  *
- * The sender waits in a call whose message is a MESSAGE_OFFER, so stops, deadlines, limits and deadlock probes treat it
- * like any caller. On a timeout it fails the offer's ticket instead of just leaving, so it always learns whether the
- * cast was sent.
+ * The sender waits in a call whose message is an *offer* (MESSAGE_OFFER), so stops, deadlines, limits and deadlock
+ * probes treat it like any caller. On a timeout it fails the offer's ticket instead of just leaving, so it always
+ * learns whether the cast was sent.
  *
  * Mailboxes. The offer carries the cast, and joins the mailbox beyond max_mailbox. Each time the process has taken a
  * quarter of that many messages, it turns the offers that are now within the limit into casts, and answers them.
  *
  * Links, and other limits. Nothing reports room there, so the sender sleeps in an offer without a receiver, and tries
- * again. The senders for one link form a queue, of which only the first tries. It wakes the next one when it leaves. */
+ * again. The senders for one link form a queue, in which only the first retries. It wakes the next when it leaves. */
 #ifndef ACTOR_RUNTIME_CALL_OFFER_H
 #define ACTOR_RUNTIME_CALL_OFFER_H
 
@@ -21,21 +21,21 @@
 #include "base/util/list.h"
 #include "base/util/threads/lock.h"
 
-/* The senders of a node that wait for links, oldest first. */
+/* The senders on this node that wait for room on a link to a peer, oldest first. */
 struct offer_queue {
     struct spin lock; /* a leaf lock; also guards the last three fields of the waiters */
     struct list waiters;
 };
 
-/* A waiting sender; on its stack. */
+/* A sender that waits for room. The struct is on the sender's stack. */
 struct offer_waiter {
     const mesh_request *request;
     struct route_obstacle obstacle; /* why the last attempt was refused */
-    bool sleeps_long;               /* it sleeps until the waiter ahead of it leaves, instead of polling */
-    uint16_t peer;                  /* the peer for whose link it is queued, or 0 */
+    bool sleeps_long;               /* the sender sleeps until the waiter ahead of it leaves, instead of polling */
+    uint16_t peer;                  /* the slot of the peer for whose link the sender is queued, or 0 */
     struct list link;
     bool is_behind;  /* another waiter for the same peer is ahead of it */
-    mesh_from sleep; /* its latest offer; dropping that wakes it */
+    mesh_from sleep; /* the offer in which the sender sleeps; ticket_drop on it wakes the sender */
 };
 
 /* Implements mesh_cast_wait for validated arguments, in user code on any thread. */
@@ -46,7 +46,8 @@ int offer_cast_wait(struct runtime *rt, const mesh_request *request);
 /* Turns a new message, which already has the cast's term, into an offer. Fails with MESH_ENOMEM. */
 int offer_make(const struct offer_waiter *waiter, struct message *m);
 
-/* Consumes an offer without a receiver, in which its sender sleeps. MESH_EBUSY: already woken; the offer is kept. */
+/* Consumes an offer without a receiver, in which its sender sleeps. If the sender's turn has already come, returns
+ * MESH_EBUSY and leaves the offer with the caller. */
 int offer_begin_sleep(struct runtime *rt, struct worker *w, struct offer_waiter *waiter, struct message *offer);
 
 /* Checks whether an offer may be pushed to a, as route_admit does for other messages. */
@@ -54,7 +55,7 @@ int offer_admit(struct runtime *rt, struct actor *a, struct message *offer);
 
 /* ---- For the owner of a process ---- */
 
-/* Accepts the offers that are due, after an ordinary message has left a mailbox with ACTOR_HAS_OFFERS. */
+/* Turns the offers that now fit into casts. Call it after taking an ordinary message, if ACTOR_HAS_OFFERS is set. */
 void offer_accept_due(struct worker *w, struct actor *a);
 
 /* Consumes an offer that has left the mailbox. Unless it is withdrawn, its cast becomes the next message. */

@@ -41,7 +41,7 @@ void probe_begin(struct probe *q, const struct probe_wait *wait, uint64_t node, 
                         .tortoise = *wait};
 }
 
-/* Starts a new round at the next wait. */
+/* Moves the probe to a stage that may take `left` steps, and resets its step count and checksum. */
 static void probe_enter(struct probe *q, enum probe_stage stage, uint32_t left)
 {
     q->stage = stage;

@@ -22,37 +22,37 @@
 
 enum {
     PROBE_CYCLE_MAX = 16384, /* the longest cycle that is detected */
-    PROBE_SPAN = 64,         /* steps before the tortoise (probe.c) first moves */
+    PROBE_SPAN = 64,         /* the steps until the search first moves its reference point, `tortoise` */
 };
 
 /* A handler that is suspended in a call. */
 struct probe_wait {
     uint64_t pid;      /* number of the waiting process */
-    uint64_t call;     /* the call's number, XORed with its node's hash as in an envelope's chain */
-    uint64_t since_us; /* Unix time of the call, by the wall clock that its node read at start */
+    uint64_t call;     /* the call's number XORed with its node's hash, which tells nodes apart */
+    uint64_t since_us; /* when the call began, in Unix time, by the wall clock that its node read at start */
 };
 
 enum probe_stage { PROBE_SEARCH, PROBE_COUNT, PROBE_CONFIRM };
 
 struct probe {
     enum probe_stage stage;
-    uint32_t left;               /* remaining steps */
-    uint32_t steps;              /* steps since the tortoise; in CONFIRM, since the victim (0 until it is reached) */
-    uint32_t span;               /* SEARCH: steps until the tortoise moves; CONFIRM: the length of the cycle */
+    uint32_t left;               /* the steps that remain before the probe gives up */
+    uint32_t steps;              /* steps since `tortoise` was set; in CONFIRM, since the victim (0 before it) */
+    uint32_t span;               /* in SEARCH, the steps between moves of `tortoise`; in CONFIRM, the cycle's length */
     struct probe_wait initiator; /* the wait that started the probe */
     uint64_t node;               /* the initiator's node */
-    uint64_t age_us;             /* the initiator's age when the probe began */
+    uint64_t age_us;             /* how long the initiator had waited when the probe began */
     struct probe_wait at;        /* the wait being followed: its callee is observed next */
-    struct probe_wait tortoise;  /* where the round began */
-    struct probe_wait victim;    /* from COUNT on: the youngest queued call; pid 0: none */
+    struct probe_wait tortoise;  /* the wait at which this round began; meeting it again completes the round */
+    struct probe_wait victim;    /* from COUNT on, the youngest call that is in a mailbox; pid is 0 if none is */
     uint64_t sum, counted_sum;   /* checksums of this round and of the COUNT round */
 };
 
 /* The state of a call at its callee. */
 enum probe_call {
-    PROBE_GONE,   /* answered, in transit, or its reply is deferred */
-    PROBE_BEGUN,  /* the waiting handler is handling it */
-    PROBE_QUEUED, /* in the mailbox */
+    PROBE_GONE,   /* the call is answered or in transit, or its reply is deferred */
+    PROBE_BEGUN,  /* the callee's suspended handler is handling the call */
+    PROBE_QUEUED, /* the call is in the callee's mailbox */
 };
 
 struct probe_observation {
@@ -60,11 +60,11 @@ struct probe_observation {
     struct probe_wait wait;
     uint64_t node;        /* identifies the handler's node */
     uint64_t age_us;      /* how long the handler has waited */
-    enum probe_call call; /* the state of probe->at; unused in SEARCH */
+    enum probe_call call; /* the state of the call that the probe follows (probe->at); unused in SEARCH */
 };
 
 enum probe_next {
-    PROBE_END,         /* no cycle, or another probe will find it */
+    PROBE_END,         /* there is no cycle, or another probe will find it */
     PROBE_FORWARD,     /* forward the probe to the callee of probe->at */
     PROBE_BREAK_CYCLE, /* probe->at is in this mailbox, and closes a cycle of probe->span calls */
 };

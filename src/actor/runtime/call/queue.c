@@ -22,7 +22,7 @@
 uint32_t queue_waiting_max = CALL_ASYNC_MAX;
 
 struct mesh_queue {
-    struct runtime *runtime; /* constant, as is fd */
+    struct runtime *runtime; /* this field and fd never change */
     int fd;
     pthread_mutex_t lock; /* guards the fields below */
     struct message *oldest, **newest;
@@ -34,7 +34,7 @@ struct mesh_queue {
 /* A call in flight. */
 struct queue_arrival {
     struct mesh_queue *queue;
-    struct message *completion_message; /* the future completion; done_context is the tag */
+    struct message *completion_message; /* becomes the completion; its done_context is the user's tag */
 };
 
 int queue_create(struct runtime *rt, struct mesh_queue **queue)
@@ -52,7 +52,7 @@ int queue_create(struct runtime *rt, struct mesh_queue **queue)
     return MESH_OK;
 }
 
-/* Drops a reference and unlocks. */
+/* Drops a reference and releases the lock, which the caller holds. The last reference frees the queue. */
 static void queue_unref_locked(struct mesh_queue *q)
 {
     bool last = --q->refs == 0;
@@ -133,7 +133,7 @@ bool queue_take(struct mesh_queue *q, mesh_completion *completion)
     return true;
 }
 
-/* The mesh_done_fn of queued calls; on a worker, in user code. */
+/* Adds a finished call's outcome to its queue. This is the call's mesh_done_fn, and runs as user code on a worker. */
 static void queue_arrived(void *context, int error, const mesh_result *result)
 {
     struct queue_arrival *arrival = context;
@@ -150,7 +150,7 @@ static void queue_arrived(void *context, int error, const mesh_result *result)
             m->pid = 0;
     }
     if (payload_set(&m->reply, m->inline_reply, result->value) != MESH_OK && error == MESH_OK)
-        m->error = MESH_ENOREPLY; /* the call was handled. After an error only the reason is missing */
+        m->error = MESH_ENOREPLY; /* the call was handled, but its reply is lost. A failed call keeps its error */
     m->list_next = NULL;
     struct runtime *rt = q->runtime;
     pthread_mutex_lock(&q->lock);
@@ -174,7 +174,7 @@ size_t queue_waiting(struct mesh_queue *q)
     return waiting;
 }
 
-/* Counts a call in flight. False: the queue is full. */
+/* Reserves a place and a reference for a new call. Returns false if the queue is full. */
 static bool queue_add_call(struct mesh_queue *q)
 {
     pthread_mutex_lock(&q->lock);
@@ -194,7 +194,7 @@ static int queue_start_call(struct runtime *rt, const mesh_request *request, str
         return MESH_ENOMEM;
     }
     *arrival = (struct queue_arrival){.queue = q, .completion_message = m};
-    m->waiter = WAITER_THREAD; /* released like the result of a call from a thread */
+    m->waiter = WAITER_THREAD; /* so that its result is released like that of a plain thread's call */
     m->done_context = tag;
     const int rc = call_async(rt, request, queue_arrived, arrival);
     if (rc != MESH_OK) {

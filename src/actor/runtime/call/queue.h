@@ -10,7 +10,7 @@
 
 struct runtime;
 
-/* The limit on queue_waiting. Tests lower it. */
+/* The most calls per queue whose completions have not been taken (see queue_waiting). Tests lower it. */
 extern uint32_t queue_waiting_max;
 
 /* Creates a queue. Fails with MESH_ESYSTEM if no descriptor is available. */
@@ -24,7 +24,7 @@ int queue_fd(const struct mesh_queue *queue);
 /* Returns the number of calls whose completion has not been taken. Thread-safe. */
 size_t queue_waiting(struct mesh_queue *queue);
 
-/* Takes the oldest completion, whose result the caller must release. False: there is none. Thread-safe. */
+/* Takes the oldest completion, or returns false if there is none. The caller must release its result. Thread-safe. */
 bool queue_take(struct mesh_queue *queue, mesh_completion *completion);
 
 /* Makes a call that completes on the queue. Fails like call_async, with MESH_EBUSY at queue_waiting_max, or with

@@ -15,7 +15,7 @@
 
 /* ---- Remote processes ---- */
 
-/* The encoding is the creation, then the name with its NUL. */
+/* The encoding is the node's 32-bit creation number, followed by its name and a NUL. */
 struct block *result_encode_node(mesh_bytes node, uint32_t creation)
 {
     mesh_pid pid;
@@ -104,8 +104,8 @@ void result_release_tracked(struct worker *w, struct coroutine *c)
     }
 }
 
-/* Removes m from the unreleased results of c, and returns whether it was there. It reverses the results that it passes,
- * so that releasing many of them from the oldest on takes linear time. */
+/* Removes m from c's unreleased results, and returns whether it was there. The search reverses the entries that it
+ * passes, so that releasing many results from the oldest on takes linear time. */
 static bool result_untrack(struct coroutine *c, const struct message *m)
 {
     struct message *const first = c->results, *passed = NULL, *at = first;
@@ -155,8 +155,9 @@ static void result_release_at_home(struct worker *w, struct deferred *p)
     message_unref(w->runtime, w, container_of(p, struct message, arm));
 }
 
-/* c is NULL outside a handler or task. w is also NULL if c has overrun and lost its worker. Such a handler may hold a
- * lock, so it stays on its thread and passes the message to the worker, whose reference counts are not atomic. */
+/* Releases a result. c is NULL outside a handler or task, and w is also NULL if c has overrun and lost its worker. Such
+ * a handler may hold a lock, so it stays on its thread. It passes the message to its worker, because only that may
+ * change the non-atomic reference count. */
 static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, struct message *m)
 {
     if (c != NULL && m->waiter == WAITER_COROUTINE && pointers_retire(c, payload_bytes(&m->reply)))
@@ -176,7 +177,7 @@ static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, 
     }
 }
 
-/* Fast path: the result is the latest one of the running handler or task. */
+/* The fast path applies if the result is the latest one of the running handler or task. */
 ON_PATH void result_release(mesh_result *result)
 {
     struct message *m = result->held;

@@ -25,16 +25,16 @@ void result_read(struct runtime *rt, struct message *m, mesh_result *result);
 /* Sets a result to nil, with no pid. */
 void result_clear(mesh_result *result);
 
-/* Returns size aligned bytes that last as long as an answered call's result, or NULL. result->value is moved. */
+/* Allocates `size` aligned bytes that live as long as an answered call's result, or NULL. Moves result->value. */
 uint8_t *result_extend(mesh_result *result, size_t size);
 
-/* Schedules m for release when the handler on c returns. On its worker, inside the runtime. */
+/* Records the result m, to release it when c's handler returns. Call it on c's worker, inside the runtime. */
 void result_track(struct coroutine *c, struct message *m);
 
-/* Releases the remaining results of the handler on c, and its scratch. */
+/* Releases the results that the handler on c has not released itself, and frees its scratch memory. */
 void result_release_tracked(struct worker *w, struct coroutine *c);
 
-/* result_hold passes the result in m to a plain thread; class, the callee's, may be NULL. A node that checks its
+/* result_hold notes that a plain thread gets the result in m; `class` is the callee's, or NULL. A node that checks its
  * handlers counts such results until their release, and result_check_released reports the leaks after a stop. */
 void result_hold(struct runtime *rt, struct message *m, const struct class *class);
 void result_check_released(struct runtime *rt);
@@ -42,10 +42,10 @@ void result_check_released(struct runtime *rt);
 /* Implements mesh_result_release, in user code on any thread. */
 void result_release(mesh_result *result);
 
-/* Encodes a node into a new block, for ticket_end. NULL: no memory. */
+/* Encodes a node's name and creation into a new block, for ticket_end. Returns NULL if there is no memory. */
 struct block *result_encode_node(mesh_bytes node, uint32_t creation);
 
-/* Stores an encoded node in m->init_arg, and consumes the caller's reference to it. */
+/* Stores `place`, the encoded node of the process that replied, in m->init_arg. Consumes the caller's reference. */
 void result_set_node(struct message *m, struct block *place);
 
 /* Builds a pid from an encoded node and a number. */

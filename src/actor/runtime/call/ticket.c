@@ -57,12 +57,12 @@ ON_PATH void ticket_deliver(struct runtime *rt, struct worker *w, struct message
 
 /* ---- Replying ---- */
 
-/* Writes and delivers the reply after the ticket was closed. If deferred, also drops the handler's reference. */
+/* Writes and delivers the reply to a call whose ticket is closed. If deferred, also drops the handler's reference. */
 static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct message *m, int error,
                                  const struct payload *value, bool deferred)
 {
     perturb();
-    /* The reply to a call with an idempotency key must reach the process before a delayed release does. */
+    /* Unlist a call with an idempotency key last: its reply must reach the process before a delayed release does. */
     const bool unlists_late = deferred && __builtin_expect(m->once == MESSAGE_ONCE_DEFERRED, 0);
     if (deferred && !unlists_late)
         deferred_reply_on_sent(rt, w, m);
@@ -84,7 +84,7 @@ static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct me
         message_unref(rt, w, m);
 }
 
-/* Notes a side effect if a durable step replies for another process, because that reply does not wait for the save. */
+/* Notes a side effect if a durable step answers another process's call, since that reply does not wait for the save. */
 static void ticket_note_deferred_reply(const struct message *m)
 {
     const struct coroutine *c = coroutine_here();
@@ -116,7 +116,7 @@ int ticket_answer(mesh_from from, mesh_term term)
     return closed ? MESH_OK : MESH_EREPLIED;
 }
 
-/* The slow tail of ticket_answer_fast, separate so that the fast path saves no registers. */
+/* Delivers the reply when ticket_answer_fast cannot. It is separate so that the fast path need not save registers. */
 static OFF_PATH int ticket_deliver_and_leave(struct worker *w, struct message *m)
 {
     if (m->watched)
@@ -162,7 +162,7 @@ bool ticket_wants_status(const struct message *m)
     return annotation_is_set(payload_term(&m->body)) || annotation_is_set(payload_term(&m->init_arg));
 }
 
-/* Like ticket_write, for a reply that may have a status which only a typed route gets: see annotation.h. */
+/* Like ticket_write, but removes the HTTP status from a refusal unless the caller is a typed route (annotation.h). */
 static void ticket_write_for_caller(struct runtime *rt, struct worker *w, struct message *m, mesh_term term,
                                     bool deferred)
 {
@@ -177,7 +177,7 @@ static void ticket_write_for_caller(struct runtime *rt, struct worker *w, struct
     if (term.len > MESSAGE_INLINE)
         rc = payload_set_slow(&value, term);
     stats_note(rt, w, m->class_index, COUNT_REPLIES);
-    /* A failure is MESH_ENOREPLY, because MESH_ENOMEM would tell the caller that the call was not handled. */
+    /* Report a lack of memory as MESH_ENOREPLY, because MESH_ENOMEM would mean that the call was not handled. */
     ticket_write(rt, w, m, rc == MESH_OK ? MESH_OK : MESH_ENOREPLY, &value, deferred);
 }
 

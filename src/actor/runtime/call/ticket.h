@@ -1,10 +1,11 @@
 /* Tickets, which ensure that a call is answered exactly once.
  *
- * A message is reused for many calls. Its ticket grows with each, and is odd while the call is open. A mesh_from is the
- * message's address plus that number, so a second or stale reply finds a different number and is rejected.
+ * A message is reused for many calls. Its ticket is a number that grows with each call, and is odd while the call is
+ * open. A mesh_from is the message's address plus that number, so a second or stale reply finds a different number and
+ * is rejected.
  *
  * The thread that closes the ticket writes and delivers the outcome: a reply, an error, or a peer's answer. A caller
- * that times out does not close it, but only marks that it is gone. The delivery then drops its reference. */
+ * that times out does not close it, but only marks that it is gone. The delivery then drops that caller's reference. */
 #ifndef ACTOR_RUNTIME_CALL_TICKET_H
 #define ACTOR_RUNTIME_CALL_TICKET_H
 
@@ -21,7 +22,8 @@ struct block;
 struct runtime;
 struct worker;
 
-/* TICKET_RETURNED: the reply is deferred, and the list of deferred_reply.h has the handler's reference. */
+/* The low bits of a ticket, and its increment per call. TICKET_RETURNED means that the handler has returned without a
+ * reply, and that the list of deferred_reply.h now has its reference. */
 enum { TICKET_OPEN = 1, TICKET_RETURNED = 2, TICKET_STEP = 4 };
 
 /* Opens the ticket of a message that no other thread can see yet. */
@@ -43,8 +45,8 @@ static inline bool ticket_is_open(struct message *m)
     return (ticket_value(m) & TICKET_OPEN) != 0;
 }
 
-/* Closes the ticket if it is open and has this number; the caller must then write the reply. *deferred: the handler has
- * returned. Acquire: pairs with ticket_return, so that TICKET_RETURNED implies that the list entry is visible. */
+/* Closes the ticket if it is open and has this number; the caller must then write the reply. Sets *deferred if the
+ * handler has returned. The acquire pairs with ticket_return, so the call's list entry is then visible. */
 static ON_PATH bool ticket_close(struct message *m, uint64_t ticket, bool *deferred)
 {
     uint64_t now = atomic_load_explicit(&m->ticket, memory_order_relaxed);
@@ -58,7 +60,7 @@ static ON_PATH bool ticket_close(struct message *m, uint64_t ticket, bool *defer
     return true;
 }
 
-/* Marks the reply as deferred. False: the call is already answered. Release: pairs with ticket_close. */
+/* Marks the reply as deferred, or returns false if the call is already answered. Release: pairs with ticket_close. */
 static inline bool ticket_return(struct message *m, uint64_t ticket)
 {
     return (ticket & TICKET_OPEN) != 0 &&
@@ -66,32 +68,32 @@ static inline bool ticket_return(struct message *m, uint64_t ticket)
                                                    memory_order_relaxed);
 }
 
-/* ticket_answer replies with a copy of a term, and ticket_drop fails the call with MESH_ENOREPLY. In user code on any
- * thread. MESH_EREPLIED: the call was already answered. MESH_ENOMEM: it is still open. */
+/* ticket_answer replies with a copy of a term, and ticket_drop fails the call with MESH_ENOREPLY. Both run in user code
+ * on any thread, and return MESH_EREPLIED if the call was already answered. After MESH_ENOMEM, it is still open. */
 int ticket_answer(mesh_from from, mesh_term term);
 
-/* Like ticket_answer, for a process's annotated refusal (base/json/annotation.h). A closed call is ignored. */
+/* Like ticket_answer, for a refusal with an HTTP status (base/json/annotation.h). An answered call is ignored. */
 void ticket_answer_with_status(mesh_from from, mesh_term refusal);
 bool ticket_wants_status(const struct message *m);
 int ticket_drop(mesh_from from);
 
-/* The fast path of ticket_answer: a handler replies to its current call with 1 to MESSAGE_INLINE bytes. Returns
- * MESH_EMOVED, without effect, if it does not apply. */
+/* The fast path of ticket_answer, for a handler that answers its current call with 1 to MESSAGE_INLINE bytes. In any
+ * other case it does nothing, and returns MESH_EMOVED. */
 int ticket_answer_fast(mesh_from from, const uint8_t *data, size_t len);
 
-/* Like ticket_answer, from inside the runtime. The call may have ended. w: the running worker or NULL. */
+/* Like ticket_answer, from inside the runtime. An answered call is ignored. w is the running worker or NULL. */
 void ticket_answer_on(struct runtime *rt, struct worker *w, mesh_from from, mesh_term term);
 
-/* Fails a call unless it is answered. Crashes, failed starts and cycles keep the reason. w: the running worker or
- * NULL. */
+/* Fails a call unless it is answered. The caller gets the reason only with MESH_ECRASHED, MESH_EINIT, MESH_ECYCLE,
+ * MESH_EBUSY and MESH_EBACKOFF. w is the running worker or NULL. */
 void ticket_fail(struct runtime *rt, struct worker *w, struct message *m, int error, mesh_term reason);
 
-/* Ends, with no value, a call whose ticket the caller has closed, and which is on no list of deferred replies. */
+/* Delivers `error` without a value. The ticket must already be closed, and m in no list of deferred replies. */
 void ticket_refuse(struct runtime *rt, struct worker *w, struct message *m, int error);
 
-/* Completes a message that routing.take or remote.call has taken, and drops the taker's reference. value, the reply or
- * reason, is borrowed. number and place (from result_encode_node; consumed, or NULL) identify the process that replied.
- * w: the running worker, entered, or NULL. */
+/* Completes a message that routing.take or remote.call has taken, and drops the reference that they took. `value` is
+ * the reply or the reason, and is borrowed. `number` and `place` (from result_encode_node; consumed, or NULL) identify
+ * the process that replied. w is the running worker (after worker_enter), or NULL. */
 void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int error, mesh_term value, uint64_t number,
                 struct block *place);
 
