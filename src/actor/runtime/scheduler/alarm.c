@@ -1,7 +1,7 @@
-/* See alarm.h. Only worker 0 may change its wheel, so a thread that lowers the time defers a callback to it.
+/* Alarms: see alarm.h. Only worker 0 may change its timer wheel, so other threads defer a callback to it.
  *
- * The atomics are sequentially consistent, and worker 0 clears each before it acts. So a thread that finds one set can
- * rely on an action that is still to come. */
+ * The atomics are sequentially consistent, and worker 0 clears at_ns before it rings, and is_arming before it arms. So
+ * a thread that finds either one set knows that the action is still to come. */
 #include "actor/runtime/scheduler/alarm.h"
 
 #include "actor/runtime/runtime.h"

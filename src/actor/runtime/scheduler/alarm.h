@@ -1,15 +1,15 @@
-/* A timer on worker 0 that any thread can set. It keeps only the earliest time, so its owner sets it again for the work
- * that remains when it rings. It is never cancelled, and must stay valid until runtime_fini has returned. */
+/* A timer on worker 0 that any thread can set. It keeps only the earliest time, so the callback must set it again for
+ * any later work. It cannot be cancelled, and must stay valid until runtime_fini has returned. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_ALARM_H
 #define ACTOR_RUNTIME_SCHEDULER_ALARM_H
 
 #include "actor/runtime/message/message.h"
 
 struct alarm {
-    void (*ring)(struct worker *w, struct alarm *alarm); /* must not block */
-    bool is_prompt;         /* a time that has passed rings at once, and not at the wheel's next slot */
-    _Atomic uint64_t at_ns; /* UINT64_MAX: not set */
-    _Atomic bool is_arming; /* `arm` is pending */
+    void (*ring)(struct worker *w, struct alarm *alarm); /* runs on worker 0, and must not block */
+    bool is_prompt;         /* if set to a past time, ring at once, and not at the timer wheel's next slot */
+    _Atomic uint64_t at_ns; /* when the alarm rings; UINT64_MAX if it is not set */
+    _Atomic bool is_arming; /* the deferred callback `arm` is queued at worker 0 */
     struct deferred arm;
     struct deadline deadline;
 };

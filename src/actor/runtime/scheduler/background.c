@@ -1,4 +1,4 @@
-/* See background.h. Every event changes a job under the lock, and then calls background_advance. */
+/* Background jobs: see background.h. Each event updates the job under the lock, and then calls background_advance. */
 #include "actor/runtime/scheduler/background.h"
 
 #include <assert.h>
@@ -47,7 +47,7 @@ static void background_end_run(struct background *job, int rc)
         job->wanted_ns = min_u64(job->wanted_ns, job->ended_ns + delay_ms * NS_PER_MS);
     }
     pthread_mutex_unlock(&job->runtime->backgrounds.lock);
-    background_advance(job); /* a stop may go on now, but it joins this thread before it frees anything */
+    background_advance(job); /* safe even if a stop now continues: it joins this thread before freeing the job */
 }
 
 static void background_run(void *arg)
@@ -115,7 +115,7 @@ void background_stop(struct background *job)
     struct backgrounds *all = &job->runtime->backgrounds;
     pthread_mutex_lock(&all->lock);
     job->is_stopped = true;
-    while (job->is_running) /* the store bounds a run, and helpers.c the wait for a thread */
+    while (job->is_running) /* this ends: the store limits a run, and helpers.c the wait for a thread */
         wait_for_change(&all->changed, &all->lock, UINT64_MAX);
     pthread_mutex_unlock(&all->lock);
     background_advance(job);

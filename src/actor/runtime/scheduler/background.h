@@ -1,7 +1,7 @@
-/* Background jobs: the node's own work that blocks, and that no caller would repeat.
+/* Background jobs: the node's own blocking work, for which there is no caller that could retry it.
  *
- * A job runs on a helper thread: one run at a time, again if it was requested meanwhile, later if it has failed, and
- * not after a stop. A run that is due at once needs no worker. The functions are thread-safe. */
+ * A job runs on a helper thread, one run at a time. It runs again if it was requested meanwhile, or later after a
+ * failure, but never after a stop. A run that is due at once needs no worker. The functions are thread-safe. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_BACKGROUND_H
 #define ACTOR_RUNTIME_SCHEDULER_BACKGROUND_H
 
@@ -13,25 +13,26 @@ struct background;
 
 struct background_type {
     const char *name;
-    /* Does the work of all earlier requests. It may request the next run. */
+    /* Runs the job once, which serves all requests made before it began. It may request the next run. */
     int (*run)(struct background *job);
-    struct retry_policy retry; /* after an error; zeroed: only the next request repeats the run */
+    struct retry_policy retry; /* the delays after a failed run; if zeroed, only a new request repeats it */
     bool serves_stop;          /* the job still runs while the node's processes end */
 };
 
 struct background {
-    const struct background_type *type; /* constant, like the next two fields */
+    const struct background_type *type; /* this and the next two fields never change */
     struct runtime *runtime;
     struct background *next;
     struct alarm alarm;
     struct helper_job helper;
-    /* Under the lock of struct backgrounds. The atomics may be read without it. */
-    bool is_running, is_stopped;         /* is_running includes a run that waits for a thread */
-    uint32_t failures;                   /* consecutive failed runs */
-    uint64_t wanted_ns;                  /* when the next run is due; UINT64_MAX: none is */
-    uint64_t requested, begun, served;   /* immediate requests: all, and before the last run and success */
-    _Atomic uint64_t began_ns, ended_ns; /* the times of the last run; 0: none */
-    _Atomic uint64_t behind_ns;          /* when the first run since the last success began; UINT64_MAX: none has */
+    /* The lock of struct backgrounds guards the remaining fields. The atomics may be read without it. */
+    bool is_running, is_stopped; /* is_running includes a run that waits for a thread */
+    uint32_t failures;           /* consecutive failed runs */
+    uint64_t wanted_ns;          /* when the next run is due; UINT64_MAX if none is planned */
+    /* Count the requests for an immediate run: in total, before the last run, and before the last successful run. */
+    uint64_t requested, begun, served;
+    _Atomic uint64_t began_ns, ended_ns; /* when the last run began and ended; 0 if there was none */
+    _Atomic uint64_t behind_ns;          /* when the first run since the last success began, or UINT64_MAX */
 };
 
 /* The jobs of a runtime. */
@@ -47,18 +48,19 @@ void background_init(struct background *job, struct runtime *rt, const struct ba
 /* Requests a run at at_ns, a time of clock_now_ns; 0: now. Of several requests, the earliest counts. Never blocks. */
 void background_request(struct background *job, uint64_t at_ns);
 
-/* For a job that renews a cached result when a caller reads it. Requests a run and returns true, unless one is in
- * progress or the job rests: for 2 s, or after a success for 20 times its duration, up to max_rest_ms. */
+/* For a job that refreshes a cached result on demand. Requests a run and returns true, unless one is in progress or
+ * ended recently: within 2 s or, if it succeeded, 20 times its duration, but at most max_rest_ms. */
 enum { BACKGROUND_REST_MS = 2000, BACKGROUND_REST_FACTOR = 20 };
 bool background_refresh(struct background *job, uint32_t max_rest_ms);
 
-/* Waits until all earlier requests for an immediate run are served. False: until_ns passed, or no run is planned. */
+/* Waits until all earlier requests for an immediate run are served. Returns false if until_ns passes first, or if no
+ * run is planned that would serve them. */
 bool background_await(struct background *job, uint64_t until_ns);
 
 /* Refuses further runs, and waits for the current one. runtime_end_threads stops all jobs. */
 void background_stop(struct background *job);
 
-/* Whether a job is running that does not serve the stop. Once the runtime is stopping, none of those starts. */
+/* Whether a job without serves_stop is running. Once the runtime is stopping, no such job starts. */
 bool background_delays_stop(struct runtime *rt);
 
 #endif

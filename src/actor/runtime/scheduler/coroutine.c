@@ -27,7 +27,7 @@
 #include "base/util/hot_path.h"
 #include "base/util/threads/shortage.h"
 
-/* The stack for one level of a term in the codecs of mesh.hpp, compiled without optimization, with room to spare. */
+/* The stack bytes that mesh.hpp's codecs need for each nesting level of a term, unoptimized and with a margin. */
 enum { COROUTINE_LEVEL_BYTES = 2048, COROUTINE_ASAN_LEVEL_BYTES = 8192 };
 
 static void coroutine_main(void *arg, void *data);
@@ -56,7 +56,7 @@ static struct coroutine *coroutine_acquire_struct(struct runtime *rt, uint32_t m
         assert(index < rt->coroutine_capacity);
         c = must_align(_Alignof(struct coroutine), sizeof *c);
         c->index = index;
-        rt->coroutines[index] = c; /* published by the later store to actor->waiting */
+        rt->coroutines[index] = c; /* other threads see this through the later store to actor->waiting */
     }
     return c;
 }
@@ -81,7 +81,7 @@ static OFF_PATH struct coroutine *coroutine_create(struct worker *w, bool uses_r
         coroutine_release_struct(rt, c);
         return NULL;
     }
-    __atomic_store_n(&c->worker, w, __ATOMIC_RELAXED); /* for coroutine_interrupt_delivered */
+    __atomic_store_n(&c->worker, w, __ATOMIC_RELAXED); /* coroutine_interrupt_delivered may read it */
     c->self.runtime = rt;
     c->self.coroutine = c;
     c->deadline.expired = coroutine_wait_expired;
@@ -108,7 +108,7 @@ ON_PATH struct coroutine *coroutine_get(struct worker *w)
     return c;
 }
 
-/* Service tasks may. So may a supervised `init`: each refusal would count as a restart, and a few end the tree. */
+/* Service tasks may use the reserve. So may a supervised start, whose failures count as restarts and end the tree. */
 static bool coroutine_may_use_reserve(const struct coroutine *c)
 {
     return c->helper == HELPER_SERVICE ||
@@ -125,7 +125,7 @@ static OFF_PATH bool coroutine_reserve_new(struct worker *w)
     return true;
 }
 
-/* Whether an overrunning handler could wait. Live coroutines include cached ones, so this counts suspended ones. */
+/* Whether an overrunning handler may suspend. It counts suspended coroutines, as live ones include cached ones. */
 static OFF_PATH bool coroutine_may_wait(const struct coroutine *c)
 {
     const struct runtime *rt = c->self.runtime;
@@ -159,7 +159,7 @@ void coroutine_put(struct worker *w, struct coroutine *c)
 
 void coroutine_cache_trim(struct worker *w, uint32_t keep)
 {
-    coroutine_arm_waits(w); /* empties w->noted */
+    coroutine_arm_waits(w); /* empties w->noted, which must not list a destroyed coroutine */
     while (w->cached > keep)
         coroutine_destroy(w, coroutine_get(w));
 }
@@ -184,8 +184,8 @@ __attribute__((always_inline)) static inline void coroutine_switch(struct worker
     context_switch(&from->context, to != NULL ? &to->context : &thread->base, NULL);
 }
 
-/* Prefetches the stack and message of a coroutine about to resume, and its successor. Hundreds of other coroutines may
- * have evicted them from the cache. */
+/* Prefetches the stack and message of a coroutine that is about to resume, and the next coroutine in the ready list.
+ * Hundreds of other coroutines may have evicted them from the CPU cache. */
 static OFF_PATH void coroutine_prefetch(const struct coroutine *c)
 {
     path_fetch_lines(c->context.point.sp, 8);
@@ -203,12 +203,12 @@ ON_PATH struct coroutine *coroutine_take_ready(struct worker *w)
     w->ready = c->next;
     if (w->ready == NULL)
         w->ready_tail = &w->ready;
-    else if (c->queued) /* it waited behind others, so the next one is probably cold too */
+    else if (c->queued) /* c waited behind others, so the next coroutine is probably not in the CPU cache */
         coroutine_prefetch(w->ready);
     return c;
 }
 
-/* After STREAK_MAX consecutive resumptions and handovers, the run queue gets a turn. */
+/* Whether the run queue must get a turn, because STREAK_MAX resumptions and direct calls have run ahead of it. */
 static bool coroutine_others_wait(struct worker *w)
 {
     return w->streak >= STREAK_MAX && runq_count(&w->queue) > 0;
@@ -235,7 +235,8 @@ static void coroutine_main(void *arg, void *data)
     (void)arg;
     (void)data;
     for (;;) {
-        struct coroutine *self = thread_slot_current()->running; /* reloaded: see coroutine_suspend */
+        /* Read the running coroutine anew each time, so that no value must be kept in memory across a stack switch. */
+        struct coroutine *self = thread_slot_current()->running;
         struct worker *w = self->worker;
         struct work work;
         struct coroutine *next;
@@ -250,7 +251,7 @@ static void coroutine_main(void *arg, void *data)
             coroutine_put(w, self);
             coroutine_switch(w, self, next);
         } else if (!coroutine_others_wait(w) && atomic_load_explicit(&w->inbound, memory_order_relaxed) != NULL) {
-            w->streak++; /* the code that this resumes may cause the next delivery, without ever returning */
+            w->streak++; /* the code that a delivery resumes may cause the next one, which would starve the queue */
             if (w->runtime->simulation == NULL) /* a simulated turn has a budget of one handler */
                 w->turns += TURNS_MAX;
             worker_deliver(w);
@@ -294,7 +295,7 @@ static OFF_PATH void coroutine_unlink_waiting(struct worker *w, struct coroutine
     c->armed = false;
 }
 
-/* Lists c for coroutine_arm_waits. It stays listed across waits. */
+/* Adds c to w->noted, the list that coroutine_arm_waits visits. c stays there even if this wait ends first. */
 static ON_PATH void coroutine_note_wait(struct worker *w, struct coroutine *c)
 {
     if (__builtin_expect(c->noted, 1))
@@ -311,7 +312,7 @@ void coroutine_set_deadline(struct worker *w, struct coroutine *c, uint64_t dead
     coroutine_arm_by(w, deadline_ns);
 }
 
-/* Returns the errno of the worker's current thread, which changes after an overrunning handler. */
+/* Returns the address of errno on the worker's current thread, which changes when a handler overruns. */
 static int *coroutine_errno_of(const struct worker *w)
 {
     return atomic_load_explicit(&w->thread, memory_order_relaxed)->errno_at;
@@ -328,7 +329,7 @@ ON_PATH struct coroutine *coroutine_suspend(struct worker *w, struct coroutine *
     if (!call_batch_is_full(&w->call_batch) && w->turns < POLL_TURNS && !coroutine_others_wait(w) &&
         (next = coroutine_take_ready(w)) != NULL)
         w->streak++;
-    /* If no coroutine is available (the wait could not reserve one), the thread's own stack continues. */
+    /* If coroutine_get fails, which only an unreserved wait allows, the worker continues on the thread's own stack. */
     if (next == NULL && (w->call_batch.count > 0 || w->turns < POLL_TURNS))
         next = coroutine_get(w);
     coroutine_switch(w, c, next);
@@ -401,14 +402,14 @@ void coroutine_resume_next(struct worker *w, struct coroutine *c)
     }
 }
 
-/* Returns the pending alarm of an ending process, or NULL. Deadlock probes begin after it. */
+/* Returns the pending alarm of an ending process, or NULL. Deadlock probes begin only after it has fired. */
 static struct process_alarm *coroutine_alarm(const struct coroutine *c)
 {
     struct process_alarm *alarm = c->ending != NULL ? c->ending->alarm : NULL;
     return alarm != NULL && alarm->at_ns != 0 ? alarm : NULL;
 }
 
-/* Sets the timer of a suspended coroutine to its deadline, or to its alarm or next deadlock probe if that is first. */
+/* Sets a suspended coroutine's timer to its deadline or, if earlier, to probe_ns: its next alarm or deadlock probe. */
 static void coroutine_set_timer(struct worker *w, struct coroutine *c, uint64_t probe_ns)
 {
     const uint64_t deadline_ns = c->wait_deadline_ns != 0 ? c->wait_deadline_ns : UINT64_MAX;
@@ -516,7 +517,7 @@ void coroutine_interrupt(struct runtime *rt, uint32_t waiting, uint64_t number)
 {
     struct message *m = message_get(&rt->messages, NULL);
     if (m == NULL)
-        return; /* the handler then sees the signal when its call ends */
+        return; /* without memory, the handler sees the exit signal only when its call ends */
     m->coroutine = rt->coroutines[waiting_coroutine(waiting)];
     m->pid = number;
     m->item.deliver = coroutine_interrupt_delivered;

@@ -2,8 +2,9 @@
  *
  * A coroutine always resumes on its own worker, but that worker may have moved to another thread (thread_slot.h).
  *
- * Beyond the limit for user code, the node has a reserve of coroutines. A worker continues on one of them while a
- * service task waits, a supervisor starts a child, a process waits for the store or a task, or a handler overruns. */
+ * A suspending coroutine needs another for its worker to continue on. Beyond the limit for user code, the node has a
+ * reserve for this. It is used while a service task waits, a supervisor starts a child, a process waits for the store
+ * or a task, or a handler overruns. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_COROUTINE_H
 #define ACTOR_RUNTIME_SCHEDULER_COROUTINE_H
 
@@ -34,7 +35,7 @@ struct state_pin;
 
 enum { COROUTINES_RESERVED = 1024 };
 
-/* The access to the state that the handlers of one message have declared. */
+/* Whether the handlers that ran for one message have declared that they only read the state. */
 enum state_access {
     ACCESS_NONE,       /* no handler has begun */
     ACCESS_UNDECLARED, /* all handlers but the latest have called mesh_read_only */
@@ -42,7 +43,7 @@ enum state_access {
     ACCESS_WRITES,     /* the step needs a snapshot, whatever its handlers declare from now on */
 };
 
-/* The actions of the callbacks of one message, for diagnosis.h and the checks of hazards. */
+/* Flags for what the callbacks of one message have done. diagnosis.h and the hazard checks read them. */
 enum process_note {
     NOTED_METHOD = 1,  /* the diagnosis names a method */
     NOTED_CAUSE = 2,   /* the diagnosis has the error of a library function */
@@ -50,7 +51,7 @@ enum process_note {
     NOTED_REFUSAL = 8, /* a handler has refused its message */
     NOTED_CRASH = 16,  /* a handler has called mesh_crash */
     NOTED_FETCH = 32,  /* a handler has started a fetch */
-    NOTED_TIMER = 64,  /* a handler has set a long timer, which no restore renews */
+    NOTED_TIMER = 64,  /* a handler has set a long timer, which a restore would not set again */
     NOTED_CAST = 128,  /* a handler has cast to a durable process */
 };
 
@@ -60,29 +61,29 @@ struct diagnosis {
     const char *function;
     int error;
     uint8_t method_len;
-    bool is_reported; /* the error has caused a hazard */
+    bool is_reported; /* a hazard has already been reported for this error */
     char method[DIAGNOSIS_METHOD_BYTES], why[192];
 };
 
-/* What the callbacks of one message have requested. No request outlasts that message. */
+/* What the callbacks have requested while handling one message. It is reset before the next message. */
 struct process_requests {
     bool stop, checkpoint, forget;
     uint8_t access;  /* enum state_access */
-    uint8_t notes;   /* enum process_note */
+    uint8_t notes;   /* a mask of enum process_note */
     bool roll_back;  /* mesh_roll_back was called; the reason is {:refused, Reason} */
     uint16_t status; /* the HTTP status of that refusal, or 0 */
 };
 
-/* The callback that a process is running: callback.h. */
+/* Which callback a process is running. callback.h has the rules for each. */
 enum callback {
     IN_RUNTIME,           /* no callback is running */
-    IN_HANDLER,           /* a handler, or conflict */
-    IN_START,             /* init, or restore at a start */
-    IN_REPLACING_RESTORE, /* see process_replace_state */
+    IN_HANDLER,           /* a handler, or the conflict callback */
+    IN_START,             /* init or restore, when the process starts */
+    IN_REPLACING_RESTORE, /* restore in a reload, an undo or a merge: process_replace_state */
     IN_SNAPSHOT,
     IN_TERMINATE,
-    IN_UNSAVED_TERMINATE,  /* terminate of a durable state that may differ from the saved one */
-    IN_REPLACED_TERMINATE, /* terminate in a reload or an undo; the process belongs to the next state */
+    IN_UNSAVED_TERMINATE,  /* terminate, for a durable state that may differ from the saved one */
+    IN_REPLACED_TERMINATE, /* terminate in a reload or an undo; the process continues with the next state */
     CALLBACK_COUNT,
 };
 
@@ -92,19 +93,19 @@ struct mesh_process {
     struct process_requests requests;
     uint8_t callback;   /* enum callback */
     bool is_reloading;  /* the result of mesh_is_reloading */
-    bool is_terminated; /* a replacement has failed after terminate, and process_end follows */
+    bool is_terminated; /* terminate has run, but the state's replacement has failed, so process_end follows */
     bool is_settled;    /* the state was saved, sent or discarded during this message. Only for an assertion */
     struct runtime *runtime;
     struct coroutine *coroutine;
-    struct payload reason; /* given by mesh_stop or mesh_crash, for this message */
+    struct payload reason; /* the exit reason that mesh_stop or mesh_crash gave during this message */
     uint8_t reason_space[MESSAGE_INLINE];
 };
 
 enum wait_kind {
     WAIT_NOT,
     WAIT_CALL,
-    WAIT_TASK,     /* mesh_await */
-    WAIT_BLOCKING, /* a function on another thread; cannot be interrupted */
+    WAIT_TASK,     /* mesh_await waits for a task */
+    WAIT_BLOCKING, /* an uninterruptible wait, such as for a function on another thread */
 };
 
 /* A stack and the handler or task on it. The struct lives as long as the runtime. Except for atomics, only the worker's
@@ -112,7 +113,7 @@ enum wait_kind {
  * because hundreds of suspended coroutines share the cache. */
 struct coroutine {
     _Alignas(64) struct context context;
-    struct coroutine *next; /* in the worker's cache or ready list */
+    struct coroutine *next; /* links the worker's cache or its ready list */
     struct worker *worker;
     struct message *current; /* the message being handled, or NULL */
     uint64_t deadline_ns;    /* the deadline of `current`, which its handler's calls inherit. 0: none */
@@ -122,41 +123,41 @@ struct coroutine {
     uint32_t index;
     int outcome; /* how the wait ended: MESH_OK, MESH_ETIMEOUT, MESH_ESTOPPING, or why the call was refused */
 
-    /* Valid while suspended. */
-    struct message *call;         /* WAIT_CALL: the call's message */
-    const struct route *on_route; /* WAIT_CALL: its route, on the coroutine's stack */
-    struct route *route;          /* on_route until the call is sent, then NULL */
-    uint64_t since_ns;            /* when the wait began. For a call, this and the next are valid only once armed */
-    uint64_t wait_deadline_ns;    /* 0: none */
+    /* The next five fields are valid while the coroutine is suspended. */
+    struct message *call;         /* for WAIT_CALL: the call's message */
+    const struct route *on_route; /* for WAIT_CALL: the call's route, on this coroutine's stack */
+    struct route *route;          /* equals on_route until the call is sent, and is then NULL */
+    uint64_t since_ns;            /* when the wait began. A call sets this and the next field only once `armed` */
+    uint64_t wait_deadline_ns;    /* when the wait times out; 0 for never */
     uint8_t wait;                 /* enum wait_kind */
-    bool ready;                   /* in the ready list */
-    bool queued;                  /* appended to the ready list, not put first */
-    bool noted;                   /* in worker->noted */
-    bool armed;                   /* in worker->waiting: see coroutine_arm_waits */
-    uint8_t probes_sent;          /* deadlock probes of this wait; valid once armed */
-    bool must_not_suspend;        /* snapshot or a completion is running */
+    bool ready;                   /* the coroutine is in the worker's ready list */
+    bool queued;                  /* it was appended to the ready list, rather than put first */
+    bool noted;                   /* it is in the list worker->noted */
+    bool armed;                   /* it is in worker->waiting, and its timer is set: coroutine_arm_waits */
+    uint8_t probes_sent;          /* the deadlock probes started during this wait; valid once `armed` */
+    bool must_not_suspend;        /* the snapshot callback or an asynchronous call's callback is running */
     bool interrupted;             /* mesh_await has returned MESH_ESTOPPING to this handler */
     bool has_replied;             /* the handler of a call has answered it with mesh_reply */
     bool traced;                  /* `trace` is valid; false while idle */
 
-    uint8_t helper;         /* enum helper_kind of mesh_blocking in the running code; HELPER_USER while idle */
+    uint8_t helper;         /* the enum helper_kind that mesh_blocking uses here; HELPER_USER while idle */
     bool load_failed;       /* the last start failed because the store could not be read */
-    int refused;            /* the last return value of init or restore */
+    int refused;            /* the result of the last start: of the load, init or restore */
     struct mesh_task *task; /* the running task, if a handler may await it (deadlock.h), or NULL */
     uint64_t saved_message; /* identifies, on every node, the post or reminder being delivered; 0: none */
     struct mesh_process self;
     struct coroutine *noted_next;
-    struct coroutine *wait_prev, *wait_next; /* in worker->waiting */
-    struct mesh_task *on_task;               /* WAIT_TASK: the awaited task */
+    struct coroutine *wait_prev, *wait_next; /* link the list worker->waiting */
+    struct mesh_task *on_task;               /* for WAIT_TASK: the awaited task */
     struct stack *stack;
-    const struct process_ending *ending;    /* while the process ends, else NULL */
-    struct reload_speculation *speculation; /* set in a restore (reload.h) or an undoable durable step; or NULL */
-    struct state_pin *pin;                  /* the pin of the running task or completion, or NULL */
+    const struct process_ending *ending;    /* describes the ending while process_end runs; otherwise NULL */
+    struct reload_speculation *speculation; /* set while effects may be undone, in a restore or a step: reload.h */
+    struct state_pin *pin;                  /* keeps the state alive for the running task or completion, or NULL */
     struct deadline deadline;
     struct deferred back;         /* returns an overrunning coroutine to its worker */
-    _Atomic uint64_t call_number; /* numbers its wait for a call or task, or 0. Any thread reads it, to find cycles */
+    _Atomic uint64_t call_number; /* identifies the current wait for a call or task, or 0. Any thread may read it */
 
-    /* See tracing.h. */
+    /* The state of distributed tracing (tracing.h). */
     struct span *span; /* the span being recorded, on the coroutine's stack; or NULL */
     mesh_trace trace;
 
@@ -182,8 +183,8 @@ static inline void coroutine_note_effect(const struct coroutine *c)
         coroutine_step_ops(c)->on_effect(c);
 }
 
-/* Returns the size of stacks for the option stack_bytes. Any node must load what another has saved, so every stack has
- * room to decode, copy and destroy a value of MESH_TERM_MAX_DEPTH levels. */
+/* Returns the stack size for the option stack_bytes, raised if necessary. Any node must be able to load what another
+ * has saved, so every stack has room to decode, copy and destroy a value of MESH_TERM_MAX_DEPTH levels. */
 size_t coroutine_stack_bytes(size_t wanted_bytes);
 
 /* Notes that the code on c (may be NULL) sends a message. Call it before looking for receivers, because the outcome of
@@ -196,24 +197,24 @@ static inline void coroutine_note_send(const struct coroutine *c)
 
 /* Unless noted, the functions below run on the worker's thread. */
 
-/* Returns an idle coroutine, cached or new. NULL: even the reserve is in use, or the system has no memory. */
+/* Returns an idle coroutine, cached or new. Returns NULL if even the reserve is used up, or there is no memory. */
 MUST_CHECK struct coroutine *coroutine_get(struct worker *w);
 
-/* Ensures that the next coroutine_get succeeds. False: too many are suspended. Only a service task may draw
- * on the reserve. w is NULL in an overrunning handler, for which it only checks the limit. */
+/* Ensures that the next coroutine_get succeeds, or returns false if too many are suspended. Only service tasks and
+ * supervised starts may use the reserve. In an overrunning handler, w is NULL and it only checks the limit. */
 MUST_CHECK bool coroutine_reserve(struct worker *w);
 
-/* Frees the cached coroutines that came from the reserve, before user code can take them. On a running coroutine. */
+/* Frees cached coroutines that came from the reserve, so that user code cannot take them. Call it on a coroutine. */
 void coroutine_refill_reserve(struct worker *w);
 
 /* Returns an idle coroutine to the worker's cache. */
 void coroutine_put(struct worker *w, struct coroutine *c);
 
-/* Arms all waits, and destroys cached coroutines until `keep` remain. None of them may be running. */
+/* Calls coroutine_arm_waits, and destroys cached coroutines until `keep` remain. None of them may be running. */
 void coroutine_cache_trim(struct worker *w, uint32_t keep);
 
-/* Releases the pages that deep handlers have left in idle stacks: the worker's and the pool's. Only on the thread's own
- * stack. */
+/* Returns the pages that deep handlers have touched in idle stacks, both the worker's and the pool's, to the system.
+ * Call it only on the thread's own stack. */
 void coroutine_trim_stacks(struct worker *w);
 
 /* Suspends the running coroutine c until coroutine_resume, and sets c->outcome. The worker continues on a coroutine
@@ -221,17 +222,17 @@ void coroutine_trim_stacks(struct worker *w);
  * callers need not keep c across the switch, which would force it into memory for their whole function. */
 struct coroutine *coroutine_suspend(struct worker *w, struct coroutine *c, enum wait_kind wait);
 
-/* Suspends c, without a reservation or a deadline, for a wait that ends even if its worker runs no other coroutine. */
+/* Suspends c with no deadline and no coroutine_reserve. The wait must end even if the worker can run nothing else. */
 void coroutine_suspend_unreserved(struct worker *w, struct coroutine *c);
 
-/* Ensures that waits are armed before a deadline (0: none). */
+/* Makes the next poll call coroutine_arm_waits if deadline_ns (0: none) precedes the next regular call. */
 static ON_PATH void coroutine_arm_by(struct worker *w, uint64_t deadline_ns)
 {
     if (__builtin_expect(deadline_ns - 1 < w->arm_ns, 0))
         w->arm_ns = 0;
 }
 
-/* Starts a wait that ends with MESH_ETIMEOUT at deadline_ns (0: never). Calls keep these times in their message. */
+/* Makes c's next wait end with MESH_ETIMEOUT at deadline_ns (0: never). A call has its deadline in its message. */
 void coroutine_set_deadline(struct worker *w, struct coroutine *c, uint64_t deadline_ns);
 
 /* Dequeues the next ready coroutine, or returns NULL. */
@@ -240,15 +241,15 @@ struct coroutine *coroutine_take_ready(struct worker *w);
 /* Appends a suspended coroutine to the ready list with an outcome. Does nothing if it is ready. */
 void coroutine_resume(struct worker *w, struct coroutine *c, int outcome);
 
-/* Resumes a caller whose callee ran without a queue. It goes first in the ready list, while its stack and message are
- * still in the cache, except for one in every STREAK_MAX. */
+/* Resumes a caller whose callee ran directly, without queuing. The caller goes first in the ready list, while its stack
+ * and message are still in the CPU cache. For fairness, one in every STREAK_MAX goes last. */
 void coroutine_resume_next(struct worker *w, struct coroutine *c);
 
 /* The fast path of coroutine_resume_next. Returns false, without effect, if it does not apply. */
 bool coroutine_resume_at_once(struct worker *w, struct coroutine *c);
 
-/* Puts all suspended coroutines into w->waiting, and their deadlines into the timer wheel. The worker does this every
- * ARM_NS, when a deadline is nearer, and before it sleeps. Most waits end earlier and never need a timer. */
+/* *Arms* the waits: puts all suspended coroutines into w->waiting, and their deadlines into the timer wheel. The worker
+ * does this every ARM_NS, before a nearer deadline, and before it sleeps. Most waits end earlier and need no timer. */
 void coroutine_arm_waits(struct worker *w);
 
 /* The encoding of actor->waiting: the coroutine's index + 1 in the low WAITING_BITS, the worker's index above. Other
@@ -271,25 +272,25 @@ static inline uint64_t coroutine_next_number(struct worker *w)
     return ++w->call_counter << 8 | (w->index & 0xff);
 }
 
-/* Resumes the handler of process `number` with MESH_ESTOPPING, if it still waits there and the process must end.
- * Thread-safe, and may be called with locks held. */
+/* Resumes the handler of process `number` with MESH_ESTOPPING, if the process must end and is still suspended where
+ * `waiting` says (see waiting_at). Thread-safe, and may be called with locks held. */
 void coroutine_interrupt(struct runtime *rt, uint32_t waiting, uint64_t number);
 
-/* Whether c may still wait although its process or node must end. Only a store's callback may, since a state depends on
- * it: for half of drain_ms from the first time that this is asked. That becomes the deadline of its calls. */
+/* Whether c may keep waiting although its process or node must end. Only a store's callback may, since a state depends
+ * on it. It gets half of drain_ms from the first call of this function, which becomes the deadline of its calls. */
 bool coroutine_grant_grace(struct coroutine *c);
 
-/* Interrupts a wait for a call or task, unless it gets grace. A wait for a blocking function cannot be interrupted. */
+/* Ends c's wait for a call or task with MESH_ESTOPPING, unless coroutine_grant_grace allows it. Other waits go on. */
 void coroutine_stop_waiting(struct worker *w, struct coroutine *c);
 
-/* Interrupts all waits for calls and tasks on a worker with MESH_ESTOPPING. For runtime_defer_to_all. */
+/* Interrupts all waits for calls and tasks on w with MESH_ESTOPPING. This is a callback for runtime_defer_to_all. */
 void coroutine_interrupt_all(struct worker *w, struct deferred *p);
 
 /* Hands the coroutine of an overrunning handler back to its worker, and returns when the worker runs it again. */
 struct worker *coroutine_return(struct coroutine *c);
 
-/* Enters the runtime from user code in order to suspend. Like worker_enter, but an overrunning handler first returns to
- * its worker. NULL on a plain thread. user_begin goes back to user code. */
+/* Enters the runtime from user code in order to suspend, and returns the worker, or NULL on a plain thread. Unlike in
+ * worker_enter, an overrunning handler first returns to its worker. user_begin goes back to user code. */
 struct worker *coroutine_enter(void);
 
 /* Returns the calling thread's coroutine, even in an overrunning handler, or NULL. Any thread. */
@@ -310,7 +311,7 @@ static ON_PATH void user_begin(struct worker *w)
 /* The slow path of user_end: the watchdog has requested a sample, or taken the worker. */
 struct worker *user_end_slow(struct coroutine *c);
 
-/* Re-enters the runtime after user code and returns the worker. An overrunning handler first returns to it. */
+/* Re-enters the runtime after user code, and returns the worker. An overrunning handler first moves back to it. */
 static ON_PATH struct worker *user_end_at(struct thread_slot *thread, struct coroutine *c)
 {
     return thread_slot_enter_runtime(thread) ? thread->worker : user_end_slow(c);

@@ -18,8 +18,8 @@
 enum {
     HELPERS_TICK_MS = 100,
     HELPERS_STALE_MS = 5000, /* the wait after which a client's call has usually timed out */
-    HELPERS_NODE_MAX = 256,  /* threads for services, and as many for background activities */
-    HELPERS_KEPT = 2,        /* idle threads that the node keeps, in case the system has no more */
+    HELPERS_NODE_MAX = 256,  /* the most threads for service tasks, and likewise for background jobs */
+    HELPERS_KEPT = 2,        /* idle threads that the node keeps, in case the system refuses new ones */
 };
 
 /* ---- The queue ---- */
@@ -57,7 +57,7 @@ static void helpers_serve(void *arg)
     spin_unlock(&share->lock);
 }
 
-/* Starts another thread for a share. False: the share is at its maximum, or the system has no thread. */
+/* Starts another thread for a share. Returns false if the share is at its maximum, or the system refuses. */
 static bool helpers_add_thread(struct helper_share *share)
 {
     spin_lock(&share->lock);
@@ -72,7 +72,7 @@ static bool helpers_add_thread(struct helper_share *share)
     return false;
 }
 
-/* Refuses the jobs that were submitted by by_ns. */
+/* Refuses the jobs that were submitted at or before by_ns. */
 static void helpers_refuse(struct helper_share *share, uint64_t by_ns)
 {
     spin_lock(&share->lock);
@@ -141,7 +141,7 @@ void helpers_submit(struct runtime *rt, enum helper_kind kind, struct helper_job
     helpers_request_tick(rt);
 }
 
-/* A tenant may hold at most as many stacks as remain free. */
+/* Once jobs have waited for HELPERS_STALE_MS, a tenant may hold at most as many stacks as remain free. */
 bool helpers_is_crowded_by(struct runtime *rt, enum helper_kind kind, uint64_t tenant)
 {
     struct helper_share *share = &rt->helpers.shares[kind];
@@ -175,7 +175,7 @@ void helpers_init(struct runtime *rt)
         .shares[HELPER_BACKGROUND] = {.pool = &rt->threads, .max = HELPERS_NODE_MAX},
     };
     alarm_init(&rt->helpers.tick, helpers_on_tick);
-    /* These options are valid. The pools need no maximum, because each of their users has one. */
+    /* These calls cannot fail. The pools need no maximum, because every share that uses them has its own. */
     (void)threads_init(user, &(struct threads_options){.name = "mesh", .max = SIZE_MAX});
     (void)threads_init(&rt->threads, &(struct threads_options){.name = "mesh", .max = SIZE_MAX, .keep = HELPERS_KEPT});
 }

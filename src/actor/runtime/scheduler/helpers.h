@@ -17,7 +17,7 @@
 struct runtime;
 
 enum helper_kind {
-    HELPER_USER,       /* mesh_blocking */
+    HELPER_USER,       /* the functions that user code passes to mesh_blocking */
     HELPER_WAIT,       /* library functions that wait on behalf of user code, such as mesh_rpc */
     HELPER_STORE,      /* reads from the store, and mesh_blocking in the callbacks of a program's store */
     HELPER_SERVICE,    /* the blocking functions of service tasks: task.h */
@@ -25,24 +25,24 @@ enum helper_kind {
     HELPER_KINDS
 };
 
-/* How long a job waits for a thread. Background jobs wait until the node stops, and then no job waits longer than half
- * of drain_ms. */
+/* How long a job may wait for a thread. Background jobs wait without a limit while the node runs. During a stop, no job
+ * waits longer than half of drain_ms. */
 enum {
     HELPERS_WAIT_MS = 30000,
     HELPERS_WAIT_THREADLESS_MS = 1000, /* applies if the job's share has no thread that could become free */
 };
 
-/* Exactly one of the two functions is called. The job must stay valid until then. */
+/* A job for a helper thread. Exactly one of `run` and `refuse` is called, and the job must stay valid until then. */
 struct helper_job {
     void (*run)(void *arg);
-    void (*refuse)(void *arg); /* the wait has ended without a thread; must not block */
+    void (*refuse)(void *arg); /* called if the job gets no thread in time; must not block */
     void *arg;
-    struct fair_item item; /* carries the tenant from task_tenant, or 0 */
+    struct fair_item item; /* the queue entry; its tenant is from task_tenant, or 0 */
     uint64_t since_ns;     /* when the job was submitted; set by helpers_submit */
 };
 
 struct helper_share {
-    struct threads *pool; /* constant, like the next field */
+    struct threads *pool; /* this field and `max` never change */
     uint32_t max;
     struct spin lock; /* leaf lock for the fields below */
     uint32_t active;  /* threads that serve the queue */
@@ -50,20 +50,20 @@ struct helper_share {
 };
 
 struct helpers {
-    struct threads user_threads; /* separate from runtime->threads, whose idle threads user code must not take */
+    struct threads user_threads; /* apart from runtime->threads, so that user code cannot take its idle threads */
     struct helper_share shares[HELPER_KINDS];
-    struct alarm tick; /* set while jobs wait */
+    struct alarm tick; /* is set while jobs wait, to retry or refuse them */
 };
 
-/* These also set up and end runtime->threads. helpers_fini waits for running jobs; the workers must have ended. */
+/* These create and end the helpers and runtime->threads. helpers_fini waits for running jobs; end the workers first. */
 void helpers_init(struct runtime *rt);
 void helpers_fini(struct runtime *rt);
 
 /* Runs a job as soon as its share has a thread. Neither `run` nor `refuse` is called from within this function. */
 void helpers_submit(struct runtime *rt, enum helper_kind kind, struct helper_job *job);
 
-/* Whether a client's tenant has so many waiting jobs that it must not add one. A job outlasts its call's timeout, which
- * frees the tenant's share at the gateway, so the jobs of one tenant could otherwise take all stacks. */
+/* Whether a tenant has so many waiting jobs that it must not add another. When a call times out, the gateway lets its
+ * tenant send more, but the job keeps its stack. So one tenant could otherwise take all stacks. */
 bool helpers_is_crowded_by(struct runtime *rt, enum helper_kind kind, uint64_t tenant);
 
 /* Returns how long the oldest job of a kind has been waiting; 0 if none waits. */

@@ -31,18 +31,18 @@ struct mesh_task {
     void *arg;
     struct runtime *runtime;
     enum helper_kind helper;
-    bool is_counted;        /* counted in runtime->services */
+    bool is_counted;        /* the task is counted in runtime->services */
     bool of_handler;        /* spawned by a handler, directly or indirectly, so a handler may await it */
-    _Atomic uint32_t where; /* see waiting_at; 0: not started */
+    _Atomic uint32_t where; /* its worker and coroutine, as from waiting_at; 0 until it starts */
     int value;
     _Atomic uint32_t state; /* also the futex word of an awaiting thread */
     _Atomic uint32_t refs;
     struct spin lock;          /* guards waiter, and the change of state to TASK_DONE */
     struct coroutine *waiter;  /* the awaiting handler or task */
     struct deferred item;      /* resumes the waiter on its worker */
-    bool delivered;            /* `item` has run; the waiter's worker only */
+    bool delivered;            /* `item` has run. Only the waiter's worker accesses this */
     struct tracing_copy trace; /* the spawner's trace context */
-    struct state_pin *pin;     /* a reference until the task ends, or NULL */
+    struct state_pin *pin;     /* keeps the spawner's state alive until the task ends; may be NULL */
 };
 
 void task_drop(struct mesh_task *task)
@@ -68,7 +68,7 @@ static bool task_admit(struct runtime *rt, bool is_service)
 static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, void *arg, struct mesh_task **task)
 {
     const struct coroutine *c = coroutine_here();
-    /* A task that a store's callback awaits may start during a stop, and shares that callback's grace period. */
+    /* A task that a store's callback awaits may start during a stop, and gets the same extra time as that callback. */
     const bool is_of_store = task != NULL && c != NULL && c->self.runtime == rt && c->helper == HELPER_STORE;
     if (atomic_load_explicit(&rt->stopping, memory_order_acquire) && !is_of_store)
         return MESH_ESTOPPING;
@@ -92,8 +92,8 @@ static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, v
     return MESH_OK;
 }
 
-/* Returns false if the caller is a handler or task that could not wait now. An overrunning one stays on its thread, so
- * that retries do not block the worker. */
+/* Reserves a coroutine so that the calling handler or task can wait, or returns false at the limit. An overrunning
+ * handler stays on its thread for this, so that its retries do not block the worker. */
 static bool task_reserve_wait(struct runtime *rt)
 {
     const struct coroutine *c = coroutine_here();
@@ -105,8 +105,8 @@ static bool task_reserve_wait(struct runtime *rt)
     return has_stack;
 }
 
-/* The wait for a task is never refused, since the task may use its spawner's variables. So the limit on waits applies
- * before it starts. */
+/* mesh_await must never be refused for lack of a coroutine, since the task may use its spawner's variables. So the
+ * limit on suspended coroutines is checked here, before the task starts. */
 int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task)
 {
     if (task != NULL && !task_reserve_wait(rt))
@@ -225,7 +225,7 @@ uint32_t task_where(struct mesh_task *task)
 
 bool task_is_awaited(struct mesh_task *task, uint64_t number)
 {
-    spin_lock(&task->lock); /* the waiter removes itself under this lock before it continues */
+    spin_lock(&task->lock); /* the waiter must take this lock before it stops waiting */
     const struct coroutine *c = task->waiter;
     const bool is = c != NULL && atomic_load_explicit(&task->state, memory_order_relaxed) != TASK_DONE &&
                     atomic_load_explicit(&c->call_number, memory_order_relaxed) == number;
@@ -238,7 +238,7 @@ bool task_is_overdue(struct mesh_task *task)
     bool overdue = false;
     task_hold(task);
     for (int depth = 1; task != NULL; depth++) {
-        spin_lock(&task->lock); /* as in task_is_awaited */
+        spin_lock(&task->lock); /* keeps the waiter from leaving while it is read */
         const bool runs = atomic_load_explicit(&task->state, memory_order_relaxed) != TASK_DONE;
         const struct coroutine *c = runs ? task->waiter : NULL;
         struct mesh_task *outer = c != NULL && depth < MESSAGE_CHAIN_MAX ? c->task : NULL;
@@ -268,7 +268,7 @@ static int task_await_in_thread(struct mesh_task *task, uint64_t deadline_ns)
     }
 }
 
-/* Sets the waiter (may be NULL), or returns true if the task is done. */
+/* Sets the task's waiter to c (may be NULL) and returns false. If the task is already done, only returns true. */
 static bool task_set_waiter(struct mesh_task *task, struct coroutine *c)
 {
     spin_lock(&task->lock);
@@ -391,7 +391,7 @@ struct coroutine *task_freeze_waiter(struct mesh_task *task)
     if (home == NULL)
         return NULL;
     worker_defer(home, &f.item);
-    (void)crash_await_flag(&f.done, UINT64_MAX); /* the end of the program is the deadline */
+    (void)crash_await_flag(&f.done, UINT64_MAX); /* no deadline is needed: the program is about to end */
     return f.frozen;
 }
 
@@ -421,7 +421,7 @@ void task_end(struct task_job *job)
 static void task_job_run(void *arg)
 {
     struct task_job *job = arg;
-    const struct tracing_copy before = tracing_keep(tracing_here()); /* a test's thread may have a trace */
+    const struct tracing_copy before = tracing_keep(tracing_here()); /* in a simulation, the thread may have a trace */
     const struct coroutine *outer = state_pins_work_for(job->coroutine);
     tracing_set_here(tracing_of(job->coroutine));
     if (job->worker->runtime->options.crash_reports)
@@ -440,7 +440,7 @@ static void task_job_refuse(void *arg)
     task_end(job);
 }
 
-/* Prepares a job for c, which suspends next. MESH_ECONTEXT, MESH_ESUSPENDED. */
+/* Prepares a job for c, which suspends next. Fails with MESH_ECONTEXT or, if `reserves` is set, MESH_ESUSPENDED. */
 static int task_job_init(struct task_job *job, struct worker *w, struct coroutine *c, bool reserves)
 {
     if (c->must_not_suspend)
@@ -538,6 +538,6 @@ enum helper_kind task_set_helper_kind(enum helper_kind kind)
     if (c != NULL)
         c->helper = (uint8_t)kind;
     if (c != NULL && c->current == NULL && kind == HELPER_STORE)
-        c->deadline_ns = 0; /* left over from an earlier message or callback */
+        c->deadline_ns = 0; /* this deadline is left over from an earlier message or callback */
     return before;
 }

@@ -20,23 +20,24 @@ struct worker;
 
 enum { TASK_SERVICES_MARGIN = 256 /* how far service tasks may exceed max_suspended */ };
 
-/* Implements mesh_spawn, in user code on any thread. task is NULL if not awaited. MESH_ESTOPPING, MESH_ESUSPENDED. */
+/* Implements mesh_spawn, in user code on any thread. task is NULL for a task that nobody will await. Fails with
+ * MESH_ESTOPPING or MESH_ESUSPENDED. */
 MUST_CHECK int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task);
 
 /* Implements mesh_spawn_service. Otherwise like task_spawn. */
 MUST_CHECK int task_spawn_service(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task);
 
-/* Like task_spawn, for a task that only reads, so that the durable step that spawns it may still be retried. It is a
- * service task if the caller is one. */
+/* Like task_spawn, for a task that has no side effects, so that the durable step that spawns it may still be retried.
+ * The new task is a service task if the caller is one. */
 MUST_CHECK int task_spawn_without_effect(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task);
 
 /* Starts a detached service task from any thread. It never fails, even while the node stops or is at its limit. */
 void task_start(struct runtime *rt, mesh_task_fn fn, void *arg);
 
-/* Like task_start. w: the running worker, entered, or NULL. */
+/* Like task_start, but queues the task on w, the running worker (after worker_enter). w may be NULL. */
 void task_start_on(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg);
 
-/* Like task_start_on, with another share of threads: HELPER_USER for a task that runs user code. */
+/* Like task_start_on, but selects the task's share of helper threads. Pass HELPER_USER if it runs user code. */
 void task_start_as(struct runtime *rt, struct worker *w, enum helper_kind helper, mesh_task_fn fn, void *arg);
 
 /* Like task_start_on, unless the node is stopping or a test injects a shortage. Returns whether the task started. */
@@ -45,7 +46,7 @@ MUST_CHECK bool task_start_unless_stopping(struct runtime *rt, struct worker *w,
 /* Runs a task on c, the running coroutine. */
 void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task);
 
-/* Implements mesh_await, in user code on any thread. MESH_OK frees the task. value may be NULL. */
+/* Implements mesh_await, in user code on any thread. On success, it frees the task. value may be NULL. */
 MUST_CHECK int task_await(struct mesh_task *task, uint32_t timeout_ms, int *value);
 
 /* Suspends the calling task, from user code. A stop waits for the sleep to end. Fails with MESH_ESUSPENDED. */
@@ -55,28 +56,28 @@ MUST_CHECK int task_sleep(uint32_t ms);
 void task_hold(struct mesh_task *task);
 void task_drop(struct mesh_task *task);
 
-/* Returns the task's coroutine (see waiting_at), or 0 before its start and after its end. Thread-safe. On the worker
- * that it names, the value stays valid until the next handler runs. */
+/* Returns where the task runs, encoded as by waiting_at, or 0 before its start and after its end. Thread-safe. On the
+ * worker that it names, the value stays valid until the next handler runs. */
 uint32_t task_where(struct mesh_task *task);
 
-/* Whether the wait with this coroutine->call_number is for this task. Thread-safe. */
+/* Whether the task is running, and awaited by the coroutine whose call_number is `number`. Thread-safe. */
 bool task_is_awaited(struct mesh_task *task, uint64_t number);
 
 /* Whether an overdue process (overdue.h) awaits this running task, directly or through other tasks. Thread-safe. */
 bool task_is_overdue(struct mesh_task *task);
 
-/* For a task that has crashed: makes sure that the coroutine that awaits it never resumes, and returns it. NULL: none
- * awaits it now. Plain thread. */
+/* Prevents the coroutine that awaits a crashed task from ever resuming, and returns that coroutine, or NULL if none
+ * awaits the task now. Call it on a plain thread. */
 struct coroutine *task_freeze_waiter(struct mesh_task *task);
 
-/* Runs fn(arg) on a helper thread while the running coroutine c is suspended. Inside the runtime. MESH_ECONTEXT,
- * MESH_ESUSPENDED (not for HELPER_STORE and HELPER_BACKGROUND), MESH_ESYSTEM (the wait for a thread has ended). */
+/* Runs fn(arg) on a helper thread, and suspends c meanwhile. Call it inside the runtime. Fails with MESH_ECONTEXT,
+ * MESH_ESUSPENDED (except for HELPER_STORE and HELPER_BACKGROUND), or MESH_ESYSTEM if no thread was free in time. */
 MUST_CHECK int task_block(struct worker *w, struct coroutine *c, enum helper_kind kind, void (*fn)(void *arg),
                           void *arg);
 
 /* Suspends the calling coroutine, from user code, without a helper thread. begin(arg, job) starts an operation that
- * calls task_end(job) once, on any thread, possibly before begin returns. It must end even if no further handler or
- * task can start. After MESH_ECONTEXT (also on a plain thread), begin was not called. */
+ * calls task_end(job) once, on any thread, possibly before begin returns. That must happen even if no further handler
+ * or task can start. Fails with MESH_ECONTEXT, without calling begin, if the caller cannot suspend. */
 struct task_job;
 MUST_CHECK int task_suspend(void (*begin)(void *arg, struct task_job *job), void *arg);
 void task_end(struct task_job *job);
@@ -87,11 +88,11 @@ MUST_CHECK int task_blocking_as(enum helper_kind kind, void (*fn)(void *arg), vo
 /* Like task_blocking_as, for a library function that waits on behalf of its caller. */
 MUST_CHECK int task_blocking(struct runtime *rt, void (*fn)(void *arg), void *arg);
 
-/* Returns the share of threads that mesh_blocking uses in the calling code. */
+/* Returns the share of helper threads (enum helper_kind) that mesh_blocking uses in the calling code. */
 enum helper_kind task_helper_kind(void);
 
-/* Changes that share, and returns the previous one, which the caller must set again. HELPER_STORE begins a callback of
- * a store, whose calls inherit a deadline only from the message that starts its process. */
+/* Sets the share that mesh_blocking uses, and returns the previous one, which the caller must restore. HELPER_STORE
+ * begins a store's callback, whose calls inherit a deadline only from the message that starts the process. */
 enum helper_kind task_set_helper_kind(enum helper_kind kind);
 
 /* Returns the tenant (client_hooks.h) of the client whose call the running coroutine serves, or 0. c may be NULL. */

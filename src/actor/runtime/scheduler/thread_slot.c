@@ -53,7 +53,7 @@ static struct thread_slot *thread_slot_find(struct runtime *rt)
         thread->next = rt->thread_slots;
         rt->thread_slots = thread;
     }
-    atomic_store_explicit(&thread->occupied, true, memory_order_release); /* passes those writes on to the watchdog */
+    atomic_store_explicit(&thread->occupied, true, memory_order_release); /* release: the watchdog sees those writes */
     spin_unlock(&rt->thread_slots_lock);
     return thread;
 }
@@ -66,7 +66,7 @@ struct thread_slot *thread_slot_acquire(struct runtime *rt, struct worker *w)
     thread->returned = NULL;
     thread->errno_at = &errno;
     atomic_store_explicit(&thread->inside, SLOT_IN_RUNTIME, memory_order_relaxed);
-    if (rt->simulation == NULL) /* the test kit has no watchdog, and acquires a slot for every step */
+    if (rt->simulation == NULL) /* skip this system call in a simulation, which acquires a slot per step */
         atomic_store_explicit(&thread->tid, syscall(SYS_gettid), memory_order_relaxed);
     clockid_t cpu_clock = CLOCK_MONOTONIC;
     (void)!pthread_getcpuclockid(pthread_self(), &cpu_clock); /* fails only for threads that have ended */

@@ -31,42 +31,42 @@ enum { SLOT_IN_RUNTIME, SLOT_IN_HANDLER };
 /* Values of thread_slot->taken. The watchdog writes it, but the thread resets SLOT_SAMPLING (samples.h). */
 enum { SLOT_OWNED, SLOT_CONTENDED, SLOT_TAKEN, SLOT_SAMPLING };
 
-/* Values of thread_slot->priority, which the watchdog sets during an overrun, and the thread resets after it. */
+/* Values of thread_slot->priority. The watchdog sets it while a handler overruns, and the thread resets it later. */
 enum { SLOT_NORMAL, SLOT_LOWERABLE, SLOT_LOWERED };
 
 /* A slot lives as long as the runtime, and is reused by later threads. */
 struct thread_slot {
     struct worker *worker; /* constant while the slot is occupied */
     struct context base;   /* the thread's own stack */
-    int *errno_at;         /* the thread's errno: compilers cache that address across a change of threads */
+    int *errno_at;         /* the address of the thread's errno; a cached &errno is stale after a thread change */
     _Atomic uint32_t inside;
     _Atomic uint32_t taken;
-    _Atomic uint32_t turn;      /* counts the thread's polls, so the watchdog times the work since the last one */
-    bool has_run_user_code;     /* for worker_turn */
-    struct coroutine *running;  /* NULL on the thread's own stack. Stored atomically, for samples_take */
+    _Atomic uint32_t turn;      /* counts polls that find work; the watchdog times the work since the last */
+    bool has_run_user_code;     /* user code has run since worker_turn cleared this */
+    struct coroutine *running;  /* NULL on the thread's own stack. Stored atomically, as samples_take reads it */
     struct coroutine *returned; /* an overrunning coroutine, to be handed back to the worker */
     _Atomic long tid;
     _Atomic clockid_t cpu_clock; /* the thread's CPU-time clock */
-    _Atomic uint64_t found;      /* the answer to SLOT_SAMPLING: a process number + 1; 0: none yet */
-    _Atomic uint32_t priority;   /* relaxed, like the next field: they order no other data */
+    _Atomic uint64_t found;      /* answers SLOT_SAMPLING with the running process's number + 1; 0 until then */
+    _Atomic uint32_t priority;   /* accessed relaxed, like has_entered, as neither publishes other data */
     _Atomic bool has_entered;    /* the thread has entered the runtime without its worker; the watchdog clears it */
 
-    /* Watchdog only. */
+    /* Only the watchdog accesses the next six fields. */
     uint32_t watched_turn; /* the value of `turn` that the watchdog saw last */
     uint64_t watched_since_ns;
     bool watched_reported;
-    uint64_t sampled_ns;     /* time to charge to the process that is reported next */
+    uint64_t sampled_ns;     /* sampled time that is not yet attributed to a process */
     uint64_t cpu_ns;         /* the last reading of cpu_clock during an overrun, or 0 */
     uint64_t entered_cpu_ns; /* cpu_clock when has_entered was last cleared */
 
-    /* The overrunning handler; written before SLOT_TAKEN. */
-    _Atomic uint64_t late_number, late_since_ns; /* number 0: a task */
-    const char *stuck_module;                    /* NULL: a task */
+    /* These describe the overrunning handler. The watchdog writes them before it stores SLOT_TAKEN. */
+    _Atomic uint64_t late_number, late_since_ns; /* its pid number (0 for a task), and when it began */
+    const char *stuck_module;                    /* the name of its module; NULL for a task */
     uint32_t stuck_class;
     char stuck_id[64];
     uint8_t stuck_id_len;
 
-    struct thread_slot *next; /* in runtime->thread_slots */
+    struct thread_slot *next; /* links the list runtime->thread_slots */
     struct crash_stack crash;
     struct crash_trace trace;
     _Atomic bool occupied;
@@ -88,15 +88,15 @@ static inline struct thread_slot *thread_slot_current(void)
 struct thread_slot *thread_slot_current(void);
 #endif
 
-/* Bind the calling thread to w, which no other thread runs, and unbind it. */
+/* thread_slot_acquire binds the calling thread to w, which no other thread runs. thread_slot_release unbinds it. */
 struct thread_slot *thread_slot_acquire(struct runtime *rt, struct worker *w);
 void thread_slot_release(struct thread_slot *thread);
 
 /* Frees all slots, which must be unoccupied. */
 void thread_slots_fini(struct runtime *rt);
 
-/* Follows a failed thread_slot_enter_runtime. Waits for the watchdog's decision, and returns whether the thread still
- * has its worker. */
+/* Call it after thread_slot_enter_runtime has returned false. It waits for the watchdog's decision, and returns whether
+ * the thread still has its worker. */
 bool thread_slot_enter_slow(struct thread_slot *thread);
 
 /* Returns to user code. Release: publishes the runtime's writes to a thread that takes over the worker. */

@@ -16,28 +16,28 @@
 enum { TRIM_BYTES_MIN = 2 << 20, TRIM_OBJECTS_MIN = 4096 };
 
 #define TRIM_TURN_NS UINT64_C(1000000000)
-#define TRIM_RETRY_NS UINT64_C(10000000000) /* the retry interval while messages in use pin free pages */
-#define TRIM_NS_PER_TIMER UINT64_C(10000)   /* the pause between passes, per timer: under 1 % of a core */
+#define TRIM_RETRY_NS UINT64_C(10000000000) /* the retry interval if messages in use keep pages from being freed */
+#define TRIM_NS_PER_TIMER UINT64_C(10000)   /* the pause between passes, per timer; keeps them under 1 % of a core */
 
-/* Makes one worker empty its caches. */
+/* A poll callback that makes one worker empty its caches. */
 struct trim_callback {
     struct poll_callback callback; /* must be first */
-    _Atomic bool pending;          /* the worker clears it with release; acquired before it is sent again */
+    _Atomic bool pending;          /* it is queued. The worker's release store pairs with trim_start's acquire */
 };
 
 struct trim {
     struct runtime *rt;
     struct threads thread;
-    _Atomic bool requested; /* by trim_request; relaxed */
-    /* Release by the thread at its end, acquire in trim_turn. While it is set, the fields below are constant. */
+    _Atomic bool requested; /* trim_request has been called; accessed relaxed */
+    /* While a trim runs, the fields below are constant. trim_run's release store pairs with trim_turn's acquire. */
     _Atomic bool running;
-    bool frees_memory, frees_timers; /* the tasks of the thread */
+    bool frees_memory, frees_timers; /* what the current run of the thread has to free */
 
     uint64_t turn_ns;
-    uint64_t ended; /* processes that had ended by the last turn */
+    uint64_t ended; /* the number of processes that had ended by the last turn */
     uint64_t peak_bytes, peak_processes;
     uint64_t resident, retry_ns;                  /* the message pool's size before its last trim, and when to retry */
-    uint64_t timers, timers_ended, timers_due_ns; /* at the last pass over the timers */
+    uint64_t timers, timers_ended, timers_due_ns; /* the two counts at the last timer pass, and when the next may run */
     struct trim_callback callbacks[];
 };
 
@@ -89,7 +89,7 @@ static void trim_run(void *arg)
     if (trim->frees_memory) {
         message_pool_trim(&trim->rt->messages);
 #if defined(__GLIBC__)
-        malloc_trim(0); /* by itself, glibc returns only the end of a heap */
+        malloc_trim(0); /* without this, glibc returns only the free memory at the end of a heap */
 #endif
     }
     atomic_store_explicit(&trim->running, false, memory_order_release);
@@ -97,7 +97,7 @@ static void trim_run(void *arg)
 
 /* ---- On worker 0 ---- */
 
-/* Whether an amount has fallen to half of its peak, and by at least min. The peak then starts anew. */
+/* Whether an amount has fallen to half of its peak, and by at least min. If so, the peak is reset to the amount. */
 static bool trim_has_fallen(uint64_t *peak, uint64_t now, uint64_t min)
 {
     const bool fallen = now <= *peak / 2 && *peak - now >= min;
@@ -106,7 +106,7 @@ static bool trim_has_fallen(uint64_t *peak, uint64_t now, uint64_t min)
     return fallen;
 }
 
-/* A trim that released something is repeated, since busy workers may have emptied their caches too late for it. */
+/* Whether the message pool needs a trim. A successful one is repeated, as busy workers may empty their caches late. */
 static bool trim_has_unused_messages(struct trim *trim, uint64_t now_ns)
 {
     const struct message_pool_usage usage = message_pool_read_usage(&trim->rt->messages);
@@ -125,7 +125,7 @@ static bool trim_has_fewer_bytes(struct trim *trim)
     return trim_has_fallen(&trim->peak_bytes, peak, TRIM_BYTES_MIN);
 }
 
-/* Whether the number of processes has fallen. It counts all that have lived at any time since the last turn. */
+/* Whether the number of processes has fallen far below its peak. It counts all that have lived since the last turn. */
 static bool trim_has_fewer_processes(struct trim *trim)
 {
     const uint64_t before = trim->ended;
@@ -162,7 +162,7 @@ uint64_t trim_turn(struct worker *w)
     struct trim *trim = w->runtime->trim;
     if (w->runtime->simulation != NULL)
         return UINT64_MAX;
-    if (w->now_ns + TRIM_TURN_NS / 8 < trim->turn_ns) /* a little early is fine, and shares the sweep's wake-up */
+    if (w->now_ns + TRIM_TURN_NS / 8 < trim->turn_ns) /* running a little early shares the sweep's wake-up */
         return trim->turn_ns;
     trim->turn_ns = w->now_ns + TRIM_TURN_NS;
     if (atomic_load_explicit(&trim->running, memory_order_acquire))

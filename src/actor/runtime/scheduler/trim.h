@@ -1,6 +1,6 @@
 /* Returns memory to the system after a burst.
  *
- * Once a second, worker 0 compares what the node uses with what it has used. After a large drop in messages, queued
+ * Once a second, worker 0 compares the node's current usage with its peak. After a large drop in messages, queued
  * payloads or processes, the workers empty their caches, and a thread releases the free pages of the message pool and
  * of the C library's heap. The same thread frees the timers of processes that have ended. A steady load triggers
  * nothing, and a simulation never trims. */
@@ -16,16 +16,16 @@ struct worker;
 /* Creates the trimming state of a runtime. Call it after the workers are initialized. */
 struct trim *trim_create(struct runtime *rt);
 
-/* Waits for the thread. Call it when the workers have ended, and before worker_fini. NULL is allowed. */
+/* Waits for the trimming thread. Call it after the workers have ended, and before worker_fini. NULL is allowed. */
 void trim_stop(struct trim *trim);
 
 /* Frees the state. Call it after worker_fini. NULL is allowed. */
 void trim_destroy(struct trim *trim);
 
-/* Asks for a trim at the next turn. Thread-safe. */
+/* Makes the next check of worker 0 return free memory to the system. Thread-safe. */
 void trim_request(struct runtime *rt);
 
-/* Reports freed small objects that no gauge covers, such as subscriptions. Many of them cause a trim. Thread-safe. */
+/* Reports freed small objects that no gauge covers, such as subscriptions. A large count causes a trim. Thread-safe. */
 void trim_note_freed(struct runtime *rt, uint64_t objects);
 
 /* Starts a trim if one is due, and returns when to be called again. Worker 0 only. */

@@ -29,7 +29,7 @@ static bool watchdog_barrier_everywhere(void)
     return syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) == 0;
 }
 
-/* Copies the details for a later report. The handler cannot end while its thread waits for our decision. */
+/* Copies the handler's module and id for a later report. Its process cannot end while the slot is SLOT_CONTENDED. */
 static void watchdog_note_handler(struct thread_slot *thread)
 {
     struct coroutine *c = thread->running;
@@ -77,20 +77,20 @@ static void watchdog_lower_if_due(struct thread_slot *thread)
         threads_lower((pid_t)tid);
 }
 
-/* Gives a slot's worker to another thread, if it is in user code and has still not polled. */
+/* Gives a slot's worker to another thread, if the slot's thread is in user code and has still not polled. */
 static void watchdog_take(struct runtime *rt, struct thread_slot *thread)
 {
     struct worker *w = thread->worker;
     atomic_store_explicit(&thread->taken, SLOT_CONTENDED, memory_order_seq_cst);
     perturb();
     bool sure = watchdog_barrier_everywhere() &&
-                /* Acquire: pairs with the release in user_begin, to see the thread's earlier writes. */
+                /* Acquire: pairs with thread_slot_leave_runtime, to see the thread's earlier writes. */
                 atomic_load_explicit(&thread->inside, memory_order_acquire) == SLOT_IN_HANDLER &&
                 atomic_load_explicit(&thread->turn, memory_order_relaxed) == thread->watched_turn;
     if (sure)
         watchdog_note_handler(thread);
     const bool taken = sure && threads_run(&rt->worker_threads, worker_run, w) == MESH_OK;
-    if (taken && thread->stuck_module != NULL) { /* a task may be the node's own, and hold one of its locks */
+    if (taken && thread->stuck_module != NULL) { /* never lower a task: it may hold one of the node's locks */
         atomic_store_explicit(&thread->has_entered, true, memory_order_relaxed);
         atomic_store_explicit(&thread->priority, SLOT_LOWERABLE, memory_order_relaxed);
     }
@@ -105,7 +105,7 @@ static void watchdog_report(struct runtime *rt, struct thread_slot *thread, uint
         stats_note(rt, NULL, thread->stuck_class, COUNT_STUCK);
     const char *nameless = rt->watchdog.only_reports ? "(unknown)" : "(task)";
     char stack[CRASH_TEXT_BYTES];
-    /* Waiting for the stacks of many threads that get no CPU would delay the next takeover. */
+    /* With surplus threads, omit the stack trace: waiting for threads that get no CPU would delay the next takeover. */
     const bool is_crowded = watchdog_has_surplus(&rt->watchdog);
     size_t len = rt->options.crash_reports && !is_crowded ? crash_trace_text(thread, thread->watched_turn, stack) : 0;
     const mesh_log_field fields[] = {
@@ -133,7 +133,7 @@ static bool watchdog_is_takeover_due(const struct watchdog *dog, const struct th
            (atomic_load_explicit(&dog->has_surplus, memory_order_relaxed) && now_ns >= polled_ns + WATCHDOG_PACE_NS);
 }
 
-/* Checks one slot, and returns whether a handler runs there. Raises *blocked_ns to how long it has kept its worker. */
+/* Checks one slot, and returns whether a handler runs there. Raises *blocked_ns to how long it blocks its worker. */
 static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns, uint64_t *blocked_ns)
 {
     if (!atomic_load_explicit(&thread->occupied, memory_order_acquire))
@@ -163,7 +163,7 @@ static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint6
     return true;
 }
 
-/* A turn that comes far too late means that the whole program was throttled or stopped. Handlers did not run then. */
+/* Does not count a pause of the whole program (throttled or stopped), seen as a very late turn, against the handler. */
 static void watchdog_discount_pause(struct thread_slot *thread, uint64_t passed_ns)
 {
     if (passed_ns >= WATCHDOG_PAUSED_NS && thread->watched_since_ns != 0)
@@ -196,7 +196,7 @@ static bool watchdog_watch_all(struct runtime *rt)
     return busy;
 }
 
-/* Sequentially consistent: a worker stops counting as a sleeper before it reads `parked`. */
+/* Whether the watchdog may sleep. Sequentially consistent: a worker leaves `sleepers` before it reads `parked`. */
 static bool watchdog_may_park(const struct runtime *rt)
 {
     return atomic_load(&rt->sleepers) == rt->worker_count && !limits_are_unreported(rt->limits) &&

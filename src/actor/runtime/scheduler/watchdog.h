@@ -1,19 +1,19 @@
 /* The watchdog: a thread that keeps an overrunning handler from delaying other processes.
  *
- * It checks the thread slots every few milliseconds. A handler that keeps its worker from polling for WATCHDOG_TAKE_NS
- * loses it to another thread (thread_slot.h), whichever functions of the runtime it calls. After stuck_ms, it is logged
- * once with its module and id. Without membarrier, as in some emulators and sandboxes, the watchdog warns at start and
- * then only logs, without module and id. It parks while no handlers run, takes samples on request (samples.h), and logs
- * the limits that were reached (base/util/log/limits.h).
+ * It checks the thread slots every few milliseconds. If a handler keeps its worker from polling for WATCHDOG_TAKE_NS,
+ * another thread takes over the worker (thread_slot.h), whichever functions of the runtime the handler calls. After
+ * stuck_ms, the handler is logged once with its module and id. Without membarrier, as in some emulators and sandboxes,
+ * the watchdog warns at start and then only logs, without module and id. It sleeps while no handlers run. It also takes
+ * samples on request (samples.h), and logs the limits that were reached (base/util/log/limits.h).
  *
- * Each computing thread lengthens a worker's wait for the CPU, until its links miss their heartbeats. So after a
- * takeover that has kept a worker from polling for WATCHDOG_STARVED_NS, the overrunning threads beyond the number of
- * CPUs are surplus. They get the lowest priority, which they cannot leave, and exit after their handlers. A thread that
- * keeps calling the runtime is exempt: preempted in one of its locks, it would stall the workers.
+ * Each overrunning thread that computes makes workers wait longer for a CPU, until links miss their heartbeats. So if a
+ * takeover finds that a worker has not polled for WATCHDOG_STARVED_NS, the overrunning threads beyond the number of
+ * CPUs count as *surplus*. They get the lowest priority, which is irreversible, so they exit after their handlers. A
+ * thread that keeps calling the runtime is exempt, because it would stall the workers if preempted with a lock held.
  *
  * Under a CPU quota, priorities have little effect. So while threads are surplus, a worker that has not polled for
- * WATCHDOG_PACE_NS moves without further observation, and its new thread only polls for a while before it starts the
- * next handler. That shortens the silence of its links, and slows the growth of the surplus. */
+ * WATCHDOG_PACE_NS is taken over at once, and its new thread only polls for a while before it starts the next handler.
+ * That keeps the links' heartbeats going, and slows the growth of the surplus. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_WATCHDOG_H
 #define ACTOR_RUNTIME_SCHEDULER_WATCHDOG_H
 
@@ -31,11 +31,11 @@ struct worker;
 #define WATCHDOG_TAKE_NS UINT64_C(5000000)
 #define WATCHDOG_PAUSED_NS UINT64_C(50000000) /* a longer gap between turns means that the program was paused */
 #define WATCHDOG_STARVED_NS UINT64_C(500000000)
-#define WATCHDOG_STARVED_FOR_NS UINT64_C(10000000000) /* how long a starving takeover counts as recent */
-#define WATCHDOG_PACE_NS UINT64_C(200000000)          /* the time between two takeovers, for each CPU */
+#define WATCHDOG_STARVED_FOR_NS UINT64_C(10000000000) /* for how long threads can be surplus after a worker starved */
+#define WATCHDOG_PACE_NS UINT64_C(200000000)          /* the time between takeovers, per CPU, during a surplus */
 #define WATCHDOG_PACE_MAX_NS UINT64_C(800000000)
-#define WATCHDOG_COMPUTED_NS UINT64_C(3000000) /* CPU time without a call of the runtime */
-#define WATCHDOG_IDLE_TURNS 5                  /* idle turns before it parks */
+#define WATCHDOG_COMPUTED_NS UINT64_C(3000000) /* CPU time outside the runtime before a priority is lowered */
+#define WATCHDOG_IDLE_TURNS 5                  /* the idle turns after which the watchdog sleeps until woken */
 
 struct watchdog {
     struct runtime *runtime;
@@ -43,25 +43,25 @@ struct watchdog {
     pthread_mutex_t lock; /* guards stop and wake */
     pthread_cond_t wake;
     bool started;
-    bool only_reports; /* no membarrier; constant once started */
+    bool only_reports; /* membarrier is unavailable, so workers are never taken over; constant once started */
     bool stop;
     _Atomic bool parked;
-    uint64_t turn_ns;                  /* the time of the last turn; watchdog only */
-    uint32_t cpus, overrunning;        /* usable CPUs; threads without their worker this turn; watchdog only */
-    _Atomic bool has_surplus;          /* as of the last turn; relaxed */
-    _Atomic uint64_t starved_until_ns; /* relaxed */
+    uint64_t turn_ns;                  /* the time of the last turn; only the watchdog uses it */
+    uint32_t cpus, overrunning;        /* usable CPUs, and overrunning threads in this turn; watchdog only */
+    _Atomic bool has_surplus;          /* some threads were surplus at the last turn; relaxed */
+    _Atomic uint64_t starved_until_ns; /* until this time, a worker counts as recently starved; relaxed */
     _Atomic uint64_t blocked_ns;       /* the longest that a running handler has blocked its worker; relaxed */
     _Atomic uint32_t stuck;            /* handlers that were reported, and still ran at the last turn; relaxed */
 };
 
-/* Start the thread (MESH_ESYSTEM on failure), and stop it if it was started. */
+/* watchdog_start starts the thread, or fails with MESH_ESYSTEM. watchdog_stop stops it if it was started. */
 MUST_CHECK int watchdog_start(struct watchdog *dog, struct runtime *rt);
 void watchdog_stop(struct watchdog *dog);
 
 /* Frees the watchdog, if it was started. Call it only after all workers have stopped, because they may wake it. */
 void watchdog_fini(struct watchdog *dog);
 
-/* Called by a thread that begins to run w, before its first poll. Returns for how many ns it should only poll. */
+/* Called by a thread that begins to run w. Returns for how many ns it should only poll before it starts handlers. */
 uint64_t watchdog_note_takeover(struct watchdog *dog, const struct worker *w);
 
 /* Wakes a parked watchdog. Thread-safe. */
@@ -70,7 +70,7 @@ void watchdog_wake(struct watchdog *dog);
 /* The `wake` callback for limits_create and the logger. arg is a struct watchdog, which need not be started. */
 void watchdog_on_limit(void *arg);
 
-/* Called by a worker before it runs handlers. Sequentially consistent: pairs with watchdog_may_park. */
+/* Wakes a parked watchdog before a worker runs handlers. Sequentially consistent: pairs with watchdog_may_park. */
 static inline void watchdog_notice(struct watchdog *dog)
 {
     if (__builtin_expect(atomic_load_explicit(&dog->parked, memory_order_seq_cst), 0))

@@ -1,10 +1,10 @@
 /* The main loop of a worker: polling, spinning and sleeping. See worker.h for the design.
  *
  * An idle worker spins for spin_us before it blocks, because a reply to a sleeping thread takes twice as long. Only one
- * worker of a node spins, plus those that read connections, only after worker_expect_more, and only while that pays
- * (spin_backoff.h). It then sets `sleeping`, checks once more for work, and blocks on a futex, or in its libuv loop if
- * that has active handles. worker_queue.c has the waking side. While other workers have work that it may not steal yet,
- * it only naps. */
+ * worker of a node spins, plus those that read connections. They do so only after worker_expect_more, and only while
+ * spinning pays (spin_backoff.h). A worker then sets `sleeping`, checks once more for work, and blocks on a futex, or
+ * in its libuv loop if that has active handles. worker_queue.c has the waking side. While other workers have work that
+ * it may not steal yet, it sleeps for at most NAP_NS. */
 #include "actor/runtime/scheduler/worker.h"
 
 #include <sched.h>
@@ -34,8 +34,8 @@
 
 enum {
     CACHE_RETAINED_MAX = 32,
-    WORKER_STACKLESS_NAP_NS = 100000, /* short, because nothing wakes the worker from it */
-    WORKER_RETRY_NS = 10000000,       /* after a shortage */
+    WORKER_STACKLESS_NAP_NS = 100000, /* the sleep while no coroutine is free; short, as nothing can interrupt it */
+    WORKER_RETRY_NS = 10000000,       /* the delay before a retry, after a lack of coroutines or messages */
 };
 
 #define WORKER_TRIM_STACKS_NS UINT64_C(1000000000)
@@ -55,14 +55,15 @@ static bool worker_has_runnable(struct worker *w)
 
 /* ---- Cached coroutines: they count against the limit of the whole node ---- */
 
-/* Returns how many coroutines a worker may cache. All shares together fit into the margin above max_suspended. */
+/* Returns how many coroutines a worker may cache. All caches together fit into the margin above max_suspended. */
 static uint32_t worker_cache_share(const struct runtime *rt)
 {
     const uint32_t share = 1 + rt->options.max_threads / rt->worker_count;
     return share < CACHE_RETAINED_MAX ? share : CACHE_RETAINED_MAX;
 }
 
-/* A worker that never sleeps keeps its surplus from a burst until three quarters of the limit are in use. */
+/* Frees the spare coroutines that a burst has left in the cache, once three quarters of the node's limit are in use.
+ * This is for workers that never sleep, since the others free them before they do. */
 static OFF_PATH void worker_return_surplus(struct worker *w)
 {
     struct runtime *rt = w->runtime;
@@ -83,8 +84,8 @@ void worker_trim(struct worker *w)
     classes_clear_cache(w);
 }
 
-/* Stacks are trimmed a while after coroutines have run, so that a handler that is always deep rarely faults its pages
- * in again. A simulation never trims. */
+/* Trims the idle stacks if that is due. It happens a second after coroutines have run, so that a handler that always
+ * needs a deep stack rarely has to fault its pages in again. A simulation never trims. */
 static void worker_trim_stacks(struct worker *w)
 {
     if (w->now_ns < w->trim_stacks_ns)
@@ -168,7 +169,7 @@ void worker_remove_stream(struct worker *w, struct reply_stream *s)
     atomic_fetch_sub_explicit(&w->stream_count, 1, memory_order_relaxed);
 }
 
-/* Reads a few connections speculatively, which is faster than polling the loop first. */
+/* Tries to read the reply connections directly, which is faster than polling the loop first if there are only a few. */
 static void worker_poll_streams(struct worker *w)
 {
     const uint32_t count = atomic_load_explicit(&w->stream_count, memory_order_relaxed);
@@ -200,7 +201,8 @@ static void worker_spin_for_work(struct worker *w)
         worker_poll_streams(w);
     }
     w->polls = false;
-    w->spins = spin_backoff_after_spin(w->spins, has_work || w->expects_more); /* it may have read for another worker */
+    /* A spin also counts as a success if it has read a reply that was meant for another worker. */
+    w->spins = spin_backoff_after_spin(w->spins, has_work || w->expects_more);
     if (alone)
         atomic_store_explicit(&rt->polling, 0, memory_order_seq_cst);
 }
@@ -224,7 +226,7 @@ static uint64_t worker_next_event_ns(struct worker *w)
     return w->trim_stacks_ns < next ? w->trim_stacks_ns : next;
 }
 
-/* When a worker that is about to block has to wake: 0 if it has work, UINT64_MAX if nothing is scheduled. */
+/* Returns when a worker that is about to block must wake: 0 if it has work, UINT64_MAX if nothing is scheduled. */
 static uint64_t worker_wake_ns(struct worker *w)
 {
     if (worker_has_work(w))
@@ -246,8 +248,8 @@ static void worker_on_alarm(uv_timer_t *alarm)
     (void)alarm;
 }
 
-/* Sets how long the loop blocks, at the last moment. Before 1.45, libuv runs due timers and then blocks: work from
- * their callbacks would wait, and an alarm set earlier could already have fired. */
+/* Sets how long the loop blocks, just before it does. libuv before 1.45 runs due timers and then blocks. If the alarm
+ * were set earlier, it could already have fired, and work from those timers' callbacks would wait. */
 static void worker_set_alarm(uv_prepare_t *prepare)
 {
     struct worker *w = prepare->data;
@@ -271,7 +273,7 @@ static void worker_sleep_in_loop(struct worker *w)
 static void worker_block(struct worker *w)
 {
     struct runtime *rt = w->runtime;
-    atomic_store_explicit(&w->stackless_ns, 0, memory_order_relaxed); /* others may have stolen the work */
+    atomic_store_explicit(&w->stackless_ns, 0, memory_order_relaxed); /* others may have stolen the waiting work */
     coroutine_cache_trim(w, worker_cache_share(rt));
     const bool naps = worker_others_have_work(w, false), in_loop = uv_loop_alive(&w->loop);
     _Atomic uint32_t *sleepers = naps ? &rt->napping_workers : &rt->sleepers;
@@ -323,7 +325,7 @@ static OFF_PATH void worker_await_stack(struct worker *w)
         wait_ns(WORKER_STACKLESS_NAP_NS);
 }
 
-/* Runs coroutines until they are idle or a poll is due. False: the worker was taken from this thread. */
+/* Runs coroutines until they are idle or a poll is due. Returns false if another thread has taken the worker. */
 static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
 {
     struct coroutine *c = w->min_streak != 0 ? coroutine_get(w) : NULL;
@@ -348,8 +350,8 @@ static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
     return false;
 }
 
-/* Resumed handlers go before the run queue. If they compute for long between short waits, the queue would advance by
- * only one entry per wait. So after turns that have lasted for TURNS_NS, the queue goes first for as long. */
+/* Keeps resumed handlers, which normally run first, from starving the run queue when they compute for long between
+ * short waits. After handlers have run for TURNS_NS without a poll, the queue goes first for as long. */
 static void worker_share_time(struct worker *w)
 {
     if (w->min_streak == 0 && w->now_ns >= w->poll_ns)
@@ -359,7 +361,7 @@ static void worker_share_time(struct worker *w)
         w->streak = w->min_streak;
 }
 
-/* Serves links and timers, and starts no handler: see watchdog.h. */
+/* Only polls for duration_ns, so that links and timers are served but no handler starts. watchdog.h says why. */
 static void worker_poll_for(struct worker *w, uint64_t duration_ns)
 {
     for (const uint64_t until_ns = clock_now_ns() + duration_ns; clock_now_ns() < until_ns;) {
@@ -383,7 +385,7 @@ void worker_run(void *arg)
             worker_idle(w);
             if (!worker_has_runnable(w))
                 continue;
-            worker_begin_turns(w); /* it has just polled, so skip another poll */
+            worker_begin_turns(w); /* the worker has just polled while idle, so skip another poll */
         }
         worker_expect_more(w);
         if (w->trim_stacks_ns == UINT64_MAX)
@@ -402,7 +404,7 @@ void worker_run(void *arg)
 enum worker_turn_result worker_turn(struct worker *w, uint64_t any)
 {
     if (worker_is_stackless(w) && clock_now_ns() < worker_retry_ns(w))
-        return TURN_IDLE; /* the nap of worker_await_stack */
+        return TURN_IDLE; /* simulates the sleep in worker_await_stack */
     struct thread_slot *thread = thread_slot_acquire(w->runtime, w);
     thread->has_run_user_code = false;
     bool busy = worker_has_work(w);
@@ -435,7 +437,7 @@ uint64_t worker_next_ns(struct worker *w)
     return sweep_is_needed(w) && w->sweep_ns < next ? w->sweep_ns : next;
 }
 
-/* ---- Start and end. The caller's thread never touches the loop: see descriptors_init_loop ---- */
+/* ---- Start and end. A library thread opens and closes the loop: descriptors_init_loop says why ---- */
 
 struct worker_opening {
     struct worker *worker;
@@ -515,7 +517,7 @@ void worker_fini(struct worker *w)
         free(w->stats);
         return;
     }
-    worker_deliver(w); /* late replies, which still hold memory */
+    worker_deliver(w); /* late replies may still be queued, and hold memory */
     worker_run_poll_callbacks(w);
     coroutine_cache_trim(w, 0);
     classes_clear_cache(w);

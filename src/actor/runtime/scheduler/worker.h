@@ -39,20 +39,20 @@ struct coroutine;
 struct runtime;
 
 enum {
-    POLL_TURNS = 256,        /* the budget of turns between two polls; a handler costs one */
+    POLL_TURNS = 256,        /* the *turns* (units of work) allowed between two polls; a short handler costs one */
     TURNS_EACH_NS = 256,     /* a handler costs one more turn for each such period that it runs */
-    TURNS_MAX = 4,           /* the most that a handler costs. A poll writes to sockets: as much as 50 short handlers */
-    TURNS_NS = 1000000,      /* the time after which that budget is spent, however few handlers have run */
-    POLL_NS = 1000000,       /* how long a poll may take before others steal the worker's work */
+    TURNS_MAX = 4,           /* the most turns per handler: a poll's socket writes cost as much as 50 short handlers */
+    TURNS_NS = 1000000,      /* a poll is due after this time, however few turns have been spent */
+    POLL_NS = 1000000,       /* after a poll has taken this long, others may steal the worker's work */
     STEAL_NS = 100000,       /* for how long after a poll a worker's work cannot be stolen */
-    NAP_NS = 250000,         /* the sleep of a worker that found only work which it may not steal yet */
-    ARM_NS = 20000000,       /* see coroutine_arm_waits */
-    STREAMS_TRIED = 2,       /* the maximum number of connections that are read speculatively */
-    STREAK_MAX = 32,         /* consecutive handovers between callers and callees while the run queue waits */
+    NAP_NS = 250000,         /* how long a worker sleeps if it has found only work that it may not steal yet */
+    ARM_NS = 20000000,       /* the interval at which waits get their timers: coroutine_arm_waits */
+    STREAMS_TRIED = 2,       /* a spinning worker reads its connections directly if it has at most this many */
+    STREAK_MAX = 32,         /* the most direct switches between callers and callees while the run queue waits */
     ACTOR_BATCH = 64,        /* a process yields after this many messages, if ACTOR_BATCH_NS have passed too */
     ACTOR_BATCH_NS = 100000, /* the least time for which a process may keep handling messages */
-    FOLLOW_MIN = 8,          /* queued messages at which a process moves to its callers' worker */
-    HINT_SETS = 1024,        /* a power of two; see route_hints.h */
+    FOLLOW_MIN = 8,          /* a process with this many queued messages moves to its callers' worker */
+    HINT_SETS = 1024,        /* the sets in a worker's cache of actors (route_hints.h); a power of two */
     HINT_WAYS = 4,
     TICK_SHIFT = 27, /* a process's last use is kept in ticks of 2^27 ns, 134 ms */
 };
@@ -76,22 +76,22 @@ struct poll_callback {
     struct poll_callback *next;
 };
 
-/* The state of sweep.h. Only worker 0 uses it, except for queue_position, which it keeps for every worker. */
+/* The state of the sweeps (sweep.h). Only worker 0 uses it, but it keeps a queue_position in every worker. */
 struct sweep {
     struct spin lock; /* guards the job list and wake_pending */
     struct sweep_job *first, **last;
-    struct sweep_job **last_urgent; /* the link after the urgent jobs, which come first */
-    bool wake_pending;              /* `begin` is queued */
+    struct sweep_job **last_urgent; /* the `next` pointer that follows the urgent jobs, which come first */
+    bool wake_pending;              /* the poll callback `begin` is queued */
     struct poll_callback begin;
-    /* Worker's thread only. */
+    /* Only the thread of worker 0 accesses the remaining fields. */
     uint64_t forced_ns;            /* when a job advances even if the queues are full */
-    uint32_t queue_position;       /* the end of the last chunk in the run queue: runq_position */
-    struct capability *capability; /* with shard and place: the passivation cursor */
+    uint32_t queue_position;       /* the run queue's runq_position after the last chunk was added */
+    struct capability *capability; /* with `shard` and `place`, the position of the passivation scan */
     uint32_t shard, place;
     uint64_t cursor_ns; /* when the cursor moves next */
 };
 
-/* Values of worker->sleeping. A worker with an empty loop uses that word as a futex, which wakes faster. */
+/* Values of worker->sleeping. If its libuv loop is empty, a worker sleeps on this word as a futex, which is faster. */
 enum { WORKER_AWAKE, WORKER_ON_FUTEX, WORKER_IN_LOOP };
 
 /* A connection that an idle worker reads while it spins: worker_add_stream. */
@@ -101,13 +101,13 @@ struct reply_stream {
 };
 
 struct worker {
-    /* Written by its thread only. Aligned, so that two workers share no cache line. */
+    /* Only the worker's thread writes these fields. They are aligned so that two workers share no cache line. */
     _Alignas(64) struct runtime *runtime;
     _Atomic(struct thread_slot *) thread; /* also written by a thread that takes over the worker */
     uint32_t index;
-    _Atomic uint32_t suspended; /* suspended coroutines; other threads read this and the next two fields */
-    _Atomic uint64_t started;   /* processes that it has started */
-    _Atomic uint64_t ended;     /* processes that it has ended */
+    _Atomic uint32_t suspended; /* counts suspended coroutines. Other threads read this and the next two fields */
+    _Atomic uint64_t started;   /* the number of processes that this worker has started */
+    _Atomic uint64_t ended;     /* the number of processes that this worker has ended */
     struct message_cache messages;
     struct slab_cache cells;
     struct pids_cache slots;
@@ -115,58 +115,59 @@ struct worker {
     uint32_t cached;
     struct coroutine *ready, **ready_tail;           /* coroutines that can resume */
     struct message *completions, **completions_tail; /* asynchronous calls whose callback is due: call_async.c */
-    uint32_t streak;                                 /* see STREAK_MAX */
-    uint32_t min_streak; /* STREAK_MAX until queue_first_ns, so that the run queue goes first; otherwise 0 */
+    uint32_t streak;                                 /* switches since the run queue's last turn: STREAK_MAX */
+    uint32_t min_streak; /* STREAK_MAX until queue_first_ns, which gives the run queue priority; otherwise 0 */
     uint64_t queue_first_ns;
-    uint32_t burst;   /* callers that resumed out of turn: coroutine_resume_next */
-    uint32_t turns;   /* turns spent since the last poll: POLL_TURNS */
-    uint64_t poll_ns; /* when the next poll is due: TURNS_NS */
+    uint32_t burst;   /* callers put first in the ready list since one was last put at its end */
+    uint32_t turns;   /* the turns spent since the last poll; at POLL_TURNS, a poll is due */
+    uint64_t poll_ns; /* when the next poll is due, TURNS_NS after the last */
     struct call_batch call_batch;
-    const struct actor *fetched; /* the last prefetched actor: route_prepare */
+    const struct actor *fetched; /* the actor that route_prepare prefetched last */
     bool starts;                 /* the last lookup started a process, so the next may too */
     struct cycles clock;
     uint64_t now_ns;           /* the last clock reading */
     struct wheel deadlines;    /* the timeouts of suspended coroutines and asynchronous calls */
-    struct coroutine *waiting; /* suspended and armed: coroutine_arm_waits */
-    struct coroutine *noted;   /* suspended since waits were last armed */
-    uint64_t arm_ns;           /* when waits are armed next */
+    struct coroutine *waiting; /* suspended coroutines whose timers are set: coroutine_arm_waits */
+    struct coroutine *noted;   /* coroutines that have suspended since coroutine_arm_waits last ran */
+    uint64_t arm_ns;           /* when coroutine_arm_waits runs next */
     uint64_t call_counter;     /* numbers the calls of handlers */
     struct class_cache_entry classes[CLASS_CACHE];
-    _Alignas(32) uint64_t hints[HINT_SETS][HINT_WAYS]; /* newest first: see route_hints.h */
-    _Atomic(struct class_stats *) *stats;              /* CLASS_INDEXES, by class index; allocated on first use */
-    struct sweep sweep;                                /* used on worker 0 */
+    _Alignas(32) uint64_t hints[HINT_SETS][HINT_WAYS]; /* cached actors, newest first in each set: route_hints.h */
+    _Atomic(struct class_stats *) *stats;              /* CLASS_INDEXES pointers to statistics, allocated lazily */
+    struct sweep sweep;                                /* the sweeps' state, which only worker 0 uses */
     uint64_t sweep_ns;                                 /* the time of the next sweep_turn */
-    uint64_t trim_stacks_ns;                           /* see worker_trim_stacks; UINT64_MAX: none is due */
-    struct reply_stream *streams;                      /* see worker_add_stream */
-    _Atomic uint32_t stream_count;                     /* read by others */
-    bool polls;                                        /* it is polling, and will run what it finds next */
-    bool expects_more;                                 /* see worker_expect_more */
+    uint64_t trim_stacks_ns;                           /* when to trim idle stacks; UINT64_MAX if not planned */
+    struct reply_stream *streams;                      /* the connections to read while spinning */
+    _Atomic uint32_t stream_count;                     /* the length of `streams`; other threads read it */
+    bool polls;                                        /* the worker is polling, and will run what it finds next */
+    bool expects_more;                                 /* spin before the next sleep: worker_expect_more */
     struct spin_backoff spins;
     struct poll_callback *poll_callbacks, **poll_callbacks_tail;
     uint32_t batch; /* messages before a process may yield: ACTOR_BATCH, or 1 in a simulation */
     uint64_t batch_ns;
-    bool ready_to_fini; /* worker_init has opened the loop */
+    bool ready_to_fini; /* worker_init has opened the loop, so worker_fini must close it */
     struct handler_sampler sampler;
-    struct timers_signal *unscheduled; /* signals that have no timer yet: timers_signal_at */
-    _Atomic uint64_t stackless_ns; /* since when its work has waited for a coroutine, or 0. Others read it; relaxed */
+    struct timers_signal *unscheduled; /* signals of timers_signal_at that got no timer, for lack of memory */
+    _Atomic uint64_t stackless_ns; /* since when work has waited for a free coroutine, or 0. Others read it; relaxed */
 
     /* Also written by other threads, so on separate cache lines from the hot fields above. */
     _Alignas(64) struct runq queue;
-    _Atomic(struct deferred *) inbound; /* newest first */
+    _Atomic(struct deferred *) inbound; /* the queued deferred callbacks, newest first */
     _Atomic uint32_t sleeping;
-    _Atomic bool naps;        /* it sleeps for at most NAP_NS, so it need not be woken to steal */
-    _Atomic uint64_t busy_ns; /* the time from which others may steal its work */
+    _Atomic bool naps;        /* the worker sleeps for at most NAP_NS, so it need not be woken to steal */
+    _Atomic uint64_t busy_ns; /* the time after which other workers may steal this one's work */
 
     struct spin timers_lock;      /* guards the next two fields; a leaf lock */
     struct wheel timers;          /* the timers of mesh_send_after: timers.c */
     struct wheel far_timers;      /* timers that are not due within a second */
-    _Atomic uint32_t timer_count; /* written under the lock */
+    _Atomic uint32_t timer_count; /* the number of timers in both wheels; written under timers_lock */
 
-    /* Upper layers use the loop only in poll callbacks and in its own callbacks. The worker polls it, and sleeps in it,
-     * while it has an active handle or request. Timers count from the loop's cached time: uv_update_time first. */
+    /* The libuv loop. Upper layers use it only in poll callbacks and in its own callbacks. The worker polls it, and
+     * sleeps in it, while it has an active handle or request. Its timers count from a cached time, so call
+     * uv_update_time before starting one. */
     uv_loop_t loop;
     uv_async_t async;     /* wakes the worker from its loop */
-    uv_timer_t alarm;     /* ends that sleep at the next deadline */
+    uv_timer_t alarm;     /* ends a sleep in the loop at the next deadline */
     uv_prepare_t prepare; /* sets the alarm just before the loop blocks */
 };
 
@@ -179,7 +180,7 @@ static ON_PATH struct worker *worker_enter(void)
                                                                                                    : NULL;
 }
 
-/* Returns to user code. w: the result of worker_enter, even NULL. */
+/* Returns to user code. w is the result of worker_enter, which may be NULL. */
 static inline void worker_leave(struct worker *w)
 {
     if (w != NULL)
@@ -196,7 +197,7 @@ static inline struct coroutine *worker_running(struct worker *w)
 int worker_init(struct worker *w, struct runtime *rt, uint32_t index);
 void worker_fini(struct worker *w);
 
-/* Gives up the messages, cells and coroutines that a worker has cached. Only on its thread's own stack. */
+/* Returns a worker's cached messages, actor cells and spare coroutines. Call it only on its thread's own stack. */
 void worker_trim(struct worker *w);
 
 /* Runs a worker on the calling thread until the runtime ends or the worker is taken. arg is a struct worker. */
@@ -204,12 +205,12 @@ void worker_run(void *arg);
 
 enum worker_turn_result {
     TURN_IDLE,  /* there was nothing to do */
-    TURN_INNER, /* only internal work */
-    TURN_USER,  /* a handler, a task or a completion */
+    TURN_INNER, /* only the runtime's internal work has run */
+    TURN_USER,  /* a handler, a task or a completion has run */
 };
 
-/* Polls, and runs one handler until it returns or suspends. For a simulating thread (base/util/threads/simulation.h),
- * outside handlers. any: a number that selects among the runnable processes; 0 takes the oldest. */
+/* Polls, and runs one handler until it returns or suspends. Only a simulating thread (base/util/threads/simulation.h)
+ * calls it, outside handlers. The number `any` selects among the runnable processes; 0 takes the oldest. */
 enum worker_turn_result worker_turn(struct worker *w, uint64_t any);
 
 /* Returns when an idle simulated worker needs its next turn, or UINT64_MAX if nothing is scheduled. */
@@ -233,22 +234,22 @@ struct queued_process {
     uint32_t messages;
 };
 
-/* Samples up to max entries of a run queue, at at + i * step. Stores the processes among them and returns their count.
- * *end: the end of the queue was reached. Thread-safe. */
+/* Samples up to max entries of a run queue, at the positions at, at + step, and so on. Stores the processes among them
+ * in `found`, and returns their count. Sets *end to whether the queue's end was reached. Thread-safe. */
 uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, struct queued_process *found, uint32_t max,
                               bool *end);
 
-/* Enqueues work, and wakes a worker if necessary. from: the calling worker or NULL. */
+/* Enqueues work on `from`, the calling worker, or picks a worker if that is NULL. Wakes a worker if necessary. */
 void worker_queue(struct runtime *rt, struct worker *from, struct work work);
 
 /* Like worker_queue, for a process, and inlined on hot paths. */
 void worker_queue_inline(struct runtime *rt, struct worker *from, struct actor *a);
 
-/* Like worker_queue, for a process that a cast of the calling worker has started: see runq.h. */
+/* Enqueues a process that a cast from the calling worker has started. The newest such child runs first (runq.h). */
 void worker_queue_child(struct worker *w, struct actor *child);
 
-/* Picks a worker for a plain thread's message: the spinning one, or else the first sleeping one, so that a single
- * caller always finds a warm cache, or else round-robin. Thread-safe. */
+/* Picks a worker for a plain thread's message. It prefers the spinning worker, then the first sleeping one, so that a
+ * single caller always finds a warm cache. Otherwise it goes round-robin. Thread-safe. */
 struct worker *worker_choose_for_actor(struct runtime *rt);
 
 /* Enqueues work on a given worker; others may steal it. Thread-safe. */
@@ -266,7 +267,7 @@ void worker_deliver(struct worker *w);
 /* Runs the delivered poll callbacks. Worker's thread only, on its own stack. */
 void worker_run_poll_callbacks(struct worker *w);
 
-/* Whether another worker has queued work. late: count only work that may be stolen. */
+/* Whether another worker has queued work. If `late` is set, only work that may already be stolen counts. */
 bool worker_others_have_work(struct worker *w, bool late);
 
 /* Reads the clock into w->now_ns, which is monotonic, and notices when a poll is due. Worker's thread only. */
@@ -297,7 +298,7 @@ static inline struct message_cache *worker_messages(struct worker *w)
     return cache;
 }
 
-/* Return the worker's statistics of a class, allocated on first use. Worker's thread only. */
+/* These return the worker's statistics of a class, and allocate them on first use. Worker's thread only. */
 struct class_stats *worker_stats_slow(struct worker *w, uint32_t class_index);
 
 static ON_PATH struct class_stats *worker_stats(struct worker *w, uint32_t class_index)

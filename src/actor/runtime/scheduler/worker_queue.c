@@ -84,7 +84,7 @@ void defer_chain_add(struct defer_chain *chain, struct worker *w, struct deferre
     chain->worker = w;
 }
 
-/* May run on a coroutine, so it only lists the callback for the next poll. */
+/* Adds a delivered poll callback to the list for the next poll. It cannot run now, as this may be on a coroutine. */
 static void worker_queue_poll_callback(struct worker *w, struct deferred *p)
 {
     struct poll_callback *e = (struct poll_callback *)p;
@@ -113,7 +113,7 @@ void worker_run_poll_callbacks(struct worker *w)
 
 void worker_deliver(struct worker *w)
 {
-    /* Acquire: pairs with the release in worker_defer. */
+    /* Acquire: pairs with the compare-exchange in worker_defer_list, so that the callbacks' fields are visible. */
     struct deferred *p = atomic_exchange_explicit(&w->inbound, NULL, memory_order_acquire);
     struct deferred *list = NULL;
     while (p != NULL) {
@@ -143,7 +143,7 @@ static struct worker *worker_choose_for_lone_task(struct runtime *rt)
         if (reader == NULL && atomic_load_explicit(&w->stream_count, memory_order_relaxed) > 0)
             reader = w;
     }
-    if (reader != NULL) /* it may need to wake up first: prevent stealing until then */
+    if (reader != NULL) /* the reader may have to wake up first, so keep others from stealing the task meanwhile */
         atomic_store_explicit(&reader->busy_ns, clock_now_ns() + STEAL_NS, memory_order_relaxed);
     return reader;
 }
@@ -166,7 +166,7 @@ struct worker *worker_choose_for_actor(struct runtime *rt)
     return worker_choose_in_turn(rt);
 }
 
-/* Tasks stay where they first suspend, so they go round-robin unless the node is idle. */
+/* Picks a worker for a task. A task cannot move once it has started, so this is round-robin unless the node is idle. */
 static struct worker *worker_choose_for_task(struct runtime *rt)
 {
     struct worker *reader = worker_choose_for_lone_task(rt);
@@ -183,10 +183,10 @@ static ON_PATH void worker_queue_own(struct worker *w, struct work work)
 {
     runq_push(&w->queue, work);
     if (!w->polls || runq_count(&w->queue) > 1)
-        worker_wake_one(w->runtime, w); /* otherwise this worker runs it at once */
+        worker_wake_one(w->runtime, w); /* not needed for a single item during a poll, which runs next */
 }
 
-/* Uses the ordinary queue in a poll, which runs no handler, and in the test kit, which promises arrival order. */
+/* During a poll no handler is running, and the test kit promises arrival order, so both use the ordinary queue. */
 void worker_queue_child(struct worker *w, struct actor *child)
 {
     if (w->polls || w->runtime->simulation != NULL) {
@@ -228,7 +228,7 @@ static OFF_PATH bool worker_steal(struct worker *w, struct work *work)
     for (uint32_t i = 1; i < rt->worker_count; i++) {
         struct worker *from = &rt->workers[(w->index + i) % rt->worker_count];
         const uint32_t count = runq_count(&from->queue);
-        if (count == 0 || !worker_has_stealable_work(from, worker_clock(w))) /* an empty queue costs no clock reading */
+        if (count == 0 || !worker_has_stealable_work(from, worker_clock(w))) /* read the clock only if there is work */
             continue;
         struct work taken[WORKER_STEAL_MAX];
         uint32_t n =
@@ -244,8 +244,8 @@ static OFF_PATH bool worker_steal(struct worker *w, struct work *work)
     return false;
 }
 
-/* Prefetches the memory of the next three processes. Each stage follows a pointer that the stage before has fetched, so
- * a process that is not in the cache waits for none of its three dependent misses. The queue is locked. */
+/* Prefetches the memory of the next three processes in a locked queue, as a pipeline: each stage follows a pointer that
+ * the previous stage has fetched. So a process waits for none of its three dependent cache misses. */
 static void worker_prefetch_queue(const struct runq_ring *q)
 {
     const struct actor *first = runq_actor_at(q, 0), *second = runq_actor_at(q, 1), *third = runq_actor_at(q, 2);
