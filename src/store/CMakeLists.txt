@@ -1,3 +1,8 @@
+include(${PROJECT_SOURCE_DIR}/cmake/embed.cmake)
+mesh_embed_sql(postgres_schema_statements postgres/sql/lock_schema.sql postgres/sql/schema.sql postgres/sql/commit.sql)
+mesh_embed_sql(postgres_tables_statements postgres/sql/lock_schema.sql postgres/sql/tables_schema.sql
+    postgres/sql/tables_commit.sql postgres/sql/tables_read.sql postgres/sql/tables_triggers.sql)
+
 mesh_sources(
     address.c
     address_files.c
@@ -50,13 +55,13 @@ mesh_sources(
     postgres/postgres_probe.c
     postgres/postgres_risk.c
     postgres/postgres_scan.c
-    postgres/postgres_schema.c
+    ${CMAKE_CURRENT_BINARY_DIR}/postgres_schema_statements.c
     postgres/postgres_search.c
     postgres/postgres_start.c
     postgres/postgres_sweeper.c
     postgres/postgres_tables_commit.c
     postgres/postgres_tables_read.c
-    postgres/postgres_tables_schema.c
+    ${CMAKE_CURRENT_BINARY_DIR}/postgres_tables_statements.c
     postgres/postgres_tables_start.c
     postgres/pq.c
     file/sqlite/query.c

@@ -2,7 +2,7 @@
  *
  * A commit is one statement and one round trip (postgres_commit.c). Connections carry no state between statements, so a
  * pooler such as pgbouncer can be used. Loads use a pool of connections (postgres_pool.c). All connections lead to one
- * server, and follow a failover together (postgres_primary.c). postgres_schema.c has the stored format. */
+ * server, and follow a failover together (postgres_primary.c). sql/schema.sql has the stored format. */
 #include "store/postgres/postgres.h"
 
 #include <openssl/evp.h>

@@ -89,7 +89,5 @@ static void postgres_deliver_load(struct store_read *read, const struct postgres
 
 const struct postgres_read_form postgres_load_call_form =
     POSTGRES_LOAD_FORM("SELECT * FROM mesh_load_parts($1, $2, $3, $4, $5, $6)");
-const struct postgres_read_form postgres_load_query_form =
-    POSTGRES_LOAD_FORM(POSTGRES_LOAD(POSTGRES_GENERATION, POSTGRES_PARTS));
-const struct postgres_read_form postgres_load_plain_form =
-    POSTGRES_LOAD_FORM(POSTGRES_LOAD("NULL::int8", POSTGRES_PARTS));
+const struct postgres_read_form postgres_load_query_form = POSTGRES_LOAD_FORM(POSTGRES_LOAD(POSTGRES_GENERATION));
+const struct postgres_read_form postgres_load_plain_form = POSTGRES_LOAD_FORM(POSTGRES_LOAD("NULL::int8"));

@@ -1,10 +1,11 @@
-/* The statements that define a PostgreSQL store, for postgres_start.c. postgres_schema.c describes the format. */
+/* The parts of the PostgreSQL store's schema that C shares with the files in sql/. schema.sql describes the format. */
 #ifndef STORE_POSTGRES_POSTGRES_SCHEMA_H
 #define STORE_POSTGRES_POSTGRES_SCHEMA_H
 
 #include "store/postgres/postgres.h"
 
 enum { POSTGRES_FORMAT = 2 };
+_Static_assert(POSTGRES_FORMAT == 2, "sql/schema.sql upgrades to this format");
 
 /* Taken by every release before it changes the schema. */
 #define POSTGRES_SCHEMA_LOCK "pg_advisory_xact_lock(7810775)"
@@ -35,13 +36,13 @@ enum { POSTGRES_FORMAT = 2 };
     " FROM (SELECT * FROM " source " LIMIT (SELECT $2)) f)"
 
 /* Loads the processes whose keys are in $1. The lateral joins force a lookup by key, regardless of the planner's size
- * estimates. `rows` selects those of the process k.key. */
-#define POSTGRES_LOAD(generation, rows)                                                                                \
+ * estimates. It is also the body of mesh_load_parts, which needs a new name if it changes. */
+#define POSTGRES_LOAD(generation)                                                                                      \
     "SELECT k.n, s.count, s.life, 0::int8, ''::bytea, s.state, s.note, " generation                                    \
     " FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"                                                              \
     " CROSS JOIN LATERAL (SELECT * FROM mesh_states WHERE key=k.key LIMIT 1) s"                                        \
     " UNION ALL SELECT k.n, 0, 0, r.*, NULL FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"                        \
-    " CROSS JOIN LATERAL " rows " r ORDER BY 1"
+    " CROSS JOIN LATERAL " POSTGRES_PARTS " r ORDER BY 1"
 
 /* The rows of a part. The order keeps the planner on the index mesh_rows_process, so that a limit ends the scan. */
 #define POSTGRES_OF_PART(part, due)                                                                                    \
@@ -54,8 +55,8 @@ enum { POSTGRES_FORMAT = 2 };
 #define POSTGRES_SOME_OTHERS                                                                                           \
     "mesh_rows WHERE key BETWEEN k.key AND k.key AND " POSTGRES_OTHER_PARTS " ORDER BY key LIMIT (SELECT $5)"
 
-/* Some keys, $4 marks of senders, $5 rows of other parts by the index mesh_rows_others, and the mark with an empty
- * name, whose key is in $6. It is also in the body of mesh_load_parts, which needs a new name if it changes. */
+/* The rows that a load reads of the process k.key: some keys, $4 marks of senders, $5 rows of other parts by the index
+ * mesh_rows_others, and the mark with an empty name, whose key is in $6. */
 #define POSTGRES_PARTS                                                                                                 \
     "(" POSTGRES_SOME_KEYS " UNION ALL (SELECT part, name, value, due FROM " POSTGRES_SOME_MARKS ")"                   \
     " UNION ALL (SELECT part, name, value, due FROM " POSTGRES_SOME_OTHERS ")"                                         \
@@ -63,13 +64,11 @@ enum { POSTGRES_FORMAT = 2 };
 
 #define POSTGRES_GENERATION "(SELECT generation FROM mesh_tables WHERE key=s.key AND name='')"
 
-/* Returns the statements that create or upgrade a store, which the caller frees. They are one transaction, to be sent
- * in one message, so that the server never holds locks while waiting for a node that has lost power. It has no BEGIN:
- * a failure would then leave it open, and a pooler of statements would close the connection. */
-char *postgres_schema_statements(void);
-
-/* Returns such a transaction, under the schema's lock, of the statements in a list that ends with NULL. */
-char *postgres_schema_transaction(const char *const *parts);
+/* The statements that create or upgrade a store, and those that add tables and tags, from the files in sql/. Each is
+ * one transaction, to be sent in one message, so that the server never holds locks while waiting for a node that has
+ * lost power. It has no BEGIN: a failure would then leave it open, and a pooler of statements would close the
+ * connection. */
+extern const char postgres_schema_statements[], postgres_tables_statements[];
 
 /* The role's timeouts are meant for commits, and would end the wait for another node's upgrade. */
 #define POSTGRES_PATIENT "SET LOCAL lock_timeout='10s'; SET LOCAL statement_timeout='20s';"

@@ -100,11 +100,9 @@ static int postgres_survey(struct postgres *p, enum postgres_condition *conditio
 
 static int postgres_create(struct postgres *p, enum postgres_condition before, store_reason *why)
 {
-    char *statements = postgres_schema_statements();
     store_reason failure = {0};
     char state[6];
-    PGresult *result = postgres_change_schema(p, p->conn, statements, state, &failure);
-    free(statements);
+    PGresult *result = postgres_change_schema(p, p->conn, postgres_schema_statements, state, &failure);
     const bool created = result != NULL;
     pq.clear(result);
     enum postgres_condition after;

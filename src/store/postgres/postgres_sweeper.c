@@ -1,4 +1,4 @@
-/* The thread of the PostgreSQL store that removes the rows in gaps (postgres_tables_schema.c), and the writers of
+/* The thread of the PostgreSQL store that removes the rows in gaps (sql/tables_schema.sql), and the writers of
  * killed nodes.
  *
  * It polls, because older nodes and nodes that have ended leave gaps too. All progress is in the database, so any node

@@ -1,4 +1,4 @@
-/* Tables and tags (store/tables.h) in the PostgreSQL store. postgres_tables_schema.c describes how they are stored. */
+/* Tables and tags (store/tables.h) in the PostgreSQL store. sql/tables_schema.sql describes how they are stored. */
 #ifndef STORE_POSTGRES_POSTGRES_TABLES_H
 #define STORE_POSTGRES_POSTGRES_TABLES_H
 
@@ -19,10 +19,15 @@ struct postgres_batch;
  * tells the trigger that the process is forgotten even if it had no state before. */
 #define POSTGRES_STATELESS_NOTE 1
 
-/* ---- Opening ---- */
+_Static_assert(POSTGRES_STATELESS_NOTE == 1, "mesh_commit_tables sets it");
+_Static_assert(STORE_TABLE_KEY_MAX == 1024, "mesh_find_tagged has a bound that follows all values");
 
-/* Returns the statements that add tables and tags to a store, which the caller frees. They are one transaction. */
-char *postgres_tables_statements(void);
+/* The settings of a function whose plans must use indexes. */
+#define POSTGRES_INDEXED                                                                                               \
+    "SET enable_seqscan=off SET enable_bitmapscan=off SET enable_hashjoin=off SET enable_mergejoin=off SET jit=off"    \
+    " SET plan_cache_mode=force_generic_plan"
+
+/* ---- Opening ---- */
 
 /* Sets p->tables, after adding the schema if it is missing and may_create is set. A role that cannot add or use the
  * schema is no error. */

@@ -4,7 +4,6 @@
  * A node that cannot add or use them still starts, because an upgrade must not stop the modules that have no tables.
  * That holds until the store is closed: its loads have omitted generations, so it could not tell an empty table from
  * one that another node has filled since. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/util/os/os_clock.h"
@@ -59,9 +58,7 @@ static int postgres_survey_additions(struct postgres *p, bool *exist, store_reas
 static int postgres_add_additions(struct postgres *p, bool *exist, char state[6], store_reason *failure,
                                   store_reason *why)
 {
-    char *statements = postgres_tables_statements();
-    PGresult *result = postgres_change_schema(p, p->conn, statements, state, failure);
-    free(statements);
+    PGresult *result = postgres_change_schema(p, p->conn, postgres_tables_statements, state, failure);
     const bool is_transient = result == NULL && postgres_is_transient(p, state);
     pq.clear(result);
     return is_transient ? store_explain_as(why, failure->cause, "%s", failure->text)

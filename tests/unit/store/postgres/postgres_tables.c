@@ -480,7 +480,7 @@ static void deleting_a_row_reads_no_other(void **state)
     close_store(store);
     server_ask("INSERT INTO mesh_table_rows SELECT 2*i, '', '' FROM generate_series(1, 20000) i;"
                "ANALYZE mesh_table_rows; DO $$ BEGIN EXECUTE replace(pg_get_functiondef('mesh_commit_tables'::regproc),"
-               " 'm.row=b.row', 'm.row=ANY(ARRAY[b.row])'); END $$");
+               " 'm.row = b.row', 'm.row=ANY(ARRAY[b.row])'); END $$");
     store = open_as("clerk");
     put(LARGE - 1, NULL);
     save(store, "large");
