@@ -1,4 +1,4 @@
-/* The C module of upgrade_awake.sh. It compiles with the headers of release 0.4. SAVES is 0 for a version without
+/* The C module of upgrade/awake.sh. It compiles with the headers of release 0.4. SAVES is 0 for a version without
  * snapshots, 1 for one with fields, and 2 for a durable one. */
 #include <mesh.h>
 

@@ -1,4 +1,4 @@
-// The module of upgrade_types.sh. It also compiles with the headers of release 0.3. FINER_KEY changes the unit of its
+// The module of upgrade/types.sh. It also compiles with the headers of release 0.3. FINER_KEY changes the unit of its
 // table's key, but no method's type: its start would record that, and the next build would rightly warn.
 #include <mesh.hpp>
 

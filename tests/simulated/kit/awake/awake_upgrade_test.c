@@ -1,5 +1,5 @@
 /* Tests of awake processes that move between different versions of their module, and of the nil that release 0.4 saves
- * for them. tests/chaos/upgrade_awake.sh does the same with real nodes of that release. */
+ * for them. tests/chaos/upgrade/awake.sh does the same with real nodes of that release. */
 #include "support/check.h"
 
 #include <mesh.h>

@@ -1,13 +1,13 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2034,SC2154 # the sourced files, which set program, dir, old and postgres_url
 # Exchanges typed modules, stores and exports with release 0.3, which knows no records of types, and runs beside it.
-#   upgrade_types.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/ac8cc1fb
+#   types.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/ac8cc1fb
 # $release selects the commit of a later release.
-. "$(dirname "$0")/../support/lib.sh"
-. "$(dirname "$0")/../support/postgres.sh"
-. "$(dirname "$0")/../support/release.sh"
-root=$(cd "$(dirname "$0")/../.." && pwd)
-. "$root/tests/chaos/upgrade_nodes.sh"
+. "$(dirname "$0")/../../support/lib.sh"
+. "$(dirname "$0")/../../support/postgres.sh"
+. "$(dirname "$0")/../../support/release.sh"
+root=$(cd "$(dirname "$0")/../../.." && pwd)
+. "$root/tests/chaos/upgrade/nodes.sh"
 
 compile() { run 0 c++ -std=c++17 -shared -fPIC "$root/tests/chaos/modules/upgrade_sensor.cpp" "$@"; }
 compile -I "$old/include" -o "$dir/old.so"

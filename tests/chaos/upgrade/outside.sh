@@ -2,12 +2,12 @@
 # shellcheck disable=SC1091,SC2034,SC2154 # the sourced files, which set program, dir and old
 # Runs processes with due fetches and cron reminders on a node of release 0.3, with a file and with PostgreSQL. The next
 # current node sends and fires them, except those of the processes that the old node has forgotten.
-#   upgrade_outside.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/ac8cc1fb
-. "$(dirname "$0")/../support/lib.sh"
-. "$(dirname "$0")/../support/release.sh"
-. "$(dirname "$0")/../support/postgres.sh"
-root=$(cd "$(dirname "$0")/../.." && pwd)
-. "$root/tests/chaos/upgrade_nodes.sh"
+#   outside.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/ac8cc1fb
+. "$(dirname "$0")/../../support/lib.sh"
+. "$(dirname "$0")/../../support/release.sh"
+. "$(dirname "$0")/../../support/postgres.sh"
+root=$(cd "$(dirname "$0")/../../.." && pwd)
+. "$root/tests/chaos/upgrade/nodes.sh"
 
 run 0 cc -shared -fPIC -I "$root/include" "$root/tests/system/modules/payer.c" -o "$dir/payer.so"
 run 0 cc -shared -fPIC -D OLD -I "$old/include" "$root/tests/system/modules/payer.c" -o "$dir/old_payer.so"

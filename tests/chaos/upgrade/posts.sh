@@ -2,13 +2,13 @@
 # shellcheck disable=SC1091,SC2034,SC2154 # the sourced files, which set program, dir, old and postgres_url
 # Bursts of posts between this build and release 0.3, which has no window of posts. Senders and receivers move between
 # the two in the middle of each burst, and every post must be handled or returned once, in order.
-#   upgrade_posts.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/ac8cc1fb
+#   posts.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/ac8cc1fb
 # $release selects the commit of a later release.
-. "$(dirname "$0")/../support/lib.sh"
-. "$(dirname "$0")/../support/postgres.sh"
-. "$(dirname "$0")/../support/release.sh"
-root=$(cd "$(dirname "$0")/../.." && pwd)
-. "$root/tests/chaos/upgrade_nodes.sh"
+. "$(dirname "$0")/../../support/lib.sh"
+. "$(dirname "$0")/../../support/postgres.sh"
+. "$(dirname "$0")/../../support/release.sh"
+root=$(cd "$(dirname "$0")/../../.." && pwd)
+. "$root/tests/chaos/upgrade/nodes.sh"
 run 0 cc -shared -fPIC -I "$old/include" "$root/tests/chaos/modules/upgrade_relay.c" -o "$dir/relay.so"
 start_postgres
 capability=relay store="$postgres_url" ids=$(seq 1 8) posts=200

@@ -2,11 +2,11 @@
 # shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and postgres_url
 # Runs a node of commit 0d41853 beside one of this build on one PostgreSQL database that has tables, tags and a dead
 # letter. The old node must keep them, remove those of a process that it forgets, and be able to restart.
-#   upgrade_tables.sh MESH [OLD]    OLD: where that commit is installed; by default it is built in build/chaos/0d41853
-. "$(dirname "$0")/../support/lib.sh"
-. "$(dirname "$0")/../support/postgres.sh"
-. "$(dirname "$0")/../support/release.sh"
-root=$(cd "$(dirname "$0")/../.." && pwd)
+#   tables.sh MESH [OLD]    OLD: where that commit is installed; by default it is built in build/chaos/0d41853
+. "$(dirname "$0")/../../support/lib.sh"
+. "$(dirname "$0")/../../support/postgres.sh"
+. "$(dirname "$0")/../../support/release.sh"
+root=$(cd "$(dirname "$0")/../../.." && pwd)
 if [ $# = 1 ]; then install_release 0d41853; else old="$2"; fi
 
 run 0 cc -shared -fPIC -I "$old/include" "$root/tests/chaos/modules/upgrade_module.c" -o "$dir/old.so"
