@@ -45,6 +45,7 @@ def upgrades() -> list[Job]:
     """Runs nodes of earlier releases beside those of this build."""
     scripts = [("tables", "0_2"), ("hooks", "0_3"), ("outside", "0_3"), ("types", "0_3"), ("posts", "0_3"),
                ("awake", "0_4"), ("types", "0_4"), ("posts", "0_4"), ("types", "0_5"), ("posts", "0_5")]
+    scripts += [("schema", release) for release in RELEASES]
     return [Job(f"upgrade.{name}_{release}", f"release={RELEASES[release]} tests/chaos/upgrade/{name}.sh {MESH}", LIGHT,
                 needs=(f"build.{release}",)) for name, release in scripts]
 
