@@ -47,7 +47,7 @@ struct worker;
     X(BROKEN, "the connection broke")                                                                                  \
     X(SILENT, "the peer was silent for too long")                                                                      \
     X(REPLACED, "the peer reconnected with a new link")                                                                \
-    X(REFUSED, "the peer violated the protocol") /* the log has the refusal's text instead */                          \
+    X(REFUSED, "the peer violated the protocol") /* not logged: the refusal's text replaces it */                      \
     /* The reasons for which a dial fails: */                                                                          \
     X(NAME, "invalid, local or disallowed node name")                                                                  \
     X(FULL, "too many handshakes in progress")                                                                         \
