@@ -1,4 +1,6 @@
 /* Tests of which links return among whole nodes that do not list each other. */
+#include <sched.h>
+
 #include "node/transport/junction.h"
 #include "support/net/nodes.h"
 
@@ -64,7 +66,9 @@ TEST(disconnected_nodes_stay_apart_until_they_are_connected)
 {
     assert_int_equal(mesh_disconnect(nodes[B], mesh_node_name(nodes[C])), MESH_OK);
     nodes_await(nodes[C], 1);
-    const uint64_t before = count_connections(C);
+    const uint64_t before = count_connections(C), until_ms = now_ms() + PATIENCE_MS;
+    for (; mesh_wait_for(nodes[C], NODES, 0) == MESH_OK; sched_yield()) /* the membership sees the end later */
+        assert_true(now_ms() < until_ms);
     assert_int_equal(mesh_wait_for(nodes[C], NODES, 2000), MESH_ETIMEOUT);
     assert_int_equal(count_connections(C), before);
     assert_int_equal(mesh_connect(nodes[C], mesh_node_name(nodes[B]), PATIENCE_MS), MESH_OK);
