@@ -245,6 +245,8 @@ void link_end(struct net_link *link, enum net_end_reason why, enum refusal refus
     struct net *net = link->net;
     if (link->phase == LINK_ENDED)
         return;
+    /* Worker 0 may drop its reference before this returns, so the caller or the poll handle must hold another. */
+    assert(atomic_load_explicit(&link->refs, memory_order_relaxed) > 1);
     /* If the peer closed a link that had no backlog, the messages still on their way do not count as lost. */
     const bool declined = why == NET_CLOSED && link_has_begun_output(link) && !link_is_congested(link);
     const struct net_reason reason = {.why = link->phase == LINK_CLOSING && declined ? NET_STOPPING : why,
@@ -387,7 +389,8 @@ static void net_link_start(struct worker *w, struct poll_callback *e)
     link_set_phase(link, LINK_RUNNING);
     net->ops->up(net->context, link);
     if (link->out_of_memory || !net_link_connect(link, TRAFFIC_FLOWING)) {
-        link_end(link, NET_BROKEN, REFUSAL_NONE);
+        link_end(net_link_hold(link), NET_BROKEN, REFUSAL_NONE);
+        net_link_release(link);
         return;
     }
     net_link_begin_traffic(link, mesh_buf_bytes(&link->early));

@@ -120,6 +120,7 @@ static void net_worker_on_tick(uv_timer_t *timer)
     buffer_pool_expire(&part->pool);
     for (struct net_link *link = part->links; link != NULL; link = next) {
         next = link->part_next;
+        net_link_hold(link); /* an ended link may be freed at any moment */
         link_measure_taken(link);
         if (net_worker_link_is_silent(link, now_ms))
             link_end(link, NET_SILENT, REFUSAL_NONE);
@@ -129,6 +130,7 @@ static void net_worker_on_tick(uv_timer_t *timer)
             net_worker_tick_link(link, now_ms);
         if (link->phase != LINK_ENDED && net_worker_link_is_stalled(link, now_ms))
             resume_notify_stalled(link);
+        net_link_release(link);
     }
 }
 
