@@ -9,6 +9,7 @@
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/rounds.h"
 #include "support/store/folder.h"
 #include "support/workers.h"
@@ -66,11 +67,6 @@ static void finish(bool wide, mesh_process *self, void *state)
     states--;
     if (wide)
         free(((struct wide *)state)->sum);
-}
-
-static void do_nothing(void *arg)
-{
-    (void)arg;
 }
 
 static int index_of(const mesh_process *self)

@@ -7,6 +7,7 @@
 #include <mesh.h>
 
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/rounds.h"
 
 enum { WORKERS = 4, ROOMS = 64, PATIENCE_S = 60 };
@@ -35,11 +36,6 @@ static int room_init(mesh_process *self, void *state, mesh_term init_arg)
     return room_start_timer(self, room);
 }
 
-static void pause_briefly(void *arg)
-{
-    (void)arg;
-}
-
 /* A tick asks for the timer's replacement, whose wait lets the next tick race with the cancel. */
 static int room_info(mesh_process *self, void *state, mesh_term message)
 {
@@ -56,7 +52,7 @@ static int room_info(mesh_process *self, void *state, mesh_term message)
         sem_post(&finished);
         return mesh_stopf(self, ":normal");
     }
-    int rc = mesh_blocking(node, pause_briefly, NULL);
+    int rc = mesh_blocking(node, do_nothing, NULL);
     rc = rc != MESH_OK ? rc : mesh_cancel_timer(node, room->timer);
     return rc != MESH_OK ? rc : room_start_timer(self, room);
 }

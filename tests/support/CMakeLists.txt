@@ -7,6 +7,7 @@ mesh_test_library(test_support STATIC
     random_term.c
     scripted.c
     shelf.c
+    fixtures/callbacks.c
     harness/cases.c
     kit/fibers.c
     kit/throttle.c

@@ -6,6 +6,7 @@
 #include "base/util/clock.h"
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
+#include "support/fixtures/callbacks.h"
 #include "support/workers.h"
 
 struct script script = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
@@ -236,12 +237,6 @@ mesh_module agent_module(bool with_snapshot)
 
 /* ---- Nodes ---- */
 
-static void no_log(void *context, const mesh_log_event *event)
-{
-    (void)context;
-    (void)event;
-}
-
 mesh_node *agent_node(const mesh_node_options *options)
 {
     mesh_node_options o = {0};
@@ -249,7 +244,7 @@ mesh_node *agent_node(const mesh_node_options *options)
         o = *options;
     o.size = sizeof o;
     if (o.log == NULL)
-        o.log = no_log;
+        o.log = ignore_log;
     if (o.workers == 0)
         o.workers = workers_or(2);
     if (o.drain_ms == 0)

@@ -10,6 +10,7 @@
 #include <mesh_test.h>
 
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/random.h"
 
 enum { VALUES_MAX = 256 };
@@ -29,11 +30,6 @@ static void pass_time(uint32_t ms)
 {
     if (ms > 0)
         mesh_test_advance(ms);
-}
-
-static void do_nothing(void *hold_ms)
-{
-    (void)hold_ms;
 }
 
 /* The long hold exceeds the 30 s after which a drain interrupts a handler. */

@@ -13,15 +13,10 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "simulated/property/slow_store.h"
+#include "support/fixtures/callbacks.h"
 #include "support/store/fake.h"
 
 enum { COUNTERS = 600, SETTLE_MS = 8000, COMMIT_NS = 2000000 };
-
-static int counter_start(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int *)state);
-}
 
 static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
@@ -29,18 +24,12 @@ static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_te
     return mesh_replyf(from, "~i", ++*(int *)state);
 }
 
-static int counter_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int *)state);
-}
-
 static const mesh_module counter = {.size = sizeof counter,
                                     .name = "Counter",
                                     .state_size = sizeof(int),
-                                    .restore = counter_start,
+                                    .restore = restore_int,
                                     .handle_call = counter_call,
-                                    .snapshot = counter_snapshot};
+                                    .snapshot = snapshot_int};
 
 struct member {
     struct fake fake;

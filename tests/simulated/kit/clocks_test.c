@@ -1,6 +1,7 @@
 /* Tests of epochs under wrong clocks and restarts: which snapshot a store keeps, and which process has the highest
  * fencing token. */
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,12 +36,6 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     else
         assert_int_equal(mesh_match(message, "~i", &n), MESH_OK);
     return mesh_replyf(from, "~i", *sum += n);
-}
-
-static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
 }
 
 static int64_t upgrade; /* unless it is 0, the module is awake, and each restore adds it */
@@ -81,7 +76,7 @@ static int shelf_save(void *context, const mesh_store_key *key, uint64_t epoch, 
 static int shelf_load(void *context, const mesh_store_key *key, mesh_buf *out)
 {
     (void)context;
-    return shelf_of(key)->epoch == 0 ? MESH_ENOPROCESS : snapshot(NULL, &shelf_of(key)->sum, out);
+    return shelf_of(key)->epoch == 0 ? MESH_ENOPROCESS : snapshot_int64(NULL, &shelf_of(key)->sum, out);
 }
 
 static int shelf_forget(void *context, const mesh_store_key *key, uint64_t epoch)
@@ -136,7 +131,7 @@ static mesh_node *start(const char *name, int64_t skew_ms)
                                  .name = "Counter",
                                  .state_size = sizeof(int64_t),
                                  .handle_call = handle_call,
-                                 .snapshot = snapshot,
+                                 .snapshot = snapshot_int64,
                                  .restore = restore,
                                  .awake = upgrade != 0};
     const mesh_node_options options = {.size = sizeof options, .name = name, .log = count_refusals, .store = store};

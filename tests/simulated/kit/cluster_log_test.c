@@ -15,6 +15,7 @@
 #include "node/core/membership.h"
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 #include "support/record.h"
 #include "support/store/fake.h"
@@ -392,11 +393,6 @@ static void old_close(void *peer)
     old_closed = true;
 }
 
-static void old_ignore(void *context)
-{
-    (void)context;
-}
-
 static uint64_t old_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE])
 {
     (void)context, (void)until_ns;
@@ -408,7 +404,7 @@ static uint64_t old_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_S
 static bool meet(const mesh_store *store, const char *versions, const char *entries)
 {
     static const struct transport_ops ops = {
-        .send = old_send, .close = old_close, .release = old_ignore, .stop = old_stop};
+        .send = old_send, .close = old_close, .release = do_nothing, .stop = old_stop};
     char text[256];
     mesh_buf hello;
     a = start("a@test", store);

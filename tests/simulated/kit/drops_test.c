@@ -14,6 +14,7 @@
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/refuse.h"
 
@@ -51,23 +52,11 @@ static int speaker_call(mesh_process *self, void *state, mesh_from from, mesh_te
     return rc != MESH_OK ? rc : mesh_replyf(from, ":ok");
 }
 
-static int speaker_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self, (void)state;
-    return mesh_build(out, "nil");
-}
-
-static int speaker_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self, (void)state, (void)saved;
-    return MESH_OK;
-}
-
 static const mesh_module speaker = {.size = sizeof speaker,
                                     .name = "Speaker",
                                     .handle_call = speaker_call,
-                                    .snapshot = speaker_snapshot,
-                                    .restore = speaker_restore,
+                                    .snapshot = snapshot_nil,
+                                    .restore = ignore_term,
                                     .durable = true};
 
 static mesh_node *start_node(const char *name)

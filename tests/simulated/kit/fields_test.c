@@ -8,6 +8,7 @@
 
 #include <mesh_test.h>
 
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 
 enum { IDS = 12 };
@@ -400,12 +401,6 @@ TEST_RUNS(a_table_holds_structs, DURABLE)
     expect(restart(node, first_fields), "u", "{:table, :get}", "{2, \"unknown field :y\"}");
 }
 
-static int no_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self, (void)state;
-    return mesh_put_nil(out);
-}
-
 static const mesh_field twice_fields[] = {
     MESH_FIELD(struct spot, x), MESH_FIELD(struct spot, y), MESH_RENAMED("x"), {0}};
 
@@ -414,7 +409,7 @@ TEST(registration_checks_the_table)
     mesh_node *node = start("a@h", first_fields);
     const mesh_module wrong[] = {{.size = sizeof user, .name = "A", .fields = twice_fields},
                                  {.size = sizeof user, .name = "A", .fields = spot_fields, .state_size = 4},
-                                 {.size = sizeof user, .name = "A", .fields = spot_fields, .snapshot = no_snapshot}};
+                                 {.size = sizeof user, .name = "A", .fields = spot_fields, .snapshot = snapshot_nil}};
     mesh_module other = user;
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
         assert_int_equal(mesh_register_module(node, &wrong[i]), MESH_EINVAL);

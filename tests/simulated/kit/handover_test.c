@@ -17,6 +17,7 @@
 #include "node/admin/view.h"
 #include "node/core/node.h"
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 
 enum { DRAIN_MS = 5000, SLACK_MS = 500, HOUR_MS = 3600000, MAILBOX = 64 };
@@ -112,12 +113,6 @@ static int room_info(mesh_process *self, void *sum, mesh_term message)
     assert_int_equal(mesh_match(message, "~b", &bytes), MESH_OK);
     memcpy(&from, bytes.data, sizeof from);
     return mesh_replyf(from, ":news");
-}
-
-static int room_snapshot(mesh_process *self, const void *sum, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)sum);
 }
 
 static int room_restore(mesh_process *self, void *sum, mesh_term saved)
@@ -239,7 +234,7 @@ static int set_up(void **state)
                                   .handle_cast = room_cast,
                                   .handle_info = room_info,
                                   .terminate = room_terminate,
-                                  .snapshot = room_snapshot,
+                                  .snapshot = snapshot_int64,
                                   .restore = room_restore}};
     mesh_node *first = start("one@test"), *second = start("two@test");
     assert_string_equal(mesh_test_call(first, "rooms", "Room", "r", "1"), "1");

@@ -16,6 +16,7 @@
 #include "node/core/node.h"
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
+#include "support/fixtures/callbacks.h"
 #include "support/rounds.h"
 
 enum { CUT_MS = 5000, MOVED_MS = 6000, SLOW_MS = 2000, IDS = 30 };
@@ -36,18 +37,6 @@ static int count(mesh_process *self, void *state, mesh_from from, mesh_term mess
     return rc;
 }
 
-static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 /* The sum of both sides, instead of the later one. */
 static int conflict(mesh_process *self, void *state, mesh_term other)
 {
@@ -62,8 +51,8 @@ static const mesh_module counter = {.size = sizeof counter,
                                     .name = "Counter",
                                     .state_size = sizeof(int64_t),
                                     .handle_call = count,
-                                    .snapshot = snapshot,
-                                    .restore = restore};
+                                    .snapshot = snapshot_int64,
+                                    .restore = restore_int64};
 
 static mesh_node *nodes[2];
 static const mesh_store *store;
@@ -294,14 +283,6 @@ TEST(a_call_waits_for_the_conflicting_state)
     mesh_test_end();
 }
 
-static int increment(mesh_process *self, void *state, mesh_term message)
-{
-    (void)self;
-    (void)message;
-    ++*(int64_t *)state;
-    return MESH_OK;
-}
-
 /* Acts as a runner that is busy with earlier messages: the cluster's clock advances, and new messages are queued. */
 static void occupy_runner(struct membership *m, uint32_t ms)
 {
@@ -347,7 +328,7 @@ static void expect_states_despite_backlog(bool (*waits)(const struct cluster_cap
 TEST(a_backlog_does_not_time_out_a_heal)
 {
     mesh_module module = counter;
-    module.handle_cast = increment;
+    module.handle_cast = increment_int64;
     begin(&module);
     cut();
     for (int id = 0; id < IDS; id++)
@@ -359,7 +340,7 @@ TEST(a_backlog_does_not_time_out_a_heal)
 TEST(a_backlog_does_not_time_out_a_claim)
 {
     mesh_module module = counter;
-    module.handle_cast = increment;
+    module.handle_cast = increment_int64;
     mesh_test_begin(0);
     nodes[1] = start("b@test", &module);
     mesh_test_advance(MOVED_MS);
@@ -369,13 +350,7 @@ TEST(a_backlog_does_not_time_out_a_claim)
     expect_states_despite_backlog(has_claims);
 }
 
-static int never_answer(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state, (void)from, (void)message;
-    return MESH_OK;
-}
-
-static const mesh_module sink = {.size = sizeof sink, .name = "Sink", .handle_call = never_answer};
+static const mesh_module sink = {.size = sizeof sink, .name = "Sink", .handle_call = never_reply};
 
 static void offer_sink(mesh_node *node)
 {

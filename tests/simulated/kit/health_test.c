@@ -9,6 +9,7 @@
 
 #include "actor/state/stored/store_adapter.h"
 #include "node/testkit/world.h"
+#include "support/fixtures/callbacks.h"
 #include "support/record.h"
 #include "support/store/fake.h"
 
@@ -21,27 +22,10 @@ struct member {
     mesh_node *node;
 };
 
-static int echo(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state;
-    return mesh_reply(from, message);
-}
-
 static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
     (void)self, (void)state;
     return mesh_build(out, "1");
-}
-
-static int restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self, (void)state, (void)saved;
-    return MESH_OK;
-}
-
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
 }
 
 /* Joins a member with a database: its own, or that of `shares`. */
@@ -50,9 +34,9 @@ static void join(struct member *m, const char *name, struct member *shares)
     static const mesh_module module = {.size = sizeof module,
                                        .name = "Echo",
                                        .durable = true,
-                                       .handle_call = echo,
+                                       .handle_call = reply_with_message,
                                        .snapshot = snapshot,
-                                       .restore = restore};
+                                       .restore = ignore_term};
     fake_init(&m->fake);
     m->fake.is_database = true;
     m->fake.at = shares != NULL ? &shares->fake : NULL;

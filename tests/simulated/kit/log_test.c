@@ -9,6 +9,7 @@
 #include "node/core/node.h"
 #include "node/testkit/world.h"
 #include "store/system_rows.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 #include "support/record.h"
 #include "support/store/folder.h"
@@ -238,11 +239,6 @@ TEST(a_quarantine_is_logged_from_start_to_end)
     assert_error(act_call(node, "a", act_ok, NULL, NULL), MESH_EBACKOFF);
     assert_int_equal(mesh_quarantine_lift(node, "test", "Agent", mesh_str("a")), MESH_OK);
     assert_logged("INFO quarantine lifted capability=\"test\" module=\"Agent\" id=\"a\"*");
-}
-
-static void ignore_row(void *context, const struct store_row *row)
-{
-    (void)context, (void)row;
 }
 
 TEST(invalid_quarantine_records_are_logged_and_deleted)

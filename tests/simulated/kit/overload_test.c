@@ -10,6 +10,7 @@
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
 #include "simulated/property/slow_store.h"
+#include "support/fixtures/callbacks.h"
 #include "support/kit/fibers.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
@@ -96,18 +97,6 @@ static int clerk_cast(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static int clerk_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~u", *(const uint64_t *)state);
-}
-
-static int clerk_restore(mesh_process *self, void *state, mesh_term snapshot)
-{
-    (void)self;
-    return mesh_match(snapshot, "~u", (uint64_t *)state);
-}
-
 static mesh_node *start_node(const char *name, const mesh_store *store)
 {
     const mesh_node_options options = {
@@ -129,8 +118,8 @@ static void begin(const char *module, const char *work, uint32_t store_ms)
     mesh_module durable = memory;
     durable.name = "Durable";
     durable.durable = true;
-    durable.snapshot = clerk_snapshot;
-    durable.restore = clerk_restore;
+    durable.snapshot = snapshot_uint64;
+    durable.restore = restore_uint64;
     mesh_test_begin(1);
     fibers_model_threads();
     fake_init(&database);
@@ -282,24 +271,15 @@ static void on_joined(void *context, void *client, void **room, mesh_term reply)
     *room = &s;
 }
 
-static void on_event(void *context, void *to, mesh_bytes name, mesh_term payload)
-{
-    (void)context, (void)to, (void)name, (void)payload;
-}
-
 static void on_ended(void *context, void *client, mesh_join_end how, const mesh_outcome *outcome)
 {
     (void)context, (void)client, (void)how, (void)outcome;
 }
 
-static void on_emptied(void *context, void *room)
-{
-    (void)context, (void)room;
-}
-
 TEST(a_room_keeps_answering_pushes)
 {
-    const mesh_endpoint_options options = {sizeof options, NULL, on_joined, on_event, on_event, on_ended, on_emptied};
+    const mesh_endpoint_options options = {sizeof options, NULL,     on_joined,          ignore_event,
+                                           ignore_event,   on_ended, ignore_emptied_room};
     begin("Memory", "wait", 0);
     assert_int_equal(mesh_endpoint_open(s.node, &options, &s.gateway), MESH_OK);
     assert_int_equal(mesh_endpoint_join(s.gateway, &s.to, &(mesh_identity){0}, NULL, &s.join), MESH_OK);
@@ -340,8 +320,8 @@ static void begin_cold(void)
                                 .name = "Stored",
                                 .state_size = sizeof(uint64_t),
                                 .handle_call = clerk_call,
-                                .snapshot = clerk_snapshot,
-                                .restore = clerk_restore};
+                                .snapshot = snapshot_uint64,
+                                .restore = restore_uint64};
     begin("Memory", "wait", 0);
     s.node = s.caller = start_node("cold@test", &store);
     assert_int_equal(mesh_register_module(s.node, &module), MESH_OK);
@@ -513,17 +493,12 @@ TEST(casts_and_posts_are_handled_in_an_overload)
 
 /* ---- A handler that retries at once ---- */
 
-static void return_at_once(void *arg)
-{
-    (void)arg;
-}
-
 static int narrow_cast(mesh_process *self, void *state, mesh_term message)
 {
     (void)self;
     (void)state;
     (void)message;
-    return mesh_blocking(s.node, return_at_once, NULL);
+    return mesh_blocking(s.node, do_nothing, NULL);
 }
 
 static int narrow_call(mesh_process *self, void *state, mesh_from from, mesh_term message)

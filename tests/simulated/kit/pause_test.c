@@ -8,6 +8,7 @@
 #include <mesh_test.h>
 
 #include "node/testkit/world.h"
+#include "support/fixtures/callbacks.h"
 #include "support/rounds.h"
 
 enum { NODES = 3, IDS = 12, SETTLE_MS = 6000, PAUSE_MS = 5000, BRIEF_PAUSE_MS = 1500 };
@@ -40,32 +41,11 @@ static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term me
     return mesh_replyf(from, "~i", *sum += n);
 }
 
-static int on_info(mesh_process *self, void *state, mesh_term message)
-{
-    int64_t n = 0;
-    (void)self;
-    const int error = mesh_match(message, "~i", &n);
-    *(int64_t *)state += n;
-    return error;
-}
-
 /* Appends a decimal digit, so that the sum shows the order of the casts. */
 static int on_cast(mesh_process *self, void *state, mesh_term message)
 {
     *(int64_t *)state *= 10;
-    return on_info(self, state, message);
-}
-
-static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
+    return add_to_int64(self, state, message);
 }
 
 static const mesh_module sum_module = {.size = sizeof sum_module,
@@ -73,15 +53,9 @@ static const mesh_module sum_module = {.size = sizeof sum_module,
                                        .state_size = sizeof(int64_t),
                                        .handle_call = on_call,
                                        .handle_cast = on_cast,
-                                       .handle_info = on_info,
-                                       .snapshot = snapshot,
-                                       .restore = restore};
-
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context;
-    (void)event;
-}
+                                       .handle_info = add_to_int64,
+                                       .snapshot = snapshot_int64,
+                                       .restore = restore_int64};
 
 static const char *id_of(int id)
 {
@@ -158,7 +132,7 @@ TEST(a_direct_call_waits_for_the_peers)
 static const mesh_module seeded_module = {.size = sizeof seeded_module,
                                           .name = "Seeded",
                                           .state_size = sizeof(int64_t),
-                                          .init = on_info,
+                                          .init = add_to_int64,
                                           .handle_call = on_call};
 
 static int call_seeded(mesh_node *node, void *id)
@@ -231,13 +205,6 @@ TEST(an_interrupted_handler_does_not_replace_the_later_state)
     expect_no_replacement("{:slowly, 1000, 1}");
 }
 
-static void ignore_outcome(void *context, int error, const mesh_result *result)
-{
-    (void)context;
-    (void)error;
-    (void)result;
-}
-
 /* The processes owe a reply, and so stay behind when node 0 gives their shards away. Then it is paused. */
 TEST(a_stale_process_does_not_replace_the_later_state)
 {
@@ -252,7 +219,7 @@ TEST(a_stale_process_does_not_replace_the_later_state)
                                  .id = mesh_str(id_of(id)),
                                  .payload = mesh_buf_term(&no_reply),
                                  .timeout_ms = 12000};
-        assert_int_equal(mesh_call_async(nodes[0], &to, ignore_outcome, NULL), MESH_OK);
+        assert_int_equal(mesh_call_async(nodes[0], &to, ignore_result, NULL), MESH_OK);
     }
     mesh_test_advance(10);
     assert_int_equal(mesh_unregister_capabilities(nodes[0], (const char *const[]){"math"}, 1), MESH_OK);

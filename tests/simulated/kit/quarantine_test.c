@@ -21,6 +21,7 @@
 #include "node/testkit/world.h"
 #include "store/engine.h"
 #include "store/system_rows.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 #include "support/store/folder.h"
@@ -54,19 +55,13 @@ static int counter_cast(mesh_process *self, void *state, mesh_term message)
     return mesh_match(message, ":stop") == MESH_OK ? mesh_stop(self, (mesh_term){0}) : MESH_OK;
 }
 
-static int counter_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int *)state);
-}
-
 static const mesh_module counter = {.size = sizeof counter,
                                     .name = "Counter",
                                     .state_size = sizeof(int),
                                     .init = counter_start,
                                     .handle_call = counter_call,
                                     .handle_cast = counter_cast,
-                                    .snapshot = counter_snapshot,
+                                    .snapshot = snapshot_int,
                                     .restore = counter_start};
 
 static void count_line(void *context, const mesh_log_event *event)

@@ -5,6 +5,7 @@
 #include <mesh_test.h>
 
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 #include "support/store/folder.h"
 
@@ -41,11 +42,6 @@ static int cell_info(mesh_process *self, void *state, mesh_term message)
     (void)state, (void)message;
     reminded++;
     return mesh_read_only(self);
-}
-
-static void do_nothing(void *arg)
-{
-    (void)arg;
 }
 
 /* Replies and then suspends, which saves the step so far. */

@@ -12,6 +12,7 @@
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/reload/versions.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/logged.h"
 
@@ -226,18 +227,12 @@ static int sink_cast(mesh_process *self, void *state, mesh_term message)
     return cell_info(0, message);
 }
 
-static int sink_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state, (void)from, (void)message;
-    return MESH_OK;
-}
-
 static const mesh_field sink_fields[] = {MESH_FIELD(struct narrow, number), {0}};
 static const mesh_module sink = {.size = sizeof sink,
                                  .name = "Sink",
                                  .fields = sink_fields,
                                  .durable = true,
-                                 .handle_call = sink_call,
+                                 .handle_call = never_reply,
                                  .handle_cast = sink_cast};
 
 /* ---- Helpers ---- */

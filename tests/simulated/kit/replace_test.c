@@ -7,6 +7,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 
 enum { ROOMS = 8, TICK_MS = 5000 };
@@ -100,12 +101,6 @@ static int room_conflict(mesh_process *self, void *state, mesh_term loser)
     return rc;
 }
 
-static int silent_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state, (void)from, (void)message;
-    return MESH_OK;
-}
-
 static mesh_node *start(const char *name)
 {
     static const mesh_field fields[] = {MESH_FIELD(struct room, calls), {0}};
@@ -124,7 +119,7 @@ static mesh_node *start(const char *name)
                                        .log = logged_sink,
                                        .store = script.is_durable ? mesh_test_store() : script.store,
                                        .reloadable = script.is_reloadable};
-    const mesh_module silent = {.size = sizeof silent, .name = "Silent", .handle_call = silent_call};
+    const mesh_module silent = {.size = sizeof silent, .name = "Silent", .handle_call = never_reply};
     mesh_node *node;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     assert_int_equal(mesh_register_module(node, &room), MESH_OK);

@@ -15,6 +15,7 @@
 #include "actor/state/stored/store_adapter.h"
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/record.h"
 #include "support/shortage.h"
@@ -38,11 +39,6 @@ struct account {
 static mesh_request address_of(const char *module, const char *id)
 {
     return (mesh_request){.capability = "lab", .module = module, .id = mesh_str(id), .timeout_ms = 10 * BILL_MS};
-}
-
-static void do_nothing(void *arg)
-{
-    (void)arg;
 }
 
 static int block(mesh_node *node, void *arg)
@@ -93,12 +89,6 @@ static int ledger_add(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static int idler_never_reply(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state, (void)from, (void)message;
-    return MESH_OK;
-}
-
 static int wait_long(mesh_node *node, void *arg)
 {
     const mesh_request to = address_of("Idler", "silent");
@@ -115,11 +105,6 @@ static int idler_wait(mesh_process *self, void *state, mesh_term message)
     return wait_long(mesh_process_node(self), state);
 }
 
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
-}
-
 static mesh_node *start(const char *name, bool joins)
 {
     static const mesh_field fields[] = {MESH_FIELD(struct account, orders), {0}};
@@ -131,7 +116,7 @@ static mesh_node *start(const char *name, bool joins)
          .handle_call = account_order,
          .handle_info = account_bill},
         {.size = sizeof *modules, .name = "Ledger", .fields = fields, .durable = true, .handle_cast = ledger_add},
-        {.size = sizeof *modules, .name = "Idler", .handle_call = idler_never_reply, .handle_cast = idler_wait},
+        {.size = sizeof *modules, .name = "Idler", .handle_call = never_reply, .handle_cast = idler_wait},
         {.size = sizeof *modules, .name = "Saved", .fields = fields, .handle_cast = idler_wait},
     };
     const mesh_node_options options = {.size = sizeof options,

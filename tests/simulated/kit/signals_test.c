@@ -8,6 +8,7 @@
 #include "node/admin/live_process.h"
 #include "node/core/node.h"
 #include "node/testkit/world.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 
 enum { WAIT_MS = 50, SETTLE_MS = 6000 };
@@ -90,18 +91,6 @@ static void tally_terminate(mesh_process *self, void *state, mesh_term reason)
     (void)tally_run(self, state, reason);
 }
 
-static int tally_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int *)state);
-}
-
-static int tally_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int *)state);
-}
-
 static mesh_module tally = {.size = sizeof tally,
                             .name = "Tally",
                             .state_size = sizeof(int),
@@ -110,8 +99,8 @@ static mesh_module tally = {.size = sizeof tally,
                             .handle_cast = tally_run,
                             .handle_info = tally_info,
                             .terminate = tally_terminate,
-                            .snapshot = tally_snapshot,
-                            .restore = tally_restore};
+                            .snapshot = snapshot_int,
+                            .restore = restore_int};
 static const mesh_capability_options one_shard = {.size = sizeof one_shard, .shards = 1};
 static mesh_store *store;
 

@@ -4,6 +4,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "support/fixtures/callbacks.h"
 #include "support/store/folder.h"
 
 static int handled;
@@ -34,26 +35,14 @@ static int counter_info(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static int counter_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int counter_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 static const mesh_module counter = {.size = sizeof counter,
                                     .name = "Counter",
                                     .state_size = sizeof(int64_t),
                                     .handle_call = counter_call,
                                     .handle_cast = counter_cast,
                                     .handle_info = counter_info,
-                                    .snapshot = counter_snapshot,
-                                    .restore = counter_restore,
+                                    .snapshot = snapshot_int64,
+                                    .restore = restore_int64,
                                     .durable = true};
 
 static mesh_node *start(const char *name, const mesh_store *store, const char *capability, bool joins)
@@ -174,8 +163,8 @@ static mesh_node *serve(mesh_node *node, bool saves)
     mesh_module module = counter;
     module.durable = false;
     module.idle_timeout_ms = 10000;
-    module.snapshot = saves ? counter_snapshot : NULL;
-    module.restore = saves ? counter_restore : NULL;
+    module.snapshot = saves ? snapshot_int64 : NULL;
+    module.restore = saves ? restore_int64 : NULL;
     const mesh_capability_options options = {.size = sizeof options, .shards = 16};
     assert_int_equal(mesh_register_capability(node, "one", &options), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);

@@ -2,6 +2,7 @@
  * ends, the store must hold no post and no overdue reminder, and each must have been handled. The test reads the store
  * directly, because a call would activate the process and so do the scheduler's work. */
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 
 #include <mesh.h>
 #include <mesh_test.h>
@@ -41,34 +42,19 @@ static int receiver_cast(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static int save_nothing(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    (void)state;
-    return mesh_build(out, "nil");
-}
-
-static int restore_nothing(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    (void)state;
-    (void)saved;
-    return MESH_OK;
-}
-
 static const mesh_module planner = {.size = sizeof planner,
                                     .name = "Planner",
                                     .handle_call = planner_call,
                                     .handle_info = planner_info,
-                                    .snapshot = save_nothing,
-                                    .restore = restore_nothing,
+                                    .snapshot = snapshot_nil,
+                                    .restore = ignore_term,
                                     .durable = true};
 
 static const mesh_module receiver = {.size = sizeof receiver,
                                      .name = "Receiver",
                                      .handle_cast = receiver_cast,
-                                     .snapshot = save_nothing,
-                                     .restore = restore_nothing,
+                                     .snapshot = snapshot_nil,
+                                     .restore = ignore_term,
                                      .durable = true};
 
 /* ---- A run ---- */

@@ -15,6 +15,7 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "simulated/property/slow_store.h"
+#include "support/fixtures/callbacks.h"
 #include "support/random.h"
 
 enum { NODES = 4, IDS = 6, SHARDS = 4, ROUNDS = 200, BURST = 6 };
@@ -60,14 +61,8 @@ static uint32_t below(uint32_t n)
 
 /* ---- the modules ---- */
 
-static int never_answer(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state, (void)from, (void)message;
-    return MESH_OK;
-}
-
 /* Each node has one, in a capability of its own name. */
-static const mesh_module sink = {.size = sizeof sink, .name = "Sink", .handle_call = never_answer};
+static const mesh_module sink = {.size = sizeof sink, .name = "Sink", .handle_call = never_reply};
 
 static void stay_in_handler(mesh_node *node, uint32_t ms)
 {

@@ -12,6 +12,7 @@
 
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
+#include "support/fixtures/callbacks.h"
 #include "support/random.h"
 
 enum { NODES = 4, IDS = 12, SHARDS = 8, MOVES = 10, STALL_MS = WIRES_SILENCE_MS - 100, CALM_MS = 10000 };
@@ -40,12 +41,6 @@ static int add(mesh_process *self, void *state, mesh_from from, mesh_term messag
     return mesh_replyf(from, "~i", c->sum += amount);
 }
 
-static int look(mesh_process *self, void *state, mesh_term message)
-{
-    (void)self, (void)state, (void)message;
-    return MESH_OK;
-}
-
 static void disturb_link(mesh_node *from, mesh_node *to)
 {
     struct wires *wires = world_wires(world_here(__func__));
@@ -67,7 +62,7 @@ static void start_node(void)
                                        .state_size = sizeof(struct counter),
                                        .fields = fields,
                                        .handle_call = add,
-                                       .handle_cast = look};
+                                       .handle_cast = ignore_term};
     const mesh_capability_options shards = {.size = sizeof shards, .shards = SHARDS};
     char name[16];
     snprintf(name, sizeof name, "n%u@test", run.count);

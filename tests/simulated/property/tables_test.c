@@ -17,6 +17,7 @@
 #include "base/util/bytes.h"
 #include "simulated/property/tables_model.h"
 #include "simulated/property/testbed.h"
+#include "support/fixtures/callbacks.h"
 #include "support/random.h"
 
 enum { SEEDS = 9, IDS = 3, OPS = 400, VERSIONS = 6 * OPS, ROUNDS = 2, STEPS = 110, CALL_MS = 3000, ACTIONS = 6 };
@@ -150,13 +151,6 @@ static int book_restore(mesh_process *self, void *state, mesh_term saved)
     return mesh_match(saved, "~u", (uint32_t *)state);
 }
 
-static int echo_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self;
-    (void)state;
-    return mesh_reply(from, message);
-}
-
 static const mesh_module book = {.size = sizeof book,
                                  .name = "Book",
                                  .state_size = sizeof(uint32_t),
@@ -164,7 +158,7 @@ static const mesh_module book = {.size = sizeof book,
                                  .snapshot = book_snapshot,
                                  .restore = book_restore,
                                  .durable = true};
-static const mesh_module echo = {.size = sizeof echo, .name = "Echo", .handle_call = echo_call};
+static const mesh_module echo = {.size = sizeof echo, .name = "Echo", .handle_call = reply_with_message};
 
 /* ---- The history ---- */
 

@@ -10,6 +10,7 @@
 #include "node/core/node.h"
 #include "node/testkit/world.h"
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/random.h"
 
 enum { LIVING = 3, FOUND_MS = 6000, LATE_ROUNDS = 4, SKEW_MS = 3600000 };
@@ -33,12 +34,6 @@ size_t testbed_random(size_t n)
     return random_below(&chance, n);
 }
 
-static void no_log(void *context, const mesh_log_event *event)
-{
-    (void)context;
-    (void)event;
-}
-
 static void go_on_calling(struct fake *f)
 {
     for (int i = 0; i < LATE_ROUNDS; i++) {
@@ -53,7 +48,7 @@ static void start(struct testbed *all)
     char name[32];
     snprintf(name, sizeof name, "n%d@test", all->started);
     const mesh_node_options options = {
-        .size = sizeof options, .name = name, .log = no_log, .max_table_cache = all->max_table_cache};
+        .size = sizeof options, .name = name, .log = ignore_log, .max_table_cache = all->max_table_cache};
     fake_init(&b->fake);
     b->fake.at = &all->states;
     b->fake.away_until_ns = all->states.away_until_ns;

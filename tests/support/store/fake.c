@@ -9,6 +9,7 @@
 #include "base/util/threads/wait.h"
 #include "store/memory/memory.h"
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 
 static struct memory *fake_memory(struct fake *f)
 {
@@ -357,11 +358,6 @@ static void fake_bind(void *context, struct store *store)
     ((struct fake *)context)->front = store;
 }
 
-static void fake_end(void *context)
-{
-    (void)context;
-}
-
 /* Those that share their states are one store. */
 static void fake_describe(const void *context, struct store_info *info)
 {
@@ -372,7 +368,7 @@ static void fake_describe(const void *context, struct store_info *info)
 struct store *fake_open(struct fake *f, bool shared)
 {
 #define FAKE_ENGINE                                                                                                    \
-    .open = fake_begin, .bind = fake_bind, .close = fake_end, .commit = fake_commit, .load = fake_load,                \
+    .open = fake_begin, .bind = fake_bind, .close = do_nothing, .commit = fake_commit, .load = fake_load,              \
     .find = fake_find, .list_expired = fake_list_expired, .measure_keys = fake_measure_keys,                           \
     .list_capabilities = fake_list_capabilities, .list_due = fake_list_due, .list_ids = fake_list_ids,                 \
     .read_table = fake_read_table, .count_table = fake_count_table, .list_tables = fake_list_tables,                   \

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "net/groups/groups.h"
+#include "support/fixtures/callbacks.h"
 #include "support/net/pair.h"
 
 #define C_NODE "c@127.0.0.1"
@@ -40,17 +41,10 @@ static int handle_info(mesh_process *self, void *state, mesh_term message)
     return mesh_sendf(node, reports, "{:heard, ~t}", message);
 }
 
-static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self;
-    (void)state;
-    return mesh_reply(from, message);
-}
-
 static const mesh_module member = {.size = sizeof member,
                                    .name = "Member",
                                    .state_size = sizeof(mesh_pid),
-                                   .handle_call = handle_call,
+                                   .handle_call = reply_with_message,
                                    .handle_info = handle_info};
 
 /* ---- The BEAM ---- */

@@ -14,6 +14,7 @@
 
 #include <mesh.h>
 
+#include "support/fixtures/callbacks.h"
 #include "support/net/beam.h"
 #include "support/workers.h"
 
@@ -319,14 +320,9 @@ static void round_of(const struct beam *beam, mesh_node *node)
         mesh_buf_fini(&t.args[i]);
 }
 
-static void quiet(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
-}
-
 void trees_compare(const struct beam *beam)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = workers_or(2), .log = quiet};
+    const mesh_node_options options = {.size = sizeof options, .workers = workers_or(2), .log = ignore_log};
     mesh_node *node;
     beam_module(beam, "trees", forms, sizeof forms / sizeof *forms);
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);

@@ -12,6 +12,7 @@
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/net/join.h"
 #include "support/net/nodes.h"
 #include "support/rounds.h"
@@ -429,18 +430,13 @@ static int call(const char *id, const char *text, int64_t *value)
     return rc;
 }
 
-static void ignore_answer(void *context, int error, const mesh_result *result)
-{
-    (void)context, (void)error, (void)result;
-}
-
 static void call_without_waiting(const char *id, const char *text)
 {
     mesh_buf buf;
     mesh_buf_init(&buf);
     assert_int_equal(mesh_parse(text, strlen(text), &buf, NULL), MESH_OK);
     const mesh_request r = request_to(id, mesh_buf_term(&buf));
-    assert_int_equal(mesh_call_async(node, &r, ignore_answer, NULL), MESH_OK);
+    assert_int_equal(mesh_call_async(node, &r, ignore_result, NULL), MESH_OK);
     mesh_buf_fini(&buf);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/util/bytes.h"
 #include "support/agent.h"
+#include "support/fixtures/callbacks.h"
 #include "support/net/web_server.h"
 #include "support/store/folder.h"
 #include "support/workers.h"
@@ -156,12 +157,6 @@ static int handle_info(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self, (void)state;
-    return mesh_put_nil(out);
-}
-
 static int restore(mesh_process *self, void *state, mesh_term saved)
 {
     (void)self, (void)state;
@@ -179,22 +174,20 @@ static void write_secret(const char *value)
     assert_int_equal(rename(folder_path("new"), folder_path("key")), 0);
 }
 
-static void no_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
-}
-
 static void start_node(uint32_t drain_ms)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .workers = workers_or(4), .store = world.store, .drain_ms = drain_ms, .log = no_log};
+    const mesh_node_options options = {.size = sizeof options,
+                                       .workers = workers_or(4),
+                                       .store = world.store,
+                                       .drain_ms = drain_ms,
+                                       .log = ignore_log};
     const mesh_service_options service = {
         .size = sizeof service, .url = web_server_url(world.server), .bearer = "key", .max_transfers = MAX_TRANSFERS};
     const mesh_module module = {.size = sizeof module,
                                 .name = "Reader",
                                 .handle_call = handle_call,
                                 .handle_info = handle_info,
-                                .snapshot = snapshot,
+                                .snapshot = snapshot_nil,
                                 .restore = restore,
                                 .durable = world.is_durable};
     assert_int_equal(mesh_node_start(&options, &world.node), MESH_OK);

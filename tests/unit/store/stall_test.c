@@ -18,6 +18,7 @@
 #include "node/storage/quarantine_store.h"
 #include "store/file/file.h"
 #include "store/front.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/store/disk.h"
 #include "support/store/fake.h"
@@ -72,31 +73,10 @@ static void clear_log(void)
     pthread_mutex_unlock(&lines.lock);
 }
 
-static int handle_cast(mesh_process *self, void *state, mesh_term message)
-{
-    int64_t n = 0;
-    (void)self;
-    const int rc = mesh_match(message, "~i", &n);
-    *(int64_t *)state += n;
-    return rc;
-}
-
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    const int rc = handle_cast(self, state, message);
+    const int rc = add_to_int64(self, state, message);
     return rc == MESH_OK ? mesh_replyf(from, "~i", *(int64_t *)state) : rc;
-}
-
-static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
 }
 
 static void start_on(const mesh_store *given, uint32_t drain_ms)
@@ -105,9 +85,9 @@ static void start_on(const mesh_store *given, uint32_t drain_ms)
                           .name = "Plain",
                           .state_size = sizeof(int64_t),
                           .handle_call = handle_call,
-                          .handle_cast = handle_cast,
-                          .snapshot = snapshot,
-                          .restore = restore};
+                          .handle_cast = add_to_int64,
+                          .snapshot = snapshot_int64,
+                          .restore = restore_int64};
     const mesh_node_options options = {.size = sizeof options,
                                        .workers = 2,
                                        .log = keep_line,

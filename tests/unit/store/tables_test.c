@@ -14,6 +14,7 @@
 #include "store/file/sqlite/vfs.h"
 #include "store/front.h"
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 #include "support/store/folder.h"
 #include "support/store/steps.h"
@@ -54,11 +55,6 @@ static void settle(void)
     while (f->busy)
         pthread_cond_wait(&f->changed, &f->lock);
     pthread_mutex_unlock(&f->lock);
-}
-
-static void ignore_row(void *context, const struct store_row *row)
-{
-    (void)context, (void)row;
 }
 
 static struct store_version version_of(const char *id)

@@ -8,6 +8,7 @@
 #include <mesh_test.h>
 
 #include "actor/state/stored/awake_beacon.h"
+#include "support/fixtures/callbacks.h"
 #include "support/store/folder.h"
 
 enum { LISTENERS = 20, SETTLE_MS = 8000 };
@@ -47,12 +48,6 @@ static int listener_info(mesh_process *self, void *state, mesh_term message)
     (void)self, (void)state, (void)message;
     heard++;
     return MESH_OK;
-}
-
-static int listener_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self, (void)state;
-    return mesh_build(out, "nil");
 }
 
 static mesh_node *start(const char *name)
@@ -100,7 +95,7 @@ static int set_up(void **state)
                            .restore = listener_start,
                            .handle_call = listener_call,
                            .handle_info = listener_info,
-                           .snapshot = listener_snapshot,
+                           .snapshot = snapshot_nil,
                            .durable = *state == &durable,
                            .awake = true};
     starts = failing_starts = 0;

@@ -1,5 +1,6 @@
 /* Tests of mesh_module.awake: timer-driven processes restart immediately on the node to which their shard moves. */
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,13 +36,6 @@ static int room_init(mesh_process *self, void *state, mesh_term arg)
     return tick_later(self);
 }
 
-static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self;
-    (void)state;
-    return mesh_reply(from, message);
-}
-
 static int room_cast(mesh_process *self, void *state, mesh_term message)
 {
     (void)state;
@@ -56,12 +50,6 @@ static int room_info(mesh_process *self, void *state, mesh_term message)
     return tick_later(self);
 }
 
-static int room_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int *)state);
-}
-
 static int room_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
     int rc = mesh_match(snapshot, "~i", (int *)state);
@@ -74,12 +62,12 @@ static mesh_module room_module(bool awake, bool keeps)
                      .name = "Room",
                      .state_size = sizeof(int),
                      .init = room_init,
-                     .handle_call = room_call,
+                     .handle_call = reply_with_message,
                      .handle_cast = room_cast,
                      .handle_info = room_info,
                      .awake = awake};
     if (keeps) {
-        m.snapshot = room_snapshot;
+        m.snapshot = snapshot_int;
         m.restore = room_restore;
     }
     return m;

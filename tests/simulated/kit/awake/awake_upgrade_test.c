@@ -12,6 +12,7 @@
 #include "cluster/shards/state.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 
 enum { IDS = 6, SETTLE_MS = 6000, TICK_MS = 1000 };
@@ -73,12 +74,6 @@ static mesh_module counter_module(enum version version, bool awake)
                          .awake = awake};
 }
 
-static int nil_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self, (void)state;
-    return mesh_build(out, "nil");
-}
-
 /* Fails only after it has set its timer and changed the state. */
 static int nil_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
@@ -91,7 +86,7 @@ static mesh_module nil_module(enum version version)
 {
     mesh_module module = counter_module(version, true);
     module.fields = NULL;
-    module.snapshot = nil_snapshot;
+    module.snapshot = snapshot_nil;
     module.restore = nil_restore;
     return module;
 }

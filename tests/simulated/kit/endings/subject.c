@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/term/local_buf.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 
 struct subject subject;
@@ -106,12 +107,6 @@ static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term me
     return rc != MESH_OK ? rc : mesh_replyf(from, "~i", ((struct counter *)state)->count);
 }
 
-static int never_answer(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state, (void)from, (void)message;
-    return MESH_OK;
-}
-
 void subject_begin(unsigned traits)
 {
     subject_end(NULL);
@@ -141,7 +136,7 @@ mesh_node *subject_node(const char *name, bool serves)
 {
     static const mesh_field fields[] = {MESH_FIELD(struct counter, count), {0}};
     const bool saves = (subject.traits & NO_SNAPSHOTS) == 0;
-    const mesh_module gate = {.size = sizeof gate, .name = "Gate", .handle_call = never_answer};
+    const mesh_module gate = {.size = sizeof gate, .name = "Gate", .handle_call = never_reply};
     const mesh_module module = {.size = sizeof module,
                                 .name = "Subject",
                                 .fields = saves ? fields : NULL,
@@ -174,12 +169,6 @@ const char *subject_call(mesh_node *node, const char *id, const char *message)
     return mesh_test_call(node, "c", "Subject", id, message);
 }
 
-static void note_outcome(void *error, int outcome, const mesh_result *result)
-{
-    (void)result;
-    *(int *)error = outcome;
-}
-
 static void send_to(mesh_node *node, const char *id, const char *message, int *error)
 {
     LOCAL_BUF(payload);
@@ -187,7 +176,7 @@ static void send_to(mesh_node *node, const char *id, const char *message, int *e
     assert_int_equal(mesh_parse(message, strlen(message), &payload, NULL), MESH_OK);
     request.payload = mesh_buf_term(&payload);
     request.timeout_ms = MESH_NEVER;
-    assert_int_equal(error != NULL ? mesh_call_async(node, &request, note_outcome, error) : mesh_cast(node, &request),
+    assert_int_equal(error != NULL ? mesh_call_async(node, &request, keep_error, error) : mesh_cast(node, &request),
                      MESH_OK);
 }
 

@@ -1,4 +1,5 @@
 /* Each hazard of a module in C is reported once, and the correct code beside it is silent. */
+#include "support/fixtures/callbacks.h"
 #include "till.h"
 
 /* ---- Members ---- */
@@ -201,12 +202,6 @@ TEST(a_forgotten_reply_is_reported)
     till_end();
 }
 
-static int write_nil(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self, (void)state;
-    return mesh_build(out, "nil");
-}
-
 TEST(a_repeat_that_waits_for_a_deferred_reply_is_not_reported)
 {
     struct poller {
@@ -237,7 +232,7 @@ TEST(a_discarded_state_is_reported_unless_it_is_on_purpose)
     for (size_t i = 0; i < 3; i++) {
         mesh_module module = till_module(false);
         module.fields = NULL;
-        module.snapshot = i == 1 ? write_nil : NULL;
+        module.snapshot = i == 1 ? snapshot_nil : NULL;
         module.on_purpose = lists[i];
         till_begin(module);
         for (int repeat = 0; repeat < 2; repeat++) {

@@ -1,4 +1,5 @@
 /* mesh_roll_back undoes a step and refuses its message, for each kind of message and of process. */
+#include "support/fixtures/callbacks.h"
 #include "till.h"
 
 #define CHANGES                                                                                                        \
@@ -105,11 +106,6 @@ static int roll_back_or_note_end(const struct scripted_frame *frame)
     return mesh_match(frame->argument, ":no") == MESH_OK ? mesh_roll_backf(frame->self, 0, ":no") : MESH_OK;
 }
 
-static void ignore_reply(void *context, int error, const mesh_result *result)
-{
-    (void)context, (void)error, (void)result;
-}
-
 /* A module in C that owes a reply cannot roll back in place. */
 TEST(an_activation_that_ends_has_not_crashed_and_stays_awake)
 {
@@ -118,7 +114,7 @@ TEST(an_activation_that_ends_has_not_crashed_and_stays_awake)
     till_begin(module);
     scripted.hook = roll_back_or_note_end;
     const mesh_request to = scripted_at("Till", "a");
-    assert_int_equal(mesh_call_asyncf(till_node, &to, ignore_reply, NULL, ":defer"), MESH_OK);
+    assert_int_equal(mesh_call_asyncf(till_node, &to, ignore_result, NULL, ":defer"), MESH_OK);
     assert_string_equal(till_call(":no"), "{:error, :no}");
     assert_string_equal(end_reason, ":rolled_back");
     mesh_test_advance(5000);
@@ -147,7 +143,7 @@ TEST(a_process_that_cannot_continue_restarts_and_spares_its_links)
         till_scripts.restore = "{:after, 100, {:add, 1}}";
         (void)till_call("{:link, {:after, 100, {:add, 1}}}");
         (void)scripted_call(till_node, "Other", "other", "{:reply, {:add, 7}}");
-        assert_int_equal(mesh_call_asyncf(till_node, &to, ignore_reply, NULL, "{:defer, []}"), MESH_OK);
+        assert_int_equal(mesh_call_asyncf(till_node, &to, ignore_result, NULL, "{:defer, []}"), MESH_OK);
         assert_string_equal(till_call("{:roll_back, {:add, 5}}"), "{:error, :no}");
         assert_unchanged(restores ? "1" : "0");
         assert_string_equal(scripted_call(till_node, "Other", "other", "{:reply, []}"), "7");

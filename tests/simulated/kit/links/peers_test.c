@@ -7,6 +7,7 @@
 #include "node/assembly/node.h"
 #include "node/core/membership.h"
 #include "node/services/rights.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 
 #define PEER "peer@test"
@@ -82,11 +83,6 @@ static int peer_receive(void *handle, mesh_bytes message, struct block *block, s
     return MESH_OK;
 }
 
-static void peer_ignore(void *handle)
-{
-    (void)handle;
-}
-
 static uint64_t peer_stop(void *context, uint64_t until_ns, char name[MESH_NAME_SIZE])
 {
     (void)context, (void)until_ns;
@@ -109,7 +105,7 @@ static void peer_send(mesh_term message)
 static void peer_connect(bool may_serve_bank)
 {
     static const struct transport_ops ops = {
-        .send = peer_receive, .close = peer_ignore, .release = peer_ignore, .stop = peer_stop};
+        .send = peer_receive, .close = do_nothing, .release = do_nothing, .stop = peer_stop};
     const mesh_cluster_options rules = {
         .tls_cert = "", .may_serve = &(const char *){"bank=bank"}, .may_serve_count = 1};
     const mesh_capability_options bank = {.size = sizeof bank, .shards = 1};
@@ -182,19 +178,13 @@ TEST(the_last_state_of_an_unauthorized_peer_is_refused)
     assert_logged("ERROR peer is not authorized to serve its capability; disconnecting peer=%s", PEER);
 }
 
-static void store_error(void *out, int error, const mesh_result *result)
-{
-    (void)result;
-    *(int *)out = error;
-}
-
 /* Returns the error of a call to which the peer replies with `error`. */
 static int call_failing_peer(int error)
 {
     const mesh_request r = request_to("shop");
     int outcome = -1;
     LOCAL_BUF(reply);
-    assert_int_equal(mesh_call_async(peer.node, &r, store_error, &outcome), MESH_OK);
+    assert_int_equal(mesh_call_async(peer.node, &r, keep_error, &outcome), MESH_OK);
     mesh_test_settle();
     assert_int_equal(
         mesh_build(&reply, "{:mesh, 1, :reply, %{number: ~u, clock: 1, error: ~i}}", peer.call_number, error), MESH_OK);

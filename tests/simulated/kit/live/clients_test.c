@@ -17,6 +17,7 @@
 #include "net/remote/remote_state.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/record.h"
 #include "support/store/fake.h"
@@ -195,15 +196,10 @@ static const mesh_module saved = {ROOM, .name = "Saved", .durable = true};
 
 /* ---- The fixture ---- */
 
-static void no_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
-}
-
 static mesh_node *start(const char *name, bool serves)
 {
     const mesh_node_options options = {
-        .size = sizeof options, .name = name, .log = no_log, .max_message = 2 << 20, .store = k.snapshots};
+        .size = sizeof options, .name = name, .log = ignore_log, .max_message = 2 << 20, .store = k.snapshots};
     mesh_node *node;
     OK(mesh_node_start(&options, &node));
     mesh_test_join(node);
@@ -1071,7 +1067,7 @@ TEST(a_reload_that_ends_a_first_request_erases_no_state)
                                 .handle_call = reloading_order_call,
                                 .durable = true};
     const mesh_node_options options = {
-        .size = sizeof options, .name = "shop@test", .log = no_log, .reloadable = true, .drain_ms = 1000};
+        .size = sizeof options, .name = "shop@test", .log = ignore_log, .reloadable = true, .drain_ms = 1000};
     OK(mesh_node_start(&options, &k.node));
     k.node->durable.store = k.store;
     mesh_test_join(k.node);

@@ -4,6 +4,7 @@
 #include <mesh/endpoint.h>
 #include <mesh_test.h>
 
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 
 enum { MAX_PRESENT = 16384, MAX_WARNINGS = 256 };
@@ -17,16 +18,10 @@ static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term 
                                                            : mesh_replyf(from, "{:ok, 1}");
 }
 
-static int room_info(mesh_process *self, void *state, mesh_term message)
-{
-    (void)self, (void)state, (void)message;
-    return MESH_OK;
-}
-
 static mesh_node *start(mesh_node_options options)
 {
     static const mesh_module room = {
-        .size = sizeof room, .name = "Room", .presence = true, .handle_call = room_call, .handle_info = room_info};
+        .size = sizeof room, .name = "Room", .presence = true, .handle_call = room_call, .handle_info = ignore_term};
     const mesh_capability_options few = {.size = sizeof few, .shards = 2};
     mesh_node *node;
     options.size = sizeof options;
@@ -44,20 +39,10 @@ static void on_joined(void *context, void *client, void **room, mesh_term reply)
     joined++;
 }
 
-static void on_event(void *context, void *to, mesh_bytes name, mesh_term payload)
-{
-    (void)context, (void)to, (void)name, (void)payload;
-}
-
 static void on_ended(void *context, void *client, mesh_join_end how, const mesh_outcome *outcome)
 {
     (void)context, (void)client;
     refused += how == MESH_JOIN_REFUSED && outcome->error == MESH_ELIMIT;
-}
-
-static void on_emptied(void *context, void *room)
-{
-    (void)context, (void)room;
 }
 
 /* Returns the last of the joins. */
@@ -78,10 +63,10 @@ TEST(presence_refuses_one_client_too_many)
 {
     const mesh_endpoint_options options = {.size = sizeof options,
                                            .joined = on_joined,
-                                           .broadcast = on_event,
-                                           .message = on_event,
+                                           .broadcast = ignore_event,
+                                           .message = ignore_event,
                                            .ended = on_ended,
-                                           .emptied = on_emptied};
+                                           .emptied = ignore_emptied_room};
     mesh_node *node = start((mesh_node_options){0});
     mesh_endpoint *endpoint;
     assert_int_equal(mesh_endpoint_open(node, &options, &endpoint), MESH_OK);

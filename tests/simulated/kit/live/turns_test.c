@@ -9,6 +9,7 @@
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/kit/fibers.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
@@ -68,27 +69,10 @@ static int room_info(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static int room_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self, (void)state;
-    return mesh_build(out, "nil");
-}
-
-static int room_restore(mesh_process *self, void *state, mesh_term snapshot)
-{
-    (void)self, (void)state, (void)snapshot;
-    return MESH_OK;
-}
-
 static void count_answer(void *context, int error, const mesh_result *result)
 {
     (void)context;
     answered += error == MESH_OK && mesh_match(result->value, "{:ok, 1}") == MESH_OK;
-}
-
-static void ignore_answer(void *context, int error, const mesh_result *result)
-{
-    (void)context, (void)error, (void)result;
 }
 
 static void on_joined(void *context, void *client, void **room, mesh_term reply)
@@ -97,19 +81,9 @@ static void on_joined(void *context, void *client, void **room, mesh_term reply)
     *room = handled;
 }
 
-static void on_event(void *context, void *to, mesh_bytes name, mesh_term payload)
-{
-    (void)context, (void)to, (void)name, (void)payload;
-}
-
 static void on_ended(void *context, void *client, mesh_join_end how, const mesh_outcome *outcome)
 {
     (void)context, (void)client, (void)how, (void)outcome;
-}
-
-static void on_emptied(void *context, void *room)
-{
-    (void)context, (void)room;
 }
 
 /* Ada pushes and then leaves, and anonymous clients make requests. */
@@ -150,10 +124,11 @@ static mesh_node *begin(mesh_node_options settings)
                                 .name = "Room",
                                 .handle_call = room_call,
                                 .handle_info = room_info,
-                                .snapshot = room_snapshot,
-                                .restore = room_restore,
+                                .snapshot = snapshot_nil,
+                                .restore = ignore_term,
                                 .durable = settings.store != NULL};
-    const mesh_endpoint_options options = {sizeof options, NULL, on_joined, on_event, on_event, on_ended, on_emptied};
+    const mesh_endpoint_options options = {sizeof options, NULL,     on_joined,          ignore_event,
+                                           ignore_event,   on_ended, ignore_emptied_room};
     mesh_node *node;
     settings.size = sizeof settings;
     settings.log_level = MESH_LOG_ERROR;
@@ -192,7 +167,7 @@ static int request(mesh_node *node, const char *subject, int count, const char *
         const mesh_request to = {.capability = "town", .module = "Room", .id = mesh_str(id != NULL ? id : fresh)};
         admitted +=
             mesh_public_request(node, &to, &(mesh_identity){.subject = mesh_str(subject)}, mesh_str(name), mesh_str(""),
-                                subject[0] == 'u' ? count_answer : ignore_answer, NULL) == MESH_OK;
+                                subject[0] == 'u' ? count_answer : ignore_result, NULL) == MESH_OK;
     }
     return admitted;
 }

@@ -16,6 +16,7 @@
 #include "node/admin/functions.h"
 #include "node/core/node.h"
 #include "node/testkit/world.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 #include "support/record.h"
 #include "support/zone_file.h"
@@ -78,12 +79,6 @@ static int subject_info(mesh_process *self, void *state, mesh_term message)
     return t.failures-- > 0 ? MESH_EINVAL : t.retries-- > 0 ? mesh_retry_after(self, 7000) : MESH_OK;
 }
 
-static int subject_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self, (void)state;
-    return mesh_put_nil(out);
-}
-
 static int subject_restore(mesh_process *self, void *state, mesh_term saved)
 {
     (void)state, (void)saved;
@@ -98,7 +93,7 @@ static mesh_node *start(const char *name)
                                        .durable = true,
                                        .handle_call = subject_call,
                                        .handle_info = subject_info,
-                                       .snapshot = subject_snapshot,
+                                       .snapshot = snapshot_nil,
                                        .restore = subject_restore,
                                        .reminder_attempts = 2};
     const mesh_node_options options = {
@@ -426,17 +421,13 @@ TEST(an_occurrence_that_new_rules_move_fires_once)
     expect_last(3, 31 * HOUR_MS, 0, ":bill");
 }
 
-static void on_saved(struct store_save *save, int outcome)
-{
-    (void)save;
-    assert_int_equal(outcome, MESH_OK);
-}
-
 TEST(one_that_an_earlier_release_has_forgotten_is_dropped)
 {
     const struct store_row forgotten[] = {{.part = STORE_STATE}, {.part = STORE_REMINDER, .name = rows_anchor.name}};
-    struct store_save save = {
-        .of = {mesh_str("c"), mesh_str("Subject"), mesh_str("x")}, .rows = forgotten, .row_count = 2, .done = on_saved};
+    struct store_save save = {.of = {mesh_str("c"), mesh_str("Subject"), mesh_str("x")},
+                              .rows = forgotten,
+                              .row_count = 2,
+                              .done = assert_save_succeeded};
     call("{\"* * * * *\", \"Z\"}");
     assert_int_equal(stored_rows(&save.expected), 2);
     save.version = (struct store_version){save.expected.count + 1, 1};

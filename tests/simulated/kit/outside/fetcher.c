@@ -7,6 +7,7 @@
 #include "base/util/bytes.h"
 #include "base/web/web_url.h"
 #include "simulated/property/slow_store.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 #include "support/record.h"
 
@@ -194,12 +195,6 @@ static int fetcher_restore(mesh_process *self, void *state, mesh_term snapshot)
     return scene.fails_to_restore ? MESH_EINVAL : rc;
 }
 
-static int fetcher_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~u", *(const uint64_t *)state);
-}
-
 static void fetcher_terminate(mesh_process *self, void *state, mesh_term reason)
 {
     (void)state, (void)reason;
@@ -213,7 +208,7 @@ static const mesh_module fetcher_module = {.size = sizeof fetcher_module,
                                            .handle_call = fetcher_call,
                                            .handle_cast = fetcher_cast,
                                            .handle_info = fetcher_info,
-                                           .snapshot = fetcher_snapshot,
+                                           .snapshot = snapshot_uint64,
                                            .restore = fetcher_restore,
                                            .terminate = fetcher_terminate,
                                            .reminder_attempts = 3};

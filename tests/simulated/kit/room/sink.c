@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 
 struct sink sink;
@@ -113,12 +114,6 @@ static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term me
 {
     const int rc = on_message(self, state, message);
     return rc == MESH_OK ? mesh_replyf(from, ":ok") : rc;
-}
-
-static int never_reply(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state, (void)from, (void)message;
-    return MESH_OK;
 }
 
 static int on_init(mesh_process *self, void *state, mesh_term init_arg)

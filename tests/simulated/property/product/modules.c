@@ -21,6 +21,7 @@
 #include "simulated/property/product/schedules.h"
 #include "simulated/property/product/stamps.h"
 #include "simulated/property/product/steps.h"
+#include "support/fixtures/callbacks.h"
 
 static struct {
     struct script start, tick;
@@ -353,11 +354,6 @@ int journal_run(struct journal *j, mesh_process *self, uint32_t number, const ch
     *answer = *j;
     answer->ballast = (mesh_term){0};
     return rc;
-}
-
-static void do_nothing(void *arg)
-{
-    (void)arg;
 }
 
 /* Uses a thread, a timer and a topic before it is answered. */

@@ -7,6 +7,7 @@
 #include "simulated/property/product/endings/custody.h"
 #include "simulated/property/product/faults.h"
 #include "simulated/property/product/saves.h"
+#include "support/fixtures/callbacks.h"
 
 #define KEEPERS "keepers"
 
@@ -30,12 +31,6 @@ static void take_a_moment(void *arg)
 {
     (void)arg;
     run_sleep(1);
-}
-
-static int on_keeper_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state;
-    return mesh_reply(from, message);
 }
 
 static int call_keeper(const mesh_store_key *key)
@@ -112,7 +107,7 @@ mesh_store shelves_store_of(struct node *node)
 
 void shelves_begin(void)
 {
-    static const mesh_module keeper = {.size = sizeof keeper, .name = "Keeper", .handle_call = on_keeper_call};
+    static const mesh_module keeper = {.size = sizeof keeper, .name = "Keeper", .handle_call = reply_with_message};
     const mesh_node_options options = {.size = sizeof options, .name = "keepers@test", .log_level = MESH_LOG_ERROR};
     const mesh_capability_options shards = {.size = sizeof shards, .shards = 1};
     has_epochs = !run_one_in(4);

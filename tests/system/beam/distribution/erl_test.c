@@ -7,6 +7,7 @@
 
 #include "net/distribution/codec/flags.h"
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/net/beam.h"
 #include "support/net/epmd_loop.h"
 #include "support/net/link.h"
@@ -25,13 +26,6 @@ struct cluster {
     struct link link;
 };
 
-static bool none_outstanding(void *context, uint32_t challenge)
-{
-    (void)context;
-    (void)challenge;
-    return false;
-}
-
 static void start(struct cluster *c, bool long_names, bool own_epmd)
 {
     uint16_t epmd_port = free_port(), port;
@@ -47,7 +41,7 @@ static void start(struct cluster *c, bool long_names, bool own_epmd)
                                           .cookie = mesh_str("mesh"),
                                           .flags = DIST_OFFERED,
                                           .creation = creation,
-                                          .outstanding = none_outstanding};
+                                          .outstanding = no_challenge_outstanding};
 }
 
 static void stop(struct cluster *c)

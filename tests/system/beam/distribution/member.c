@@ -12,6 +12,7 @@
 #include "base/term/local_buf.h"
 #include "net/distribution/codec/flags.h"
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/net/global_count.h"
 
 /* ---- functions that others may call ------------------------------------------------------------------------------ */
@@ -140,13 +141,6 @@ static bool on_deliver(void *context, mesh_bytes peer, const struct control *mes
 
 /* ---- life -------------------------------------------------------------------------------------------------------- */
 
-static bool none_outstanding(void *context, uint32_t challenge)
-{
-    (void)context;
-    (void)challenge;
-    return false;
-}
-
 void member_start(struct member *m, const char *name, uint16_t epmd_port)
 {
     static const struct service_actions actions = {on_send, on_connect, on_disconnect};
@@ -168,7 +162,7 @@ void member_start(struct member *m, const char *name, uint16_t epmd_port)
                                           .cookie = mesh_str("mesh"),
                                           .flags = DIST_OFFERED,
                                           .creation = creation,
-                                          .outstanding = none_outstanding};
+                                          .outstanding = no_challenge_outstanding};
     const struct system_config config = {.self = mesh_str(name),
                                          .creation = creation,
                                          .first_pid = MEMBER_FIRST_PID,

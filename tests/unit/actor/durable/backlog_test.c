@@ -18,6 +18,7 @@
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
 #include "store/memory/memory.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 
@@ -57,24 +58,7 @@ static int member_info(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static int member_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int member_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 /* ---- The fixture ---- */
-
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
-}
 
 static void begin_with(mesh_node_options options, bool is_shared)
 {
@@ -84,8 +68,8 @@ static void begin_with(mesh_node_options options, bool is_shared)
                                        .state_size = sizeof(int64_t),
                                        .handle_call = member_call,
                                        .handle_info = member_info,
-                                       .snapshot = member_snapshot,
-                                       .restore = member_restore,
+                                       .snapshot = snapshot_int64,
+                                       .restore = restore_int64,
                                        .durable = true};
     memset(&seen, 0, sizeof seen);
     seen.before_other = UINT32_MAX;

@@ -8,6 +8,7 @@
 #include "actor/durable/stored_edits.h"
 #include "base/util/clock.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/store/fake.h"
 
 /* ---- The module ---- */
@@ -26,34 +27,13 @@ static int account_call(mesh_process *self, void *state, mesh_from from, mesh_te
     return rc == MESH_OK ? mesh_replyf(from, "~i", *cents += n) : rc;
 }
 
-static int account_cast(mesh_process *self, void *state, mesh_term message)
-{
-    int64_t n = 0;
-    (void)self;
-    const int rc = mesh_match(message, "~i", &n);
-    *(int64_t *)state += n;
-    return rc;
-}
-
-static int account_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int account_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 static const mesh_module account = {.size = sizeof account,
                                     .name = "Account",
                                     .state_size = sizeof(int64_t),
                                     .handle_call = account_call,
-                                    .handle_cast = account_cast,
-                                    .snapshot = account_snapshot,
-                                    .restore = account_restore,
+                                    .handle_cast = add_to_int64,
+                                    .snapshot = snapshot_int64,
+                                    .restore = restore_int64,
                                     .durable = true};
 
 /* ---- Nodes and servers ---- */
@@ -66,12 +46,6 @@ struct teller {
     struct store *store;
     mesh_node *node;
 };
-
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context;
-    (void)event;
-}
 
 static void teller_start(struct teller *t, struct fake *next_at)
 {
@@ -106,12 +80,6 @@ static void die(struct fake *link)
     link->dead = true;
 }
 
-static void on_copied(struct store_save *save, int outcome)
-{
-    (void)save;
-    assert_int_equal(outcome, MESH_OK);
-}
-
 struct copy {
     struct store_row rows[8];
     uint32_t count;
@@ -129,7 +97,8 @@ static void replicate(const char *id)
 {
     struct store *from = fake_open(&primary, true), *to = fake_open(&standby, true);
     struct copy copy = {.count = 0};
-    struct store_save save = {.of = {mesh_str("bank"), mesh_str("Account"), mesh_str(id)}, .done = on_copied};
+    struct store_save save = {.of = {mesh_str("bank"), mesh_str("Account"), mesh_str(id)},
+                              .done = assert_save_succeeded};
     assert_int_equal(store_load(from, &save.of, &save.version, keep_row, &copy), MESH_OK);
     save.rows = copy.rows;
     save.row_count = copy.count;

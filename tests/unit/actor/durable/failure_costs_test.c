@@ -9,6 +9,7 @@
 
 #include "actor/durable/keys/keys.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/store/fake.h"
 
 enum { MANY = 150, ATTEMPTS = 3, FEW_ROWS = 32 };
@@ -89,24 +90,7 @@ static void ledger_terminate(mesh_process *self, void *state, mesh_term reason)
     ends++;
 }
 
-static int save_number(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int restore_number(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 /* ---- Fixture ---- */
-
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
-}
 
 static int begin(void **is_shared)
 {
@@ -117,8 +101,8 @@ static int begin(void **is_shared)
                           .state_size = sizeof(int64_t),
                           .handle_call = sender_call,
                           .handle_info = sender_info,
-                          .snapshot = save_number,
-                          .restore = restore_number,
+                          .snapshot = snapshot_int64,
+                          .restore = restore_int64,
                           .durable = true,
                           .key_ms = 5000,
                           .post_attempts = ATTEMPTS,

@@ -12,6 +12,7 @@
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 #include "support/store/fake.h"
 
@@ -204,12 +205,6 @@ static void passivate(void)
     journal[0] = '\0';
 }
 
-static void note_error(void *context, int error, const mesh_result *result)
-{
-    (void)result;
-    *(int *)context = error;
-}
-
 /* Begins a call to "a" with the key "k". *error is -1 until the call ends. */
 static void call_with_key(const char *atom, int *error)
 {
@@ -219,7 +214,7 @@ static void call_with_key(const char *atom, int *error)
     assert_int_equal(mesh_build(&payload, "~a", atom), MESH_OK);
     request.payload = mesh_buf_term(&payload);
     *error = -1;
-    assert_int_equal(mesh_call_once_async(node, &request, mesh_str("k"), note_error, error), MESH_OK);
+    assert_int_equal(mesh_call_once_async(node, &request, mesh_str("k"), keep_error, error), MESH_OK);
     mesh_buf_fini(&payload);
     mesh_test_settle();
 }
@@ -402,12 +397,6 @@ TEST(a_deferred_reply_to_a_key_fails_if_the_process_ends_first)
 
 /* ---- Rows that this version cannot read ---- */
 
-static void expect_saved(struct store_save *save, int outcome)
-{
-    (void)save;
-    assert_int_equal(outcome, MESH_OK);
-}
-
 TEST(unreadable_rows_stay_and_do_not_block_their_process)
 {
     static const char number[8] = {[7] = 1}, truncated_tuple[] = {104, 2, 97};
@@ -418,7 +407,7 @@ TEST(unreadable_rows_stay_and_do_not_block_their_process)
                               .version = {1, 1},
                               .rows = rows,
                               .row_count = 2,
-                              .done = expect_saved};
+                              .done = assert_save_succeeded};
     store_put(store, &save);
     mesh_test_advance(SETTLE_MS);
     expect_call("a", ":add", "1");

@@ -23,6 +23,7 @@
 #include "base/util/clock.h"
 #include "node/core/node.h"
 #include "node/testkit/world.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 #include "support/store/folder.h"
@@ -74,12 +75,6 @@ static int till_info(mesh_process *self, void *state, mesh_term message)
     return reminders_fail ? MESH_EINVAL : MESH_OK;
 }
 
-static int till_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
 static int till_restore(mesh_process *self, void *state, mesh_term saved)
 {
     (void)self;
@@ -92,7 +87,7 @@ static mesh_module till = {.size = sizeof till,
                            .init = till_init,
                            .handle_call = till_call,
                            .handle_info = till_info,
-                           .snapshot = till_snapshot,
+                           .snapshot = snapshot_int64,
                            .restore = till_restore,
                            .durable = true};
 
@@ -241,17 +236,11 @@ static uint64_t stored_keys(void)
     return size.count;
 }
 
-static void skip_row(void *context, const struct store_row *row)
-{
-    (void)context;
-    (void)row;
-}
-
 static bool is_stored(void)
 {
     const struct store_id of = {mesh_str("shop"), mesh_str("Till"), mesh_str("a")};
     struct store_version version;
-    assert_int_equal(store_load(store, &of, &version, skip_row, NULL), MESH_OK);
+    assert_int_equal(store_load(store, &of, &version, ignore_row, NULL), MESH_OK);
     return version.count > 0;
 }
 

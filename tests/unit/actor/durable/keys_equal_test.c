@@ -8,6 +8,7 @@
 #include "actor/durable/keys/keys.h"
 #include "base/term/local_buf.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/store/fake.h"
 #include "unit/base/term/help.h"
 
@@ -38,12 +39,6 @@ static int till_call(mesh_process *self, void *state, mesh_from from, mesh_term 
     return mesh_replyf(from, "~i", handled);
 }
 
-static int till_cast(mesh_process *self, void *state, mesh_term message)
-{
-    (void)self, (void)state, (void)message;
-    return MESH_OK;
-}
-
 struct till {
     int unused;
 };
@@ -54,7 +49,7 @@ static void start(void)
     const mesh_module module = {.size = sizeof module,
                                 .name = "Till",
                                 .handle_call = till_call,
-                                .handle_cast = till_cast,
+                                .handle_cast = ignore_term,
                                 .state_size = sizeof(struct till),
                                 .fields = fields,
                                 .durable = true,
@@ -230,21 +225,10 @@ TEST(a_row_is_saved_as_by_release_0_3)
     assert_int_equal(found, 1);
 }
 
-static void note_saved(struct store_save *save, int outcome)
-{
-    (void)save;
-    assert_int_equal(outcome, MESH_OK);
-}
-
-static void ignore_row(void *context, const struct store_row *row)
-{
-    (void)context, (void)row;
-}
-
 TEST(a_row_of_release_0_3_matches_its_repeat)
 {
     const struct store_row row = {STORE_KEY, mesh_str("old"), {row_of_0_3, sizeof row_of_0_3}, mesh_now_ms() + KEY_MS};
-    struct store_save save = {.of = till, .rows = &row, .row_count = 1, .done = note_saved};
+    struct store_save save = {.of = till, .rows = &row, .row_count = 1, .done = assert_save_succeeded};
     assert_int_equal(once("new", "nil"), 1);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_int_equal(store_load(store, &till, &save.expected, ignore_row, NULL), MESH_OK);

@@ -10,6 +10,7 @@
 
 #include "base/util/clock.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/refuse.h"
 #include "support/rounds.h"
 #include "support/store/fake.h"
@@ -90,25 +91,14 @@ static int account_restore(mesh_process *self, void *state, mesh_term saved)
     return mesh_match(saved, "{~i, ~i, ~i, ~i, _}", &a->paid, &a->received, &a->reminded, &a->returned);
 }
 
-static int plain_cast(mesh_process *self, void *state, mesh_term message)
-{
-    (void)self, (void)state, (void)message;
-    return MESH_OK;
-}
-
 /* ---- The workload ---- */
 
 static struct store *store;
 static mesh_node *node;
 
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
-}
-
 static void start_node(void)
 {
-    static const mesh_module plain = {.size = sizeof plain, .name = "Plain", .handle_cast = plain_cast};
+    static const mesh_module plain = {.size = sizeof plain, .name = "Plain", .handle_cast = ignore_term};
     static const mesh_module account = {.size = sizeof account,
                                         .name = "Account",
                                         .state_size = sizeof(struct account),

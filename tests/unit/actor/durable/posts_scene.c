@@ -9,6 +9,7 @@
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/util/durations.h"
 #include "base/util/threads/wait.h"
+#include "support/fixtures/callbacks.h"
 #include "support/kit/fibers.h"
 
 struct scene scene;
@@ -85,30 +86,7 @@ static int receiver_cast(mesh_process *self, void *state, mesh_term message)
     return number == scene.poison ? MESH_EINVAL : MESH_OK;
 }
 
-static int never_reply(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state, (void)from, (void)message;
-    return MESH_OK;
-}
-
-static int save_number(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int restore_number(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 /* ---- Fixture: the senders and the receiver are on different nodes ---- */
-
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
-}
 
 mesh_node *scene_start_node(const char *name, const char *capability, uint32_t max_mailbox)
 {
@@ -121,8 +99,8 @@ mesh_node *scene_start_node(const char *name, const char *capability, uint32_t m
                           .handle_call = sender_call,
                           .handle_cast = sender_cast,
                           .handle_info = sender_info,
-                          .snapshot = save_number,
-                          .restore = restore_number,
+                          .snapshot = snapshot_int64,
+                          .restore = restore_int64,
                           .durable = true,
                           .short_lived = scene.short_lived,
                           .idle_timeout_ms = scene.idle_timeout_ms,

@@ -11,6 +11,7 @@
 #include "actor/durable/posts/posts.h"
 #include "base/util/clock.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/store/fake.h"
 
 /* ---- Accounts: each has a balance, to which casts add ---- */
@@ -108,26 +109,14 @@ static int account_info(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static int account_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int account_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 static const mesh_module account = {.size = sizeof account,
                                     .name = "Account",
                                     .state_size = sizeof(int64_t),
                                     .handle_call = account_call,
                                     .handle_cast = account_cast,
                                     .handle_info = account_info,
-                                    .snapshot = account_snapshot,
-                                    .restore = account_restore,
+                                    .snapshot = snapshot_int64,
+                                    .restore = restore_int64,
                                     .durable = true};
 
 static const mesh_module note = {.size = sizeof note, .name = "Note"};
@@ -140,16 +129,10 @@ struct bank {
     mesh_node *node;
 };
 
-static void bank_log(void *context, const mesh_log_event *event)
-{
-    (void)context;
-    (void)event;
-}
-
 static void bank_start_with(struct bank *b, mesh_node_options options)
 {
     options.size = sizeof options;
-    options.log = bank_log;
+    options.log = ignore_log;
     assert_int_equal(mesh_node_start(&options, &b->node), MESH_OK);
     b->node->durable.store = b->store;
     mesh_test_join(b->node);
@@ -441,7 +424,7 @@ TEST(a_post_that_is_too_deep_for_a_link_is_returned)
     assert_string_equal(say(&b, "b", "0"), "1");
 
     mesh_node *far;
-    const mesh_node_options options = {.size = sizeof options, .name = "far@test", .log = bank_log};
+    const mesh_node_options options = {.size = sizeof options, .name = "far@test", .log = ignore_log};
     assert_int_equal(mesh_node_start(&options, &far), MESH_OK);
     far->durable.store = b.store;
     mesh_test_join(far);

@@ -16,6 +16,7 @@
 #include "base/util/container_of.h"
 #include "base/util/durations.h"
 #include "base/util/threads/wait.h"
+#include "support/fixtures/callbacks.h"
 #include "support/random.h"
 #include "support/store/fake.h"
 
@@ -85,26 +86,6 @@ static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_te
     return rc != MESH_OK ? rc : mesh_replyf(from, "~i", *count);
 }
 
-static int counter_cast(mesh_process *self, void *state, mesh_term message)
-{
-    (void)self;
-    (void)message;
-    ++*(int64_t *)state;
-    return MESH_OK;
-}
-
-static int counter_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int counter_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 /* ---- A node with a distant database ---- */
 
 static bool reach_slowly(struct fake *f)
@@ -117,12 +98,6 @@ static bool reach_slowly(struct fake *f)
     return true;
 }
 
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context;
-    (void)event;
-}
-
 static void begin_with(mesh_node_options options, bool is_durable)
 {
     static mesh_store store;
@@ -130,9 +105,9 @@ static void begin_with(mesh_node_options options, bool is_durable)
                                  .name = "Counter",
                                  .state_size = sizeof(int64_t),
                                  .handle_call = counter_call,
-                                 .handle_cast = counter_cast,
-                                 .snapshot = counter_snapshot,
-                                 .restore = counter_restore,
+                                 .handle_cast = increment_int64,
+                                 .snapshot = snapshot_int64,
+                                 .restore = restore_int64,
                                  .durable = is_durable};
     mesh_test_begin(1);
     fake_init(&fake);

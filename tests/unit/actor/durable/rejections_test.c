@@ -10,6 +10,7 @@
 
 #include "actor/durable/step.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/logged.h"
 #include "support/store/fake.h"
@@ -77,18 +78,6 @@ static int clerk_call(mesh_process *self, void *state, mesh_from from, mesh_term
     return rc == MESH_OK ? mesh_replyf(from, "~i", *(int64_t *)state) : rc;
 }
 
-static int clerk_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int clerk_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 static bool is_poison(struct fake *f, const struct store_save *save)
 {
     int64_t count = 0;
@@ -109,8 +98,8 @@ static int begin(void **state)
                                       .handle_call = clerk_call,
                                       .handle_cast = clerk_handle,
                                       .handle_info = clerk_handle,
-                                      .snapshot = clerk_snapshot,
-                                      .restore = clerk_restore,
+                                      .snapshot = snapshot_int64,
+                                      .restore = restore_int64,
                                       .durable = true,
                                       .post_attempts = ATTEMPTS,
                                       .reminder_attempts = ATTEMPTS};

@@ -19,6 +19,7 @@
 #include "node/core/node.h"
 #include "node/testkit/world.h"
 #include "store/memory/memory.h"
+#include "support/fixtures/callbacks.h"
 #include "support/store/fake.h"
 #include "unit/actor/durable/own_rows.h"
 
@@ -69,27 +70,12 @@ static int diary_info(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static int diary_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    (void)state;
-    return mesh_build(out, "nil");
-}
-
-static int diary_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    (void)state;
-    (void)saved;
-    return MESH_OK;
-}
-
 static const mesh_module diary = {.size = sizeof diary,
                                   .name = "Diary",
                                   .handle_call = diary_call,
                                   .handle_info = diary_info,
-                                  .snapshot = diary_snapshot,
-                                  .restore = diary_restore,
+                                  .snapshot = snapshot_nil,
+                                  .restore = ignore_term,
                                   .durable = true,
                                   .key_ms = KEY_MS};
 
@@ -100,16 +86,10 @@ struct shelf {
     bool apart; /* no other node knows of it */
 };
 
-static void no_log(void *context, const mesh_log_event *event)
-{
-    (void)context;
-    (void)event;
-}
-
 static void shelf_start_as(struct shelf *s, const char *name)
 {
     const mesh_node_options options = {
-        .size = sizeof options, .name = name, .log = no_log, .idle_timeout_ms = MESH_NEVER};
+        .size = sizeof options, .name = name, .log = ignore_log, .idle_timeout_ms = MESH_NEVER};
     assert_int_equal(mesh_node_start(&options, &s->node), MESH_OK);
     s->node->durable.store = s->store;
     if (!s->apart)
@@ -245,11 +225,6 @@ static int burst_call(mesh_process *self, void *state, mesh_from from, mesh_term
     return mesh_replyf(from, "~u", *(uint64_t *)state);
 }
 
-static void do_nothing(void *arg)
-{
-    (void)arg;
-}
-
 static void note_saved_runs(void *fake)
 {
     static const struct store_id of = {{"home", 4}, {"Burst", 5}, {"a", 1}};
@@ -274,18 +249,6 @@ static int burst_info(mesh_process *self, void *state, mesh_term message)
     return burst.manner == BURST_READS_KEY ? mesh_attempt_key(self, key) : MESH_OK;
 }
 
-static int burst_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~u", *(const uint64_t *)state);
-}
-
-static int burst_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~u", (uint64_t *)state);
-}
-
 static void wait_ms(uint64_t ms)
 {
     struct simulation *s = simulation_here();
@@ -306,8 +269,8 @@ static void burst_open(struct shelf *s, bool shared)
     module.state_size = sizeof(uint64_t);
     module.handle_call = burst_call;
     module.handle_info = burst_info;
-    module.snapshot = burst_snapshot;
-    module.restore = burst_restore;
+    module.snapshot = snapshot_uint64;
+    module.restore = restore_uint64;
     burst.runs = 0;
     burst.fake = &s->fake;
     shelf_open(s, shared);
@@ -445,8 +408,8 @@ TEST(a_reminder_fires_after_the_saves_of_earlier_steps)
                                 .state_size = sizeof(uint64_t),
                                 .handle_cast = shop_order,
                                 .handle_info = shop_charge,
-                                .snapshot = burst_snapshot,
-                                .restore = burst_restore,
+                                .snapshot = snapshot_uint64,
+                                .restore = restore_uint64,
                                 .durable = true};
     const mesh_request to = {.capability = "home", .module = "Shop", .id = mesh_str("a")};
     for (int i = 0; i < 16; i++) {

@@ -20,6 +20,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "node/core/node.h"
 #include "store/scan.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 #include "support/store/folder.h"
@@ -72,25 +73,13 @@ static int ledger_cast(mesh_process *self, void *state, mesh_term message)
     return failures > 0 ? failures--, MESH_EINVAL : MESH_OK;
 }
 
-static int save_number(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int restore_number(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 static mesh_module order = {.size = sizeof order,
                             .name = "Order",
                             .state_size = sizeof(int64_t),
                             .handle_call = order_call,
                             .handle_info = order_info,
-                            .snapshot = save_number,
-                            .restore = restore_number,
+                            .snapshot = snapshot_int64,
+                            .restore = restore_int64,
                             .durable = true};
 
 static const mesh_module ledger = {.size = sizeof ledger,
@@ -98,8 +87,8 @@ static const mesh_module ledger = {.size = sizeof ledger,
                                    .state_size = sizeof(int64_t),
                                    .handle_call = ledger_call,
                                    .handle_cast = ledger_cast,
-                                   .snapshot = save_number,
-                                   .restore = restore_number,
+                                   .snapshot = snapshot_int64,
+                                   .restore = restore_int64,
                                    .durable = true,
                                    .post_attempts = 2};
 
@@ -108,11 +97,6 @@ static const mesh_module ledger = {.size = sizeof ledger,
 static struct fake fake;
 static struct store *store;
 static mesh_node *node;
-
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
-}
 
 static void start(bool short_lived, bool with_books)
 {

@@ -21,6 +21,7 @@
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/kit/fibers.h"
 #include "support/store/fake.h"
 
@@ -333,12 +334,6 @@ static void expect_letters(const char *id, int attempts, int dead, const char *r
     assert_string_equal(s.reason, reason);
 }
 
-static void on_saved(struct store_save *save, int outcome)
-{
-    (void)save;
-    assert_int_equal(outcome, MESH_OK);
-}
-
 /* Requests the retry of a process's only dead letter, while no node runs. */
 static void retry_dead_letter(const char *id)
 {
@@ -349,7 +344,7 @@ static void retry_dead_letter(const char *id)
                               .version = {s.version.count + 1, 1},
                               .rows = &row,
                               .row_count = 1,
-                              .done = on_saved};
+                              .done = assert_save_succeeded};
     mesh_test_crash(t.node);
     store_put(t.store, &save);
     mesh_test_settle();
@@ -784,7 +779,7 @@ static void complete_reminder_as_an_earlier_release(void)
                               .version = {s.version.count + 1, 1},
                               .rows = &row,
                               .row_count = 1,
-                              .done = on_saved};
+                              .done = assert_save_succeeded};
     mesh_test_crash(t.node);
     store_put(t.store, &save);
     mesh_test_settle();
@@ -842,12 +837,6 @@ TEST_RUNS(posts_do_not_revive_a_forgotten_sender, BOTH_STORES)
     assert_string_equal(fake_state(&t.fake, &of, &version), "");
 }
 
-static void on_system_reply(void *context, int error, const mesh_result *result)
-{
-    (void)result;
-    *(int *)context = error;
-}
-
 /* The dashboard and `mesh show` find the pid of a dormant process, and send it a system message. */
 TEST_RUNS(its_pid_does_not_revive_a_forgotten_sender, BOTH_STORES)
 {
@@ -866,7 +855,7 @@ TEST_RUNS(its_pid_does_not_revive_a_forgotten_sender, BOTH_STORES)
     const uint64_t number = route_number(rt, class, mesh_str("a"));
     const struct signal request = {.kind = MESSAGE_SYSTEM, .context = &error, .term = term};
     runtime_pid(rt, number, &pid);
-    assert_int_equal(incoming_send_to_pid(rt, NULL, number, &request, on_system_reply), MESH_OK);
+    assert_int_equal(incoming_send_to_pid(rt, NULL, number, &request, keep_error), MESH_OK);
     mesh_test_settle();
     assert_int_equal(error, MESH_ENOPROCESS);
     assert_int_equal(mesh_send(t.node, &pid, term), MESH_OK);

@@ -1,5 +1,6 @@
 /* Where a durable step ends: only its handler's own code may split it, and an unfinished start is never saved. */
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -24,11 +25,6 @@ static struct {
     mesh_task *task;
     int casts, casts_at_call;
 } t;
-
-static void do_nothing(void *arg)
-{
-    (void)arg;
-}
 
 static int reply_later(mesh_node *node, void *arg)
 {
@@ -152,14 +148,10 @@ static const mesh_module office_module = {.size = sizeof(mesh_module),
                                           .handle_cast = office_cast,
                                           .handle_info = office_cast};
 
-static void no_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
-}
-
 static mesh_node *start_node(const char *name)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = name, .store = mesh_test_store(), .log = no_log};
+    const mesh_node_options options = {
+        .size = sizeof options, .name = name, .store = mesh_test_store(), .log = ignore_log};
     mesh_node *node;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     mesh_test_join(node);

@@ -9,6 +9,7 @@
 #include "base/util/clock.h"
 #include "node/core/node.h"
 #include "store/front.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 #include "support/record.h"
 #include "support/shelf.h"
@@ -85,16 +86,11 @@ static int careful(mesh_process *self)
     return t.last_error;
 }
 
-static void no_effect(void *arg)
-{
-    (void)arg;
-}
-
 static int careless_then_replies_and_suspends(mesh_process *self)
 {
     (void)careless(self);
     OK(mesh_replyf(shelf_from, ":early"));
-    OK(mesh_blocking(shelf.node, no_effect, NULL));
+    OK(mesh_blocking(shelf.node, do_nothing, NULL));
     return mesh_stop(self, (mesh_term){0});
 }
 
@@ -102,7 +98,7 @@ static int suspends_then_careless(mesh_process *self)
 {
     OK(put(self, "half"));
     shelf_cast("z", notify);
-    OK(mesh_blocking(shelf.node, no_effect, NULL));
+    OK(mesh_blocking(shelf.node, do_nothing, NULL));
     return careless(self);
 }
 

@@ -10,6 +10,7 @@
 #include "base/term/local_buf.h"
 #include "node/admin/functions.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/scripted.h"
 
 enum { HANDLER_MS = 500, PATIENCE_MS = 10 * HANDLER_MS, KEY_MS = 4000, KEYS_CACHED = 4, DAY_MS = 86400000 };
@@ -114,11 +115,6 @@ static void respond(mesh_test_fetch *fetch, void *context)
 {
     (void)context;
     mesh_test_respond(fetch, 200, NULL, mesh_str(""));
-}
-
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
 }
 
 static void begin(uint64_t seed, uint64_t key_ms)

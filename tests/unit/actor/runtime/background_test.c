@@ -14,6 +14,7 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "node/storage/durable_capabilities.h"
+#include "support/fixtures/callbacks.h"
 #include "support/kit/fibers.h"
 #include "support/shortage.h"
 #include "support/store/fake.h"
@@ -36,11 +37,6 @@ static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_te
     (void)self;
     ((struct counter *)state)->count++;
     return mesh_reply(from, message);
-}
-
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
 }
 
 static mesh_node *start(const char *name, mesh_store *store)

@@ -10,6 +10,7 @@
 #include "actor/runtime/crash/crash_drain.h"
 #include "base/util/clock.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/record.h"
 #include "support/store/folder.h"
 #include "unit/actor/runtime/child.h"
@@ -257,18 +258,6 @@ static int deposit(mesh_process *self, void *state, mesh_from from, mesh_term me
     return rc;
 }
 
-static int save_balance(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int load_balance(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 static void crash_behind_deposits(const char *file)
 {
     mesh_store *store;
@@ -278,8 +267,8 @@ static void crash_behind_deposits(const char *file)
                                 .name = "Worker",
                                 .state_size = sizeof(int64_t),
                                 .handle_call = deposit,
-                                .snapshot = save_balance,
-                                .restore = load_balance,
+                                .snapshot = snapshot_int64,
+                                .restore = restore_int64,
                                 .durable = true};
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);

@@ -14,6 +14,7 @@
 #include "base/util/pages.h"
 #include "net/groups/groups_state.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/logged.h"
 
@@ -281,12 +282,6 @@ TEST(registered_names_are_limited)
     record_recovery("registered_names");
 }
 
-static int silent_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state, (void)from, (void)message;
-    return MESH_OK;
-}
-
 static void wait_until_a_probe_is_due(mesh_process *self)
 {
     const mesh_request request = {
@@ -313,7 +308,7 @@ static int ring_cast(mesh_process *self, void *state, mesh_term message)
 
 TEST(deadlock_probes_are_limited)
 {
-    static const mesh_module silent = {.size = sizeof silent, .name = "Silent", .handle_call = silent_call};
+    static const mesh_module silent = {.size = sizeof silent, .name = "Silent", .handle_call = never_reply};
     assert_int_equal(mesh_register_module(node, &silent), MESH_OK);
     perform("a", wait_until_a_probe_is_due);
     assert_int_equal(times_reached(node, "deadlock_probes"), 0);

@@ -15,6 +15,7 @@
 #include "base/util/threads/wait.h"
 #include "node/core/node.h"
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 
 TEST(test_a_worker_may_wake_a_stopped_watchdog)
 {
@@ -143,12 +144,6 @@ TEST(test_short_waits_let_other_work_run)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static int never_reply(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state, (void)from, (void)message;
-    return MESH_OK;
-}
-
 static atomic_bool has_timed_out;
 
 static void note_timeout(void *context, int error, const mesh_result *result)
@@ -274,11 +269,6 @@ TEST(test_a_timeout_does_not_wait_for_a_batch_of_long_handlers)
 }
 
 /* ---- Refusals ---- */
-
-static void do_nothing(void *arg)
-{
-    (void)arg;
-}
 
 static int call_a_missing_module(mesh_node *node)
 {

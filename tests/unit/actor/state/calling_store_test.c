@@ -1,6 +1,7 @@
 /* Tests of a program's store whose callbacks call a process, the keeper, in simulated time. Every ending saves through
  * it, each wait has a deadline, and a keeper that cannot be reached makes the stop report the loss. */
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 
 #include <string.h>
 
@@ -128,28 +129,11 @@ static int count(mesh_process *self, void *state, mesh_from from, mesh_term mess
     return mesh_replyf(from, "~i", ++*(int64_t *)state);
 }
 
-static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 /* ---- The nodes ---- */
 
 enum place { ON_OTHER_NODE, ON_PEER, ON_SAME_NODE };
 
 static const mesh_capability_options few = {.size = sizeof few, .shards = 4};
-
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
-}
 
 static mesh_node *start(const char *name, const mesh_store *store, bool joins)
 {
@@ -164,8 +148,8 @@ static mesh_node *start(const char *name, const mesh_store *store, bool joins)
                                  .name = "Counter",
                                  .state_size = sizeof(int64_t),
                                  .handle_call = count,
-                                 .snapshot = snapshot,
-                                 .restore = restore};
+                                 .snapshot = snapshot_int64,
+                                 .restore = restore_int64};
     mesh_node *node;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     if (joins)

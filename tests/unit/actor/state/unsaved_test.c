@@ -18,6 +18,7 @@
 #include "store/engine.h"
 #include "store/memory/memory.h"
 #include "store/system_rows.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 
@@ -37,18 +38,6 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     else
         assert_int_equal(mesh_match(message, "~i", &n), MESH_OK);
     return mesh_replyf(from, "~i", *sum += n);
-}
-
-static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
 }
 
 /* ---- A store of the program's own, without epoch_of ---- */
@@ -85,7 +74,7 @@ static int shelf_save(void *context, const mesh_store_key *key, uint64_t epoch, 
     if (outage_ms > 0)
         writes_fail_until_ms = mesh_test_now_ms() + outage_ms;
     s->epoch = epoch;
-    return restore(NULL, &s->sum, saved);
+    return restore_int64(NULL, &s->sum, saved);
 }
 
 static int shelf_load(void *context, const mesh_store_key *key, mesh_buf *out)
@@ -93,7 +82,7 @@ static int shelf_load(void *context, const mesh_store_key *key, mesh_buf *out)
     (void)context;
     if (loads_fail)
         return MESH_ESYSTEM;
-    return shelf_of(key)->epoch == 0 ? MESH_ENOPROCESS : snapshot(NULL, &shelf_of(key)->sum, out);
+    return shelf_of(key)->epoch == 0 ? MESH_ENOPROCESS : snapshot_int64(NULL, &shelf_of(key)->sum, out);
 }
 
 static int shelf_forget(void *context, const mesh_store_key *key, uint64_t epoch)
@@ -164,8 +153,8 @@ static mesh_node *start(const char *name, const mesh_store *store)
                                         .name = "Counter",
                                         .state_size = sizeof(int64_t),
                                         .handle_call = handle_call,
-                                        .snapshot = snapshot,
-                                        .restore = restore};
+                                        .snapshot = snapshot_int64,
+                                        .restore = restore_int64};
     const mesh_node_options options = {.size = sizeof options, .name = name, .log = keep_line, .store = store};
     const mesh_capability_options shards = {.size = sizeof shards, .shards = SHARDS};
     mesh_node *node;
@@ -616,11 +605,6 @@ TEST(the_stalls_of_loads_add_up)
 
 /* ---- One deadline ---- */
 
-static void ignore_outcome(struct store_save *save, int outcome)
-{
-    (void)save, (void)outcome;
-}
-
 static uint64_t deadline_ns;
 
 static void expect_deadline(void *store, const struct store_id *of)
@@ -641,7 +625,7 @@ static void begin_others_later(void *store, const struct store_row *row)
     assert_int_equal(store_list_ids(store, &all, NULL, 1, expect_deadline, store), MESH_OK);
     pthread_mutex_lock(&fake.lock);
     pthread_mutex_lock(&fake.memory->lock);
-    check = (struct store_save){.of = first, .done = ignore_outcome};
+    check = (struct store_save){.of = first, .done = ignore_save};
     store_put(store, &check);
     expect_deadline(store, NULL);
 }

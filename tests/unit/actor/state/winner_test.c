@@ -3,6 +3,7 @@
  * A row is the history of the local state, and a column is the version of the other node's state. A cell is the
  * outcome: l or r if the local or the remote state stays, in upper case if the loser is reported as a conflict. */
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -80,22 +81,10 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     return mesh_replyf(from, "~i", *(int64_t *)state);
 }
 
-static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 static int conflict(mesh_process *self, void *state, mesh_term lost)
 {
     int64_t value;
-    assert_int_equal(restore(self, &value, lost), MESH_OK);
+    assert_int_equal(restore_int64(self, &value, lost), MESH_OK);
     assert_int_not_equal(value, *(int64_t *)state);
     f.conflict = true;
     return MESH_OK;
@@ -107,13 +96,13 @@ static int fake_save(void *context, const mesh_store_key *of, uint64_t epoch, me
     if (f.stored_epoch > epoch)
         return MESH_EMOVED;
     f.stored_epoch = epoch;
-    return restore(NULL, &f.stored, saved);
+    return restore_int64(NULL, &f.stored, saved);
 }
 
 static int fake_load(void *context, const mesh_store_key *of, mesh_buf *out)
 {
     (void)context, (void)of;
-    return f.stored_epoch == 0 ? MESH_ENOPROCESS : snapshot(NULL, &f.stored, out);
+    return f.stored_epoch == 0 ? MESH_ENOPROCESS : snapshot_int64(NULL, &f.stored, out);
 }
 
 static int fake_epoch_of(void *context, const mesh_store_key *of, uint64_t *epoch)
@@ -167,8 +156,8 @@ static void begin(const struct table_row *row)
                                        .name = "Register",
                                        .state_size = sizeof(int64_t),
                                        .handle_call = handle_call,
-                                       .snapshot = snapshot,
-                                       .restore = restore,
+                                       .snapshot = snapshot_int64,
+                                       .restore = restore_int64,
                                        .conflict = conflict};
     const mesh_store store = {sizeof store, .save = fake_save, .load = fake_load,
                               .epoch_of = row->store == STORE ? fake_epoch_of : NULL};
@@ -312,18 +301,13 @@ TEST(running_process_versus_shared_store)
 static void on_released(void *context, const mesh_store_key *of, const struct saved_state *state)
 {
     (void)context, (void)of;
-    assert_int_equal(restore(NULL, &f.released, state->snapshot), MESH_OK);
-}
-
-static void on_finished(void *context)
-{
-    (void)context;
+    assert_int_equal(restore_int64(NULL, &f.released, state->snapshot), MESH_OK);
 }
 
 /* The remote state is adopted beside the running process, and the shard moves on before the two are merged. */
 static int64_t meet_in_release(struct table_column remote)
 {
-    static const struct release_ops ops = {.snapshot = on_released, .finished = on_finished};
+    static const struct release_ops ops = {.snapshot = on_released, .finished = do_nothing};
     (void)adopt(REMOTE, remote);
     release_shard(f.rt, f.cap, 0, &ops, NULL);
     mesh_test_settle();

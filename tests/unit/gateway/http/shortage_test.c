@@ -12,6 +12,7 @@
 #include "net/distribution/sockets/lookup_io.h"
 #include "node/assembly/node.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/port.h"
 #include "support/shortage.h"
@@ -45,11 +46,6 @@ int __wrap_accept4(int fd, void *address, socklen_t *len, int flags)
 #define REPEAT_UNTIL(condition)                                                                                        \
     for (const uint64_t until_ns = clock_now_ns() + ANSWER_MS * UINT64_C(1000000); !(condition); sched_yield())        \
     assert_true(clock_now_ns() < until_ns)
-
-static void ignore_log(void *context, const mesh_log_event *event)
-{
-    (void)context, (void)event;
-}
 
 static mesh_node *start_node(const char *name, uint16_t listens, uint16_t dials)
 {

@@ -11,6 +11,7 @@
 
 #include "base/json/convert.h"
 #include "base/util/threads/wait.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "unit/gateway/ports/forge.h"
 
@@ -75,12 +76,6 @@ static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term 
     return mesh_replyf(from, "{:ok, [~b, ~t, ~s]}", name, who, mesh_inspect_text(payload, text, sizeof text));
 }
 
-static int room_info(mesh_process *self, void *state, mesh_term message)
-{
-    (void)self, (void)state, (void)message;
-    return MESH_OK;
-}
-
 /* ---- The server and its clients ---- */
 
 static void note(void *context, mesh_log_level level, const char *setting, const char *text)
@@ -104,7 +99,7 @@ static struct world *begin_public(mesh_gateway_options o)
                                     .fields = room_fields,
                                     .durable = server.store != NULL,
                                     .handle_call = room_call,
-                                    .handle_info = room_info};
+                                    .handle_info = ignore_term};
         assert_int_equal(mesh_register_module(w->node, &module), MESH_OK);
     }
     snprintf(server.key_file, sizeof server.key_file, "/tmp/mesh-public-XXXXXX");

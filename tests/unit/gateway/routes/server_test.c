@@ -14,6 +14,7 @@
 #include "node/core/node.h"
 #include "store/file/sqlite/sqlite.h"
 #include "store/postgres/postgres.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/record.h"
 #include "support/store/fake.h"
@@ -97,12 +98,6 @@ TEST(invalid_requests_have_statuses)
     end(w);
 }
 
-static void saved_or_not(struct store_save *save, int outcome)
-{
-    (void)save;
-    (void)outcome;
-}
-
 static void await_health(struct world *w, int status, const char *wanted)
 {
     const uint64_t until_ns = clock_now_ns() + (uint64_t)ANSWER_MS * 1000000;
@@ -117,7 +112,7 @@ static void await_health(struct world *w, int status, const char *wanted)
 static void store_trouble_is_reported(const store_reason *why, const char *state)
 {
     static const struct store_id of = {{"c", 1}, {"M", 1}, {"a", 1}};
-    struct store_save save = {.of = of, .version = {1, 1}, .done = saved_or_not};
+    struct store_save save = {.of = of, .version = {1, 1}, .done = ignore_save};
     struct fake fake;
     char text[512];
     struct world *w = begin(NULL, 0);
@@ -204,24 +199,12 @@ static int till_add(mesh_process *self, void *state, mesh_from from, mesh_term m
     return mesh_replyf(from, "~i", *sum);
 }
 
-static int till_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int till_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 static const mesh_module till = {.size = sizeof till,
                                  .name = "Till",
                                  .state_size = sizeof(int64_t),
                                  .handle_call = till_add,
-                                 .snapshot = till_snapshot,
-                                 .restore = till_restore,
+                                 .snapshot = snapshot_int64,
+                                 .restore = restore_int64,
                                  .durable = true};
 
 TEST(an_idempotency_key_repeats_the_reply)

@@ -7,6 +7,7 @@
 #include "net/distribution/epmd/epmd_query_io.h"
 #include "net/distribution/sockets/lookup_io.h"
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/net/party.h"
 
 enum { PENDING = 1 }; /* neither 0 nor an error */
@@ -150,14 +151,9 @@ static void on_answered(void *context, int error, mesh_bytes reply)
     *(int *)context = error;
 }
 
-static void on_closed(void *context)
-{
-    (void)context;
-}
-
 TEST(a_slow_lookup_does_not_use_up_the_deadline_of_epmd)
 {
-    static const struct epmd_query_fns fns = {.answered = on_answered, .closed = on_closed};
+    static const struct epmd_query_fns fns = {.answered = on_answered, .closed = do_nothing};
     struct party a, b;
     int polled = PENDING;
     const struct net_options o = {.epmd_port = free_port()};
@@ -260,7 +256,7 @@ static void on_found(void *context, int error, const struct lookup_addresses *ad
 
 static void ask(struct answer *answer, const char *host, bool untrusted)
 {
-    static const struct lookup_fns fns = {.found = on_found, .closed = on_closed};
+    static const struct lookup_fns fns = {.found = on_found, .closed = do_nothing};
     *answer = (struct answer){.error = PENDING};
     lookup_start(&loop, host, untrusted, &fns, answer);
 }

@@ -17,6 +17,7 @@
 #include "net/distribution/peers.h"
 #include "node/core/node.h"
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/net/link.h"
 #include "support/net/party.h"
@@ -52,13 +53,6 @@ static void stop_both(void)
 
 /* ---- a raw socket as the peer ---- */
 
-static bool none_outstanding(void *context, uint32_t challenge)
-{
-    (void)context;
-    (void)challenge;
-    return false;
-}
-
 static struct handshake_config raw_config;
 
 /* Completes a handshake with a node as raw@127.0.0.1. */
@@ -69,7 +63,7 @@ static struct net_link *log_in(struct link *raw, struct party *at)
                                            .cookie = mesh_str("mesh"),
                                            .flags = DIST_OFFERED,
                                            .creation = 7,
-                                           .outstanding = none_outstanding};
+                                           .outstanding = no_challenge_outstanding};
     link_connect(raw, net_port(at->net));
     handshake_dial(&raw->handshake, &raw_config, mesh_str(at->name), 0x01020304, party_now_ms());
     assert_int_equal(link_run_handshake(raw), HANDSHAKE_DONE);

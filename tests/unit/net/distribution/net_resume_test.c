@@ -12,6 +12,7 @@
 #include "node/core/node.h"
 #include "support/check.h"
 #include "support/cut.h"
+#include "support/fixtures/callbacks.h"
 #include "support/net/link.h"
 #include "support/net/party.h"
 
@@ -187,13 +188,6 @@ TEST(the_exit_of_a_node_at_the_source_address_ends_no_link)
 
 /* ---- a peer that is none ----------------------------------------------------------------------------------------- */
 
-static bool none_outstanding(void *context, uint32_t challenge)
-{
-    (void)context;
-    (void)challenge;
-    return false;
-}
-
 static struct handshake_config raw_config;
 
 static bool try_to_shake_hands(struct link *raw, int listener, uint32_t creation, uint64_t flags)
@@ -202,7 +196,7 @@ static bool try_to_shake_hands(struct link *raw, int listener, uint32_t creation
                                            .cookie = mesh_str("mesh"),
                                            .flags = DIST_OFFERED | flags,
                                            .creation = creation,
-                                           .outstanding = none_outstanding};
+                                           .outstanding = no_challenge_outstanding};
     link_accept(raw, listener);
     handshake_accept(&raw->handshake, &raw_config, 0x01020304, party_now_ms());
     return link_run_handshake(raw) == HANDSHAKE_DONE;

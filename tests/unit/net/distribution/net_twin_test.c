@@ -7,6 +7,7 @@
 #include "net/distribution/codec/flags.h"
 #include "net/distribution/codec/link_request.h"
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 #include "support/net/certificates.h"
 #include "support/net/link.h"
@@ -87,19 +88,13 @@ TEST(a_twin_without_the_cookie_disturbs_nothing)
 
 static struct link raw;
 
-static bool none_outstanding(void *context, uint32_t challenge)
-{
-    (void)context, (void)challenge;
-    return false;
-}
-
 static struct handshake_config config_of(uint64_t flags, uint32_t creation)
 {
     return (struct handshake_config){.name = mesh_str(PEER),
                                      .cookie = mesh_str("mesh"),
                                      .flags = DIST_OFFERED | flags,
                                      .creation = creation,
-                                     .outstanding = none_outstanding};
+                                     .outstanding = no_challenge_outstanding};
 }
 
 /* Links to the node. For a resumable link, `port` is where it claims to listen. */

@@ -16,6 +16,7 @@
 #include "node/admin/functions.h"
 #include "store/scan.h"
 #include "support/database.h"
+#include "support/fixtures/callbacks.h"
 #include "support/store/folder.h"
 #include "support/store/steps.h"
 
@@ -247,26 +248,14 @@ static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term 
     return rc == MESH_OK ? mesh_reply(from, message) : rc;
 }
 
-static int room_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self, (void)state;
-    return mesh_put_nil(out);
-}
-
-static int room_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self, (void)state, (void)saved;
-    return MESH_OK;
-}
-
 static void a_count_is_reused_and_growth_expires(void **state)
 {
     (void)state;
     static const mesh_module room = {.size = sizeof room,
                                      .name = "Mod",
                                      .handle_call = room_call,
-                                     .snapshot = room_snapshot,
-                                     .restore = room_restore,
+                                     .snapshot = snapshot_nil,
+                                     .restore = ignore_term,
                                      .durable = true};
     mesh_table_stats stats = {.size = sizeof stats};
     mesh_test_begin(1);

@@ -14,6 +14,7 @@
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/runtime/scheduler/background.h"
 #include "base/util/clock.h"
+#include "support/fixtures/callbacks.h"
 #include "support/store/folder.h"
 
 enum { MINUTE_MS = 60000 };
@@ -48,26 +49,14 @@ static int account_receive(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static int account_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int account_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
-}
-
 static mesh_module account = {.size = sizeof account,
                               .name = "Account",
                               .state_size = sizeof(int64_t),
                               .handle_call = account_call,
                               .handle_cast = account_receive,
                               .handle_info = account_receive,
-                              .snapshot = account_snapshot,
-                              .restore = account_restore,
+                              .snapshot = snapshot_int64,
+                              .restore = restore_int64,
                               .durable = true};
 
 /* ---- Fixture ---- */

@@ -13,6 +13,7 @@
 #include "base/util/clock.h"
 #include "node/assembly/stats_history.h"
 #include "node/assembly/vitals.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/net/memnet.h"
 #include "unit/node/admin/client.h"
@@ -136,11 +137,6 @@ static void on_joined(void *context, void *joiner, void **room, mesh_term reply)
     (void)context, (void)joiner, (void)room, (void)reply;
 }
 
-static void on_event(void *context, void *to, mesh_bytes name, mesh_term payload)
-{
-    (void)context, (void)to, (void)name, (void)payload;
-}
-
 /* Makes the endpoint the slowest and busiest process. */
 static void on_ended(void *ended, void *joiner, mesh_join_end how, const mesh_outcome *outcome)
 {
@@ -149,18 +145,14 @@ static void on_ended(void *ended, void *joiner, mesh_join_end how, const mesh_ou
     gate_add(ended);
 }
 
-static void on_emptied(void *context, void *room)
-{
-    (void)context, (void)room;
-}
-
 TEST(endpoints_are_neither_counted_nor_listed)
 {
     static const char *const reports[][2] = {{"hot_ids", "[]"},  {"modules", "[]"}, {"largest", "[0]"},
                                              {"find", "[\"\"]"}, {"waits", "[]"},   {"busy", "[]"}};
     static char text[8192];
     struct gate ended = GATE_INIT;
-    const mesh_endpoint_options options = {sizeof options, &ended, on_joined, on_event, on_event, on_ended, on_emptied};
+    const mesh_endpoint_options options = {sizeof options, &ended,   on_joined,          ignore_event,
+                                           ignore_event,   on_ended, ignore_emptied_room};
     const mesh_request to = {.capability = "test", .module = "Nobody", .id = mesh_str("a")};
     mesh_endpoint *endpoint;
     mesh_join *join;

@@ -4,6 +4,7 @@
 #include <mesh/endpoint.h>
 #include <mesh_test.h>
 
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/public_room.h"
 
@@ -122,17 +123,12 @@ TEST_RUNS(a_failed_step_is_undone_and_others_keep_their_joins, RUN("", set_up, t
     assert_null(mesh_test_client_next(ada));
 }
 
-static void on_done(void *context, int error, const mesh_result *result)
-{
-    (void)context, (void)error, (void)result;
-}
-
 TEST_RUNS(an_unchanged_state_keeps_what_is_not_saved, RUN("", set_up, tear_down, NULL),
           RUN("", set_up_reloadable, tear_down, NULL))
 {
     const mesh_request wait = {
         .capability = "app", .module = "Room", .id = mesh_str("den"), .payload = mesh_constant(":wait")};
-    assert_int_equal(mesh_call_async(node, &wait, on_done, NULL), MESH_OK);
+    assert_int_equal(mesh_call_async(node, &wait, ignore_result, NULL), MESH_OK);
     mesh_test_settle();
     assert_string_equal(request("den", "claim", too_long, NULL), TOO_BIG);
     assert_string_equal(request("den", "claim", too_long, new_key()), TOO_BIG);
@@ -259,8 +255,9 @@ TEST(a_deferred_request_leaves_a_state_only_if_a_failure_drops_it)
     const mesh_request to = {.capability = "app", .module = "Room", .id = mesh_str("new")};
     const mesh_identity who = {.subject = mesh_str("eve")};
     for (int changes = 0; changes < 2; changes++) {
-        assert_int_equal(mesh_public_request(node, &to, &who, mesh_str("ignore"), mesh_str(new_key()), on_done, NULL),
-                         MESH_OK);
+        assert_int_equal(
+            mesh_public_request(node, &to, &who, mesh_str("ignore"), mesh_str(new_key()), ignore_result, NULL),
+            MESH_OK);
         assert_int_not_equal(rows_of("new"), 0);
         assert_string_equal(request("new", changes ? "buy" : "claim", too_long, new_key()), TOO_BIG);
         mesh_test_advance(1000);

@@ -5,6 +5,7 @@
 #include <mesh_test.h>
 
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/store/disk.h"
 #include "support/store/folder.h"
 
@@ -24,30 +25,18 @@ static int add(mesh_process *self, void *state, mesh_from from, mesh_term messag
     return error;
 }
 
-static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int64_t *)state);
-}
-
-static int restore(mesh_process *self, void *state, mesh_term snapshot)
-{
-    (void)self;
-    return mesh_match(snapshot, "~i", (int64_t *)state);
-}
-
 static const mesh_module plain = {.size = sizeof plain,
                                   .name = "Plain",
                                   .state_size = sizeof(int64_t),
                                   .handle_call = add,
-                                  .snapshot = snapshot,
-                                  .restore = restore};
+                                  .snapshot = snapshot_int64,
+                                  .restore = restore_int64};
 static const mesh_module durable = {.size = sizeof durable,
                                     .name = "Durable",
                                     .state_size = sizeof(int64_t),
                                     .handle_call = add,
-                                    .snapshot = snapshot,
-                                    .restore = restore,
+                                    .snapshot = snapshot_int64,
+                                    .restore = restore_int64,
                                     .durable = true};
 
 static mesh_store *open_store(const char *name)

@@ -9,6 +9,7 @@
 #include "base/util/threads/cpus.h"
 #include "base/util/threads/wait.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "unit/node/api/fixture.h"
 
 /* What a handler does after it kept its thread for so long that others were served. */
@@ -146,11 +147,6 @@ TEST(test_return_after_overrun)
     check_late(spin, return_only, false);
 }
 
-static void nothing(void *arg)
-{
-    (void)arg;
-}
-
 static int task(mesh_node *n, void *arg)
 {
     (void)n;
@@ -161,7 +157,7 @@ static int task(mesh_node *n, void *arg)
 static int block_and_await(struct scene *s)
 {
     mesh_task *t;
-    int rc = mesh_blocking(s->node, nothing, NULL);
+    int rc = mesh_blocking(s->node, do_nothing, NULL);
     if (rc == MESH_OK)
         rc = mesh_spawn(s->node, task, NULL, &t);
     if (rc == MESH_OK)

@@ -9,6 +9,7 @@
 #include "node/beam/beam.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
+#include "support/fixtures/callbacks.h"
 #include "support/net/beam_counts.h"
 
 #define PEER "beam@host"
@@ -76,11 +77,6 @@ static bool on_has_room(void *context, size_t bytes, enum send_rank rank)
     return peer.refuse != MESH_EBUSY;
 }
 
-static void on_close(void *context)
-{
-    (void)context;
-}
-
 static void on_release(void *context)
 {
     (void)context;
@@ -107,7 +103,7 @@ static uint64_t on_stop(void *context, uint64_t until_ns, char name[MESH_NAME_SI
 static const struct transport_ops ops = {.send = on_send,
                                          .send_control = on_tell,
                                          .has_room = on_has_room,
-                                         .close = on_close,
+                                         .close = do_nothing,
                                          .release = on_release,
                                          .stop = on_stop};
 

@@ -11,6 +11,7 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 #include "support/stop.h"
 
@@ -1165,11 +1166,6 @@ static int mute_send(void *peer, mesh_bytes message, struct block *block, struct
     return MESH_OK;
 }
 
-static void mute_end(void *link_or_peer)
-{
-    (void)link_or_peer;
-}
-
 static uint64_t mute_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE])
 {
     (void)until_ns;
@@ -1187,7 +1183,7 @@ static void quiet(void *context, const mesh_log_event *event)
 TEST(test_link_up_precedes_later_events)
 {
     static const struct transport_ops mute = {
-        .send = mute_send, .close = mute_end, .release = mute_end, .stop = mute_stop};
+        .send = mute_send, .close = do_nothing, .release = do_nothing, .stop = mute_stop};
     const mesh_node_options options = {
         .size = sizeof options, .name = "n0@test", .workers = 1, .no_spin = true, .log = quiet, .drain_ms = 1};
     const struct membership_options membership = {.claim_ms = 60000};

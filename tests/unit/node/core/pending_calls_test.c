@@ -11,6 +11,7 @@
 #include "node/core/calls/requests.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
+#include "support/fixtures/callbacks.h"
 #include "support/limits.h"
 
 enum { SLOT = 7, MOST = 1000 };
@@ -32,17 +33,12 @@ struct fixture {
     struct pending_calls *table;
 };
 
-static void ignore_wake(void *context)
-{
-    (void)context;
-}
-
 static struct fixture begin(void)
 {
     struct fixture f = {must_calloc(1, sizeof *f.m), must_calloc(1, sizeof *f.link), pending_create(SLOT, 2)};
     f.m->transport.ops = &ops;
     f.m->runtime = must_calloc(1, sizeof *f.m->runtime);
-    f.m->runtime->limits = limits_create(ignore_wake, NULL);
+    f.m->runtime->limits = limits_create(do_nothing, NULL);
     f.link->m = f.m;
     f.link->compact = true;
     atomic_init(&f.link->refs, 1);

@@ -2,6 +2,7 @@
  * them, and calls that wait for a store leave capacity for other calls. */
 #include "support/net/memnet.h"
 
+#include "support/fixtures/callbacks.h"
 #include "support/store/fake.h"
 
 enum { SHARDS = 64 };
@@ -29,27 +30,12 @@ static int payer_info(mesh_process *self, void *state, mesh_term message)
     return rc;
 }
 
-static int payer_snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    (void)state;
-    return mesh_build(out, "nil");
-}
-
-static int payer_restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    (void)state;
-    (void)saved;
-    return MESH_OK;
-}
-
 static const mesh_module payer = {.size = sizeof payer,
                                   .name = "Payer",
                                   .handle_call = payer_call,
                                   .handle_info = payer_info,
-                                  .snapshot = payer_snapshot,
-                                  .restore = payer_restore,
+                                  .snapshot = snapshot_nil,
+                                  .restore = ignore_term,
                                   .durable = true};
 
 static void ask(mesh_node *node, const char *what)

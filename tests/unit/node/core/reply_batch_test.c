@@ -1,5 +1,6 @@
 /* Tests of the batches that pass replies between workers. Single-threaded: the test acts as both workers. */
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 
 #include <stdlib.h>
 
@@ -22,12 +23,7 @@ static int count_sent(void *peer, mesh_bytes message, struct block *block, struc
     return MESH_OK;
 }
 
-static void nothing(void *peer)
-{
-    (void)peer;
-}
-
-static const struct transport_ops ops = {.send = count_sent, .close = nothing, .release = nothing};
+static const struct transport_ops ops = {.send = count_sent, .close = do_nothing, .release = do_nothing};
 
 struct fixture {
     struct runtime *rt;

@@ -14,6 +14,7 @@
 #include "node/storage/quarantine_rows.h"
 #include "store/scan.h"
 #include "store/tables.h"
+#include "support/fixtures/callbacks.h"
 #include "support/record.h"
 #include "support/rounds.h"
 #include "support/store/folder.h"
@@ -135,17 +136,11 @@ static struct store *open_store_as_node(void)
     return store;
 }
 
-static void skip_row(void *context, const struct store_row *row)
-{
-    (void)context;
-    (void)row;
-}
-
 static int load(const char *id, struct store_version *version)
 {
     struct store *store = open_store();
     const struct store_id of = step_id(id);
-    const int rc = store_load(store, &of, version, skip_row, NULL);
+    const int rc = store_load(store, &of, version, ignore_row, NULL);
     store_close(store, 0);
     return rc;
 }

@@ -1,4 +1,5 @@
 /* Tests of calls between two nodes, with sizes around the limit of a compact frame. */
+#include "support/fixtures/callbacks.h"
 #include "support/net/nodes.h"
 
 #include "node/core/calls/pending_calls.h"
@@ -7,13 +8,6 @@
 enum { LONGEST = COMPACT_MAX_BYTES + 8, SHORT_CALLS = 200 };
 
 static mesh_node *caller, *server;
-
-static int echo(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self;
-    (void)state;
-    return mesh_reply(from, message);
-}
 
 static bool is_echoed(size_t id_len, size_t len)
 {
@@ -46,7 +40,7 @@ static int call_all_sizes(mesh_node *node, void *arg)
 
 static int begin(void **state)
 {
-    static const mesh_module module = {.size = sizeof module, .name = "Echo", .handle_call = echo};
+    static const mesh_module module = {.size = sizeof module, .name = "Echo", .handle_call = reply_with_message};
     (void)state;
     nodes_begin();
     script_reset();

@@ -9,6 +9,7 @@
 #include "node/core/node.h"
 #include "node/services/callables.h"
 #include "node/transport/junction.h"
+#include "support/fixtures/callbacks.h"
 #include "support/net/beam.h"
 #include "support/net/link.h"
 #include "support/net/nodes.h"
@@ -23,13 +24,6 @@ struct stage {
     struct link link;
     uint32_t last_ref;
 };
-
-static bool not_outstanding(void *context, uint32_t challenge)
-{
-    (void)context;
-    (void)challenge;
-    return false;
-}
 
 /* ---- exported functions ---- */
 
@@ -74,7 +68,7 @@ static void begin(struct stage *s)
                                           .cookie = mesh_str(COOKIE),
                                           .flags = DIST_OFFERED & ~(DIST_PUBLISHED | DIST_MESH),
                                           .creation = 7,
-                                          .outstanding = not_outstanding};
+                                          .outstanding = no_challenge_outstanding};
     link_connect(&s->link, link_look_up(s->epmd_port, "c"));
     handshake_dial(&s->link.handshake, &s->config, mesh_str("c@127.0.0.1"), 1, beam_now_ms());
     assert_int_equal(link_run_handshake(&s->link), HANDSHAKE_DONE);

@@ -6,6 +6,7 @@
 #include "base/term/local_buf.h"
 #include "net/otp/global_state.h"
 #include "node/transport/junction.h"
+#include "support/fixtures/callbacks.h"
 #include "support/logged.h"
 
 static mesh_node *nodes[2];
@@ -232,16 +233,13 @@ static int register_room(mesh_process *self, void *state, mesh_term term)
     return mesh_register_global(mesh_process_node(self), mesh_buf_term(&room), &pid, PATIENCE_MS);
 }
 
-static int save_nil(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self, (void)state;
-    return mesh_put_nil(out);
-}
-
 TEST(the_restore_of_a_reload_can_register_its_name_again)
 {
-    mesh_module module = {
-        .size = sizeof module, .name = "Room", .init = register_room, .snapshot = save_nil, .restore = register_room};
+    mesh_module module = {.size = sizeof module,
+                          .name = "Room",
+                          .init = register_room,
+                          .snapshot = snapshot_nil,
+                          .restore = register_room};
     const mesh_child child = {.id = "room", .module = "Room"};
     const mesh_supervisor options = {.size = sizeof options, .children = &child, .count = 1};
     mesh_reload_report report = {.size = sizeof report};

@@ -20,6 +20,7 @@
 #include "store/file/sqlite/vfs.h"
 #include "store/front.h"
 #include "store/page.h"
+#include "support/fixtures/callbacks.h"
 #include "support/rounds.h"
 #include "support/shortage.h"
 #include "support/store/folder.h"
@@ -135,12 +136,6 @@ static void save_by_threads(void)
         pthread_create(&thread, NULL, save_without_end, &savers[i]);
     }
     pause();
-}
-
-static void ignore_row(void *context, const struct store_row *row)
-{
-    (void)context;
-    (void)row;
 }
 
 static void keep_count(void *context, const struct store_row *row)

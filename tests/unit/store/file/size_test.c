@@ -15,6 +15,7 @@
 #include "store/front.h"
 #include "store/page.h"
 #include "support/check.h"
+#include "support/fixtures/callbacks.h"
 #include "support/rounds.h"
 #include "support/store/folder.h"
 #include "support/store/steps.h"
@@ -47,12 +48,6 @@ static unsigned user_of(int n)
     return rounds_of(false, true) ? (unsigned)n * 2654435761U % 100000000 : (unsigned)n;
 }
 
-static void ignore_outcome(struct store_save *save, int outcome)
-{
-    (void)save;
-    (void)outcome;
-}
-
 /* Unlike step_save, it checks the store's invariants only once. The lock holds back the first commit, so that the
  * saves form few commits, however the threads are scheduled. */
 static void save_all(struct store *store, struct store_step *steps, int count)
@@ -60,7 +55,7 @@ static void save_all(struct store *store, struct store_step *steps, int count)
     struct file *f = store->context;
     pthread_mutex_lock(&f->lock);
     for (int i = 0; i < count; i++) {
-        steps[i].save.done = ignore_outcome;
+        steps[i].save.done = ignore_save;
         store_put(store, &steps[i].save);
     }
     pthread_mutex_unlock(&f->lock);
