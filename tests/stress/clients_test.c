@@ -10,6 +10,7 @@
 #include <mesh.h>
 #include <mesh/endpoint.h>
 
+#include "support/fixtures/setup.h"
 #include "support/rounds.h"
 #include "support/workers.h"
 
@@ -141,15 +142,13 @@ static void *run_client(void *client)
 
 TEST(threads_share_an_endpoint)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = workers_or(3)};
     const mesh_module room = {
         .size = sizeof room, .name = "Room", .state_size = sizeof(int64_t), .handle_call = room_call};
     const mesh_endpoint_options callbacks = {sizeof callbacks, NULL,     on_joined, on_broadcast,
                                              on_message,       on_ended, on_emptied};
     pthread_t threads[THREADS];
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &room), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "rooms", NULL), MESH_OK);
+    node = new_node((mesh_node_options){.workers = workers_or(3)});
+    serve_module(node, &room, "rooms");
     assert_int_equal(mesh_endpoint_open(node, &callbacks, &endpoint), MESH_OK);
     for (struct client *c = clients; c < clients + THREADS; c++) {
         sem_t *all[] = {&c->deferred, &c->answered, &c->pushed, &c->ended};

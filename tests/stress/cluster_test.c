@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "base/util/threads/perturb.h"
+#include "support/fixtures/setup.h"
 #include "support/rounds.h"
 
 enum { SHARDS = 64, IDS = 30, CALLERS = 3, SERVERS = 3 };
@@ -137,7 +138,7 @@ static void join(struct world *w, int number)
             memnet_link(w->net, node, w->servers[i]);
     w->servers[number] = node;
     memnet_await_linked(node, count_nodes(w));
-    memnet_register(node, "test", SHARDS);
+    serve_shards(node, "test", SHARDS);
     w->has[number] = true;
 }
 
@@ -156,7 +157,7 @@ static void change(struct world *w)
     if (w->servers[number] == NULL) {
         join(w, number);
     } else if (!w->has[number]) {
-        memnet_register(w->servers[number], name, SHARDS);
+        serve_shards(w->servers[number], name, SHARDS);
         w->has[number] = true;
     } else if (count_having(w) > 1 && below(w, 2) == 0) {
         leave(w, number);
@@ -248,7 +249,7 @@ static int leave_a_held_shard(mesh_node *node)
     mesh_buf_fini(&message);
     gate_await(&parked.gate, 1);
     assert_int_equal(mesh_unregister_capabilities(node, &name, 1), MESH_OK);
-    memnet_register(node, name, SHARDS);
+    serve_shards(node, name, SHARDS);
     memnet_await_held(node, SHARDS);
     for (int i = 0; i < CALLERS; i++) {
         loads[i] = (struct load){.node = node};

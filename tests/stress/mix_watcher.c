@@ -2,6 +2,7 @@
  *
  * It outlives the processes that it watches. Only its own handlers, which never overlap, write its state. */
 #include "stress/mix.h"
+#include "support/fixtures/setup.h"
 
 #include <sched.h>
 
@@ -134,8 +135,7 @@ void mix_start_watcher(struct world *w)
     w->watcher = calloc(1, sizeof *w->watcher);
     assert_non_null(w->watcher);
     w->watcher->world = w;
-    assert_int_equal(mesh_register_module(w->node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(w->node, "watch", NULL), MESH_OK);
+    serve_module(w->node, &module, "watch");
 }
 
 void mix_watch(struct world *w, const mesh_pid *pid, bool link)

@@ -6,6 +6,7 @@
  * The manual lets a cast be overtaken after RECALL_WAIT_MS, and dropped after CAST_WAIT_MS. An overloaded machine
  * reaches these deadlines, so the test exempts a message of that age. If it has exempted more than one in a hundred,
  * it is reported as skipped. tests/simulated/property/order_test.c covers the deadlines in virtual time. */
+#include "support/fixtures/setup.h"
 #include "support/net/memnet.h"
 
 #include <sched.h>
@@ -131,7 +132,7 @@ static void change(struct memnet *net, mesh_node **nodes, int round)
     if (comes && which == RESTARTS)
         join(net, nodes, RESTARTS);
     if (comes) {
-        memnet_register(nodes[which], name, SHARDS);
+        serve_shards(nodes[which], name, SHARDS);
         memnet_await(nodes[which], holds_some, 0);
     } else if (which == RESTARTS) {
         assert_int_equal(mesh_node_stop(nodes[which]), MESH_OK);
@@ -156,7 +157,7 @@ TEST(order_holds_while_nodes_join_and_leave)
     perturb_seed(1);
     for (int i = 0; i < SENDERS; i++)
         join(net, nodes, i);
-    memnet_register(nodes[KEEPS], "test", SHARDS);
+    serve_shards(nodes[KEEPS], "test", SHARDS);
     memnet_await_held(nodes[KEEPS], SHARDS);
     for (int i = 0; i < SENDERS; i++) {
         memnet_await_nodes(nodes[i], "test", 1);

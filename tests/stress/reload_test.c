@@ -10,6 +10,7 @@
 #include "base/util/threads/wait.h"
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/rounds.h"
 #include "support/store/folder.h"
 #include "support/workers.h"
@@ -238,15 +239,12 @@ static void pause_before(uint64_t until_ns)
 
 static void reload_under_load(const mesh_store *store, uint32_t workers)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .workers = workers, .store = store, .reloadable = true, .log_level = MESH_LOG_ERROR};
     const uint64_t until_ns = clock_now_ns() + UINT64_C(1000000) * 4 * TIMEOUT_MS;
     mesh_reload_report report = {.size = sizeof report};
     mesh_task *tasks[CALLERS];
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(
-        mesh_register_capability(node, "c", &(mesh_capability_options){sizeof(mesh_capability_options), .shards = 16}),
-        MESH_OK);
+    node = new_node(
+        (mesh_node_options){.workers = workers, .store = store, .reloadable = true, .log_level = MESH_LOG_ERROR});
+    serve_shards(node, "c", 16);
     install(&narrow_module);
     is_over = false;
     for (int i = 0; i < IDS; i++) {

@@ -8,6 +8,7 @@
 
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/rounds.h"
 
 enum { WORKERS = 4, ROOMS = 64, PATIENCE_S = 60 };
@@ -66,10 +67,8 @@ TEST(no_tick_follows_a_cancel)
                                        .handle_info = room_info};
     mesh_node *node;
     assert_int_equal(sem_init(&finished, 0, 0), 0);
-    assert_int_equal(
-        mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .workers = WORKERS}, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "game", NULL), MESH_OK);
+    node = new_node((mesh_node_options){.workers = WORKERS});
+    serve_module(node, &module, "game");
     for (int i = 0; i < ROOMS; i++)
         assert_int_equal(mesh_cast(node, &(mesh_request){.capability = "game", .module = "Room", .id = {&i, sizeof i}}),
                          MESH_OK);

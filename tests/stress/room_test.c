@@ -3,6 +3,7 @@
  * Threads, tasks and handlers cast, with and without waiting for room, and with timeouts that expire while the cast is
  * being accepted. The receivers stall, stop and restart. The longer mailboxes are packed. Some handlers overrun. */
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -109,11 +110,10 @@ static void await_empty_mailbox(uint32_t receiver)
 
 TEST(accepted_casts_are_handled_once_and_in_order)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = WORKERS};
     pthread_t threads[SENDERS];
     uint32_t numbers[SENDERS];
     perturb_seed(1);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.workers = WORKERS});
     for (int i = 0; i < RECEIVERS; i++) {
         const mesh_module module = {.size = sizeof module,
                                     .name = modules[i],

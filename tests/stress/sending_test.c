@@ -7,6 +7,7 @@
 #include "actor/runtime/call/call_batch.h"
 #include "base/util/clock.h"
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 #include "support/workers.h"
 
 enum { WORKERS = 2, CALLERS = WORKERS * (CALL_BATCH_MAX + 6), CALLS = 40, LIFE = 97 };
@@ -61,7 +62,6 @@ static int call_both(mesh_node *node, void *arg)
 
 TEST(each_call_is_handled_once_by_its_process)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = workers_or(WORKERS)};
     const mesh_module counter = {.size = sizeof counter,
                                  .name = "Counter",
                                  .state_size = sizeof(struct counter),
@@ -69,10 +69,8 @@ TEST(each_call_is_handled_once_by_its_process)
                                  .handle_call = counter_call};
     const int64_t each = CALLERS * CALLS / 2;
     mesh_task *tasks[CALLERS];
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "a", NULL), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.workers = workers_or(WORKERS)});
+    serve_module(node, &counter, "a");
     assert_int_equal(mesh_register_capability(node, "b", NULL), MESH_OK);
     for (int i = 0; i < CALLERS; i++)
         assert_int_equal(mesh_spawn(node, call_both, NULL, &tasks[i]), MESH_OK);
@@ -139,14 +137,11 @@ static int wait_in_vain(mesh_node *node, void *arg)
 
 TEST(call_times_out_neither_early_nor_late)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = 1};
     const mesh_module module = {.size = sizeof module, .name = "Moody", .handle_call = moody_call};
-    mesh_node *node;
     mesh_task *busy[BUSY], *waiting;
     int wrong = -1;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "a", NULL), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.workers = 1});
+    serve_module(node, &module, "a");
     for (int i = 0; i < BUSY; i++)
         assert_int_equal(mesh_spawn(node, keep_busy, NULL, &busy[i]), MESH_OK);
     assert_int_equal(mesh_spawn(node, wait_in_vain, NULL, &waiting), MESH_OK);

@@ -8,6 +8,7 @@ mesh_test_library(test_support STATIC
     scripted.c
     shelf.c
     fixtures/callbacks.c
+    fixtures/setup.c
     harness/cases.c
     kit/fibers.c
     kit/throttle.c

@@ -7,6 +7,7 @@
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/workers.h"
 
 struct script script = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
@@ -242,19 +243,16 @@ mesh_node *agent_node(const mesh_node_options *options)
     mesh_node_options o = {0};
     if (options != NULL)
         o = *options;
-    o.size = sizeof o;
     if (o.log == NULL)
         o.log = ignore_log;
     if (o.workers == 0)
         o.workers = workers_or(2);
     if (o.drain_ms == 0)
         o.drain_ms = PATIENCE_MS;
-    mesh_node *node = NULL;
     mesh_module module = agent_module(false);
     script_reset();
-    assert_int_equal(mesh_node_start(&o, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    mesh_node *node = new_node(o);
+    serve_module(node, &module, "test");
     return node;
 }
 

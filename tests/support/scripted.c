@@ -7,6 +7,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 
 enum { SCRIPTED_NAME_SIZE = 64, SCRIPTED_UNKNOWN = -1 /* the action belongs to another group */ };
 
@@ -254,20 +255,17 @@ void scripted_end(void)
 mesh_node *scripted_node(mesh_node_options options)
 {
     const mesh_service_options api = {.size = sizeof api, .url = "http://api.test"};
-    mesh_node *node = NULL;
-    options.size = sizeof options;
     options.store = &scripted.store;
     options.max_state = SCRIPTED_MAX_STATE;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node(options);
     assert_int_equal(mesh_add_service(node, "api", &api, NULL), MESH_OK);
     return node;
 }
 
 void scripted_serve(mesh_node *node, const mesh_module *module)
 {
-    const mesh_capability_options options = {.size = sizeof options, .shards = 1};
     assert_int_equal(mesh_register_module(node, module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, module->name, &options), MESH_OK);
+    serve_shards(node, module->name, 1);
 }
 
 mesh_request scripted_at(const char *module, const char *id)

@@ -5,6 +5,7 @@
 
 #include "actor/state/stored/store_adapter.h"
 #include "base/util/threads/simulation.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 struct shelf shelf;
@@ -76,18 +77,15 @@ void shelf_start(bool shared, uint64_t max_table_cache, uint32_t workers)
     logged_clear();
     fake_init(&shelf.fake);
     shelf.store = store_adapter_of(fake_open(&shelf.fake, shared));
-    const mesh_node_options options = {.size = sizeof options,
-                                       .store = &shelf.store,
-                                       .log = logged_sink,
-                                       .workers = workers,
-                                       .no_spin = true,
-                                       .max_table_cache = max_table_cache};
-    const mesh_capability_options capability = {.size = sizeof capability, .shards = 4};
-    assert_int_equal(mesh_node_start(&options, &shelf.node), MESH_OK);
+    shelf.node = new_node((mesh_node_options){.store = &shelf.store,
+                                              .log = logged_sink,
+                                              .workers = workers,
+                                              .no_spin = true,
+                                              .max_table_cache = max_table_cache});
     assert_int_equal(mesh_register_module(shelf.node, &module), MESH_OK);
     module = (mesh_module){.size = sizeof module, .name = "Plain", .handle_call = shelf_on_call};
     assert_int_equal(mesh_register_module(shelf.node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(shelf.node, "c", &capability), MESH_OK);
+    serve_shards(shelf.node, "c", 4);
 }
 
 void shelf_stop(void)
@@ -124,9 +122,7 @@ void shelf_passivate(void)
 
 mesh_stats shelf_stats(void)
 {
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(shelf.node, NULL, NULL, &stats), MESH_OK);
-    return stats;
+    return stats_of(shelf.node);
 }
 
 void shelf_wait_ms(uint64_t ms)

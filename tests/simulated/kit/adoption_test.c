@@ -14,6 +14,7 @@
 #include "node/core/node.h"
 #include "simulated/property/slow_store.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/store/fake.h"
 
 enum { COUNTERS = 600, SETTLE_MS = 8000, COMMIT_NS = 2000000 };
@@ -51,16 +52,10 @@ static void start(struct member *m, const char *name, struct fake *database, uin
     m->fake.late = UINT32_MAX;
     m->fake.meanwhile = take_time;
     m->store = store_adapter_of(fake_open(&m->fake, true));
-    const mesh_node_options options = {.size = sizeof options,
-                                       .name = name,
-                                       .log_level = MESH_LOG_ERROR,
-                                       .store = &m->store,
-                                       .max_suspended = max_suspended};
-    const mesh_capability_options capability = {.size = sizeof capability, .shards = shards};
-    assert_int_equal(mesh_node_start(&options, &m->node), MESH_OK);
-    mesh_test_join(m->node);
+    m->node = new_joined_node((mesh_node_options){
+        .name = name, .log_level = MESH_LOG_ERROR, .store = &m->store, .max_suspended = max_suspended});
     assert_int_equal(mesh_register_module(m->node, &counter), MESH_OK);
-    assert_int_equal(mesh_register_capability(m->node, "c", &capability), MESH_OK);
+    serve_shards(m->node, "c", shards);
     mesh_test_advance(SETTLE_MS);
 }
 
@@ -143,7 +138,6 @@ static void hand_over_during(void (*meanwhile)(struct fake *f), bool drains)
 {
     const mesh_module stateless = {
         .size = sizeof stateless, .name = "Stateless", .state_size = sizeof(int), .handle_call = counter_call};
-    const mesh_capability_options few = {.size = sizeof few, .shards = 8};
     struct member *all[] = {&sender, &receiver, &third};
     struct fake database;
     mesh_test_begin(1);
@@ -154,7 +148,7 @@ static void hand_over_during(void (*meanwhile)(struct fake *f), bool drains)
     assert_int_equal(mesh_unregister_capabilities(third.node, (const char *[]){"c"}, 1), MESH_OK);
     for (int i = 0; i < 3; i++) {
         assert_int_equal(mesh_register_module(all[i]->node, &stateless), MESH_OK);
-        assert_int_equal(mesh_register_capability(all[i]->node, "free", &few), MESH_OK);
+        serve_shards(all[i]->node, "free", 8);
     }
     mesh_test_advance(SETTLE_MS);
     count_all(sender.node, "1");
@@ -200,12 +194,11 @@ TEST(only_the_moved_processes_wait_for_the_store)
 /* The sender would refuse to let the shards move, since its snapshots are not acknowledged. */
 static void move_on(struct fake *f)
 {
-    const mesh_capability_options capability = {.size = sizeof capability, .shards = 8};
     (void)f;
     mesh_test_advance(300);
     mesh_test_crash(sender.node);
     sender.node = NULL;
-    assert_int_equal(mesh_register_capability(third.node, "c", &capability), MESH_OK);
+    serve_shards(third.node, "c", 8);
     mesh_test_advance(1500 + CLUSTER_CLAIM_MS);
     call_all_later(third.node);
     mesh_test_advance(100);
@@ -248,15 +241,13 @@ static int slow_load(void *context, const mesh_store_key *key, mesh_buf *out)
 static void start_slow(struct slow_node *n, const char *name, const mesh_module *module)
 {
     const mesh_store store = {.size = sizeof store, .context = n, .save = slow_save, .load = slow_load};
-    const mesh_node_options options = {.size = sizeof options,
-                                       .name = name,
+    const mesh_node_options options = {.name = name,
                                        .log_level = MESH_LOG_ERROR,
                                        .store = &store,
                                        .drain_ms = DRAIN_MS,
                                        .max_suspended = 3}; /* so there is one strand */
     *n = (struct slow_node){0};
-    assert_int_equal(mesh_node_start(&options, &n->node), MESH_OK);
-    mesh_test_join(n->node);
+    n->node = new_joined_node(options);
     assert_int_equal(mesh_register_module(n->node, module), MESH_OK);
     mesh_test_advance(SETTLE_MS);
 }
@@ -264,15 +255,14 @@ static void start_slow(struct slow_node *n, const char *name, const mesh_module 
 /* Moves the counter "x", at 1, to a node that has `module` and has only begun to save it. */
 static void begin_slow_arrival(const mesh_module *module)
 {
-    const mesh_capability_options one = {.size = sizeof one, .shards = 1};
     mesh_test_begin(1);
     stored_count = 0;
     start_slow(&old_holder, "a@host", &counter);
     start_slow(&new_holder, "b@host", module);
-    assert_int_equal(mesh_register_capability(old_holder.node, "c", &one), MESH_OK);
+    serve_shards(old_holder.node, "c", 1);
     assert_string_equal(mesh_test_call(old_holder.node, "c", "Counter", "x", ":next"), "1");
     new_holder.save_ms = SLOW_SAVE_MS;
-    assert_int_equal(mesh_register_capability(new_holder.node, "c", &one), MESH_OK);
+    serve_shards(new_holder.node, "c", 1);
     assert_int_equal(mesh_unregister_capabilities(old_holder.node, (const char *[]){"c"}, 1), MESH_OK);
     mesh_test_advance(200);
     assert_true(arrivals_are_pending(&new_holder.node->state.arrivals));
@@ -334,14 +324,13 @@ static int count_slowly(mesh_process *self, void *state, mesh_term message)
 
 TEST(a_process_that_outlasts_the_handover_is_saved)
 {
-    const mesh_capability_options one = {.size = sizeof one, .shards = 1};
     const mesh_request request = {.module = "Counter", .capability = "c", .id = mesh_str("x")};
     mesh_module slow = counter;
     slow.handle_cast = count_slowly;
     mesh_test_begin(1);
     stored_count = 0;
     start_slow(&old_holder, "a@host", &slow);
-    assert_int_equal(mesh_register_capability(old_holder.node, "c", &one), MESH_OK);
+    serve_shards(old_holder.node, "c", 1);
     assert_string_equal(mesh_test_call(old_holder.node, "c", "Counter", "x", ":next"), "1");
     assert_int_equal(mesh_cast(old_holder.node, &request), MESH_OK);
     mesh_test_advance(1);

@@ -11,6 +11,7 @@
 #include "actor/durable/rows.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/relations.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 static const char *const rule_words[] = {[ALLOW] = "yes", [IGNORE] = "ignored", [REFUSE] = "refused"};
@@ -117,11 +118,8 @@ static mesh_node *start(mesh_store *store)
                               .handle_call = room_call,
                               .snapshot = room_snapshot,
                               .terminate = room_terminate};
-    const mesh_node_options options = {.size = sizeof options, .log = logged_sink, .store = store};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &room), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "c", NULL), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.log = logged_sink, .store = store});
+    serve_module(node, &room, "c");
     return node;
 }
 
@@ -157,14 +155,7 @@ static int begin(void **state)
     return 0;
 }
 
-static int end(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(begin, end)
+FIXTURE(begin, end_test_kit)
 
 TEST_WITH(the_manual_has_the_table, NULL, NULL)
 {

@@ -2,6 +2,7 @@
  * fencing token. */
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -134,15 +135,12 @@ static mesh_node *start(const char *name, int64_t skew_ms)
                                  .snapshot = snapshot_int64,
                                  .restore = restore,
                                  .awake = upgrade != 0};
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log = count_refusals, .store = store};
-    const mesh_capability_options shards = {.size = sizeof shards, .shards = SHARDS};
-    mesh_node *node;
     set_skew(NULL, skew_ms);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.name = name, .log = count_refusals, .store = store});
     set_skew(NULL, 0);
     mesh_test_join(node);
     assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "math", &shards), MESH_OK);
+    serve_shards(node, "math", SHARDS);
     mesh_test_advance(SETTLE_MS);
     return node;
 }
@@ -184,13 +182,6 @@ static void expect_all(mesh_node *node, const char *message, int64_t sum)
 static void passivate(mesh_node *node)
 {
     assert_int_equal(mesh_passivate(node, "math", 0, NULL), MESH_OK);
-}
-
-static uint64_t save_failures(mesh_node *node)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    return stats.save_failures;
 }
 
 /* ---- Snapshots ---- */
@@ -296,7 +287,7 @@ TEST(the_later_change_wins_whichever_clock_is_wrong)
         passivate(later);
         passivate(earlier);
         assert_int_equal(refusals, IDS);
-        assert_int_equal(save_failures(earlier), IDS);
+        assert_int_equal(stats_of(earlier).save_failures, IDS);
         heal();
         expect_all(a, "0", 7);
         mesh_test_end();
@@ -317,7 +308,7 @@ TEST(a_moved_state_that_loses_is_logged_and_counted)
     stop(a);
     expect_all(b, "0", 7);
     assert_int_equal(refusals, IDS);
-    assert_int_equal(save_failures(b), IDS);
+    assert_int_equal(stats_of(b).save_failures, IDS);
     mesh_test_end();
 }
 
@@ -421,9 +412,7 @@ TEST(a_side_without_a_majority_does_not_renew)
     mesh_test_cut(a, b);
     cut(a, c);
     read_tokens(a, before);
-    const mesh_node_options options = {.size = sizeof options, .name = "d@test", .log = count_refusals};
-    mesh_node *d;
-    assert_int_equal(mesh_node_start(&options, &d), MESH_OK);
+    mesh_node *d = new_node((mesh_node_options){.name = "d@test", .log = count_refusals});
     mesh_test_crash(b);
     mesh_test_crash(c);
     mesh_test_join(d);

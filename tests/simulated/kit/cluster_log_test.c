@@ -16,6 +16,7 @@
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/record.h"
 #include "support/store/fake.h"
@@ -27,20 +28,17 @@ static uint32_t majority_of;
 
 static mesh_node *start(const char *name, const mesh_store *store)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .store = store, .drain_ms = DRAIN_MS, .log = logged_sink};
     mesh_module agent = agent_module(true);
-    mesh_node *node;
     agent.durable = store != NULL;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node =
+        new_node((mesh_node_options){.name = name, .store = store, .drain_ms = DRAIN_MS, .log = logged_sink});
     assert_int_equal(mesh_register_module(node, &agent), MESH_OK);
     return node;
 }
 
 static void serve(mesh_node *node, uint32_t shards)
 {
-    const mesh_capability_options options = {.size = sizeof options, .shards = shards};
-    assert_int_equal(mesh_register_capability(node, "test", &options), MESH_OK);
+    serve_shards(node, "test", shards);
 }
 
 static mesh_node *join(const char *name, const mesh_store *store)
@@ -92,14 +90,7 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(set_up, tear_down)
+FIXTURE(set_up, end_test_kit)
 
 /* ---- Settings ---- */
 
@@ -357,7 +348,7 @@ static int tear_down_stores(void **state)
         store_close(store_of(&stores[i]), 0);
         fake_fini(&fakes[i]);
     }
-    return tear_down(state);
+    return end_test_kit(state);
 }
 
 TEST_WITH(a_wait_for_the_proof_of_a_store_is_logged, set_up_stores, tear_down_stores)

@@ -6,6 +6,7 @@
 
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
+#include "support/fixtures/setup.h"
 
 enum { NODES = 3, MOVED_MS = 6000 /* by then each node has its share of the shards */ };
 
@@ -14,11 +15,8 @@ static mesh_node *nodes[NODES];
 static mesh_node *start(int number)
 {
     char name[16];
-    mesh_node *node = NULL;
     snprintf(name, sizeof name, "%c@test", 'a' + number);
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    mesh_test_join(node);
+    mesh_node *node = new_joined_node((mesh_node_options){.name = name, .log_level = MESH_LOG_ERROR});
     diary_register(node);
     return node;
 }
@@ -228,11 +226,8 @@ TEST(peers_take_over_from_a_crashed_node)
 static mesh_node *start_client(int number)
 {
     char name[32];
-    mesh_node *node = NULL;
     snprintf(name, sizeof name, "client%d@test", number);
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    return node;
+    return new_node((mesh_node_options){.name = name, .log_level = MESH_LOG_ERROR});
 }
 
 static void assert_all_answer(mesh_node *node)

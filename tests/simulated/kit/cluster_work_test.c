@@ -1,5 +1,6 @@
 /* Tests that the work of a start, a join, a drain and a crash grows no faster than the number of capabilities. */
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 
 #include <stdio.h>
 
@@ -20,21 +21,16 @@ static uint64_t counted; /* by count_plans */
 static mesh_node *start(int number)
 {
     char name[16];
-    mesh_node *node = NULL;
     snprintf(name, sizeof name, "%c@test", 'a' + number);
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    mesh_test_join(node);
-    return node;
+    return new_joined_node((mesh_node_options){.name = name, .log_level = MESH_LOG_ERROR});
 }
 
 static void register_all(mesh_node *node, unsigned capabilities)
 {
-    const mesh_capability_options options = {.size = sizeof options, .shards = SHARDS};
     for (unsigned i = 0; i < capabilities; i++) {
         char name[16];
         snprintf(name, sizeof name, "c%u", i);
-        assert_int_equal(mesh_register_capability(node, name, &options), MESH_OK);
+        serve_shards(node, name, SHARDS);
     }
 }
 

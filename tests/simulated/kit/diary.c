@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "support/fixtures/setup.h"
 #include "support/scripted.h"
 
 enum { DIARY_BYTES = 65536 };
@@ -127,19 +128,16 @@ void diary_register(mesh_node *node)
     module.handle_call = echo;
     module.conflict = NULL;
     scripted.hook = on_callback;
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "diary", NULL), MESH_OK);
+    serve_module(node, &module, "diary");
 }
 
 mesh_node *diary_node(const mesh_node_options *options)
 {
     mesh_node_options o = {.size = sizeof o};
-    mesh_node *node = NULL;
     if (options != NULL)
         o = *options;
-    o.size = sizeof o;
     o.log_level = MESH_LOG_ERROR; /* a crash is a warning */
-    assert_int_equal(mesh_node_start(&o, &node), MESH_OK);
+    mesh_node *node = new_node(o);
     diary_register(node);
     return node;
 }

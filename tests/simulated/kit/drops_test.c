@@ -15,6 +15,7 @@
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/refuse.h"
 
@@ -61,12 +62,7 @@ static const mesh_module speaker = {.size = sizeof speaker,
 
 static mesh_node *start_node(const char *name)
 {
-    mesh_node *node;
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .store = mesh_test_store(), .log_level = MESH_LOG_ERROR};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    mesh_test_join(node);
-    return node;
+    return new_joined_node((mesh_node_options){.name = name, .store = mesh_test_store(), .log_level = MESH_LOG_ERROR});
 }
 
 static mesh_request request_to(const char *id)
@@ -79,10 +75,8 @@ static void begin(int listeners)
     mesh_test_begin(1);
     sender = start_node("a@test");
     receiver = start_node("b@test");
-    assert_int_equal(mesh_register_module(receiver, &listener), MESH_OK);
-    assert_int_equal(mesh_register_capability(receiver, "listeners", NULL), MESH_OK);
-    assert_int_equal(mesh_register_module(sender, &speaker), MESH_OK);
-    assert_int_equal(mesh_register_capability(sender, "speakers", NULL), MESH_OK);
+    serve_module(receiver, &listener, "listeners");
+    serve_module(sender, &speaker, "speakers");
     mesh_test_advance(LINKED_MS);
     for (int i = 0; i < listeners; i++) {
         char id[16];
@@ -94,20 +88,12 @@ static void begin(int listeners)
     mesh_test_settle();
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(NULL, tear_down)
+FIXTURE(NULL, end_test_kit)
 
 static uint64_t count_drops(mesh_node *node)
 {
-    mesh_stats stats = {.size = sizeof stats};
     struct membership_stats cluster;
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
+    const mesh_stats stats = stats_of(node);
     membership_read_stats(node->membership, &cluster);
     return stats.dropped + cluster.dropped + times_reached(node, "publish_queue");
 }

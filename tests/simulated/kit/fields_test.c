@@ -9,6 +9,7 @@
 #include <mesh_test.h>
 
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 enum { IDS = 12 };
@@ -169,33 +170,21 @@ static int begin(void **state)
     return 0;
 }
 
-static int end(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
+FIXTURE(begin, end_test_kit)
 
-FIXTURE(begin, end)
-
-#define PLAIN RUN("", begin, end, NULL)
-#define DURABLE RUN(" (durable)", begin, end, &durable)
+#define PLAIN RUN("", begin, end_test_kit, NULL)
+#define DURABLE RUN(" (durable)", begin, end_test_kit, &durable)
 
 static mesh_node *start(const char *name, const mesh_field *fields)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = name, .store = store, .log = logged_sink};
     mesh_module module = user;
-    mesh_node *node;
     module.fields = fields;
     module.durable = durable;
     module.restore = has_restore ? user_restore : NULL;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    mesh_test_join(node);
+    mesh_node *node = new_joined_node((mesh_node_options){.name = name, .store = store, .log = logged_sink});
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK); /* the same definition again */
-    assert_int_equal(mesh_register_capability(
-                         node, "c", &(mesh_capability_options){.size = sizeof(mesh_capability_options), .shards = 16}),
-                     MESH_OK);
+    serve_shards(node, "c", 16);
     mesh_test_advance(3000);
     return node;
 }

@@ -13,6 +13,7 @@
 #include "base/util/threads/wait.h"
 #include "net/remote/remote_state.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/record.h"
 #include "support/store/fake.h"
@@ -122,9 +123,7 @@ static void count_warnings(void *context, const mesh_log_event *event)
 /* with NULL: a client, without the capability. */
 static mesh_node *start(const char *name, const mesh_store *with, bool joins)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = name, .store = with, .log = count_warnings};
-    mesh_node *node = NULL;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.name = name, .store = with, .log = count_warnings});
     if (joins)
         mesh_test_join(node);
     if (with == NULL)
@@ -185,13 +184,6 @@ static const char *find(mesh_node *node, const mesh_query *query)
     return rc == MESH_OK ? text : mesh_error_name(rc);
 }
 
-static uint64_t running(mesh_node *node)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    return stats.processes;
-}
-
 /* ---- One node ---- */
 
 TEST(queries_select_by_value_and_start_nothing)
@@ -226,7 +218,7 @@ TEST(queries_select_by_value_and_start_nothing)
     assert_int_equal(page.match->value.len, seven.len);
     assert_memory_equal(page.match->value.data, seven.data, seven.len);
     mesh_found_release(&page);
-    assert_int_equal(running(node), 0);
+    assert_int_equal(stats_of(node).processes, 0);
 }
 
 TEST(large_matches_end_a_page_early)
@@ -510,7 +502,7 @@ TEST(activation_saves_the_tags_of_restore)
     assert_non_null(strstr(activate(node, "Device", "c"), "MESH_EINIT"));
     assert_non_null(strstr(activate(node, "Plain", "a"), "MESH_ENOTDURABLE"));
     assert_non_null(strstr(activate(node, "No", "a"), "MESH_ENOMODULE"));
-    assert_int_equal(running(node), 0);
+    assert_int_equal(stats_of(node).processes, 0);
     assert_int_equal(inits, 0);
 
     fake.away_until_ns = UINT64_MAX;

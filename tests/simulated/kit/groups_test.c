@@ -9,6 +9,7 @@
 
 #include "node/core/node.h"
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/rounds.h"
 
@@ -84,13 +85,10 @@ static int set_up(void **state)
     for (int i = 0; i < NODES; i++) {
         char name[16];
         snprintf(name, sizeof name, "%c@test", 'a' + i);
-        const mesh_node_options options = {.size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR};
-        assert_int_equal(mesh_node_start(&options, &nodes[i]), MESH_OK);
-        mesh_test_join(nodes[i]);
+        nodes[i] = new_joined_node((mesh_node_options){.name = name, .log_level = MESH_LOG_ERROR});
         line.send = nodes[i]->groups->transport.send;
         nodes[i]->groups->transport.send = count_crossings;
-        assert_int_equal(mesh_register_module(nodes[i], &listener), MESH_OK);
-        assert_int_equal(mesh_register_capability(nodes[i], "listeners", NULL), MESH_OK);
+        serve_module(nodes[i], &listener, "listeners");
     }
     mesh_test_advance(LINKED_MS);
     memset(heard, 0, sizeof heard);
@@ -98,14 +96,7 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(set_up, tear_down)
+FIXTURE(set_up, end_test_kit)
 
 static int heard_by_all(void)
 {
@@ -160,11 +151,9 @@ TEST(a_subscription_lasts_as_long_as_its_process)
     mesh_test_settle();
     assert_int_equal(heard_by_all(), 1);
     mesh_test_advance(60000); /* now it is */
-    mesh_stats stats = {.size = sizeof stats};
     uint64_t processes = 0;
     for (int i = 0; i < NODES; i++) {
-        assert_int_equal(mesh_stats_read(nodes[i], NULL, NULL, &stats), MESH_OK);
-        processes += stats.processes;
+        processes += stats_of(nodes[i]).processes;
     }
     assert_int_equal(processes, 0);
     ask(nodes[0], "x", "{:hear, \"t\"}");

@@ -18,6 +18,7 @@
 #include "node/core/node.h"
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 enum { DRAIN_MS = 5000, SLACK_MS = 500, HOUR_MS = 3600000, MAILBOX = 64 };
@@ -142,21 +143,14 @@ static void room_terminate(mesh_process *self, void *sum, mesh_term reason)
 
 static void serve(mesh_node *node, const char *capability)
 {
-    const mesh_capability_options options = {.size = sizeof options, .shards = 1};
-    assert_int_equal(mesh_register_capability(node, capability, &options), MESH_OK);
+    serve_shards(node, capability, 1);
     mesh_test_advance(DRAIN_MS);
 }
 
 static mesh_node *start(const char *name)
 {
-    const mesh_node_options options = {.size = sizeof options,
-                                       .name = name,
-                                       .store = run.store,
-                                       .max_mailbox = MAILBOX,
-                                       .reloadable = true,
-                                       .log = logged_sink};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){
+        .name = name, .store = run.store, .max_mailbox = MAILBOX, .reloadable = true, .log = logged_sink});
     assert_int_equal(mesh_register_module(node, &run.module), MESH_OK);
     mesh_test_join(node);
     serve(node, "rooms");
@@ -245,14 +239,7 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-#define WITH(of) RUN(" " #of, set_up, tear_down, &(enum kind){of})
+#define WITH(of) RUN(" " #of, set_up, end_test_kit, &(enum kind){of})
 #define ALL_KINDS WITH(MEMORY), WITH(STORED), WITH(DURABLE)
 
 /* ---- Moves, reloads and passivation ---- */

@@ -17,6 +17,7 @@
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/rounds.h"
 
 enum { CUT_MS = 5000, MOVED_MS = 6000, SLOW_MS = 2000, IDS = 30 };
@@ -66,18 +67,14 @@ static void note_log(void *context, const mesh_log_event *event)
 
 static mesh_node *join(const char *name, const mesh_module *module)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log = note_log, .store = store};
-    mesh_node *node = NULL;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    mesh_test_join(node);
+    mesh_node *node = new_joined_node((mesh_node_options){.name = name, .log = note_log, .store = store});
     assert_int_equal(mesh_register_module(node, module), MESH_OK);
     return node;
 }
 
 static void serve(mesh_node *node, uint32_t shards)
 {
-    const mesh_capability_options options = {.size = sizeof options, .shards = shards};
-    assert_int_equal(mesh_register_capability(node, "math", &options), MESH_OK);
+    serve_shards(node, "math", shards);
 }
 
 static mesh_node *start(const char *name, const mesh_module *module)
@@ -195,9 +192,7 @@ TEST(an_older_client_ends_no_active_process)
     mesh_test_begin(0);
     mesh_node *client = join("client@test", &module);
     mesh_test_advance(LONGER_MS);
-    mesh_node *server;
-    assert_int_equal(
-        mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .name = "a@test"}, &server), MESH_OK);
+    mesh_node *server = new_node((mesh_node_options){.name = "a@test"});
     assert_true(wires_join(world_wires(world_here(__func__)), server));
     mesh_test_cut(client, server);
     assert_int_equal(mesh_register_module(server, &module), MESH_OK);
@@ -354,8 +349,7 @@ static const mesh_module sink = {.size = sizeof sink, .name = "Sink", .handle_ca
 
 static void offer_sink(mesh_node *node)
 {
-    assert_int_equal(mesh_register_module(node, &sink), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "sink", NULL), MESH_OK);
+    serve_module(node, &sink, "sink");
 }
 
 static void cast(mesh_node *node, int id)

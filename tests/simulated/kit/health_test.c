@@ -10,6 +10,7 @@
 #include "actor/state/stored/store_adapter.h"
 #include "node/testkit/world.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/record.h"
 #include "support/store/fake.h"
 
@@ -42,16 +43,13 @@ static void join(struct member *m, const char *name, struct member *shares)
     m->fake.at = shares != NULL ? &shares->fake : NULL;
     m->front = fake_open(&m->fake, true);
     m->store = store_adapter_of(m->front);
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log = ignore_log, .store = &m->store};
-    assert_int_equal(mesh_node_start(&options, &m->node), MESH_OK);
-    mesh_test_join(m->node);
+    m->node = new_joined_node((mesh_node_options){.name = name, .log = ignore_log, .store = &m->store});
     assert_int_equal(mesh_register_module(m->node, &module), MESH_OK);
 }
 
 static void serve(struct member *m, uint32_t shards)
 {
-    const mesh_capability_options capability = {.size = sizeof capability, .shards = shards};
-    assert_int_equal(mesh_register_capability(m->node, "lab", &capability), MESH_OK);
+    serve_shards(m->node, "lab", shards);
     mesh_test_advance(SETTLE_MS);
 }
 

@@ -12,6 +12,7 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "node/core/wire/envelope.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/logged.h"
 #include "support/record.h"
@@ -83,8 +84,7 @@ static mesh_node *start(struct setup s)
 {
     if ((s.stored || s.durable) && store_users++ == 0)
         assert_int_equal(mesh_store_open(folder_path("states.db"), &store, NULL), MESH_OK);
-    const mesh_node_options options = {.size = sizeof options,
-                                       .name = s.name,
+    const mesh_node_options options = {.name = s.name,
                                        .log = logged_sink,
                                        .store = s.stored || s.durable ? store : NULL,
                                        .max_state = s.max_state,
@@ -97,13 +97,11 @@ static mesh_node *start(struct setup s)
                                 .snapshot = list_snapshot,
                                 .restore = list_restore,
                                 .durable = s.durable};
-    const mesh_capability_options capability = {.size = sizeof capability, .shards = 16};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node(options);
     if (s.name != NULL)
         mesh_test_join(node);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "c", &capability), MESH_OK);
+    serve_shards(node, "c", 16);
     if (s.name != NULL)
         mesh_test_advance(SETTLE_MS);
     return node;

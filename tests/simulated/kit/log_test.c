@@ -10,6 +10,7 @@
 #include "node/testkit/world.h"
 #include "store/system_rows.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/record.h"
 #include "support/store/folder.h"
@@ -19,12 +20,10 @@ static mesh_store *store;
 
 static void start(void)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .store = store, .drain_ms = 1000, .log = logged_sink, .log_level = MESH_LOG_DEBUG};
     const mesh_module agent = agent_module(true);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &agent), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    node = new_node(
+        (mesh_node_options){.store = store, .drain_ms = 1000, .log = logged_sink, .log_level = MESH_LOG_DEBUG});
+    serve_module(node, &agent, "test");
 }
 
 static int set_up(void **state)
@@ -303,11 +302,8 @@ TEST_WITH(the_end_of_a_test_with_a_cluster_logs_no_error, NULL, NULL)
     script_reset();
     mesh_test_begin(0);
     for (int i = 0; i < 2; i++) {
-        const mesh_node_options options = {.size = sizeof options, .name = i ? "b@test" : "a@test", .log = logged_sink};
-        assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-        mesh_test_join(node);
-        assert_int_equal(mesh_register_module(node, &agent), MESH_OK);
-        assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+        node = new_joined_node((mesh_node_options){.name = i ? "b@test" : "a@test", .log = logged_sink});
+        serve_module(node, &agent, "test");
     }
     mesh_test_advance(5000);
     for (char id[] = "a"; id[0] <= 'z'; id[0]++)

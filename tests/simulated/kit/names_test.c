@@ -9,6 +9,7 @@
 #include "actor/runtime/routing/absent.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 
 enum { NAMES = 4200 /* more than a node has classes */, MOVED_MS = 6000 };
@@ -17,11 +18,7 @@ static mesh_node *server, *client;
 
 static mesh_node *start(const char *name)
 {
-    mesh_node *node = NULL;
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    mesh_test_join(node);
-    return node;
+    return new_joined_node((mesh_node_options){.name = name, .log_level = MESH_LOG_ERROR});
 }
 
 static int set_up(void **state)
@@ -95,12 +92,11 @@ TEST(unknown_names_do_not_lock_out_a_remote_module)
 TEST(capabilities_that_have_gone_pass_on_their_statistics)
 {
     enum { PASSING = 100 };
-    const mesh_capability_options options = {.size = sizeof options, .shards = 1};
     char name[16];
     assert_int_equal(call(client, "diary", "Diary"), MESH_OK);
     for (int i = 0; i < PASSING; i++) {
         snprintf(name, sizeof name, "passing_%d", i);
-        assert_int_equal(mesh_register_capability(server, name, &options), MESH_OK);
+        serve_shards(server, name, 1);
         mesh_test_advance(1000);
         assert_int_equal(call(client, name, "Diary"), MESH_OK);
         assert_int_equal(calls_timed(client, name), 1);
@@ -117,11 +113,11 @@ TEST(capabilities_that_have_gone_pass_on_their_statistics)
         routed += client->membership->recalls.capabilities[i] != NULL;
     assert_int_equal(routed, 1);
 
-    assert_int_equal(mesh_register_capability(client, "passing_0", &options), MESH_OK);
+    serve_shards(client, "passing_0", 1);
     diary_register(client);
     mesh_test_advance(MOVED_MS);
     assert_int_equal(call(server, "passing_0", "Diary"), MESH_OK);
-    assert_int_equal(mesh_register_capability(server, "passing_1", &options), MESH_OK);
+    serve_shards(server, "passing_1", 1);
     mesh_test_advance(MOVED_MS);
     assert_int_equal(call(client, "passing_1", "Diary"), MESH_OK);
 }
@@ -135,13 +131,12 @@ static int call_passing(mesh_node *node, void *name)
 TEST(a_worker_releases_the_classes_that_it_has_called)
 {
     enum { PASSING = 100 };
-    const mesh_capability_options options = {.size = sizeof options, .shards = 1};
     char name[16];
     for (int i = 0; i < PASSING; i++) {
         mesh_task *task;
         int rc = -1;
         snprintf(name, sizeof name, "passing_%d", i);
-        assert_int_equal(mesh_register_capability(server, name, &options), MESH_OK);
+        serve_shards(server, name, 1);
         mesh_test_advance(1000);
         for (int k = 0; k < 2; k++) { /* the second call finds the class and its route in the caches */
             assert_int_equal(mesh_spawn(client, call_passing, name, &task), MESH_OK);
@@ -170,13 +165,12 @@ static uint32_t index_at_client(int module, int capability)
 TEST(remote_classes_beyond_the_limit_share_an_index)
 {
     enum { EACH = 64 };
-    const mesh_capability_options options = {.size = sizeof options, .shards = 1};
     char name[16];
     for (int i = 0; i < EACH; i++) {
         snprintf(name, sizeof name, "M%d", i);
         assert_int_equal(mesh_register_module(client, &(mesh_module){sizeof(mesh_module), .name = name}), MESH_OK);
         snprintf(name, sizeof name, "c%d", i);
-        assert_int_equal(mesh_register_capability(server, name, &options), MESH_OK);
+        serve_shards(server, name, 1);
     }
     mesh_test_advance(1000);
     for (int i = 0; i < EACH * EACH; i++)

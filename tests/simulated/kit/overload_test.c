@@ -11,6 +11,7 @@
 #include "base/util/threads/wait.h"
 #include "simulated/property/slow_store.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/kit/fibers.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
@@ -99,11 +100,7 @@ static int clerk_cast(mesh_process *self, void *state, mesh_term message)
 
 static mesh_node *start_node(const char *name, const mesh_store *store)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .store = store, .max_threads = 8, .log_level = MESH_LOG_ERROR};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    return node;
+    return new_node((mesh_node_options){.name = name, .store = store, .max_threads = 8, .log_level = MESH_LOG_ERROR});
 }
 
 /* Starts a node with the modules Memory and Durable. The calls go to `module`. */
@@ -324,8 +321,7 @@ static void begin_cold(void)
                                 .restore = restore_uint64};
     begin("Memory", "wait", 0);
     s.node = s.caller = start_node("cold@test", &store);
-    assert_int_equal(mesh_register_module(s.node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(s.node, "shop", NULL), MESH_OK);
+    serve_module(s.node, &module, "shop");
     s.to.module = module.name;
     s.to.id.len = 0;
 }
@@ -527,8 +523,7 @@ TEST_WITH(a_retrying_handler_lets_a_full_mailbox_drain, NULL, NULL)
                                 .handle_cast = narrow_cast};
     mesh_test_begin(0);
     assert_int_equal(mesh_node_start(NULL, &s.node), MESH_OK);
-    assert_int_equal(mesh_register_module(s.node, &narrow), MESH_OK);
-    assert_int_equal(mesh_register_capability(s.node, "shop", NULL), MESH_OK);
+    serve_module(s.node, &narrow, "shop");
     assert_string_equal(mesh_test_call(s.node, "shop", "Narrow", "caller", ":retry"), "0");
     assert_int_equal(mesh_node_stop(s.node), MESH_OK);
     mesh_test_end();

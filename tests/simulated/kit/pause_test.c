@@ -9,6 +9,7 @@
 
 #include "node/testkit/world.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/rounds.h"
 
 enum { NODES = 3, IDS = 12, SETTLE_MS = 6000, PAUSE_MS = 5000, BRIEF_PAUSE_MS = 1500 };
@@ -73,14 +74,11 @@ static const char *call(int node, int id, const char *message)
 static void begin(uint64_t seed, const char *message)
 {
     static const char *const names[NODES] = {"a@test", "b@test", "c@test"};
-    const mesh_capability_options few = {.size = sizeof few, .shards = 16};
     mesh_test_begin(seed);
     for (int i = 0; i < NODES; i++) {
-        const mesh_node_options options = {.size = sizeof options, .name = names[i], .log = ignore_log};
-        assert_int_equal(mesh_node_start(&options, &nodes[i]), MESH_OK);
-        mesh_test_join(nodes[i]);
+        nodes[i] = new_joined_node((mesh_node_options){.name = names[i], .log = ignore_log});
         assert_int_equal(mesh_register_module(nodes[i], &sum_module), MESH_OK);
-        assert_int_equal(mesh_register_capability(nodes[i], "math", &few), MESH_OK);
+        serve_shards(nodes[i], "math", 16);
     }
     mesh_test_advance(SETTLE_MS);
     for (int id = 0; id < IDS; id++) {

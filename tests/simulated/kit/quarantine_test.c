@@ -22,6 +22,7 @@
 #include "store/engine.h"
 #include "store/system_rows.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 #include "support/store/folder.h"
@@ -73,15 +74,11 @@ static void count_line(void *context, const mesh_log_event *event)
 
 static mesh_node *start(const char *name, const mesh_store *store, bool joins)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log = count_line, .store = store};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.name = name, .log = count_line, .store = store});
     if (joins)
         mesh_test_join(node);
     assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
-    assert_int_equal(mesh_register_capability(
-                         node, "c", &(mesh_capability_options){.size = sizeof(mesh_capability_options), .shards = 16}),
-                     MESH_OK);
+    serve_shards(node, "c", 16);
     return node;
 }
 
@@ -135,13 +132,6 @@ static const char *call(mesh_node *node, const char *id)
     return mesh_test_call(node, "c", "Counter", id, "nil");
 }
 
-static mesh_stats stats_of(mesh_node *node)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    return stats;
-}
-
 static uint64_t since_unclean_ms(mesh_node *node)
 {
     return quarantine_since_unclean_ms(&node->runtime);
@@ -160,14 +150,7 @@ static int begin(void **state)
     return 0;
 }
 
-static int end(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(begin, end)
+FIXTURE(begin, end_test_kit)
 
 /* ---- One node ---- */
 
@@ -308,8 +291,7 @@ TEST(the_option_sets_the_length_and_older_programs_get_the_default)
     for (size_t i = 0; i < 2; i++) {
         options.size = sizes[i];
         assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-        assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
-        assert_int_equal(mesh_register_capability(node, "c", NULL), MESH_OK);
+        serve_module(node, &counter, "c");
         blame(node, "bad", 0);
         assert_int_equal(status_at(node, "bad", 0).remaining_ms, i == 0 ? 7 : FIRST_MS);
     }
@@ -427,8 +409,7 @@ TEST(a_node_that_serves_again_notices_a_vanished_holder)
     mesh_test_advance(SETTLE_MS);
     mesh_test_crash(a);
     mesh_test_advance(SETTLE_MS);
-    const mesh_capability_options options = {.size = sizeof options, .shards = 16};
-    assert_int_equal(mesh_register_capability(b, "c", &options), MESH_OK);
+    serve_shards(b, "c", 16);
     assert_string_equal(call(b, "first"), "1");
     assert_in_range(unclean_at_start, 0, 2 * SETTLE_MS);
 }
@@ -444,8 +425,7 @@ TEST(a_node_that_serves_again_notices_a_vanished_peer_without_shards)
     mesh_test_crash(c);
     mesh_test_advance(SETTLE_MS);
     assert_false(is_unclean(b));
-    const mesh_capability_options options = {.size = sizeof options, .shards = 16};
-    assert_int_equal(mesh_register_capability(b, "c", &options), MESH_OK);
+    serve_shards(b, "c", 16);
     mesh_test_advance(SETTLE_MS);
     assert_true(is_unclean(b));
 }
@@ -465,7 +445,7 @@ static void open_store(bool database)
 
 static int end_with_store(void **state)
 {
-    end(state);
+    end_test_kit(state);
     store_close(store_of(&shelf), 0);
     fake_fini(&fake);
     return 0;
@@ -654,15 +634,13 @@ TEST_WITH(a_joining_node_learns_of_an_unclean_end, begin, end_with_store)
 TEST_WITH(a_peer_that_vanishes_before_its_hello_is_unclean, begin, end_with_store)
 {
     open_store(true);
-    const mesh_node_options options = {.size = sizeof options, .name = "b@host", .log = count_line, .store = &shelf};
     mesh_node *a = join("a@host", &shelf), *b;
-    assert_int_equal(mesh_node_start(&options, &b), MESH_OK);
+    b = new_node((mesh_node_options){.name = "b@host", .log = count_line, .store = &shelf});
     assert_true(wires_join(world_wires(world_here(__func__)), b));
     mesh_test_delay(a, b, 100);
     mesh_test_advance(10);
     mesh_test_crash(a);
-    assert_int_equal(mesh_register_module(b, &counter), MESH_OK);
-    assert_int_equal(mesh_register_capability(b, "c", NULL), MESH_OK);
+    serve_module(b, &counter, "c");
     assert_string_equal(call(b, "first"), "1");
     assert_in_range(unclean_at_start, 0, SETTLE_MS);
 }

@@ -6,6 +6,7 @@
 
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/store/folder.h"
 
@@ -84,13 +85,11 @@ static void start(bool durable, bool checks)
                               .handle_info = cell_info,
                               .durable = durable};
     assert_int_equal(mesh_store_open(folder_path("cells.db"), &store, NULL), MESH_OK);
-    const mesh_node_options options = {.size = sizeof options, .store = store, .log = logged_sink};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.store = store, .log = logged_sink});
     if (!checks) /* the kit has no option for it */
         node->runtime.options.check_read_only = false;
     assert_int_equal(mesh_register_module(node, &cell), MESH_OK);
-    const mesh_capability_options capability = {.size = sizeof capability, .shards = 1};
-    assert_int_equal(mesh_register_capability(node, "c", &capability), MESH_OK);
+    serve_shards(node, "c", 1);
 }
 
 /* Ends the process without a snapshot, so that the next one has only what is stored. */

@@ -13,6 +13,7 @@
 #include "actor/runtime/reload/versions.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/logged.h"
 
@@ -248,10 +249,8 @@ static mesh_module cell(int version)
 
 static mesh_node *start_node(const char *name, const mesh_module *module)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .store = store, .log = logged_sink, .reloadable = true};
-    mesh_node *started;
-    assert_int_equal(mesh_node_start(&options, &started), MESH_OK);
+    mesh_node *started =
+        new_node((mesh_node_options){.name = name, .store = store, .log = logged_sink, .reloadable = true});
     assert_int_equal(mesh_register_module(started, module), MESH_OK);
     assert_int_equal(mesh_register_module(started, &sink), MESH_OK);
     if (name != NULL)
@@ -283,17 +282,10 @@ static int begin_durable(void **state)
     return 0;
 }
 
-static int end(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
+FIXTURE(begin_plain, end_test_kit)
 
-FIXTURE(begin_plain, end)
-
-#define PLAIN RUN("", begin_plain, end, NULL)
-#define DURABLE RUN(" (durable)", begin_durable, end, NULL)
+#define PLAIN RUN("", begin_plain, end_test_kit, NULL)
+#define DURABLE RUN(" (durable)", begin_durable, end_test_kit, NULL)
 #define BOTH PLAIN, DURABLE
 
 static int replace(mesh_module module, mesh_reason *why)
@@ -942,9 +934,7 @@ static void assert_state_outlives(enum parting parting, bool reloadable)
     static const mesh_field fields[] = {MESH_FIELD(struct account, balance), MESH_FIELD(struct account, owner), {0}};
     mesh_module module = {
         .size = sizeof module, .name = "Cell", .fields = fields, .handle_call = account_call, .durable = is_durable};
-    const mesh_node_options options = {
-        .size = sizeof options, .store = mesh_test_store(), .log = logged_sink, .reloadable = reloadable};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.store = mesh_test_store(), .log = logged_sink, .reloadable = reloadable});
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     assert_int_equal(mesh_register_module(node, &sink), MESH_OK);
     assert_int_equal(mesh_register_capability(node, "c", NULL), MESH_OK);

@@ -8,6 +8,7 @@
 #include <mesh_test.h>
 
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 enum { ROOMS = 8, TICK_MS = 5000 };
@@ -114,14 +115,11 @@ static mesh_node *start(const char *name)
                         .conflict = script.adds_losers ? room_conflict : NULL,
                         .handle_call = room_call,
                         .handle_info = room_info};
-    const mesh_node_options options = {.size = sizeof options,
-                                       .name = name,
-                                       .log = logged_sink,
-                                       .store = script.is_durable ? mesh_test_store() : script.store,
-                                       .reloadable = script.is_reloadable};
     const mesh_module silent = {.size = sizeof silent, .name = "Silent", .handle_call = never_reply};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.name = name,
+                                                   .log = logged_sink,
+                                                   .store = script.is_durable ? mesh_test_store() : script.store,
+                                                   .reloadable = script.is_reloadable});
     assert_int_equal(mesh_register_module(node, &room), MESH_OK);
     assert_int_equal(mesh_register_module(node, &silent), MESH_OK);
     room.handle_cast = room_info; /* makes it another version */

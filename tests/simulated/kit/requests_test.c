@@ -5,6 +5,7 @@
 #include <mesh/describe.h>
 #include <mesh_test.h>
 
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 static mesh_node *node;
@@ -52,23 +53,15 @@ static int begin(void **state)
                                .init = purse_run,
                                .handle_call = purse_call,
                                .shape = &typed};
-    const mesh_node_options options = {.size = sizeof options, .log = logged_sink};
     (void)state;
     logged_clear();
     mesh_test_begin(0);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.log = logged_sink});
     assert_int_equal(mesh_register_module(node, &purse), MESH_OK);
     return mesh_register_capability(node, "c", NULL);
 }
 
-static int end(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(begin, end)
+FIXTURE(begin, end_test_kit)
 
 #define assert_call(id, script, reply)                                                                                 \
     assert_string_equal(mesh_test_call(node, "c", "Purse", id, "\"" script "\""), reply)

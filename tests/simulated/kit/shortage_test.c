@@ -16,6 +16,7 @@
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/record.h"
 #include "support/shortage.h"
@@ -119,20 +120,13 @@ static mesh_node *start(const char *name, bool joins)
         {.size = sizeof *modules, .name = "Idler", .handle_call = never_reply, .handle_cast = idler_wait},
         {.size = sizeof *modules, .name = "Saved", .fields = fields, .handle_cast = idler_wait},
     };
-    const mesh_node_options options = {.size = sizeof options,
-                                       .name = name,
-                                       .log = ignore_log,
-                                       .store = &lab.store,
-                                       .max_threads = 1,
-                                       .max_suspended = SUSPENDED};
-    const mesh_capability_options capability = {.size = sizeof capability, .shards = 4};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){
+        .name = name, .log = ignore_log, .store = &lab.store, .max_threads = 1, .max_suspended = SUSPENDED});
     if (joins)
         mesh_test_join(node);
     for (size_t i = 0; i < sizeof modules / sizeof *modules; i++)
         assert_int_equal(mesh_register_module(node, &modules[i]), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "lab", &capability), MESH_OK);
+    serve_shards(node, "lab", 4);
     return node;
 }
 

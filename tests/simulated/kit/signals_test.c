@@ -9,6 +9,7 @@
 #include "node/core/node.h"
 #include "node/testkit/world.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 enum { WAIT_MS = 50, SETTLE_MS = 6000 };
@@ -106,9 +107,7 @@ static mesh_store *store;
 
 static mesh_node *start_node(const char *name, bool is_clustered)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log = logged_sink, .store = store};
-    mesh_node *started;
-    assert_int_equal(mesh_node_start(&options, &started), MESH_OK);
+    mesh_node *started = new_node((mesh_node_options){.name = name, .log = logged_sink, .store = store});
     if (is_clustered)
         mesh_test_join(started);
     assert_int_equal(mesh_register_module(started, &tally), MESH_OK);
@@ -142,14 +141,7 @@ static int begin_durable(void **state)
     return begin(true);
 }
 
-static int end(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-#define PLAIN_AND_DURABLE RUN("", begin_plain, end, NULL), RUN("", begin_durable, end, NULL)
+#define PLAIN_AND_DURABLE RUN("", begin_plain, end_test_kit, NULL), RUN("", begin_durable, end_test_kit, NULL)
 
 static void cast(const char *capability, const char *id, const char *script)
 {

@@ -17,6 +17,7 @@
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 enum { DRAIN_MS = 5000, QUICK_MS = 500, ROOMS = 40, STEP_MS = 10, LEDGER = ROOMS };
@@ -144,8 +145,7 @@ struct room {
 
 static void serve(mesh_node *node)
 {
-    const mesh_capability_options options = {.size = sizeof options, .shards = 16};
-    assert_int_equal(mesh_register_capability(node, "rooms", &options), MESH_OK);
+    serve_shards(node, "rooms", 16);
     mesh_test_advance(DRAIN_MS);
 }
 
@@ -164,9 +164,7 @@ static void register_room(mesh_node *node)
 
 static mesh_node *start_caller(const char *name)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = name, .store = run.store, .log = logged_sink};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.name = name, .store = run.store, .log = logged_sink});
     register_room(node);
     if (run.traits & MEMBER)
         mesh_test_join(node);
@@ -241,14 +239,7 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-#define WITH(traits) RUN(" " #traits, set_up, tear_down, &(unsigned){traits})
+#define WITH(traits) RUN(" " #traits, set_up, end_test_kit, &(unsigned){traits})
 #define ALONE_AND_MEMBER(traits) WITH(ALONE | (traits)), WITH(MEMBER | (traits))
 
 /* ---- The last node ---- */
@@ -473,12 +464,9 @@ TEST_RUNS(undoing_a_drain_restores_no_removed_capability, WITH(MEMBER))
 /* The second node lacks the store, so it must leave the rooms alone once it has a module with a state. */
 TEST_RUNS(a_module_that_is_added_during_a_drain_needs_the_store, WITH(MEMBER))
 {
-    const mesh_node_options options = {.size = sizeof options, .name = "b@test", .log = logged_sink};
-    mesh_node *other;
     assert_int_equal(stop_within(run.node, QUICK_MS), 0);
     mesh_node *first = start("a@test");
-    assert_int_equal(mesh_node_start(&options, &other), MESH_OK);
-    mesh_test_join(other);
+    mesh_node *other = new_joined_node((mesh_node_options){.name = "b@test", .log = logged_sink});
     serve(other);
     assert_int_equal(mesh_drain(other, DRAIN_MS), MESH_OK);
     register_room(other);

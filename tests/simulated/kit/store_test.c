@@ -5,6 +5,7 @@
 #include <mesh_test.h>
 
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/store/folder.h"
 
 static int handled;
@@ -47,14 +48,10 @@ static const mesh_module counter = {.size = sizeof counter,
 
 static mesh_node *start(const char *name, const mesh_store *store, const char *capability, bool joins)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .store = store, .log_level = MESH_LOG_ERROR};
-    mesh_node *node = NULL;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.name = name, .store = store, .log_level = MESH_LOG_ERROR});
     if (joins)
         mesh_test_join(node);
-    assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, capability, NULL), MESH_OK);
+    serve_module(node, &counter, capability);
     mesh_test_advance(joins ? 5000 : 0);
     return node;
 }
@@ -149,12 +146,7 @@ enum { IDS = 12 };
 
 static mesh_node *join(const char *name, const mesh_store *store)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .store = store, .log_level = MESH_LOG_ERROR};
-    mesh_node *node = NULL;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    mesh_test_join(node);
-    return node;
+    return new_joined_node((mesh_node_options){.name = name, .store = store, .log_level = MESH_LOG_ERROR});
 }
 
 /* The module comes last, so that it changes what the node has announced. */
@@ -165,8 +157,7 @@ static mesh_node *serve(mesh_node *node, bool saves)
     module.idle_timeout_ms = 10000;
     module.snapshot = saves ? snapshot_int64 : NULL;
     module.restore = saves ? restore_int64 : NULL;
-    const mesh_capability_options options = {.size = sizeof options, .shards = 16};
-    assert_int_equal(mesh_register_capability(node, "one", &options), MESH_OK);
+    serve_shards(node, "one", 16);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     mesh_test_advance(5000);
     return node;

@@ -4,6 +4,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 enum { WAIT_MS = 100, SETTLE_MS = 6000 };
@@ -50,25 +51,17 @@ static int begin(void **state)
     const mesh_module mute = {.size = sizeof mute, .name = "Mute", .handle_call = mute_call};
     const mesh_module slow = {
         .size = sizeof slow, .name = "Slow", .init = slow_init, .handle_call = mute_call, .terminate = slow_terminate};
-    const mesh_node_options options = {.size = sizeof options, .log = logged_sink};
     (void)state;
     running = 0;
     logged_clear();
     mesh_test_begin(0);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.log = logged_sink});
     assert_int_equal(mesh_register_module(node, &mute), MESH_OK);
     assert_int_equal(mesh_register_module(node, &slow), MESH_OK);
     return mesh_register_capability(node, "c", NULL);
 }
 
-static int end(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(begin, end)
+FIXTURE(begin, end_test_kit)
 
 static int start_tree(mesh_term init_arg)
 {

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "node/testkit/world.h"
+#include "support/fixtures/setup.h"
 
 static mesh_node *node;
 
@@ -157,11 +158,8 @@ static int tell_time(mesh_process *self, void *state, mesh_from from, mesh_term 
 static mesh_node *start_clock_node(const char *name)
 {
     static const mesh_module module = {.size = sizeof module, .name = "Clock", .handle_call = tell_time};
-    mesh_node *started;
-    assert_int_equal(mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .name = name}, &started),
-                     MESH_OK);
-    assert_int_equal(mesh_register_module(started, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(started, "clocks", NULL), MESH_OK);
+    mesh_node *started = new_node((mesh_node_options){.name = name});
+    serve_module(started, &module, "clocks");
     return started;
 }
 

@@ -17,6 +17,7 @@
 #include "node/testkit/world.h"
 #include "simulated/property/slow_store.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/random.h"
 
 enum { NODES = 4, IDS = 6, SHARDS = 4, CALLS = 256 };
@@ -238,8 +239,7 @@ static void note_log(void *context, const mesh_log_event *event)
 
 static void offer(mesh_node *node)
 {
-    const mesh_capability_options options = {.size = sizeof options, .shards = SHARDS};
-    assert_int_equal(mesh_register_capability(node, game[0], &options), MESH_OK);
+    serve_shards(node, game[0], SHARDS);
 }
 
 /* Right, or wrong in either direction by up to seconds, hours or years. */
@@ -253,8 +253,6 @@ static int64_t random_skew_ms(void)
 static void start(uint32_t i)
 {
     static const char *const names[NODES] = {"a@test", "b@test", "c@test", "d@test"};
-    const mesh_node_options options = {
-        .size = sizeof options, .name = names[i], .drain_ms = PATIENCE_MS, .log = note_log, .store = run.kind.store};
     const mesh_module numbers = {.size = sizeof numbers,
                                  .name = "Numbers",
                                  .state_size = sizeof(struct set),
@@ -263,13 +261,12 @@ static void start(uint32_t i)
                                  .snapshot = snapshot,
                                  .restore = unite,
                                  .conflict = run.kind.unites ? conflict : NULL};
-    const mesh_capability_options one = {.size = sizeof one, .shards = 1};
     world_set_skew(world_here(__func__), NULL, run.kind.clocks ? random_skew_ms() : 0);
-    assert_int_equal(mesh_node_start(&options, &run.nodes[i]), MESH_OK);
-    mesh_test_join(run.nodes[i]);
+    run.nodes[i] = new_joined_node(
+        (mesh_node_options){.name = names[i], .drain_ms = PATIENCE_MS, .log = note_log, .store = run.kind.store});
     assert_int_equal(mesh_register_module(run.nodes[i], &sink), MESH_OK);
     assert_int_equal(mesh_register_module(run.nodes[i], &numbers), MESH_OK);
-    assert_int_equal(mesh_register_capability(run.nodes[i], names[i], &one), MESH_OK);
+    serve_shards(run.nodes[i], names[i], 1);
     mesh_test_advance(UINT64_C(3) * DELAY_MS); /* without discovery it would take what it has not heard of yet */
     offer(run.nodes[i]);
 }

@@ -16,6 +16,7 @@
 #include "node/core/node.h"
 #include "simulated/property/slow_store.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/random.h"
 
 enum { NODES = 4, IDS = 6, SHARDS = 4, ROUNDS = 200, BURST = 6 };
@@ -181,8 +182,7 @@ static void note_log(void *context, const mesh_log_event *event)
 
 static void offer_on(mesh_node *node)
 {
-    const mesh_capability_options options = {.size = sizeof options, .shards = SHARDS};
-    assert_int_equal(mesh_register_capability(node, game[0], &options), MESH_OK);
+    serve_shards(node, game[0], SHARDS);
 }
 
 static void offer(uint32_t i)
@@ -196,11 +196,6 @@ static void offer(uint32_t i)
 static void start(uint32_t i)
 {
     static const char *const names[NODES] = {"a@test", "b@test", "c@test", "d@test"};
-    const mesh_node_options options = {.size = sizeof options,
-                                       .name = names[i],
-                                       .drain_ms = PATIENCE_MS,
-                                       .log = note_log,
-                                       .store = run.has_store ? &store : NULL};
     const mesh_module receiver = {.size = sizeof receiver,
                                   .name = "Receiver",
                                   .state_size = sizeof(struct receiver_state),
@@ -210,13 +205,12 @@ static void start(uint32_t i)
                                   .handle_info = pay,
                                   .snapshot = run.has_store ? snapshot : NULL,
                                   .restore = run.has_store ? restore : NULL};
-    const mesh_capability_options one = {.size = sizeof one, .shards = 1};
     run.drains[i] = false;
-    assert_int_equal(mesh_node_start(&options, &run.nodes[i]), MESH_OK);
-    mesh_test_join(run.nodes[i]);
+    run.nodes[i] = new_joined_node((mesh_node_options){
+        .name = names[i], .drain_ms = PATIENCE_MS, .log = note_log, .store = run.has_store ? &store : NULL});
     assert_int_equal(mesh_register_module(run.nodes[i], &sink), MESH_OK);
     assert_int_equal(mesh_register_module(run.nodes[i], &receiver), MESH_OK);
-    assert_int_equal(mesh_register_capability(run.nodes[i], names[i], &one), MESH_OK);
+    serve_shards(run.nodes[i], names[i], 1);
     mesh_test_advance(UINT64_C(3) * DELAY_MS); /* without discovery it would claim shards before it knows its peers */
     offer(i);
 }

@@ -13,6 +13,7 @@
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/random.h"
 
 enum { NODES = 4, IDS = 12, SHARDS = 8, MOVES = 10, STALL_MS = WIRES_SILENCE_MS - 100, CALM_MS = 10000 };
@@ -63,19 +64,16 @@ static void start_node(void)
                                        .fields = fields,
                                        .handle_call = add,
                                        .handle_cast = ignore_term};
-    const mesh_capability_options shards = {.size = sizeof shards, .shards = SHARDS};
     char name[16];
     snprintf(name, sizeof name, "n%u@test", run.count);
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .name = name}, &node),
-                     MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.name = name});
     assert_true(wires_join(world_wires(world_here(__func__)), node));
     for (uint32_t i = 0; i < run.count; i++)
         disturb_link(run.nodes[i], node);
     run.nodes[run.count++] = node;
     mesh_test_advance(below(1000));
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "math", &shards), MESH_OK);
+    serve_shards(node, "math", SHARDS);
 }
 
 static void read_for(uint32_t ms)

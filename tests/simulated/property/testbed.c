@@ -11,6 +11,7 @@
 #include "node/testkit/world.h"
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/random.h"
 
 enum { LIVING = 3, FOUND_MS = 6000, LATE_ROUNDS = 4, SKEW_MS = 3600000 };
@@ -47,14 +48,12 @@ static void start(struct testbed *all)
     struct testbed_node *b = &all->members[all->started++];
     char name[32];
     snprintf(name, sizeof name, "n%d@test", all->started);
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .log = ignore_log, .max_table_cache = all->max_table_cache};
     fake_init(&b->fake);
     b->fake.at = &all->states;
     b->fake.away_until_ns = all->states.away_until_ns;
     b->fake.meanwhile = go_on_calling;
     b->store = fake_open(&b->fake, true);
-    assert_int_equal(mesh_node_start(&options, &b->node), MESH_OK);
+    b->node = new_node((mesh_node_options){.name = name, .log = ignore_log, .max_table_cache = all->max_table_cache});
     b->node->durable.store = b->store;
     b->node->runtime.options.check_read_only = !all->trusts_read_only;
     mesh_test_join(b->node);

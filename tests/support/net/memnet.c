@@ -8,6 +8,7 @@
 #include "node/assembly/node.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
+#include "support/fixtures/setup.h"
 #include "support/workers.h"
 
 enum { ENDS_MAX = 256 };
@@ -273,31 +274,19 @@ static void quiet(void *context, const mesh_log_event *event)
 mesh_node *memnet_node(struct memnet *net, int number, const char *capability, uint32_t shards)
 {
     char name[16];
-    mesh_node *node;
     snprintf(name, sizeof name, "n%d@test", number);
-    const mesh_node_options options = {.size = sizeof options,
-                                       .name = name,
-                                       .workers = workers_or(2),
-                                       .log = quiet,
-                                       .no_spin = true,
-                                       .drain_ms = memnet_drain_ms};
     const struct membership_options membership = {.quiet_ms = MEMNET_QUIET_MS, .suspect_ms = 60000, .claim_ms = 60000};
     const mesh_module module = agent_module(true);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){
+        .name = name, .workers = workers_or(2), .log = quiet, .no_spin = true, .drain_ms = memnet_drain_ms});
     struct memnet_node *n = &net->nodes[number];
     *n = (struct memnet_node){.net = net, .node = node};
     const struct transport transport = {&ops, n};
     assert_int_equal(node_join_cluster(node, &membership, &transport), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     if (capability != NULL)
-        memnet_register(node, capability, shards);
+        serve_shards(node, capability, shards);
     return node;
-}
-
-void memnet_register(mesh_node *node, const char *capability, uint32_t shards)
-{
-    const mesh_capability_options placed = {.size = sizeof placed, .shards = shards};
-    assert_int_equal(mesh_register_capability(node, capability, &placed), MESH_OK);
 }
 
 static struct memnet_node *find(struct memnet *net, mesh_node *node)

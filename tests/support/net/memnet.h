@@ -22,9 +22,6 @@ void memnet_destroy(struct memnet *net);
  * capability of so many shards. It has no link yet. */
 mesh_node *memnet_node(struct memnet *net, int number, const char *capability, uint32_t shards);
 
-/* Gives a node a capability. */
-void memnet_register(mesh_node *node, const char *capability, uint32_t shards);
-
 /* Links two nodes; cuts the link between them, with what is on its way. */
 void memnet_link(struct memnet *net, mesh_node *a, mesh_node *b);
 void memnet_cut(struct memnet *net, mesh_node *a, mesh_node *b);

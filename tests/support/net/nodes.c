@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "support/fixtures/setup.h"
 #include "support/net/join.h"
 #include "support/port.h"
 #include "support/workers.h"
@@ -63,7 +64,6 @@ mesh_node *nodes_start(const char *name, const mesh_cluster_options *options, in
     const mesh_module module = agent_module(true);
     mesh_cluster_options o = {.size = sizeof o};
     mesh_reason reason;
-    mesh_node *node;
     if (options != NULL)
         o = *options;
     o.cookie = o.cookie != NULL ? o.cookie : COOKIE;
@@ -71,7 +71,7 @@ mesh_node *nodes_start(const char *name, const mesh_cluster_options *options, in
     o.listen = o.listen != NULL ? o.listen : "127.0.0.1";
     o.quiet_ms = 50;
     o.claim_ms = PATIENCE_MS; /* what is not handed over in time is taken without */
-    assert_int_equal(mesh_node_start(&n, &node), MESH_OK);
+    mesh_node *node = new_node(n);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     int error = join_without_daemon(node, &o, &reason);
     if (rc != NULL)

@@ -14,6 +14,7 @@
 #include "net/distribution/net_io.h"
 #include "node/core/node.h"
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 #include "support/workers.h"
 
 uint64_t party_now_ms(void)
@@ -179,7 +180,7 @@ int party_try(struct party *p, const char *name, const struct net_options *optio
     pthread_cond_init(&p->changed, &monotonic);
     pthread_condattr_destroy(&monotonic);
     snprintf(p->name, sizeof p->name, "%s", name);
-    assert_int_equal(mesh_node_start(&node_options, &p->node), MESH_OK);
+    p->node = new_node(node_options);
     o.name = p->name;
     if (o.cookie.len == 0)
         o.cookie = mesh_str("mesh");

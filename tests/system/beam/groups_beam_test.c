@@ -9,6 +9,7 @@
 
 #include "net/groups/groups.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/net/pair.h"
 
 #define C_NODE "c@127.0.0.1"
@@ -71,8 +72,7 @@ static int start(void **state)
 {
     static struct pair p;
     pair_start(&p, "va@127.0.0.1", C_NODE);
-    assert_int_equal(mesh_register_module(p.node, &member), MESH_OK);
-    assert_int_equal(mesh_register_capability(p.node, "test", NULL), MESH_OK);
+    serve_module(p.node, &member, "test");
     expect(&p, "net_adm:ping('" C_NODE "')", "pong");
     beam_module(&p.beam, "h", helpers, sizeof helpers / sizeof *helpers);
     *state = &p;

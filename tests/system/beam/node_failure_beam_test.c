@@ -18,6 +18,7 @@
 
 #include "net/remote/remote.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/net/beam.h"
 #include "support/net/nodes.h"
 #include "support/net/remote_count.h"
@@ -106,8 +107,7 @@ static int run_node(const char *port, const char *ticktime_s)
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     nodes_use_epmd((uint16_t)strtoul(port, NULL, 10));
     mesh_node *node = nodes_start(C_NODE, &options, NULL);
-    assert_int_equal(mesh_register_module(node, &parker), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    serve_module(node, &parker, "test");
     setvbuf(stdout, NULL, _IOLBF, 0);
     puts(BEAM_MARK "ready");
     while (fgets(line, sizeof line, stdin) != NULL)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "support/fixtures/setup.h"
 #include "support/net/pair.h"
 
 #define C_NODE "c@127.0.0.1"

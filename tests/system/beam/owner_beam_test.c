@@ -4,6 +4,7 @@
 
 #include "actor/runtime/crash/quarantine.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/net/beam.h"
 #include "support/net/nodes.h"
 
@@ -107,8 +108,7 @@ struct stage {
 static mesh_node *start_node(const char *name)
 {
     mesh_node *node = nodes_start(name, NULL, NULL);
-    assert_int_equal(mesh_register_module(node, &pricer), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "pricing", NULL), MESH_OK);
+    serve_module(node, &pricer, "pricing");
     return node;
 }
 

@@ -15,6 +15,7 @@
 #include <mesh.h>
 
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/net/beam.h"
 #include "support/workers.h"
 
@@ -322,10 +323,8 @@ static void round_of(const struct beam *beam, mesh_node *node)
 
 void trees_compare(const struct beam *beam)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = workers_or(2), .log = ignore_log};
-    mesh_node *node;
     beam_module(beam, "trees", forms, sizeof forms / sizeof *forms);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.workers = workers_or(2), .log = ignore_log});
     assert_int_equal(mesh_register_module(node, &worker_module), MESH_OK);
     seed = 20261218;
     for (int round = 0; round < ROUNDS; round++)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "support/fixtures/setup.h"
 #include "support/net/beam.h"
 #include "support/net/nodes.h"
 #include "support/rounds.h"
@@ -116,8 +117,7 @@ TEST(terms_round_trip_and_print_as_in_elixir)
     beam_start_elixir(&beam, names, 1, COOKIE, port);
     nodes_use_epmd(port);
     mesh_node *node = nodes_start(C_NODE, NULL, NULL);
-    assert_int_equal(mesh_register_module(node, &mirror), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    serve_module(node, &mirror, "test");
     beam_expect(&beam, "Node.ping(:\"" C_NODE "\")", ":pong");
     beam_expect(&beam, "Code.require_file(\"" MESH_TESTS "/system/beam/elixir/terms.exs\"); :ok", ":ok");
     beam_expect(&beam, "Terms.atoms({:mesh, :\"" C_NODE "\"}, :test)", "true");

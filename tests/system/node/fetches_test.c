@@ -5,6 +5,7 @@
 #include "base/util/bytes.h"
 #include "support/agent.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/net/web_server.h"
 #include "support/store/folder.h"
 #include "support/workers.h"
@@ -176,11 +177,6 @@ static void write_secret(const char *value)
 
 static void start_node(uint32_t drain_ms)
 {
-    const mesh_node_options options = {.size = sizeof options,
-                                       .workers = workers_or(4),
-                                       .store = world.store,
-                                       .drain_ms = drain_ms,
-                                       .log = ignore_log};
     const mesh_service_options service = {
         .size = sizeof service, .url = web_server_url(world.server), .bearer = "key", .max_transfers = MAX_TRANSFERS};
     const mesh_module module = {.size = sizeof module,
@@ -190,11 +186,11 @@ static void start_node(uint32_t drain_ms)
                                 .snapshot = snapshot_nil,
                                 .restore = restore,
                                 .durable = world.is_durable};
-    assert_int_equal(mesh_node_start(&options, &world.node), MESH_OK);
+    world.node = new_node(
+        (mesh_node_options){.workers = workers_or(4), .store = world.store, .drain_ms = drain_ms, .log = ignore_log});
     assert_int_equal(mesh_add_secret_file(world.node, "key", folder_path("key"), NULL), MESH_OK);
     assert_int_equal(mesh_add_service(world.node, "web", &service, NULL), MESH_OK);
-    assert_int_equal(mesh_register_module(world.node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(world.node, "test", NULL), MESH_OK);
+    serve_module(world.node, &module, "test");
 }
 
 static int set_up(void **state)
@@ -251,13 +247,6 @@ static void fetch_to_the_end(const struct reader *r)
     gate_await(&world.ended, ended + 1);
 }
 
-static uint64_t open_transfers(void)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(world.node, NULL, NULL, &stats), MESH_OK);
-    return stats.open_transfers;
-}
-
 static void assert_streamed(const struct reader *r, unsigned lines)
 {
     assert_int_equal(r->status, 200);
@@ -290,7 +279,7 @@ TEST(nothing_follows_a_cancellation)
         if (i % 3 != 0)
             tell(&world.readers[i], mesh_constant(":cancel"));
     gate_await(&world.ended, READERS);
-    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; open_transfers() > 0;)
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; stats_of(world.node).open_transfers > 0;)
         assert_true(keep_polling(until_ms));
     for (unsigned i = 0; i < READERS; i += 3)
         assert_int_equal(world.readers[i].lines, i + 1);
@@ -304,7 +293,7 @@ TEST(a_busy_process_pauses_only_its_own_stream)
     start(busy);
     gate_await(&world.flowing, 1);
     fetch_to_the_end(other);
-    const uint64_t open = open_transfers();
+    const uint64_t open = stats_of(world.node).open_transfers;
     gate_add(&world.released);
     gate_await(&world.ended, 2);
     assert_int_equal(open, 1);

@@ -20,6 +20,7 @@
 
 #include "actor/loader/plugin_set.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/logged.h"
 #include "support/record.h"
@@ -96,10 +97,9 @@ static int set_up(void **state)
     assert_non_null(mkdtemp(own));
     assert_int_equal(chdir(own), 0);
     assert_int_equal(mesh_store_open("store.db", &store, NULL), MESH_OK);
-    const mesh_node_options options = {
-        .size = sizeof options, .workers = workers_or(2), .store = store, .reloadable = true, .log = logged_sink};
     logged_clear();
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node =
+        new_node((mesh_node_options){.workers = workers_or(2), .store = store, .reloadable = true, .log = logged_sink});
     assert_int_equal(mesh_register_capability(node, "c", NULL), MESH_OK);
     return 0;
 }

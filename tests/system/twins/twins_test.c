@@ -9,6 +9,7 @@
 #include <mesh_test.h>
 
 #include "depot.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/store/folder.h"
 
@@ -37,11 +38,9 @@ static void add_capability(mesh_node *node, const char *name)
 
 static mesh_node *load(const char *name, const char *file, mesh_store *store)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .store = store, .reloadable = true, .log = logged_sink};
     mesh_reason why = {""};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node =
+        new_node((mesh_node_options){.name = name, .store = store, .reloadable = true, .log = logged_sink});
     if (mesh_load_modules(node, file, NULL, &why) != MESH_OK)
         fail_msg("%s: %s", file, why.text);
     return node;
@@ -68,14 +67,7 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(set_up, tear_down)
+FIXTURE(set_up, end_test_kit)
 
 /* ---- Equal answers ---- */
 

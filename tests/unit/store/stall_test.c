@@ -19,6 +19,7 @@
 #include "store/file/file.h"
 #include "store/front.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/store/disk.h"
 #include "support/store/fake.h"
@@ -88,19 +89,17 @@ static void start_on(const mesh_store *given, uint32_t drain_ms)
                           .handle_cast = add_to_int64,
                           .snapshot = snapshot_int64,
                           .restore = restore_int64};
-    const mesh_node_options options = {.size = sizeof options,
-                                       .workers = 2,
+    const mesh_node_options options = {.workers = 2,
                                        .log = keep_line,
                                        .store = given,
                                        .drain_ms = drain_ms,
                                        .max_suspended = max_suspended,
                                        .max_threads = max_threads};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node(options);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     module.name = "Durable";
     module.durable = true;
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "math", NULL), MESH_OK);
+    serve_module(node, &module, "math");
 }
 
 /* An abandoned store releases its files in the background. */
@@ -147,17 +146,10 @@ static mesh_store_stats health(void)
     return stats;
 }
 
-static mesh_stats counters(void)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    return stats;
-}
-
 /* A process that has just replied may not be idle yet. */
 static void passivate(void)
 {
-    AWAIT(mesh_passivate(node, "math", 0, NULL) == MESH_OK && counters().processes == 0);
+    AWAIT(mesh_passivate(node, "math", 0, NULL) == MESH_OK && stats_of(node).processes == 0);
 }
 
 static int set_up(void **state)
@@ -261,7 +253,7 @@ static void expect_stacks_during_starts_of(const char *module, bool as_due)
     if (as_due)
         fake_await(&f, &f.loads, IDS);
     else
-        AWAIT(counters().activations > IDS); /* so that no call is refused */
+        AWAIT(stats_of(node).activations > IDS); /* so that no call is refused */
     for (int i = 0; i < IDS && !as_due; i++) {
         snprintf(id, sizeof id, "%d", i);
         assert_int_equal(add(module, id, 0), 1);
@@ -281,12 +273,12 @@ TEST(snapshots_are_kept_through_a_stall)
     assert_int_equal(add("Plain", "y", 2), 2);
     disk.journal_hangs = true;
     passivate();
-    assert_int_equal(counters().unsaved_snapshots, 2);
+    assert_int_equal(stats_of(node).unsaved_snapshots, 2);
     assert_int_equal(add("Plain", "x", 10), 11);
     passivate();
     disk.journal_hangs = false;
-    AWAIT(counters().unsaved_snapshots == 0);
-    assert_int_equal(counters().save_failures, 0);
+    AWAIT(stats_of(node).unsaved_snapshots == 0);
+    assert_int_equal(stats_of(node).save_failures, 0);
     stop_cleanly();
     start(LONG_MS);
     assert_int_equal(add("Plain", "x", 0), 11);
@@ -346,7 +338,7 @@ static void start_without_standby(struct fake *f, mesh_store *database)
     start_on(database, LONG_MS);
     assert_int_equal(add("Plain", "x", 1), 1);
     passivate();
-    AWAIT(counters().unsaved_snapshots == 0 && admin_replies("show", "[" PROCESS "]", "{:ok, %{states: [1]}}"));
+    AWAIT(stats_of(node).unsaved_snapshots == 0 && admin_replies("show", "[" PROCESS "]", "{:ok, %{states: [1]}}"));
     fake_hold(f, true);
 }
 
@@ -378,7 +370,7 @@ TEST(forget_does_not_succeed_while_the_deletion_is_kept)
     start_without_standby(&f, &database);
     assert_true(admin_replies("forget", "[" PROCESS ", 60000]", UNCONFIRMED));
     fake_hold(&f, false);
-    AWAIT(counters().unsaved_snapshots == 0 && admin_replies("show", "[" PROCESS "]", "{:ok, %{states: []}}"));
+    AWAIT(stats_of(node).unsaved_snapshots == 0 && admin_replies("show", "[" PROCESS "]", "{:ok, %{states: []}}"));
     AWAIT(admin_replies("forget", "[" PROCESS ", 60000]", "{:ok, _}"));
     stop_with_standby(&f, &database);
 }
@@ -395,7 +387,7 @@ TEST(forget_of_an_unknown_module_outlasts_a_kept_snapshot)
     assert_int_equal(database.save(database.context, &key, 50, term_nil()), MESH_OK);
     assert_int_equal(unsaved_keep(&node->runtime, &key, &write, MESH_ESYSTEM, clock_now_ns()), MESH_OK);
     assert_true(admin_replies("forget", "[\"math\", \"Unknown\", \"x\", 60000]", "{:ok, _}"));
-    AWAIT(counters().unsaved_snapshots == 0);
+    AWAIT(stats_of(node).unsaved_snapshots == 0);
     assert_int_equal(database.epoch_of(database.context, &key, &(uint64_t){0}), MESH_ENOPROCESS);
     stop_with_standby(&f, &database);
 }
@@ -526,7 +518,7 @@ static void expect_the_end_of_hanging_loads(bool while_serving)
     AWAIT(logged("store reads are stalled"));
     if (while_serving) {
         assert_int_equal(mesh_node_begin_stop(node), MESH_OK);
-        AWAIT(counters().processes == 1);
+        AWAIT(stats_of(node).processes == 1);
     }
     assert_int_equal(stop(), IDS + 1);
     assert_true(logged("stopping with undelivered messages"));

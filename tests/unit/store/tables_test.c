@@ -15,6 +15,7 @@
 #include "store/front.h"
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/store/folder.h"
 #include "support/store/steps.h"
@@ -392,14 +393,12 @@ TEST(a_lost_page_costs_a_table_only_the_rows_on_it)
 /* Starts a node, for its log, on the store of make_table after a damaging statement. */
 static mesh_node *start_damaged(const char *statement, uint64_t sweep_bytes, mesh_store **opened)
 {
-    mesh_node *node = NULL;
     make_table();
     restore_table();
     edit_database(statement);
     database_sweep_bytes = sweep_bytes;
     assert_int_equal(mesh_store_open(folder_path("a.db"), opened, NULL), MESH_OK);
-    const mesh_node_options options = {.size = sizeof options, .store = *opened, .workers = 1, .log = logged_sink};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.store = *opened, .workers = 1, .log = logged_sink});
     store = store_of(*opened);
     return node;
 }

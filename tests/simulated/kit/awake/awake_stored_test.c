@@ -9,6 +9,7 @@
 
 #include "actor/state/stored/awake_beacon.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/store/folder.h"
 
 enum { LISTENERS = 20, SETTLE_MS = 8000 };
@@ -52,14 +53,9 @@ static int listener_info(mesh_process *self, void *state, mesh_term message)
 
 static mesh_node *start(const char *name)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR, .store = store};
-    const mesh_capability_options few_shards = {.size = sizeof few_shards, .shards = 16};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    mesh_test_join(node);
+    mesh_node *node = new_joined_node((mesh_node_options){.name = name, .log_level = MESH_LOG_ERROR, .store = store});
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "radio", &few_shards), MESH_OK);
+    serve_shards(node, "radio", 16);
     mesh_test_advance(SETTLE_MS);
     return node;
 }
@@ -224,13 +220,6 @@ TEST_RUNS(a_failed_start_by_a_call_does_not_cancel_the_restart, WITH(durable), W
     assert_int_equal(count_listeners(node), 1);
 }
 
-static uint64_t count_processes(mesh_node *node)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    return stats.processes;
-}
-
 TEST_RUNS(the_idle_time_counts_from_a_restart, WITH(durable), WITH(not_durable))
 {
     enum { IDLE_MS = 4 * SETTLE_MS };
@@ -242,9 +231,9 @@ TEST_RUNS(the_idle_time_counts_from_a_restart, WITH(durable), WITH(not_durable))
     mesh_test_crash(a); /* some have moved, and the others restart from the store */
     mesh_test_advance(IDLE_MS / 2);
     assert_int_equal(mesh_passivate(b, "radio", IDLE_MS, &passivated), MESH_OK);
-    assert_int_equal(count_processes(b), LISTENERS);
+    assert_int_equal(stats_of(b).processes, LISTENERS);
     mesh_test_advance(IDLE_MS);
-    assert_int_equal(count_processes(b), 0);
+    assert_int_equal(stats_of(b).processes, 0);
 }
 
 static void forget_at_the_end(mesh_process *self, void *state, mesh_term reason)
@@ -280,7 +269,7 @@ TEST_RUNS(a_stop_in_restore_ends_only_its_process, WITH(durable), WITH(not_durab
     else
         assert_int_equal(mesh_node_stop(a), MESH_OK);
     mesh_test_advance(SETTLE_MS);
-    assert_int_equal(count_processes(b), LISTENERS / 2);
+    assert_int_equal(stats_of(b).processes, LISTENERS / 2);
     assert_int_equal(count_listeners(b), LISTENERS / 2);
-    assert_int_equal(count_processes(b), LISTENERS / 2);
+    assert_int_equal(stats_of(b).processes, LISTENERS / 2);
 }

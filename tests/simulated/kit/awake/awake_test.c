@@ -1,6 +1,7 @@
 /* Tests of mesh_module.awake: timer-driven processes restart immediately on the node to which their shard moves. */
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -110,13 +111,8 @@ static int shelf_load(void *context, const mesh_store_key *key, mesh_buf *out)
 
 static mesh_node *start(const char *name, const mesh_module *module, const mesh_store *store)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR, .store = store};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    mesh_test_join(node);
-    assert_int_equal(mesh_register_module(node, module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "rooms", NULL), MESH_OK);
+    mesh_node *node = new_joined_node((mesh_node_options){.name = name, .log_level = MESH_LOG_ERROR, .store = store});
+    serve_module(node, module, "rooms");
     return node;
 }
 
@@ -206,7 +202,6 @@ TEST(other_processes_stay_passivated)
 
     const mesh_module awake = room_module(true, true);
     uint64_t count;
-    mesh_stats stats = {.size = sizeof stats};
     mesh_test_begin(1);
     a = start("a@test", &awake, NULL);
     mesh_test_advance(5000);
@@ -215,7 +210,7 @@ TEST(other_processes_stay_passivated)
     assert_int_equal(count, ROOMS);
     mesh_node *b = start("b@test", &awake, NULL);
     mesh_test_advance(10000);
-    assert_int_equal(mesh_stats_read(b, NULL, NULL, &stats), MESH_OK);
+    const mesh_stats stats = stats_of(b);
     assert_int_equal(stats.processes, 0);
     assert_true(stats.snapshots > 0);
     mesh_test_end();

@@ -13,6 +13,7 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 enum { IDS = 6, SETTLE_MS = 6000, TICK_MS = 1000 };
@@ -107,9 +108,8 @@ static void begin(bool has_store)
 /* Starts a node that serves nothing yet. */
 static mesh_node *join(const char *name, mesh_module module)
 {
-    mesh_node *node;
     options.name = name;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node(options);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     mesh_test_join(node);
     mesh_test_advance(100);
@@ -118,8 +118,7 @@ static mesh_node *join(const char *name, mesh_module module)
 
 static mesh_node *serve(mesh_node *node)
 {
-    const mesh_capability_options few_shards = {.size = sizeof few_shards, .shards = 4};
-    assert_int_equal(mesh_register_capability(node, "math", &few_shards), MESH_OK);
+    serve_shards(node, "math", 4);
     mesh_test_advance(SETTLE_MS);
     return node;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "subject.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 FIXTURE(NULL, subject_end)
@@ -167,9 +168,7 @@ TEST(a_cast_to_a_pid_that_has_stopped_fails_no_drain)
     mesh_result_release(&result);
     mesh_test_advance(SUBJECT_WAIT_MS - 1000);
     mesh_node *b = subject_node("b@test", false);
-    assert_int_equal(mesh_register_capability(
-                         b, "c", &(mesh_capability_options){.size = sizeof(mesh_capability_options), .shards = 1}),
-                     MESH_OK);
+    serve_shards(b, "c", 1);
     assert_int_equal(mesh_drain(a, SUBJECT_WAIT_MS), MESH_OK);
     assert_int_equal(subject_discards(a, "cast", "no_process"), 1);
 }

@@ -1,5 +1,6 @@
 /* After mesh_test_crash, a node starts no callback but terminate, and the others still distrust their copies. */
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 #include "support/scripted.h"
 
 static int runs[SCRIPTED_CALLBACKS];
@@ -34,12 +35,9 @@ TEST(the_end_of_the_test_only_terminates_a_killed_node)
 
 static mesh_node *join(const char *name, mesh_store *store)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = name, .store = store};
     mesh_module module = scripted_module("Counter");
-    mesh_node *node = NULL;
     module.durable = true;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    mesh_test_join(node);
+    mesh_node *node = new_joined_node((mesh_node_options){.name = name, .store = store});
     scripted_serve(node, &module);
     return node;
 }

@@ -8,6 +8,7 @@
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "subject.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 enum { MAILBOX = 8, CASTS = 200, SLOW_MS = 300, DRAIN_MS = 5000 };
@@ -44,12 +45,10 @@ static mesh_node *start(const char *name)
     static const mesh_field fields[] = {MESH_FIELD(struct tally, count), {0}};
     const mesh_module module = {.size = sizeof module, .name = "Tally", .fields = fields, .handle_cast = on_cast};
     mesh_node_options options = limits;
-    mesh_node *node;
-    options.size = sizeof options;
     options.name = name;
     options.store = subject.store;
     options.log = logged_sink;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node(options);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     mesh_test_join(node);
     return node;
@@ -57,8 +56,7 @@ static mesh_node *start(const char *name)
 
 static mesh_node *serve(mesh_node *node)
 {
-    const mesh_capability_options options = {.size = sizeof options, .shards = 1};
-    assert_int_equal(mesh_register_capability(node, "t", &options), MESH_OK);
+    serve_shards(node, "t", 1);
     return node;
 }
 

@@ -6,6 +6,7 @@
 
 #include "actor/runtime/process/ending.h"
 #include "subject.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 FIXTURE(NULL, subject_end)
@@ -197,7 +198,6 @@ TEST(an_interrupted_start_does_not_end_its_links_as_a_failure)
 TEST(an_interrupted_step_is_no_crash)
 {
     int error, queued;
-    mesh_stats stats = {.size = sizeof stats};
     subject_begin(MEMBER | DURABLE);
     mesh_node *a = subject_node("a@test", true), *b = subject_node("b@test", false);
     subject_serve(b, "gate");
@@ -211,8 +211,7 @@ TEST(an_interrupted_step_is_no_crash)
     assert_int_equal(queued, MESH_OK);
     assert_string_equal(subject.reason, ":shutdown");
     assert_logged("WARN handler interrupted; its step is discarded module=Subject capability=c *:MESH_ESTOPPING*");
-    assert_int_equal(mesh_stats_read(a, NULL, NULL, &stats), MESH_OK);
-    assert_int_equal(stats.crashes, 0);
+    assert_int_equal(stats_of(a).crashes, 0);
 }
 
 TEST(an_exit_signal_is_the_cause_of_the_step_that_it_interrupts)

@@ -7,6 +7,7 @@
 
 #include "base/term/local_buf.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 struct subject subject;
@@ -127,8 +128,7 @@ int subject_end(void **state)
 
 void subject_serve(mesh_node *node, const char *capability)
 {
-    const mesh_capability_options options = {.size = sizeof options, .shards = 1};
-    assert_int_equal(mesh_register_capability(node, capability, &options), MESH_OK);
+    serve_shards(node, capability, 1);
     mesh_test_advance(SUBJECT_SETTLE_MS);
 }
 
@@ -148,13 +148,8 @@ mesh_node *subject_node(const char *name, bool serves)
                                 .terminate = on_terminate,
                                 .handle_call = on_call,
                                 .handle_cast = on_cast};
-    const mesh_node_options options = {.size = sizeof options,
-                                       .name = name,
-                                       .store = subject.store,
-                                       .log = logged_sink,
-                                       .reloadable = (subject.traits & RELOADABLE) != 0};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){
+        .name = name, .store = subject.store, .log = logged_sink, .reloadable = (subject.traits & RELOADABLE) != 0});
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     assert_int_equal(mesh_register_module(node, &gate), MESH_OK);
     if (subject.traits & MEMBER)

@@ -1,5 +1,6 @@
 /* Each hazard of a module in C is reported once, and the correct code beside it is silent. */
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "till.h"
 
 /* ---- Members ---- */
@@ -253,10 +254,7 @@ TEST(a_state_that_a_move_discards_is_reported)
     logged_clear();
     mesh_test_begin(1);
     for (size_t i = 0; i < 2; i++) {
-        const mesh_node_options options = {
-            .size = sizeof options, .name = i == 0 ? "a@test" : "b@test", .log = logged_sink};
-        assert_int_equal(mesh_node_start(&options, &nodes[i]), MESH_OK);
-        mesh_test_join(nodes[i]);
+        nodes[i] = new_joined_node((mesh_node_options){.name = i == 0 ? "a@test" : "b@test", .log = logged_sink});
         scripted_serve(nodes[i], &module);
         (void)scripted_call(nodes[i], "Till", "a", "{:reply, {:add, 1}}");
     }

@@ -8,6 +8,7 @@
 #include <mesh_test.h>
 
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 struct account {
@@ -112,14 +113,11 @@ static mesh_log_level log_level = MESH_LOG_ERROR;
 
 static mesh_node *start(const char *name, const mesh_module *module, mesh_store *store, bool joins)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .store = store, .log = logged_sink, .log_level = log_level};
-    mesh_node *node = NULL;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node =
+        new_node((mesh_node_options){.name = name, .store = store, .log = logged_sink, .log_level = log_level});
     if (joins)
         mesh_test_join(node);
-    assert_int_equal(mesh_register_module(node, module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "app", NULL), MESH_OK);
+    serve_module(node, module, "app");
     return node;
 }
 

@@ -8,6 +8,7 @@
 #include <mesh_test.h>
 
 #include "net/distribution/outbox.h"
+#include "support/fixtures/setup.h"
 #include "support/kit/throttle.h"
 #include "support/limits.h"
 #include "support/logged.h"
@@ -121,24 +122,20 @@ static void ask_to_send(const char *module, uint32_t count)
 static mesh_node *start_node(const char *name, const char *capability)
 {
     static const mesh_field fields[] = {{0}};
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .log = logged_sink, .store = mesh_test_store()};
-    const mesh_capability_options few = {.size = sizeof few, .shards = 1};
     mesh_module module = {.size = sizeof module,
                           .name = "Plain",
                           .handle_call = on_call,
                           .handle_cast = on_message,
                           .handle_info = on_message,
                           .post_attempts = 2};
-    mesh_node *node;
-    OK(mesh_node_start(&options, &node));
-    mesh_test_join(node);
+    mesh_node *node =
+        new_joined_node((mesh_node_options){.name = name, .log = logged_sink, .store = mesh_test_store()});
     OK(mesh_register_module(node, &module));
     module.name = "Durable";
     module.durable = true;
     module.fields = fields;
     OK(mesh_register_module(node, &module));
-    OK(mesh_register_capability(node, capability, &few));
+    serve_shards(node, capability, 1);
     return node;
 }
 
@@ -182,13 +179,6 @@ static void expect_calls_and_signals_to_pass(void)
     mesh_test_advance(SETTLE_MS);
     assert_int_equal(answers, 2);
     assert_int_equal(run.exits, 1);
-}
-
-static uint64_t count_dropped(void)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    OK(mesh_stats_read(run.sender, NULL, NULL, &stats));
-    return stats.dropped;
 }
 
 static void expect_recovery(void)
@@ -271,7 +261,7 @@ TEST(the_output_of_a_huge_step_is_bounded_and_counted)
         expect_calls_and_signals_to_pass();
         assert_in_range(run.received * SMALL, (OUTBOX_ACCEPTED_FACTOR - 1) * LIMIT_BYTES,
                         OUTBOX_ACCEPTED_FACTOR * LIMIT_BYTES + SMALL);
-        assert_int_equal(count_dropped(), run.accepted - run.received);
+        assert_int_equal(stats_of(run.sender).dropped, run.accepted - run.received);
         assert_int_equal(times_reached(run.sender, "send_queue"), run.accepted - run.received);
         expect_recovery();
         mesh_test_end();

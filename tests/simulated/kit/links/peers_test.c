@@ -8,6 +8,7 @@
 #include "node/core/membership.h"
 #include "node/services/rights.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 #define PEER "peer@test"
@@ -60,9 +61,7 @@ static mesh_node *start(const char *name)
                                 .fields = fields,
                                 .handle_call = account_call,
                                 .handle_cast = account_cast};
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log = logged_sink};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.name = name, .log = logged_sink});
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     return node;
 }
@@ -108,12 +107,11 @@ static void peer_connect(bool may_serve_bank)
         .send = peer_receive, .close = do_nothing, .release = do_nothing, .stop = peer_stop};
     const mesh_cluster_options rules = {
         .tls_cert = "", .may_serve = &(const char *){"bank=bank"}, .may_serve_count = 1};
-    const mesh_capability_options bank = {.size = sizeof bank, .shards = 1};
     peer.node = start("a@test");
     assert_true(rights_create(&rules, &peer.node->rights, NULL));
     assert_int_equal(node_join_cluster(peer.node, &(struct membership_options){0}, &(struct transport){&ops, NULL}),
                      MESH_OK);
-    assert_int_equal(mesh_register_capability(peer.node, "bank", &bank), MESH_OK);
+    serve_shards(peer.node, "bank", 1);
     mesh_test_advance(SETTLED_MS);
     rights_peer_up(peer.node->rights, mesh_str(PEER), peer_is_named, &may_serve_bank);
     node_link_up(peer.node, mesh_str(PEER), 1, CLUSTER_C, &peer, &peer.link);
@@ -158,14 +156,7 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(set_up, tear_down)
+FIXTURE(set_up, end_test_kit)
 
 TEST(the_last_state_of_an_authorized_peer_is_adopted)
 {

@@ -9,15 +9,13 @@
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 
 enum { IDS = 32, SETTLE_MS = 15000, IDLE_MS = 30000 };
 
 static mesh_node *start(const char *name, bool serves)
 {
-    mesh_node *node = NULL;
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    mesh_test_join(node);
+    mesh_node *node = new_joined_node((mesh_node_options){.name = name, .log_level = MESH_LOG_ERROR});
     if (serves)
         diary_register(node);
     return node;

@@ -9,6 +9,7 @@
 
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/kit/throttle.h"
 #include "support/logged.h"
 
@@ -106,9 +107,7 @@ static void start(struct setup is)
                                 .restore = box_restore};
     run = (struct run){.is = is};
     for (uint32_t i = 0; i < is.servers + is.callers; i++) {
-        const mesh_node_options options = {.size = sizeof options, .name = names[i], .log = logged_sink};
-        assert_int_equal(mesh_node_start(&options, &run.nodes[i]), MESH_OK);
-        mesh_test_join(run.nodes[i]);
+        run.nodes[i] = new_joined_node((mesh_node_options){.name = names[i], .log = logged_sink});
         assert_int_equal(mesh_register_module(run.nodes[i], &module), MESH_OK);
         if (i < is.servers)
             serve(i, "c");
@@ -121,7 +120,7 @@ static void start(struct setup is)
     }
 }
 
-static struct cluster_stats stats_of(uint32_t node)
+static struct cluster_stats cluster_stats_of(uint32_t node)
 {
     struct cluster_stats stats;
     cluster_read_stats(run.nodes[node]->membership->cluster, &stats);
@@ -156,7 +155,7 @@ static void begin_drain(uint32_t node)
 static void expect_no_loss_until(uint32_t node, uint32_t held)
 {
     uint32_t handled = 0;
-    while (stats_of(node).held != held)
+    while (cluster_stats_of(node).held != held)
         load_once();
     mesh_test_advance(SETTLE_MS);
     for (uint32_t i = 0; i < run.is.ids; i++) {
@@ -183,14 +182,7 @@ static int begin(void **state)
     return 0;
 }
 
-static int end(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(begin, end)
+FIXTURE(begin, end_test_kit)
 
 /* ---- Tests ---- */
 
@@ -220,7 +212,7 @@ TEST(unregistering_waits_for_the_last_batch)
 {
     start((struct setup){.servers = 2, .shards = 64, .ids = 64, .bytes = 100000});
     assert_int_equal(mesh_unregister_capabilities(run.nodes[1], (const char *[]){"c"}, 1), MESH_OK);
-    assert_int_equal(stats_of(1).held, 0);
+    assert_int_equal(cluster_stats_of(1).held, 0);
     expect_no_loss_until(0, 64);
 }
 
@@ -261,7 +253,7 @@ TEST(empty_shards_take_no_round_trips_of_their_own)
     mesh_test_delay(run.nodes[1], run.nodes[0], DELAY_MS);
     assert_int_equal(mesh_drain(run.nodes[1], 1), MESH_ETIMEOUT);
     mesh_test_advance(UINT64_C(5) * DELAY_MS - 2); /* the table, the claim and the grants, but no further round trip */
-    assert_int_equal(stats_of(0).held, SHARDS);
+    assert_int_equal(cluster_stats_of(0).held, SHARDS);
 }
 
 /* Queues so many seconds of casts from the last node to an id, and returns before any has arrived. */
@@ -282,7 +274,7 @@ TEST(casts_in_a_backlog_follow_their_shard_in_order)
         while (run.rounds < 30000 / ROUND_MS)
             load_once();
         expect_no_loss_until(1, 1);
-        end(NULL);
+        end_test_kit(NULL);
         begin(NULL);
     }
 }

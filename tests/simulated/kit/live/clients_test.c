@@ -18,6 +18,7 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/record.h"
 #include "support/store/fake.h"
@@ -198,19 +199,15 @@ static const mesh_module saved = {ROOM, .name = "Saved", .durable = true};
 
 static mesh_node *start(const char *name, bool serves)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .log = ignore_log, .max_message = 2 << 20, .store = k.snapshots};
-    mesh_node *node;
-    OK(mesh_node_start(&options, &node));
-    mesh_test_join(node);
+    mesh_node *node = new_joined_node(
+        (mesh_node_options){.name = name, .log = ignore_log, .max_message = 2 << 20, .store = k.snapshots});
     if (!serves)
         return node;
     node->durable.store = k.store;
     if (k.node == NULL)
         OK(mesh_register_module(node, &saved));
     OK(mesh_register_module(node, &room));
-    OK(mesh_register_capability(node, "rooms",
-                                &(mesh_capability_options){.size = sizeof(mesh_capability_options), .shards = 4}));
+    serve_shards(node, "rooms", 4);
     return node;
 }
 
@@ -255,7 +252,7 @@ static const char *request(mesh_test_client *client, const char *module, const c
     return mesh_test_client_request(client, "rooms", module, "r", "name", order, key);
 }
 
-static mesh_stats stats_of(mesh_node *node, const char *module)
+static mesh_stats settled_stats(mesh_node *node, const char *module)
 {
     mesh_stats stats = {.size = sizeof stats};
     mesh_test_settle();
@@ -371,8 +368,8 @@ TEST(clients_join_hear_and_leave)
     HEARS(ada, "");
     HEARS(bob, "{\"said\", 1}");
     HEARS(bob, "{\"psst\", nil}");
-    assert_int_equal(stats_of(k.node, NULL).clients, 3);
-    assert_int_equal(stats_of(k.front, NULL).client_messages, 3);
+    assert_int_equal(settled_stats(k.node, NULL).clients, 3);
+    assert_int_equal(settled_stats(k.front, NULL).client_messages, 3);
     mesh_test_client_leave(bob);
     assert_string_equal(k.left, "bob ");
     assert_string_equal(tell("Room", ":whisper"), ":MESH_ENOPROCESS");
@@ -523,7 +520,7 @@ TEST(a_process_with_clients_does_not_sleep)
     HEARS(ada, "");
     mesh_test_client_leave(ada);
     mesh_test_advance(15000);
-    assert_int_equal(stats_of(k.node, "Room").processes, 0);
+    assert_int_equal(settled_stats(k.node, "Room").processes, 0);
     assert_int_equal(sizeof(struct relations), 128); /* as without live clients, like struct actor */
 }
 
@@ -611,7 +608,7 @@ TEST(a_large_room_gets_one_callback_for_each_broadcast)
     mesh_test_advance(2000);
     assert_true(g.ended[MESH_JOIN_LEFT] == JOINS && g.emptied == 1 && k.lefts == JOINS);
     assert_true(times_reached(k.node, "max_mailbox") > 0);
-    assert_int_equal(stats_of(k.node, NULL).clients, 1);
+    assert_int_equal(settled_stats(k.node, NULL).clients, 1);
     mesh_endpoint_close(g.endpoint);
 }
 
@@ -624,8 +621,8 @@ TEST(the_end_of_a_life_is_told)
     assert_string_equal(mesh_test_client_push(bob, "x", ":say"), "MESH_ENOPROCESS");
     HEARS(ada, ":lost");
     HEARS(bob, ":lost");
-    assert_true(stats_of(k.node, "Saved").processes == 0 && k.events == 0 && k.lefts == 0);
-    assert_true(stats_of(k.node, NULL).clients == 0 && stats_of(k.front, NULL).lost_joins == 1);
+    assert_true(settled_stats(k.node, "Saved").processes == 0 && k.events == 0 && k.lefts == 0);
+    assert_true(settled_stats(k.node, NULL).clients == 0 && settled_stats(k.front, NULL).lost_joins == 1);
     ada = joined(k.front, "ada", "Saved");
     assert_string_equal(mesh_test_client_push(ada, "x", ":crash"), "MESH_ECRASHED");
     HEARS(ada, ":lost"); /* and not what the discarded step has said */
@@ -955,16 +952,17 @@ TEST(a_refusal_of_a_stranger_leaves_nothing)
     for (int i = 0; i < 2; i++) {
         const char *module = i == 0 ? "Room" : "Saved";
         assert_string_equal(request(eve, module, "{:reply, :error}", i == 0 ? NULL : "key"), "{:error, nil}");
-        assert_true(!is_stored() && stats_of(k.node, module).processes == 0);
+        assert_true(!is_stored() && settled_stats(k.node, module).processes == 0);
         assert_string_equal(mesh_test_client_join(eve, "rooms", module, "r", "{:reply, 1}"), "{:error, 1}");
-        assert_true(!is_stored() && stats_of(k.node, module).processes == 0);
+        assert_true(!is_stored() && settled_stats(k.node, module).processes == 0);
         assert_string_equal(request(eve, module, ":drop", NULL), "MESH_ENOREPLY");
-        assert_true(!is_stored() && stats_of(k.node, module).processes == 0);
+        assert_true(!is_stored() && settled_stats(k.node, module).processes == 0);
         assert_string_equal(mesh_test_client_join(eve, "rooms", module, "r", ":defer"), "MESH_ETIMEOUT");
         mesh_test_advance(500);
-        assert_true(!is_stored() && stats_of(k.node, module).processes == 0);
+        assert_true(!is_stored() && settled_stats(k.node, module).processes == 0);
     }
-    assert_true(stats_of(k.node, NULL).snapshots == 0 && stats_of(k.node, NULL).dropped == 0 && k.starts == 8);
+    assert_true(settled_stats(k.node, NULL).snapshots == 0 && settled_stats(k.node, NULL).dropped == 0 &&
+                k.starts == 8);
 }
 
 TEST(a_refusal_deletes_nothing_that_was_answered)
@@ -1066,13 +1064,11 @@ TEST(a_reload_that_ends_a_first_request_erases_no_state)
                                 .fields = room_fields,
                                 .handle_call = reloading_order_call,
                                 .durable = true};
-    const mesh_node_options options = {
-        .size = sizeof options, .name = "shop@test", .log = ignore_log, .reloadable = true, .drain_ms = 1000};
-    OK(mesh_node_start(&options, &k.node));
+    k.node =
+        new_node((mesh_node_options){.name = "shop@test", .log = ignore_log, .reloadable = true, .drain_ms = 1000});
     k.node->durable.store = k.store;
     mesh_test_join(k.node);
-    OK(mesh_register_module(k.node, &module));
-    OK(mesh_register_capability(k.node, "shop", NULL));
+    serve_module(k.node, &module, "shop");
     mesh_test_advance(2000);
     mesh_test_client *eve = mesh_test_connect(k.front, "eve", NULL);
     assert_string_equal(mesh_test_client_request(eve, "shop", "Order", "a", "place", "{:cast, :defer}", NULL),

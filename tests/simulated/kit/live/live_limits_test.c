@@ -5,6 +5,7 @@
 #include <mesh_test.h>
 
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 
 enum { MAX_PRESENT = 16384, MAX_WARNINGS = 256 };
@@ -22,13 +23,10 @@ static mesh_node *start(mesh_node_options options)
 {
     static const mesh_module room = {
         .size = sizeof room, .name = "Room", .presence = true, .handle_call = room_call, .handle_info = ignore_term};
-    const mesh_capability_options few = {.size = sizeof few, .shards = 2};
-    mesh_node *node;
-    options.size = sizeof options;
     mesh_test_begin(1);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node(options);
     assert_int_equal(mesh_register_module(node, &room), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "app", &few), MESH_OK);
+    serve_shards(node, "app", 2);
     return node;
 }
 

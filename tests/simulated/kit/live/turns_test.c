@@ -10,6 +10,7 @@
 #include "base/util/threads/wait.h"
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/kit/fibers.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
@@ -129,13 +130,10 @@ static mesh_node *begin(mesh_node_options settings)
                                 .durable = settings.store != NULL};
     const mesh_endpoint_options options = {sizeof options, NULL,     on_joined,          ignore_event,
                                            ignore_event,   on_ended, ignore_emptied_room};
-    mesh_node *node;
-    settings.size = sizeof settings;
     settings.log_level = MESH_LOG_ERROR;
     handled[0] = handled[1] = answered = 0;
-    assert_int_equal(mesh_node_start(&settings, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "town", NULL), MESH_OK);
+    mesh_node *node = new_node(settings);
+    serve_module(node, &module, "town");
     assert_int_equal(mesh_endpoint_open(node, &options, &gateway), MESH_OK);
     return node;
 }

@@ -17,6 +17,7 @@
 #include "node/core/node.h"
 #include "node/testkit/world.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/record.h"
 #include "support/zone_file.h"
@@ -96,15 +97,12 @@ static mesh_node *start(const char *name)
                                        .snapshot = snapshot_nil,
                                        .restore = subject_restore,
                                        .reminder_attempts = 2};
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .store = t.store, .log = logged_sink, .log_level = MESH_LOG_INFO};
-    const mesh_capability_options shards = {.size = sizeof shards, .shards = 8};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node =
+        new_node((mesh_node_options){.name = name, .store = t.store, .log = logged_sink, .log_level = MESH_LOG_INFO});
     if (name != NULL)
         mesh_test_join(node);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "c", &shards), MESH_OK);
+    serve_shards(node, "c", 8);
     return node;
 }
 

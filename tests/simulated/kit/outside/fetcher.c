@@ -8,6 +8,7 @@
 #include "base/web/web_url.h"
 #include "simulated/property/slow_store.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/record.h"
 
@@ -238,9 +239,7 @@ mesh_node *scene_add_node(const char *name)
     module.name = "Saved";
     module.durable = true;
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "shop",
-                                              &(mesh_capability_options){sizeof(mesh_capability_options), .shards = 8}),
-                     MESH_OK);
+    serve_shards(node, "shop", 8);
     mesh_test_settle();
     return node;
 }
@@ -332,7 +331,5 @@ uint32_t stored_rows(enum store_part part)
 
 mesh_stats scene_stats(void)
 {
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(scene.node, NULL, NULL, &stats), MESH_OK);
-    return stats;
+    return stats_of(scene.node);
 }

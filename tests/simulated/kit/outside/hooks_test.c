@@ -6,6 +6,7 @@
 #include <mesh_test.h>
 
 #include "base/term/local_buf.h"
+#include "support/fixtures/setup.h"
 #include "support/record.h"
 
 #define assert_bytes(bytes, text)                                                                                      \
@@ -69,34 +70,22 @@ static void start_server(void)
                               .durable = true,
                               .handle_call = till_handle_call,
                               .handle_info = till_handle_info};
-    const mesh_node_options options = {.size = sizeof options, .name = "server@test", .store = store};
-    assert_int_equal(mesh_node_start(&options, &server), MESH_OK);
-    mesh_test_join(server);
-    assert_int_equal(mesh_register_module(server, &till), MESH_OK);
-    assert_int_equal(mesh_register_capability(server, "shop", NULL), MESH_OK);
+    server = new_joined_node((mesh_node_options){.name = "server@test", .store = store});
+    serve_module(server, &till, "shop");
     mesh_test_advance(2000);
 }
 
 static int begin(void **state)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = "front@test"};
     (void)state;
     mesh_test_begin(1);
     store = mesh_test_store();
-    assert_int_equal(mesh_node_start(&options, &front), MESH_OK);
-    mesh_test_join(front);
+    front = new_joined_node((mesh_node_options){.name = "front@test"});
     start_server();
     return 0;
 }
 
-static int end(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(begin, end)
+FIXTURE(begin, end_test_kit)
 
 static mesh_hook_outcome send_to(const char *id, const char *body)
 {

@@ -9,6 +9,7 @@
 #include "actor/runtime/message/timers.h"
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/logged.h"
 
@@ -131,22 +132,13 @@ static void start(bool durable, bool restore_sets_timer)
                          .max_mailbox = MAILBOX,
                          .durable = durable};
     mesh_test_begin(0);
-    const mesh_node_options options = {
-        .size = sizeof options, .log = logged_sink, .reloadable = true, .store = durable ? mesh_test_store() : NULL};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &room), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "game", NULL), MESH_OK);
+    node = new_node(
+        (mesh_node_options){.log = logged_sink, .reloadable = true, .store = durable ? mesh_test_store() : NULL});
+    serve_module(node, &room, "game");
     call(":hello", ":ok");
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-#define PLAIN_AND_DURABLE RUN("", NULL, tear_down, NULL), RUN(" (durable)", NULL, tear_down, &room)
+#define PLAIN_AND_DURABLE RUN("", NULL, end_test_kit, NULL), RUN(" (durable)", NULL, end_test_kit, &room)
 
 /* Advances the clock, and checks the ticks that were handled since the last check. */
 static void expect_within(uint64_t ms, const char *heard)

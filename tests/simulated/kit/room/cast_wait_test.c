@@ -6,6 +6,7 @@
 #include "actor/runtime/routing/route_pid.h"
 #include "base/util/minmax.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/kit/throttle.h"
 #include "support/limits.h"
 
@@ -54,7 +55,7 @@ TEST(each_kind_of_sender_waits_and_is_no_refusal)
         expect_all_to_arrive();
         sink_expect_numbers(MAILBOX);
         assert_in_range(sink.senders[0].end_ms - began_ms, HOLD_MS, HOLD_MS + SLACK_MS);
-        assert_int_equal(sink_stats(a).busy + sink_stats(a).refused + times_reached(a, "max_mailbox"), 0);
+        assert_int_equal(stats_of(a).busy + stats_of(a).refused + times_reached(a, "max_mailbox"), 0);
     }
 }
 
@@ -146,7 +147,7 @@ TEST(after_a_timeout_nothing_was_sent)
         assert_int_equal(s->rc, MESH_ETIMEOUT);
         assert_in_range(s->end_ms - began_ms, 100, 100 + SLACK_MS);
         assert_int_equal(sink.count, MAILBOX);
-        assert_int_equal(sink_stats(a).busy, 1);
+        assert_int_equal(stats_of(a).busy, 1);
         assert_int_equal(sink_discarded_casts(a), 0);
     }
 }
@@ -362,7 +363,7 @@ TEST(senders_take_turns_at_a_full_link)
             start_bulk_sender(i % 2 == 0 ? HANDLER : TASK, 2000);
         start_bulk_sender(THREAD, 2000);
         expect_all_to_arrive();
-        assert_int_equal(sink_stats(a).busy, 0);
+        assert_int_equal(stats_of(a).busy, 0);
     }
 }
 

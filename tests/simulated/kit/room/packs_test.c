@@ -2,6 +2,7 @@
 #include "simulated/kit/room/sink.h"
 
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 
 enum { BURST = 300, HOLD_MS = 500, SEEDS = 4 };
 
@@ -170,11 +171,11 @@ TEST(a_cast_does_not_reach_the_next_process_in_the_same_memory)
         mesh_test_settle();
         OK(mesh_spawn(a, start_others, is_busy ? "{:sleep, 500}" : "{:sleep, 1}", NULL));
         mesh_test_advance(HOLD_MS / 2);
-        const uint64_t processes = sink_stats(a).processes;
+        const uint64_t processes = stats_of(a).processes;
         OK(mesh_spawn(a, cast_to_first, NULL, NULL));
         mesh_test_settle();
         assert_int_equal(sink.count, 3);
-        assert_int_equal(sink_stats(a).processes, processes + 1);
+        assert_int_equal(stats_of(a).processes, processes + 1);
     }
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 struct sink sink;
@@ -155,8 +156,7 @@ void sink_begin(uint64_t seed, uint32_t max_mailbox)
 
 void sink_serve(mesh_node *node, const char *capability)
 {
-    const mesh_capability_options one = {.size = sizeof one, .shards = 1};
-    OK(mesh_register_capability(node, capability, &one));
+    serve_shards(node, capability, 1);
 }
 
 mesh_node *sink_node(const char *name, const char *capability)
@@ -165,10 +165,8 @@ mesh_node *sink_node(const char *name, const char *capability)
         .size = sizeof roomy, .name = "Roomy", .handle_call = on_call, .handle_cast = on_message};
     const mesh_module mute = {.size = sizeof mute, .name = "Mute", .handle_call = never_reply};
     mesh_node_options options = sink.options;
-    mesh_node *node;
     options.name = name;
-    OK(mesh_node_start(&options, &node));
-    mesh_test_join(node);
+    mesh_node *node = new_joined_node(options);
     OK(mesh_register_module(node, &sink.module));
     OK(mesh_register_module(node, &roomy));
     OK(mesh_register_module(node, &mute));
@@ -239,11 +237,4 @@ uint64_t sink_discarded_casts(mesh_node *node)
     for (size_t i = 0; mesh_discard_read(node, i, &d) == MESH_OK; i++)
         count += strcmp(d.kind, "cast") == 0 ? d.count : 0;
     return count;
-}
-
-mesh_stats sink_stats(mesh_node *node)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    OK(mesh_stats_read(node, NULL, NULL, &stats));
-    return stats;
 }

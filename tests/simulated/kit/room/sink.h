@@ -76,6 +76,5 @@ void sink_expect_senders(void);
 void sink_expect_numbers(uint32_t count);
 
 uint64_t sink_discarded_casts(mesh_node *node);
-mesh_stats sink_stats(mesh_node *node);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "base/containers/context.h"
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/record.h"
 
@@ -251,9 +252,7 @@ MESH_ACTOR(cart, .durable = true, .init = cart_start, .restore = cart_start, .ha
 
 static void start(mesh_store *store, const mesh_module *module, bool checks)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .store = store, .log = logged_sink, .guard_states = checks};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.store = store, .log = logged_sink, .guard_states = checks});
     assert_int_equal(mesh_register_module(node, module), MESH_OK);
     assert_int_equal(mesh_register_module(node, &meter_module), MESH_OK);
     assert_int_equal(mesh_register_capability(node, "shop", NULL), MESH_OK);

@@ -9,6 +9,7 @@
 
 #include <mesh_test.h>
 
+#include "support/fixtures/setup.h"
 #include "support/random.h"
 
 enum { SEEDS = 15, PROCESSES = 12, JOBS = 40, DEPTH = 4, PAUSE_MS = 400, LONG_MS = 600000 };
@@ -83,12 +84,10 @@ static void begin(uint64_t seed, bool upwards)
     for (int i = 0; i < world.node_count; i++) {
         char name[16];
         snprintf(name, sizeof name, "n%d@test", i);
-        const mesh_node_options options = {.size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR};
-        assert_int_equal(mesh_node_start(&options, &world.nodes[i]), MESH_OK);
+        world.nodes[i] = new_node((mesh_node_options){.name = name, .log_level = MESH_LOG_ERROR});
         if (world.node_count > 1)
             mesh_test_join(world.nodes[i]);
-        assert_int_equal(mesh_register_module(world.nodes[i], &agent), MESH_OK);
-        assert_int_equal(mesh_register_capability(world.nodes[i], "test", NULL), MESH_OK);
+        serve_module(world.nodes[i], &agent, "test");
     }
     mesh_test_advance(5000);
     if (world.node_count > 1)

@@ -19,6 +19,7 @@
 #include "node/core/node.h"
 #include "store/memory/memory.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 
@@ -79,12 +80,10 @@ static void begin_with(mesh_node_options options, bool is_shared)
     fake_init(&fake);
     front = fake_open(&fake, is_shared);
     store = store_adapter_of(front);
-    options.size = sizeof options;
     options.store = &store;
     options.log = ignore_log;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &member), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    node = new_node(options);
+    serve_module(node, &member, "test");
     mesh_test_advance(1000);
 }
 

@@ -7,6 +7,7 @@
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/util/threads/wait.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/record.h"
 #include "support/store/fake.h"
@@ -20,16 +21,13 @@ struct fixture {
 
 static mesh_node *durable_node(struct store *store)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = 2, .max_threads = 8, .drain_ms = PATIENCE_MS};
     mesh_module module = agent_module(true);
-    mesh_node *node = NULL;
     module.durable = true;
     script_reset();
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.workers = 2, .max_threads = 8, .drain_ms = PATIENCE_MS});
     assert_error(mesh_register_module(node, &module), MESH_ENOSTORE);
     node->durable.store = store;
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    serve_module(node, &module, "test");
     return node;
 }
 

@@ -9,6 +9,7 @@
 #include "base/util/clock.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/store/fake.h"
 
 /* ---- The module ---- */
@@ -49,16 +50,14 @@ struct teller {
 
 static void teller_start(struct teller *t, struct fake *next_at)
 {
-    const mesh_node_options options = {.size = sizeof options, .log = ignore_log};
     fake_init(&t->link);
     t->link.at = &primary;
     t->link.keys = 1;
     t->link.next_at = next_at;
     t->store = fake_open(&t->link, true);
-    assert_int_equal(mesh_node_start(&options, &t->node), MESH_OK);
+    t->node = new_node((mesh_node_options){.log = ignore_log});
     t->node->durable.store = t->store;
-    assert_int_equal(mesh_register_module(t->node, &account), MESH_OK);
-    assert_int_equal(mesh_register_capability(t->node, "bank", NULL), MESH_OK);
+    serve_module(t->node, &account, "bank");
 }
 
 /* Nothing more reaches the server. */

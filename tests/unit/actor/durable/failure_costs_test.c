@@ -10,6 +10,7 @@
 #include "actor/durable/keys/keys.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/store/fake.h"
 
 enum { MANY = 150, ATTEMPTS = 3, FEW_ROWS = 32 };
@@ -94,7 +95,6 @@ static void ledger_terminate(mesh_process *self, void *state, mesh_term reason)
 
 static int begin(void **is_shared)
 {
-    const mesh_node_options options = {.size = sizeof options, .log = ignore_log};
     const mesh_module plain = {.size = sizeof plain, .name = "Plain", .handle_cast = sender_info};
     mesh_module module = {.size = sizeof module,
                           .name = "Sender",
@@ -113,14 +113,13 @@ static int begin(void **is_shared)
     mesh_test_begin(1);
     fake_init(&fake);
     store = fake_open(&fake, *is_shared != NULL);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.log = ignore_log});
     node->durable.store = store;
     assert_int_equal(mesh_register_module(node, &plain), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     module.name = "Ledger", module.terminate = ledger_terminate;
     module.handle_call = ledger_call, module.handle_cast = ledger_post, module.handle_info = ledger_info;
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "c", NULL), MESH_OK);
+    serve_module(node, &module, "c");
     return 0;
 }
 

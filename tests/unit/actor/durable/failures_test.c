@@ -13,6 +13,7 @@
 #include "base/util/container_of.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/store/fake.h"
 
@@ -164,7 +165,6 @@ static int begin(void **state)
                                            .handle_cast = witness_handle,
                                            .handle_info = witness_handle,
                                            .terminate = witness_terminate}};
-    const mesh_node_options options = {.size = sizeof options, .log = logged_sink, .idle_timeout_ms = MESH_NEVER};
     (void)state;
     journal[0] = '\0';
     snapshot_fault = SNAPSHOT_WORKS;
@@ -173,7 +173,7 @@ static int begin(void **state)
     mesh_test_begin(0);
     fake_init(&fake);
     store = fake_open(&fake, true);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.log = logged_sink, .idle_timeout_ms = MESH_NEVER});
     node->durable.store = store;
     assert_int_equal(mesh_register_module(node, &modules[0]), MESH_OK);
     assert_int_equal(mesh_register_module(node, &modules[1]), MESH_OK);
@@ -295,12 +295,10 @@ TEST(a_reminder_survives_a_last_step_without_a_snapshot)
 /* Leaves "a" loaded, with a post to a capability that no node has. */
 static void make_dormant(void)
 {
-    mesh_stats stats = {.size = sizeof stats};
     expect_call("a", ":post_to_annex", "1");
     passivate();
     mesh_test_advance(3000);
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    assert_int_equal(stats.restores, 0);
+    assert_int_equal(stats_of(node).restores, 0);
 }
 
 TEST(a_call_fails_if_a_dormant_process_cannot_start)

@@ -24,6 +24,7 @@
 #include "node/core/node.h"
 #include "node/testkit/world.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 #include "support/store/folder.h"
@@ -117,16 +118,13 @@ static void note_log(void *context, const mesh_log_event *event)
 
 static void start_as(const char *name, const char *its_capability, const char *module)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .log = note_log, .idle_timeout_ms = MESH_NEVER};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.name = name, .log = note_log, .idle_timeout_ms = MESH_NEVER});
     node->durable.store = store;
     if (clustered)
         mesh_test_join(node);
     till.name = module;
     capability = its_capability;
-    assert_int_equal(mesh_register_module(node, &till), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, capability, NULL), MESH_OK);
+    serve_module(node, &till, capability);
     mesh_test_advance(1000); /* the first poll is over */
 }
 
@@ -162,13 +160,6 @@ static void passivate(void)
 {
     uint64_t count;
     assert_int_equal(mesh_passivate(node, capability, 0, &count), MESH_OK);
-}
-
-static mesh_stats read_stats(void)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    return stats;
 }
 
 struct outcome {
@@ -461,11 +452,11 @@ TEST(a_message_waits_if_dead_letters_are_at_their_limit)
     mesh_test_advance(100);
     assert_int_equal(fired, 1);
     assert_true(times_reached(node, "dead_letters") > 0);
-    assert_int_equal(read_stats().dead_letters, 0);
+    assert_int_equal(stats_of(node).dead_letters, 0);
     act = drop_a_dead_letter;
     assert_int_equal(call(3, ":act").error, MESH_OK);
     mesh_test_advance(61000);
-    assert_int_equal(read_stats().dead_letters, 1);
+    assert_int_equal(stats_of(node).dead_letters, 1);
     record_recovery("dead_letters");
     end();
 }
@@ -510,7 +501,7 @@ TEST(output_that_meets_a_full_mailbox_is_counted)
     begin(FAKE_FILE, KEY_MS);
     act = overfill_own_mailbox;
     assert_int_equal(call(1, ":act").error, MESH_OK);
-    const uint64_t dropped = read_stats().dropped;
+    const uint64_t dropped = stats_of(node).dropped;
     assert_int_equal(times_reached(node, "max_mailbox"), 2);
     end();
     assert_int_equal(dropped, 2);
@@ -605,11 +596,11 @@ TEST(an_unanswered_call_fails_before_its_key_expires)
         call_async(1, ":defer", &o);
         mesh_test_advance((key_ms != 0 ? key_ms / 2 : HOUR_MS / 4));
         passivate();
-        assert_int_equal(read_stats().processes, 1);
+        assert_int_equal(stats_of(node).processes, 1);
         mesh_test_advance(6000);
         assert_int_equal(call(1, ":defer").error, MESH_ENOREPLY);
         passivate();
-        assert_int_equal(read_stats().processes, 0);
+        assert_int_equal(stats_of(node).processes, 0);
         end();
     }
 }
@@ -636,7 +627,7 @@ static void expire(enum engine engine, enum presence presence, int count)
     mesh_test_advance(KEY_MS / 2);
     assert_int_equal(stored_keys(), 0);
     assert_int_equal(is_stored(), presence != FORGOTTEN);
-    assert_int_equal(read_stats().processes, presence == RUNNING);
+    assert_int_equal(stats_of(node).processes, presence == RUNNING);
     assert_int_equal(starts, 1);
     end();
 }
@@ -825,7 +816,7 @@ TEST(forgetting_leaves_nothing_just_before_a_sweep_ends)
         assert_true(forgetting.done);
         assert_int_equal(forgetting.error, MESH_OK);
         assert_false(is_stored());
-        assert_int_equal(read_stats().processes, 0);
+        assert_int_equal(stats_of(node).processes, 0);
         end();
     }
 }

@@ -9,6 +9,7 @@
 #include "base/term/local_buf.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/store/fake.h"
 #include "unit/base/term/help.h"
 
@@ -54,12 +55,10 @@ static void start(void)
                                 .fields = fields,
                                 .durable = true,
                                 .key_ms = KEY_MS};
-    const mesh_node_options options = {.size = sizeof options, .name = "a@test", .log_level = MESH_LOG_ERROR};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.name = "a@test", .log_level = MESH_LOG_ERROR});
     node->durable.store = store;
     mesh_test_join(node);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "shop", NULL), MESH_OK);
+    serve_module(node, &module, "shop");
     mesh_test_settle();
 }
 

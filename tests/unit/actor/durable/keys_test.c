@@ -7,6 +7,7 @@
 #include "actor/durable/keys/keys.h"
 #include "actor/runtime/call/call.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/record.h"
 #include "support/store/fake.h"
 
@@ -19,10 +20,9 @@ struct keyed {
 /* Another node over the same store, after the one before has stopped. */
 static void keyed_start(struct keyed *k, uint64_t key_ms)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = 2, .drain_ms = PATIENCE_MS};
     mesh_module module = agent_module(true), plain = agent_module(true);
     script_reset();
-    assert_int_equal(mesh_node_start(&options, &k->node), MESH_OK);
+    k->node = new_node((mesh_node_options){.workers = 2, .drain_ms = PATIENCE_MS});
     k->node->durable.store = k->store;
     module.durable = true;
     module.key_ms = key_ms;

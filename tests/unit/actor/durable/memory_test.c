@@ -11,6 +11,7 @@
 #include "base/util/clock.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/refuse.h"
 #include "support/rounds.h"
 #include "support/store/fake.h"
@@ -111,8 +112,7 @@ static void start_node(void)
                                         .key_ms = UINT64_C(1) << 40,
                                         .reminder_attempts = 2,
                                         .reminder_retry_ms = 10};
-    const mesh_node_options options = {.size = sizeof options, .log = ignore_log, .idle_timeout_ms = MESH_NEVER};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.log = ignore_log, .idle_timeout_ms = MESH_NEVER});
     node->durable.store = store;
     assert_int_equal(mesh_register_module(node, &account), MESH_OK);
     assert_int_equal(mesh_register_module(node, &plain), MESH_OK);

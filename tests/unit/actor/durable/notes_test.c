@@ -12,6 +12,7 @@
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/store/fake.h"
 
@@ -99,9 +100,7 @@ static void start_node(int i)
 {
     char name[32];
     snprintf(name, sizeof name, "n%d@test", i);
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .log = logged_sink, .quarantine_ms = QUARANTINE_MS};
-    assert_int_equal(mesh_node_start(&options, &t.nodes[i]), MESH_OK);
+    t.nodes[i] = new_node((mesh_node_options){.name = name, .log = logged_sink, .quarantine_ms = QUARANTINE_MS});
     t.nodes[i]->durable.store = t.stores[i];
     t.nodes[i]->durable.posts_window = 0; /* so that the first copy of a post has a note too */
     mesh_test_join(t.nodes[i]);

@@ -6,6 +6,7 @@
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_throttle.h"
 #include "actor/durable/posts/posts_window.h"
+#include "support/fixtures/setup.h"
 
 enum {
     SENDERS = 300,
@@ -159,7 +160,6 @@ TEST(senders_that_hang_do_not_hold_up_the_others)
 /* The only reservation belongs to a sender that is not running, and the sender that waits for it fills their shard. */
 TEST(a_waiting_sender_makes_room_in_a_full_shard)
 {
-    const mesh_capability_options one = {.size = sizeof one, .shards = 1};
     const uint32_t reservations_max = posts_reservations_max;
     scene.short_lived = true;
     scene.idle_timeout_ms = 1000;
@@ -171,7 +171,7 @@ TEST(a_waiting_sender_makes_room_in_a_full_shard)
     mesh_test_crash(senders);
     senders = scene_start_node("d@test", "other", 0);
     senders->runtime.options.max_shard = 0; /* so that the test decides which sender starts */
-    assert_int_equal(mesh_register_capability(senders, "out", &one), MESH_OK);
+    serve_shards(senders, "out", 1);
     mesh_test_advance(5000);
     senders->runtime.options.max_shard = 1;
     send_posts("waiter", 1);

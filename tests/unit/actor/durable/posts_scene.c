@@ -10,6 +10,7 @@
 #include "base/util/durations.h"
 #include "base/util/threads/wait.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/kit/fibers.h"
 
 struct scene scene;
@@ -90,8 +91,6 @@ static int receiver_cast(mesh_process *self, void *state, mesh_term message)
 
 mesh_node *scene_start_node(const char *name, const char *capability, uint32_t max_mailbox)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .log = ignore_log, .max_mailbox = max_mailbox};
     const mesh_module silent = {.size = sizeof silent, .name = "Silent", .handle_call = never_reply};
     mesh_module module = {.size = sizeof module,
                           .name = "Sender",
@@ -105,8 +104,7 @@ mesh_node *scene_start_node(const char *name, const char *capability, uint32_t m
                           .short_lived = scene.short_lived,
                           .idle_timeout_ms = scene.idle_timeout_ms,
                           .post_attempts = 2};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.name = name, .log = ignore_log, .max_mailbox = max_mailbox});
     node->durable.store = store;
     if (scene.has_markers)
         quarantine_note_unclean(&node->runtime);
@@ -114,8 +112,7 @@ mesh_node *scene_start_node(const char *name, const char *capability, uint32_t m
     assert_int_equal(mesh_register_module(node, &silent), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     module.name = "Receiver", module.handle_call = receiver_call, module.handle_cast = receiver_cast;
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, capability, NULL), MESH_OK);
+    serve_module(node, &module, capability);
     mesh_test_advance(5000);
     return node;
 }
@@ -179,7 +176,5 @@ int64_t count_handled(void)
 
 uint64_t count_retries(void)
 {
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(senders, NULL, NULL, &stats), MESH_OK);
-    return stats.post_retries;
+    return stats_of(senders).post_retries;
 }

@@ -12,6 +12,7 @@
 #include "base/util/clock.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/store/fake.h"
 
 /* ---- Accounts: each has a balance, to which casts add ---- */
@@ -131,9 +132,8 @@ struct bank {
 
 static void bank_start_with(struct bank *b, mesh_node_options options)
 {
-    options.size = sizeof options;
     options.log = ignore_log;
-    assert_int_equal(mesh_node_start(&options, &b->node), MESH_OK);
+    b->node = new_node(options);
     b->node->durable.store = b->store;
     mesh_test_join(b->node);
     assert_int_equal(mesh_register_module(b->node, &account), MESH_OK);
@@ -366,14 +366,13 @@ TEST(senders_in_all_places_do_not_retry_in_lockstep)
 
 TEST(a_sender_that_fills_its_shard_reaches_its_receiver)
 {
-    const mesh_capability_options one = {.size = sizeof one, .shards = 1};
     const mesh_request to = {
         .module = "Account", .capability = "late", .id = mesh_str("a"), .payload = mesh_constant(":pay_c")};
     struct bank b;
     bank_open(&b);
     mesh_test_crash(b.node);
     bank_start_with(&b, (mesh_node_options){.name = "a@test", .max_shard = 1});
-    assert_int_equal(mesh_register_capability(b.node, "late", &one), MESH_OK);
+    serve_shards(b.node, "late", 1);
     mesh_test_settle();
     assert_int_equal(mesh_cast(b.node, &to), MESH_OK);
     mesh_test_advance(10000);
@@ -423,13 +422,10 @@ TEST(a_post_that_is_too_deep_for_a_link_is_returned)
     mesh_test_advance(100);
     assert_string_equal(say(&b, "b", "0"), "1");
 
-    mesh_node *far;
-    const mesh_node_options options = {.size = sizeof options, .name = "far@test", .log = ignore_log};
-    assert_int_equal(mesh_node_start(&options, &far), MESH_OK);
+    mesh_node *far = new_node((mesh_node_options){.name = "far@test", .log = ignore_log});
     far->durable.store = b.store;
     mesh_test_join(far);
-    assert_int_equal(mesh_register_module(far, &account), MESH_OK);
-    assert_int_equal(mesh_register_capability(far, "far", NULL), MESH_OK);
+    serve_module(far, &account, "far");
     mesh_test_advance(5000);
     for (int levels = 512; levels >= 509; levels--) {
         snprintf(message, sizeof message, "{:nest, \"b\", %d}", levels);

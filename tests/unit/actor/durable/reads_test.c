@@ -17,6 +17,7 @@
 #include "base/util/durations.h"
 #include "base/util/threads/wait.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/random.h"
 #include "support/store/fake.h"
 
@@ -114,12 +115,10 @@ static void begin_with(mesh_node_options options, bool is_durable)
     fake.reach = reach_slowly;
     front = fake_open(&fake, true);
     store = store_adapter_of(front);
-    options.size = sizeof options;
     options.store = &store;
     options.log = ignore_log;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    node = new_node(options);
+    serve_module(node, &counter, "test");
     mesh_test_advance(1000);
 }
 

@@ -11,6 +11,7 @@
 #include "actor/durable/step.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/logged.h"
 #include "support/store/fake.h"
@@ -103,7 +104,6 @@ static int begin(void **state)
                                       .durable = true,
                                       .post_attempts = ATTEMPTS,
                                       .reminder_attempts = ATTEMPTS};
-    const mesh_node_options options = {.size = sizeof options, .log = logged_sink, .idle_timeout_ms = MESH_NEVER};
     (void)state;
     rejects_all = false;
     spoilings = returns = 0;
@@ -112,11 +112,10 @@ static int begin(void **state)
     fake_init(&fake);
     fake.is_poison = is_poison;
     store = fake_open(&fake, true);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.log = logged_sink, .idle_timeout_ms = MESH_NEVER});
     node->durable.store = store;
     store_attach(store, &node->runtime.log);
-    assert_int_equal(mesh_register_module(node, &clerk), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "office", NULL), MESH_OK);
+    serve_module(node, &clerk, "office");
     return 0;
 }
 
@@ -173,11 +172,9 @@ TEST(a_call_fails_with_the_cause_and_those_in_its_save_pass)
 /* The counter has an alert and a finding. The store counts as healthy, since its commits succeed. */
 TEST(a_failed_save_is_counted)
 {
-    mesh_stats stats = {.size = sizeof stats};
     assert_string_equal(call("a", ":add"), "1");
     (void)call("a", ":spoil");
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    assert_in_range(stats.save_failures, 1, 2); /* the call is retried once */
+    assert_in_range(stats_of(node).save_failures, 1, 2); /* the call is retried once */
 }
 
 TEST(a_cast_is_counted_as_lost)

@@ -20,6 +20,7 @@
 #include "node/testkit/world.h"
 #include "store/memory/memory.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/store/fake.h"
 #include "unit/actor/durable/own_rows.h"
 
@@ -88,14 +89,11 @@ struct shelf {
 
 static void shelf_start_as(struct shelf *s, const char *name)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .log = ignore_log, .idle_timeout_ms = MESH_NEVER};
-    assert_int_equal(mesh_node_start(&options, &s->node), MESH_OK);
+    s->node = new_node((mesh_node_options){.name = name, .log = ignore_log, .idle_timeout_ms = MESH_NEVER});
     s->node->durable.store = s->store;
     if (!s->apart)
         mesh_test_join(s->node);
-    assert_int_equal(mesh_register_module(s->node, &diary), MESH_OK);
-    assert_int_equal(mesh_register_capability(s->node, "home", NULL), MESH_OK);
+    serve_module(s->node, &diary, "home");
     mesh_test_settle();
 }
 
@@ -695,7 +693,6 @@ TEST(expired_keys_are_deleted_from_the_store)
     struct store_version version;
     mesh_buf message;
     mesh_result result;
-    mesh_stats stats = {.size = sizeof stats};
     uint64_t asleep = 0;
     int keys = 0;
     shelf_open(&s, false);
@@ -714,7 +711,6 @@ TEST(expired_keys_are_deleted_from_the_store)
     keys = 0;
     assert_int_equal(store_load(s.store, &of, &version, count_keys, &keys), MESH_OK);
     assert_int_equal(keys, 0);
-    assert_int_equal(mesh_stats_read(s.node, NULL, NULL, &stats), MESH_OK);
-    assert_int_equal(stats.processes, 0);
+    assert_int_equal(stats_of(s.node).processes, 0);
     shelf_close(&s);
 }

@@ -21,6 +21,7 @@
 #include "node/core/node.h"
 #include "store/scan.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 #include "support/store/folder.h"
@@ -100,9 +101,8 @@ static mesh_node *node;
 
 static void start(bool short_lived, bool with_books)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = "a@test", .log = ignore_log};
     order.short_lived = short_lived;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.name = "a@test", .log = ignore_log});
     node->durable.store = store;
     mesh_test_join(node);
     assert_int_equal(mesh_register_module(node, &order), MESH_OK);

@@ -22,6 +22,7 @@
 #include "base/util/threads/wait.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/kit/fibers.h"
 #include "support/store/fake.h"
 
@@ -193,12 +194,10 @@ static void on_log(void *context, const mesh_log_event *event)
 
 static void start_node(void)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = "a@test", .log = on_log};
-    assert_int_equal(mesh_node_start(&options, &t.node), MESH_OK);
+    t.node = new_node((mesh_node_options){.name = "a@test", .log = on_log});
     t.node->durable.store = t.store;
     mesh_test_join(t.node);
-    assert_int_equal(mesh_register_module(t.node, &t.module), MESH_OK);
-    assert_int_equal(mesh_register_capability(t.node, "c", NULL), MESH_OK);
+    serve_module(t.node, &t.module, "c");
 }
 
 static void restart_node(bool unclean)
@@ -275,13 +274,6 @@ static void expect_attempts(const char *what, int count)
         assert_string_equal(run_of(what, i)->key, run_of(what, 0)->key);
         assert_int_equal(run_of(what, i)->at_ms, run_of(what, 0)->at_ms);
     }
-}
-
-static mesh_stats read_stats(void)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(t.node, NULL, NULL, &stats), MESH_OK);
-    return stats;
 }
 
 /* ---- The stored rows of a process ---- */
@@ -369,7 +361,7 @@ TEST_RUNS(a_failing_reminder_becomes_a_dead_letter, BOTH_STORES)
     }
     expect_letters("x", 0, 1, ":MESH_EINVAL");
     assert_int_equal(stored("x").count[STORE_REMINDER], 0);
-    assert_int_equal(read_stats().dead_letters, 1);
+    assert_int_equal(stats_of(t.node).dead_letters, 1);
     assert_string_equal(call("x", "nil"), "0"); /* no failed step was saved */
 }
 
@@ -386,7 +378,7 @@ TEST_RUNS(a_failing_reminder_blocks_neither_callers_nor_other_reminders, BOTH_ST
     assert_in_range(runs_of(":messy"), 8, 11);
     assert_int_equal(runs_of(":good"), 1);
     assert_in_range(run_of(":good", 0)->now_ms - (run_of(":good", 0)->at_ms - t.began_ms), 0, 2);
-    assert_int_equal(read_stats().refused, 0);
+    assert_int_equal(stats_of(t.node).refused, 0);
 }
 
 TEST_RUNS(a_repeating_reminder_continues_and_keeps_one_dead_letter, BOTH_STORES)
@@ -483,7 +475,7 @@ TEST_RUNS(a_requested_retry_is_no_attempt_and_no_crash, BOTH_STORES)
         }
     }
     assert_string_equal(call("x", "nil"), "26");
-    assert_int_equal(read_stats().crashes, 0);
+    assert_int_equal(stats_of(t.node).crashes, 0);
     expect_letters("x", 0, 0, "");
     expect_letters("sender", 0, 0, "");
 }
@@ -697,7 +689,7 @@ TEST_RUNS(failing_posts_do_not_lock_their_receiver, BOTH_STORES)
     assert_true(run_of("returned :poison", 0) < run_of(":good", 0));
     expect_letters("hub", 0, 0, "");
     expect_letters("a", 0, 0, "");
-    assert_int_equal(read_stats().refused, 0);
+    assert_int_equal(stats_of(t.node).refused, 0);
 }
 
 TEST_RUNS(a_failing_return_becomes_a_dead_letter_that_can_be_retried, BOTH_STORES)
@@ -746,8 +738,8 @@ TEST_RUNS(a_waiting_post_is_reported_and_is_no_failed_call, BOTH_STORES)
     mesh_test_advance(20000);
     assert_int_equal(t.waiting_logs, 1);
     expect_letters("a", 1, 0, "MESH_ENOCAPABILITY");
-    assert_int_equal(read_stats().refused, 0);
-    assert_true(read_stats().post_retries > 8);
+    assert_int_equal(stats_of(t.node).refused, 0);
+    assert_true(stats_of(t.node).post_retries > 8);
     assert_int_equal(mesh_register_capability(t.node, "gone", NULL), MESH_OK);
     mesh_test_advance(10000);
     expect_attempts(":good", 1);
@@ -813,7 +805,7 @@ TEST_RUNS(keys_do_not_revive_a_forgotten_process, BOTH_STORES)
     assert_string_equal(call_once("x", "k"), "0");
     mesh_test_advance(UINT64_C(3) * KEY_MS);
     assert_int_equal(t.callbacks, 0);
-    assert_int_equal(read_stats().processes, 0);
+    assert_int_equal(stats_of(t.node).processes, 0);
     assert_int_equal(stored("x").version.count, 0);
 }
 
@@ -892,7 +884,7 @@ TEST_RUNS(a_dormant_process_starts_with_its_init_arg, BOTH_STORES)
     call("a", "{:post, :gone, \"b\", :good}");
     call("a", ":forget");
     mesh_test_advance(3000);
-    assert_int_equal(read_stats().processes, 1);
+    assert_int_equal(stats_of(t.node).processes, 1);
     assert_int_equal(mesh_spawn(t.node, call_in_task, NULL, NULL), MESH_OK);
     mesh_test_settle();
     assert_string_equal(t.init_arg, "7");

@@ -6,6 +6,7 @@
 
 #include "actor/durable/rows.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/store/fake.h"
 #include "unit/actor/durable/own_rows.h"
 
@@ -217,16 +218,14 @@ struct kept {
 
 static void kept_open(struct kept *k)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = 2, .drain_ms = PATIENCE_MS};
     mesh_module module = agent_module(true);
     module.durable = true;
     fake_init(&k->fake);
     k->store = fake_open(&k->fake, false);
     script_reset();
-    assert_int_equal(mesh_node_start(&options, &k->node), MESH_OK);
+    k->node = new_node((mesh_node_options){.workers = 2, .drain_ms = PATIENCE_MS});
     k->node->durable.store = k->store;
-    assert_int_equal(mesh_register_module(k->node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(k->node, "test", NULL), MESH_OK);
+    serve_module(k->node, &module, "test");
 }
 
 static void kept_close(struct kept *k)

@@ -1,6 +1,7 @@
 /* Where a durable step ends: only its handler's own code may split it, and an unfinished start is never saved. */
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -150,12 +151,7 @@ static const mesh_module office_module = {.size = sizeof(mesh_module),
 
 static mesh_node *start_node(const char *name)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .store = mesh_test_store(), .log = ignore_log};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    mesh_test_join(node);
-    return node;
+    return new_joined_node((mesh_node_options){.name = name, .store = mesh_test_store(), .log = ignore_log});
 }
 
 static int set_up(void **state)
@@ -169,14 +165,7 @@ static int set_up(void **state)
     return mesh_register_capability(t.node, "c", NULL);
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(set_up, tear_down)
+FIXTURE(set_up, end_test_kit)
 
 /* Runs the scripts of a start and a handler in a new activation. */
 static const char *activate(const char *start, const char *handler)

@@ -9,6 +9,7 @@
 #include "base/term/local_buf.h"
 #include "base/web/web_address.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/record.h"
 #include "support/store/folder.h"
@@ -23,10 +24,9 @@ static struct services_lane lane;
 
 static int set_up(void **state)
 {
-    const mesh_node_options options = {.size = sizeof options, .log = logged_sink};
     logged_clear();
     mesh_test_begin(0);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.log = logged_sink});
     assert_int_equal(mesh_set_secret(node, "key", mesh_str("s3cret"), &why), MESH_OK);
     return folder_make(state);
 }

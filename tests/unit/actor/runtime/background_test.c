@@ -15,6 +15,7 @@
 #include "node/core/node.h"
 #include "node/storage/durable_capabilities.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/kit/fibers.h"
 #include "support/shortage.h"
 #include "support/store/fake.h"
@@ -48,13 +49,9 @@ static mesh_node *start(const char *name, mesh_store *store)
                                        .durable = true,
                                        .awake = true,
                                        .handle_call = counter_call};
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log = ignore_log, .store = store};
-    const mesh_capability_options capability = {.size = sizeof capability, .shards = 4};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    mesh_test_join(node);
+    mesh_node *node = new_joined_node((mesh_node_options){.name = name, .log = ignore_log, .store = store});
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "lab", &capability), MESH_OK);
+    serve_shards(node, "lab", 4);
     return node;
 }
 

@@ -10,6 +10,7 @@
 
 #include "actor/runtime/message/timers.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 
 enum { RECEIVERS = 100, MAILBOX = 200, BOUND_BYTES = 1 << 20 };
@@ -51,11 +52,9 @@ static int set_up(void **state)
                                        .max_mailbox = MAILBOX,
                                        .handle_call = receiver_call,
                                        .handle_info = receiver_info};
-    const mesh_node_options options = {.size = sizeof options, .log_level = MESH_LOG_ERROR};
     mesh_test_begin(0);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    node = new_node((mesh_node_options){.log_level = MESH_LOG_ERROR});
+    serve_module(node, &module, "test");
     for (int i = 0; i <= RECEIVERS; i++) {
         char id[16];
         mesh_result result;
@@ -81,13 +80,6 @@ static int tear_down(void **state)
 }
 
 FIXTURE(set_up, tear_down)
-
-static uint64_t dropped(void)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    return stats.dropped;
-}
 
 /* Returns a numbered message with padding, valid until the next call. */
 static mesh_term numbered(int number, size_t padding)
@@ -159,7 +151,7 @@ TEST(a_process_that_ends_drops_its_share_of_a_fanout)
     assert_int_equal(publish_to_all(numbered(1, 1000)), MESH_OK);
     mesh_test_settle();
     assert_int_equal(heard, RECEIVERS - 1);
-    assert_int_equal(dropped(), 1);
+    assert_int_equal(stats_of(node).dropped, 1);
 }
 
 TEST(large_messages_count_with_their_size)
@@ -209,7 +201,7 @@ TEST(a_timer_that_meets_a_full_mailbox_is_counted)
         assert_int_equal(mesh_send_later(node, 5, &pids[0], numbered(i, 0), NULL), MESH_OK);
     mesh_test_advance(5);
     assert_int_equal(heard, MAILBOX);
-    assert_int_equal(dropped(), 3);
+    assert_int_equal(stats_of(node).dropped, 3);
     assert_int_equal(times_reached(node, "max_mailbox"), 3);
     assert_int_equal(mesh_send_later(node, 5, &pids[0], numbered(MAILBOX + 3, 0), NULL), MESH_OK);
     mesh_test_advance(5);

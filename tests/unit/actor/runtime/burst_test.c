@@ -6,6 +6,7 @@
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 
 enum { CASTS = 40, SMALL_MAILBOX = 5 };
 
@@ -82,10 +83,8 @@ static void expect_accepted(uint32_t max_mailbox, int64_t count)
     mesh_task *task;
     int rc;
     handled = 0;
-    assert_int_equal(mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .workers = 1}, &node),
-                     MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    node = new_node((mesh_node_options){.workers = 1});
+    serve_module(node, &module, "test");
     assert_int_equal(mesh_spawn(node, send_burst, &b, &task), MESH_OK);
     assert_int_equal(mesh_await(task, 60000, &rc), MESH_OK);
     assert_int_equal(mesh_spawn(node, do_nothing, NULL, &task), MESH_OK); /* it is queued behind both processes */
@@ -139,10 +138,8 @@ static int branch_cast(mesh_process *self, void *state, mesh_term message)
 TEST(few_processes_of_a_tree_are_alive_at_once)
 {
     const mesh_module module = {.size = sizeof module, .name = "Branch", .handle_cast = branch_cast};
-    const mesh_node_options options = {.size = sizeof options, .workers = 1};
-    assert_int_equal(mesh_node_start(&options, &tree_node), MESH_OK);
-    assert_int_equal(mesh_register_module(tree_node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(tree_node, "test", NULL), MESH_OK);
+    tree_node = new_node((mesh_node_options){.workers = 1});
+    serve_module(tree_node, &module, "test");
     assert_int_equal(start_branch(0), MESH_OK);
     for (const uint64_t until_ns = clock_now_ns() + UINT64_C(60000000000); ended < INNER + LEAVES; wait_ns(1000000))
         assert_true(clock_now_ns() < until_ns);

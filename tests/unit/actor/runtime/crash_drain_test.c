@@ -11,6 +11,7 @@
 #include "base/util/clock.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/record.h"
 #include "support/store/folder.h"
 #include "unit/actor/runtime/child.h"
@@ -102,17 +103,14 @@ static void await_main_thread(void *context)
 
 static void start(uint32_t workers, uint32_t drain_ms)
 {
-    const mesh_node_options options = {.size = sizeof options,
-                                       .workers = workers,
-                                       .drain_ms = drain_ms,
-                                       .log_level = MESH_LOG_ERROR,
-                                       .crash_reports = true,
-                                       .crash_flush = await_main_thread};
     const mesh_module module = {
         .size = sizeof module, .name = "Worker", .handle_call = handle_call, .terminate = terminate};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "work", NULL), MESH_OK);
+    node = new_node((mesh_node_options){.workers = workers,
+                                        .drain_ms = drain_ms,
+                                        .log_level = MESH_LOG_ERROR,
+                                        .crash_reports = true,
+                                        .crash_flush = await_main_thread});
+    serve_module(node, &module, "work");
 }
 
 static void told(void *context, int error, const mesh_result *result)
@@ -262,7 +260,6 @@ static void crash_behind_deposits(const char *file)
 {
     mesh_store *store;
     assert_int_equal(mesh_store_open(file, &store, NULL), MESH_OK);
-    const mesh_node_options options = {.size = sizeof options, .workers = 1, .crash_reports = true, .store = store};
     const mesh_module module = {.size = sizeof module,
                                 .name = "Worker",
                                 .state_size = sizeof(int64_t),
@@ -270,9 +267,8 @@ static void crash_behind_deposits(const char *file)
                                 .snapshot = snapshot_int64,
                                 .restore = restore_int64,
                                 .durable = true};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "work", NULL), MESH_OK);
+    node = new_node((mesh_node_options){.workers = 1, .crash_reports = true, .store = store});
+    serve_module(node, &module, "work");
     for (int i = 0; i < DEPOSITS; i++)
         call_async("account", ":deposit", "a depositor");
     call_async("account", ":crash", "the last");

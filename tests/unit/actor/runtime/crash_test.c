@@ -9,6 +9,7 @@
 #include <mesh.h>
 
 #include "actor/runtime/crash/crash.h"
+#include "support/fixtures/setup.h"
 #include "unit/actor/runtime/child.h"
 
 enum { PATIENCE_MS = 60000 }; /* reached only by a hang */
@@ -49,14 +50,8 @@ static int crash_task(mesh_node *node, void *arg)
 
 static mesh_node *start(bool crash_reports)
 {
-    mesh_node_options options = {.size = sizeof options,
-                                 .name = "crash@here",
-                                 .workers = 1,
-                                 .log_level = MESH_LOG_ERROR,
-                                 .crash_reports = crash_reports};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    return node;
+    return new_node((mesh_node_options){
+        .name = "crash@here", .workers = 1, .log_level = MESH_LOG_ERROR, .crash_reports = crash_reports});
 }
 
 static void call(mesh_node *node, const char *text)
@@ -266,21 +261,14 @@ static int stuck_call(mesh_process *self, void *state, mesh_from from, mesh_term
 
 static void run_stuck(bool crash_reports)
 {
-    mesh_node_options options = {.size = sizeof options,
-                                 .workers = 1,
-                                 .stuck_ms = 20,
-                                 .log = on_log,
-                                 .log_level = MESH_LOG_WARN,
-                                 .crash_reports = crash_reports};
     mesh_module module = {.size = sizeof module, .name = "Stuck", .handle_call = stuck_call};
     mesh_request request = {.module = "Stuck", .capability = "stuck", .id = {"s1", 2}, .timeout_ms = PATIENCE_MS};
-    mesh_node *node;
     mesh_result result;
     memset(&seen, 0, sizeof seen);
     assert_int_equal(pipe(wake), 0);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "stuck", NULL), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){
+        .workers = 1, .stuck_ms = 20, .log = on_log, .log_level = MESH_LOG_WARN, .crash_reports = crash_reports});
+    serve_module(node, &module, "stuck");
     assert_int_equal(mesh_call(node, &request, &result), MESH_OK);
     mesh_result_release(&result);
     mesh_stats stats = {.size = sizeof stats};

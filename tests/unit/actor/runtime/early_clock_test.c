@@ -1,6 +1,7 @@
 /* A thread may read the clock before another thread records a later time. That time must count as now, and not as long
  * ago. The tests set the kit's clock back for the first thread. */
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 
 #include <stdlib.h>
 
@@ -25,14 +26,7 @@ static int begin(void **state)
     return 0;
 }
 
-static int end(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(begin, end)
+FIXTURE(begin, end_test_kit)
 
 static int count_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
@@ -52,11 +46,10 @@ TEST(a_process_that_runs_during_a_passivation_is_not_idle)
 {
     static const mesh_module counter = {
         .size = sizeof counter, .name = "Counter", .state_size = sizeof(int64_t), .handle_call = count_call};
-    const mesh_capability_options one_shard = {.size = sizeof one_shard, .shards = 1};
     mesh_node *node = NULL;
     assert_int_equal(mesh_node_start(NULL, &node), MESH_OK);
     assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "c", &one_shard), MESH_OK);
+    serve_shards(node, "c", 1);
     assert_string_equal(mesh_test_call(node, "c", "Counter", "a", "nil"), "1");
     passivate_a_second_ago(node, HOUR_MS);
     assert_string_equal(mesh_test_call(node, "c", "Counter", "a", "nil"), "2");

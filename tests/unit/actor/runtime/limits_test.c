@@ -15,6 +15,7 @@
 #include "net/groups/groups_state.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/logged.h"
 
@@ -49,24 +50,15 @@ static int set_up(void **state)
     (void)state;
     static const mesh_module module = {
         .size = sizeof module, .name = "Performer", .max_mailbox = MAILBOX, .handle_call = performer_call};
-    const mesh_node_options options = {.size = sizeof options, .log = logged_sink};
     mesh_test_begin(0);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.log = logged_sink});
     node->runtime.max_relations = MAX;
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    serve_module(node, &module, "test");
     perform("other", become_other);
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(set_up, tear_down)
+FIXTURE(set_up, end_test_kit)
 
 /* Returns a name that is valid until the next call. */
 static const char *name_of(int number)

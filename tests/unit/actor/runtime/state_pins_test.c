@@ -1,5 +1,6 @@
 /* Tests that the strings of a state outlive its tasks, and only those, when its id restarts at the same address. */
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 
 #include <malloc.h>
 #include <string.h>
@@ -76,8 +77,7 @@ TEST(each_state_keeps_its_strings_for_its_own_tasks)
     mesh_node *node;
     mesh_test_begin(0);
     assert_int_equal(mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options)}, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "c", NULL), MESH_OK);
+    serve_module(node, &module, "c");
     const size_t before = allocated_bytes();
     for (int i = 0; i < RESTARTS; i++)
         assert_int_equal(mesh_castf(node, &to, ":go"), MESH_OK);

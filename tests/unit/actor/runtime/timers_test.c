@@ -1,6 +1,7 @@
 /* Tests of the timers' accuracy. The test kit stops its clock at the exact time of each timer, which hides a wheel that
  * is too coarse. So these tests move the clock only to the times at which a real worker would wake. */
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 
 #include <mesh.h>
 #include <mesh_test.h>
@@ -39,21 +40,13 @@ static int set_up(void **state)
         .size = sizeof module, .name = "Room", .handle_call = room_call, .handle_info = room_info};
     mesh_test_begin(0);
     assert_int_equal(mesh_node_start(NULL, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "game", NULL), MESH_OK);
+    serve_module(node, &module, "game");
     assert_string_equal(mesh_test_call(node, "game", "Room", "main", "1"), "1");
     fired = 0;
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(set_up, tear_down)
+FIXTURE(set_up, end_test_kit)
 
 /* Returns how often the worker has woken until a timer has fired. */
 static unsigned sleep_like_a_worker(void)

@@ -11,6 +11,7 @@
 #include "net/distribution/codec/flags.h"
 #include "node/core/node.h"
 #include "support/courier.h"
+#include "support/fixtures/setup.h"
 #include "support/store/fake.h"
 
 #define PARENT "00-01000000000000000000000000000000-0200000000000000"
@@ -25,16 +26,13 @@ static uint32_t seen_count;
 
 static mesh_node *start(const char *name, const char *capability)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR};
-    const mesh_capability_options few = {.size = sizeof few, .shards = 8};
-    mesh_node *node = NULL;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.name = name, .log_level = MESH_LOG_ERROR});
     node->durable.store = store;
     node->runtime.spans = spans;
     mesh_test_join(node);
     assert_int_equal(mesh_register_module(node, &courier_module), MESH_OK);
     assert_int_equal(mesh_register_module(node, &keeper_module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, capability, &few), MESH_OK);
+    serve_shards(node, capability, 8);
     return node;
 }
 

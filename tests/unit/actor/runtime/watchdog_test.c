@@ -16,6 +16,7 @@
 #include "node/core/node.h"
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 
 TEST(test_a_worker_may_wake_a_stopped_watchdog)
 {
@@ -54,9 +55,7 @@ static void suppress_a_message(mesh_node *node, uint64_t now_ns)
 
 TEST(test_suppressed_messages_are_reported_when_idle_and_at_a_stop)
 {
-    mesh_node *node;
-    const mesh_node_options options = {.size = sizeof options, .workers = 1, .log = count_reports};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.workers = 1, .log = count_reports});
     AWAIT(atomic_load(&node->runtime.watchdog.parked));
     suppress_a_message(node, clock_now_ns() - SECOND_NS * 9 / 10); /* due after the watchdog would park again */
     AWAIT(atomic_load(&reports) == 1);
@@ -137,9 +136,7 @@ static int wait_briefly(mesh_node *node, void *flag)
 TEST(test_short_waits_let_other_work_run)
 {
     static atomic_bool flag;
-    mesh_node *node;
-    const mesh_node_options options = {.size = sizeof options, .workers = 1};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.workers = 1});
     run_task(node, wait_briefly, &flag);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
@@ -163,11 +160,8 @@ static int start_timeout(mesh_node *node)
 static mesh_node *start_with_silent_module(void)
 {
     const mesh_module module = {.size = sizeof module, .name = "Silent", .handle_call = never_reply};
-    const mesh_node_options options = {.size = sizeof options, .workers = 1};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "shop", NULL), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.workers = 1});
+    serve_module(node, &module, "shop");
     return node;
 }
 
@@ -311,9 +305,7 @@ static int retry_a_missing_module(mesh_node *node, void *arg)
 
 TEST(test_retrying_a_refused_call_is_one_long_handler)
 {
-    mesh_node *node;
-    const mesh_node_options options = {.size = sizeof options, .workers = 1};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.workers = 1});
     run_task(node, retry_a_missing_module, NULL);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
@@ -335,14 +327,11 @@ static int descend(mesh_process *self, void *state, mesh_from from, mesh_term me
 
 TEST(test_retrying_at_max_suspended_is_one_long_handler)
 {
-    mesh_node *node;
     mesh_result result;
     const mesh_module module = {.size = sizeof module, .name = "Deep", .handle_call = descend};
     const mesh_request to = {.capability = "shop", .module = "Deep", .id = mesh_str("top"), .timeout_ms = MESH_NEVER};
-    const mesh_node_options options = {.size = sizeof options, .workers = 1, .max_suspended = 4, .max_threads = 2};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "shop", NULL), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.workers = 1, .max_suspended = 4, .max_threads = 2});
+    serve_module(node, &module, "shop");
     assert_int_equal(mesh_call(node, &to, &result), MESH_OK);
     assert_int_equal(mesh_match(result.value, "1"), MESH_OK);
     mesh_result_release(&result);

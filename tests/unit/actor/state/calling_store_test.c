@@ -2,6 +2,7 @@
  * it, each wait has a deadline, and a keeper that cannot be reached makes the stop report the loss. */
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 
 #include <string.h>
 
@@ -137,12 +138,6 @@ static const mesh_capability_options few = {.size = sizeof few, .shards = 4};
 
 static mesh_node *start(const char *name, const mesh_store *store, bool joins)
 {
-    const mesh_node_options options = {.size = sizeof options,
-                                       .name = name,
-                                       .store = store,
-                                       .drain_ms = DRAIN_MS,
-                                       .max_threads = 1,
-                                       .log = ignore_log};
     const mesh_module keeper = {.size = sizeof keeper, .name = "Keeper", .handle_call = keep};
     const mesh_module counter = {.size = sizeof counter,
                                  .name = "Counter",
@@ -150,8 +145,8 @@ static mesh_node *start(const char *name, const mesh_store *store, bool joins)
                                  .handle_call = count,
                                  .snapshot = snapshot_int64,
                                  .restore = restore_int64};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node(
+        (mesh_node_options){.name = name, .store = store, .drain_ms = DRAIN_MS, .max_threads = 1, .log = ignore_log});
     if (joins)
         mesh_test_join(node);
     assert_int_equal(mesh_register_module(node, &keeper), MESH_OK);

@@ -15,6 +15,7 @@
 #include "base/util/clock.h"
 #include "node/assembly/node.h"
 #include "simulated/property/slow_store.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/store/fake.h"
 
@@ -144,14 +145,7 @@ static int begin(void **state)
     return 0;
 }
 
-static int end(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(begin, end)
+FIXTURE(begin, end_test_kit)
 
 /* name NULL: the node is in no cluster. */
 static mesh_node *start_with(const char *name, const mesh_store *store, bool awake)
@@ -167,18 +161,12 @@ static mesh_node *start_with(const char *name, const mesh_store *store, bool awa
                                  .snapshot = snapshot,
                                  .restore = restore,
                                  .awake = awake};
-    const mesh_node_options options = {.size = sizeof options,
-                                       .name = name,
-                                       .log = logged_sink,
-                                       .store = store,
-                                       .max_snapshot_bytes = max_snapshot_bytes};
-    const mesh_capability_options shards = {.size = sizeof shards, .shards = 12};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){
+        .name = name, .log = logged_sink, .store = store, .max_snapshot_bytes = max_snapshot_bytes});
     if (name != NULL)
         mesh_test_join(node);
     assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "math", &shards), MESH_OK);
+    serve_shards(node, "math", 12);
     mesh_test_advance(SETTLE_MS);
     return node;
 }
@@ -663,12 +651,10 @@ TEST(a_replacement_reveals_the_saves_of_a_lost_node)
 
 TEST(later_joins_cause_no_comparison_with_the_store)
 {
-    mesh_node *a = start_survivor(&own), *client;
-    const mesh_node_options options = {.size = sizeof options, .name = "client@test", .log = logged_sink};
+    mesh_node *a = start_survivor(&own);
     (void)start_with("c@test", &own, false);
     expect_everywhere(a, "0");
-    assert_int_equal(mesh_node_start(&options, &client), MESH_OK);
-    mesh_test_join(client);
+    (void)new_joined_node((mesh_node_options){.name = "client@test", .log = logged_sink});
     mesh_test_advance(SETTLE_MS);
     loads_fail = true;
     expect_everywhere(a, "0");

@@ -8,6 +8,7 @@
 #include <mesh_test.h>
 
 #include "actor/state/stored/store_adapter.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/refuse.h"
 #include "support/store/fake.h"
@@ -51,17 +52,10 @@ static int64_t add(int64_t n)
     return sum;
 }
 
-static uint64_t save_failures(void)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    return stats.save_failures;
-}
-
 /* fake: if not NULL, its next load fails, so the snapshot has to be kept. Returns whether an allocation was refused. */
 static bool play(int n, struct fake *fake)
 {
-    const uint64_t failures = save_failures();
+    const uint64_t failures = stats_of(node).save_failures;
     snprintf(id, sizeof id, "%d", n);
     assert_int_equal(add(1), 1);
     assert_int_equal(mesh_passivate(node, "math", 0, NULL), MESH_OK);
@@ -78,7 +72,7 @@ static bool play(int n, struct fake *fake)
         fake->load_fails = 0;
     mesh_test_advance(3000);
     const int64_t sum = add(0);
-    if (save_failures() == failures ? sum != (changed > 0 ? 2 : 1) : !refused || sum < 0 || sum > 2)
+    if (stats_of(node).save_failures == failures ? sum != (changed > 0 ? 2 : 1) : !refused || sum < 0 || sum > 2)
         fail_msg("allocation %d: the sum is %d after the reply %d", n, (int)sum, (int)changed);
     return refused;
 }
@@ -92,11 +86,9 @@ static void play_all(const mesh_store *store, bool awake, struct fake *failing)
                                  .snapshot = snapshot,
                                  .restore = restore,
                                  .awake = awake};
-    const mesh_node_options options = {.size = sizeof options, .log = logged_sink, .store = store};
     int n = 0;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "math", NULL), MESH_OK);
+    node = new_node((mesh_node_options){.log = logged_sink, .store = store});
+    serve_module(node, &counter, "math");
     while (play(n, failing))
         n++;
     assert_true(n >= 4);

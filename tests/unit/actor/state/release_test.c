@@ -10,6 +10,7 @@
 #include "actor/state/release.h"
 #include "actor/state/snapshots.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/rounds.h"
 
 enum { IDS = 20, KEPT_MAX = 64 };
@@ -70,12 +71,11 @@ static const struct release_ops ops = {
 
 static mesh_node *start(void)
 {
-    mesh_capability_options one = {.size = sizeof one, .shards = 1};
     mesh_node *node = agent_node(NULL);
     mesh_module keeper = agent_module(true);
     keeper.name = "Keeper";
     assert_int_equal(mesh_register_module(node, &keeper), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "one", &one), MESH_OK);
+    serve_shards(node, "one", 1);
     return node;
 }
 

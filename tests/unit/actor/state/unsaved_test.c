@@ -19,6 +19,7 @@
 #include "store/memory/memory.h"
 #include "store/system_rows.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 
@@ -137,14 +138,7 @@ static int begin(void **state)
     return 0;
 }
 
-static int end(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    return 0;
-}
-
-FIXTURE(begin, end)
+FIXTURE(begin, end_test_kit)
 
 /* name NULL: the node is in no cluster. */
 static mesh_node *start(const char *name, const mesh_store *store)
@@ -155,14 +149,11 @@ static mesh_node *start(const char *name, const mesh_store *store)
                                         .handle_call = handle_call,
                                         .snapshot = snapshot_int64,
                                         .restore = restore_int64};
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log = keep_line, .store = store};
-    const mesh_capability_options shards = {.size = sizeof shards, .shards = SHARDS};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.name = name, .log = keep_line, .store = store});
     if (name != NULL)
         mesh_test_join(node);
     assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "math", &shards), MESH_OK);
+    serve_shards(node, "math", SHARDS);
     mesh_test_advance(SETTLE_MS);
     return node;
 }
@@ -192,13 +183,6 @@ static void passivate(mesh_node *node)
     assert_int_equal(mesh_passivate(node, "math", 0, NULL), MESH_OK);
 }
 
-static mesh_stats counters(mesh_node *node)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    return stats;
-}
-
 /* The store has 1 for each process, and is down. The node keeps 2. */
 static mesh_node *start_with_kept_snapshots(const char *name)
 {
@@ -208,8 +192,8 @@ static mesh_node *start_with_kept_snapshots(const char *name)
     expect_all(node, "1", "2");
     set_down(true);
     passivate(node);
-    assert_int_equal(counters(node).processes, 0);
-    assert_int_equal(counters(node).unsaved_snapshots, IDS);
+    assert_int_equal(stats_of(node).processes, 0);
+    assert_int_equal(stats_of(node).unsaved_snapshots, IDS);
     return node;
 }
 
@@ -217,8 +201,8 @@ static void recover(mesh_node *node)
 {
     set_down(false);
     mesh_test_advance(1000);
-    assert_int_equal(counters(node).unsaved_snapshots, 0);
-    assert_int_equal(counters(node).save_failures, 0);
+    assert_int_equal(stats_of(node).unsaved_snapshots, 0);
+    assert_int_equal(stats_of(node).save_failures, 0);
 }
 
 /* ---- One node ---- */
@@ -290,7 +274,7 @@ TEST(a_snapshot_that_always_fails_blocks_no_other)
     shelves[0].is_broken = shelves[IDS - 1].is_broken = true;
     set_down(false);
     mesh_test_advance(SETTLE_MS);
-    assert_int_equal(counters(node).unsaved_snapshots, 2);
+    assert_int_equal(stats_of(node).unsaved_snapshots, 2);
     assert_int_equal(stop(node), 2);
 }
 
@@ -303,7 +287,7 @@ TEST(a_later_state_in_the_store_wins)
     assert_string_equal(ask(node, 0, "0"), "100"); /* before any retry */
     mesh_test_advance(1000);
     assert_int_equal(shelves[1].sum, 100);
-    assert_int_equal(counters(node).save_failures, 2);
+    assert_int_equal(stats_of(node).save_failures, 2);
     assert_int_equal(logged("dropping a kept snapshot"), 2);
 }
 
@@ -325,11 +309,11 @@ TEST(at_the_limit_processes_keep_running)
     expect_all(node, "1", "1");
     set_down(true);
     passivate(node);
-    assert_int_equal(counters(node).unsaved_snapshots, 1);
-    assert_int_equal(counters(node).processes, IDS - 1);
+    assert_int_equal(stats_of(node).unsaved_snapshots, 1);
+    assert_int_equal(stats_of(node).processes, IDS - 1);
     assert_int_equal(times_reached(node, "unsaved_snapshots"), IDS - 1);
     expect_all(node, ":save", "1");
-    assert_int_equal(counters(node).unsaved_snapshots, 1);
+    assert_int_equal(stats_of(node).unsaved_snapshots, 1);
     writes_fail_until_ms = mesh_test_now_ms() + 1000;
     assert_int_equal(stop(node), 0); /* which exceeds the limit */
     expect_shelves(1);
@@ -346,7 +330,7 @@ TEST(passivation_resumes_when_the_kept_snapshots_are_saved)
     set_down(false);
     mesh_test_advance(10000);
     passivate(node);
-    assert_int_equal(counters(node).processes + counters(node).unsaved_snapshots, 0);
+    assert_int_equal(stats_of(node).processes + stats_of(node).unsaved_snapshots, 0);
     expect_shelves(1);
     record_recovery("unsaved_snapshots");
     assert_int_equal(stop(node), 0);
@@ -393,8 +377,8 @@ TEST(kept_snapshots_move_with_their_shard)
 {
     mesh_node *a = start_with_kept_snapshots("a@test");
     mesh_node *b = start("b@test", &own);
-    assert_in_range(counters(b).unsaved_snapshots, 1, IDS - 1);
-    assert_int_equal(counters(a).unsaved_snapshots + counters(b).unsaved_snapshots, IDS);
+    assert_in_range(stats_of(b).unsaved_snapshots, 1, IDS - 1);
+    assert_int_equal(stats_of(a).unsaved_snapshots + stats_of(b).unsaved_snapshots, IDS);
     loads_fail = false; /* the older state is readable */
     expect_all(b, "1", "3");
     expect_all(b, ":save", "3");
@@ -412,7 +396,7 @@ TEST(kept_deletions_move_with_their_shard)
     expect_all(a, ":stop", "2");
     loads_fail = false; /* the deleted state is readable */
     mesh_node *b = start("b@test", &own);
-    assert_in_range(counters(b).unsaved_snapshots, 1, IDS - 1);
+    assert_in_range(stats_of(b).unsaved_snapshots, 1, IDS - 1);
     expect_all(b, "1", "1"); /* which equals the deleted state */
     passivate(a);
     passivate(b);
@@ -483,7 +467,7 @@ TEST(a_save_that_is_always_rejected_ends)
     assert_string_equal(ask(node, 0, "1"), "1");
     fake.dead = true;
     passivate(node);
-    assert_int_equal(counters(node).unsaved_snapshots, 1);
+    assert_int_equal(stats_of(node).unsaved_snapshots, 1);
     fake.dead = false;
     recover(node);
     assert_string_equal(ask(node, 0, "0"), "1");

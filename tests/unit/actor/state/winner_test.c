@@ -4,6 +4,7 @@
  * outcome: l or r if the local or the remote state stays, in upper case if the loser is reported as a conflict. */
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -161,16 +162,12 @@ static void begin(const struct table_row *row)
                                        .conflict = conflict};
     const mesh_store store = {sizeof store, .save = fake_save, .load = fake_load,
                               .epoch_of = row->store == STORE ? fake_epoch_of : NULL};
-    const mesh_node_options options = {
-        .size = sizeof options, .log_level = MESH_LOG_ERROR, .store = row->store != MEMORY ? &store : NULL};
     f = (struct fixture){0};
     mesh_test_begin(0);
     mesh_test_advance(1000000);
-    assert_int_equal(mesh_node_start(&options, &f.node), MESH_OK);
+    f.node = new_node((mesh_node_options){.log_level = MESH_LOG_ERROR, .store = row->store != MEMORY ? &store : NULL});
     assert_int_equal(mesh_register_module(f.node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(f.node, "math",
-                                              &(mesh_capability_options){sizeof(mesh_capability_options), .shards = 1}),
-                     MESH_OK);
+    serve_shards(f.node, "math", 1);
     f.rt = &f.node->runtime;
     f.cap = runtime_capability(f.rt, "math");
     if (row->history & HAS_ANCESTOR)

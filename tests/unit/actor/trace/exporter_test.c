@@ -12,6 +12,7 @@
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
 #include "support/courier.h"
+#include "support/fixtures/setup.h"
 
 static mesh_node *node;
 static uint16_t port; /* nobody listens there */
@@ -19,11 +20,10 @@ static char url[32];
 
 static int set_up(void **state)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = 2, .log_level = MESH_LOG_ERROR};
     (void)state;
     port = free_port();
     snprintf(url, sizeof url, "http://127.0.0.1:%u", port);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.workers = 2, .log_level = MESH_LOG_ERROR});
     assert_int_equal(mesh_register_module(node, &courier_module), MESH_OK);
     return mesh_register_capability(node, "near", NULL);
 }

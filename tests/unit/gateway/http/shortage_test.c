@@ -13,6 +13,7 @@
 #include "node/assembly/node.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/port.h"
 #include "support/shortage.h"
@@ -66,14 +67,13 @@ static mesh_node *start_node(const char *name, uint16_t listens, uint16_t dials)
 
 static struct world *start_server(mesh_node *node)
 {
-    const mesh_capability_options capability = {.size = sizeof capability, .shards = 4};
     struct world *w = calloc(1, sizeof *w);
     struct http_options http = {.max_threads = 1};
     mesh_reason reason;
     assert_non_null(w);
     w->node = node;
     assert_int_equal(mesh_register_module(node, &modules[0]), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "lab", &capability), MESH_OK);
+    serve_shards(node, "lab", 4);
     assert_true(listen_address_parse("127.0.0.1:1", 11, &http.endpoint));
     http.endpoint.address.v4.sin_port = 0;
     REPEAT_UNTIL(http_start(&http, node, &w->http, &reason) == MESH_OK);
@@ -144,10 +144,8 @@ static bool backdate_the_handler(void *context, enum shortage_kind kind)
 TEST(a_worker_without_a_spare_thread_shows_in_the_health)
 {
     struct shortage shortage = {.kind = SHORTAGE_THREAD, .count = SHORTAGE_LASTING};
-    const mesh_node_options options = {.size = sizeof options, .workers = 1, .log = ignore_log};
-    mesh_node *node;
     mesh_reason why;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.workers = 1, .log = ignore_log});
     struct runtime *rt = &node->runtime;
     set_gate(false);
     shortage_begin(&shortage);
@@ -167,7 +165,6 @@ TEST(a_worker_without_a_spare_thread_shows_in_the_health)
 
 TEST(listening_sockets_open_after_a_shortage_of_descriptors)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = "a@127.0.0.1", .workers = 1, .log = ignore_log};
     const mesh_gossip_options gossip = {
         .port = free_port(), .if_addr = "127.0.0.1", .multicast_addr = "127.255.255.255", .broadcast_only = true};
     const mesh_cluster_options cluster = {.size = sizeof cluster,
@@ -182,7 +179,7 @@ TEST(listening_sockets_open_after_a_shortage_of_descriptors)
     assert_non_null(w);
     assert_true(listen_address_parse("127.0.0.1:1", 11, &http.endpoint));
     http.endpoint.address.v4.sin_port = 0;
-    assert_int_equal(mesh_node_start(&options, &w->node), MESH_OK);
+    w->node = new_node((mesh_node_options){.name = "a@127.0.0.1", .workers = 1, .log = ignore_log});
     for (int step = 0; step < 2; step++) {
         for (int spare = 0, rc = MESH_ESYSTEM; rc != MESH_OK; spare++) {
             assert_true(spare < 256);

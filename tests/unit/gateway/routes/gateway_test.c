@@ -7,6 +7,7 @@
 #include <mesh/version.h>
 
 #include "gateway/routes/catalog.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 static struct world *begin_gateway(mesh_gateway_options options, mesh_gateway **gateway)
@@ -138,7 +139,6 @@ TEST(notices_are_events_of_the_nodes_log)
 {
     char path[] = "/tmp/mesh-gateway-XXXXXX";
     const int fd = mkstemp(path);
-    const mesh_node_options node_options = {.size = sizeof node_options, .workers = 1, .log = logged_sink};
     const mesh_gateway_options options = {.size = sizeof options,
                                           .http = "127.0.0.1:0",
                                           .public_address = "127.0.0.1:0",
@@ -148,7 +148,7 @@ TEST(notices_are_events_of_the_nodes_log)
     struct world *w = calloc(1, sizeof *w);
     mesh_gateway *gateway;
     assert_true(dprintf(fd, "%064d\n", 1) > 0);
-    assert_int_equal(mesh_node_start(&node_options, &w->node), MESH_OK);
+    w->node = new_node((mesh_node_options){.workers = 1, .log = logged_sink});
     assert_int_equal(mesh_gateway_start(w->node, &options, &gateway, NULL), MESH_OK);
     w->port = mesh_gateway_public_port(gateway);
     assert_int_equal(ask(w, "POST /request/lab/Probe/1/add", LOCAL "Authorization: Bearer a.b.c\r\n", "{}"), 401);

@@ -3,6 +3,7 @@
 #define TESTS_UNIT_HTTP_WORLD_H
 
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -122,10 +123,9 @@ static inline struct tokens *tokens_of(const char *text)
 static inline struct world *begin_node_with(const mesh_store *store)
 {
     struct world *w = calloc(1, sizeof *w);
-    const mesh_node_options options = {
-        .size = sizeof options, .workers = 2, .log_level = MESH_LOG_ERROR, .drain_ms = ANSWER_MS, .store = store};
     assert_non_null(w);
-    assert_int_equal(mesh_node_start(&options, &w->node), MESH_OK);
+    w->node =
+        new_node((mesh_node_options){.workers = 2, .log_level = MESH_LOG_ERROR, .drain_ms = ANSWER_MS, .store = store});
     for (size_t i = 0; i < sizeof modules / sizeof modules[0]; i++)
         assert_int_equal(mesh_register_module(w->node, &modules[i]), MESH_OK);
     assert_int_equal(mesh_register_capability(w->node, "lab", NULL), MESH_OK);

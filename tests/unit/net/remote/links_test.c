@@ -7,6 +7,7 @@
 
 #include "base/util/threads/perturb.h"
 #include "net/remote/remote.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/net/remote_count.h"
 
@@ -98,9 +99,7 @@ TEST(test_cannot_connect)
     expect_exit(1, &one, ":noconnection");
     remote_count(remote, &counts);
     assert_int_equal(counts.waiting, 0);
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    assert_int_equal(stats.dropped, 1);
+    assert_int_equal(stats_of(node).dropped, 1);
     expect_counts(0, 0);
     act_on("x", act_write, &t);
     assert_int_equal(connects(), 2);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/logged.h"
 #include "support/net/remote_count.h"
@@ -73,13 +74,6 @@ static uint32_t calls_open(void)
     struct remote_counts counts;
     remote_count(remote, &counts);
     return counts.calls;
-}
-
-static mesh_stats node_stats(void)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    return stats;
 }
 
 FIXTURE(remote_set_up, remote_tear_down)
@@ -475,8 +469,8 @@ TEST(test_full_mailbox)
     expect("beam@host down small b ref1 :system_limit");
     expect_counts(0, 0);
     assert_true(come_send(&x, ":info"));
-    assert_int_equal(node_stats().busy, 1);
-    assert_int_equal(node_stats().dropped, 1);
+    assert_int_equal(stats_of(node).busy, 1);
+    assert_int_equal(stats_of(node).dropped, 1);
     gate_add(&go);
     expect(answer("small", 1, ":ok"));
     expect(answer("small", 1, ":ok"));
@@ -595,12 +589,12 @@ TEST(test_mesh_casts)
     assert_true(come_to_name("mesh", mesh_buf_term(&message)));
     assert_int_equal(act_number(node, "x", act_add, &none), 5);
     assert_int_equal(script.init_arg, 4);
-    assert_int_equal(node_stats().dropped, 0);
+    assert_int_equal(stats_of(node).dropped, 0);
     assert_int_equal(mesh_build(&message, "{:\"$gen_cast\", {:cast, :none, :Agent, \"x\", ~t}}", mesh_buf_term(&act)),
                      MESH_OK);
     assert_true(come_to_name("mesh", mesh_buf_term(&message)));
     assert_true(come_to_name("mesh", mesh_buf_term(&act))); /* no request at all */
-    assert_int_equal(node_stats().dropped, 2);
+    assert_int_equal(stats_of(node).dropped, 2);
     assert_false(come_to_name("rex", mesh_buf_term(&message)));
     mesh_buf_fini(&act);
     mesh_buf_fini(&message);
@@ -698,7 +692,7 @@ TEST(test_dropped_messages_are_reported)
     for (int i = 0; i < FLOOD; i++)
         come_text(":hello");
     assert_logged("WARN log messages suppressed by rate limit *");
-    assert_int_equal(node_stats().dropped, CASES + FLOOD);
+    assert_int_equal(stats_of(node).dropped, CASES + FLOOD);
     expect_nothing();
 }
 
@@ -732,7 +726,7 @@ TEST(test_options_as_init_arg)
     come_text("{:\"$gen_cast\", {:cast, :test, :Agent, \"y\", :hi, [key: \"k\"]}}");
     assert_logged("WARN options in the place of init_arg peer=beam@host module=Agent option=key");
     script_await(&script.strays, 1);
-    assert_int_equal(node_stats().dropped, 0);
+    assert_int_equal(stats_of(node).dropped, 0);
 }
 
 /* The node lacks the capability, so a request that is passed on fails for that reason. */

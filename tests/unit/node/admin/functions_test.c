@@ -1,5 +1,6 @@
 /* Tests of the mesh_admin functions on a cluster with an in-memory transport. */
 #include "node/core/membership.h"
+#include "support/fixtures/setup.h"
 #include "support/net/memnet.h"
 #include "support/stop.h"
 #include "unit/node/admin/client.h"
@@ -26,7 +27,7 @@ static void pair_init(struct pair *p)
     p->b = memnet_node(p->net, 1, NULL, 0);
     memnet_link(p->net, p->a, p->b);
     memnet_await_linked(p->b, 1);
-    memnet_register(p->b, "test", SHARDS);
+    serve_shards(p->b, "test", SHARDS);
     memnet_await(p->a, splits, 1);
     memnet_await(p->b, splits, 1);
     admin_client_init(&p->client, p->a);
@@ -75,7 +76,7 @@ TEST(capabilities_cover_the_cluster)
     struct pair p;
     uint32_t held;
     pair_init(&p);
-    memnet_register(p.b, "only_b", 16);
+    serve_shards(p.b, "only_b", 16);
     memnet_await_nodes(p.a, "only_b", 1);
     mesh_term list = admin_call(&p.client, "capabilities", "[]");
     assert_int_equal(mesh_match(list,
@@ -130,7 +131,7 @@ TEST(leave_previews_shard_moves)
     assert_int_equal(of_a + of_b, SHARDS);
     admin_call_refused(&p.client, "leave", "[\"test\", \"n7@test\"]", "MESH_EINVAL");
     admin_call_refused(&p.client, "leave", "[\"nowhere\", \"n0@test\"]", "MESH_ENOCAPABILITY");
-    memnet_register(p.a, "alone", 8);
+    serve_shards(p.a, "alone", 8);
     memnet_await_nodes(p.a, "alone", 1);
     admin_call_refused(&p.client, "leave", "[\"alone\", \"n0@test\"]", "MESH_EINVAL");
     pair_fini(&p);
@@ -142,7 +143,7 @@ TEST(moving_shards_are_listed)
     pair_init(&p);
     admin_call_expect(&p.client, "moves", "[]", "[]");
     memnet_hold(p.net, true); /* the other does not answer the claim */
-    memnet_register(p.a, "new", 8);
+    serve_shards(p.a, "new", 8);
     const uint64_t until = now_ms() + PATIENCE_MS;
     while (mesh_match(admin_call(&p.client, "moves", "[]"), "[]") == MESH_OK)
         assert_true(now_ms() < until);

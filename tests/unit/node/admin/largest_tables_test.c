@@ -17,6 +17,7 @@
 #include "store/scan.h"
 #include "support/database.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/store/folder.h"
 #include "support/store/steps.h"
 
@@ -139,10 +140,7 @@ static const char *ask(mesh_node *node)
 
 static mesh_node *start_node(const mesh_store *with)
 {
-    mesh_node *node;
-    const mesh_node_options options = {.size = sizeof options, .store = with, .log_level = MESH_LOG_ERROR};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    return node;
+    return new_node((mesh_node_options){.store = with, .log_level = MESH_LOG_ERROR});
 }
 
 /* ---- Files and PostgreSQL ---- */
@@ -261,8 +259,7 @@ static void a_count_is_reused_and_growth_expires(void **state)
     mesh_test_begin(1);
     mesh_buf_init(&reply);
     mesh_node *node = start_node(mesh_test_store());
-    assert_int_equal(mesh_register_module(node, &room), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "cap", NULL), MESH_OK);
+    serve_module(node, &room, "cap");
     assert_string_equal(mesh_test_call(node, "cap", "Mod", "a", "1"), "1");
     assert_string_equal(ask(node), "complete: a/t 1 4 growing;");
     assert_string_equal(mesh_test_call(node, "cap", "Mod", "a", "2"), "2");

@@ -15,6 +15,7 @@
 #include "actor/runtime/scheduler/background.h"
 #include "base/util/clock.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/store/folder.h"
 
 enum { MINUTE_MS = 60000 };
@@ -71,10 +72,8 @@ static int bank_open(void **state)
     mesh_test_begin(1);
     assert_int_equal(folder_make(state), 0);
     assert_int_equal(mesh_store_open(folder_path("a.db"), &store, NULL), MESH_OK);
-    const mesh_node_options options = {.size = sizeof options, .store = store, .log_level = MESH_LOG_ERROR};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &account), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "bank", NULL), MESH_OK);
+    node = new_node((mesh_node_options){.store = store, .log_level = MESH_LOG_ERROR});
+    serve_module(node, &account, "bank");
     mesh_buf_init(&reply);
     return 0;
 }

@@ -14,6 +14,7 @@
 #include "node/assembly/stats_history.h"
 #include "node/assembly/vitals.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/net/memnet.h"
 #include "unit/node/admin/client.h"
@@ -224,7 +225,7 @@ static void crash_asynchronously(mesh_node *node, const char *module, const char
 }
 
 /* module NULL: the entry for the rest. */
-static mesh_module_stats stats_of(mesh_node *node, const char *module)
+static mesh_module_stats module_stats_of(mesh_node *node, const char *module)
 {
     mesh_module_stats_list *list;
     mesh_module_stats found = {0};
@@ -249,12 +250,12 @@ TEST(each_error_is_counted_once_under_its_module)
     act_abandon(gateway, "d", &parked);
     reply_late(parked.from[0]);
 
-    assert_int_equal(stats_of(gateway, "Worker").errors[MESH_ECRASHED], 3);
-    assert_string_equal(stats_of(gateway, "Worker").capability, "test");
-    assert_int_equal(stats_of(gateway, "Worker").calls, 0);
-    assert_true(stats_of(gateway, "Agent").errors[MESH_ETIMEOUT] >= 1);
-    assert_int_equal(stats_of(gateway, NULL).errors[MESH_ENOMODULE], 1);
-    assert_int_equal(stats_of(server, "Agent").errors[MESH_ETIMEOUT], 0);
+    assert_int_equal(module_stats_of(gateway, "Worker").errors[MESH_ECRASHED], 3);
+    assert_string_equal(module_stats_of(gateway, "Worker").capability, "test");
+    assert_int_equal(module_stats_of(gateway, "Worker").calls, 0);
+    assert_true(module_stats_of(gateway, "Agent").errors[MESH_ETIMEOUT] >= 1);
+    assert_int_equal(module_stats_of(gateway, NULL).errors[MESH_ENOMODULE], 1);
+    assert_int_equal(module_stats_of(server, "Agent").errors[MESH_ETIMEOUT], 0);
 
     const mesh_term modules = member(admin_call(&client, "modules", "[]"), "%{count: 2, modules: ~t}");
     assert_non_null(
@@ -291,9 +292,9 @@ TEST(refused_casts_are_counted)
     for (int i = 0; refused == 0; i++) { /* until the id backs off */
         assert_true(i < 1000);
         (void)act_call(server, "a", act_crash, NULL, NULL);
-        const uint64_t before = stats_of(server, "Agent").errors[MESH_EBACKOFF];
+        const uint64_t before = module_stats_of(server, "Agent").errors[MESH_EBACKOFF];
         refused = act_cast(server, "a", act_add, NULL) == MESH_EBACKOFF;
-        assert_int_equal(stats_of(server, "Agent").errors[MESH_EBACKOFF], before + refused);
+        assert_int_equal(module_stats_of(server, "Agent").errors[MESH_EBACKOFF], before + refused);
     }
 }
 
@@ -311,7 +312,7 @@ TEST(the_names_of_other_nodes_modules_are_bounded)
     assert_int_equal(mesh_module_stats_read(gateway, &list), MESH_OK);
     assert_int_equal(list->count, ABSENT_ERRORS_MAX + 1);
     mesh_module_stats_free(list);
-    assert_int_equal(stats_of(gateway, NULL).errors[MESH_ECRASHED], 3);
+    assert_int_equal(module_stats_of(gateway, NULL).errors[MESH_ECRASHED], 3);
     assert_int_equal(mesh_module_stats_read(NULL, &list), MESH_EINVAL);
     assert_int_equal(mesh_module_stats_read(gateway, NULL), MESH_EINVAL);
     mesh_module_stats_free(NULL);
@@ -369,7 +370,7 @@ TEST(health_names_the_state_and_its_cause)
     assert_int_equal(mesh_match(admin_call(&client, "health", "[]"),
                                 "%{state: :serving, why: \"\", now_ms: _, certificate_expires_ms: 0}"),
                      MESH_OK);
-    memnet_register(gateway, "test", SHARDS);
+    serve_shards(gateway, "test", SHARDS);
     memnet_await_nodes(server, "test", 2);
     admin_call_expect(&client, "drain", "[60000]", ":ok");
     assert_int_equal(mesh_match(admin_call(&client, "health", "[]"),

@@ -6,6 +6,7 @@
 #include "actor/runtime/crash/quarantine.h"
 #include "base/util/log/log_tail.h"
 #include "store/engine.h"
+#include "support/fixtures/setup.h"
 #include "support/store/steps.h"
 
 enum { SHARDS = 64 };
@@ -34,7 +35,7 @@ static void kept_open_as(struct kept *k, bool with_store, bool is_database)
         k->store = k->node->durable.store = fake_open(&k->fake, is_database);
         assert_int_equal(mesh_register_module(k->node, &keeper), MESH_OK);
     }
-    memnet_register(k->node, "test", SHARDS);
+    serve_shards(k->node, "test", SHARDS);
     admin_client_init(&k->client, k->node);
     memnet_await_held(k->node, SHARDS);
 }

@@ -7,6 +7,7 @@
 #include <mesh/cpp_support.h>
 
 #include "base/term/wire.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 
 static bool is_nil(mesh_term term)
@@ -130,8 +131,7 @@ TEST(test_bad_terms)
         r.payload = (mesh_term){0};
         check_bad_request(&r, "init_arg", MESH_EBADTERM, bad_terms[i].offset, &count);
     }
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
+    const mesh_stats stats = stats_of(node);
     assert_int_equal(stats.processes + stats.activations + stats.calls + stats.casts, 0);
 }
 

@@ -1,5 +1,6 @@
 /* Tests of calls and casts from plain threads: ids, payloads, init_arg, results, asynchronous calls, deadlines, and
  * every error that leaves no effect. */
+#include "support/fixtures/setup.h"
 #include "support/record.h"
 #include "unit/node/api/fixture.h"
 
@@ -50,8 +51,7 @@ TEST(test_module_and_capability_are_part_of_the_name)
     mesh_module other = agent_module(false);
     mesh_buf message;
     other.name = "Other";
-    assert_int_equal(mesh_register_module(node, &other), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "more", NULL), MESH_OK);
+    serve_module(node, &other, "more");
     act_message(&message, act_add, NULL);
     const char *const modules[] = {"Agent", "Other"}, *const capabilities[] = {"test", "more"};
     for (int i = 0; i < 4; i++) {

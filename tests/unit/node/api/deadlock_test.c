@@ -1,6 +1,7 @@
 /* Tests of deadlock detection: when handlers call each other in a cycle, one call fails and all others are answered.
  * They run on the simulated clock, on one node and on several. */
 #include "support/agent.h"
+#include "support/fixtures/setup.h"
 #include "support/rounds.h"
 
 #include <stdio.h>
@@ -129,12 +130,10 @@ static void begin_node(int i, bool joins)
     const mesh_module agent = agent_module(true);
     char name[16];
     snprintf(name, sizeof name, "n%d@test", i);
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR};
-    assert_int_equal(mesh_node_start(&options, &nodes[i]), MESH_OK);
+    nodes[i] = new_node((mesh_node_options){.name = name, .log_level = MESH_LOG_ERROR});
     if (joins)
         mesh_test_join(nodes[i]);
-    assert_int_equal(mesh_register_module(nodes[i], &agent), MESH_OK);
-    assert_int_equal(mesh_register_capability(nodes[i], "test", NULL), MESH_OK);
+    serve_module(nodes[i], &agent, "test");
 }
 
 static void begin(int count, uint64_t seed)

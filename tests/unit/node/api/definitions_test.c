@@ -2,6 +2,7 @@
 #include <mesh.h>
 
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 struct counter {
@@ -10,11 +11,8 @@ struct counter {
 
 static mesh_node *start(bool reloadable)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .workers = 1, .log = logged_sink, .reloadable = reloadable};
-    mesh_node *node = NULL;
     logged_clear();
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.workers = 1, .log = logged_sink, .reloadable = reloadable});
     assert_int_equal(mesh_register_capability(node, "app", NULL), MESH_OK);
     return node;
 }

@@ -9,6 +9,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/clock.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/record.h"
 #include "support/stop.h"
@@ -77,7 +78,6 @@ TEST(test_passivate_many)
     enum { MANY = 5000 };
     char id[16];
     uint64_t count = 0, all = 0;
-    mesh_stats stats = {.size = sizeof stats};
     for (int i = 0; i < MANY; i++) {
         snprintf(id, sizeof id, "id%d", i);
         assert_int_equal(act_cast(node, id, act_add, NULL), MESH_OK);
@@ -87,8 +87,7 @@ TEST(test_passivate_many)
         assert_int_equal(script_count(&script.terminates), all + count);
     }
     assert_int_equal(all, MANY);
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    assert_int_equal(stats.processes, 0);
+    assert_int_equal(stats_of(node).processes, 0);
 }
 
 static int passivate_all(struct scene *s)
@@ -902,7 +901,6 @@ THREADED_TEST(test_a_clock_that_is_behind)
     const uint64_t before = store.epoch;
     mesh_store ops = {sizeof ops, &store, store_save_newer, store_load, NULL, NULL, NULL};
     mesh_node_options o = {.store = &ops};
-    mesh_stats stats = {.size = sizeof stats};
     mesh_buf_init(&store.saved);
     assert_int_equal(mesh_build(&store.saved, "%{n: 41}"), MESH_OK);
     use_snapshots(&o);
@@ -920,8 +918,7 @@ THREADED_TEST(test_a_clock_that_is_behind)
     assert_int_equal(mesh_build(&store.saved, "%{n: 100}"), MESH_OK);
     store.epoch += hour;
     agent_passivate(node, 1);
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    assert_int_equal(stats.save_failures, 1);
+    assert_int_equal(stats_of(node).save_failures, 1);
     assert_int_equal(keeper_number("x", act_add), 101);
     agent_stop(node);
     mesh_buf_fini(&store.saved);

@@ -2,6 +2,7 @@
  * calling thread. The function must return MESH_ENOMEM without any effect or loss, and the next call must succeed. */
 #include "support/agent.h"
 
+#include "support/fixtures/setup.h"
 #include "support/record.h"
 #include "support/refuse.h"
 #include "unit/node/api/variants.h"
@@ -244,13 +245,6 @@ static const struct operation {
     {.run = do_exit, .ends = 1, .least = 1},
 };
 
-static uint64_t processes(void)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    return stats.processes;
-}
-
 static void take_completion(void)
 {
     mesh_completion completion;
@@ -287,13 +281,13 @@ static bool refuse_nth(const struct operation *o, int n)
     if (!o->alone)
         assert_int_equal(act_call(node, "x", act_self, &x, NULL), MESH_OK);
     assert_int_equal(mesh_queue_create(node, &queue), MESH_OK);
-    uint64_t before = processes();
+    uint64_t before = stats_of(node).processes;
     refuse_after(n);
     int rc = o->run();
     bool all = refuse_end();
     if (!all) {
         assert_error(rc, MESH_ENOMEM);
-        assert_int_equal(processes(), before);
+        assert_int_equal(stats_of(node).processes, before);
         assert_int_equal(script_count(&script.inits), !o->alone);
         assert_int_equal(script_count(&script.infos) + script_count(&script.terminates), 0);
         rc = o->run(); /* the retry */

@@ -1,5 +1,6 @@
 /* Tests of the printf-style send macros in mesh/messages.h, including invalid patterns. */
 #include "support/agent.h"
+#include "support/fixtures/setup.h"
 
 #include <stdio.h>
 
@@ -175,12 +176,9 @@ static mesh_node *start_recorder(void)
                                          .handle_cast = record,
                                          .handle_info = record,
                                          .terminate = record_end};
-    mesh_node *node;
     mesh_test_begin(1);
-    const mesh_node_options options = {.size = sizeof options, .store = mesh_test_store(), .log_level = MESH_LOG_ERROR};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &recorder), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "c", NULL), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.store = mesh_test_store(), .log_level = MESH_LOG_ERROR});
+    serve_module(node, &recorder, "c");
     return node;
 }
 

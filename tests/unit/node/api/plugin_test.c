@@ -10,6 +10,7 @@
 
 #include <mesh.h>
 
+#include "support/fixtures/setup.h"
 #include "support/record.h"
 
 static char dir[] = "/tmp/mesh-plugin-XXXXXX";
@@ -83,10 +84,7 @@ static unsigned char *entry_of(struct file *f)
 
 static mesh_node *start(void)
 {
-    mesh_node *node = NULL;
-    const mesh_node_options options = {.size = sizeof options, .workers = 1};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    return node;
+    return new_node((mesh_node_options){.workers = 1});
 }
 
 static void refused(mesh_node *node, const char *path, int error, mesh_plugin_problem wanted, const char *words)

@@ -1,4 +1,5 @@
 /* Tests of mesh_stats_read: the counters, the filters, and events that occur on plain threads. */
+#include "support/fixtures/setup.h"
 #include "unit/node/api/probe.h"
 
 static mesh_stats read_stats(const char *capability, const char *module)
@@ -120,8 +121,7 @@ THREADED_TEST(calls_processes_and_latencies_are_counted)
 THREADED_TEST(filters_separate_capabilities_and_modules)
 {
     mesh_module other = {.size = sizeof other, .name = "Other", .handle_call = probe_call};
-    assert_int_equal(mesh_register_module(probe.node, &other), MESH_OK);
-    assert_int_equal(mesh_register_capability(probe.node, "others", NULL), MESH_OK);
+    serve_module(probe.node, &other, "others");
     assert_int_equal(probe_run("a", "{:add, 1}", NULL), MESH_OK);
     mesh_buf buf;
     mesh_buf_init(&buf);

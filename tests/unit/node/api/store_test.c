@@ -6,6 +6,7 @@
 
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/store/disk.h"
 #include "support/store/folder.h"
 
@@ -57,9 +58,7 @@ enum { SMALL_STACK_BYTES = 16 << 10 };
 
 static mesh_node *start(const mesh_store *store, uint32_t stack_bytes)
 {
-    const mesh_node_options options = {.size = sizeof options, .store = store, .stack_bytes = stack_bytes};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.store = store, .stack_bytes = stack_bytes});
     assert_int_equal(mesh_register_module(node, &plain), MESH_OK);
     assert_int_equal(mesh_register_module(node, &durable), MESH_OK);
     assert_int_equal(mesh_register_capability(node, "math", NULL), MESH_OK);
@@ -116,9 +115,7 @@ TEST(many_processes_are_passivated_and_restored)
         while (all < MANY && mesh_passivate(node, "math", 0, &count) == MESH_OK)
             all += count;
     }
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    assert_int_equal(stats.save_failures, 0);
+    assert_int_equal(stats_of(node).save_failures, 0);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_int_equal(mesh_store_close(store), MESH_OK);
 }
@@ -150,9 +147,7 @@ TEST(mesh_stop_forgets_a_snapshot)
 TEST(a_node_stops_although_saves_fail)
 {
     mesh_store *store = open_store("a.db");
-    const mesh_node_options options = {.size = sizeof options, .store = store, .drain_ms = 100};
-    mesh_node *node;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.store = store, .drain_ms = 100});
     assert_int_equal(mesh_register_module(node, &plain), MESH_OK);
     assert_int_equal(mesh_register_module(node, &durable), MESH_OK);
     assert_int_equal(mesh_register_capability(node, "math", NULL), MESH_OK);

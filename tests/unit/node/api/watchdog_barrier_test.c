@@ -1,6 +1,7 @@
 /* Tests of a node on a system without membarrier, as in some emulators and sandboxes. The node logs this. An
  * overrunning handler then blocks its worker, and is still reported, but without its name. The linker wraps the
  * library's syscall() so that membarrier fails. */
+#include "support/fixtures/setup.h"
 #include "unit/node/api/fixture.h"
 
 #include <errno.h>
@@ -107,9 +108,7 @@ TEST(test_an_overrunning_handler_keeps_its_worker)
     assert_int_equal(id_len, 0);
     assert_int_equal(call_within("third", 100), MESH_ETIMEOUT);
     assert_int_equal(gate_count(&second[0]) + gate_count(&second[1]), 0);
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    assert_int_equal(stats.stuck, 1);
+    assert_int_equal(stats_of(node).stuck, 1);
     assert_int_equal(gate_count(&reported), before + 1); /* once for one stretch of code */
     atomic_store(&late.go_on, true);
     gate_await(&first[0], 1);

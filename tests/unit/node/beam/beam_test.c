@@ -10,6 +10,7 @@
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/net/beam_counts.h"
 
 #define PEER "beam@host"
@@ -239,12 +240,11 @@ static void link_beam(void)
 
 static void begin(uint32_t max_known)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = "c@test", .workers = 2, .no_spin = true};
     const struct membership_options membership = {.suspect_ms = 60000, .max_known = max_known};
     const struct transport transport = {&ops, &peer};
     peer.count = peer.taken = 0;
     peer.refuse = MESH_OK;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node = new_node((mesh_node_options){.name = "c@test", .workers = 2, .no_spin = true});
     assert_int_equal(node_join_cluster(node, &membership, &transport), MESH_OK);
     link_beam();
 }

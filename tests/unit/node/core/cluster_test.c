@@ -12,6 +12,7 @@
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/stop.h"
 
@@ -364,7 +365,7 @@ TEST(test_a_caller_becomes_a_holder)
         name_id(id, i);
         assert_int_equal(add(nodes[1], id), 1);
     }
-    memnet_register(nodes[1], "test", SHARDS);
+    serve_shards(nodes[1], "test", SHARDS);
     await_split(nodes);
     for (int i = 0; i < IDS; i++) {
         char id[16];
@@ -387,7 +388,7 @@ static void two(struct memnet *net, mesh_node *nodes[2])
     nodes[1] = memnet_node(net, 1, NULL, 0);
     memnet_link(net, nodes[0], nodes[1]);
     memnet_await_linked(nodes[1], 1); /* otherwise it would claim all shards */
-    memnet_register(nodes[1], "test", SHARDS);
+    serve_shards(nodes[1], "test", SHARDS);
 }
 
 TEST(test_ids_are_spread)
@@ -534,7 +535,7 @@ TEST(test_a_join_under_load)
     memnet_link(net, nodes[1], client);
     memnet_link(net, nodes[1], nodes[0]);
     memnet_await_linked(nodes[1], 2);
-    memnet_register(nodes[1], "test", SHARDS);
+    serve_shards(nodes[1], "test", SHARDS);
     memnet_await(nodes[0], splits, 2);
     memnet_await(nodes[1], splits, 2);
     await_calls(&loads[0], 100);
@@ -587,11 +588,9 @@ TEST(test_passivated_processes_move)
     nodes[1] = memnet_node(net, 1, NULL, 0);
     memnet_link(net, nodes[0], nodes[1]);
     memnet_await_linked(nodes[1], 1);
-    memnet_register(nodes[1], "test", SHARDS);
+    serve_shards(nodes[1], "test", SHARDS);
     await_split(nodes);
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(nodes[1], NULL, NULL, &stats), MESH_OK);
-    assert_true(stats.snapshots > 0);
+    assert_true(stats_of(nodes[1]).snapshots > 0);
     for (int i = 0; i < IDS; i++) {
         char id[16];
         name_id(id, i);
@@ -655,8 +654,7 @@ TEST(test_busy_processes_move_later)
     char ids[BUSY][16];
     *parked = (struct parked)PARKED_INIT;
     mesh_node *nodes[2] = {memnet_node(net, 0, "test", SHARDS), NULL};
-    const mesh_capability_options one = {.size = sizeof one, .shards = 1};
-    assert_int_equal(mesh_register_capability(nodes[0], "other", &one), MESH_OK);
+    serve_shards(nodes[0], "other", 1);
     memnet_await_held(nodes[0], SHARDS + 1);
     for (int i = 0; i < BUSY; i++) {
         name_id(ids[i], i);
@@ -667,7 +665,7 @@ TEST(test_busy_processes_move_later)
     nodes[1] = memnet_node(net, 1, NULL, 0);
     memnet_link(net, nodes[0], nodes[1]);
     memnet_await_linked(nodes[1], 1);
-    memnet_register(nodes[1], "test", SHARDS);
+    serve_shards(nodes[1], "test", SHARDS);
     memnet_await(nodes[1], splits, 1);
     memnet_await(nodes[0], releases_nothing, 1);
     for (int i = 0; i < BUSY; i++)
@@ -707,8 +705,7 @@ TEST(test_busy_processes_outlive_a_link)
     *parked = (struct parked)PARKED_INIT;
     mesh_node *nodes[3] = {memnet_node(net, 0, "test", SHARDS), memnet_node(net, 1, NULL, 0),
                            memnet_node(net, 2, NULL, 0)};
-    const mesh_capability_options one = {.size = sizeof one, .shards = 1};
-    assert_int_equal(mesh_register_capability(nodes[0], "other", &one), MESH_OK);
+    serve_shards(nodes[0], "other", 1);
     memnet_await_held(nodes[0], SHARDS + 1);
     for (int i = 0; i < BUSY; i++) {
         name_id(ids[i], i);
@@ -719,7 +716,7 @@ TEST(test_busy_processes_outlive_a_link)
     for (int i = 0; i < 3; i++) /* the third node remembers the holders */
         memnet_link(net, nodes[i], nodes[(i + 1) % 3]);
     memnet_await_linked(nodes[1], 2);
-    memnet_register(nodes[1], "test", SHARDS);
+    serve_shards(nodes[1], "test", SHARDS);
     memnet_await(nodes[1], splits, 2);
     memnet_await(nodes[0], releases_nothing, 2);
     const uint32_t awaited = memnet_read_stats(nodes[1]).cluster.awaited;
@@ -766,7 +763,7 @@ TEST(test_deferred_reply_delays_move)
     nodes[1] = memnet_node(net, 1, NULL, 0);
     memnet_link(net, nodes[0], nodes[1]);
     memnet_await_linked(nodes[1], 1);
-    memnet_register(nodes[1], "test", SHARDS);
+    serve_shards(nodes[1], "test", SHARDS);
     memnet_await(nodes[1], splits, 1);
     memnet_await(nodes[0], releases_nothing, 1);
     for (int i = 0; i < DEBTORS; i++) {
@@ -813,7 +810,7 @@ TEST(test_expired_deferred_reply_allows_move)
     memnet_await_linked(nodes[1], 1);
     assert_int_equal(add(nodes[1], "x"), 1);
     act_abandon(nodes[1], "x", &parked);
-    memnet_register(nodes[1], "test", SHARDS);
+    serve_shards(nodes[1], "test", SHARDS);
     const char *name = "test";
     assert_int_equal(mesh_unregister_capabilities(nodes[0], &name, 1), MESH_OK);
     memnet_await(nodes[1], has_all, SHARDS); /* including that of x */
@@ -846,13 +843,11 @@ TEST(test_unregister_moves_all)
     }
     assert_int_equal(mesh_unregister_capabilities(nodes[1], &name, 1), MESH_OK);
     memnet_await_snapshots(nodes[1], IDS); /* kept for the next holder */
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(nodes[1], NULL, NULL, &stats), MESH_OK);
-    assert_int_equal(stats.processes, 0);
+    assert_int_equal(stats_of(nodes[1]).processes, 0);
     mesh_result result;
     assert_int_equal(call(nodes[1], "id1", act_add, NULL, &result, PATIENCE_MS), MESH_ENOCAPABILITY);
     assert_int_equal(call(nodes[0], "id1", act_add, NULL, &result, PATIENCE_MS), MESH_ENOCAPABILITY);
-    memnet_register(nodes[0], "test", SHARDS);
+    serve_shards(nodes[0], "test", SHARDS);
     assert_int_equal(add(nodes[0], "id1"), 3);
     stop(nodes[1]);
     stop(nodes[0]);
@@ -1184,17 +1179,16 @@ TEST(test_link_up_precedes_later_events)
 {
     static const struct transport_ops mute = {
         .send = mute_send, .close = do_nothing, .release = do_nothing, .stop = mute_stop};
-    const mesh_node_options options = {
-        .size = sizeof options, .name = "n0@test", .workers = 1, .no_spin = true, .log = quiet, .drain_ms = 1};
     const struct membership_options membership = {.claim_ms = 60000};
     for (int i = 0; i < 10; i++) {
         struct node_link *link;
         mesh_node *node;
-        assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+        node = new_node(
+            (mesh_node_options){.name = "n0@test", .workers = 1, .no_spin = true, .log = quiet, .drain_ms = 1});
         const struct transport transport = {&mute, &link};
         assert_int_equal(node_join_cluster(node, &membership, &transport), MESH_OK);
         node_link_up(node, mesh_str("n1@test"), 7, CLUSTER_C, &link, &link);
-        memnet_register(node, "test", SHARDS);
+        serve_shards(node, "test", SHARDS);
         memnet_await(node, has_links, 1);
         assert_int_equal(memnet_read_stats(node).cluster.held, 0);
         stop_with_retries(node);

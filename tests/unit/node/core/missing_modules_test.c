@@ -4,6 +4,7 @@
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/net/nodes.h"
 #include "support/store/folder.h"
@@ -44,10 +45,8 @@ static size_t check(mesh_node *node)
 /* The module comes after the capability, which is correct too. */
 static mesh_node *start(mesh_store *store, const char *capability, const char *on_purpose)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = 1, .log = logged_sink, .store = store};
-    mesh_node *node;
     logged_clear();
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.workers = 1, .log = logged_sink, .store = store});
     assert_int_equal(mesh_register_capability(node, capability, NULL), MESH_OK);
     add_module(node, "Cart", on_purpose);
     return node;

@@ -3,6 +3,7 @@
 #include "support/net/memnet.h"
 
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/store/fake.h"
 
 enum { SHARDS = 64 };
@@ -63,7 +64,7 @@ TEST(test_no_posts_to_unsupporting_node)
     mesh_node *a = memnet_node(net, 0, NULL, 0), *b = memnet_node(net, 1, "test", SHARDS);
     a->runtime.durable->store = store;
     assert_int_equal(mesh_register_module(a, &payer), MESH_OK);
-    memnet_register(a, "bank", SHARDS);
+    serve_shards(a, "bank", SHARDS);
     memnet_link(net, a, b);
     memnet_await_held(b, SHARDS);
     memnet_await_held(a, SHARDS);
@@ -114,9 +115,9 @@ TEST(test_durable_calls_leave_capacity)
     struct store *store = fake_open(&fake, false);
     mesh_node *a = memnet_node(net, 0, NULL, 0), *b = memnet_node(net, 1, NULL, 0);
     b->runtime.durable->store = store; /* before the first capability, whose shards make the node read it */
-    memnet_register(b, "test", SHARDS);
+    serve_shards(b, "test", SHARDS);
     assert_int_equal(mesh_register_module(b, &payer), MESH_OK);
-    memnet_register(b, "bank", SHARDS);
+    serve_shards(b, "bank", SHARDS);
     a->membership->max_requests = b->membership->max_requests = MOST;
     memnet_link(net, a, b);
     memnet_await_held(b, 2 * SHARDS);

@@ -7,6 +7,7 @@
 #include <sched.h>
 #include <semaphore.h>
 
+#include "support/fixtures/setup.h"
 #include "support/stop.h"
 
 enum { CASTS = 200 };
@@ -112,7 +113,7 @@ static void play(bool runner_casts)
     memnet_await_nodes(load.sender, "test", 1);
     assert_int_equal(pthread_create(&producer, NULL, produce, NULL), 0);
     load.is_armed = true;
-    memnet_register(load.sender, "other", 1);
+    serve_shards(load.sender, "other", 1);
     await_end_of_load();
     sem_post(&load.wanted);
     pthread_join(producer, NULL);

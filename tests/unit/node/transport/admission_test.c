@@ -2,6 +2,7 @@
  * node has its own loopback address, and all use one port. */
 #include <unistd.h>
 
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/net/certificates.h"
 #include "support/net/nodes.h"
@@ -31,8 +32,7 @@ static mesh_node *start(int i, mesh_cluster_options o)
     o.discovery = o.discovery != NULL ? o.discovery : &discovery;
     o.discovery_count = 1;
     mesh_node *node = nodes_start(names[i], &o, NULL);
-    const mesh_capability_options capability = {.size = sizeof capability, .shards = 16};
-    assert_int_equal(mesh_register_capability(node, "test", &capability), MESH_OK);
+    serve_shards(node, "test", 16);
     return node;
 }
 
@@ -53,7 +53,7 @@ static mesh_cluster_options with_cookie(const char *cookie)
     return (mesh_cluster_options){.cookie = cookie};
 }
 
-static mesh_cluster_stats stats_of(mesh_node *node)
+static mesh_cluster_stats cluster_stats_of(mesh_node *node)
 {
     mesh_cluster_stats stats = {.size = sizeof stats};
     assert_int_equal(mesh_cluster_stats_read(node, &stats), MESH_OK);
@@ -80,9 +80,9 @@ static int try_add(mesh_node *node)
 static void await_refusing_peers(mesh_node *node, uint64_t count)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
-    while (stats_of(node).refusing_peers != count && now_ms() < until_ms)
+    while (cluster_stats_of(node).refusing_peers != count && now_ms() < until_ms)
         usleep(10000);
-    assert_int_equal(stats_of(node).refusing_peers, count);
+    assert_int_equal(cluster_stats_of(node).refusing_peers, count);
 }
 
 /* The very first call fails, and starts no process. */
@@ -92,7 +92,7 @@ static void assert_refused(mesh_node *node, const char *why)
     assert_int_equal(try_add(node), MESH_ENOQUORUM);
     assert_int_equal(script_count(&script.inits), inits);
     await_refusing_peers(node, 1);
-    assert_int_equal(stats_of(node).held, 0);
+    assert_int_equal(cluster_stats_of(node).held, 0);
     const mesh_health health = health_of(node);
     assert_int_equal(health.state, MESH_HEALTH_REFUSED);
     if (strstr(health.why.text, why) == NULL)
@@ -129,7 +129,7 @@ static void check_second_node_waits(mesh_cluster_options of_a, mesh_cluster_opti
     assert_refused(b, why);
     assert_int_equal(mesh_connect(a, names[B], PATIENCE_MS), MESH_ELOST);
     assert_int_equal(add(a), 2);
-    assert_int_equal(stats_of(a).refusing_peers, 0);
+    assert_int_equal(cluster_stats_of(a).refusing_peers, 0);
     stop(b);
     stop(a);
 }
@@ -228,7 +228,7 @@ TEST(a_misconfigured_node_stops_nobody)
     assert_int_equal(mesh_wait_for(b, 2, PATIENCE_MS), MESH_OK);
     await_refusing_peers(b, 0);
     assert_int_equal(add(b), 2);
-    assert_int_equal(stats_of(c).held, 0);
+    assert_int_equal(cluster_stats_of(c).held, 0);
     stop(c);
     stop(b);
     stop(a);
@@ -264,7 +264,7 @@ TEST(refusals_by_nodes_in_an_epmd_listing_do_not_count)
     mesh_node *a = nodes_start("a@127.0.0.1", NULL, NULL), *b = nodes_start("b@127.0.0.1", &o, NULL);
     assert_int_equal(mesh_register_capability(b, "test", NULL), MESH_OK);
     assert_int_equal(add(b), 1);
-    assert_true(stats_of(a).refused > 0);
+    assert_true(cluster_stats_of(a).refused > 0);
     stop(b);
     stop(a);
 }
@@ -298,7 +298,7 @@ TEST(a_peer_that_keeps_dialling_with_a_wrong_cookie_is_logged_once)
     nodes_log = NULL;
     mesh_node *b = start(B, with_cookie("new"));
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
-    while (stats_of(a).refused < 10)
+    while (cluster_stats_of(a).refused < 10)
         assert_true(mesh_connect(b, names[A], PATIENCE_MS) == MESH_ELOST && now_ms() < until_ms);
     assert_int_equal(logged_count("WARN peer rejected*cookie*"), 1);
     stop(b);
@@ -331,7 +331,7 @@ TEST(statistics_show_the_links_that_have_not_changed)
     changing.allow_plain = true;
     mesh_node *a = start(A, changing), *b = start(B, with_cookie(NULL));
     nodes_await(a, 1);
-    mesh_cluster_stats stats = stats_of(a);
+    mesh_cluster_stats stats = cluster_stats_of(a);
     assert_int_equal(stats.old_cookie_links, 1);
     assert_int_equal(stats.plain_links, 1);
     assert_int_equal(stats.plain_allowed, 1);
@@ -342,10 +342,10 @@ TEST(statistics_show_the_links_that_have_not_changed)
     changed.cookie = "new";
     b = start(B, changed);
     nodes_await(a, 1);
-    stats = stats_of(a);
+    stats = cluster_stats_of(a);
     assert_int_equal(stats.old_cookie_links + stats.plain_links, 0);
     assert_int_equal(stats.old_cookie_connections, 1);
-    assert_int_equal(stats_of(b).plain_allowed, 0);
+    assert_int_equal(cluster_stats_of(b).plain_allowed, 0);
     stop(b);
     stop(a);
 }

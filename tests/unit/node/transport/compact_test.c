@@ -1,5 +1,6 @@
 /* Tests of calls between two nodes, with sizes around the limit of a compact frame. */
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/net/nodes.h"
 
 #include "node/core/calls/pending_calls.h"
@@ -47,10 +48,7 @@ static int begin(void **state)
     caller = nodes_start("a@127.0.0.1", NULL, NULL);
     server = nodes_start("b@127.0.0.1", NULL, NULL);
     assert_int_equal(mesh_register_module(server, &module), MESH_OK);
-    assert_int_equal(
-        mesh_register_capability(server, "far",
-                                 &(mesh_capability_options){.size = sizeof(mesh_capability_options), .shards = 1}),
-        MESH_OK);
+    serve_shards(server, "far", 1);
     nodes_connect(caller, server);
     assert_int_equal(mesh_wait_for(caller, 2, PATIENCE_MS), MESH_OK);
     return 0;

@@ -9,6 +9,7 @@
 #include <mesh/admin.h>
 
 #include "net/distribution/epmd/epmd.h"
+#include "support/fixtures/setup.h"
 #include "support/net/beam.h"
 
 TEST(registered_nodes_are_listed)
@@ -66,13 +67,11 @@ static int register_another(uint16_t port)
 TEST(epmd_outlives_the_node_that_started_it)
 {
     const uint16_t port = free_port();
-    const mesh_node_options options = {.size = sizeof options, .name = "a@127.0.0.1", .log_level = MESH_LOG_ERROR};
     const mesh_cluster_options cluster = {.size = sizeof cluster, .cookie = COOKIE, .epmd_port = port};
     mesh_names *names;
-    mesh_node *node;
     assert_int_equal(setenv("ERL_EPMD_ADDRESS", "127.0.0.1", 1), 0);
     assert_int_equal(setenv("PATH", MESH_PROGRAMS, 1), 0);
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.name = "a@127.0.0.1", .log_level = MESH_LOG_ERROR});
     assert_int_equal(mesh_cluster_join(node, &cluster, NULL), MESH_OK);
     const int fd = register_another(port);
     assert_int_equal(mesh_node_stop(node), MESH_OK);

@@ -10,6 +10,7 @@
 #include "node/services/callables.h"
 #include "node/transport/junction.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/net/beam.h"
 #include "support/net/link.h"
 #include "support/net/nodes.h"
@@ -547,8 +548,7 @@ TEST(durable_calls_leave_room_for_other_calls)
     keeper.durable = true;
     fake_init(&fake);
     struct store *store = s.node->durable.store = fake_open(&fake, false);
-    assert_int_equal(mesh_register_module(s.node, &keeper), MESH_OK);
-    assert_int_equal(mesh_register_capability(s.node, "test", NULL), MESH_OK);
+    serve_module(s.node, &keeper, "test");
     answered(&s, "Keeper", ", 1}}");
     junction_of(s.node)->peers->incoming.requester.max_calls = MOST;
     fake_hold(&fake, true);

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/net/join.h"
 #include "support/port.h"
@@ -87,15 +88,13 @@ static int note_own_pid(struct scene *s)
 
 TEST(pids_from_before_the_join_stay_valid)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = "a@127.0.0.1", .log_level = MESH_LOG_ERROR};
     const mesh_module module = agent_module(false);
     const mesh_child child = {.id = "child", .module = "Agent"};
-    mesh_node *node;
     mesh_pid supervisor, before, after;
     nodes_begin();
     script_reset();
     script.on_init = note_own_pid;
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.name = "a@127.0.0.1", .log_level = MESH_LOG_ERROR});
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     const mesh_supervisor tree = {.size = sizeof tree, .children = &child, .count = 1};
     assert_int_equal(mesh_supervisor_start(node, &tree, &supervisor), MESH_OK);
@@ -291,13 +290,6 @@ TEST(an_oversized_rpc_is_answered)
     agent_stop(b);
 }
 
-static uint64_t dropped_by(mesh_node *node)
-{
-    mesh_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    return stats.dropped;
-}
-
 /* Each call arrives after the message before it. */
 TEST(oversized_casts_and_infos_are_counted)
 {
@@ -312,13 +304,13 @@ TEST(oversized_casts_and_infos_are_counted)
     assert_int_equal(mesh_call(a, &request, &result), MESH_ETOOBIG);
     assert_int_equal(mesh_cast(a, &request), MESH_OK);
     assert_int_equal(act_call(a, "x", act_self, &pid, NULL), MESH_OK);
-    assert_int_equal(dropped_by(b), 1);
+    assert_int_equal(stats_of(b).dropped, 1);
     const mesh_server server = {.pid = &pid};
     assert_int_equal(mesh_gen_cast(a, &server, request.payload), MESH_OK);
     assert_int_equal(mesh_send(a, &pid, request.payload), MESH_OK);
     assert_int_equal(mesh_gen_call(a, &server, request.payload, PATIENCE_MS, &result), MESH_ECRASHED);
     mesh_result_release(&result);
-    assert_int_equal(dropped_by(b), 3);
+    assert_int_equal(stats_of(b).dropped, 3);
     mesh_buf_fini(&message);
     agent_stop(a);
     agent_stop(b);
@@ -403,11 +395,10 @@ TEST(a_node_on_loopback_listens_there)
 {
     static const char *const listen[] = {NULL, "0.0.0.0"};
     for (size_t i = 0; i < 2; i++) {
-        const mesh_node_options options = {.size = sizeof options, .name = "a@127.0.0.1", .workers = 1};
         const mesh_cluster_options cluster = {
             .size = sizeof cluster, .cookie = COOKIE, .no_epmd = true, .port = free_port(), .listen = listen[i]};
         mesh_node *node;
-        assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+        node = new_node((mesh_node_options){.name = "a@127.0.0.1", .workers = 1});
         assert_int_equal(mesh_cluster_join(node, &cluster, NULL), MESH_OK);
         assert_true(answers_at("127.0.0.1", cluster.port));
         assert_int_equal(answers_at("127.0.0.2", cluster.port), listen[i] != NULL);

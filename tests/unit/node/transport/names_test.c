@@ -7,6 +7,7 @@
 #include "net/otp/global_state.h"
 #include "node/transport/junction.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 
 static mesh_node *nodes[2];
@@ -277,8 +278,7 @@ TEST(a_name_that_only_init_registers_is_a_hazard)
     nodes_log = logged_sink;
     mesh_node *node = nodes_start("h@127.0.0.1", NULL, NULL);
     nodes_log = NULL;
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "halls", NULL), MESH_OK);
+    serve_module(node, &module, "halls");
     assert_int_equal(mesh_call(node, &to, &result), MESH_ENOREPLY);
     mesh_result_release(&result);
     agent_stop(node);

@@ -21,6 +21,7 @@
 #include "net/distribution/sockets/socket_io.h"
 #include "node/assembly/vitals.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 #include "support/net/epmd_loop.h"
 #include "unit/node/transport/mock_peer.h"
 
@@ -284,8 +285,7 @@ TEST(a_pending_call_of_a_tool_is_logged_at_a_stop)
     node_drain_ms = 50;
     node_start((mesh_cluster_options){0});
     node_drain_ms = 60000;
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    serve_module(node, &module, "test");
     peer_connect(&peer, 0);
     mesh_buf_init(&call);
     mesh_buf_init(&rex);

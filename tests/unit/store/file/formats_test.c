@@ -19,6 +19,7 @@
 #include "store/file/file.h"
 #include "store/scan.h"
 #include "support/check.h"
+#include "support/fixtures/setup.h"
 #include "support/logged.h"
 #include "support/store/folder.h"
 #include "support/store/steps.h"
@@ -382,12 +383,10 @@ TEST(an_upgrade_is_logged_and_keeps_the_permissions)
 {
     struct stat file;
     mesh_store *store = NULL;
-    mesh_node *node = NULL;
     folder_copy_vector("2-closed.db", "a.db");
     assert_int_equal(chmod(folder_path("a.db"), 0660), 0);
     assert_int_equal(mesh_store_open(folder_path("a.db"), &store, NULL), MESH_OK);
-    const mesh_node_options options = {.size = sizeof options, .store = store, .workers = 1, .log = logged_sink};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_node *node = new_node((mesh_node_options){.store = store, .workers = 1, .log = logged_sink});
     assert_logged("INFO store upgraded; earlier versions of Mesh cannot open it path=*a.db* from_format=2");
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_int_equal(mesh_store_close(store), MESH_OK);

@@ -16,6 +16,7 @@
 #include "store/page.h"
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/rounds.h"
 #include "support/store/folder.h"
 #include "support/store/steps.h"
@@ -578,13 +579,11 @@ TEST(passivated_processes_use_no_memory)
 {
     enum { COUNT = 15000, ROUNDS = 5 };
     mesh_store *store = NULL;
-    mesh_node *node = NULL;
     assert_int_equal(mesh_store_open(folder_path("b.db"), &store, NULL), MESH_OK);
-    const mesh_node_options options = {.size = sizeof options, .store = store, .max_store_memory = 2 << 20};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    const mesh_node_options options = {.store = store, .max_store_memory = 2 << 20};
+    mesh_node *node = new_node(options);
     assert_int_equal(((struct file *)store_of(store)->context)->max_memory, options.max_store_memory);
-    assert_int_equal(mesh_register_module(node, &note), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "notes", NULL), MESH_OK);
+    serve_module(node, &note, "notes");
     for (int i = 0; i < ROUNDS; i++) /* fills the caches of SQLite */
         wake_and_let_sleep(node, i * COUNT / ROUNDS, COUNT / ROUNDS);
     const uint64_t before = memory_bytes();
