@@ -8,7 +8,9 @@ mesh_test_library(test_support STATIC
     scripted.c
     shelf.c
     fixtures/callbacks.c
+    fixtures/files.c
     fixtures/setup.c
+    fixtures/terms.c
     harness/cases.c
     kit/fibers.c
     kit/throttle.c

@@ -17,6 +17,7 @@
 #include "node/testkit/world.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/logged.h"
 #include "support/record.h"
 #include "support/store/fake.h"
@@ -58,21 +59,6 @@ static void join_three(void)
     c = join("c@test", NULL);
     mesh_test_advance(SETTLE_MS);
     logged_clear();
-}
-
-/* Returns an id that the node serves, valid until the next call. */
-static const char *id_on(mesh_node *node)
-{
-    static char id[8];
-    char owner[MESH_NAME_SIZE] = "";
-    for (int i = 0; strcmp(owner, mesh_node_name(node)) != 0; i++) {
-        uint32_t shard;
-        assert_true(i < 1000);
-        snprintf(id, sizeof id, "%d", i);
-        assert_int_equal(mesh_shard_for_capability(node, "test", mesh_str(id), &shard), MESH_OK);
-        assert_int_equal(mesh_owner_node(node, shard, "test", owner, sizeof owner), MESH_OK);
-    }
-    return id;
 }
 
 static void pause_node(mesh_node *node, bool paused)
@@ -167,7 +153,7 @@ TEST(a_minority_refuses_calls_and_says_why)
 {
     majority_of = 3;
     join_three();
-    const char *id = id_on(a);
+    const char *id = id_owned_by(a, "test");
     mesh_test_cut(a, b);
     mesh_test_cut(a, c);
     mesh_test_advance(SETTLE_MS);
@@ -185,7 +171,7 @@ TEST(a_client_makes_no_majority)
     join_three();
     mesh_node *client = start("client@test", NULL);
     mesh_test_join(client);
-    const char *id = id_on(a);
+    const char *id = id_owned_by(a, "test");
     assert_int_equal(act_call(client, id, act_ok, NULL, NULL), MESH_OK);
     mesh_test_cut(a, b);
     mesh_test_cut(a, c);
@@ -206,7 +192,7 @@ TEST(a_node_with_the_setting_counts_without_a_capability)
     a = join("a@test", NULL);
     b = join("b@test", NULL);
     mesh_test_advance(SETTLE_MS);
-    const char *id = id_on(b);
+    const char *id = id_owned_by(b, "test");
     mesh_test_crash(b);
     mesh_test_advance(SETTLE_MS);
     assert_int_equal(act_call(a, id, act_ok, NULL, NULL), MESH_OK);
@@ -308,7 +294,7 @@ TEST(an_unconfirmed_quarantine_is_logged)
 TEST(a_dropped_cast_is_logged)
 {
     join_three();
-    const mesh_request to = {.capability = "test", .module = "Nobody", .id = mesh_str(id_on(b))};
+    const mesh_request to = {.capability = "test", .module = "Nobody", .id = mesh_str(id_owned_by(b, "test"))};
     assert_int_equal(mesh_cast(a, &to), MESH_OK);
     mesh_test_settle();
     assert_logged("WARN cast dropped capability=test module=Nobody error=MESH_ENOMODULE");
@@ -406,8 +392,7 @@ static bool meet(const mesh_store *store, const char *versions, const char *entr
     snprintf(text, sizeof text,
              "{:mesh, 1, :hello, %%{clock: 0, versions: %s, counter: 1, entries: %s, digest: 0, holds: []}}", versions,
              entries);
-    mesh_buf_init(&hello);
-    assert_int_equal(mesh_parse(text, strlen(text), &hello, NULL), MESH_OK);
+    parse_new(&hello, text);
     assert_int_equal(node_link_message(old_link, NULL, mesh_buf_bytes(&hello)), MESH_OK);
     mesh_buf_fini(&hello);
     mesh_test_advance(100);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/scripted.h"
 
 enum { DIARY_BYTES = 65536 };
@@ -142,16 +143,10 @@ mesh_node *diary_node(const mesh_node_options *options)
     return node;
 }
 
-static void parse(const char *term, mesh_buf *message)
-{
-    mesh_buf_init(message);
-    assert_int_equal(mesh_parse(term, strlen(term), message, NULL), MESH_OK);
-}
-
 void tell(mesh_node *node, const char *id, const char *term)
 {
     mesh_buf message;
-    parse(term, &message);
+    parse_new(&message, term);
     const mesh_request request = request_to(mesh_str(id), mesh_buf_term(&message));
     assert_int_equal(mesh_cast(node, &request), MESH_OK);
     mesh_buf_fini(&message);
@@ -167,7 +162,7 @@ const mesh_pid *answered_by(void)
 void write_to(mesh_node *node, const mesh_pid *pid, const char *term)
 {
     mesh_buf message;
-    parse(term, &message);
+    parse_new(&message, term);
     assert_int_equal(mesh_send(node, pid, mesh_buf_term(&message)), MESH_OK);
     mesh_buf_fini(&message);
 }
@@ -177,7 +172,7 @@ const char *ask(mesh_node *node, const char *id, const char *term, uint32_t time
     static char text[128];
     mesh_result result = {0};
     mesh_buf message;
-    parse(term, &message);
+    parse_new(&message, term);
     mesh_request request = request_to(mesh_str(id), mesh_buf_term(&message));
     request.timeout_ms = timeout_ms;
     int error = mesh_call(node, &request, &result);

@@ -14,6 +14,7 @@
 #include "net/remote/remote_state.h"
 #include "node/core/node.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/limits.h"
 #include "support/record.h"
 #include "support/store/fake.h"
@@ -439,8 +440,7 @@ static const char *ask(mesh_node *from, const char *to, const char *request)
     static char text[256];
     mesh_buf term;
     mesh_result result;
-    mesh_buf_init(&term);
-    assert_int_equal(mesh_parse(request, strlen(request), &term, NULL), MESH_OK);
+    parse_new(&term, request);
     assert_int_equal(mesh_gen_call(from, &(mesh_server){.name = "mesh", .node = to}, mesh_buf_term(&term), 0, &result),
                      MESH_OK);
     mesh_inspect_text(result.value, text, sizeof text);

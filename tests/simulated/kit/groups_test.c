@@ -10,6 +10,7 @@
 #include "node/core/node.h"
 #include "support/check.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/limits.h"
 #include "support/rounds.h"
 
@@ -60,8 +61,7 @@ static void ask(mesh_node *node, const char *id, const char *what)
 {
     mesh_buf message;
     mesh_request request = {.module = "Listener", .capability = "listeners", .id = mesh_str(id)};
-    mesh_buf_init(&message);
-    assert_int_equal(mesh_parse(what, strlen(what), &message, NULL), MESH_OK);
+    parse_new(&message, what);
     request.payload = mesh_buf_term(&message);
     assert_int_equal(mesh_cast(node, &request), MESH_OK);
     mesh_buf_fini(&message);
@@ -169,8 +169,7 @@ static size_t members(const mesh_node *node, const char *group)
     mesh_buf term;
     size_t count = 0;
     mesh_pid pids[2];
-    mesh_buf_init(&term);
-    assert_int_equal(mesh_parse(group, strlen(group), &term, NULL), MESH_OK);
+    parse_new(&term, group);
     assert_int_equal(mesh_group_members((mesh_node *)node, NULL, mesh_buf_term(&term), pids, 2, &count), MESH_OK);
     mesh_buf_fini(&term);
     return count;

@@ -141,21 +141,6 @@ static uint64_t passivate(mesh_node *node)
     return count;
 }
 
-/* Returns an id that the node serves, valid until the next call. */
-static const char *id_on(mesh_node *node)
-{
-    static char id[8];
-    char owner[MESH_NAME_SIZE] = "";
-    for (int i = 0; strcmp(owner, mesh_node_name(node)) != 0; i++) {
-        uint32_t shard;
-        assert_true(i < 1000);
-        snprintf(id, sizeof id, "%d", i);
-        assert_int_equal(mesh_shard_for_capability(node, "c", mesh_str(id), &shard), MESH_OK);
-        assert_int_equal(mesh_owner_node(node, shard, "c", owner, sizeof owner), MESH_OK);
-    }
-    return id;
-}
-
 static int begin(void **state)
 {
     snapshot_fails = false;
@@ -342,7 +327,7 @@ static void hand_over(struct setup from, struct setup to, uint32_t items)
     from.name = "a@test";
     to.name = "b@test";
     mesh_node *a = start(from), *b = start(to);
-    const char *id = id_on(a);
+    const char *id = id_owned_by(a, "c");
     if (to.max_message != 0) /* the kit's links have no limit */
         assert_in_range(a->membership->cluster->members[1].room, 1, to.max_message + ENVELOPE_OVERHEAD_BYTES);
     expect(b, id, "set", items);
@@ -385,7 +370,7 @@ TEST(a_state_that_an_earlier_release_cannot_take_fails_the_drain)
 {
     mesh_node *a = start((struct setup){.name = "a@test", .max_message = SMALL_MESSAGE, .stored = true});
     mesh_node *b = start((struct setup){.name = "b@test", .stored = true});
-    const char *id = id_on(a);
+    const char *id = id_owned_by(a, "c");
     forget_room(a);
     expect(a, id, "set", 50000);
     assert_error(mesh_drain(a, SETTLE_MS), MESH_ENOTSAVED);
@@ -403,10 +388,10 @@ TEST(a_stop_counts_the_states_that_it_cannot_hand_over)
 {
     mesh_node *a = start((struct setup){.name = "a@test"}), *b = start((struct setup){.name = "b@test"});
     forget_room(a);
-    expect(a, id_on(a), "set", MESH_TERM_MAX_ELEMENTS);
+    expect(a, id_owned_by(a, "c"), "set", MESH_TERM_MAX_ELEMENTS);
     assert_int_equal(stop(a), 1);
     a = start((struct setup){.name = "c@test"});
-    expect(a, id_on(a), "set", 1);
+    expect(a, id_owned_by(a, "c"), "set", 1);
     snapshot_fails = true;
     assert_int_equal(stop(a), 1);
     snapshot_fails = false;
@@ -419,7 +404,7 @@ TEST(a_state_that_was_left_behind_earlier_fails_the_drain_and_the_stop)
     mesh_node *b = start((struct setup){.name = "b@test"});
     const char *const capability = "c";
     forget_room(a);
-    expect(a, id_on(a), "set", 50000);
+    expect(a, id_owned_by(a, "c"), "set", 50000);
     assert_int_equal(mesh_unregister_capabilities(a, &capability, 1), MESH_OK);
     mesh_test_advance(SETTLE_MS);
     assert_int_equal(logged_count("ERROR state is too large *"), 1);

@@ -11,6 +11,7 @@
 #include "store/system_rows.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/logged.h"
 #include "support/record.h"
 #include "support/store/folder.h"
@@ -51,8 +52,7 @@ FIXTURE(set_up, tear_down)
 static void admin(const char *function, const char *text)
 {
     mesh_buf args, value;
-    mesh_buf_init(&args);
-    assert_int_equal(mesh_parse(text, strlen(text), &args, NULL), MESH_OK);
+    parse_new(&args, text);
     assert_int_equal(mesh_rpc(node, mesh_node_name(node), "mesh_admin", function, mesh_buf_term(&args), 0, &value),
                      MESH_OK);
     assert_int_equal(mesh_match(mesh_buf_term(&value), "{:error, _}"), MESH_ENOMATCH);

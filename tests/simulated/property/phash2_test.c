@@ -18,6 +18,7 @@
 
 #include "base/placement/phash2.h"
 #include "support/check.h"
+#include "support/fixtures/files.h"
 #include "support/random.h"
 
 enum { BINARIES = 100000, LEN_MAX = 3 * 1024 * 1024 + 5 };
@@ -71,10 +72,7 @@ static mesh_bytes next_binary(size_t i, uint64_t *random, unsigned char *bytes, 
 static void run_erl(void)
 {
     char *const argv[] = {"escript", "program", NULL};
-    FILE *file = fopen("program", "w");
-    assert_non_null(file);
-    assert_true(fputs(program, file) >= 0);
-    assert_int_equal(fclose(file), 0);
+    write_text_to("program", program);
     pid_t pid;
     assert_int_equal(posix_spawnp(&pid, argv[0], NULL, NULL, argv, environ), 0);
     int status;

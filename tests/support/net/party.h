@@ -78,9 +78,6 @@ struct block *party_binary(size_t len);
 
 uint64_t party_now_ms(void);
 
-/* How many descriptors the program has open. */
-int party_descriptors(void);
-
 /* This incarnation's creation: from epmd, or a random number of at least 4. */
 uint32_t net_creation(const struct net *net);
 uint16_t net_port(const struct net *net);

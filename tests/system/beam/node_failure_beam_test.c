@@ -18,6 +18,7 @@
 
 #include "net/remote/remote.h"
 #include "node/core/node.h"
+#include "support/fixtures/files.h"
 #include "support/fixtures/setup.h"
 #include "support/net/beam.h"
 #include "support/net/nodes.h"
@@ -78,23 +79,12 @@ static uint32_t pay(void)
     return count;
 }
 
-static unsigned descriptors(void)
-{
-    unsigned n = 0;
-    DIR *dir = opendir("/proc/self/fd");
-    assert_non_null(dir);
-    while (readdir(dir) != NULL)
-        n++;
-    closedir(dir);
-    return n;
-}
-
 static void print_counts(mesh_node *node)
 {
     struct remote_counts c;
     remote_count(node->remote, &c);
     printf(BEAM_MARK "%u %u %u %u %u %u %zu\n", c.calls, c.relations, c.proxies, c.waiting, atomic_load(&downs),
-           descriptors(), mallinfo2().uordblks);
+           count_descriptors(), mallinfo2().uordblks);
 }
 
 static int run_node(const char *port, const char *ticktime_s)

@@ -9,6 +9,7 @@
 #include "node/beam/beam.h"
 #include "node/core/node.h"
 #include "node/transport/junction.h"
+#include "support/fixtures/terms.h"
 #include "support/net/beam_counts.h"
 #include "support/net/pair.h"
 
@@ -105,18 +106,10 @@ struct asked {
     mesh_request request;
 };
 
-static void put_text(mesh_buf *buf, const char *text)
-{
-    size_t column = 0;
-    mesh_buf_init(buf);
-    if (mesh_parse(text, strlen(text), buf, &column) != MESH_OK)
-        fail_msg("%s: column %zu", text, column);
-}
-
 static void ask(struct asked *a, const char *id, const char *payload, const char *init_arg)
 {
-    put_text(&a->payload, payload);
-    put_text(&a->init_arg, init_arg != NULL ? init_arg : "nil");
+    parse_new(&a->payload, payload);
+    parse_new(&a->init_arg, init_arg != NULL ? init_arg : "nil");
     a->request = (mesh_request){.module = "MyApp.Counter",
                                 .id = mesh_str(id),
                                 .payload = mesh_buf_term(&a->payload),
@@ -243,7 +236,7 @@ static void expect_gen_call(struct pair *p, mesh_server to, const char *request,
     char text[256];
     mesh_result result;
     mesh_buf term;
-    put_text(&term, request);
+    parse_new(&term, request);
     int rc = mesh_gen_call(p->node, &to, mesh_buf_term(&term), PATIENCE_MS, &result);
     mesh_inspect_text(result.value, text, sizeof text);
     if (rc != error || strncmp(text, value, strlen(value)) != 0)
@@ -259,7 +252,7 @@ static void await_global(struct pair *p, const mesh_server *global)
     mesh_buf message;
     mesh_result result;
     int rc;
-    put_text(&message, ":where");
+    parse_new(&message, ":where");
     while ((rc = mesh_gen_call(p->node, global, mesh_buf_term(&message), PATIENCE_MS, &result)) == MESH_ENOPROCESS)
         assert_true(now_ms() < until_ms);
     assert_int_equal(rc, MESH_OK);
@@ -271,8 +264,8 @@ static void named_and_global_servers_are_called(void **state)
 {
     struct pair *p = *state;
     mesh_buf name, message;
-    put_text(&name, "{:boss, 1}");
-    put_text(&message, INC);
+    parse_new(&name, "{:boss, 1}");
+    parse_new(&message, INC);
     beam_expect(&p->beam,
                 "{:ok, pid} = GenServer.start(MyApp.Counter, {\"s\", 0}, name: :boss); "
                 ":global.register_name({:boss, 1}, pid)",

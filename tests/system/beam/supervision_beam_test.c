@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "support/fixtures/terms.h"
 #include "support/net/pair.h"
 
 #define C_NODE "c@127.0.0.1"
@@ -211,8 +212,7 @@ static mesh_pid start_mixed(const struct pair *p, const char *args, uint32_t shu
 {
     mesh_buf list;
     mesh_pid pid = {.number = 0};
-    mesh_buf_init(&list);
-    assert_int_equal(mesh_parse(args, strlen(args), &list, NULL), MESH_OK);
+    parse_new(&list, args);
     const mesh_child children[] = {{.id = "beam",
                                     .node = BEAM_NODE,
                                     .module = "gen_server",

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "support/check.h"
+#include "support/fixtures/files.h"
 
 enum { OPTIONS_MAX = 32 };
 
@@ -127,10 +128,7 @@ void dnsmasq_hosts(struct dnsmasq *d, const char *lines)
 {
     char fresh[80];
     snprintf(fresh, sizeof fresh, "%s.new", d->hosts_path);
-    FILE *file = fopen(fresh, "w");
-    assert_non_null(file);
-    assert_true(fputs(lines, file) >= 0);
-    assert_int_equal(fclose(file), 0);
+    write_text_to(fresh, lines);
     assert_int_equal(rename(fresh, d->hosts_path), 0);
     if (d->pid != 0)
         assert_int_equal(kill(d->pid, SIGHUP), 0);

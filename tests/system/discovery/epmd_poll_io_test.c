@@ -10,6 +10,7 @@
 
 #include "base/util/log/log.h"
 #include "net/discovery/options.h"
+#include "support/fixtures/files.h"
 #include "support/port.h"
 #include "system/discovery/fake_epmd.h"
 #include "system/discovery/stage.h"
@@ -134,14 +135,6 @@ TEST(query_to_a_silent_epmd_times_out_and_can_be_cancelled)
     stage_close(&s);
 }
 
-static void write_file(const char *path, const char *text)
-{
-    FILE *file = fopen(path, "w");
-    assert_non_null(file);
-    assert_true(fputs(text, file) >= 0);
-    assert_int_equal(fclose(file), 0);
-}
-
 struct folder {
     char work[PATH_MAX], home[64], back[PATH_MAX];
     char *old_home;
@@ -202,11 +195,11 @@ TEST(hosts_file_is_read_from_the_working_directory_then_home)
     snprintf(home_file, sizeof home_file, "%s/.hosts.erlang", f.home);
     snprintf(expected, sizeof expected, "erlang_hosts: %s: No such file or directory", home_file);
     refuses(&s, &discovery_erlang_hosts, &(mesh_erlang_hosts_options){0}, MESH_ESYSTEM, expected);
-    write_file(home_file, "localhost.\n");
+    write_text_to(home_file, "localhost.\n");
     expect_node("peer@localhost"); /* the host name is resolved */
-    write_file(".hosts.erlang", "'127.0.0.1'.\n");
+    write_text_to(".hosts.erlang", "'127.0.0.1'.\n");
     expect_node("peer@127.0.0.1");
-    write_file(".hosts.erlang", "'a'.\nb\n");
+    write_text_to(".hosts.erlang", "'a'.\nb\n");
     refuses(&s, &discovery_erlang_hosts, &(mesh_erlang_hosts_options){0}, MESH_EINVAL,
             "erlang_hosts: .hosts.erlang:3: expected a dot after the host, and whitespace after the dot");
     refuses(&s, &discovery_erlang_hosts, &(mesh_erlang_hosts_options){.file = "other"}, MESH_ESYSTEM,

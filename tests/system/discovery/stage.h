@@ -11,6 +11,7 @@
 #include "net/discovery/poller.h"
 #include "net/discovery/strategy.h"
 #include "support/check.h"
+#include "support/fixtures/files.h"
 #include "unit/net/discovery/world.h"
 
 /* The deadline of a whole test, and so of each of its waits. */
@@ -35,17 +36,6 @@ struct stage {
     int descriptors; /* open before */
 };
 
-static inline int stage_descriptors(void)
-{
-    int n = 0;
-    DIR *dir = opendir("/proc/self/fd");
-    assert_non_null(dir);
-    while (readdir(dir) != NULL)
-        n++;
-    closedir(dir);
-    return n;
-}
-
 static inline void stage_on_deadline(uv_timer_t *timer)
 {
     ((struct stage *)timer->data)->late = true;
@@ -69,7 +59,7 @@ static inline void stage_open(struct stage *s)
     /* The first loop of a process opens descriptors that libuv keeps for all others. */
     assert_int_equal(uv_loop_init(&s->loop), 0);
     assert_int_equal(uv_loop_close(&s->loop), 0);
-    s->descriptors = stage_descriptors();
+    s->descriptors = count_descriptors();
     s->world.random = 11;
     assert_int_equal(uv_loop_init(&s->loop), 0);
     assert_int_equal(uv_timer_init(&s->loop, &s->deadline), 0);
@@ -141,7 +131,7 @@ static inline void stage_close(struct stage *s)
     uv_close((uv_handle_t *)&s->deadline, NULL);
     assert_int_equal(uv_run(&s->loop, UV_RUN_DEFAULT), 0);
     assert_int_equal(uv_loop_close(&s->loop), 0);
-    assert_int_equal(stage_descriptors(), s->descriptors);
+    assert_int_equal(count_descriptors(), s->descriptors);
 }
 
 /* Runs until each query of a strategy that polls epmd or DNS has ended so many more times, with or without success. */

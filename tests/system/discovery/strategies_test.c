@@ -8,6 +8,7 @@
 #include <mesh/error.h>
 
 #include "net/discovery/options.h"
+#include "support/fixtures/files.h"
 #include "system/discovery/dnsmasq.h"
 #include "system/discovery/fake_epmd.h"
 #include "system/discovery/stage.h"
@@ -41,14 +42,6 @@ struct sources {
     struct subject subjects[SUBJECTS];
 };
 
-static void write_file(const char *path, const char *text)
-{
-    FILE *file = fopen(path, "w");
-    assert_non_null(file);
-    assert_true(fputs(text, file) >= 0);
-    assert_int_equal(fclose(file), 0);
-}
-
 /* Gossip on a port that no other test has at the same time: each program has a range of its own. */
 static mesh_gossip_options loopback_gossip(void)
 {
@@ -77,7 +70,7 @@ static void open_sources(struct stage *s, struct sources *c)
     fake_epmd_open(&c->epmd, &s->loop, FAKE_ANSWERS,
                    "name own at port 4000\nname peer at port 4001\nname third at port 4002\n");
     snprintf(c->hosts_path, sizeof c->hosts_path, "/tmp/mesh-hosts-%d", (int)getpid());
-    write_file(c->hosts_path, "'127.0.0.1'.\n");
+    write_text_to(c->hosts_path, "'127.0.0.1'.\n");
     c->list[0] = OWN;
     c->list[1] = PEER;
     c->list[2] = "third@127.0.0.1";

@@ -9,10 +9,12 @@
 #include <mesh.h>
 
 #include "actor/state/merge.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/terms.h"
 #include "support/net/join.h"
 #include "support/net/nodes.h"
 #include "support/rounds.h"
@@ -64,11 +66,6 @@ static mesh_request request_to(const char *id, mesh_term payload)
 {
     return (mesh_request){
         .module = "Cell", .capability = "cells", .id = mesh_str(id), .payload = payload, .timeout_ms = LIMIT_MS};
-}
-
-static bool is(mesh_bytes word, const char *text)
-{
-    return word.len == strlen(text) && memcmp(word.data, text, word.len) == 0;
 }
 
 static void fault(void *arg)
@@ -162,28 +159,28 @@ static void send_conflict(mesh_process *self)
 static void crash_now(mesh_process *self, void *state, mesh_bytes how)
 {
     mesh_task *task;
-    if (is(how, "segfault"))
+    if (bytes_equal_text(how, "segfault"))
         fault(NULL);
-    preempt_at_unlock = is(how, "preempted_abort");
-    if (is(how, "abort") || is(how, "preempted_abort"))
+    preempt_at_unlock = bytes_equal_text(how, "preempted_abort");
+    if (bytes_equal_text(how, "abort") || bytes_equal_text(how, "preempted_abort"))
         abort();
-    if (is(how, "exception"))
+    if (bytes_equal_text(how, "exception"))
         throw_uncaught();
-    if (is(how, "overflow"))
+    if (bytes_equal_text(how, "overflow"))
         overflow(NULL);
-    if (is(how, "wild_argument")) /* faults inside the runtime */
+    if (bytes_equal_text(how, "wild_argument")) /* faults inside the runtime */
         mesh_cast(node, &(mesh_request){.module = "Cell", .capability = "cells", .id = {(const char *)16, 9}});
-    if (is(how, "smash"))
+    if (bytes_equal_text(how, "smash"))
         smash();
-    if (is(how, "overrun")) { /* destroys the id, which lies behind the state */
+    if (bytes_equal_text(how, "overrun")) { /* destroys the id, which lies behind the state */
         overrun(state, sizeof(struct cell) + mesh_id(self).len);
         fault(NULL);
     }
-    if (is(how, "blocking") || is(how, "blocking_overflow"))
-        mesh_blocking(node, is(how, "blocking") ? fault : overflow, NULL);
-    if (is(how, "task") && mesh_spawn(node, fault_in_task, NULL, &task) == MESH_OK)
+    if (bytes_equal_text(how, "blocking") || bytes_equal_text(how, "blocking_overflow"))
+        mesh_blocking(node, bytes_equal_text(how, "blocking") ? fault : overflow, NULL);
+    if (bytes_equal_text(how, "task") && mesh_spawn(node, fault_in_task, NULL, &task) == MESH_OK)
         mesh_await(task, MESH_NEVER, NULL);
-    if (is(how, "log_lock") && pthread_mutex_lock(&log_lock) == 0)
+    if (bytes_equal_text(how, "log_lock") && pthread_mutex_lock(&log_lock) == 0)
         fault(NULL);
 }
 
@@ -191,17 +188,17 @@ static void crash_now(mesh_process *self, void *state, mesh_bytes how)
 static void crash_later(mesh_process *self, mesh_bytes how)
 {
     const mesh_request sink = request_to("sink", (mesh_term){0});
-    if (is(how, "detached_task"))
+    if (bytes_equal_text(how, "detached_task"))
         mesh_spawn(node, fault_in_task, NULL, NULL);
-    if (is(how, "completion"))
+    if (bytes_equal_text(how, "completion"))
         mesh_call_async(node, &sink, fault_in_completion, NULL);
-    if (is(how, "conflict"))
+    if (bytes_equal_text(how, "conflict"))
         send_conflict(self);
-    if (is(how, "restart")) {
+    if (bytes_equal_text(how, "restart")) {
         mesh_checkpoint(self);
         mesh_stop(self, (mesh_term){0});
     }
-    if (is(how, "node_stop"))
+    if (bytes_equal_text(how, "node_stop"))
         begin_stop();
 }
 
@@ -217,7 +214,7 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     if (is_victim && mesh_match(message, "{:crash, ~a}", &word) == MESH_OK) {
         crash_now(self, state, word);
         crash_later(self, word);
-        if (is(word, "error"))
+        if (bytes_equal_text(word, "error"))
             return MESH_EINVAL;
     }
     if (mesh_match(message, "{:relay, ~b, ~t}", &word, &inner) == MESH_OK) {
@@ -419,8 +416,7 @@ static int call(const char *id, const char *text, int64_t *value)
 {
     mesh_buf buf;
     mesh_result result;
-    mesh_buf_init(&buf);
-    assert_int_equal(mesh_parse(text, strlen(text), &buf, NULL), MESH_OK);
+    parse_new(&buf, text);
     const mesh_request r = request_to(id, mesh_buf_term(&buf));
     const int rc = mesh_call(node, &r, &result);
     if (rc == MESH_OK && value != NULL)
@@ -433,8 +429,7 @@ static int call(const char *id, const char *text, int64_t *value)
 static void call_without_waiting(const char *id, const char *text)
 {
     mesh_buf buf;
-    mesh_buf_init(&buf);
-    assert_int_equal(mesh_parse(text, strlen(text), &buf, NULL), MESH_OK);
+    parse_new(&buf, text);
     const mesh_request r = request_to(id, mesh_buf_term(&buf));
     assert_int_equal(mesh_call_async(node, &r, ignore_result, NULL), MESH_OK);
     mesh_buf_fini(&buf);

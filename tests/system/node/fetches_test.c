@@ -5,6 +5,7 @@
 #include "base/util/bytes.h"
 #include "support/agent.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/files.h"
 #include "support/fixtures/setup.h"
 #include "support/net/web_server.h"
 #include "support/store/folder.h"
@@ -168,10 +169,7 @@ static int restore(mesh_process *self, void *state, mesh_term saved)
 
 static void write_secret(const char *value)
 {
-    FILE *file = fopen(folder_path("new"), "w");
-    assert_non_null(file);
-    assert_true(fputs(value, file) >= 0);
-    assert_int_equal(fclose(file), 0);
+    write_text_to(folder_path("new"), value);
     assert_int_equal(rename(folder_path("new"), folder_path("key")), 0);
 }
 

@@ -1,5 +1,6 @@
 /* Tests of the conversion of admin replies, written here as terms, to text and JSON tables. */
 #include "support/check.h"
+#include "support/fixtures/terms.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,14 +8,6 @@
 
 #include "cli/client/reports.h"
 #include "cli/text/text.h"
-
-static void parse(mesh_buf *out, const char *text)
-{
-    size_t column = 0;
-    mesh_buf_init(out);
-    if (mesh_parse(text, strlen(text), out, &column) != MESH_OK)
-        fail_msg("column %zu of %s", column, text);
-}
 
 static void expect(struct columns *t, bool json, const char *wanted)
 {
@@ -51,7 +44,7 @@ static void view_of(struct view *view, const struct given *given, size_t count)
         s->beam = given[i].beam;
         mesh_buf_init(&s->value);
         if (given[i].answer != NULL)
-            parse(&s->value, given[i].answer);
+            parse_new(&s->value, given[i].answer);
         s->answered = given[i].answer != NULL && strncmp(given[i].answer, "{:error", 7) != 0;
     }
 }
@@ -94,10 +87,10 @@ TEST(beam_nodes_show_what_they_have_registered)
     struct view view;
     mesh_buf current, older;
     view_of(&view, given, 2);
-    parse(&current,
-          "[%{name: \"chat\", registered_by: [\"a@h\", \"b@h\"]}, %{name: \"game\", registered_by: [\"a@h\"]}, "
-          "%{name: \"web\", registered_by: [\"b@h\"]}]");
-    parse(&older, "[%{name: \"chat\", nodes: 2}]");
+    parse_new(&current,
+              "[%{name: \"chat\", registered_by: [\"a@h\", \"b@h\"]}, %{name: \"game\", registered_by: [\"a@h\"]}, "
+              "%{name: \"web\", registered_by: [\"b@h\"]}]");
+    parse_new(&older, "[%{name: \"chat\", nodes: 2}]");
     expect(table_nodes(&view, &(struct view){0}, &(struct view){0}, mesh_buf_term(&current)), false,
            "NODE  KIND  STATE      VERSION  UPTIME S  PROCESSES  LINKS  CAPABILITIES\n"
            "b@h   beam  connected  -        -         -          -      chat web\n"
@@ -144,7 +137,7 @@ TEST(the_view_lists_the_target_and_its_peers)
 {
     struct view view;
     mesh_buf info;
-    parse(&info, "%{name: \"b@h\", links: [%{name: \"c@h\", kind: :beam}, %{name: \"a@h\", kind: :c}]}");
+    parse_new(&info, "%{name: \"b@h\", links: [%{name: \"c@h\", kind: :beam}, %{name: \"a@h\", kind: :c}]}");
     assert_true(view_read(&view, mesh_buf_term(&info)));
     assert_int_equal(view.count, 3);
     assert_string_equal(view.nodes[0].name, "a@h");
@@ -155,7 +148,7 @@ TEST(the_view_lists_the_target_and_its_peers)
     assert_true(view.nodes[2].beam);
     view_fini(&view);
     mesh_buf_fini(&info);
-    parse(&info, "%{name: \"b@h\", links: [%{name: \"c@h\", kind: :beam}, 1]}");
+    parse_new(&info, "%{name: \"b@h\", links: [%{name: \"c@h\", kind: :beam}, 1]}");
     assert_false(view_read(&view, mesh_buf_term(&info)));
     view_fini(&view);
     mesh_buf_fini(&info);
@@ -164,16 +157,16 @@ TEST(the_view_lists_the_target_and_its_peers)
 TEST(capabilities_have_a_state)
 {
     mesh_buf answer;
-    parse(&answer, "[%{name: \"chat\", shards: 4096, strategy: :modulo, nodes: 3, held: 5, disagree: true},"
-                   " %{name: \"game\", shards: 64, strategy: :capped, nodes: 12, held: 0, disagree: false},"
-                   " %{name: \"pay\", shards: 1, strategy: :capped, nodes: 0, held: 0, disagree: false}]");
+    parse_new(&answer, "[%{name: \"chat\", shards: 4096, strategy: :modulo, nodes: 3, held: 5, disagree: true},"
+                       " %{name: \"game\", shards: 64, strategy: :capped, nodes: 12, held: 0, disagree: false},"
+                       " %{name: \"pay\", shards: 1, strategy: :capped, nodes: 0, held: 0, disagree: false}]");
     expect(table_capabilities(mesh_buf_term(&answer)), false,
            "CAPABILITY  NODES  SHARDS  STRATEGY  STATE\n"
            "chat            3    4096  modulo    nodes disagree\n"
            "game           12      64  capped    ok\n"
            "pay             0       1  capped    leaving\n");
     mesh_buf_fini(&answer);
-    parse(&answer, "[]");
+    parse_new(&answer, "[]");
     expect(table_capabilities(mesh_buf_term(&answer)), true, "[]\n");
     mesh_buf_fini(&answer);
 }
@@ -186,7 +179,7 @@ TEST(a_ring_shows_shares_and_moves)
 {
     static const int64_t moved[] = {23, -1};
     mesh_buf answer;
-    parse(&answer, RING);
+    parse_new(&answer, RING);
     expect(table_ring(mesh_buf_term(&answer), moved, 2), false,
            "NODE  WEIGHT  SHARDS  PERCENT  MOVED IF IT LEFT\n"
            "a@h        1      21     32.8                23\n"
@@ -195,8 +188,8 @@ TEST(a_ring_shows_shares_and_moves)
            "[{\"node\": \"a@h\", \"weight\": 1, \"shards\": 21, \"percent\": 32.8},\n"
            " {\"node\": \"b@h\", \"weight\": 2, \"shards\": 43, \"percent\": 67.2}]\n");
     mesh_buf_fini(&answer);
-    parse(&answer, "%{moved: 25, least: 21, nodes: [%{name: \"a@h\", owned: 21, after: 0, gains: 0}, "
-                   "%{name: \"b@h\", owned: 43, after: 64, gains: 21}]}");
+    parse_new(&answer, "%{moved: 25, least: 21, nodes: [%{name: \"a@h\", owned: 21, after: 0, gains: 0}, "
+                       "%{name: \"b@h\", owned: 43, after: 64, gains: 21}]}");
     expect(table_leave(mesh_buf_term(&answer)), false,
            "NODE  SHARDS  SHARDS AFTER  GETS\n"
            "a@h       21             0     0\n"
@@ -313,7 +306,7 @@ TEST(malformed_replies_give_no_table)
     uint64_t left_out;
     mesh_buf answer;
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        parse(&answer, bad[i]);
+        parse_new(&answer, bad[i]);
         assert_null(table_capabilities(mesh_buf_term(&answer)));
         assert_null(table_ring(mesh_buf_term(&answer), NULL, 0));
         assert_null(table_leave(mesh_buf_term(&answer)));

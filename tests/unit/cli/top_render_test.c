@@ -1,5 +1,6 @@
 /* Tests of the `mesh top` renderer: rates from two samples, the order of busy processes, and fitting the window. */
 #include "support/check.h"
+#include "support/fixtures/terms.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,20 +26,13 @@ TEST(rates_are_differences)
     assert_int_equal(render_rate(0, 0, UINT64_MAX, SECOND), -1);              /* nobody counts so fast */
 }
 
-static void parse(mesh_buf *out, const char *text)
-{
-    size_t column = 0;
-    if (mesh_parse(text, strlen(text), out, &column) != MESH_OK)
-        fail_msg("column %zu of %s", column, text);
-}
-
 static void check_latency(const char *before, const char *now, unsigned percent, uint64_t wanted)
 {
     mesh_buf was, is;
     mesh_buf_init(&was);
     mesh_buf_init(&is);
-    parse(&was, before);
-    parse(&is, now);
+    parse_into(&was, before);
+    parse_into(&is, now);
     assert_int_equal(render_latency(mesh_buf_term(&was), mesh_buf_term(&is), percent), wanted);
     mesh_buf_fini(&is);
     mesh_buf_fini(&was);
@@ -67,7 +61,7 @@ static void add(struct view *view, const char *name, bool beam, const char *answ
     s->answered = answer != NULL;
     mesh_buf_init(&s->value);
     if (answer != NULL)
-        parse(&s->value, answer);
+        parse_into(&s->value, answer);
 }
 
 static void begin(struct top_sample *sample, size_t nodes)
@@ -79,8 +73,8 @@ static void begin(struct top_sample *sample, size_t nodes)
         views[i]->nodes = calloc(nodes, sizeof *views[i]->nodes);
         assert_non_null(views[i]->nodes);
     }
-    parse(&sample->capabilities,
-          "[%{name: \"game\", shards: 4096, strategy: :capped, nodes: 2, held: 2048, disagree: false}]");
+    parse_into(&sample->capabilities,
+               "[%{name: \"game\", shards: 4096, strategy: :capped, nodes: 2, held: 2048, disagree: false}]");
 }
 
 static void add_node(struct top_sample *sample, const char *name, unsigned calls, uint64_t at_ns, const char *waits,
@@ -286,8 +280,7 @@ TEST(errors_are_the_total_that_a_node_reports)
             begin(&samples[s], 1);
             add_node(&samples[s], "a@h", 0, (1 + 2 * s) * SECOND, NO_WAITS, "[]", "[]");
             mesh_buf_fini(&samples[s].survey.stats.nodes[0].value);
-            mesh_buf_init(&samples[s].survey.stats.nodes[0].value);
-            parse(&samples[s].survey.stats.nodes[0].value, stats);
+            parse_new(&samples[s].survey.stats.nodes[0].value, stats);
         }
         top_sample_finish(&samples[1], &samples[0]);
         char *text = print(&samples[0], &samples[1], (struct size){0, 0}, false, true);

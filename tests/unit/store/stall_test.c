@@ -20,6 +20,7 @@
 #include "store/front.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/limits.h"
 #include "support/store/disk.h"
 #include "support/store/fake.h"
@@ -319,8 +320,7 @@ TEST(a_save_that_times_out_leaves_the_queue)
 static bool admin_replies(const char *function, const char *text, const char *pattern)
 {
     mesh_buf args, reply;
-    mesh_buf_init(&args);
-    assert_int_equal(mesh_parse(text, strlen(text), &args, NULL), MESH_OK);
+    parse_new(&args, text);
     assert_int_equal(
         mesh_rpc(node, mesh_node_name(node), "mesh_admin", function, mesh_buf_term(&args), LONG_MS, &reply), MESH_OK);
     const bool matches = mesh_match(mesh_buf_term(&reply), pattern) == MESH_OK;

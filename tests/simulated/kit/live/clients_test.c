@@ -13,6 +13,7 @@
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/state/merge.h"
+#include "base/util/bytes.h"
 #include "cluster/shards/state.h"
 #include "net/remote/remote_state.h"
 #include "node/core/membership.h"
@@ -43,11 +44,6 @@ static struct {
 static const char *or_nothing(const char *text)
 {
     return text != NULL ? text : "";
-}
-
-static bool is(mesh_bytes bytes, const char *text)
-{
-    return bytes.len == strlen(text) && memcmp(bytes.data, text, bytes.len) == 0;
 }
 
 /* ---- The room. Its state counts what was said ---- */
@@ -162,9 +158,10 @@ static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term 
     else if (mesh_match(message, "{:blobs, ~u, ~u}", &count, &size) == MESH_OK)
         rc = broadcast_many(self, count, size);
     else if (mesh_match(message, "{:name, ~b}", &name) == MESH_OK)
-        rc = mesh_broadcastf(
-            self, is(name, "long") ? memset((char[257]){0}, 'x', 256) : strncat((char[32]){0}, name.data, name.len),
-            "1");
+        rc = mesh_broadcastf(self,
+                             bytes_equal_text(name, "long") ? memset((char[257]){0}, 'x', 256)
+                                                            : strncat((char[32]){0}, name.data, name.len),
+                             "1");
     return mesh_replyf(from, "~a", mesh_error_name(rc));
 }
 
@@ -306,7 +303,7 @@ static void on_message(void *context, void *client, mesh_bytes name, mesh_term p
 {
     (void)context, (void)client;
     g.messages++;
-    gateway_note(is(name, "hello") ? "hello" : "one", payload);
+    gateway_note(bytes_equal_text(name, "hello") ? "hello" : "one", payload);
 }
 
 static void on_ended(void *context, void *client, mesh_join_end how, const mesh_outcome *outcome)

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "support/check.h"
+#include "support/fixtures/files.h"
 
 #define TABLE_PATH MESH_TESTS "/simulated/kit/matrix/table.txt"
 #define COUNT_OF(array) (sizeof(array) / sizeof *(array))
@@ -383,20 +384,12 @@ static bool matches_table(const char *actual)
     return matches;
 }
 
-static void record_table(const char *actual)
-{
-    FILE *file = fopen(TABLE_PATH, "w");
-    assert_non_null(file);
-    assert_true(fputs(actual, file) >= 0);
-    assert_int_equal(fclose(file), 0);
-}
-
 TEST(every_case_has_its_recorded_outcome)
 {
     pattern = getenv("CASE");
     char *actual = play_all();
     if (pattern == NULL && getenv("RECORD") != NULL)
-        record_table(actual);
+        write_text_to(TABLE_PATH, actual);
     const bool matches = pattern == NULL ? matches_table(actual) : true;
     free(actual);
     printf("%u cases\n", played);

@@ -10,6 +10,7 @@
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/limits.h"
 #include "support/logged.h"
 
@@ -107,8 +108,7 @@ static void call(const char *message, const char *reply)
 static int cast(const char *text)
 {
     mesh_buf message;
-    mesh_buf_init(&message);
-    assert_int_equal(mesh_parse(text, strlen(text), &message, NULL), MESH_OK);
+    parse_new(&message, text);
     const int rc = mesh_cast(
         node, &(mesh_request){
                   .capability = "game", .module = "Room", .id = mesh_str("a"), .payload = mesh_buf_term(&message)});

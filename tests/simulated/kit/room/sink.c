@@ -5,6 +5,7 @@
 
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/logged.h"
 
 struct sink sink;
@@ -187,8 +188,7 @@ void sink_cast(mesh_node *node, const char *id, const char *message)
 {
     mesh_request to = sink_at(id);
     mesh_buf buf;
-    mesh_buf_init(&buf);
-    OK(mesh_parse(message, strlen(message), &buf, NULL));
+    parse_new(&buf, message);
     to.payload = mesh_buf_term(&buf);
     OK(mesh_cast(node, &to));
     mesh_buf_fini(&buf);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "support/check.h"
+#include "support/fixtures/files.h"
 #include "support/random_term.h"
 #include "support/rounds.h"
 
@@ -83,14 +84,6 @@ static void remove_files(const struct files *f)
     unlink(f->program);
 }
 
-static void put_file(const char *name, const void *data, size_t len)
-{
-    FILE *file = fopen(name, "wb");
-    assert_non_null(file);
-    assert_int_equal(fwrite(data, 1, len, file), len);
-    assert_int_equal(fclose(file), 0);
-}
-
 static void get_file(const char *name, mesh_buf *into)
 {
     char chunk[4096];
@@ -139,7 +132,7 @@ static void put_terms(const struct files *f, const struct random *kind, unsigned
         assert_int_equal(mesh_encode(mesh_buf_term(&term), &encoded), MESH_OK);
         put_counted(&all, mesh_buf_bytes(&encoded));
     }
-    put_file(f->in, all.data, all.len);
+    write_bytes_to(f->in, all.data, all.len);
     mesh_buf_fini(&all);
     mesh_buf_fini(&term);
     mesh_buf_fini(&encoded);
@@ -225,7 +218,7 @@ TEST(elixir_prints_the_same_text)
     }
     make_files(&f);
     put_terms(&f, &(struct random){.text_only = true}, 3);
-    put_file(f.program, elixir_program, strlen(elixir_program));
+    write_bytes_to(f.program, elixir_program, strlen(elixir_program));
     char command[128];
     snprintf(command, sizeof command, "elixir --erl '+hmbs 10000000' %s", f.program);
     setenv("LC_ALL", "C.UTF-8", 1);

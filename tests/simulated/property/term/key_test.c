@@ -4,12 +4,8 @@
 #include <mesh/table.h>
 
 #include "base/util/bytes.h"
+#include "support/fixtures/terms.h"
 #include "support/random.h"
-
-static void parse(const char *text, mesh_buf *term)
-{
-    assert_int_equal(mesh_parse(text, strlen(text), term, NULL), MESH_OK);
-}
 
 static int sign_of(int order)
 {
@@ -33,7 +29,7 @@ TEST(the_bytes_never_change)
     mesh_buf term, key;
     mesh_buf_init(&term), mesh_buf_init(&key);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        parse(cases[i].text, &term);
+        parse_into(&term, cases[i].text);
         assert_int_equal(mesh_key_from_term(mesh_buf_term(&term), &key), MESH_OK);
         assert_true(bytes_equal(mesh_buf_bytes(&key), (mesh_bytes){cases[i].bytes, cases[i].len}));
     }

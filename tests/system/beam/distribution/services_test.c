@@ -6,6 +6,7 @@
 
 #include "base/term/local_buf.h"
 #include "support/check.h"
+#include "support/fixtures/terms.h"
 #include "support/net/global_count.h"
 #include "system/beam/distribution/member.h"
 
@@ -59,13 +60,6 @@ static void expect(struct cluster *c, struct beam *beam, const char *expressions
                 fail_msg("it does not come to %s", #condition);                                                        \
         }                                                                                                              \
     } while (0)
-
-static mesh_term parsed(mesh_buf *buf, const char *text)
-{
-    mesh_buf_init(buf);
-    assert_int_equal(mesh_parse(text, strlen(text), buf, NULL), MESH_OK);
-    return mesh_buf_term(buf);
-}
 
 static void is_a_visible_node(struct cluster *c)
 {
@@ -134,13 +128,13 @@ static void has_global_names(struct cluster *c)
     expect(c, b, "global:sync()", "ok");
     expect(c, b, "global:trans({x, self()}, fun() -> done end)", "done");
     expect(c, b, "global:register_name(shell, self())", "yes");
-    AWAIT(c, global_whereis(c->us.system.global, parsed(&name, ":shell"), &found));
+    AWAIT(c, global_whereis(c->us.system.global, parse_new(&name, ":shell"), &found));
     mesh_buf_fini(&name);
 
     mesh_buf_init(&pid);
     assert_int_equal(service_put_pid(&c->us.system.service, &pid, MEMBER_USER_PID), MESH_OK);
     assert_int_equal(
-        global_register(c->us.system.global, parsed(&name, "{:ours, 1}"), mesh_buf_term(&pid), 11, beam_now_ms()),
+        global_register(c->us.system.global, parse_new(&name, "{:ours, 1}"), mesh_buf_term(&pid), 11, beam_now_ms()),
         MESH_OK);
     AWAIT(c, c->us.done_token == 11);
     assert_true(c->us.done_yes);
@@ -254,7 +248,8 @@ TEST(global_name_conflict_keeps_one_process)
     mesh_buf_init(&pid);
     assert_int_equal(service_put_pid(&c->us.system.service, &pid, MEMBER_USER_PID), MESH_OK);
     assert_int_equal(
-        global_register(c->us.system.global, parsed(&name, ":both"), mesh_buf_term(&pid), 1, beam_now_ms()), MESH_OK);
+        global_register(c->us.system.global, parse_new(&name, ":both"), mesh_buf_term(&pid), 1, beam_now_ms()),
+        MESH_OK);
     AWAIT(c, c->us.done_token == 1);
     member_expect(NULL, 0, &c->greater, "global:register_name(both, spawn(fun() -> receive x -> x end end))", "yes");
     member_dial(&c->us, GREATER); /* the lower node's process wins: ours */

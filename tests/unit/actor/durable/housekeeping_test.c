@@ -25,6 +25,7 @@
 #include "node/testkit/world.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 #include "support/store/folder.h"
@@ -186,8 +187,7 @@ static void send_call(int key, const char *message, struct outcome *o)
     char name[16];
     mesh_buf payload;
     snprintf(name, sizeof name, "%d", key);
-    mesh_buf_init(&payload);
-    assert_int_equal(mesh_parse(message, strlen(message), &payload, NULL), MESH_OK);
+    parse_new(&payload, message);
     const mesh_request r = {.module = till.name,
                             .capability = capability,
                             .id = mesh_str("a"),

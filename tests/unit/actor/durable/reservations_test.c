@@ -22,6 +22,7 @@
 #include "store/scan.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 #include "support/store/folder.h"
@@ -301,8 +302,7 @@ static const char *send_phase(uint64_t tag, bool withdrawn, const char *phase)
         .id = mesh_str("l"), .once = MESSAGE_ONCE_POST, .done = keep_reply, .context = reply};
     snprintf(text, sizeof text, "{\"shop\", \"Order\", \"a\", %" PRIu64 ", %s, %" PRIu64 ", %s}", tag,
              withdrawn ? "true" : "false", tag, phase);
-    mesh_buf_init(&message);
-    assert_int_equal(mesh_parse(text, strlen(text), &message, NULL), MESH_OK);
+    parse_new(&message, text);
     request.payload = mesh_buf_term(&message);
     reply[0] = '\0';
     assert_int_equal(runtime_class_here(&node->runtime, "Ledger", "books", &request.class), MESH_OK);
@@ -418,8 +418,7 @@ static void send_late_reply(void)
 static void post_with_late_reply(enum posts_phase phase, uint64_t event, const char *text)
 {
     mesh_buf reply;
-    mesh_buf_init(&reply);
-    assert_int_equal(mesh_parse(text, strlen(text), &reply, NULL), MESH_OK);
+    parse_new(&reply, text);
     late.phase = phase;
     late.reply = (struct signal){.kind = MESSAGE_POSTS, .from = event, .term = mesh_buf_term(&reply)};
     late.count = 0;

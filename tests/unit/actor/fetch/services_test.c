@@ -9,7 +9,9 @@
 #include "base/term/local_buf.h"
 #include "base/web/web_address.h"
 #include "node/core/node.h"
+#include "support/fixtures/files.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/logged.h"
 #include "support/record.h"
 #include "support/store/folder.h"
@@ -40,14 +42,6 @@ static int tear_down(void **state)
 
 FIXTURE(set_up, tear_down)
 
-static void write_file(const char *name, const char *text)
-{
-    FILE *file = fopen(folder_path(name), "we");
-    assert_non_null(file);
-    fputs(text, file);
-    assert_int_equal(fclose(file), 0);
-}
-
 static void expect_reason(const char *part)
 {
     if (strstr(why.text, part) == NULL || strstr(why.text, "s3cret") != NULL)
@@ -62,15 +56,10 @@ static void expect_secret(const char *name, const char *expected)
     assert_int_equal(value.len, strlen(expected));
 }
 
-static void parse(const char *text, mesh_buf *term)
-{
-    assert_int_equal(mesh_parse(text, strlen(text), term, NULL), MESH_OK);
-}
-
 static int check(const char *service, const char *method, const char *url, const char *headers)
 {
     LOCAL_BUF(list);
-    parse(headers, &list);
+    parse_into(&list, headers);
     const struct services_request request = {mesh_str(service), mesh_str(method), mesh_str(url), mesh_buf_term(&list)};
     return services_check(node->services, &request, &lane, &why);
 }
@@ -81,8 +70,8 @@ static struct web_route expect_sent(const char *service, const char *url, const 
     struct services_prepared prepared;
     LOCAL_BUF(given);
     LOCAL_BUF(expected);
-    parse(headers, &given);
-    parse(sent_headers, &expected);
+    parse_into(&given, headers);
+    parse_into(&expected, sent_headers);
     const struct services_request request = {mesh_str(service), mesh_str("PUT"), mesh_str(url), mesh_buf_term(&given)};
     assert_int_equal(check(service, "PUT", url, headers), MESH_OK);
     assert_int_equal(services_prepare(node->services, &request, &prepared, &why), MESH_OK);
@@ -116,7 +105,7 @@ TEST(a_service_has_its_own_tls_files)
 {
     assert_int_equal(ADD("a", .url = "https://a.test", .ca_file = folder_path("ca.pem")), MESH_EINVAL);
     expect_reason("ca.pem: No such file");
-    write_file("ca.pem", "");
+    write_text_to(folder_path("ca.pem"), "");
     assert_int_equal(ADD("a", .url = "http://a.test", .ca_file = folder_path("ca.pem")), MESH_EINVAL);
     assert_int_equal(ADD("a", .url = "https://a.test", .key_file = folder_path("ca.pem")), MESH_EINVAL);
     assert_int_equal(ADD("a", .url = "https://a.test", .ca_file = folder_path("ca.pem")), MESH_OK);
@@ -191,13 +180,13 @@ TEST(a_file_must_be_usable_at_first)
 {
     assert_error(mesh_add_secret_file(node, "f", folder_path("f"), &why), MESH_ENOSECRET);
     expect_reason("/f: No such file");
-    write_file("f", "\357\273\277\r\n");
+    write_text_to(folder_path("f"), "\357\273\277\r\n");
     assert_error(mesh_add_secret_file(node, "f", folder_path("f"), &why), MESH_ENOSECRET);
     expect_reason("/f is empty");
-    write_file("f", "\377\376a");
+    write_text_to(folder_path("f"), "\377\376a");
     assert_error(mesh_add_secret_file(node, "f", folder_path("f"), &why), MESH_ENOSECRET);
     expect_reason("UTF-16");
-    write_file("f", "\357\273\277 a\nb \r\n\n");
+    write_text_to(folder_path("f"), "\357\273\277 a\nb \r\n\n");
     assert_int_equal(mesh_add_secret_file(node, "key", folder_path("f"), &why), MESH_EEXISTS);
     assert_int_equal(mesh_add_secret_file(node, "f", folder_path("f"), &why), MESH_OK);
     assert_int_equal(mesh_set_secret(node, "f", mesh_str("other"), &why), MESH_EEXISTS);
@@ -206,8 +195,8 @@ TEST(a_file_must_be_usable_at_first)
 
 TEST(a_file_is_reread_after_a_second)
 {
-    write_file("one", "1\n");
-    write_file("two", "2");
+    write_text_to(folder_path("one"), "1\n");
+    write_text_to(folder_path("two"), "2");
     assert_int_equal(symlink("one", folder_path("f")), 0);
     assert_int_equal(mesh_add_secret_file(node, "f", folder_path("f"), &why), MESH_OK);
     assert_int_equal(symlink("two", folder_path("next")), 0);
@@ -216,14 +205,14 @@ TEST(a_file_is_reread_after_a_second)
     expect_secret("f", "1");
     mesh_test_advance(1);
     expect_secret("f", "2");
-    write_file("two", "3");
+    write_text_to(folder_path("two"), "3");
     mesh_test_advance(1000);
     expect_secret("f", "3");
 }
 
 TEST(the_last_good_value_stays)
 {
-    write_file("f", "good");
+    write_text_to(folder_path("f"), "good");
     assert_int_equal(mesh_add_secret_file(node, "f", folder_path("f"), &why), MESH_OK);
     assert_int_equal(ADD("a", .url = "http://a.test", .bearer = "f"), MESH_OK);
     assert_int_equal(unlink(folder_path("f")), 0);
@@ -233,11 +222,11 @@ TEST(the_last_good_value_stays)
     }
     assert_logged("WARN keeping the last value of a secret secret=f reason=*No such file*");
     assert_int_equal(logged_count("WARN keeping*"), 0);
-    write_file("f", "s3cret\nB: c");
+    write_text_to(folder_path("f"), "s3cret\nB: c");
     mesh_test_advance(1000);
     expect_sent("a", "/", "[]", "http://a.test/", "[{\"Authorization\", \"Bearer good\"}]");
     assert_int_equal(logged_count("WARN keeping*line break*"), 1);
-    write_file("f", "better");
+    write_text_to(folder_path("f"), "better");
     mesh_test_advance(1000);
     expect_sent("a", "/", "[]", "http://a.test/", "[{\"Authorization\", \"Bearer better\"}]");
 }

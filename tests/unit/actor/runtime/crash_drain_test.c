@@ -12,6 +12,7 @@
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/record.h"
 #include "support/store/folder.h"
 #include "unit/actor/runtime/child.h"
@@ -30,8 +31,7 @@ static void say(const char *what, mesh_bytes id)
 
 static mesh_request request_to(const char *id, const char *text, mesh_buf *buf)
 {
-    mesh_buf_init(buf);
-    assert_int_equal(mesh_parse(text, strlen(text), buf, NULL), MESH_OK);
+    parse_new(buf, text);
     return (mesh_request){.module = "Worker",
                           .capability = "work",
                           .id = mesh_str(id),

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json/convert.h"
+#include "support/fixtures/terms.h"
 #include "support/random_term.h"
 #include "support/rounds.h"
 
@@ -28,8 +29,7 @@ static void survives(const void *data, size_t len, const char *wanted)
 static void writes(const char *text, const char *json)
 {
     mesh_buf term;
-    mesh_buf_init(&term);
-    assert_int_equal(mesh_parse(text, strlen(text), &term, NULL), MESH_OK);
+    parse_new(&term, text);
     survives(term.data, term.len, json);
     mesh_buf_fini(&term);
 }

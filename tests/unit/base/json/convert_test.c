@@ -8,6 +8,7 @@
 #include "base/json/convert.h"
 #include "base/json/print.h"
 #include "base/term/local_buf.h"
+#include "support/fixtures/terms.h"
 #include "support/random_term.h"
 
 /* Asserts that the JSON decodes to `term`, given in Elixir syntax. */
@@ -18,7 +19,7 @@ static void reads_bytes(const char *json, size_t len, const char *term)
     mesh_buf_init(&got);
     mesh_buf_init(&wanted);
     assert_int_equal(convert_read((mesh_bytes){json, len}, &got, &reason), MESH_OK);
-    assert_int_equal(mesh_parse(term, strlen(term), &wanted, NULL), MESH_OK);
+    parse_into(&wanted, term);
     assert_true(mesh_term_equal(mesh_buf_term(&got), mesh_buf_term(&wanted)));
     mesh_buf_fini(&wanted);
     mesh_buf_fini(&got);
@@ -33,8 +34,7 @@ static void writes(const char *term, const char *json)
 {
     mesh_buf got, parsed;
     mesh_buf_init(&got);
-    mesh_buf_init(&parsed);
-    assert_int_equal(mesh_parse(term, strlen(term), &parsed, NULL), MESH_OK);
+    parse_new(&parsed, term);
     assert_int_equal(convert_write(mesh_buf_term(&parsed), &got), MESH_OK);
     assert_int_equal(mesh_buf_append(&got, "", 1), MESH_OK);
     assert_string_equal((const char *)got.data, json);
@@ -339,8 +339,7 @@ static void plain(const char *json, const char *term, const char *again)
     mesh_buf got, wanted;
     mesh_reason reason;
     mesh_buf_init(&got);
-    mesh_buf_init(&wanted);
-    assert_int_equal(mesh_parse(term, strlen(term), &wanted, NULL), MESH_OK);
+    parse_new(&wanted, term);
     if (json != NULL && (convert_read_plain(mesh_str(json), &got, &reason) != MESH_OK ||
                          !mesh_term_equal(mesh_buf_term(&got), mesh_buf_term(&wanted))))
         fail_msg("%s is not %s. %s", json, term, reason.text);

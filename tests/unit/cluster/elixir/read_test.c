@@ -1,5 +1,6 @@
 /* Tests of the decoders for Elixir Mesh's rpc arguments, with valid and malformed terms. */
 #include "support/check.h"
+#include "support/fixtures/terms.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,25 +9,18 @@
 #include "cluster/elixir/read.h"
 #include "shards.h"
 
-static void parse(const char *text, mesh_buf *out)
-{
-    mesh_buf_init(out);
-    if (mesh_parse(text, strlen(text), out, NULL) != MESH_OK)
-        fail_msg("not a term: %s", text);
-}
-
 TEST(updates_are_read)
 {
     struct elixir_names names;
     mesh_bytes origin;
     mesh_buf args;
-    parse("[:x@h, [:game, :\"My Cap\", Elixir.Mesh]]", &args);
+    parse_new(&args, "[:x@h, [:game, :\"My Cap\", Elixir.Mesh]]");
     assert_true(elixir_read_update(mesh_buf_term(&args), &origin, &names));
     assert_int_equal(origin.len, 3);
     assert_int_equal(names.count, 3);
     assert_memory_equal(names.at[1].data, "My Cap", 6);
     mesh_buf_fini(&args);
-    parse("[:x@h, []]", &args);
+    parse_new(&args, "[:x@h, []]");
     assert_true(elixir_read_update(mesh_buf_term(&args), &origin, &names));
     assert_int_equal(names.count, 0);
     mesh_buf_fini(&args);
@@ -42,7 +36,7 @@ TEST(other_updates_are_refused)
     mesh_bytes origin;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         mesh_buf args;
-        parse(bad[i], &args);
+        parse_new(&args, bad[i]);
         assert_false(elixir_read_update(mesh_buf_term(&args), &origin, &names));
         assert_int_equal(names.count, 77);
         mesh_buf_fini(&args);
@@ -83,12 +77,12 @@ TEST(names_of_processes_are_read)
     static const char *const bad[] = {"[]", "[\"Mesh\"]", "[:a, :b]", "[1]", "[[:a]]", "[:\"\"]"};
     mesh_bytes name;
     mesh_buf args;
-    parse("[Mesh.Cluster.Capabilities]", &args);
+    parse_new(&args, "[Mesh.Cluster.Capabilities]");
     assert_true(elixir_read_name(mesh_buf_term(&args), &name));
     assert_int_equal(name.len, strlen("Elixir.Mesh.Cluster.Capabilities"));
     mesh_buf_fini(&args);
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
-        parse(bad[i], &args);
+        parse_new(&args, bad[i]);
         assert_false(elixir_read_name(mesh_buf_term(&args), &name));
         mesh_buf_fini(&args);
     }
@@ -99,12 +93,12 @@ TEST(lists_are_searched)
     static const char *const bad[] = {":ok", "[1]", "[:b@h, \"a@h\"]", "{:a@h}", "[:a@h | :b@h]"};
     bool listed;
     mesh_buf list;
-    parse("[:b@h, :a@h]", &list);
+    parse_new(&list, "[:b@h, :a@h]");
     assert_true(elixir_read_listed(mesh_buf_term(&list), "a@h", &listed) && listed);
     assert_true(elixir_read_listed(mesh_buf_term(&list), "a@", &listed) && !listed);
     mesh_buf_fini(&list);
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
-        parse(bad[i], &list);
+        parse_new(&list, bad[i]);
         assert_false(elixir_read_listed(mesh_buf_term(&list), "a@h", &listed));
         mesh_buf_fini(&list);
     }
@@ -117,7 +111,7 @@ TEST(stops_are_read)
     struct elixir_shards *sets;
     size_t count;
     mesh_buf args;
-    parse("[[{0, :game}, {4095, :chat}, {7, :game}, {0, :game}], 12]", &args);
+    parse_new(&args, "[[{0, :game}, {4095, :chat}, {7, :game}, {0, :game}], 12]");
     assert_true(elixir_read_stop(mesh_buf_term(&args), &sets, &count));
     assert_int_equal(count, 2);
     assert_memory_equal(sets[0].capability.data, "game", 4);
@@ -127,7 +121,7 @@ TEST(stops_are_read)
     }
     free(sets);
     mesh_buf_fini(&args);
-    parse("[[]]", &args);
+    parse_new(&args, "[[]]");
     assert_true(elixir_read_stop(mesh_buf_term(&args), &sets, &count));
     assert_int_equal(count, 0);
     free(sets);
@@ -154,7 +148,7 @@ TEST(other_stops_are_refused)
     size_t count;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         mesh_buf args;
-        parse(bad[i], &args);
+        parse_new(&args, bad[i]);
         assert_false(elixir_read_stop(mesh_buf_term(&args), &sets, &count));
         mesh_buf_fini(&args);
     }

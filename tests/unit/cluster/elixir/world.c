@@ -8,6 +8,7 @@
 
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
+#include "support/fixtures/terms.h"
 
 struct world_peer *world_peer(struct world *w, char peer)
 {
@@ -173,11 +174,6 @@ static void run_change(struct world *w, const struct world_call *c)
     }
 }
 
-static void put_text(mesh_buf *out, const char *text)
-{
-    assert_int_equal(mesh_parse(text, strlen(text), out, NULL), MESH_OK);
-}
-
 /* Returns false if the function raises. */
 static bool run(struct world *w, const struct world_call *c, mesh_buf *out)
 {
@@ -186,26 +182,26 @@ static bool run(struct world *w, const struct world_call *c, mesh_buf *out)
     const bool probes = strcmp(c->function, "whereis") == 0;
     char letters[WORLD_LETTERS + 1];
     if ((p->fails != NULL && strcmp(c->function, p->fails) == 0) || (!p->runs && !probes)) {
-        put_text(out, "{:EXIT, :noproc}");
+        parse_into(out, "{:EXIT, :noproc}");
         return false;
     }
     if (probes) {
         assert_int_equal(p->runs ? mesh_put_pid(out, &pid) : mesh_put_nil(out), MESH_OK);
     } else if (strcmp(c->function, "get_all_env") == 0) {
-        put_text(out, p->settings != NULL ? p->settings : "[]");
+        parse_into(out, p->settings != NULL ? p->settings : "[]");
     } else if (strcmp(c->function, "get_state") == 0 || strcmp(c->function, "trans") == 0) {
-        put_text(out, p->locked ? ":aborted" : "nil");
+        parse_into(out, p->locked ? ":aborted" : "nil");
     } else if (strcmp(c->function, "all_capabilities") == 0) {
         list_table(p, 0, letters);
         put_letters(out, letters, "");
     } else if (strcmp(c->function, "map") == 0) {
-        p->rows != NULL &&reads_rows(c) ? put_text(out, p->rows) : run_map(p, c, out);
+        p->rows != NULL &&reads_rows(c) ? parse_into(out, p->rows) : run_map(p, c, out);
     } else if (strcmp(c->function, "list") == 0) {
         snprintf(letters, sizeof letters, "a%s", p->connected);
         put_letters(out, letters, "@h");
     } else {
         run_change(w, c);
-        put_text(out, ":ok");
+        parse_into(out, ":ok");
     }
     return true;
 }

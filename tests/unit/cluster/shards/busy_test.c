@@ -3,6 +3,7 @@
 #include "unit/cluster/shards/pair.h"
 
 #include "cluster/shards/message.h"
+#include "support/fixtures/terms.h"
 
 enum { A, B, C, SETTLE_MS = 4000 };
 
@@ -216,8 +217,7 @@ TEST(a_drained_node_declines_snapshots)
     cluster_drain(p.node[A].cluster);
     pair_wait(&p, SETTLE_MS);
     assert_non_null(pair_saw(&p, A, CLUSTER_DRAINED));
-    mesh_buf_init(&message);
-    assert_int_equal(mesh_parse(parcel, strlen(parcel), &message, NULL), MESH_OK);
+    parse_new(&message, parcel);
     assert_int_equal(cluster_receive(p.node[A].cluster, p.node[A].peer[B], mesh_buf_bytes(&message)), MESH_OK);
     mesh_buf_fini(&message);
     while (cluster_next(p.node[A].cluster, &action))
@@ -246,8 +246,7 @@ TEST(a_declined_entry_without_a_snapshot_delays_no_drain)
         begin_drain(&p, B);
         if (is_busy)
             cluster_busy(p.node[B].cluster, &key);
-        mesh_buf_init(&message);
-        assert_int_equal(mesh_parse(fetch, strlen(fetch), &message, NULL), MESH_OK);
+        parse_new(&message, fetch);
         assert_int_equal(cluster_receive(p.node[B].cluster, p.node[B].peer[A], mesh_buf_bytes(&message)), MESH_OK);
         mesh_buf_fini(&message);
         if (is_busy)

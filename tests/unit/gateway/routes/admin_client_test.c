@@ -10,6 +10,7 @@
 #include "gateway/routes/gather.h"
 #include "node/services/name_list.h"
 #include "support/check.h"
+#include "support/fixtures/terms.h"
 
 static const char *const *replies;
 static int rpc_error;
@@ -25,8 +26,7 @@ int __wrap_mesh_rpc(mesh_node *node, const char *target, const char *module, con
     (void)node, (void)module, (void)args, (void)timeout_ms;
     snprintf(calls + strlen(calls), sizeof calls - strlen(calls), "%s %s;", target, function);
     const char *reply = *replies++;
-    mesh_buf_init(value);
-    assert_int_equal(mesh_parse(reply, strlen(reply), value, NULL), MESH_OK);
+    parse_new(value, reply);
     const int error = rpc_error;
     rpc_error = MESH_OK;
     return error;

@@ -2,6 +2,7 @@
 #ifndef TESTS_UNIT_WS_STAGE_H
 #define TESTS_UNIT_WS_STAGE_H
 
+#include "base/util/bytes.h"
 #include "unit/gateway/websocket/client.h"
 
 #include <netinet/tcp.h>
@@ -54,11 +55,6 @@ static inline int room_reply_long(mesh_from from, size_t len)
     return rc;
 }
 
-static inline bool is_named(mesh_bytes name, const char *text)
-{
-    return name.len == strlen(text) && memcmp(name.data, text, name.len) == 0;
-}
-
 static inline int room_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct room *room = state;
@@ -80,21 +76,21 @@ static inline int room_call(mesh_process *self, void *state, mesh_from from, mes
     }
     if (mesh_match(payload, "%{\"reply\" => ~u}", &count) == MESH_OK)
         return room_reply_long(from, count);
-    if (is_named(name, "join") && mesh_match(payload, "[_, _, _]") == MESH_OK)
+    if (bytes_equal_text(name, "join") && mesh_match(payload, "[_, _, _]") == MESH_OK)
         return mesh_replyf(from, "{:ok, nil}") == MESH_OK ? room_flood(self, &client, payload) : MESH_EINVAL;
-    if (is_named(name, "join"))
+    if (bytes_equal_text(name, "join"))
         return mesh_replyf(from, "{:ok, ~b}", client.subject);
-    if (is_named(name, "count") && mesh_clients(self, NULL, 0, &count) == MESH_OK)
+    if (bytes_equal_text(name, "count") && mesh_clients(self, NULL, 0, &count) == MESH_OK)
         return mesh_replyf(from, "{:ok, [~i, ~i]}", (int64_t)count, (int64_t)room->holds);
-    while (is_named(name, "release") && room->holds > 0)
+    while (bytes_equal_text(name, "release") && room->holds > 0)
         mesh_replyf(room->held[--room->holds], "{:ok, :released}");
-    rc = is_named(name, "all")     ? mesh_broadcast(self, "said", payload)
-         : is_named(name, "me")    ? mesh_client_send(self, client.id, "told", payload)
-         : is_named(name, "eject") ? mesh_client_eject(self, client.id)
-         : is_named(name, "flood") ? room_flood(self, &client, payload)
-         : is_named(name, "crash") ? mesh_crash(self, payload)
-                                   : rc;
-    return rc == MESH_OK && !is_named(name, "crash") ? mesh_replyf(from, "{:ok, ~t}", payload) : rc;
+    rc = bytes_equal_text(name, "all")     ? mesh_broadcast(self, "said", payload)
+         : bytes_equal_text(name, "me")    ? mesh_client_send(self, client.id, "told", payload)
+         : bytes_equal_text(name, "eject") ? mesh_client_eject(self, client.id)
+         : bytes_equal_text(name, "flood") ? room_flood(self, &client, payload)
+         : bytes_equal_text(name, "crash") ? mesh_crash(self, payload)
+                                           : rc;
+    return rc == MESH_OK && !bytes_equal_text(name, "crash") ? mesh_replyf(from, "{:ok, ~t}", payload) : rc;
 }
 
 static inline int room_info(mesh_process *self, void *state, mesh_term message)
@@ -108,7 +104,7 @@ static inline int room_info(mesh_process *self, void *state, mesh_term message)
 static inline bool may_join_room_1(const struct ws_identity *identity, const struct ws_topic *topic)
 {
     (void)identity;
-    return strcmp(topic->module, "Room") == 0 && is_named(topic->id, "1");
+    return strcmp(topic->module, "Room") == 0 && bytes_equal_text(topic->id, "1");
 }
 
 static inline void free_identity(struct ws_identity *identity)

@@ -1,4 +1,5 @@
 /* Tests of the epmd codec against recorded traffic, and of the embedded server's responses to clients. */
+#include "base/util/bytes.h"
 #include "net/distribution/epmd/epmd.h"
 
 #include "net/distribution/codec/names.h"
@@ -8,11 +9,6 @@
 static mesh_bytes bytes_of(const struct recorded *e)
 {
     return mesh_buf_bytes(&e->bytes);
-}
-
-static bool same(mesh_bytes bytes, const char *text)
-{
-    return bytes.len == strlen(text) && memcmp(bytes.data, text, bytes.len) == 0;
 }
 
 TEST(names_are_validated)
@@ -53,7 +49,7 @@ TEST(requests_match_the_recorded_ones)
     struct epmd_request request;
     assert_int_equal(epmd_read_request((mesh_bytes){reg->bytes.data + 2, reg->bytes.len - 2}, &request), REFUSAL_NONE);
     assert_int_equal(request.op, EPMD_REGISTER);
-    assert_true(same(request.node.name, "n"));
+    assert_true(bytes_equal_text(request.node.name, "n"));
     assert_int_equal(request.node.type, EPMD_VISIBLE);
     assert_int_equal(request.node.highest, 6);
     mesh_buf_clear(&out);
@@ -84,7 +80,7 @@ TEST(replies_of_a_real_epmd_are_read)
     uint16_t port = 0;
     const struct recorded *found = recorded_next(&all, &at, "epmd", "epmd<");
     assert_int_equal(epmd_read_lookup(bytes_of(found), mesh_str("va"), &node, &why), EPMD_COMPLETE);
-    assert_true(same(node.name, "va"));
+    assert_true(bytes_equal_text(node.name, "va"));
     assert_int_equal(node.type, EPMD_VISIBLE);
     assert_int_equal(node.highest, 6);
     assert_int_equal(epmd_read_lookup(bytes_of(found), mesh_str("vb"), &node, &why), EPMD_REFUSED);
@@ -99,9 +95,9 @@ TEST(replies_of_a_real_epmd_are_read)
     const struct recorded *names = recorded_next(&all, &at, "epmd", "epmd<");
     assert_int_equal(epmd_read_names(bytes_of(names), &text, &why), EPMD_COMPLETE);
     assert_true(epmd_next_name(&text, &name, &port));
-    assert_true(same(name, "n"));
+    assert_true(bytes_equal_text(name, "n"));
     assert_true(epmd_next_name(&text, &name, &port));
-    assert_true(same(name, "va"));
+    assert_true(bytes_equal_text(name, "va"));
     assert_int_equal(port, node.port);
     assert_false(epmd_next_name(&text, &name, &port));
     recorded_free(&all);
@@ -129,10 +125,10 @@ TEST(malformed_lines_are_skipped)
     mesh_bytes name;
     uint16_t port = 0;
     assert_true(epmd_next_name(&text, &name, &port));
-    assert_true(same(name, "d at port e"));
+    assert_true(bytes_equal_text(name, "d at port e"));
     assert_int_equal(port, 7);
     assert_true(epmd_next_name(&text, &name, &port));
-    assert_true(same(name, "g"));
+    assert_true(bytes_equal_text(name, "g"));
     assert_int_equal(port, 8);
     assert_false(epmd_next_name(&text, &name, &port));
 }
@@ -243,7 +239,7 @@ TEST(a_name_lives_as_long_as_its_connection)
     assert_int_equal(epmd_read_lookup(mesh_buf_bytes(&c.out), mesh_str("n"), &node, &c.why), EPMD_COMPLETE);
     assert_int_equal(node.port, 4711);
     assert_int_equal(node.lowest, 5);
-    assert_true(same(node.extra, "more"));
+    assert_true(bytes_equal_text(node.extra, "more"));
     epmd_conn_closed(&c.server, &asking);
 
     assert_int_equal(ask(&c, &asking, false, (mesh_bytes){"\0\1n", 3}), EPMD_CLOSE);

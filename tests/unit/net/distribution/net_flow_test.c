@@ -18,6 +18,7 @@
 #include "node/core/node.h"
 #include "support/check.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/files.h"
 #include "support/limits.h"
 #include "support/net/link.h"
 #include "support/net/party.h"
@@ -765,7 +766,7 @@ TEST(accepting_resumes_after_descriptor_exhaustion)
     struct net_link *to_b = party_link(&a, b.name), *to_a = party_link(&b, a.name);
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
     const rlim_t before = limit.rlim_cur;
-    limit.rlim_cur = (rlim_t)party_descriptors() + 20;
+    limit.rlim_cur = (rlim_t)count_descriptors() + 20;
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
     while (count < CALLS && (fds[count] = call(net_port(a.net))) >= 0)
         count++; /* each uses two descriptors, one per end */

@@ -12,6 +12,7 @@
 #include "base/util/threads/perturb.h"
 #include "net/distribution/sockets/socket_io.h"
 #include "support/check.h"
+#include "support/fixtures/files.h"
 #include "support/logged.h"
 #include "support/net/beam.h"
 #include "support/net/epmd_loop.h"
@@ -46,7 +47,7 @@ TEST(two_nodes_connect_and_disconnect)
 {
     struct party a, b;
     const struct net_options o = on_port(free_port());
-    const int before = party_descriptors();
+    const int before = count_descriptors();
     party_start(&a, "a@127.0.0.1", &o); /* starts the epmd as well */
     party_start(&b, "b@127.0.0.1", &o);
     assert_int_not_equal(net_creation(a.net), net_creation(b.net));
@@ -77,7 +78,7 @@ TEST(two_nodes_connect_and_disconnect)
     assert_int_equal(party_count(&b, &b.failures), 0);
     party_stop(&b);
     assert_string_equal(b.events, "umdud");
-    assert_int_equal(party_descriptors(), before);
+    assert_int_equal(count_descriptors(), before);
 }
 
 TEST(both_dial_at_once)
@@ -285,7 +286,7 @@ TEST(start_errors_are_explained)
 {
     struct party a, b;
     struct net_options o = on_port(free_port());
-    const int before = party_descriptors();
+    const int before = count_descriptors();
     assert_int_equal(party_try(&a, "a@127.0.0.1", &(struct net_options){.ticktime_ms = 10}), MESH_EINVAL);
     assert_int_equal(party_try(&a, "a@127.0.0.1", &(struct net_options){.listen = "here"}), MESH_EINVAL);
     setenv("ERL_EPMD_PORT", "4369x", 1);
@@ -298,7 +299,7 @@ TEST(start_errors_are_explained)
     o.port = net_port(a.net);
     assert_int_equal(party_try(&b, "b@127.0.0.1", &o), MESH_ESYSTEM);
     party_stop(&a);
-    assert_int_equal(party_descriptors(), before);
+    assert_int_equal(count_descriptors(), before);
 }
 
 TEST(nodes_connect_without_epmd)

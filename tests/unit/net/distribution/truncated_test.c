@@ -1,13 +1,13 @@
 /* Tests of repairing truncated messages: a cut at any byte gives valid terms that still identify the caller. */
 #include "net/distribution/codec/truncated.h"
 
+#include "support/fixtures/terms.h"
 #include "unit/net/distribution/recorded.h"
 
 static void append(mesh_buf *out, const char *text)
 {
     mesh_buf term;
-    mesh_buf_init(&term);
-    assert_int_equal(mesh_parse(text, strlen(text), &term, NULL), MESH_OK);
+    parse_new(&term, text);
     assert_int_equal(mesh_buf_append(out, term.data, term.len), MESH_OK);
     mesh_buf_fini(&term);
 }

@@ -4,6 +4,7 @@
 
 #include "fuzz/net/erpc.h"
 #include "support/check.h"
+#include "support/fixtures/terms.h"
 
 #define PEER "va@127.0.0.1"
 
@@ -11,13 +12,6 @@ struct body {
     uint8_t bytes[1024];
     size_t len;
 };
-
-static mesh_term parsed(mesh_buf *buf, const char *text)
-{
-    mesh_buf_init(buf);
-    assert_int_equal(mesh_parse(text, strlen(text), buf, NULL), MESH_OK);
-    return mesh_buf_term(buf);
-}
 
 static void make(struct body *b, const char *function, uint32_t arity, const char *options, const char *message)
 {
@@ -38,8 +32,8 @@ static void make(struct body *b, const char *function, uint32_t arity, const cha
                               .module = mesh_str("erpc"),
                               .function = mesh_str(function),
                               .arity = arity,
-                              .options = parsed(&opts, options),
-                              .message = parsed(&list, message)};
+                              .options = parse_new(&opts, options),
+                              .message = parse_new(&list, message)};
     assert_int_equal(control_put(&control, &c, 0, &behind), MESH_OK);
     assert_int_equal(mesh_buf_append(&control, behind.data, behind.len), MESH_OK);
     assert_true(control.len <= sizeof b->bytes);
@@ -124,8 +118,8 @@ static void word(const char *text, enum spawn_outcome outcome, const char *resul
     mesh_buf res, value, stack, out, printed;
     mesh_buf_init(&out);
     mesh_buf_init(&printed);
-    assert_int_equal(erpc_encode_outcome(&out, parsed(&res, "{:a, 1}"), outcome, parsed(&value, result),
-                                         parsed(&stack, "[{:m, :f, 1, []}]")),
+    assert_int_equal(erpc_encode_outcome(&out, parse_new(&res, "{:a, 1}"), outcome, parse_new(&value, result),
+                                         parse_new(&stack, "[{:m, :f, 1, []}]")),
                      MESH_OK);
     assert_int_equal(mesh_inspect(mesh_buf_term(&out), &printed), MESH_OK);
     assert_string_equal((const char *)printed.data, text);

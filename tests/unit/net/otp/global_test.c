@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "support/fixtures/terms.h"
 #include "support/limits.h"
 #include "support/net/global_count.h"
 #include "unit/net/otp/fabric.h"
@@ -21,17 +22,10 @@ static struct global_summary counts(struct fabric *f, size_t node)
     return global_count(global_of(f, node));
 }
 
-static mesh_term parsed(mesh_buf *buf, const char *text)
-{
-    mesh_buf_init(buf);
-    assert_int_equal(mesh_parse(text, strlen(text), buf, NULL), MESH_OK);
-    return mesh_buf_term(buf);
-}
-
 static void give_name(struct fabric *f, size_t node, const char *text)
 {
     mesh_buf name, pid;
-    assert_int_equal(global_register(global_of(f, node), parsed(&name, text),
+    assert_int_equal(global_register(global_of(f, node), parse_new(&name, text),
                                      fabric_pid(&f->nodes[node], FABRIC_USER_PID, &pid), 1, f->now_ms),
                      MESH_OK);
     mesh_buf_fini(&name);
@@ -45,7 +39,7 @@ static const char *incumbent(struct fabric *f, size_t node, const char *text)
     mesh_buf name;
     mesh_term pid;
     out[0] = '\0';
-    if (global_whereis(global_of(f, node), parsed(&name, text), &pid)) {
+    if (global_whereis(global_of(f, node), parse_new(&name, text), &pid)) {
         const mesh_bytes n = service_node(pid);
         snprintf(out, sizeof out, "%.*s", (int)n.len, (const char *)n.data);
     }
@@ -471,7 +465,7 @@ static void answered(struct pair *p, const char *value)
 static void ask(struct pair *p, const char *text, const char *value)
 {
     mesh_buf request;
-    parsed(&request, text);
+    parse_new(&request, text);
     call(p, MESH_OK, &request);
     answered(p, value);
 }
@@ -527,7 +521,7 @@ TEST(locker_waits_for_all_known_nodes)
     other->slow = true;
     say_init_connect(&p, -5);
     heard(&p, "send_name {:init_connect_ack, :b@h, -5, 1}");
-    cast(&p, MESH_OK, (parsed(&m, "{:new_nodes, :a@h, [], [], [{:c@h, 8}], []}"), &m));
+    cast(&p, MESH_OK, (parse_new(&m, "{:new_nodes, :a@h, [], [], [{:c@h, 8}], []}"), &m));
     say_lock_set(&p, true);
     heard_lock_set(&p, ">, false, ");
     assert_int_equal(counts(&p.f, p.us).locks, 0);
@@ -613,7 +607,7 @@ TEST(locks_end_with_their_process)
     struct pair p;
     mesh_buf pid, ref, to, reason, request;
     pair_start(&p);
-    parsed(&request, "{:set_lock, {:r, :me}}");
+    parse_new(&request, "{:set_lock, {:r, :me}}");
     call(&p, MESH_OK, &request);
     heard(&p, "monitor");
     answered(&p, "true");
@@ -630,7 +624,7 @@ TEST(locks_end_with_their_process)
                                  .from = fabric_pid(p.peer, 3, &pid),
                                  .to = fabric_pid(&p.f.nodes[p.us], FABRIC_FIRST_PID + SYSTEM_SERVER, &to),
                                  .ref = mesh_buf_term(&ref),
-                                 .message = parsed(&reason, ":killed")};
+                                 .message = parse_new(&reason, ":killed")};
     fabric_control(&p.f, p.script, p.us, &down);
     assert_int_equal(counts(&p.f, p.us).locks, 0);
     mesh_buf_fini(&pid);
@@ -648,12 +642,12 @@ TEST(a_hidden_node_takes_locks)
     give_name(&p.f, p.us, ":x");
     p.peer->is_hidden = true;
     fabric_link(&p.f, p.us, p.script);
-    parsed(&request, "{:set_lock, {:r, :me}}");
+    parse_new(&request, "{:set_lock, {:r, :me}}");
     call(&p, MESH_OK, &request);
     heard(&p, "monitor");
     answered(&p, "true");
     ask(&p, "{:set_lock, {:r, :you}}", "false");
-    parsed(&request, "{:unregister, :x}"); /* a hidden node cannot change names */
+    parse_new(&request, "{:unregister, :x}"); /* a hidden node cannot change names */
     call(&p, MESH_OK, &request);
     assert_int_equal(counts(&p.f, p.us).names, 1);
     fabric_cut(&p.f, p.us, p.script);
@@ -672,7 +666,7 @@ TEST(whereis_waits_for_the_lock)
     fabric_ref(p.peer, 1, &ref);
     info(&p, mesh_build(&m, "{:whereis, :x, {~t, ~t}}", mesh_buf_term(&pid), mesh_buf_term(&ref)), &m);
     answered(&p, ":undefined");
-    parsed(&m, "{:set_lock, {:global, :me}}");
+    parse_new(&m, "{:set_lock, {:global, :me}}");
     call(&p, MESH_OK, &m);
     heard(&p, "monitor");
     answered(&p, "true");
@@ -683,7 +677,7 @@ TEST(whereis_waits_for_the_lock)
     call(&p, mesh_build(&m, "{:register, :x, ~t, :method}", mesh_buf_term(&pid)), &m);
     heard(&p, "monitor");
     answered(&p, ":yes");
-    parsed(&m, "{:del_lock, {:global, :me}}");
+    parse_new(&m, "{:del_lock, {:global, :me}}");
     call(&p, MESH_OK, &m);
     heard(&p, "demonitor");
     const char *said = fabric_heard(p.peer);
@@ -818,7 +812,7 @@ TEST(otp_resolve_methods_are_supported)
     struct pair p;
     mesh_buf name, theirs, ours;
     pair_start(&p);
-    parsed(&name, ":x");
+    parse_new(&name, ":x");
     fabric_pid(p.peer, 3, &theirs);
     fabric_pid(&p.f.nodes[p.us], FABRIC_USER_PID, &ours);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -893,14 +887,14 @@ TEST(invalid_messages_are_dropped)
     pair_start(&p);
     const struct global_summary before = counts(&p.f, p.us);
     for (size_t i = 0; i < sizeof messages / sizeof *messages; i++) {
-        parsed(&m, messages[i]);
+        parse_new(&m, messages[i]);
         info(&p, MESH_OK, &m);
         assert_string_equal(fabric_heard(p.peer), "");
     }
-    parsed(&m, ":unknown_call");
+    parse_new(&m, ":unknown_call");
     call(&p, MESH_OK, &m);
     assert_string_equal(fabric_heard(p.peer), "");
-    parsed(&m, "{:async_del_name, :x, :y}"); /* sent by old nodes */
+    parse_new(&m, "{:async_del_name, :x, :y}"); /* sent by old nodes */
     cast(&p, MESH_OK, &m);
     const struct global_summary after = counts(&p.f, p.us);
     assert_memory_equal(&after, &before, sizeof before);

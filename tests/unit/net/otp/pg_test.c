@@ -9,6 +9,7 @@
 #include "base/util/bytes.h"
 #include "net/otp/pg_state.h"
 #include "support/check.h"
+#include "support/fixtures/terms.h"
 #include "support/limits.h"
 
 enum { NODES = 3, SCOPE = 32, QUEUE = 1 << 14, MAX_MESSAGE = 8192 };
@@ -126,8 +127,7 @@ static mesh_term term(const char *text)
 {
     static mesh_buf buf;
     mesh_buf_fini(&buf);
-    assert_int_equal(mesh_parse(text, strlen(text), &buf, NULL), MESH_OK);
-    return mesh_buf_term(&buf);
+    return parse_into(&buf, text);
 }
 
 /* Formats a group's members as "a 1 2, b 3": sorted by node, with the numbers in the view's order. */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "support/fixtures/terms.h"
 #include "unit/net/otp/fabric.h"
 
 struct pair {
@@ -30,13 +31,6 @@ static struct spawn *spawn_of(struct pair *p)
     return &p->f.nodes[p->us].system.spawn;
 }
 
-static mesh_term parsed(mesh_buf *buf, const char *text)
-{
-    mesh_buf_init(buf);
-    assert_int_equal(mesh_parse(text, strlen(text), buf, NULL), MESH_OK);
-    return mesh_buf_term(buf);
-}
-
 static void spawn_mfa(struct pair *p, const char *module, const char *function, uint32_t arity, const char *options,
                       const char *args)
 {
@@ -48,8 +42,8 @@ static void spawn_mfa(struct pair *p, const char *module, const char *function, 
                               .module = mesh_str(module),
                               .function = mesh_str(function),
                               .arity = arity,
-                              .options = parsed(&opts, options),
-                              .message = parsed(&list, args)};
+                              .options = parse_new(&opts, options),
+                              .message = parse_new(&list, args)};
     fabric_control(&p->f, p->script, p->us, &c);
     mesh_buf_fini(&ref);
     mesh_buf_fini(&from);
@@ -111,7 +105,7 @@ TEST(arguments_may_be_a_string_ext)
                               .module = mesh_str("erpc"),
                               .function = mesh_str("execute_call"),
                               .arity = 4,
-                              .options = parsed(&opts, "[:monitor]"),
+                              .options = parse_new(&opts, "[:monitor]"),
                               .message = {args, sizeof args - 1, NULL}};
     fabric_control(&p.f, p.script, p.us, &c);
     heard(&p, "spawn_reply");
@@ -185,7 +179,7 @@ TEST(plain_spawns_send_the_requested_signals)
 static bool answer(struct pair *p, uint64_t token, enum spawn_outcome outcome, const char *text)
 {
     mesh_buf value;
-    parsed(&value, text);
+    parse_new(&value, text);
     const bool answered = spawn_answer(spawn_of(p), token, outcome, mesh_buf_term(&value));
     mesh_buf_fini(&value);
     fabric_settle(&p->f);
@@ -276,7 +270,7 @@ static void rex_call(struct pair *p, const char *request, bool alias)
 {
     mesh_buf message, pid, ref, inner;
     mesh_buf_init(&message);
-    const mesh_term what = parsed(&inner, request);
+    const mesh_term what = parse_new(&inner, request);
     const mesh_term from = fabric_pid(p->peer, 3, &pid), tag = fabric_ref(p->peer, 5, &ref);
     const int built = alias ? mesh_build(&message, "{:\"$gen_call\", {~t, [:alias | ~t]}, ~t}", from, tag, what)
                             : mesh_build(&message, "{:\"$gen_call\", {~t, ~t}, ~t}", from, tag, what);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "net/distribution/codec/frame.h"
+#include "support/fixtures/terms.h"
 #include "unit/net/distribution/recorded.h"
 #include "unit/net/otp/fabric.h"
 
@@ -25,13 +26,6 @@ static void pair_start(struct pair *p)
     fabric_link(&p->f, p->us, p->script);
     fabric_settle(&p->f);
     fabric_forget_all(p->peer);
-}
-
-static mesh_term parsed(mesh_buf *buf, const char *text)
-{
-    mesh_buf_init(buf);
-    assert_int_equal(mesh_parse(text, strlen(text), buf, NULL), MESH_OK);
-    return mesh_buf_term(buf);
 }
 
 /* What the node said, from and to the end; then nothing more of it. */
@@ -123,7 +117,7 @@ TEST(the_group_leader_accepts_output)
         .kind = CONTROL_SEND, .from = from, .to = fabric_pid(p.own, FABRIC_FIRST_PID + SYSTEM_LEADER, &to)};
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         mesh_buf_init(&m);
-        assert_int_equal(mesh_build(&m, "{:io_request, ~t, :as, ~t}", from, parsed(&request, rows[i].request)),
+        assert_int_equal(mesh_build(&m, "{:io_request, ~t, :as, ~t}", from, parse_new(&request, rows[i].request)),
                          MESH_OK);
         c.message = mesh_buf_term(&m);
         fabric_control(&p.f, p.script, p.us, &c);
@@ -131,7 +125,7 @@ TEST(the_group_leader_accepts_output)
         mesh_buf_fini(&m);
         mesh_buf_fini(&request);
     }
-    c.message = parsed(&m, ":other");
+    c.message = parse_new(&m, ":other");
     fabric_control(&p.f, p.script, p.us, &c);
     silent(p.peer);
     mesh_buf_fini(&m);
@@ -148,7 +142,7 @@ static void control(struct pair *p, enum control_kind kind, const char *name, ui
                         .id = 5,
                         .from = fabric_pid(p->peer, 3, &from),
                         .ref = fabric_ref(p->peer, 1, &ref),
-                        .message = parsed(&message, ":m")};
+                        .message = parse_new(&message, ":m")};
     mesh_buf_init(&to);
     if (name) {
         assert_int_equal(mesh_put_atom(&to, mesh_str(name)), MESH_OK);

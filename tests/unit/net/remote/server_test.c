@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/limits.h"
 #include "support/logged.h"
 #include "support/net/remote_count.h"
@@ -417,8 +418,7 @@ TEST(test_durable_call_limit)
     expect_counts(0, 0);
     static const char request[] = "{:call, :test, :Keeper, \"other\", :hi}";
     mesh_buf to_id;
-    mesh_buf_init(&to_id);
-    assert_int_equal(mesh_parse(request, strlen(request), &to_id, NULL), MESH_OK);
+    parse_new(&to_id, request);
     assert_true(come_call(&b, NULL, TAG_PLAIN, 4, mesh_buf_term(&to_id)));
     mesh_buf_fini(&to_id);
     expect(answer("c@host/11", 4, "{:error, :busy}"));
@@ -665,8 +665,7 @@ TEST(test_on_a_worker)
 static void come_text(const char *text)
 {
     mesh_buf message;
-    mesh_buf_init(&message);
-    assert_int_equal(mesh_parse(text, strlen(text), &message, NULL), MESH_OK);
+    parse_new(&message, text);
     assert_true(come_to_name("mesh", mesh_buf_term(&message)));
     mesh_buf_fini(&message);
 }
@@ -710,8 +709,7 @@ TEST(test_options_as_init_arg)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         char id[8], reply[80];
         mesh_buf init_arg;
-        mesh_buf_init(&init_arg);
-        assert_int_equal(mesh_parse(cases[i].init_arg, strlen(cases[i].init_arg), &init_arg, NULL), MESH_OK);
+        parse_new(&init_arg, cases[i].init_arg);
         snprintf(id, sizeof id, "x%zu", i);
         snprintf(reply, sizeof reply, "{:error, {:init, %s}}", cases[i].init_arg);
         come_start(id, mesh_buf_term(&init_arg));

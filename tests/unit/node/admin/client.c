@@ -1,5 +1,6 @@
 /* Test client for the mesh_admin functions. */
 #include "unit/node/admin/client.h"
+#include "support/fixtures/terms.h"
 
 static void answer(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result)
 {
@@ -47,8 +48,7 @@ bool admin_call_begin(struct admin_client *a, const char *function, const char *
     mesh_buf list;
     mesh_reader r;
     uint32_t arity;
-    mesh_buf_init(&list);
-    assert_int_equal(mesh_parse(args, strlen(args), &list, NULL), MESH_OK);
+    parse_new(&list, args);
     r = mesh_reader_of(mesh_buf_term(&list));
     assert_int_equal(mesh_read_list(&r, &arity), MESH_OK);
     const struct spawn_function *f = find(a, function, arity);

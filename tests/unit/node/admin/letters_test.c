@@ -16,6 +16,7 @@
 #include "base/util/clock.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/store/folder.h"
 
 enum { MINUTE_MS = 60000 };
@@ -115,8 +116,7 @@ static int admin(const char *function, mesh_term args)
 static int admin_text(const char *function, const char *text)
 {
     mesh_buf args;
-    mesh_buf_init(&args);
-    assert_int_equal(mesh_parse(text, strlen(text), &args, NULL), MESH_OK);
+    parse_new(&args, text);
     const int rc = admin(function, mesh_buf_term(&args));
     mesh_buf_fini(&args);
     return rc;

@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <pthread.h>
 
+#include "support/fixtures/terms.h"
 #include "support/record.h"
 #include "unit/node/api/probe.h"
 
@@ -18,8 +19,7 @@ static bool readable(const mesh_queue *queue, int timeout_ms)
 static int call_queued(mesh_queue *queue, const char *id, const char *text, uint32_t timeout_ms, void *tag)
 {
     mesh_buf buf;
-    mesh_buf_init(&buf);
-    assert_int_equal(mesh_parse(text, strlen(text), &buf, NULL), MESH_OK);
+    parse_new(&buf, text);
     mesh_request request = probe_request(id);
     request.payload = mesh_buf_term(&buf);
     if (timeout_ms != 0)

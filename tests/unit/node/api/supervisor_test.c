@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "support/fixtures/terms.h"
 #include "support/shortage.h"
 
 /* ---- Workers: they write down their starts and ends, and do what they are told ---- */
@@ -157,8 +158,7 @@ static int tell(const char *name, const char *text)
     mesh_buf message;
     mesh_result result;
     mesh_pid pid = {.number = 0};
-    mesh_buf_init(&message);
-    assert_int_equal(mesh_parse(text, strlen(text), &message, NULL), MESH_OK);
+    parse_new(&message, text);
     const uint64_t deadline = now_ms() + PATIENCE_MS;
     while (mesh_whereis(node, name, &pid) != MESH_OK) /* its init may not have returned yet */
         assert_true(keep_polling(deadline));

@@ -1,4 +1,6 @@
 /* Tests of mesh_waiting: each kind of wait is listed with its waiter and target, whether a thread or a handler asks. */
+#include "base/util/bytes.h"
+#include "support/fixtures/terms.h"
 #include "unit/node/api/probe.h"
 
 static _Atomic int done_count;
@@ -16,8 +18,7 @@ static void done(void *context, int error, const mesh_result *result)
 static void start_call(mesh_bytes id, const char *text)
 {
     mesh_buf buf;
-    mesh_buf_init(&buf);
-    assert_int_equal(mesh_parse(text, strlen(text), &buf, NULL), MESH_OK);
+    parse_new(&buf, text);
     mesh_request request = probe_request("");
     request.id = id;
     request.payload = mesh_buf_term(&buf);
@@ -41,15 +42,10 @@ static size_t count_waits(void)
     return count;
 }
 
-static bool same(mesh_bytes a, const char *text)
-{
-    return a.len == strlen(text) && memcmp(a.data, text, a.len) == 0;
-}
-
 static const mesh_wait *find(const mesh_waits *waits, const char *id, const char *on)
 {
     for (size_t i = 0; i < waits->count; i++)
-        if (same(waits->wait[i].id, id) && strcmp(waits->wait[i].on, on) == 0)
+        if (bytes_equal_text(waits->wait[i].id, id) && strcmp(waits->wait[i].on, on) == 0)
             return &waits->wait[i];
     fail_msg("no wait of \"%s\" on %s", id, on);
     return NULL;
@@ -124,7 +120,7 @@ THREADED_TEST(calls_awaits_and_blocking_are_distinguished)
     const mesh_wait *call = find(waits, "caller", "call");
     assert_string_equal(call->module, "Probe");
     assert_string_equal(call->on_module, "Probe");
-    assert_true(same(call->on_id, "callee"));
+    assert_true(bytes_equal_text(call->on_id, "callee"));
     assert_string_equal(call->pid.node, mesh_node_name(probe.node));
     assert_true(call->pid.number != 0);
     assert_true(call->since_ms < PATIENCE_MS);

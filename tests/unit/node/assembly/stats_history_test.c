@@ -6,6 +6,7 @@
 #include "base/util/clock.h"
 #include "node/assembly/stats_history.h"
 #include "node/core/node.h"
+#include "support/fixtures/terms.h"
 #include "support/net/nodes.h"
 
 #define EVERY_NS ((uint64_t)STATS_HISTORY_EVERY_MS * 1000000)
@@ -26,8 +27,7 @@ static uint32_t column(mesh_term history, const char *pattern, uint64_t *last)
 static int ask_history(mesh_node *node, const char *of, const char *args, mesh_buf *value)
 {
     mesh_buf list;
-    mesh_buf_init(&list);
-    assert_int_equal(mesh_parse(args, strlen(args), &list, NULL), MESH_OK);
+    parse_new(&list, args);
     const int rc = mesh_rpc(node, of, "mesh_admin", "history", mesh_buf_term(&list), 60000, value);
     mesh_buf_fini(&list);
     return rc;

@@ -11,6 +11,7 @@
 #include "node/core/membership_view.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/net/beam_counts.h"
 
 #define PEER "beam@host"
@@ -183,8 +184,7 @@ static void come_return(const struct said *s, mesh_term value)
 static void come_text(const struct said *s, const char *text)
 {
     mesh_buf m;
-    mesh_buf_init(&m);
-    assert_int_equal(mesh_parse(text, strlen(text), &m, NULL), MESH_OK);
+    parse_new(&m, text);
     come(CONTROL_DOWN, mesh_buf_term(&s->ref), mesh_buf_term(&m));
     mesh_buf_fini(&m);
 }

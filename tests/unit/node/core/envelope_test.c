@@ -1,5 +1,6 @@
 /* Tests of the term encoding of requests and replies between C nodes: round trips, and rejection of malformed input. */
 #include "support/check.h"
+#include "support/fixtures/terms.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,17 +12,10 @@
 
 enum { MAX_BYTES = 1 << 20 };
 
-static mesh_term term_of(mesh_buf *buf, const char *text)
-{
-    mesh_buf_init(buf);
-    assert_int_equal(mesh_parse(mesh_str(text).data, strlen(text), buf, NULL), MESH_OK);
-    return mesh_buf_term(buf);
-}
-
 static int read_text(const char *text, struct envelope *e)
 {
     mesh_buf buf;
-    mesh_term term = term_of(&buf, text);
+    mesh_term term = parse_new(&buf, text);
     int rc = envelope_read((mesh_bytes){term.data, term.len}, MAX_BYTES, e);
     mesh_buf_fini(&buf);
     return rc;
@@ -61,7 +55,7 @@ TEST(test_a_call)
 {
     mesh_buf one, two;
     struct encoded_message encoded;
-    struct envelope e = a_call(term_of(&one, "%{action: :join}"), term_of(&two, "[1, 2]"));
+    struct envelope e = a_call(parse_new(&one, "%{action: :join}"), parse_new(&two, "[1, 2]"));
     struct envelope out = again(&e, &encoded);
     assert_int_equal(out.op, ENVELOPE_CALL);
     assert_true(out.number == UINT64_MAX && out.clock == 1 && out.left_ms == 4999);
@@ -103,7 +97,7 @@ TEST(test_a_reply)
                          .number = 3,
                          .clock = 9,
                          .error = MESH_ECRASHED,
-                         .value = term_of(&buf, ":oops"),
+                         .value = parse_new(&buf, ":oops"),
                          .pid = {.number = 5, .creation = 6, .node = "a@b"}};
     struct envelope out = again(&e, &encoded);
     assert_int_equal(out.op, ENVELOPE_REPLY);
@@ -215,7 +209,7 @@ TEST(test_broken_bytes)
 {
     mesh_buf one, two;
     struct encoded_message encoded;
-    struct envelope e = a_call(term_of(&one, "%{action: :join}"), term_of(&two, "[1, 2]")), out;
+    struct envelope e = a_call(parse_new(&one, "%{action: :join}"), parse_new(&two, "[1, 2]")), out;
     assert_int_equal(envelope_write(&e, &encoded), MESH_OK);
     int refused = 0;
     for (size_t len = 0; len < encoded.bytes.len; len++) {
@@ -260,7 +254,7 @@ static void change_each(const struct envelope *e)
 TEST(test_both_readers_agree)
 {
     mesh_buf one, two;
-    mesh_term payload = term_of(&one, "%{action: :join, n: -1}"), value = term_of(&two, "[1, \"two\", {3.0, nil}]");
+    mesh_term payload = parse_new(&one, "%{action: :join, n: -1}"), value = parse_new(&two, "[1, \"two\", {3.0, nil}]");
     struct envelope call = a_call(payload, value), plain = a_call(payload, (mesh_term){0});
     change_each(&call);
     plain.op = ENVELOPE_CAST;

@@ -4,6 +4,7 @@
 
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/store/fake.h"
 
 enum { SHARDS = 64 };
@@ -44,8 +45,7 @@ static void ask(mesh_node *node, const char *what)
     mesh_result result;
     const mesh_request r = {.module = "Payer", .capability = "bank", .id = mesh_str("x"), .timeout_ms = PATIENCE_MS};
     mesh_buf message;
-    mesh_buf_init(&message);
-    assert_int_equal(mesh_parse(what, strlen(what), &message, NULL), MESH_OK);
+    parse_new(&message, what);
     struct mesh_request full = r;
     full.payload = mesh_buf_term(&message);
     assert_int_equal(mesh_call(node, &full, &result), MESH_OK);

@@ -1,5 +1,6 @@
 /* Tests of the wire format of deadlock probes: round trips, and rejection of malformed input. */
 #include "support/check.h"
+#include "support/fixtures/terms.h"
 
 #include <string.h>
 
@@ -72,8 +73,7 @@ static int read_pattern(const char *ring, uint32_t stage, uint32_t left)
     mesh_term names;
     mesh_buf_init(&out);
     mesh_buf parsed;
-    mesh_buf_init(&parsed);
-    assert_int_equal(mesh_parse(ring, strlen(ring), &parsed, NULL), MESH_OK);
+    parse_new(&parsed, ring);
     names = mesh_buf_term(&parsed);
     assert_int_equal(mesh_build(&out,
                                 "{:mesh, 1, :chase, %{to: {\"c\", \"M\", \"i\"}, hops: 0, stage: ~u, "

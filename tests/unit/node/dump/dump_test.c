@@ -15,6 +15,7 @@
 #include "store/scan.h"
 #include "store/tables.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/terms.h"
 #include "support/record.h"
 #include "support/rounds.h"
 #include "support/store/folder.h"
@@ -56,8 +57,7 @@ static void add(const char *kind, const char *id, const char *format, ...)
     va_end(args);
     snprintf(text, sizeof text, "%%{kind: \"%s\", capability: \"cap\", module: \"Mod\", id: \"%s\"%s%s}", kind, id,
              members[0] != '\0' ? ", " : "", members);
-    mesh_buf_init(&term);
-    assert_int_equal(mesh_parse(text, strlen(text), &term, NULL), MESH_OK);
+    parse_new(&term, text);
     assert_int_equal(mesh_buf_append(&input.terms, term.data, term.len), MESH_OK);
     mesh_buf_fini(&term);
 }

@@ -1,5 +1,6 @@
 /* Tests of a supervisor that starts children on another node with mesh:start_link. Both nodes are C nodes, so that
  * sanitizers cover them; tests/system/beam/supervision_beam_test.c uses a BEAM. */
+#include "support/fixtures/terms.h"
 #include "support/net/nodes.h"
 
 #include <stdio.h>
@@ -31,8 +32,7 @@ FIXTURE(start, stop)
 static int start_agent(const char *args, mesh_pid *supervisor)
 {
     mesh_buf list;
-    mesh_buf_init(&list);
-    assert_int_equal(mesh_parse(args, strlen(args), &list, NULL), MESH_OK);
+    parse_new(&list, args);
     const mesh_child child = {.id = "agent",
                               .node = mesh_node_name(there),
                               .module = "mesh",

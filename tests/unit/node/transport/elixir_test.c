@@ -1,4 +1,5 @@
 /* Tests of the functions that Mesh 0.1.4 nodes call, including stopping live actors. The caller is a C node. */
+#include "support/fixtures/terms.h"
 #include "support/net/nodes.h"
 
 #include <stdio.h>
@@ -46,8 +47,7 @@ static void expect(const struct two *t, const char *module, const char *function
 {
     char text[200];
     mesh_buf list;
-    mesh_buf_init(&list);
-    assert_int_equal(mesh_parse(args, strlen(args), &list, NULL), MESH_OK);
+    parse_new(&list, args);
     assert_int_equal(call(t, module, function, mesh_buf_term(&list), text, sizeof text), MESH_OK);
     assert_string_equal(text, reply);
     mesh_buf_fini(&list);
@@ -57,8 +57,7 @@ static void refused(const struct two *t, const char *module, const char *functio
 {
     char text[200];
     mesh_buf list;
-    mesh_buf_init(&list);
-    assert_int_equal(mesh_parse(args, strlen(args), &list, NULL), MESH_OK);
+    parse_new(&list, args);
     assert_int_equal(call(t, module, function, mesh_buf_term(&list), text, sizeof text), MESH_ECRASHED);
     assert_int_equal(strncmp(text, "{:EXIT, {:badarg, ", 18), 0);
     mesh_buf_fini(&list);

@@ -11,6 +11,7 @@
 #include "node/transport/junction.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/net/beam.h"
 #include "support/net/link.h"
 #include "support/net/nodes.h"
@@ -94,18 +95,12 @@ static void put_ref(mesh_buf *buf, uint32_t n)
                      MESH_OK);
 }
 
-static void put_text(mesh_buf *buf, const char *text)
-{
-    mesh_buf_init(buf);
-    assert_int_equal(mesh_parse(text, strlen(text), buf, NULL), MESH_OK);
-}
-
 static uint32_t spawn_term(struct stage *s, bool cast, mesh_term message)
 {
     mesh_buf from, ref, options;
     put_from(&from);
     put_ref(&ref, ++s->last_ref);
-    put_text(&options, cast ? "[]" : "[:monitor]");
+    parse_new(&options, cast ? "[]" : "[:monitor]");
     link_send(&s->link, &(struct control){.kind = CONTROL_SPAWN,
                                           .ref = mesh_buf_term(&ref),
                                           .from = mesh_buf_term(&from),
@@ -124,7 +119,7 @@ static uint32_t spawn_term(struct stage *s, bool cast, mesh_term message)
 static uint32_t spawn(struct stage *s, bool cast, const char *message)
 {
     mesh_buf args;
-    put_text(&args, message);
+    parse_new(&args, message);
     const uint32_t ref = spawn_term(s, cast, mesh_buf_term(&args));
     mesh_buf_fini(&args);
     return ref;

@@ -8,6 +8,7 @@
 #include "node/transport/junction.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
+#include "support/fixtures/terms.h"
 #include "support/logged.h"
 
 static mesh_node *nodes[2];
@@ -19,8 +20,7 @@ static mesh_buf room; /* {:room, 5} */
 static mesh_term parsed(mesh_buf *buf, const char *text)
 {
     mesh_buf_clear(buf);
-    assert_int_equal(mesh_parse(text, strlen(text), buf, NULL), MESH_OK);
-    return mesh_buf_term(buf);
+    return parse_into(buf, text);
 }
 
 /* ---- Processes: agents that a supervisor keeps ---- */

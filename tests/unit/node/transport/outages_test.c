@@ -23,6 +23,7 @@
 #include "node/core/node.h"
 #include "support/fixtures/setup.h"
 #include "support/net/epmd_loop.h"
+#include "support/shortage.h"
 #include "unit/node/transport/mock_peer.h"
 
 #define TWIN "a@twin.test"
@@ -84,15 +85,6 @@ int __wrap_uv_udp_try_send(uv_udp_t *socket, const uv_buf_t parts[], unsigned co
     return UV_ENETUNREACH;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
-
-/* Returns the previous limit. */
-static rlim_t limit_descriptors(rlim_t count)
-{
-    struct rlimit limit;
-    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
-    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){count, limit.rlim_max}), 0);
-    return limit.rlim_cur;
-}
 
 static int open_socket(void)
 {
@@ -196,7 +188,7 @@ TEST(a_lack_of_descriptors_is_logged)
     const uint16_t port = free_port();
     const int to_node = open_socket(), to_epmd = open_socket();
     node_start((mesh_cluster_options){.epmd_port = port});
-    const rlim_t before = limit_descriptors(3);
+    const rlim_t before = shortage_limit_descriptors(3);
     connect_socket(to_node, node_port);
     connect_socket(to_epmd, port);
     assert_int_equal(mesh_connect(node, PEER, 60000), MESH_ELOST);
@@ -204,7 +196,7 @@ TEST(a_lack_of_descriptors_is_logged)
                   " why=\"this node has reached its limit of open files (ulimit -n, LimitNOFILE)\"");
     assert_logged("ERROR cannot accept connections; pausing why=\"too many open files: the limit is 3 *");
     assert_logged("WARN epmd cannot accept connections; pausing why=\"too many open files: the limit is 3 *");
-    limit_descriptors(before);
+    shortage_limit_descriptors(before);
     node_stop();
     close(to_node);
     close(to_epmd);
@@ -558,6 +550,6 @@ int main(void)
 {
     setenv("ERL_EPMD_ADDRESS", "127.0.0.1", 1);
     setenv("PATH", "/nowhere", 1); /* so that the node serves epmd itself */
-    limit_descriptors(2 * EPMD_NODES_MAX + 200);
+    shortage_limit_descriptors(2 * EPMD_NODES_MAX + 200);
     return cases_run(NULL, NULL);
 }

@@ -6,6 +6,7 @@
 #include "base/util/bytes.h"
 #include "base/util/load.h"
 #include "node/transport/junction.h"
+#include "support/fixtures/terms.h"
 #include "support/net/party.h"
 #include "support/shortage.h"
 #include "unit/node/transport/mock_peer.h"
@@ -365,8 +366,7 @@ static bool answer_rpc(const char *row, const char *wanted)
                          : strstr(text, "nodes_for") != NULL              ? row
                                                                           : "[]";
     mesh_buf_init(&reply);
-    mesh_buf_init(&value);
-    assert_int_equal(mesh_parse(answer, strlen(answer), &value, NULL), MESH_OK);
+    parse_new(&value, answer);
     assert_int_equal(
         mesh_build(&reply, "{~i, ~t}", tag, bytes_equal_text(function, "whereis") ? from : mesh_buf_term(&value)),
         MESH_OK);

@@ -21,6 +21,7 @@
 #include "store/front.h"
 #include "store/page.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/files.h"
 #include "support/rounds.h"
 #include "support/shortage.h"
 #include "support/store/folder.h"
@@ -342,20 +343,12 @@ static void many_deleted_keys_trigger_a_merge(void **state)
 
 /* ---- Where it cannot be opened ---- */
 
-static void write_file(const char *path, const char *text)
-{
-    FILE *file = fopen(path, "wb");
-    assert_non_null(file);
-    fputs(text, file);
-    fclose(file);
-}
-
 static void a_foreign_file_is_not_modified(void **state)
 {
     (void)state;
     static const char text[] = "name,amount\nada,12\n";
     const char *path = folder_path("table.csv");
-    write_file(path, text);
+    write_text_to(path, text);
     assert_refused(path, "not a Mesh store");
     char found[64] = "";
     FILE *file = fopen(path, "rb");

@@ -9,6 +9,7 @@
 #include "store/file/file.h"
 #include "store/file/sqlite/vfs.h"
 #include "support/check.h"
+#include "support/fixtures/files.h"
 #include "support/store/disk.h"
 #include "support/store/folder.h"
 #include "support/store/steps.h"
@@ -80,17 +81,6 @@ static void expect_states_after_a_power_cut(void)
 }
 
 FIXTURE(folder_make, folder_remove)
-
-static int count_descriptors(void)
-{
-    DIR *directory = opendir("/proc/self/fd");
-    int count = 0;
-    assert_non_null(directory);
-    while (readdir(directory) != NULL)
-        count++;
-    closedir(directory);
-    return count;
-}
 
 TEST(a_merge_paces_both_files_of_the_table)
 {
