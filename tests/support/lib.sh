@@ -11,6 +11,8 @@ dir="$(mktemp -d)"
 : >"$dir/out"
 : >"$dir/err"
 inherited_epmd_port="${ERL_EPMD_PORT:-}"
+support_dir="$(CDPATH='' cd "$(dirname "$0")" && pwd)/"
+support_dir="${support_dir%/tests/*}/tests/support"
 
 # Prints the pids of the test's children, of theirs, and so on.
 descendants() {
@@ -106,4 +108,31 @@ await() {
         [ "$pause_cs" = 9 ] || pause_cs=$((pause_cs + 1))
         sleep "0.0$pause_cs"
     done
+}
+
+# free_ports COUNT: prints ports of 127.0.0.1 that stay reserved until the test exits.
+free_ports() { "$support_dir/free_ports.pl" "$1" $$; }
+
+# Gives the test's nodes a port of their own for epmd. The first node starts epmd there, unless start_epmd has done so.
+use_private_epmd() {
+    ERL_EPMD_PORT=$(free_ports 1)
+    export ERL_EPMD_PORT ERL_EPMD_ADDRESS=127.0.0.1
+}
+
+# Runs `mesh epmd` on a private port, and waits until it listens.
+start_epmd() {
+    use_private_epmd
+    "$program" epmd >"$dir/epmd.log" 2>&1 &
+    await grep -q 'epmd listening' "$dir/epmd.log"
+}
+
+# run_node NAME FLAG…: runs NAME@127.0.0.1 until it is ready, and sets $name and $node, its pid. Its output is in
+# $dir/NAME.out and $dir/NAME.err.
+run_node() {
+    name="$1"
+    shift
+    : >"$dir/$name.out"
+    "$program" run --name "$name@127.0.0.1" "$@" >"$dir/$name.out" 2>"$dir/$name.err" &
+    node=$!
+    await grep -q 'is ready' "$dir/$name.out"
 }

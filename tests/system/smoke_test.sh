@@ -7,7 +7,7 @@
 . "$(dirname "$0")/../support/lib.sh"
 account="$2" patience_s=600 patience_ms=600000
 # shellcheck disable=SC2046 # three words
-set -- $("$(dirname "$0")/../support/free_ports.pl" 3 $$)
+set -- $(free_ports 3)
 export ERL_EPMD_PORT="$1" ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=smoke
 http_a="$2" http_b="$3"
 

@@ -6,21 +6,10 @@
 . "$(dirname "$0")/../../support/lib.sh"
 command -v elixir >/dev/null || skip "there is no elixir"
 
-ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
-ERL_EPMD_ADDRESS=127.0.0.1
-MESH_COOKIE=secret
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS MESH_COOKIE
-"$program" epmd >"$dir/epmd.log" 2>&1 &
-await test -s "$dir/epmd.log"
+export MESH_COOKIE=secret
+start_epmd
 
-# start NAME FLAG…: sets $node.
-start() {
-    name="$1"
-    shift
-    "$program" run --name "$name@127.0.0.1" --drain-ms 100000 "$@" >"$dir/$name.out" 2>"$dir/$name.err" &
-    node=$!
-    await grep -q 'is ready' "$dir/$name.out"
-}
+start() { run_node "$@" --drain-ms 100000; }
 start holder --module "$2" --capability app
 holder=$node
 start relay --connect holder@127.0.0.1 --wait-for 1

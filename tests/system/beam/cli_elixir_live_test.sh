@@ -6,25 +6,13 @@
 . "$(dirname "$0")/../../support/lib.sh"
 command -v elixir >/dev/null || skip "there is no elixir"
 
-ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
-ERL_EPMD_ADDRESS=127.0.0.1
-MESH_COOKIE=secret
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS MESH_COOKIE
-"$program" epmd >"$dir/epmd.log" 2>&1 &
-await test -s "$dir/epmd.log"
+export MESH_COOKIE=secret
+start_epmd
 
-# start NAME FLAG…: sets $node.
-start() {
-    name="$1"
-    shift
-    "$program" run --name "$name@127.0.0.1" "$@" >"$dir/$name.out" 2>"$dir/$name.err" &
-    node=$!
-    await grep -q 'is ready' "$dir/$name.out"
-}
-start c --module "$2" --store "$dir/chat.db" --capability chat --max-message 1048576
-start d --connect c@127.0.0.1 --wait-for 1 --module "$3" --capability plaza
+run_node c --module "$2" --store "$dir/chat.db" --capability chat --max-message 1048576
+run_node d --connect c@127.0.0.1 --wait-for 1 --module "$3" --capability plaza
 d=$node
-start f --connect c@127.0.0.1 --connect d@127.0.0.1 --wait-for 2 --module "$3" --capability plaza
+run_node f --connect c@127.0.0.1 --connect d@127.0.0.1 --wait-for 2 --module "$3" --capability plaza
 
 # A hidden node connects to no node by itself.
 run 0 elixir --hidden --name e@127.0.0.1 --cookie secret \

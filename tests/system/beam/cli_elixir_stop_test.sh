@@ -6,28 +6,16 @@
 . "$(dirname "$0")/../../support/lib.sh"
 command -v elixir >/dev/null || skip "there is no elixir"
 
-ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
-ERL_EPMD_ADDRESS=127.0.0.1
-MESH_COOKIE=secret
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS MESH_COOKIE
-"$program" epmd >"$dir/epmd.log" 2>&1 &
-await test -s "$dir/epmd.log"
+export MESH_COOKIE=secret
+start_epmd
 
-# start NAME FLAG…: sets $node.
-start() {
-    name="$1"
-    shift
-    "$program" run --name "$name@127.0.0.1" "$@" >"$dir/$name.out" 2>"$dir/$name.err" &
-    node=$!
-    await grep -q 'is ready' "$dir/$name.out"
-}
-start holder --module "$2" --module "$3" --capability hall --drain-ms 100000
+run_node holder --module "$2" --module "$3" --capability hall --drain-ms 100000
 holder=$node
-start relay --connect holder@127.0.0.1 --wait-for 1 --drain-ms 100000
+run_node relay --connect holder@127.0.0.1 --wait-for 1 --drain-ms 100000
 relay=$node
-start gateway --connect holder@127.0.0.1 --wait-for 1 --drain-ms 100000
+run_node gateway --connect holder@127.0.0.1 --wait-for 1 --drain-ms 100000
 gateway=$node
-start hasty --connect holder@127.0.0.1 --wait-for 1 --drain-ms 300
+run_node hasty --connect holder@127.0.0.1 --wait-for 1 --drain-ms 300
 
 run 0 elixir --hidden --name e@127.0.0.1 --cookie secret \
     --erl '-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}' \

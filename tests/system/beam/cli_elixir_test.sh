@@ -7,21 +7,16 @@
 module="$2"
 command -v elixir >/dev/null || skip "there is no elixir"
 
-ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
-ERL_EPMD_ADDRESS=127.0.0.1
-MESH_COOKIE=secret
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS MESH_COOKIE
-"$program" epmd >"$dir/epmd.log" 2>&1 &
-await test -s "$dir/epmd.log"
+export MESH_COOKIE=secret
+start_epmd
 
 for name in 'Shop PubSub' "$(printf 'A%0300d' 0)"; do
     run 2 "$program" run --name c@127.0.0.1 --pubsub "$name"
     has_error 'pubsub: expected a name such as Shop.PubSub'
 done
 
-"$program" run --name c@127.0.0.1 --module "$module" --pubsub Shop.PubSub \
-    --capability alike,shards=1001 --capability usual --capability native >"$dir/c.out" 2>"$dir/c.err" &
-await grep -q 'is ready' "$dir/c.out"
+run_node c --module "$module" --pubsub Shop.PubSub \
+    --capability alike,shards=1001 --capability usual --capability native
 
 run 0 elixir --name e@127.0.0.1 --cookie secret --erl '-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}' \
     "$(dirname "$0")/elixir/settings.exs"

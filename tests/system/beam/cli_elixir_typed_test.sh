@@ -7,20 +7,14 @@
 . "$(dirname "$0")/../../support/lib.sh"
 command -v elixir >/dev/null || skip "there is no elixir"
 
-ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
-ERL_EPMD_ADDRESS=127.0.0.1
-MESH_COOKIE=secret
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS MESH_COOKIE
-"$program" epmd >"$dir/epmd.log" 2>&1 &
-await test -s "$dir/epmd.log"
+export MESH_COOKIE=secret
+start_epmd
 
-"$program" run --name c@127.0.0.1 --module "$2" --module "$3" --module "$4" --module "$5" --module "$6" \
-    --store "$dir/shop.db" --capability shop >"$dir/c.out" 2>"$dir/c.err" &
-await grep -q 'is ready' "$dir/c.out"
+run_node c --module "$2" --module "$3" --module "$4" --module "$5" --module "$6" \
+    --store "$dir/shop.db" --capability shop
 
 # A node without the capability, which forwards requests.
-"$program" run --name d@127.0.0.1 --connect c@127.0.0.1 --wait-for 1 >"$dir/d.out" 2>"$dir/d.err" &
-await grep -q 'is ready' "$dir/d.out"
+run_node d --connect c@127.0.0.1 --wait-for 1
 
 run 0 "$program" call shop Mirror keyed '{:add, %{qty: 2, price: 1.5, sku: "tea"}}' --key order --node c@127.0.0.1
 

@@ -6,17 +6,11 @@
 . "$(dirname "$0")/../../support/lib.sh"
 command -v elixir >/dev/null || skip "there is no elixir"
 
-ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
-ERL_EPMD_ADDRESS=127.0.0.1
-MESH_COOKIE=secret
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS MESH_COOKIE
-"$program" epmd >"$dir/epmd.log" 2>&1 &
-await test -s "$dir/epmd.log"
+export MESH_COOKIE=secret
+start_epmd
 
-"$program" run --name c@127.0.0.1 --module "$2" --capability game >"$dir/c.out" 2>"$dir/c.err" &
-await grep -q 'is ready' "$dir/c.out"
-"$program" run --name d@127.0.0.1 --module "$2" --capability game --connect c@127.0.0.1 >"$dir/d.out" 2>"$dir/d.err" &
-await grep -q 'is ready' "$dir/d.out"
+run_node c --module "$2" --capability game
+run_node d --module "$2" --capability game --connect c@127.0.0.1
 
 run 0 elixir --name e@127.0.0.1 --cookie secret --erl '-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}' \
     "$(dirname "$0")/elixir/views.exs" "$program"

@@ -5,8 +5,8 @@
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
 till_1="$2" till_2="$3" meter_1="$4" meter_2="$5" purse="$6" swapped="$7" engine="$8" store="$dir/store/a.db"
-ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=mesh
+use_private_epmd
+export HOME="$dir" MESH_COOKIE=mesh
 mkdir "$dir/store" "$dir/tmp"
 if [ "$engine" = postgres ]; then
     start_postgres

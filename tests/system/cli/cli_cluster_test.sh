@@ -5,12 +5,9 @@
 . "$(dirname "$0")/../../support/lib.sh"
 module="$2"
 
-# Ports that nobody listens on: for epmd, and for a node without one.
-ports=$("$(dirname "$0")/../../support/free_ports.pl" 2 $$)
-ERL_EPMD_PORT="${ports% *}"
-ERL_EPMD_ADDRESS=127.0.0.1
-HOME="$dir"
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME
+use_private_epmd
+node_port=$(free_ports 1) # for a node without epmd
+export HOME="$dir"
 pids=""
 
 # Before any node runs.
@@ -193,14 +190,14 @@ wait "$pid_far"
 pids="${pids% *}"
 
 # A node without an epmd, whose file says how it is reached.
-printf 'name: d@127.0.0.2\ncookie: mesh\nlisten: 127.0.0.2\nno-epmd: true\nport: %s\n' "${ports#* }" >"$dir/d.yml"
+printf 'name: d@127.0.0.2\ncookie: mesh\nlisten: 127.0.0.2\nno-epmd: true\nport: %s\n' "$node_port" >"$dir/d.yml"
 "$program" run --config "$dir/d.yml" --capability solo >"$dir/d.out" 2>"$dir/d.err" &
 pid_d=$!
 pids="$pids $pid_d"
 await grep -q '^d@127\.0\.0\.2 is ready' "$dir/d.out"
 run 0 "$program" capabilities --config "$dir/d.yml"
 has '^solo +1 +4096 +capped +ok$'
-run 0 "$program" ring solo --no-epmd --port "${ports#* }" --node d@127.0.0.2 --json
+run 0 "$program" ring solo --no-epmd --port "$node_port" --node d@127.0.0.2 --json
 has_line '[{"node": "d@127.0.0.2", "weight": 1, "shards": 4096, "percent": 100.0, "moved_if_it_left": null}]'
 run 2 "$program" nodes --no-epmd --node d@127.0.0.2
 has_error '^mesh nodes: --no-epmd: requires port$'

@@ -7,7 +7,7 @@
 module="$2"
 PATH="$PATH:/usr/sbin"
 
-ports=$("$(dirname "$0")/../../support/free_ports.pl" 3 $$)
+ports=$(free_ports 3)
 read -r dns_port mesh_port http_port <<END
 $ports
 END

@@ -4,8 +4,8 @@
 #   cli_doctor_test.sh MESH GREETER FAULTY    two shared objects with modules
 . "$(dirname "$0")/../../support/lib.sh"
 module="$2" faulty="$3"
-ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=mesh
+use_private_epmd
+export HOME="$dir" MESH_COOKIE=mesh
 export ASAN_OPTIONS="${ASAN_OPTIONS:-}:handle_segv=0" TSAN_OPTIONS="${TSAN_OPTIONS:-}:handle_segv=0"
 # shellcheck disable=SC3045 # dash has it
 ulimit -c 0

@@ -3,7 +3,7 @@
 # Tests mesh epmd as a replacement for Erlang's: real nodes register and find each other, and it stops on request.
 . "$(dirname "$0")/../../support/lib.sh"
 
-port=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
+port=$(free_ports 1)
 ERL_EPMD_PORT="$port"
 ERL_EPMD_ADDRESS=127.0.0.1
 HOME="$dir"
@@ -79,7 +79,7 @@ kill "$first"
 wait "$first" || fail "the node that they asked"
 
 # Nor does anybody need one where all nodes listen on one port, as in Kubernetes.
-port=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
+port=$(free_ports 1)
 "$program" run --name c@127.0.0.2 --listen 127.0.0.2 --no-epmd --port "$port" --cookie mesh >"$dir/c.out" 2>"$dir/c.err" &
 first=$!
 await grep -q ready "$dir/c.out"

@@ -5,7 +5,7 @@
 . "$(dirname "$0")/../../support/lib.sh"
 
 # Nothing can be reached from here: there is no cookie, epmd or database.
-ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
+ERL_EPMD_PORT=$(free_ports 1)
 export ERL_EPMD_PORT HOME="$dir"
 cd "$dir" || exit
 url="postgresql://me:s3cret@/bank?host=$dir"

@@ -6,11 +6,10 @@
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
 mailer="$2" other="$3" engine="$4"
-# shellcheck disable=SC2046 # two words
-set -- $("$(dirname "$0")/../../support/free_ports.pl" 2 $$)
-export ERL_EPMD_PORT="$1" ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=mesh
+use_private_epmd
+export HOME="$dir" MESH_COOKIE=mesh
 export MAILER_BROKEN="$dir/broken" MAILER_NO_RESTORE="$dir/no-restore"
-http="127.0.0.1:$2"
+http="127.0.0.1:$(free_ports 1)"
 # shellcheck disable=SC3045 # dash and bash have it
 ulimit -c 0
 

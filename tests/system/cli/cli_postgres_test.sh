@@ -8,11 +8,8 @@
 . "$(dirname "$0")/../../support/postgres.sh"
 module="$2"
 
-ports=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
-ERL_EPMD_PORT="$ports"
-ERL_EPMD_ADDRESS=127.0.0.1
-HOME="$dir"
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME
+use_private_epmd
+export HOME="$dir"
 start_postgres
 
 start() {

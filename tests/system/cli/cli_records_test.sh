@@ -5,8 +5,8 @@
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
 purse="$2" swapped="$3" engine="$4" store="$dir/purse.db"
-ERL_EPMD_PORT="$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)"
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=mesh
+use_private_epmd
+export HOME="$dir" MESH_COOKIE=mesh
 if [ "$engine" = postgres ]; then
     start_postgres
     store="$postgres_url"

@@ -4,10 +4,9 @@
 #   cli_reload_test.sh MESH FIRST SECOND    reloaded.c with both layouts
 . "$(dirname "$0")/../../support/lib.sh"
 first="$2" second="$3"
-# shellcheck disable=SC2046 # three words
-set -- $("$(dirname "$0")/../../support/free_ports.pl" 3 $$)
-export ERL_EPMD_PORT="$1" ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=mesh MESH_SPIN_US=0
-http="127.0.0.1:$2" public="127.0.0.1:$3"
+use_private_epmd
+export HOME="$dir" MESH_COOKIE=mesh MESH_SPIN_US=0
+http="127.0.0.1:$(free_ports 1)" public="127.0.0.1:$(free_ports 1)"
 cd "$dir" || exit
 
 # start NAME FLAGS…: the node has the file NAME.so and the capability NAME.

@@ -4,8 +4,8 @@
 #   cli_reload_types_test.sh MESH TREE
 . "$(dirname "$0")/../../support/lib.sh"
 tree="$2"
-ERL_EPMD_PORT=$("$tree/tests/support/free_ports.pl" 1 $$)
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=mesh MESH_SPIN_US=0
+use_private_epmd
+export HOME="$dir" MESH_COOKIE=mesh MESH_SPIN_US=0
 cd "$dir" || exit
 
 # build TYPE MEMBER [ROW [MORE-MODULES]]

@@ -5,12 +5,9 @@
 . "$(dirname "$0")/../../support/lib.sh"
 module="$2"
 
-# Ports that nobody listens on: for epmd, and for two nodes without one.
-ports=$("$(dirname "$0")/../../support/free_ports.pl" 2 $$)
-ERL_EPMD_PORT="${ports% *}"
-ERL_EPMD_ADDRESS=127.0.0.1
-HOME="$dir"
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME
+use_private_epmd
+node_port=$(free_ports 1) # for two nodes without epmd
+export HOME="$dir"
 
 # start NAME FLAGS…: a node in the background; its pid in $pid.
 start() {
@@ -39,7 +36,7 @@ has '^INFO node starting version=[0-9.]+ pid='"$pid\$"
 has '^INFO settings name=w@127.0.0.1 cookie="\(not shown\)" wait-for=2 listen=127.0.0.1( workers=[0-9]+)?$'
 has_line 'INFO node stopping signal=SIGTERM'
 tail -n 1 "$dir/out" | grep -qE '^INFO node stopped after_ms=[0-9]+ exit_code=0$' || fail "the stop has no end"
-start p --public "127.0.0.1:${ports#* }" --public-hook /unguessable=hall:Greeter:a
+start p --public "127.0.0.1:$node_port" --public-hook /unguessable=hall:Greeter:a
 await grep -q 'is ready' "$dir/p.out"
 stop "$pid"
 grep -qF 'public-hooks="(not shown)"' "$dir/p.err" || fail "the path of a hook is logged"
@@ -87,7 +84,7 @@ find_by_gossip() {
     for n in game chat; do
         # shellcheck disable=SC2086 # several flags
         start "$n" --name "$n@127.0.0.1" --listen 127.0.0.1 --module "$module" --capability "$n" --wait-for 1 \
-            --gossip --gossip-multicast-if 127.0.0.1 --gossip-port "${ports#* }" $1
+            --gossip --gossip-multicast-if 127.0.0.1 --gossip-port "$node_port" $1
         eval "pid_$n=$pid"
         shift
     done
@@ -124,11 +121,11 @@ grep -q 'INFO node stopping signal=SIGHUP$' "$dir/h.err" || fail "the log does n
 
 # Without an epmd: the same port on two addresses, and settings from a file.
 printf 'name: d@127.0.0.2\ncookie: mesh\nlisten: 127.0.0.2\nno-epmd: true\nport: %s\nmodules: [%s]\n' \
-    "${ports#* }" "$module" >"$dir/d.yml"
+    "$node_port" "$module" >"$dir/d.yml"
 printf 'capabilities: [hall]\nconnect: [e@127.0.0.3]\nwait-for: 1\n' >>"$dir/d.yml"
 "$program" run --config "$dir/d.yml" >"$dir/d.out" 2>"$dir/d.err" &
 d=$!
-start e --name e@127.0.0.3 --listen 127.0.0.3 --no-epmd --port "${ports#* }" --connect d@127.0.0.2 --wait-for 1
+start e --name e@127.0.0.3 --listen 127.0.0.3 --no-epmd --port "$node_port" --connect d@127.0.0.2 --wait-for 1
 await grep -q 'd@127.0.0.2 is ready; connected to 1 nodes' "$dir/d.out"
 run 1 "$program" call hall Greeter door "[$(seq -s , 1001 1200)]" --config "$dir/d.yml"
 has_error '1199, 1200\]' # a long reason of a crash is not cut
@@ -142,13 +139,13 @@ stop "$pid"
 stop "$d"
 
 # Without an epmd, a name without a host reaches whichever node has the port. Only the named node is accepted.
-start f --name f@127.0.0.1 --listen 127.0.0.1 --no-epmd --port "${ports#* }"
+start f --name f@127.0.0.1 --listen 127.0.0.1 --no-epmd --port "$node_port"
 for command in 'drain g' 'drain ff' 'log g' 'reload g' 'nodes --node g' 'forget hall Greeter a --node g'; do
     # shellcheck disable=SC2086 # several words
-    run 1 "$program" $command --cookie mesh --no-epmd --port "${ports#* }"
+    run 1 "$program" $command --cookie mesh --no-epmd --port "$node_port"
     has_error 'cannot connect to (g|ff)@'
 done
-run 0 "$program" nodes --node f --cookie mesh --no-epmd --port "${ports#* }"
+run 0 "$program" nodes --node f --cookie mesh --no-epmd --port "$node_port"
 stop "$pid"
 
 # What is refused, and how.

@@ -3,7 +3,7 @@
 # Tests the settings of services and secrets, in the file, in flags and in variables. Nothing is connected to.
 #   cli_services_test.sh MESH
 . "$(dirname "$0")/../../support/lib.sh"
-port=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
+port=$(free_ports 1)
 cd "$dir" || exit
 mkdir app
 echo s3cret >app/key.txt

@@ -5,7 +5,7 @@
 . "$(dirname "$0")/../../support/lib.sh"
 
 read -r ERL_EPMD_PORT port http public <<END
-$("$(dirname "$0")/../../support/free_ports.pl" 4 $$ | xargs)
+$(free_ports 4 | xargs)
 END
 ERL_EPMD_ADDRESS=127.0.0.1
 export ERL_EPMD_PORT ERL_EPMD_ADDRESS

@@ -129,7 +129,7 @@ has_line '"hello"'
 # Only a shell that can be in a cluster logs warnings, such as that of a module that it lacks.
 ! grep -q WARN "$dir/err" || fail "an isolated shell has logged a warning"
 run 0 "$program" shell --name shell@127.0.0.1 --cookie secret --no-epmd \
-    --port "$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)" <"$dir/in"
+    --port "$(free_ports 1)" <"$dir/in"
 has_error 'WARN process crashed'
 
 # A loaded module replaces the demo module of its name, and the others remain.

@@ -7,7 +7,7 @@
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
 module="$2"
-http="127.0.0.1:$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)"
+http="127.0.0.1:$(free_ports 1)"
 start_postgres
 
 sql() { "$postgres_bin/psql" -XAtq "$postgres_url" -c "$1"; }

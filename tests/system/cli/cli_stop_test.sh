@@ -7,15 +7,9 @@
 module="$2"
 faulty="$3"
 
-# Ports that nobody listens on: for epmd, and for HTTP.
-ports=$("$(dirname "$0")/../../support/free_ports.pl" 2 $$)
-ERL_EPMD_PORT=$(echo "$ports" | xargs | cut -d ' ' -f 1)
-ERL_EPMD_ADDRESS=127.0.0.1
-HOME="$dir"
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME
-http="127.0.0.1:$(echo "$ports" | xargs | cut -d ' ' -f 2)"
-"$program" epmd 2>"$dir/epmd.err" &
-await grep -q . "$dir/epmd.err"
+export HOME="$dir"
+http="127.0.0.1:$(free_ports 1)"
+start_epmd
 
 # start LOG FLAGS…: a node that is ready; its pid in $node.
 start() {

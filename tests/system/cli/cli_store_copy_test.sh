@@ -9,12 +9,9 @@
 . "$(dirname "$0")/../../support/postgres.sh"
 module="$2"
 
-ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
-ERL_EPMD_ADDRESS=127.0.0.1
-HOME="$dir"
-MESH_COOKIE=mesh
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME MESH_COOKIE
-http="127.0.0.1:$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)"
+use_private_epmd
+export HOME="$dir" MESH_COOKIE=mesh
+http="127.0.0.1:$(free_ports 1)"
 original="$postgres_base"
 copy="$postgres_base/copy"
 stop_copy() { [ ! -d "$copy" ] || as_postgres "$postgres_bin/pg_ctl" -D "$copy" -m immediate -s stop || true; }

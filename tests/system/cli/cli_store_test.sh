@@ -5,12 +5,9 @@
 . "$(dirname "$0")/../../support/lib.sh"
 module="$2"
 
-ports=$("$(dirname "$0")/../../support/free_ports.pl" 2 $$)
-ERL_EPMD_PORT="${ports% *}"
-http="127.0.0.1:${ports#* }"
-ERL_EPMD_ADDRESS=127.0.0.1
-HOME="$dir"
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME
+use_private_epmd
+http="127.0.0.1:$(free_ports 1)"
+export HOME="$dir"
 
 start() {
     : >"$dir/out"

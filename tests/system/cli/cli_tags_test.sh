@@ -6,10 +6,9 @@
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
 mailer="$2" account="$3" engine="$4"
-# shellcheck disable=SC2046 # two words
-set -- $("$(dirname "$0")/../../support/free_ports.pl" 2 $$)
-export ERL_EPMD_PORT="$1" ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=mesh MAILER_TAGS="$dir/tags"
-http="127.0.0.1:$2" store="$dir/b.db"
+use_private_epmd
+export HOME="$dir" MESH_COOKIE=mesh MAILER_TAGS="$dir/tags"
+http="127.0.0.1:$(free_ports 1)" store="$dir/b.db"
 if [ "$engine" = postgres ]; then
     start_postgres
     store="$postgres_url"

@@ -4,10 +4,8 @@
 #   cli_tls_test.sh MESH
 . "$(dirname "$0")/../../support/lib.sh"
 
-ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
-ERL_EPMD_ADDRESS=127.0.0.1
-MESH_COOKIE=secret
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS MESH_COOKIE
+use_private_epmd
+export MESH_COOKIE=secret
 cd "$dir" || exit
 
 run 2 "$program" certificates

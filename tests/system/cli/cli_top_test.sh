@@ -5,11 +5,8 @@
 . "$(dirname "$0")/../../support/lib.sh"
 module="$2"
 
-# A port that nobody listens on: for epmd.
-ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
-ERL_EPMD_ADDRESS=127.0.0.1
-HOME="$dir"
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME
+use_private_epmd
+export HOME="$dir"
 printf 'mesh' >"$dir/.erlang.cookie"
 chmod 400 "$dir/.erlang.cookie"
 

@@ -6,11 +6,8 @@
 . "$(dirname "$0")/../../support/lib.sh"
 module="$2"
 
-ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
-ERL_EPMD_ADDRESS=127.0.0.1
-HOME="$dir"
-MAILER_BROKEN="$dir/broken"
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME MAILER_BROKEN
+use_private_epmd
+export HOME="$dir" MAILER_BROKEN="$dir/broken"
 cd "$dir" || exit
 
 start() {

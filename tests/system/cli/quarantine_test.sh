@@ -6,14 +6,11 @@
 fragile="$2"
 mended="$3"
 
-ports=$("$(dirname "$0")/../../support/free_ports.pl" 2 $$)
-ERL_EPMD_PORT="${ports% *}"
-http="127.0.0.1:${ports#* }"
-ERL_EPMD_ADDRESS=127.0.0.1
-HOME="$dir"
+use_private_epmd
+http="127.0.0.1:$(free_ports 1)"
 ASAN_OPTIONS="${ASAN_OPTIONS:-}:handle_segv=0"
 TSAN_OPTIONS="${TSAN_OPTIONS:-}:handle_segv=0"
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME ASAN_OPTIONS TSAN_OPTIONS
+export HOME="$dir" ASAN_OPTIONS TSAN_OPTIONS
 # shellcheck disable=SC3045 # dash has it
 ulimit -c 0
 

@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC1091,SC2154 # lib.sh sets program and dir, and the test sets token and topic
 # Shared by the tests of the demos with a page, which source this file with the program's path in $1.
 . "$(dirname "$0")/../../support/lib.sh"
-ports=$("$(dirname "$0")/../../support/free_ports.pl" 2 $$)
+ports=$(free_ports 2)
 site="http://127.0.0.1:${ports% *}" public="127.0.0.1:${ports#* }"
 
 # start_demo EXAMPLE MODULE [FLAG …]

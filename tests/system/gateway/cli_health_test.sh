@@ -4,10 +4,9 @@
 #   cli_health_test.sh MESH MODULE    MODULE: greeter.so
 . "$(dirname "$0")/../../support/lib.sh"
 module="$2"
-# shellcheck disable=SC2046 # two words
-set -- $("$(dirname "$0")/../../support/free_ports.pl" 2 $$)
-export ERL_EPMD_PORT="$1" ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir"
-http="127.0.0.1:$2"
+use_private_epmd
+export HOME="$dir"
+http="127.0.0.1:$(free_ports 1)"
 
 # start NAME FLAGS…: sets $node.
 start() {

@@ -5,15 +5,9 @@
 . "$(dirname "$0")/../../support/lib.sh"
 module="$2"
 
-# Ports that nobody listens on: for epmd, and for HTTP on two nodes.
-ports=$("$(dirname "$0")/../../support/free_ports.pl" 3 $$)
-# shellcheck disable=SC2086 # three words
-set -- $ports
-ERL_EPMD_PORT="$1"
-ERL_EPMD_ADDRESS=127.0.0.1
-HOME="$dir"
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME
-a="127.0.0.1:$2" b="127.0.0.1:$3"
+use_private_epmd
+export HOME="$dir"
+a="127.0.0.1:$(free_ports 1)" b="127.0.0.1:$(free_ports 1)"
 
 # start NAME FLAGS…: a node in the background; its pid in $pid.
 start() {

@@ -8,7 +8,7 @@ sources="$(cd "$(dirname "$0")/../../.." && pwd)"
 PATH="$PATH:/usr/sbin:$sources/build/tools/usr/sbin" # scripts/test/nginx.sh
 command -v nginx >/dev/null || skip "there is no nginx"
 
-ports=$("$(dirname "$0")/../../support/free_ports.pl" 4 $$)
+ports=$(free_ports 4)
 # shellcheck disable=SC2086 # a list of words
 set -- $ports
 node="127.0.0.1:$1" proxy="127.0.0.1:$2" starting="127.0.0.1:$3" epmd_port="$4"

@@ -6,7 +6,7 @@
 module="$2"
 sources="$(cd "$(dirname "$0")/../../.." && pwd)"
 PATH="$PATH:/usr/sbin:$sources/build/tools/usr/sbin" # scripts/test/nginx.sh
-ports=$("$(dirname "$0")/../../support/free_ports.pl" 2 $$)
+ports=$(free_ports 2)
 node="127.0.0.1:${ports% *}" proxy="127.0.0.1:${ports#* }"
 cd "$dir" || exit
 

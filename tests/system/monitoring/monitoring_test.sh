@@ -7,10 +7,9 @@ module="$2" unsavable="$3" root="$(cd "$(dirname "$0")/../../.." && pwd)"
 alerts="$root/deploy/prometheus/alerts.yml" grafana="$root/deploy/grafana/mesh.json"
 command -v promtool >/dev/null || command -v apt-get >/dev/null || skip "there is no promtool"
 promtool=$("$root/scripts/test/promtool.sh")
-# shellcheck disable=SC2046 # four words
-set -- $("$root/tests/support/free_ports.pl" 4 $$)
-export ERL_EPMD_PORT="$1" ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir"
-server="127.0.0.1:$2" gateway="127.0.0.1:$3" public="127.0.0.1:$4"
+use_private_epmd
+export HOME="$dir"
+server="127.0.0.1:$(free_ports 1)" gateway="127.0.0.1:$(free_ports 1)" public="127.0.0.1:$(free_ports 1)"
 
 # start NAME FLAGS…: a node in the background.
 start() {

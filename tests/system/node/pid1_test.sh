@@ -4,7 +4,7 @@
 #   pid1_test.sh MESH MODULE PROGRAM    MODULE: unruly.c; PROGRAM: aborting.c
 . "$(dirname "$0")/../../support/lib.sh"
 module="$2" aborting="$3"
-port=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
+port=$(free_ports 1)
 prlimit --pid $$ --core=0
 as_pid_1="unshare --pid --fork --mount-proc --kill-child"
 [ "$(id -u)" = 0 ] || as_pid_1="$as_pid_1 --map-root-user"

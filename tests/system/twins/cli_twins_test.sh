@@ -4,10 +4,9 @@
 #   cli_twins_test.sh MESH DEPOT-C DEPOT-CPP DEPOT-BREAKING LAMP-LISTED LAMP-WITH-C LAMP-WITH-CPP
 . "$(dirname "$0")/../../support/lib.sh"
 in_c="$2" in_cpp="$3" breaking="$4" listed="$5" with_c="$6" with_cpp="$7"
-# shellcheck disable=SC2046 # two words
-set -- $("$(dirname "$0")/../../support/free_ports.pl" 2 $$)
-export ERL_EPMD_PORT="$1" ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" TMPDIR="$dir" MESH_COOKIE=mesh MESH_SPIN_US=0
-http="127.0.0.1:$2"
+use_private_epmd
+export HOME="$dir" TMPDIR="$dir" MESH_COOKIE=mesh MESH_SPIN_US=0
+http="127.0.0.1:$(free_ports 1)"
 
 lacks() { ! grep -qE -e "$1" "$dir/out" || fail "unexpected '$1'"; }
 # route METHOD BODY: prints the response and its status in one line.
