@@ -50,12 +50,9 @@ has_line 0
 # The client joins, waits for the reload, and pushes an event on the same connection.
 cp "$second" a.so
 # shellcheck disable=SC2016 # Perl's variables
-run 0 perl -MIO::Socket::INET -e '
+run 0 perl -I"$support_dir/net" -MWebSocketClient -e '
     alarm 200;
-    my $s = IO::Socket::INET->new(shift) or die $!;
-    print $s "GET /socket/websocket?vsn=2.0.0 HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\n",
-        "Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
-    while (<$s>) { last if $_ eq "\r\n" }
+    my ($s) = open_websocket(shift, "", "Host: localhost");
     sub push_event { my $m = qq(["1","$_[0]","a:Tally:room","$_[1]",{}]); print $s pack("CCN", 129, 128 + length $m, 0), $m }
     sub print_frame { read($s, my $head, 2) == 2 or die "closed"; read($s, my $m, ord substr $head, 1); print "$m\n" }
     push_event(1, "phx_join");

@@ -17,14 +17,11 @@ node_pid() { sed -n 's/.*kill -9 //p' "$dir/demo" | tail -n 1; }
 
 # converse EVENT PAYLOAD …: pushes events to $topic with $token, and prints the frames until each has its reply.
 converse() {
-    perl -MIO::Socket::INET -e '
+    perl -I"$support_dir/net" -MWebSocketClient -e '
         my ($address, $origin, $token, $topic, @pushes) = @ARGV;
         alarm 60;
-        my $s = IO::Socket::INET->new($address) or die $!;
-        print $s "GET /socket/websocket?vsn=2.0.0&token=$token HTTP/1.1\r\nHost: $address\r\nOrigin: $origin\r\n",
-            "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n",
-            "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
-        while (<$s>) { print; last if $_ eq "\r\n" }
+        my ($s, $head) = open_websocket($address, "&token=$token", "Host: $address", "Origin: $origin");
+        print $head;
         sub take { read($s, my $bytes, $_[0]) == $_[0] or die "the socket is closed\n"; $bytes }
         while (my ($event, $payload) = splice @pushes, 0, 2) {
             my $frame = qq(["1","1","$topic","$event",$payload]);

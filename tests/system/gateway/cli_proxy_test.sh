@@ -41,13 +41,10 @@ done
 [ "$(curl -s -o /dev/null -w '%{http_code}' "http://$proxy/metrics")" = 404 ] || fail "numbers are shown to everybody"
 
 # A WebSocket answers a ping and a close frame.
-perl -MIO::Socket::INET -e '
+perl -I"$support_dir/net" -MWebSocketClient -e '
     alarm 60;
-    my $s = IO::Socket::INET->new($ARGV[0]) or die $!;
-    print $s "GET /socket/websocket?vsn=2.0.0 HTTP/1.1\r\nHost: api.example.com\r\nOrigin: https://api.example.com\r\n",
-        "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n",
-        "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
-    while (<$s>) { print; last if $_ eq "\r\n" }
+    my ($s, $head) = open_websocket($ARGV[0], "", "Host: api.example.com", "Origin: https://api.example.com");
+    print $head;
     print $s "\x89\x82\0\0\0\0hi\x88\x80\0\0\0\0";
     print unpack("H*", join "", <$s>), "\n"' "$proxy" >"$dir/out"
 has '^HTTP/1.1 101 '

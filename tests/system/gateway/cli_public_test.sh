@@ -96,15 +96,13 @@ has 'at most 16384 bytes'
 
 # open_socket QUERY HEADER: opens a WebSocket, and sends a close frame.
 open_socket() {
-    perl -MIO::Socket::INET -e '
+    perl -I"$support_dir/net" -MWebSocketClient -e '
         alarm 60;
-        my $s = IO::Socket::INET->new($ARGV[0]) or die $!;
-        print $s "GET /socket/websocket?vsn=2.0.0$ARGV[1] HTTP/1.1\r\nHost: live.example.com\r\n$ARGV[2]\r\n",
-            "Origin: https://example.com\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n",
-            "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
-        my %head;
-        while (<$s>) { print; $head{$1} = $2 if /^(.*): (.*)\r/; last if $_ eq "\r\n" }
-        if (read $s, $_, $head{"Content-Length"} // 0) { print; exit }
+        my ($address, $query, $header) = @ARGV;
+        my ($s, $head) =
+            open_websocket($address, $query, "Host: live.example.com", $header, "Origin: https://example.com");
+        print $head;
+        if ($head =~ /^Content-Length: (\d+)/m && read $s, $_, $1) { print; exit }
         print $s "\x88\x80\0\0\0\0";
         print unpack("H*", join "", <$s>), "\n"' "$front" "$1" "$2" >out
 }
