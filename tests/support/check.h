@@ -4,10 +4,12 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -19,6 +21,17 @@
 #define assert_in_range(value, least, most)                                                                            \
     assert_uint_in_range((uintmax_t)(value), (uintmax_t)(least), (uintmax_t)(most))
 #endif
+
+/* Fails unless `part` occurs in `text`, and then prints both. */
+#define assert_contains(text, part) assert_true(check_contains(text, part))
+
+static inline bool check_contains(const char *text, const char *part)
+{
+    if (strstr(text, part) != NULL)
+        return true;
+    fprintf(stderr, "expected \"%s\" in: %s\n", part, text);
+    return false;
+}
 
 /* Ends a program that can check nothing here, with the code that ctest reports as skipped. After cmocka's skip() of
  * every case, it would pass. */

@@ -74,8 +74,7 @@ static void expect(const struct member *m, const char *state, const char *why)
     assert_int_equal(mesh_health_read(m->node, &health), MESH_OK);
     assert_string_equal(mesh_health_name(health.state), state);
     assert_int_equal(health.why.text[0] == '\0', health.state == MESH_HEALTH_SERVING);
-    if (strstr(health.why.text, why) == NULL)
-        fail_msg("'%s' lacks '%s'", health.why.text, why);
+    assert_contains(health.why.text, why);
     signal_record("health", state);
 }
 

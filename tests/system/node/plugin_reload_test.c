@@ -137,8 +137,7 @@ static void assert_refused(int error, const char *words)
 {
     mesh_reason why;
     assert_error(mesh_reload_files(node, strstr(words, "hangs") != NULL ? 100 : PATIENCE_MS, NULL, &why), error);
-    if (strstr(why.text, words) == NULL)
-        fail_msg("'%s' is not in '%s'", words, why.text);
+    assert_contains(why.text, words);
     assert_logged("WARN reload failed reason=*");
 }
 

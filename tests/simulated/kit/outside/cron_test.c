@@ -166,8 +166,7 @@ static const char *admin(const char *function, const char *args)
 static void expect_shown(const char *part)
 {
     const char *text = admin("show", "[\"c\", \"Subject\", \"x\"]");
-    if (strstr(text, part) == NULL)
-        fail_msg("%s", text);
+    assert_contains(text, part);
 }
 
 struct listed {

@@ -28,12 +28,6 @@ static const char *admin(const char *function, const char *args)
     return reply;
 }
 
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL)
-        fail_msg("%s lacks %s", text, part);
-}
-
 /* Returns the first page of letters. */
 static const char *letters(const char *kind, bool in_transit)
 {
@@ -68,15 +62,15 @@ TEST(an_open_stream_is_shown_but_is_no_letter)
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_fetch *request = await_request(0);
     mesh_test_advance(30000);
-    assert_has(
+    assert_contains(
         admin("show", "[" ADA "]"),
         "fetches: [%{attempts: 1, method: \"GET\", name: \"a\", reason: \"\", server: \"api\", status: :sending}]");
-    assert_has(letters("nil", false), "letters: []");
-    assert_has(admin("edit", edit_of(":retry", ":fetch")), "[:sending]");
+    assert_contains(letters("nil", false), "letters: []");
+    assert_contains(admin("edit", edit_of(":retry", ":fetch")), "[:sending]");
     respond(request, 200, "");
     assert_string_equal(heard(), "start 1");
     assert_string_equal(heard(), "done 200  after 1");
-    assert_has(admin("show", "[" ADA "]"), "fetches: []");
+    assert_contains(admin("show", "[" ADA "]"), "fetches: []");
     scene_end();
 }
 
@@ -89,12 +83,12 @@ TEST(a_retry_ends_the_delay_and_keeps_the_key)
     mesh_test_fetch *request = await_request(0);
     snprintf(key, sizeof key, "%s", header_of(request, "idempotency-key"));
     respond(request, 503, "");
-    assert_has(letters(":fetch", false), "attempts: 1, capability: \"shop\", id: \"ada\", kind: :fetch");
-    assert_has(reply, "payload: {:fetch, \"GET\", \"api\", :tag}, reason: \"status 503\"");
-    assert_has(reply, "status: :waiting");
-    assert_has(admin("edit", edit_of(":retry", ":fetch")), "[:done]");
+    assert_contains(letters(":fetch", false), "attempts: 1, capability: \"shop\", id: \"ada\", kind: :fetch");
+    assert_contains(reply, "payload: {:fetch, \"GET\", \"api\", :tag}, reason: \"status 503\"");
+    assert_contains(reply, "status: :waiting");
+    assert_contains(admin("edit", edit_of(":retry", ":fetch")), "[:done]");
     assert_string_equal(header_of(await_request(100), "idempotency-key"), key);
-    assert_has(letters("nil", false), "letters: []");
+    assert_contains(letters("nil", false), "letters: []");
     scene_end();
 }
 
@@ -108,11 +102,11 @@ TEST(a_drop_ends_open_and_unsent_transfers_at_once)
     scene.request.retry_ms = 1; /* so that it is listed first */
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_fetch *request = await_request(0);
-    assert_has(admin("edit", edit_of(":drop", ":fetch")), "[:done]");
+    assert_contains(admin("edit", edit_of(":drop", ":fetch")), "[:done]");
     assert_string_equal(ask("{:pending, \"a\"}"), "false");
     assert_int_equal(scene_stats().waiting_transfers, 0);
     assert_true(request->is_open);
-    assert_has(admin("edit", edit_of(":drop", ":fetch")), "[:done]");
+    assert_contains(admin("edit", edit_of(":drop", ":fetch")), "[:done]");
     assert_string_equal(heard(), "");
     assert_false(request->is_open);
     assert_null(mesh_test_next_fetch());
@@ -128,7 +122,7 @@ TEST(a_drop_spares_a_later_fetch_of_the_same_name)
     const char *drop = edit_of(":drop", ":fetch");
     mesh_test_advance(10);
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
-    assert_has(admin("edit", drop), "[:gone]");
+    assert_contains(admin("edit", drop), "[:gone]");
     assert_int_equal(stored_rows(STORE_FETCH), 1);
     scene_end();
 }
@@ -141,9 +135,9 @@ TEST(a_delayed_outcome_is_listed_and_retried)
     respond(await_request(0), 200, "paid");
     assert_string_equal(heard(), "done 200 paid after 1");
     mesh_test_advance(3000);
-    assert_has(letters(":fetch", false), "status: :received");
-    assert_has(reply, "payload: {:fetched, \"a\", %{attempts: 1, body: \"paid\"");
-    assert_has(admin("edit", edit_of(":retry", ":fetch")), "[:done]");
+    assert_contains(letters(":fetch", false), "status: :received");
+    assert_contains(reply, "payload: {:fetched, \"a\", %{attempts: 1, body: \"paid\"");
+    assert_contains(admin("edit", edit_of(":retry", ":fetch")), "[:done]");
     mesh_test_advance(100);
     assert_string_equal(heard(), "done 200 paid after 1");
     assert_null(mesh_test_next_fetch());
@@ -161,13 +155,13 @@ TEST(a_dead_outcome_is_delivered_again_without_a_request)
     mesh_test_advance(600000);
     for (int i = 0; i < 3; i++)
         assert_string_equal(heard(), "done 200 paid after 1");
-    assert_has(letters(":dead", false), "payload: {:fetched, \"a\"");
+    assert_contains(letters(":dead", false), "payload: {:fetched, \"a\"");
     assert_true(may_call("tag"));
-    assert_has(admin("edit", edit_of(":retry", ":dead")), "[:done]");
+    assert_contains(admin("edit", edit_of(":retry", ":dead")), "[:done]");
     mesh_test_advance(1000);
     assert_string_equal(heard(), "done 200 paid after 1");
     assert_null(mesh_test_next_fetch());
-    assert_has(letters("nil", true), "letters: []");
+    assert_contains(letters("nil", true), "letters: []");
     assert_false(may_call("tag"));
     scene_end();
 }

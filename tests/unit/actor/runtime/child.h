@@ -53,8 +53,7 @@ static inline void in_child(void (*fn)(const char *arg), const char *arg, struct
 
 static inline void assert_says(const struct end *end, const char *part)
 {
-    if (strstr(end->text, part) == NULL)
-        fail_msg("no \"%s\" in:\n%s", part, end->text);
+    assert_contains(end->text, part);
 }
 
 static inline void assert_killed(const struct end *end, int number)

@@ -68,8 +68,7 @@ static void refuses_bytes(const char *json, size_t len, int error, const char *w
     mesh_buf_init(&out);
     assert_int_equal(convert_read((mesh_bytes){json, len}, &out, &reason), error);
     assert_int_equal(out.len, 0);
-    if (strstr(reason.text, why) == NULL)
-        fail_msg("'%s' has not '%s'", reason.text, why);
+    assert_contains(reason.text, why);
     mesh_buf_fini(&out);
 }
 
@@ -358,8 +357,7 @@ static void plain_refuses(mesh_bytes json, int error, const char *why)
     mesh_buf_init(&out);
     assert_int_equal(convert_read_plain(json, &out, &reason), error);
     assert_int_equal(out.len, 0);
-    if (strstr(reason.text, why) == NULL)
-        fail_msg("'%s' has not '%s'", reason.text, why);
+    assert_contains(reason.text, why);
     mesh_buf_fini(&out);
 }
 

@@ -95,8 +95,7 @@ static void assert_names_limit(const char *text, uint32_t limit)
 {
     char wanted[64];
     snprintf(wanted, sizeof wanted, "too many open files: the limit is %u ", limit);
-    if (strstr(text, wanted) == NULL)
-        fail_msg("'%s' lacks '%s'", text, wanted);
+    assert_contains(text, wanted);
 }
 
 /* The first test of the program, since libuv aborts only in the first loop of a process. */

@@ -36,8 +36,7 @@ static int read_response(struct world *w, int fd, bool has_body)
 
 static void assert_has(const struct world *w, const char *text)
 {
-    if (strstr(w->answer, text) == NULL)
-        fail_msg("'%s' has not '%s'", w->answer, text);
+    assert_contains(w->answer, text);
 }
 
 static void assert_ended(int fd)

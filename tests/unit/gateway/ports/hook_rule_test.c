@@ -36,8 +36,7 @@ TEST(bad_settings_name_their_cause)
     mesh_reason reason;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         assert_false(hook_rule_check_all((const char *[]){"/first/{id}=a:B:c", cases[i][0]}, 2, false, &reason));
-        if (strstr(reason.text, cases[i][1]) == NULL)
-            fail_msg("%s", reason.text);
+        assert_contains(reason.text, cases[i][1]);
     }
     assert_false(hook_rule_check_all(NULL, 1, false, &reason));
     assert_true(hook_rule_check_all((const char *[]){"/=a:B:c", "/stats=a:B:c"}, 2, false, &reason));

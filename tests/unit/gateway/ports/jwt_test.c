@@ -210,8 +210,7 @@ static void is_no_key(const char *text, const char *wanted)
 {
     mesh_reason reason;
     assert_null(jwt_keys_parse(mesh_str(text), &reason));
-    if (strstr(reason.text, wanted) == NULL)
-        fail_msg("'%s' has not '%s'", reason.text, wanted);
+    assert_contains(reason.text, wanted);
 }
 
 TEST(weak_or_mistaken_keys_are_refused)

@@ -764,8 +764,7 @@ static void is_invalid(struct world *w, mesh_gateway_options options, const char
     mesh_reason reason;
     options.size = sizeof options;
     assert_int_equal(mesh_gateway_start(w->node, &options, &server.gateway, &reason), MESH_EINVAL);
-    if (strstr(reason.text, wanted) == NULL)
-        fail_msg("'%s' has not '%s'", reason.text, wanted);
+    assert_contains(reason.text, wanted);
 }
 
 TEST(a_program_needs_no_private_port_and_no_keys)

@@ -171,8 +171,7 @@ static void refuses(const struct world *w, mesh_gateway_options options, int err
     options.size += sizeof options;
     assert_int_equal(mesh_gateway_start(w->node, &options, &gateway, &reason), error);
     assert_null(gateway);
-    if (strstr(reason.text, wanted) == NULL)
-        fail_msg("'%s' has not '%s'", reason.text, wanted);
+    assert_contains(reason.text, wanted);
 }
 
 TEST(invalid_options_are_explained)

@@ -110,8 +110,7 @@ static inline void assert_close_frame(struct world *w, int fd, int code, const c
 {
     char byte;
     assert_int_equal((uint8_t)w->answer[0] << 8 | (uint8_t)w->answer[1], code);
-    if (strstr(w->answer + 2, reason) == NULL)
-        fail_msg("'%s' has not '%s'", w->answer + 2, reason);
+    assert_contains(w->answer + 2, reason);
     if (code != 1000) /* the answer to this client's own close frame */
         send_frame(fd, 0x80 | WS_CLOSE, mesh_str(""));
     assert_int_equal(recv(fd, &byte, 1, 0), 0);

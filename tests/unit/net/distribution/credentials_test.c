@@ -37,12 +37,6 @@ static void on_log(void *context, const mesh_log_event *event)
     logged[len + log_line(event, false, logged + len, LOG_LINE_MAX_BYTES)] = '\0';
 }
 
-static void assert_contains(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL)
-        fail_msg("expected \"%s\" in: %s", part, text);
-}
-
 /* Asserts that exactly one line was logged, and that it has both texts. */
 static void assert_logged(const char *message, const char *detail)
 {

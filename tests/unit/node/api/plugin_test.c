@@ -93,8 +93,7 @@ static void refused(mesh_node *node, const char *path, int error, mesh_plugin_pr
     mesh_reason reason = {""};
     assert_error(mesh_load_modules(node, path, &problem, &reason), error);
     assert_int_equal(problem, wanted);
-    if (strstr(reason.text, words) == NULL)
-        fail_msg("'%s' is not in '%s'", words, reason.text);
+    assert_contains(reason.text, words);
     if (strstr(reason.text, path) != NULL)
         fail_msg("'%s' names the file, as whoever shows it does", reason.text);
     assert_int_equal(mesh_load_modules(node, path, NULL, NULL), error);

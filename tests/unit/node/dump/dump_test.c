@@ -116,8 +116,7 @@ static void assert_store_has_input(void)
 
 static void assert_why(const char *text)
 {
-    if (strstr(why.text, text) == NULL)
-        fail_msg("%s", why.text);
+    assert_contains(why.text, text);
     signal_record("transfer", why.text);
 }
 

@@ -95,8 +95,7 @@ static void assert_refused(mesh_node *node, const char *why)
     assert_int_equal(cluster_stats_of(node).held, 0);
     const mesh_health health = health_of(node);
     assert_int_equal(health.state, MESH_HEALTH_REFUSED);
-    if (strstr(health.why.text, why) == NULL)
-        fail_msg("the refusal is: %s", health.why.text);
+    assert_contains(health.why.text, why);
     signal_record("health", mesh_health_name(health.state));
     assert_int_equal(mesh_wait_for(node, 1, 0), MESH_ETIMEOUT);
 }

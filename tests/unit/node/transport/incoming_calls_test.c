@@ -526,8 +526,7 @@ static void answered(struct stage *s, const char *module, const char *outcome)
     assert_int_equal(c.kind, CONTROL_DOWN);
     assert_int_equal(number_of(c.ref), ref);
     mesh_inspect_text(c.message, text, sizeof text);
-    if (strstr(text, outcome) == NULL)
-        fail_msg("%s has not %s", text, outcome);
+    assert_contains(text, outcome);
 }
 
 /* Calls that wait for a stalled disk may take only half of a peer's limit. */

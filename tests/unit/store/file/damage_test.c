@@ -291,8 +291,7 @@ static void assert_refused(const char *words)
     struct store *store = NULL;
     mesh_reason why = {""};
     assert_int_equal(store_open(folder_path("a.db"), &store, &why), MESH_ESYSTEM);
-    if (strstr(why.text, words) == NULL)
-        fail_msg("\"%s\" lacks \"%s\"", why.text, words);
+    assert_contains(why.text, words);
 }
 
 TEST(one_file_without_the_other_is_refused)

@@ -44,8 +44,7 @@ static void assert_refused(const char *path, const char *words)
     struct store *store = NULL;
     mesh_reason why = {""};
     assert_int_not_equal(store_open(path, &store, &why), MESH_OK);
-    if (strstr(why.text, words) == NULL)
-        fail_msg("\"%s\" lacks \"%s\"", why.text, words);
+    assert_contains(why.text, words);
 }
 
 /* ---- The program is killed ---- */
@@ -456,12 +455,6 @@ static const char *await_failure(struct store *store)
     return health.why.text;
 }
 
-static void assert_says(const char *text, const char *words)
-{
-    if (strstr(text, words) == NULL)
-        fail_msg("\"%s\" lacks \"%s\"", text, words);
-}
-
 static void saves_fail_while_a_file_is_missing(void **state)
 {
     (void)state;
@@ -474,8 +467,8 @@ static void saves_fail_while_a_file_is_missing(void **state)
         assert_int_equal(rename(folder_path(names[i]), folder_path("elsewhere")), 0);
         step_begin(store, &step, "a", count++, "away");
         const char *why = await_failure(store);
-        assert_says(why, folder_path(names[i]));
-        assert_says(why, "was deleted or moved while the store is open: restore it");
+        assert_contains(why, folder_path(names[i]));
+        assert_contains(why, "was deleted or moved while the store is open: restore it");
         assert_int_equal(rename(folder_path("elsewhere"), folder_path(names[i])), 0);
         assert_int_equal(step_await(&step), MESH_OK);
     }
@@ -500,7 +493,7 @@ static void a_deleted_store_can_be_backed_up(void **state)
         unlink(folder_path(names[i]));
     struct store_step step;
     step_begin(store, &step, "new", 1, "three");
-    assert_says(await_failure(store), "run `mesh backup` before stopping");
+    assert_contains(await_failure(store), "run `mesh backup` before stopping");
     if (store_copy(store, folder_path("copy.db"), &why) != MESH_OK)
         fail_msg("%s", why.text);
     store_close(store, 0);
@@ -524,7 +517,7 @@ static void a_file_size_limit_acts_like_a_full_disk(void **state)
         struct store_step step = {.save = {.of = step_id("large"), .version = {1, 1}, .rows = &row, .row_count = 1}};
         setrlimit(RLIMIT_FSIZE, &few);
         step_begin_save(store, &step);
-        assert_says(await_failure(store), "raise `ulimit -f`");
+        assert_contains(await_failure(store), "raise `ulimit -f`");
         setrlimit(RLIMIT_FSIZE, &all);
         const int outcome = step_await(&step);
         store_close(store, LONG_MS);
@@ -557,7 +550,7 @@ static void a_save_that_is_too_large_fails_alone(void **state)
     for (int i = 0; i < 100; i++)
         assert_int_equal(step_await(&steps[i]), i == 42 ? MESH_ESYSTEM : MESH_OK);
     store_read_permanent_error(store, &why);
-    assert_says(why.text, "too large");
+    assert_contains(why.text, "too large");
     store_close(store, LONG_MS);
     store = open_file();
     step_assert(store, "large", 0, "");
@@ -734,7 +727,7 @@ static void a_copy_is_refused_beside_a_journal_with_commits(void **state)
     folder_copy(folder_path("a.db.journal"), folder_path("copy.db.journal"));
     assert_int_equal(store_rescue(folder_path("a.db"), folder_path("copy.db"), &(struct store_rescued){0}, &why),
                      MESH_EINVAL);
-    assert_says(why.text, "copy.db.journal is left from another store");
+    assert_contains(why.text, "copy.db.journal is left from another store");
     store = open_file();
     assert_int_equal(store_copy(store, folder_path("copy.db"), NULL), MESH_EINVAL);
     store_close(store, LONG_MS);

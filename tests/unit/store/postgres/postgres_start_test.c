@@ -53,12 +53,6 @@ static struct store *open_store(void)
     return store;
 }
 
-static void assert_contains(const char *text, const char *words)
-{
-    if (strstr(text, words) == NULL)
-        fail_msg("\"%s\" lacks \"%s\"", text, words);
-}
-
 static void assert_refused(const char *words)
 {
     struct store *store = NULL;

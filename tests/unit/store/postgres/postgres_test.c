@@ -61,8 +61,7 @@ static void assert_refused(const char *where, int error, const char *words)
     struct store *store = NULL;
     mesh_reason why = {""};
     assert_int_equal(store_open(where, &store, &why), error);
-    if (strstr(why.text, words) == NULL)
-        fail_msg("\"%s\" lacks \"%s\"", why.text, words);
+    assert_contains(why.text, words);
 }
 
 /* Nodes use the identity to detect that they share a database. */
