@@ -26,17 +26,6 @@ struct load {
     int failed, wrong, first_failed, first_wrong;
 };
 
-static int call(mesh_node *node, const char *id, act_fn fn, mesh_result *result)
-{
-    mesh_buf message;
-    act_message(&message, fn, NULL);
-    mesh_request r = act_request(id, &message);
-    r.timeout_ms = PATIENCE_MS;
-    int rc = mesh_call(node, &r, result);
-    mesh_buf_fini(&message);
-    return rc;
-}
-
 /* Increments another counter before its own. One reply covers both. */
 static int act_add_both(struct scene *s)
 {
@@ -45,7 +34,7 @@ static int act_add_both(struct scene *s)
     int64_t n = -1;
     mesh_bytes id = mesh_id(s->self);
     snprintf(other, sizeof other, "x%.*s", (int)id.len, (const char *)id.data);
-    int rc = call(s->node, other, act_add, &result);
+    int rc = act_call(s->node, other, act_add, NULL, &result);
     if (rc == MESH_OK)
         rc = mesh_match(result.value, "~i", &n);
     mesh_result_release(&result);
@@ -64,7 +53,7 @@ static void *run_load(void *arg)
             mesh_result result;
             int64_t n = -1;
             snprintf(id, sizeof id, "id%d", i);
-            int rc = call(l->node, id, i % 2 == 0 ? act_add : act_add_both, &result);
+            int rc = act_call(l->node, id, i % 2 == 0 ? act_add : act_add_both, NULL, &result);
             if (rc == MESH_OK && mesh_match(result.value, "~i", &n) != MESH_OK)
                 n = INT32_MIN;
             mesh_result_release(&result);

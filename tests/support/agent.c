@@ -315,6 +315,15 @@ int64_t act_number(mesh_node *node, const char *id, act_fn fn, const void *arg)
     return n;
 }
 
+void act_call_async(mesh_node *node, const char *id, act_fn fn, const void *arg, mesh_done_fn done, void *context)
+{
+    mesh_buf message;
+    act_message(&message, fn, arg);
+    const mesh_request r = act_request(id, &message);
+    assert_int_equal(mesh_call_async(node, &r, done, context), MESH_OK);
+    mesh_buf_fini(&message);
+}
+
 int act_cast(mesh_node *node, const char *id, act_fn fn, const void *arg)
 {
     mesh_buf message;

@@ -110,6 +110,8 @@ mesh_request act_request(const char *id, const mesh_buf *message);
 int act_call(mesh_node *node, const char *id, act_fn fn, const void *arg, mesh_result *result);
 /* Like act_call, and returns the reply, which must be an integer, or the negated error. */
 int64_t act_number(mesh_node *node, const char *id, act_fn fn, const void *arg);
+/* Starts a call that runs an act. `done` gets its outcome and `context`. */
+void act_call_async(mesh_node *node, const char *id, act_fn fn, const void *arg, mesh_done_fn done, void *context);
 int act_cast(mesh_node *node, const char *id, act_fn fn, const void *arg);
 int act_send(mesh_node *node, const mesh_pid *pid, act_fn fn, const void *arg);
 

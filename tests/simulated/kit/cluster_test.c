@@ -36,15 +36,7 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    read_diary();
-    return 0;
-}
-
-FIXTURE(set_up, tear_down)
+FIXTURE(set_up, diary_end)
 
 /* An id whose process is on a node, by the ring. */
 static const char *id_on(const mesh_node *node)

@@ -184,3 +184,11 @@ const char *ask(mesh_node *node, const char *id, const char *term, uint32_t time
     mesh_result_release(&result);
     return text;
 }
+
+int diary_end(void **state)
+{
+    (void)state;
+    mesh_test_end();
+    read_diary();
+    return 0;
+}

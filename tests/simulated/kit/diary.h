@@ -35,4 +35,7 @@ void expect_diary(const char *text);
 /* Returns the entries written since the last read; valid until the next entry. */
 const char *read_diary(void);
 
+/* A teardown that ends the test kit, which stops the nodes, and then empties the diary. */
+int diary_end(void **state);
+
 #endif

@@ -32,15 +32,7 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end();
-    read_diary();
-    return 0;
-}
-
-FIXTURE(set_up, tear_down)
+FIXTURE(set_up, diary_end)
 
 static int call(mesh_node *node, const char *capability, const char *module)
 {

@@ -268,15 +268,10 @@ static void on_joined(void *context, void *client, void **room, mesh_term reply)
     *room = &s;
 }
 
-static void on_ended(void *context, void *client, mesh_join_end how, const mesh_outcome *outcome)
-{
-    (void)context, (void)client, (void)how, (void)outcome;
-}
-
 TEST(a_room_keeps_answering_pushes)
 {
-    const mesh_endpoint_options options = {sizeof options, NULL,     on_joined,          ignore_event,
-                                           ignore_event,   on_ended, ignore_emptied_room};
+    const mesh_endpoint_options options = {
+        sizeof options, NULL, on_joined, ignore_event, ignore_event, ignore_ended_join, ignore_emptied_room};
     begin("Memory", "wait", 0);
     assert_int_equal(mesh_endpoint_open(s.node, &options, &s.gateway), MESH_OK);
     assert_int_equal(mesh_endpoint_join(s.gateway, &s.to, &(mesh_identity){0}, NULL, &s.join), MESH_OK);

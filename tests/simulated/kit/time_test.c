@@ -19,15 +19,7 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    (void)state;
-    mesh_test_end(); /* stops the node */
-    read_diary();
-    return 0;
-}
-
-FIXTURE(set_up, tear_down)
+FIXTURE(set_up, diary_end)
 
 /* More than a 32-bit number of milliseconds holds. */
 TEST(a_timer_of_60_days_takes_60_days)

@@ -248,6 +248,13 @@ struct net_reason party_reason(struct party *p)
     return reason;
 }
 
+struct net_stats party_stats(struct party *p)
+{
+    struct net_stats stats;
+    net_read_stats(p->net, &stats);
+    return stats;
+}
+
 uint32_t party_peer_creation(struct party *p)
 {
     pthread_mutex_lock(&p->lock);

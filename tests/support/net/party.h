@@ -61,6 +61,7 @@ void party_await_messages(struct party *p, uint64_t n);
 int party_count(struct party *p, const int *count);
 struct net_reason party_reason(struct party *p);
 uint32_t party_peer_creation(struct party *p);
+struct net_stats party_stats(struct party *p);
 
 /* The link to another, held. */
 struct net_link *party_link(struct party *p, const char *name);

@@ -7,6 +7,15 @@
 
 #include "support/check.h"
 
+struct store *step_open_store(const char *address)
+{
+    struct store *store = NULL;
+    mesh_reason why = {""};
+    if (store_open(address, &store, &why) != MESH_OK)
+        fail_msg("%s", why.text);
+    return store;
+}
+
 struct store_id step_id(const char *id)
 {
     return (struct store_id){mesh_str("cap"), mesh_str("Mod"), mesh_str(id)};

@@ -15,6 +15,9 @@ struct store_step {
     int outcome;
 };
 
+/* Opens the store at a path or a URL, and fails the test with the reason if it cannot. */
+struct store *step_open_store(const char *address);
+
 /* A process of the capability "cap" and the module "Mod". */
 struct store_id step_id(const char *id);
 

@@ -101,16 +101,6 @@ static void end(struct stage *s, struct child *c)
         stage_step(s);
 }
 
-static struct discovery *start(struct stage *s, const struct discovery_strategy *strategy, const void *options)
-{
-    struct discovery_env env = stage_env(s, OURS);
-    mesh_reason reason = {""};
-    struct discovery *d = NULL;
-    if (stage_start(strategy, env, options, &d, &reason) != MESH_OK)
-        fail_msg("%s", reason.text);
-    return d;
-}
-
 /* Both sides hear each other with these options. */
 static void gossip_both_ways(const mesh_gossip_options *given, const char *minor_version)
 {
@@ -134,7 +124,7 @@ static void gossip_both_ways(const mesh_gossip_options *given, const char *minor
                                 NULL};
     spawn(&s, &beam, argv);
     await_text(&s, &beam, "ready");
-    struct discovery *d = start(&s, &discovery_gossip, &options);
+    struct discovery *d = stage_start_as(&s, OURS, &discovery_gossip, &options);
     while (s.world.seen[0] == 0)
         stage_step(&s);
     await_text(&s, &beam, "connect " OURS);
@@ -168,7 +158,7 @@ static void follow_a_node(const struct discovery_strategy *strategy, struct stag
     static const char *const erl[] = {"erl",  "-noshell",    "-name", BEAM, "-setcookie",
                                       "mesh", "-start_epmd", "false", NULL};
     struct child beam;
-    struct discovery *d = start(s, strategy, options);
+    struct discovery *d = stage_start_as(s, OURS, strategy, options);
     stage_await_valid_answer(s, d);
     assert_int_equal(s->world.all_seen, 0);
     for (int life = 0; life < 2; life++) {

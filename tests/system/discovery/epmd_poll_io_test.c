@@ -17,16 +17,6 @@
 
 #define OWN "own@127.0.0.1"
 
-static struct discovery *start(struct stage *s, const struct discovery_strategy *strategy, const void *options)
-{
-    struct discovery_env env = stage_env(s, OWN);
-    mesh_reason reason = {""};
-    struct discovery *d = NULL;
-    if (stage_start(strategy, env, options, &d, &reason) != MESH_OK)
-        fail_msg("%s", reason.text);
-    return d;
-}
-
 static void refuses(struct stage *s, const struct discovery_strategy *strategy, const void *options, int error,
                     const char *expected)
 {
@@ -120,8 +110,8 @@ TEST(query_to_a_silent_epmd_times_out_and_can_be_cancelled)
     stage_open(&s);
     fake_epmd_open(&epmd, &s.loop, FAKE_SILENT, "");
     mesh_local_epmd_options options = {.timeout_ms = 10, .epmd_port = epmd.port};
-    struct discovery *first = start(&s, &discovery_local_epmd, &options);
-    struct discovery *second = start(&s, &discovery_local_epmd, &options);
+    struct discovery *first = stage_start_as(&s, OWN, &discovery_local_epmd, &options);
+    struct discovery *second = stage_start_as(&s, OWN, &discovery_local_epmd, &options);
     while (epmd.requests < 2)
         stage_step(&s);
     discovery_stop(second, stage_on_stopped, &s); /* during its query */
@@ -177,7 +167,7 @@ static void expect_node(const char *node)
     world_watch(&s.world, 0, node);
     fake_epmd_open(&epmd, &s.loop, FAKE_ANSWERS, "name peer at port 4001\n");
     mesh_erlang_hosts_options options = {.timeout_ms = 20, .epmd_port = epmd.port};
-    struct discovery *d = start(&s, &discovery_erlang_hosts, &options);
+    struct discovery *d = stage_start_as(&s, OWN, &discovery_erlang_hosts, &options);
     while (s.world.seen[0] == 0)
         stage_step(&s);
     discovery_stop(d, NULL, NULL);
@@ -224,12 +214,12 @@ TEST(epmd_port_defaults_to_the_environment)
         refuses(&s, &discovery_local_epmd, &(mesh_local_epmd_options){0}, MESH_EINVAL, text);
     }
     mesh_local_epmd_options given = {.timeout_ms = 10, .epmd_port = epmd.port}, zero = {.timeout_ms = 10};
-    struct discovery *d = start(&s, &discovery_local_epmd, &given); /* ERL_EPMD_PORT is ignored */
+    struct discovery *d = stage_start_as(&s, OWN, &discovery_local_epmd, &given); /* ERL_EPMD_PORT is ignored */
     stage_await_valid_answer(&s, d);
     discovery_stop(d, NULL, NULL);
     snprintf(text, sizeof text, "%u", (unsigned)epmd.port);
     setenv("ERL_EPMD_PORT", text, 1);
-    d = start(&s, &discovery_local_epmd, &zero);
+    d = stage_start_as(&s, OWN, &discovery_local_epmd, &zero);
     stage_await_valid_answer(&s, d);
     discovery_stop(d, NULL, NULL);
     unsetenv("ERL_EPMD_PORT");

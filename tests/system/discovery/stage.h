@@ -113,6 +113,17 @@ static inline int stage_start(const struct discovery_strategy *strategy, struct 
     return error == MESH_OK ? strategy->start(&env, options, out, reason) : error;
 }
 
+/* Starts a strategy for the node of this name, and fails the test with the reason if it cannot. */
+static inline struct discovery *stage_start_as(struct stage *s, const char *node,
+                                               const struct discovery_strategy *strategy, const void *options)
+{
+    mesh_reason reason = {""};
+    struct discovery *d = NULL;
+    if (stage_start(strategy, stage_env(s, node), options, &d, &reason) != MESH_OK)
+        fail_msg("%s", reason.text);
+    return d;
+}
+
 /* Runs the loop for one more event; the deadline ends the test. */
 static inline void stage_step(struct stage *s)
 {

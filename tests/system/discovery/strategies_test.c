@@ -97,12 +97,7 @@ static void close_sources(struct sources *c)
 
 static struct discovery *start(struct stage *s, const struct subject *subject)
 {
-    struct discovery_env env = stage_env(s, OWN);
-    mesh_reason reason = {""};
-    struct discovery *d = NULL;
-    if (stage_start(subject->strategy, env, subject->options, &d, &reason) != MESH_OK)
-        fail_msg("%s", reason.text);
-    return d;
+    return stage_start_as(s, OWN, subject->strategy, subject->options);
 }
 
 static void watch(struct stage *s)

@@ -14,6 +14,7 @@
 #include "base/util/threads/wait.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 #include "support/fixtures/terms.h"
 #include "support/net/join.h"
 #include "support/net/nodes.h"
@@ -362,8 +363,7 @@ _Noreturn static void run_victim(const struct setup *setup, int go)
 
 static uint32_t held_here(void)
 {
-    mesh_cluster_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_cluster_stats_read(node, &stats), MESH_OK);
+    mesh_cluster_stats stats = cluster_stats_of(node);
     return stats.leaving == 0 ? (uint32_t)stats.held : SHARDS;
 }
 

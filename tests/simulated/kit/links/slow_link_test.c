@@ -120,7 +120,7 @@ static void start(struct setup is)
     }
 }
 
-static struct cluster_stats cluster_stats_of(uint32_t node)
+static struct cluster_stats shard_stats_of(uint32_t node)
 {
     struct cluster_stats stats;
     cluster_read_stats(run.nodes[node]->membership->cluster, &stats);
@@ -155,7 +155,7 @@ static void begin_drain(uint32_t node)
 static void expect_no_loss_until(uint32_t node, uint32_t held)
 {
     uint32_t handled = 0;
-    while (cluster_stats_of(node).held != held)
+    while (shard_stats_of(node).held != held)
         load_once();
     mesh_test_advance(SETTLE_MS);
     for (uint32_t i = 0; i < run.is.ids; i++) {
@@ -212,7 +212,7 @@ TEST(unregistering_waits_for_the_last_batch)
 {
     start((struct setup){.servers = 2, .shards = 64, .ids = 64, .bytes = 100000});
     assert_int_equal(mesh_unregister_capabilities(run.nodes[1], (const char *[]){"c"}, 1), MESH_OK);
-    assert_int_equal(cluster_stats_of(1).held, 0);
+    assert_int_equal(shard_stats_of(1).held, 0);
     expect_no_loss_until(0, 64);
 }
 
@@ -253,7 +253,7 @@ TEST(empty_shards_take_no_round_trips_of_their_own)
     mesh_test_delay(run.nodes[1], run.nodes[0], DELAY_MS);
     assert_int_equal(mesh_drain(run.nodes[1], 1), MESH_ETIMEOUT);
     mesh_test_advance(UINT64_C(5) * DELAY_MS - 2); /* the table, the claim and the grants, but no further round trip */
-    assert_int_equal(cluster_stats_of(0).held, SHARDS);
+    assert_int_equal(shard_stats_of(0).held, SHARDS);
 }
 
 /* Queues so many seconds of casts from the last node to an id, and returns before any has arrived. */

@@ -82,11 +82,6 @@ static void on_joined(void *context, void *client, void **room, mesh_term reply)
     *room = handled;
 }
 
-static void on_ended(void *context, void *client, mesh_join_end how, const mesh_outcome *outcome)
-{
-    (void)context, (void)client, (void)how, (void)outcome;
-}
-
 /* Ada pushes and then leaves, and anonymous clients make requests. */
 static void flood_room(mesh_node *node, mesh_endpoint *endpoint)
 {
@@ -128,8 +123,8 @@ static mesh_node *begin(mesh_node_options settings)
                                 .snapshot = snapshot_nil,
                                 .restore = ignore_term,
                                 .durable = settings.store != NULL};
-    const mesh_endpoint_options options = {sizeof options, NULL,     on_joined,          ignore_event,
-                                           ignore_event,   on_ended, ignore_emptied_room};
+    const mesh_endpoint_options options = {
+        sizeof options, NULL, on_joined, ignore_event, ignore_event, ignore_ended_join, ignore_emptied_room};
     settings.log_level = MESH_LOG_ERROR;
     handled[0] = handled[1] = answered = 0;
     mesh_node *node = new_node(settings);

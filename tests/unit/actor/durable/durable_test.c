@@ -74,11 +74,7 @@ static void note_outcome(void *context, int error, const mesh_result *result)
 
 static void call_async(mesh_node *node, const char *id, act_fn fn, const void *arg, struct outcome *o)
 {
-    mesh_buf message;
-    act_message(&message, fn, arg);
-    const mesh_request r = act_request(id, &message);
-    assert_int_equal(mesh_call_async(node, &r, note_outcome, o), MESH_OK);
-    mesh_buf_fini(&message);
+    act_call_async(node, id, fn, arg, note_outcome, o);
 }
 
 TEST(a_reply_waits_until_its_state_is_saved)

@@ -710,13 +710,6 @@ static int64_t call_strangers(int *fds, struct net_link *to_b, struct net_link *
     return number;
 }
 
-static struct net_stats stats_of(struct party *p)
-{
-    struct net_stats stats;
-    net_read_stats(p->net, &stats);
-    return stats;
-}
-
 TEST(idle_unauthenticated_connections_are_harmless)
 {
     static int fds[STRANGERS];
@@ -724,25 +717,25 @@ TEST(idle_unauthenticated_connections_are_harmless)
     const rlim_t before = raise_descriptors(STRANGERS + 2 * PEERS_HALF_OPEN_MAX + 100);
     start_both();
     struct net_link *to_b = party_link(&a, b.name), *to_a = party_link(&b, a.name);
-    const uint64_t friends = stats_of(&a).accepted, begin = party_now_ms();
+    const uint64_t friends = party_stats(&a).accepted, begin = party_now_ms();
     int64_t number = call_strangers(fds, to_b, to_a);
-    while (stats_of(&a).accepted < friends + STRANGERS) {
+    while (party_stats(&a).accepted < friends + STRANGERS) {
         assert_true(party_now_ms() - begin < PARTY_TIMEOUT_MS);
         echo(to_b, to_a, ++number);
     }
     /* Connections beyond the half-open limit are rejected, and each handshake timeout frees all slots. The last
      * connection is counted as accepted just before it is counted as rejected. */
     const uint64_t in = PEERS_HALF_OPEN_MAX * (1 + (party_now_ms() - begin) / HANDSHAKE_TIMEOUT_MS);
-    while (stats_of(&a).rejected + in < STRANGERS) {
+    while (party_stats(&a).rejected + in < STRANGERS) {
         assert_true(party_now_ms() - begin < PARTY_TIMEOUT_MS);
         echo(to_b, to_a, ++number);
     }
-    assert_true(stats_of(&a).rejected + PEERS_HALF_OPEN_MAX <= STRANGERS);
+    assert_true(party_stats(&a).rejected + PEERS_HALF_OPEN_MAX <= STRANGERS);
     /* The first connection stays open until the handshake timeout. */
     assert_int_equal(recv(fds[0], &byte, 1, 0), 0);
     assert_true(party_now_ms() - begin >= HANDSHAKE_TIMEOUT_MS - 1);
-    assert_true(stats_of(&a).refusals[REFUSAL_TIMEOUT] > 0);
-    assert_int_equal(times_reached(a.node, "connecting"), stats_of(&a).rejected);
+    assert_true(party_stats(&a).refusals[REFUSAL_TIMEOUT] > 0);
+    assert_int_equal(times_reached(a.node, "connecting"), party_stats(&a).rejected);
     echo(to_b, to_a, ++number);
     for (int i = 0; i < STRANGERS; i++)
         close(fds[i]);

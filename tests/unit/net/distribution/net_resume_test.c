@@ -38,13 +38,6 @@ static void stop_both(void)
     party_stop(&a);
 }
 
-static uint64_t agains_of(struct party *p)
-{
-    struct net_stats stats;
-    net_read_stats(p->net, &stats);
-    return stats.resumptions;
-}
-
 /* ---- under load -------------------------------------------------------------------------------------------------- */
 
 enum { NUMBERS = 20000, LARGE = 200, CUTS = 40, SENDERS = 2 * PARTY_SENDERS };
@@ -92,8 +85,8 @@ static void send_all_despite(int (*fault)(int fd), int cuts)
     }
     party_await_messages(&a, ALL);
     party_await_messages(&b, ALL);
-    print_message("%u new connections for %d cuts\n", (unsigned)agains_of(&a), cuts);
-    assert_true(agains_of(&a) > 0 && agains_of(&b) > 0);
+    print_message("%u new connections for %d cuts\n", (unsigned)party_stats(&a).resumptions, cuts);
+    assert_true(party_stats(&a).resumptions > 0 && party_stats(&b).resumptions > 0);
     assert_int_equal(party_count(&a, &a.downs) + party_count(&b, &b.downs), 0);
     stop_both();
     assert_int_equal(a.messages + b.messages, 2 * ALL); /* none twice */
@@ -154,13 +147,6 @@ TEST(only_a_request_or_a_stop_is_intended)
     party_stop(&a);
 }
 
-static uint64_t accepted_by(struct party *p)
-{
-    struct net_stats stats;
-    net_read_stats(p->net, &stats);
-    return stats.accepted;
-}
-
 /* b dials from 127.0.0.1, where another node has b's port. The redials race, so one round may not show a fault. */
 TEST(the_exit_of_a_node_at_the_source_address_ends_no_link)
 {
@@ -173,11 +159,11 @@ TEST(the_exit_of_a_node_at_the_source_address_ends_no_link)
             .no_epmd = true, .listen = "127.0.0.3", .port = net_port(other.net), .dial_port = net_port(a.net)};
         party_start(&b, "b@127.0.0.3", &options);
         party_connect(&b, &a);
-        for (const uint64_t until_ms = party_now_ms() + WAIT_MS; accepted_by(&other) == 0; sched_yield())
+        for (const uint64_t until_ms = party_now_ms() + WAIT_MS; party_stats(&other).accepted == 0; sched_yield())
             assert_true(party_now_ms() < until_ms);
         party_stop(&other);
         cut_connections(0);
-        for (const uint64_t until_ms = party_now_ms() + WAIT_MS; agains_of(&a) == 0; sched_yield()) {
+        for (const uint64_t until_ms = party_now_ms() + WAIT_MS; party_stats(&a).resumptions == 0; sched_yield()) {
             assert_int_equal(party_count(&a, &a.downs), 0);
             assert_true(party_now_ms() < until_ms);
         }
@@ -215,13 +201,6 @@ static void state_port(const struct link *raw, bool relayed)
     assert_true(socket_peer(raw->fd, &peer));
     frame_put_ack(ack, 0, (uint16_t)(socket_port_of(&peer) ^ relayed));
     assert_int_equal(send(raw->fd, ack, sizeof ack, MSG_NOSIGNAL), (ssize_t)sizeof ack);
-}
-
-static uint64_t dials_of(struct party *p)
-{
-    struct net_stats stats;
-    net_read_stats(p->net, &stats);
-    return stats.dialled;
 }
 
 /* What a node says first on a connection that it has dialled. */
@@ -420,7 +399,7 @@ TEST(a_slow_peer_is_not_dialled)
     state_port(&raw, false);
     party_await(&b, &b.downs, 1);
     assert_int_equal(party_reason(&b).why, NET_SILENT);
-    assert_int_equal(dials_of(&b), 1);
+    assert_int_equal(party_stats(&b).dialled, 1);
     close(listener);
     link_close(&raw);
     party_stop(&b);
@@ -462,12 +441,12 @@ TEST(a_resume_that_delivers_nothing_is_the_last)
     state_port(&old, true);
     assert_int_equal(shutdown(old.fd, SHUT_WR), 0);
     shake_hands(&raw, listener, 7, DIST_MESH | DIST_RESUME);
-    while (agains_of(&b) == 0 && party_count(&b, &b.downs) == 0)
+    while (party_stats(&b).resumptions == 0 && party_count(&b, &b.downs) == 0)
         poll(NULL, 0, 1);
-    const uint64_t dials = dials_of(&b);
+    const uint64_t dials = party_stats(&b).dialled;
     party_await(&b, &b.downs, 1);
     assert_int_equal(party_reason(&b).why, NET_SILENT);
-    assert_int_equal(dials_of(&b), dials);
+    assert_int_equal(party_stats(&b).dialled, dials);
     close(listener);
     link_close(&old);
     link_close(&raw);

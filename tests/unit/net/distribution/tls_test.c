@@ -49,9 +49,7 @@ static void stop_both(void)
 
 static uint64_t refusals_of(struct party *p, enum refusal why)
 {
-    struct net_stats stats;
-    net_read_stats(p->net, &stats);
-    return stats.refusals[why];
+    return party_stats(p).refusals[why];
 }
 
 /* ---- two nodes --------------------------------------------------------------------------------------------------- */
@@ -238,28 +236,21 @@ TEST(all_three_files_are_required)
     assert_int_equal(party_try(&a, "a@127.0.0.1", &options), MESH_EINVAL);
 }
 
-static struct net_stats stats_of(struct party *p)
-{
-    struct net_stats stats;
-    net_read_stats(p->net, &stats);
-    return stats;
-}
-
 TEST(an_idle_node_checks_its_files)
 {
     certificates_host("idle", "127.0.0.1", "ca", -1, 100);
     struct net_options options = with("idle", "ca");
     options.tls_reload_ms = 5;
     party_start(&a, "a@127.0.0.1", &options);
-    const struct net_stats before = stats_of(&a);
+    const struct net_stats before = party_stats(&a);
     assert_false(before.tls_files_refused);
     certificates_replace("idle.pem", "one.pem");
     party_await(&a, &a.unusable, 1);
-    assert_true(stats_of(&a).tls_files_refused);
+    assert_true(party_stats(&a).tls_files_refused);
     certificates_replace("idle.key", "one.key");
     party_await(&a, &a.renewed, 1);
-    assert_false(stats_of(&a).tls_files_refused);
-    assert_true(stats_of(&a).expires_ms[EXPIRY_CERTIFICATE] < before.expires_ms[EXPIRY_CERTIFICATE]);
+    assert_false(party_stats(&a).tls_files_refused);
+    assert_true(party_stats(&a).expires_ms[EXPIRY_CERTIFICATE] < before.expires_ms[EXPIRY_CERTIFICATE]);
     party_stop(&a);
 }
 

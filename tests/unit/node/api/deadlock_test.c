@@ -280,12 +280,8 @@ static void note_outcome(void *context, int error, const mesh_result *result)
 
 static void start(const char *id, act_fn fn, const void *arg)
 {
-    mesh_buf message;
-    act_message(&message, fn, arg);
-    const mesh_request r = act_request(id, &message);
     outcome = -1;
-    assert_int_equal(mesh_call_async(nodes[0], &r, note_outcome, NULL), MESH_OK);
-    mesh_buf_fini(&message);
+    act_call_async(nodes[0], id, fn, arg, note_outcome, NULL);
 }
 
 /* a waits for b, whose handler has returned and owes the answer; b calls a. Somebody else may answer, and does. */

@@ -632,12 +632,7 @@ static void note_outcome(void *context, int error, const mesh_result *result)
 
 static void start_call(mesh_node *node, const char *id, act_fn fn, const void *arg, struct outcome *o)
 {
-    mesh_buf message;
-    act_message(&message, fn, arg);
-    mesh_request r = act_request(id, &message);
-    r.timeout_ms = PATIENCE_MS;
-    assert_int_equal(mesh_call_async(node, &r, note_outcome, o), MESH_OK);
-    mesh_buf_fini(&message);
+    act_call_async(node, id, fn, arg, note_outcome, o);
 }
 
 static bool releases_nothing(const struct membership_stats *s, uint64_t linked)

@@ -53,13 +53,6 @@ static mesh_cluster_options with_cookie(const char *cookie)
     return (mesh_cluster_options){.cookie = cookie};
 }
 
-static mesh_cluster_stats cluster_stats_of(mesh_node *node)
-{
-    mesh_cluster_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_cluster_stats_read(node, &stats), MESH_OK);
-    return stats;
-}
-
 static mesh_health health_of(mesh_node *node)
 {
     mesh_health health = {.size = sizeof health};

@@ -72,21 +72,14 @@ TEST(every_size_is_delivered)
     assert_int_equal(wrong, 0);
 }
 
-static uint64_t bytes_in(mesh_node *node)
-{
-    mesh_cluster_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_cluster_stats_read(node, &stats), MESH_OK);
-    return stats.bytes_in;
-}
-
 /* As a term a reply has over 150 bytes. A call goes as one, too, while the cluster is at work. */
 TEST(short_replies_use_compact_frames)
 {
     assert_true(is_echoed(3, 3));
-    const uint64_t before = bytes_in(caller);
+    const uint64_t before = cluster_stats_of(caller).bytes_in;
     for (int i = 0; i < SHORT_CALLS; i++)
         assert_true(is_echoed(3, 3));
-    assert_in_range(bytes_in(caller) - before, SHORT_CALLS * 40, SHORT_CALLS * 80);
+    assert_in_range(cluster_stats_of(caller).bytes_in - before, SHORT_CALLS * 40, SHORT_CALLS * 80);
 }
 
 int main(void)

@@ -1,4 +1,5 @@
 /* Tests of the functions that Mesh 0.1.4 nodes call, including stopping live actors. The caller is a C node. */
+#include "support/fixtures/setup.h"
 #include "support/fixtures/terms.h"
 #include "support/net/nodes.h"
 
@@ -177,9 +178,7 @@ static void *run_hold(void *node)
 
 static uint64_t count_held(mesh_node *node)
 {
-    mesh_cluster_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_cluster_stats_read(node, &stats), MESH_OK);
-    return stats.held;
+    return cluster_stats_of(node).held;
 }
 
 /* What runs is waited for, and answers its caller. */

@@ -60,8 +60,7 @@ TEST(two_nodes_share_shards)
     assert_int_equal(names->count, 2);
     mesh_names_free(names);
 
-    mesh_cluster_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_cluster_stats_read(nodes[0], &stats), MESH_OK);
+    mesh_cluster_stats stats = cluster_stats_of(nodes[0]);
     assert_int_equal(stats.nodes, 1);
     assert_int_equal(stats.sent, IDS - here);
     assert_int_equal(stats.served, here);
@@ -204,8 +203,7 @@ TEST(an_oversized_message_fails_only_its_call)
         assert_int_equal(act_number(nodes[0], id, act_add, NULL), 1);
     }
     assert_true(refused && failed);
-    mesh_cluster_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_cluster_stats_read(nodes[0], &stats), MESH_OK);
+    mesh_cluster_stats stats = cluster_stats_of(nodes[0]);
     assert_int_equal(stats.connections, 1);
     assert_int_equal(stats.lost, 0);
     free((void *)(uintptr_t)bytes.data);

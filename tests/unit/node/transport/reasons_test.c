@@ -6,6 +6,7 @@
 #include "base/util/bytes.h"
 #include "base/util/load.h"
 #include "node/transport/junction.h"
+#include "support/fixtures/setup.h"
 #include "support/fixtures/terms.h"
 #include "support/net/party.h"
 #include "support/shortage.h"
@@ -390,9 +391,7 @@ TEST(a_refused_update_of_elixir_mesh_is_logged)
 
 static uint64_t count_differing_views(void)
 {
-    mesh_cluster_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_cluster_stats_read(node, &stats), MESH_OK);
-    return stats.differing_views;
+    return cluster_stats_of(node).differing_views;
 }
 
 /* The peer has registered the capability, and ignores the requests to announce that. In the end it is frozen. */

@@ -2,6 +2,7 @@
 #include <sched.h>
 
 #include "node/transport/junction.h"
+#include "support/fixtures/setup.h"
 #include "support/net/nodes.h"
 
 enum { A, B, C, NODES };
@@ -35,9 +36,7 @@ FIXTURE(start_nodes, stop_nodes)
 
 static uint64_t count_connections(int i)
 {
-    mesh_cluster_stats stats = {.size = sizeof stats};
-    assert_int_equal(mesh_cluster_stats_read(nodes[i], &stats), MESH_OK);
-    return stats.connections;
+    return cluster_stats_of(nodes[i]).connections;
 }
 
 /* Ends a link as after an error, and waits until it has been replaced. */

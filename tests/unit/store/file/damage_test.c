@@ -240,10 +240,7 @@ TEST(a_truncated_journal_opens)
     for (uint64_t left = START_BYTES; left <= size; left += size / (uint64_t)rounds_of(11, 97) + 1) {
         bring_back();
         assert_int_equal(truncate(folder_path("a.db.journal-wal"), (off_t)left), 0);
-        struct store *store;
-        mesh_reason why = {""};
-        if (store_open(folder_path("a.db"), &store, &why) != MESH_OK)
-            fail_msg("%s", why.text);
+        struct store *store = step_open_store(folder_path("a.db"));
         uint64_t counts[IDS], all = 0;
         for (int i = 0; i < IDS; i++) {
             char id[16];

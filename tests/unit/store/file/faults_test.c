@@ -28,11 +28,7 @@ FIXTURE(make_disk, folder_remove)
 
 static struct store *open_at(const char *name)
 {
-    struct store *store = NULL;
-    mesh_reason why = {""};
-    if (store_open(folder_path(name), &store, &why) != MESH_OK)
-        fail_msg("%s", why.text);
-    return store;
+    return step_open_store(folder_path(name));
 }
 
 static void begin_nth(struct store *store, struct store_step *step, int n)

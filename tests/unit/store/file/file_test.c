@@ -25,17 +25,14 @@
 #include "support/rounds.h"
 #include "support/shortage.h"
 #include "support/store/folder.h"
+#include "support/store/steps.h"
 #include "unit/store/common.h"
 
 enum { LONG_MS = 60000 };
 
 static struct store *open_file(void)
 {
-    struct store *store = NULL;
-    mesh_reason why = {""};
-    if (store_open(folder_path("a.db"), &store, &why) != MESH_OK)
-        fail_msg("%s", why.text);
-    return store;
+    return step_open_store(folder_path("a.db"));
 }
 
 /* Opening must fail, with a sentence that has these words. */
@@ -207,10 +204,7 @@ static void *save_in_order(void *arg)
 /* How many of these saves a store has; all before the last one must be there. */
 static uint64_t count_in_order(const char *path)
 {
-    struct store *store = NULL;
-    mesh_reason why = {""};
-    if (store_open(path, &store, &why) != MESH_OK)
-        fail_msg("%s", why.text);
+    struct store *store = step_open_store(path);
     uint64_t counts[IDS], all = 0;
     for (uint64_t i = 0; i < IDS; i++) {
         char id[16], value[16];

@@ -35,15 +35,6 @@ enum { LONG_MS = 60000, LARGE_BYTES = 5000 };
         NULL, 0                                                                                                        \
     }
 
-static struct store *open_at(const char *path)
-{
-    struct store *store = NULL;
-    mesh_reason why = {""};
-    if (store_open(path, &store, &why) != MESH_OK)
-        fail_msg("%s", why.text);
-    return store;
-}
-
 static void save_rows(struct store *store, uint64_t follows, const struct store_row *rows, uint32_t count)
 {
     const struct store_save save = {.of = step_id("rows"),
@@ -115,7 +106,7 @@ static void write_files(const char *path)
     if (pid == 0) {
         database_sweep_bytes = 0;
         journal_preallocate_bytes = 0;
-        struct store *store = open_at(path);
+        struct store *store = step_open_store(path);
         step_do(store, "table", 0, "one");
         step_do(store, "both", 0, "old");
         step_do(store, "gone", 0, "old");
@@ -123,7 +114,7 @@ static void write_files(const char *path)
         save_large(store, 0);
         save_tables(store, 0);
         store_close(store, LONG_MS);
-        store = open_at(path);
+        store = step_open_store(path);
         step_do(store, "both", 1, "new");
         step_do(store, "journal", 0, "two");
         save_rows(store, 1, new, 3);
@@ -249,7 +240,7 @@ static void open_kept(const char *name, int format)
     folder_copy_vector(name, "a.db");
     assert_format(folder_path("a.db"), format);
     for (int round = 0; round < 2; round++) {
-        struct store *store = open_at(folder_path("a.db"));
+        struct store *store = step_open_store(folder_path("a.db"));
         assert_format(folder_path("a.db"), DATABASE_FORMAT);
         assert_format(folder_path("a.db.journal"), JOURNAL_FORMAT);
         assert_states(store);
@@ -270,7 +261,7 @@ TEST(a_store_of_format_1_opens)
                                             {STORE_MARK, {"d", 1}, {"4", 1}, 0}};
     open_kept("1.db", 1);
     for (int round = 0; round < 2; round++) {
-        struct store *store = open_at(folder_path("a.db"));
+        struct store *store = step_open_store(folder_path("a.db"));
         if (round == 0) {
             save_rows(store, 0, rows, 1);
             save_rows(store, 1, rows + 1, 2);
@@ -289,7 +280,7 @@ TEST(stores_of_format_2_open)
 
 static void assert_complete(const char *name)
 {
-    struct store *store = open_at(folder_path(name));
+    struct store *store = step_open_store(folder_path(name));
     assert_everything(store);
     store_close(store, LONG_MS);
 }
@@ -314,7 +305,7 @@ TEST(rescue_and_export_read_format_2_without_an_upgrade)
     folder_copy_vector("2-killed.db", "a.db");
     rescue_whole("a.db", "b.db");
     assert_format(folder_path("a.db"), 2);
-    store = open_at(folder_path("b.db"));
+    store = step_open_store(folder_path("b.db"));
     assert_states(store);
     assert_rows(store);
     assert_scan(store, "large", "=s* k=r* ");
@@ -346,7 +337,7 @@ TEST(commands_leave_format_2_as_it_is)
     store_close(store, LONG_MS);
     assert_format(folder_path("a.db"), 2);
     assert_format(folder_path("a.db.journal"), 2);
-    store = open_at(folder_path("a.db"));
+    store = step_open_store(folder_path("a.db"));
     assert_null(store_lacks_tables(store));
     assert_scan(store, "large", "=t* k=r* ");
     store_close(store, LONG_MS);
@@ -405,7 +396,7 @@ TEST(copies_have_every_row)
 {
     write_files(folder_path("a.db"));
     rescue_whole("a.db", "b.db");
-    struct store *store = open_at(folder_path("a.db"));
+    struct store *store = step_open_store(folder_path("a.db"));
     assert_int_equal(store_copy(store, folder_path("c.db"), &(mesh_reason){""}), MESH_OK);
     store_close(store, LONG_MS);
     assert_complete("b.db");

@@ -86,11 +86,7 @@ static void save_many(struct store *store, int from, int count)
 
 static struct store *open_store(const char *name)
 {
-    struct store *store = NULL;
-    mesh_reason why = {""};
-    if (store_open(folder_path(name), &store, &why) != MESH_OK)
-        fail_msg("%s", why.text);
-    return store;
+    return step_open_store(folder_path(name));
 }
 
 static int set_up(void **state)

@@ -46,11 +46,7 @@ FIXTURE(reset, NULL)
 
 static struct store *open_store(void)
 {
-    struct store *store = NULL;
-    mesh_reason why = {""};
-    if (store_open(address, &store, &why) != MESH_OK)
-        fail_msg("%s", why.text);
-    return store;
+    return step_open_store(address);
 }
 
 static void assert_refused(const char *words)

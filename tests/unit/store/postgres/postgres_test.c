@@ -12,6 +12,7 @@
 #include "support/rounds.h"
 #include "support/shortage.h"
 #include "support/store/server.h"
+#include "support/store/steps.h"
 #include "unit/store/common.h"
 #include "unit/store/postgres/postgres_tables.h"
 
@@ -19,11 +20,7 @@ enum { LONG_MS = 60000 };
 
 static struct store *open_by(enum database_route way)
 {
-    struct store *store = NULL;
-    mesh_reason why = {""};
-    if (store_open(server_address(way), &store, &why) != MESH_OK)
-        fail_msg("%s", why.text);
-    return store;
+    return step_open_store(server_address(way));
 }
 
 static struct store *open_server(void)
@@ -569,10 +566,7 @@ static void one_of_several_servers_is_enough(void **state)
     char address[512];
     snprintf(address, sizeof address, "postgresql://postgres@/postgres?host=/nowhere,%s",
              strstr(server_address(DATABASE_DIRECT), "host=") + strlen("host="));
-    struct store *store = NULL;
-    mesh_reason why = {""};
-    if (store_open(address, &store, &why) != MESH_OK)
-        fail_msg("%s", why.text);
+    struct store *store = step_open_store(address);
     assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
     store_close(store, LONG_MS);
 }
