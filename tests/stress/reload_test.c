@@ -1,8 +1,6 @@
 /* Stress test of reloading: 100 reloads alternate between two layouts of the state, while tasks call the processes with
  * suspended handlers, deferred replies, timers, subscriptions and durable steps under way. Some restores refuse. */
 #include <stdatomic.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include <mesh.h>
 

@@ -3,7 +3,6 @@
  * Threads, tasks and handlers cast, with and without waiting for room, and with timeouts that expire while the cast is
  * being accepted. The receivers stall, stop and restart. The longer mailboxes are packed. Some handlers overrun. */
 #include "support/check.h"
-#include "support/fixtures/setup.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -12,6 +11,7 @@
 #include <mesh.h>
 
 #include "base/util/threads/perturb.h"
+#include "support/fixtures/setup.h"
 
 enum { WORKERS = 16, SENDERS = 9, RECEIVERS = 3, CASTS = 6000, RUN = 200, STALL_EACH = 300, STOP_EACH = 701 };
 enum { PATIENCE_MS = 120000 };

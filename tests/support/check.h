@@ -1,4 +1,4 @@
-/* Includes cmocka and the standard headers that must precede it, and adds what cmocka lacks. */
+/* Includes cmocka and the standard headers below, which a test need not include again, and adds what cmocka lacks. */
 #ifndef TESTS_UNIT_CHECK_H
 #define TESTS_UNIT_CHECK_H
 

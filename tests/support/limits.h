@@ -5,8 +5,6 @@
 #ifndef TESTS_UNIT_LIMITS_H
 #define TESTS_UNIT_LIMITS_H
 
-#include <string.h>
-
 #include <mesh.h>
 
 #include "base/util/log/limits.h"

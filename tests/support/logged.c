@@ -3,7 +3,6 @@
 
 #include <fnmatch.h>
 #include <pthread.h>
-#include <stdio.h>
 #include <time.h>
 
 #include "base/util/log/log.h"

@@ -1,8 +1,6 @@
 /* The scripted module and its fixture: see scripted.h. Everything runs in the test's thread. */
 #include "support/scripted.h"
 
-#include <string.h>
-
 #include "actor/state/stored/store_adapter.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"

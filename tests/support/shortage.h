@@ -3,7 +3,6 @@
 #define TESTS_UNIT_SHORTAGE_H
 
 #include <fcntl.h>
-#include <stdint.h>
 #include <sys/resource.h>
 
 #include "base/util/threads/shortage.h"

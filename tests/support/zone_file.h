@@ -4,9 +4,6 @@
 
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "support/store/folder.h"
 
 #define ZONE_CENTRAL_EUROPE "CET-1CEST,M3.5.0,M10.5.0/3"

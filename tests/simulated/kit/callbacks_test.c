@@ -1,9 +1,6 @@
 /* Compares the manual's table of what each callback may do with the runtime's table, and with the API's results. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

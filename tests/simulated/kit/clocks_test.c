@@ -1,12 +1,7 @@
 /* Tests of epochs under wrong clocks and restarts: which snapshot a store keeps, and which process has the highest
  * fencing token. */
 #include "support/check.h"
-#include "support/fixtures/callbacks.h"
-#include "support/fixtures/setup.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include <mesh.h>
@@ -15,6 +10,8 @@
 #include "actor/runtime/routing/epochs.h"
 #include "base/util/clock.h"
 #include "node/testkit/world.h"
+#include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 
 enum { IDS = 8, SHARDS = 16, SETTLE_MS = 6000, HOUR_MS = 3600000 };
 

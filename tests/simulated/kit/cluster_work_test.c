@@ -1,8 +1,5 @@
 /* Tests that the work of a start, a join, a drain and a crash grows no faster than the number of capabilities. */
 #include "support/check.h"
-#include "support/fixtures/setup.h"
-
-#include <stdio.h>
 
 #include <mesh.h>
 #include <mesh_test.h>
@@ -11,6 +8,7 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 
 enum { NODES = 4, SHARDS = 64, FEW = 3, FACTOR = 6, BURST = 100, SETTLE_MS = 6000 };
 

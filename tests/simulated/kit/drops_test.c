@@ -2,8 +2,6 @@
  * every n: the message must either arrive or be counted. */
 #include "support/check.h"
 
-#include <stdio.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

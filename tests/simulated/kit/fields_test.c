@@ -2,9 +2,6 @@
 #include "support/check.h"
 
 #include <math.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include <mesh_test.h>
 

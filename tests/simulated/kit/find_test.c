@@ -1,9 +1,6 @@
 /* Queries by tag on the test kit's clock: on one node, in a cluster and in handlers; and mesh_admin:activate. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -2,9 +2,6 @@
  * link. tests/system/beam/groups_beam_test.c covers BEAM nodes. */
 #include "net/groups/groups_state.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh_test.h>
 
 #include "node/core/node.h"

@@ -1,10 +1,5 @@
 /* Tests that no wait of a process keeps it from moving, reloading or passivating, and that a stop hands each state over
  * or reports it. The process starts on node a, with a sum of 1. */
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include <mesh_test.h>
 

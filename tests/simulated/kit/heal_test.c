@@ -1,11 +1,6 @@
 /* Tests that the latest state of each process survives the healing of a partition. */
 #include "support/check.h"
 
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

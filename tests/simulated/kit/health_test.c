@@ -2,8 +2,6 @@
  * has the other states of a store, and cli_health_test.sh the majority. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -2,8 +2,6 @@
  * nodes with different limits. The long form uses the default limits. */
 #include "support/check.h"
 
-#include <stdio.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -1,8 +1,6 @@
 /* A process that is offered more than it can handle keeps answering in time, and a burst that fits gets no refusal. */
 #include "support/check.h"
 
-#include <stdio.h>
-
 #include <mesh/endpoint.h>
 #include <mesh_test.h>
 

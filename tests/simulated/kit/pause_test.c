@@ -1,9 +1,6 @@
 /* Tests of a node that is paused until its peers have taken its shards, and then resumes with stale processes. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -2,10 +2,6 @@
  * unclean ends. quarantine_blame stands in for a fatal signal; tests/system/cli/quarantine_test.sh has real ones. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -1,10 +1,6 @@
 /* Tests of reloading (mesh/reload.h) with statically linked versions of one module. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

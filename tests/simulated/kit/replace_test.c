@@ -1,9 +1,6 @@
 /* Tests of what a process keeps when its state is replaced. Each runs on ordinary and on reloadable nodes. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -2,9 +2,6 @@
  * cause one for the node's own work. unit/gateway/http/shortage_test.c has real threads and descriptors. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -1,9 +1,5 @@
 /* Tests that a leaving node finishes the work that it has accepted, or reports it. Every handler returns the errors of
  * its API calls. Each of the rooms starts with a sum of 1. */
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <string.h>
 
 #include <mesh_test.h>
 

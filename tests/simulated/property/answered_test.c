@@ -8,8 +8,6 @@
  */
 #include "support/check.h"
 
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

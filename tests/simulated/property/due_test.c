@@ -2,13 +2,13 @@
  * ends, the store must hold no post and no overdue reminder, and each must have been handled. The test reads the store
  * directly, because a call would activate the process and so do the scheduler's work. */
 #include "support/check.h"
-#include "support/fixtures/callbacks.h"
 
 #include <mesh.h>
 #include <mesh_test.h>
 
 #include "node/testkit/world.h"
 #include "simulated/property/testbed.h"
+#include "support/fixtures/callbacks.h"
 
 enum { SEEDS = 8, IDS = 6, ROUNDS = 8, RESUME_MS = 2000, OUTAGE_MS = 45000, HOUR_MS = 3600000 };
 

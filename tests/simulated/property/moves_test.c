@@ -11,8 +11,6 @@
  * With weights from 1 to 3 the means and the caps must also hold. The maximum is not bounded there, because the minimum
  * may be so small that a few extra moves give a large ratio. The printed tables go up to 200 nodes, without bounds.
  * Seeds are fixed, so every run uses the same samples. */
-#include <stdio.h>
-#include <string.h>
 
 #include <mesh/error.h>
 

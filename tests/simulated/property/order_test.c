@@ -7,8 +7,6 @@
  * number too, and moves through a slow store. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -8,9 +8,6 @@
  *   file from erl:  per binary 4 bytes each phash2(B), phash2(B, Range), phash2(B, 2^32) */
 #include <errno.h>
 #include <spawn.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 

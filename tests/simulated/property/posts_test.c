@@ -8,8 +8,6 @@
  * sends the copies at any later time. By seed, the module is `.short_lived` on no node, on all, or on some. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -1,5 +1,4 @@
 /* Tests of the rule by which nodes prove that they share a database, on random schedules of a model. */
-#include <string.h>
 
 #include "simulated/property/proof_world.h"
 #include "support/check.h"

@@ -1,9 +1,6 @@
 /* The model of nodes and databases: see proof_world.h. */
 #include "simulated/property/proof_world.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "cluster/shards/message.h"
 #include "support/check.h"
 #include "support/random.h"

@@ -4,9 +4,6 @@
  * copy of a process, but once the links are repaired, each id must have its change. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

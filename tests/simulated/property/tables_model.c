@@ -1,8 +1,6 @@
 /* Random puts, deletes, scans and tags, on a process and on its model. See tables_model.h. */
 #include "simulated/property/tables_model.h"
 
-#include <string.h>
-
 #include "base/util/bytes.h"
 #include "support/check.h"
 #include "support/random.h"

@@ -9,8 +9,6 @@
  * ended its lineage. A refused or crashed step is an ancestor of nothing. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -1,9 +1,6 @@
 /* Starts the nodes of a durable property test and injects its faults. See testbed.h. */
 #include "simulated/property/testbed.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include <mesh_test.h>
 
 #include "base/util/clock.h"

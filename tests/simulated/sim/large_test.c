@@ -1,5 +1,4 @@
 /* A large simulated cluster through twenty changes: 1,000 nodes in the long form, 200 in the short one. */
-#include <stdio.h>
 
 #include "simulated/sim/sim.h"
 #include "support/check.h"

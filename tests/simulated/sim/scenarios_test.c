@@ -1,6 +1,5 @@
 /* Scripted simulations: one counterexample for each protocol rule, and proof that the checks fail when rules are
  * off. */
-#include <string.h>
 
 #include "simulated/sim/sim.h"
 #include "support/check.h"

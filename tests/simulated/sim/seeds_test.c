@@ -1,5 +1,4 @@
 /* Many short simulations of small clusters, whose nodes, shards and faults come from the seed. Prints the totals. */
-#include <stdio.h>
 
 #include "simulated/sim/sim.h"
 #include "support/check.h"

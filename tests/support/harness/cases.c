@@ -3,8 +3,6 @@
 #include "support/harness/cases.h"
 
 #include <fnmatch.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "support/check.h"
 

@@ -3,9 +3,6 @@
 
 #include <arpa/inet.h>
 #include <dirent.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include <openssl/ec.h>

@@ -1,9 +1,6 @@
 /* Faults for the store in memory: see fake.h. */
 #include "support/store/fake.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"

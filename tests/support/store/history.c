@@ -1,10 +1,6 @@
 /* Record of file changes, and the crash states computed from it (see history.h). */
 #include "support/store/history.h"
 
-#include <stdbool.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "support/check.h"
 
 enum { SECTOR_BYTES = 512 };

@@ -1,10 +1,6 @@
 /* Test helpers that save, load and check a store. */
 #include "support/store/steps.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "support/check.h"
 
 struct store *step_open_store(const char *address)

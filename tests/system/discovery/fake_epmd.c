@@ -1,8 +1,5 @@
 /* Fake epmd with scripted replies. See fake_epmd.h. Each connection is one allocation, freed when it has closed. */
 #include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "support/check.h"
 #include "system/discovery/fake_epmd.h"

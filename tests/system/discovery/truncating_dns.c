@@ -2,9 +2,6 @@
 #include "system/discovery/truncating_dns.h"
 
 #include <arpa/inet.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "support/check.h"

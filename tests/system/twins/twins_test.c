@@ -4,8 +4,6 @@
  * needs no method's code. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include <mesh_test.h>
 
 #include "depot.h"

@@ -1,10 +1,6 @@
 /* Tests of table output as text and JSON, and of the progress bar on a non-terminal. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "cli/text/columns.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"

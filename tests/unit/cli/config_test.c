@@ -1,9 +1,6 @@
 /* Tests of the configuration file parser: accepted syntax, and the error message for each kind of invalid input. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "cli/config/config.h"

@@ -1,9 +1,6 @@
 /* Tests of settings from environment variables, and of ${NAME} expansion. */
 #include "support/check.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "cli/config/env.h"
 #include "cli/text/text.h"
 

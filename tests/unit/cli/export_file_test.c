@@ -1,8 +1,6 @@
 /* Tests of the reader of an export's lines: the spellings that it accepts, and its errors. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include "cli/client/export_file.h"
 
 #define HEADER "{\"kind\":\"header\",\"format\":\"mesh-export\",\"version\":1}"

@@ -1,9 +1,6 @@
 /* Tests that node names and cookies follow the rules of erl, and the list of local hosts. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>

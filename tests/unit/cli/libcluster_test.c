@@ -2,10 +2,6 @@
  * refused with its cause. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "cli/config/config.h"
 #include "cli/config/env.h"
 #include "cli/config/flags.h"

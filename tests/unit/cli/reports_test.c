@@ -1,13 +1,9 @@
 /* Tests of the conversion of admin replies, written here as terms, to text and JSON tables. */
 #include "support/check.h"
-#include "support/fixtures/terms.h"
-
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "cli/client/reports.h"
 #include "cli/text/text.h"
+#include "support/fixtures/terms.h"
 
 static void expect(struct columns *t, bool json, const char *wanted)
 {

@@ -1,8 +1,6 @@
 /* Tests of the parsers for numbers, durations, sizes and booleans. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include "cli/text/scalar.h"
 
 struct spelled {

@@ -1,9 +1,6 @@
 /* Tests of the setting definitions, flag parsing, precedence and cross-validation. */
 #include "support/check.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/term/local_buf.h"
 #include "cli/config/flags.h"
 #include "cli/config/options.h"

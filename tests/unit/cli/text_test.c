@@ -1,10 +1,6 @@
 /* Tests of quoting, word wrapping, spelling suggestions and command-line tokenizing. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "cli/text/args.h"
 #include "cli/text/text.h"
 

@@ -1,14 +1,10 @@
 /* Tests of the `mesh top` renderer: rates from two samples, the order of busy processes, and fitting the window. */
 #include "support/check.h"
-#include "support/fixtures/terms.h"
-
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "cli/client/reports.h"
 #include "cli/client/top_render.h"
 #include "cli/text/text.h"
+#include "support/fixtures/terms.h"
 
 #define SECOND ((uint64_t)1000000000)
 

@@ -1,7 +1,5 @@
 /* Tests of store_check: it accepts a store in every normal state, and names the invariant that a corruption violates.
  */
-#include <stdio.h>
-#include <string.h>
 
 #include "base/util/threads/wait.h"
 #include "store/file/file.h"

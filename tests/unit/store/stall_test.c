@@ -3,8 +3,6 @@
 #include "support/check.h"
 
 #include <stdatomic.h>
-#include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include <mesh.h>

@@ -1,7 +1,5 @@
 /* Tests of the store's front end: group commit, retries, completion callbacks and closing. */
 #include <stdatomic.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "base/util/alloc.h"
 #include "base/util/log/log.h"

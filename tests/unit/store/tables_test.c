@@ -1,7 +1,5 @@
 /* The file store's large values and tables: what a query reads, that space returns, and that damage is found and
  * rescued. common_tables.c has the tests that all engines share. */
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

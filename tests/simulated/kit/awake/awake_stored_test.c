@@ -2,8 +2,6 @@
  * with one that has snapshots. */
 #include "support/check.h"
 
-#include <stdio.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -1,14 +1,11 @@
 /* Tests of mesh_module.awake: timer-driven processes restart immediately on the node to which their shard moves. */
 #include "support/check.h"
-#include "support/fixtures/callbacks.h"
-#include "support/fixtures/setup.h"
-
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include <mesh.h>
 #include <mesh_test.h>
+
+#include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 
 enum { ROOMS = 100, TICK_MS = 1000, PERIODS = 10 };
 

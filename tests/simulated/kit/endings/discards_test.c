@@ -1,9 +1,6 @@
 /* The counts of discarded states and messages, and which of them fail a stop (docs/reference/stopping.md). */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "subject.h"
 #include "support/fixtures/setup.h"
 #include "support/logged.h"

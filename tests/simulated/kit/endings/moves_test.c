@@ -1,8 +1,6 @@
 /* Casts that wait for a shard, and nodes that leave beside peers which are stuck, dead or full. */
 #include "support/check.h"
 
-#include <stdio.h>
-
 #include "actor/runtime/scheduler/task.h"
 #include "node/assembly/node.h"
 #include "node/core/membership.h"

@@ -1,9 +1,6 @@
 /* The outcome of each ending, and the errors that an ending excuses (docs/lifecycle.md). */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "actor/runtime/process/ending.h"
 #include "subject.h"
 #include "support/fixtures/setup.h"

@@ -3,8 +3,6 @@
 
 #include "support/check.h"
 
-#include <string.h>
-
 #include "base/term/local_buf.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"

@@ -2,8 +2,6 @@
  * counted, calls and signals pass meanwhile, and the link recovers. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

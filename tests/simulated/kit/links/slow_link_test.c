@@ -2,8 +2,6 @@
  * cast arrives, in order. */
 #include "support/check.h"
 
-#include <stdio.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

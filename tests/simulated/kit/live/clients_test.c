@@ -1,10 +1,6 @@
 /* Live clients in the test kit: joins, events, requests, and every way in which a join is lost. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh/endpoint.h>
 #include <mesh_test.h>

@@ -1,6 +1,4 @@
 /* A room that has fallen behind serves its subjects in turns, and so do the queues for threads and loads. */
-#include <stdint.h>
-#include <stdio.h>
 
 #include <mesh/endpoint.h>
 #include <mesh_test.h>

@@ -11,7 +11,6 @@
 
 #include <fnmatch.h>
 #include <signal.h>
-#include <string.h>
 
 #include "support/check.h"
 #include "support/fixtures/files.h"

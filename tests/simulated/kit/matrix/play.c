@@ -4,8 +4,6 @@
  * so they run on the coroutines that the subject has used. A witness receives the subject's messages. */
 #include "simulated/kit/matrix/matrix.h"
 
-#include <string.h>
-
 #include <mesh/endpoint.h>
 
 #include "base/util/bytes.h"

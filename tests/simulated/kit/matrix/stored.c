@@ -2,8 +2,6 @@
  * compared, and never printed. */
 #include "simulated/kit/matrix/matrix.h"
 
-#include <string.h>
-
 #include "base/term/local_buf.h"
 #include "store/memory/memory.h"
 #include "support/check.h"

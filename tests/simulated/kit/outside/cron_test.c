@@ -2,7 +2,6 @@
  * kit's clock begins on 1 January 2026, at 1:00 UTC. */
 #include "support/check.h"
 
-#include <string.h>
 #include <unistd.h>
 
 #include <mesh.h>

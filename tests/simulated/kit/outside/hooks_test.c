@@ -1,8 +1,6 @@
 /* Tests of mesh/http.h: hooks whose process is on another node, headers and signatures. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include <mesh_test.h>
 
 #include "base/term/local_buf.h"

@@ -1,8 +1,6 @@
 /* Tests of repeating timers, on the simulated clock. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

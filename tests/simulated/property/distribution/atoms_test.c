@@ -2,10 +2,6 @@
  * senders send random terms, whole or fragmented, in batches that are written in parts. */
 #include <mesh.h>
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/term/wire.h"
 #include "net/distribution/outbox.h"
 #include "support/check.h"

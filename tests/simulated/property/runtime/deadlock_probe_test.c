@@ -7,8 +7,6 @@
  *
  * Each rule of the algorithm is also disabled once. Calls outside any cycle must then be cancelled, which shows that
  * the rule is needed and that this test detects its absence. */
-#include <stdio.h>
-#include <string.h>
 
 #include "actor/runtime/call/probe.h"
 #include "support/check.h"

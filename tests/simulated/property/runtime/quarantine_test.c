@@ -5,9 +5,6 @@
  */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "actor/runtime/crash/quarantine_table.h"
 #include "node/storage/quarantine_message.h"
 #include "support/random.h"

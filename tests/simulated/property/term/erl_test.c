@@ -2,9 +2,6 @@
  * and print them as Mesh does.
  *
  * All terms go through one run of erl or elixir. Input and output are files of `u32 length, bytes` records. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "support/check.h"

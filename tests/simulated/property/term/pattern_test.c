@@ -2,7 +2,6 @@
  *
  * The model is a tree. It is printed as a pattern with random holes. A copy, often changed a little, is encoded as the
  * term, in any of the encodings that a peer may choose. */
-#include <stdio.h>
 
 #include <mesh.h>
 

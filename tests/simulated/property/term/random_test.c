@@ -1,5 +1,4 @@
 /* Property tests of printing, parsing, matching, ordering and validating terms, on seeded random terms. */
-#include <stdlib.h>
 
 #include "support/check.h"
 #include "support/random_term.h"

@@ -1,7 +1,6 @@
 /* System tests of the connection layer against a real BEAM, with a short net_ticktime and Mesh's embedded epmd:
  * connections opened by either side, keepalive ticks, messages, and the death of the BEAM. */
 #include <poll.h>
-#include <string.h>
 
 #include "support/check.h"
 #include "support/net/beam.h"

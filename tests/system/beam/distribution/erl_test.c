@@ -1,8 +1,5 @@
 /* System tests of the distribution protocol against a real BEAM: handshakes in both directions with a correct and a
  * wrong cookie, ping, and large messages. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "net/distribution/codec/flags.h"

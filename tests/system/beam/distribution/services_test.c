@@ -1,8 +1,5 @@
 /* System tests of the OTP services among real BEAM nodes: standard queries, calls, global names and locks, joins and
  * leaves. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "base/term/local_buf.h"
 #include "support/check.h"

@@ -2,8 +2,6 @@
  * tests count what is ahead of those, in the test kit. */
 #include "support/check.h"
 
-#include <stdio.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

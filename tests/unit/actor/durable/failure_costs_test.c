@@ -1,9 +1,6 @@
 /* A backlog of failing messages loads its process a few times, and not once for each failure. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

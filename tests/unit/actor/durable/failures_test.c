@@ -2,9 +2,6 @@
  * message is still handled once. The tests run in the test kit, with a fake store. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

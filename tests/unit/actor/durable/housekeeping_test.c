@@ -2,9 +2,6 @@
  * due work. The tests run in the test kit, with a fake store and with a file store. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -1,8 +1,6 @@
 /* Idempotency keys on the test kit: a repeat needs an equal payload in any encoding, and rows stay those of 0.3. */
 #include "support/check.h"
 
-#include <stdio.h>
-
 #include <mesh_test.h>
 
 #include "actor/durable/keys/keys.h"

@@ -1,9 +1,6 @@
 /* Letters whose rows this version cannot read: an operator sees them, and can delete them. And the census of them. */
 #include "actor/durable/delivery/letters.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh.h>
 
 #include "actor/durable/delivery/letter_census.h"

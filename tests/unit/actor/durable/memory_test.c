@@ -2,9 +2,6 @@
  * still take effect exactly once. The tests run in the test kit, so the store's work is on the same thread. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -1,9 +1,6 @@
 /* Saved messages on nodes that share a store: partitions only delay them, and only deaths count as deaths. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -1,10 +1,6 @@
 /* Tests that each post is handled exactly once despite crashes, passivation, limits and mesh_forget. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

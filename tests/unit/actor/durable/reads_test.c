@@ -1,8 +1,6 @@
 /* Reads from a database share their queries: those of many processes, and those of one process's waiting messages. */
 #include "support/check.h"
 
-#include <stdio.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

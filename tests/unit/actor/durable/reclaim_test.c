@@ -1,7 +1,6 @@
 /* Tests that reclaiming the rows of a forgotten sender deletes nothing that a node has begun to use meanwhile.
  *
  * The check for nodes runs between the scan and the deletion, so the tests play the node there. */
-#include <stdio.h>
 
 #include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/posts/posts_reclaim.h"

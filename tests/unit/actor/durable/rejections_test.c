@@ -2,9 +2,6 @@
  * store that cannot save a negative state. */
 #include "support/check.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -2,9 +2,6 @@
 #include "support/check.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include <mesh.h>
 #include <mesh_test.h>

@@ -3,8 +3,6 @@
 #include "support/check.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
 
 #include <mesh.h>
 #include <mesh_test.h>

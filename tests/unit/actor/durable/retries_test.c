@@ -2,9 +2,6 @@
  * user code. Each case runs with a file-like and with a shared store. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -1,14 +1,13 @@
 /* Where a durable step ends: only its handler's own code may split it, and an unfinished start is never saved. */
 #include "support/check.h"
-#include "support/fixtures/callbacks.h"
-#include "support/fixtures/setup.h"
 
 #include <math.h>
-#include <stdio.h>
-#include <string.h>
 
 #include <mesh.h>
 #include <mesh_test.h>
+
+#include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 
 static const mesh_request office = {.capability = "c", .module = "Office", .id = {"o", 1}};
 static const mesh_request other_office = {.capability = "c", .module = "Office", .id = {"p", 1}};

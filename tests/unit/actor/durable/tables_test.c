@@ -2,8 +2,6 @@
  * simulated/property/durable/overlay_test.c compares the results of random steps with a model. */
 #include "support/check.h"
 
-#include <stdio.h>
-
 #include <mesh_test.h>
 
 #include "actor/durable/durable.h"

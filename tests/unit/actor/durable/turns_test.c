@@ -2,9 +2,6 @@
  * own process and in another. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "actor/durable/delivery/due.h"
 #include "actor/durable/keys/keys.h"
 #include "base/term/local_buf.h"

@@ -1,8 +1,6 @@
 /* Tests the rules of background jobs, and that each job of a node recovers from a failed start and a failed run. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -2,9 +2,6 @@
  * says so, which makes every receiver slow. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

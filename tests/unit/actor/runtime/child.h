@@ -3,7 +3,6 @@
 #define TESTS_UNIT_RUNTIME_CHILD_H
 
 #include <signal.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>

@@ -1,10 +1,6 @@
 /* Tests of the patterns of crash reasons, and of the bounds of their table. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/crash_groups.h"
 

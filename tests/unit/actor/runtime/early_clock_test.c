@@ -1,9 +1,6 @@
 /* A thread may read the clock before another thread records a later time. That time must count as now, and not as long
  * ago. The tests set the kit's clock back for the first thread. */
 #include "support/check.h"
-#include "support/fixtures/setup.h"
-
-#include <stdlib.h>
 
 #include <mesh.h>
 #include <mesh_test.h>
@@ -14,6 +11,7 @@
 #include "actor/state/version.h"
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 

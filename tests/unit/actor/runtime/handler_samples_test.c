@@ -1,9 +1,6 @@
 /* Tests of the sampling of handlers and of the estimates made from it, on a logical clock. */
 #include "support/check.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "actor/inspect/hot_ids.h"
 #include "actor/runtime/actor.h"
 

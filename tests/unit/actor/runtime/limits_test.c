@@ -1,8 +1,6 @@
 /* Tests of the limits on what one process or caller can accumulate: each refuses, is counted, and makes room again. */
 #include "support/check.h"
 
-#include <stdio.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

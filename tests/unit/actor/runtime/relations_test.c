@@ -1,9 +1,6 @@
 /* Tests of the lists of monitors and links: single cases, and random operations compared with a model. */
 #include "actor/runtime/process/relations.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "actor/runtime/actor.h"
 #include "support/check.h"
 #include "support/random.h"

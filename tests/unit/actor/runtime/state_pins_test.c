@@ -1,14 +1,13 @@
 /* Tests that the strings of a state outlive its tasks, and only those, when its id restarts at the same address. */
 #include "support/check.h"
-#include "support/fixtures/setup.h"
 
 #include <malloc.h>
-#include <string.h>
 
 #include <mesh.h>
 #include <mesh_test.h>
 
 #include "actor/runtime/scheduler/task.h"
+#include "support/fixtures/setup.h"
 
 enum { SHORT_MS = 10, LONG_MS = 100000, TEXT_BYTES = 1 << 16, RESTARTS = 50 };
 

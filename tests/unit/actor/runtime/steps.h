@@ -4,8 +4,6 @@
 
 #include "support/check.h"
 
-#include <string.h>
-
 /* By mesh_restart_strategy, and by mesh_restart. */
 static const char *const strategy_names[] = {"one_for_one", "one_for_all", "rest_for_one"};
 static const char *const restart_names[] = {"permanent", "transient", "temporary"};

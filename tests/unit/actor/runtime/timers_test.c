@@ -1,7 +1,6 @@
 /* Tests of the timers' accuracy. The test kit stops its clock at the exact time of each timer, which hides a wheel that
  * is too coarse. So these tests move the clock only to the times at which a real worker would wake. */
 #include "support/check.h"
-#include "support/fixtures/setup.h"
 
 #include <mesh.h>
 #include <mesh_test.h>
@@ -10,6 +9,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
+#include "support/fixtures/setup.h"
 
 #define MS UINT64_C(1000000)
 #define LATE_MAX_NS (11 * MS / 10)

@@ -1,9 +1,6 @@
 /* Tests of trace propagation and spans, on the simulated nodes and clock of mesh_test.h. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh_test.h>
 
 #include "actor/trace/spans.h"

@@ -1,6 +1,4 @@
 /* Tests of when the watchdog parks and wakes, and of the handlers that it times. */
-#include <stdlib.h>
-#include <string.h>
 
 #include <mesh.h>
 

@@ -1,16 +1,14 @@
 /* Tests of a program's store whose callbacks call a process, the keeper, in simulated time. Every ending saves through
  * it, each wait has a deadline, and a keeper that cannot be reached makes the stop report the loss. */
 #include "support/check.h"
-#include "support/fixtures/callbacks.h"
-#include "support/fixtures/setup.h"
-
-#include <string.h>
 
 #include <mesh.h>
 #include <mesh_test.h>
 
 #include "actor/runtime/scheduler/task.h"
 #include "base/util/threads/simulation.h"
+#include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 
 enum { IDS = 8, DRAIN_MS = 5000, KEEPER_MS = 50, SLOW_KEEPER_MS = 1000, SETTLE_MS = 3000 };
 

@@ -2,8 +2,6 @@
  * The tests run in the test kit. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

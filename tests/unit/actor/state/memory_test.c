@@ -2,8 +2,6 @@
  * the node counts a failed save. The tests run in the test kit. */
 #include "support/check.h"
 
-#include <stdio.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -2,9 +2,6 @@
 #include "actor/state/snapshots.h"
 
 #include <pthread.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include <mesh/node.h>
 

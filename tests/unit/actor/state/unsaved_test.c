@@ -2,10 +2,6 @@
  * stop gives them up only after drain_ms. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -3,11 +3,6 @@
  * A row is the history of the local state, and a column is the version of the other node's state. A cell is the
  * outcome: l or r if the local or the remote state stays, in upper case if the loser is reported as a conflict. */
 #include "support/check.h"
-#include "support/fixtures/callbacks.h"
-#include "support/fixtures/setup.h"
-
-#include <stdlib.h>
-#include <string.h>
 
 #include <mesh.h>
 #include <mesh_test.h>
@@ -20,6 +15,8 @@
 #include "actor/state/release.h"
 #include "base/util/clock.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
+#include "support/fixtures/setup.h"
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 

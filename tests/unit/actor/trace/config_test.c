@@ -1,10 +1,6 @@
 /* Tests of how options and OpenTelemetry's environment variables become the settings of span export. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "actor/trace/config.h"
 
 #define OTLP "OTEL_EXPORTER_OTLP_"

@@ -1,9 +1,6 @@
 /* Tests of reading a collector's response, and of removing secrets from its message. */
 #include "support/check.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "actor/trace/otlp.h"
 #include "actor/trace/redact.h"
 

@@ -2,7 +2,6 @@
  */
 #include "support/check.h"
 
-#include <string.h>
 #include <time.h>
 #include <unistd.h>
 

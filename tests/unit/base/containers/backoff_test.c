@@ -2,7 +2,6 @@
 #include "base/containers/backoff.h"
 
 #include <pthread.h>
-#include <stdio.h>
 
 #include "support/check.h"
 

@@ -2,8 +2,6 @@
  * reuse. */
 #include <fenv.h>
 #include <pthread.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 

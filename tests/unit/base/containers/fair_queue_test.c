@@ -1,6 +1,4 @@
 /* The fair queue keeps each tenant's order, and bounds every wait. */
-#include <stddef.h>
-#include <stdint.h>
 
 #include "base/containers/fair_queue.h"
 #include "support/check.h"

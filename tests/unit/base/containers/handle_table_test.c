@@ -1,8 +1,6 @@
 /* Tests that a table of handles shrinks after a burst, and that no stale handle ever finds an item. */
 #include "base/containers/handle_table.h"
 
-#include <string.h>
-
 #include "support/check.h"
 
 enum { BURST = 20000 };

@@ -1,6 +1,5 @@
 /* Tests of the id table: edge cases, random operations against a plain array, concurrency, and the stripe limit. */
 #include <pthread.h>
-#include <stdlib.h>
 
 #include <mesh/error.h>
 

@@ -1,6 +1,4 @@
 /* Tests of the run queue: FIFO order during growth, positions, and the turns of children. */
-#include <stddef.h>
-#include <stdint.h>
 
 #include "base/containers/runq.h"
 #include "support/check.h"

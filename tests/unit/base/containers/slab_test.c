@@ -1,6 +1,4 @@
 /* Tests of the slab allocator: sizes, reuse, caches, and that a free cell's state word always reads 0. */
-#include <stdlib.h>
-#include <string.h>
 
 #include "base/containers/slab.h"
 #include "support/check.h"

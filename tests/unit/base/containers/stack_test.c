@@ -1,9 +1,6 @@
 /* Tests of the coroutine stack pool: layout, both kinds of guard page, reuse and limits. */
 #include <pthread.h>
 #include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/wait.h>

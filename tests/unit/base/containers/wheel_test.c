@@ -1,6 +1,4 @@
 /* Tests of the timer wheel: edge cases, and random operations against a plain array. */
-#include <stdlib.h>
-#include <string.h>
 
 #include "base/containers/wheel.h"
 #include "support/check.h"

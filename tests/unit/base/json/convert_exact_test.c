@@ -1,8 +1,6 @@
 /* Tests of the exact mapping between JSON and terms: it is readable where it can be, and reproduces every byte. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include "base/json/convert.h"
 #include "support/fixtures/terms.h"
 #include "support/random_term.h"

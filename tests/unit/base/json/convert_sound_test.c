@@ -1,8 +1,6 @@
 /* Reading JSON is the only validation of a request: a result is marked as sound, unless it may be invalid. */
 #include "support/check.h"
 
-#include <stdio.h>
-
 #include "base/json/annotation.h"
 #include "base/json/convert.h"
 #include "base/json/convert_typed_read.h"

@@ -1,10 +1,6 @@
 /* Tests of the conversion between JSON and terms: the mapping, error messages, limits and random round trips. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/json/convert.h"
 #include "base/json/print.h"
 #include "base/term/local_buf.h"

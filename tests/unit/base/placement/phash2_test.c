@@ -1,5 +1,4 @@
 /* phash2 against values printed by Erlang/OTP; the property test asks a running one for many more. */
-#include <stdlib.h>
 
 #include <mesh/placement.h>
 

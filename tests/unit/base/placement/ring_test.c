@@ -1,7 +1,5 @@
 /* Tests of placement rings: guarantees common to all strategies, those of each strategy, and invalid arguments. */
 #include <pthread.h>
-#include <stdio.h>
-#include <string.h>
 
 #include <mesh/error.h>
 

@@ -1,7 +1,4 @@
 /* Tests of the stored form of a schema's parts, and of the comparison of field tables. */
-#include <stddef.h>
-#include <stdint.h>
-#include <string.h>
 
 #include <mesh.h>
 

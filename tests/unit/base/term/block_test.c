@@ -1,8 +1,6 @@
 /* Tests of reference-counted blocks: resizing and uniqueness. */
 #include "base/term/block.h"
 
-#include <string.h>
-
 #include "support/check.h"
 
 TEST(a_block_grows_and_keeps_its_bytes)

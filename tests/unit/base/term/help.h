@@ -4,8 +4,6 @@
 
 #include "support/check.h"
 
-#include <string.h>
-
 #include <mesh.h>
 
 /* A term from its text form; buf keeps it. */

@@ -1,6 +1,4 @@
 /* Tests of array growth: contents, zeroing, and capacities that overflow. */
-#include <stdint.h>
-#include <stdlib.h>
 
 #include "base/util/array.h"
 #include "support/check.h"

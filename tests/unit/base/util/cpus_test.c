@@ -1,9 +1,6 @@
 /* Tests of the readings of cores, memory and descriptors: parsing valid and malformed kernel files, and a fake cgroup
  * tree. */
 #include <sched.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>

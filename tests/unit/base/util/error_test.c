@@ -1,5 +1,4 @@
 /* Tests that every error code has a unique name and text. */
-#include <string.h>
 
 #include <mesh/error.h>
 

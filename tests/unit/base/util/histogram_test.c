@@ -1,6 +1,5 @@
 /* Tests of histograms: bucket bounds, percentile accuracy, and merging during concurrent writes. */
 #include <pthread.h>
-#include <stdlib.h>
 
 #include "base/util/histogram.h"
 #include "support/check.h"

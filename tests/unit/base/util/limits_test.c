@@ -1,7 +1,4 @@
 /* Tests of the limit counters: counts, wake-ups, and the rate of log lines. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "base/util/log/limits.h"
 #include "base/util/log/log.h"

@@ -1,9 +1,6 @@
 /* Tests of logging: events passed to sinks, line formats, truncation, escaping and rate limits. */
 #include <fcntl.h>
 #include <pthread.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>

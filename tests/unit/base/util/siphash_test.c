@@ -1,5 +1,4 @@
 /* Tests of SipHash against OpenSSL's values at every alignment, and of random_bytes. */
-#include <stdlib.h>
 
 #include <mesh/error.h>
 

@@ -1,8 +1,6 @@
 /* The ordered set against an array of flags, under random insertions and removals. */
 #include "base/util/tree.h"
 
-#include <stdbool.h>
-
 #include "support/check.h"
 #include "support/random.h"
 

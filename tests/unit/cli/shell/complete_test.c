@@ -1,9 +1,6 @@
 /* Tests of tab completion in the shell. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "cli/shell/complete.h"
 
 static struct shell_tree tree;

@@ -1,10 +1,6 @@
 /* Tests of the shell's parser and evaluator: values, matches, limits and error positions. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "cli/shell/eval.h"
 
 static struct shell_tree tree;

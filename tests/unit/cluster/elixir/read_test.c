@@ -2,10 +2,6 @@
 #include "support/check.h"
 #include "support/fixtures/terms.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "cluster/elixir/read.h"
 #include "shards.h"
 

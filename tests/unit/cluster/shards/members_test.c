@@ -1,6 +1,4 @@
 /* Tests of membership when many nodes start at once, with one real node and silent peers. */
-#include <stdio.h>
-#include <string.h>
 
 #include "cluster/shards/cluster.h"
 #include "cluster/shards/message.h"

@@ -2,9 +2,6 @@
 #ifndef TESTS_UNIT_CLUSTER_PAIR_H
 #define TESTS_UNIT_CLUSTER_PAIR_H
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh/term.h>
 
 #include "cluster/shards/cluster.h"

@@ -1,9 +1,6 @@
 /* Tests of the parsers for request paths, headers, /admin/ routes and listen addresses. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "gateway/http/head.h"
 #include "gateway/http/listen_address.h"
 #include "gateway/routes/admin_route.h"

@@ -1,6 +1,4 @@
 /* The log of refusals: its rate, its bound, and the texts of clients. */
-#include <stdint.h>
-#include <stdio.h>
 
 #include "gateway/http/refusal_log.h"
 #include "support/check.h"

@@ -1,6 +1,4 @@
 /* Fair shares of a resource. */
-#include <stdint.h>
-#include <stdio.h>
 
 #include "gateway/http/shares.h"
 #include "support/check.h"

@@ -1,7 +1,4 @@
 /* The busiest subjects. */
-#include <stdint.h>
-#include <stdio.h>
-#include <string.h>
 
 #include <mesh/pattern.h>
 

@@ -1,8 +1,5 @@
 /* Tests of bearer tokens: the forms of a file, comparison, and reloading on a logical clock. */
 #include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

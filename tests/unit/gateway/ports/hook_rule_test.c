@@ -1,8 +1,6 @@
 /* Tests of the settings of hooks, and of the paths that they match. */
 #include "support/check.h"
 
-#include <string.h>
-
 #include "gateway/ports/hook_rule.h"
 
 TEST(bad_settings_name_their_cause)

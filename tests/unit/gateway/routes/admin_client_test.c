@@ -1,9 +1,5 @@
 /* Tests how the admin client decodes failures, follows redirects and relays calls.
  * A script of replies replaces mesh_rpc. */
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "base/term/local_buf.h"
 #include "gateway/routes/admin_client.h"

@@ -1,8 +1,6 @@
 /* The rules of the findings, on made-up replies: each kind on both sides of its threshold, and the safety of the text.
  */
 #include <assert.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "gateway/routes/findings/findings.h"
 #include "gateway/routes/findings/rules.h"

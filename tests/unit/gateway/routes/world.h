@@ -3,14 +3,10 @@
 #define TESTS_UNIT_HTTP_WORLD_H
 
 #include "support/check.h"
-#include "support/fixtures/setup.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
 #include <pthread.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -18,6 +14,7 @@
 
 #include "actor/runtime/call/ticket.h"
 #include "gateway/routes/server.h"
+#include "support/fixtures/setup.h"
 
 enum { ANSWER_MS = 60000 };
 

@@ -1,9 +1,6 @@
 /* Tests of WebSocket frames, the handshake and the messages of Phoenix Channels, without sockets. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "gateway/websocket/handshake.h"
 #include "gateway/websocket/message.h"
 

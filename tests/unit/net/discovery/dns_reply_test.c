@@ -1,6 +1,4 @@
 /* Tests of the DNS reply parser, with intact and corrupted replies recorded from dnsmasq (also the fuzzer's seeds). */
-#include <stdio.h>
-#include <string.h>
 
 #include <mesh/error.h>
 

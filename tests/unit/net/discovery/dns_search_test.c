@@ -1,6 +1,4 @@
 /* Tests of the search list: its sources, their precedence, and the order of the names. */
-#include <stdio.h>
-#include <string.h>
 
 #include "net/discovery/dns/dns_search.h"
 #include "support/check.h"

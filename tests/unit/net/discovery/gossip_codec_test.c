@@ -1,7 +1,4 @@
 /* Tests of the gossip codec: packets from a real BEAM, every truncation and one-byte change, and hostile input. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include <openssl/err.h>
 #include <openssl/evp.h>

@@ -1,7 +1,4 @@
 /* Tests of the .hosts.erlang parser: the syntax that Erlang accepts, and the line numbers of errors. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include <mesh/error.h>
 

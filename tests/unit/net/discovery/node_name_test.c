@@ -1,5 +1,4 @@
 /* Tests of node name validation. */
-#include <string.h>
 
 #include "net/discovery/node_name.h"
 #include "support/check.h"

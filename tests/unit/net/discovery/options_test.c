@@ -1,6 +1,4 @@
 /* Tests of discovery options: valid ones are accepted, and an error names the option and the expected value. */
-#include <stdlib.h>
-#include <string.h>
 
 #include <mesh/error.h>
 

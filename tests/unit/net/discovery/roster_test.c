@@ -1,7 +1,5 @@
 /* Tests of the roster, on a logical clock: which names it dials and when, its limits, and its record of failures. */
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include <uv.h>
 

@@ -1,9 +1,6 @@
 /* Conformance tests for the state machine (source) of every discovery strategy, on a logical clock. A `subject` adapts
  * one strategy: it creates the source and makes simulated nodes visible to it, through packets every 2.5 s, an epmd
  * registration, a DNS record, or the fixed list. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include <mesh/error.h>
 

@@ -2,9 +2,6 @@
  * reader reports the lack of memory, and the leak sanitizer finds no leak. */
 #include <mesh.h>
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "net/distribution/outbox.h"
 #include "support/check.h"
 #include "support/refuse.h"

@@ -1,6 +1,5 @@
 /* Tests of connecting to a host with several addresses. */
 #include <poll.h>
-#include <stdio.h>
 
 #include "net/distribution/sockets/connect_io.h"
 #include "support/check.h"

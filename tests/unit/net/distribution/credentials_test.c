@@ -1,8 +1,5 @@
 /* Tests of a node's TLS files, on a logical clock: which of them start a node, which replace good ones, and how their
  * expiry is announced. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>

@@ -1,8 +1,5 @@
 /* Tests of parsing epmd's names reply: a recorded reply, every truncation and one-byte change of it, and malformed
  * lines. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "net/distribution/epmd/epmd.h"
 #include "support/check.h"

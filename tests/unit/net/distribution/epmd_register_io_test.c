@@ -1,6 +1,5 @@
 /* Tests of registration where no epmd runs: one node embeds it, and another takes over when that node stops. All nodes
  * share one loop, which the test runs. */
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 

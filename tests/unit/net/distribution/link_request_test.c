@@ -1,8 +1,6 @@
 /* Tests of the link request codec: round trip, partial input, fields added by later versions, and invalid input. */
 #include "net/distribution/codec/link_request.h"
 
-#include <string.h>
-
 #include "support/check.h"
 
 TEST(a_request_round_trips)

@@ -1,6 +1,5 @@
 /* Tests of a second node that dials under the name of a linked one: a twin is refused, and a successor is accepted. */
 #include <poll.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 

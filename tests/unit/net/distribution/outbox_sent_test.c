@@ -1,7 +1,5 @@
 /* Tests of retransmission after a connection breaks at any byte: only missing data is resent, and every message arrives
  * once, complete, and in its sender's order. */
-#include <stdlib.h>
-#include <string.h>
 
 #include <mesh/error.h>
 

@@ -1,7 +1,5 @@
 /* Tests of the outbox (a link's send queue), read back through a frame reader: complete messages, per-sender order,
  * small messages between the fragments of large ones, limits, and cleanup. */
-#include <stdlib.h>
-#include <string.h>
 
 #include <mesh/error.h>
 

@@ -1,8 +1,6 @@
 /* Tests of the peer table: each decision, then two nodes that dial each other in every possible interleaving. */
 #include "net/distribution/peers.h"
 
-#include <stdlib.h>
-
 #include "net/distribution/codec/flags.h"
 #include "support/check.h"
 

@@ -1,7 +1,5 @@
 /* Tests of TLS between nodes: valid and invalid certificates, peers without TLS, reloading of changed files, and broken
  * connections. */
-#include <stdio.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>

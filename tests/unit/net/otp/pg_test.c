@@ -2,10 +2,6 @@
  * BEAM sends. tests/system/beam/groups_beam_test.c uses a real BEAM. */
 #include "net/otp/pg.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/util/bytes.h"
 #include "net/otp/pg_state.h"
 #include "support/check.h"

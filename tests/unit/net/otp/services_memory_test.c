@@ -1,8 +1,6 @@
 /* Out-of-memory tests of the OTP services: each allocation fails once for each saved input of their fuzz target. A peer
  * may be disconnected, but nothing may crash or leak (checked by the leak sanitizer). See support/refuse.h. */
 #include <dirent.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "fuzz/net/dist_system.h"
 #include "net/otp/pg.h"

@@ -1,8 +1,6 @@
 /* Tests of the table of remotely callable functions. */
 #include "net/otp/spawn.h"
 
-#include <stdio.h>
-
 #include "support/check.h"
 
 enum { MANY = 1000 };

@@ -1,9 +1,6 @@
 /* Tests of mesh_admin:largest_tables and its census: with a file and PostgreSQL, and in memory on the kit's clock. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 

@@ -1,10 +1,6 @@
 /* Tests of the mesh_admin functions for letters, on the test kit's clock and with a file store. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include <mesh.h>
 #include <mesh/admin.h>
 #include <mesh_test.h>

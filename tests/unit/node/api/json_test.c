@@ -1,7 +1,4 @@
 /* Tests of mesh/json.h. None of them has a node. */
-#include <stdint.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include <math.h>
 

@@ -1,6 +1,4 @@
 /* Tests of mesh/store.h: process state survives a node restart, a backup and a rescue. */
-#include <stdio.h>
-#include <string.h>
 
 #include <mesh_test.h>
 

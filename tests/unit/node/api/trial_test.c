@@ -3,7 +3,6 @@
 #include "support/check.h"
 
 #include <signal.h>
-#include <stdio.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>

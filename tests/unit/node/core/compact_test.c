@@ -1,9 +1,6 @@
 /* Tests of compact frames between C nodes: exact bytes, size limits, and rejection of malformed input. */
 #include "support/check.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include <mesh.h>
 
 #include "node/core/wire/compact.h"

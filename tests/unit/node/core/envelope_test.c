@@ -1,14 +1,10 @@
 /* Tests of the term encoding of requests and replies between C nodes: round trips, and rejection of malformed input. */
 #include "support/check.h"
-#include "support/fixtures/terms.h"
-
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include <mesh.h>
 
 #include "node/core/wire/envelope_layout.h"
+#include "support/fixtures/terms.h"
 
 enum { MAX_BYTES = 1 << 20 };
 

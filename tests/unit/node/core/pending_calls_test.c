@@ -1,8 +1,6 @@
 /* Tests of the table of calls that await a peer's reply, and of the route cache. */
 #include "support/check.h"
 
-#include <stdlib.h>
-
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"

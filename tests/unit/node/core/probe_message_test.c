@@ -1,10 +1,8 @@
 /* Tests of the wire format of deadlock probes: round trips, and rejection of malformed input. */
 #include "support/check.h"
-#include "support/fixtures/terms.h"
-
-#include <string.h>
 
 #include "node/core/wire/probe_message.h"
+#include "support/fixtures/terms.h"
 
 static struct probe_message example(void)
 {

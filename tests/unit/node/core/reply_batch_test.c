@@ -1,8 +1,5 @@
 /* Tests of the batches that pass replies between workers. Single-threaded: the test acts as both workers. */
 #include "support/check.h"
-#include "support/fixtures/callbacks.h"
-
-#include <stdlib.h>
 
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
@@ -10,6 +7,7 @@
 #include "node/core/calls/requests.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
+#include "support/fixtures/callbacks.h"
 
 enum { WORKERS = 3, MOST = 1000 };
 

@@ -1,10 +1,6 @@
 /* Tests of mesh_store_export and mesh_store_import. Those that do not name an engine run on both. */
 #include "support/check.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -1,9 +1,6 @@
 /* Tests of the set of hashes, in memory and in its file. */
 #include "support/check.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "node/dump/fingerprints.h"
 #include "support/random.h"
 

@@ -2,9 +2,6 @@
  * can be called, so a changed format fails here. cli_transfer_test.sh covers the others. */
 #include "support/check.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include <mesh/table.h>
 
 #include "actor/durable/delivery/letter_rows.h"

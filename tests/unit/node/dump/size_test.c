@@ -5,7 +5,6 @@
 
 #include <inttypes.h>
 #include <spawn.h>
-#include <stdio.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>

@@ -2,7 +2,6 @@
 #ifndef TESTS_UNIT_JOIN_MOCK_PEER_H
 #define TESTS_UNIT_JOIN_MOCK_PEER_H
 
-#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 

@@ -5,9 +5,6 @@
  * and second crashes are a sample, which SEED=n changes. */
 #include <inttypes.h>
 #include <malloc.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "store/file/file.h"

@@ -1,9 +1,6 @@
 /* Tests of damaged file stores: damage is reported and never served, and `mesh rescue` recovers the rest. */
 #include <assert.h>
 #include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>

@@ -1,8 +1,5 @@
 /* Tests of the file store on a failing disk: no acknowledged save is lost. */
 #include <sched.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "store/file/file.h"

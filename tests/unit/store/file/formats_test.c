@@ -7,8 +7,6 @@
  *    2-closed.db      the same saves, closed cleanly by that commit
  *    3.db             like 2-killed.db, with tables and tags, and with deleted rows that are not yet swept */
 #include <signal.h>
-#include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>

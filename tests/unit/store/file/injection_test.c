@@ -5,8 +5,6 @@
  * The long form tries every n. The short form tries a sample, which SEED=n changes. */
 #include <inttypes.h>
 #include <malloc.h>
-#include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "support/check.h"

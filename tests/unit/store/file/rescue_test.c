@@ -1,8 +1,5 @@
 /* `mesh rescue` copies every row that lies outside the damaged pages, invents none, and reports any loss. */
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

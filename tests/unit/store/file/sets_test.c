@@ -8,9 +8,6 @@
 #include <malloc.h>
 #include <sched.h>
 #include <sqlite3.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

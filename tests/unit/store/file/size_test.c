@@ -1,7 +1,5 @@
 /* Tests of the file store's disk use, memory and work with many ids. */
 #include <malloc.h>
-#include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>

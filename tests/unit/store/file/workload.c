@@ -2,8 +2,6 @@
 #include "unit/store/file/workload.h"
 
 #include <sqlite3.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "store/file/database/database_tables.h"

@@ -3,9 +3,6 @@
  * one. After a single failure, at most one operation may be refused, and no save. The short form tries a few cases,
  * which depend on MESH_TEST_SEED. */
 #include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <time.h>
 
 #include "store/page.h"

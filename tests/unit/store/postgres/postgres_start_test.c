@@ -1,9 +1,6 @@
 /* Tests that a PostgreSQL store starts and works under the settings, roles and schemas that databases commonly have,
  * and that looking for due work stays cheap. Each test gets the role "app" and an empty schema public. */
 #include <pthread.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "base/util/clock.h"
 #include "base/util/log/log.h"
