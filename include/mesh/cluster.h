@@ -122,8 +122,10 @@ MESH_API int mesh_cluster_join(mesh_node *node, const mesh_cluster_options *opti
 MESH_API int mesh_connect(mesh_node *node, const char *name, uint32_t timeout_ms);
 
 /* Starts closing the connection to the named node, without waiting. The two nodes stay apart unless the discovery of
- * either lists the other. Errors: MESH_EINVAL (NULL, or this node is not in a cluster), MESH_EBADNAME, MESH_ENOPROCESS
- * (not connected). In Elixir: Node.disconnect/1. */
+ * either lists the other. As in Erlang, a message to the other's pid connects them again, and so may the exchange of
+ * global names when any node joins.
+ * Errors: MESH_EINVAL (NULL, or this node is not in a cluster), MESH_EBADNAME, MESH_ENOPROCESS (not connected).
+ * In Elixir: Node.disconnect/1. */
 MESH_API int mesh_disconnect(mesh_node *node, const char *name);
 
 /* Lists the currently connected nodes, excluding this one. The list is empty outside a cluster.

@@ -60,9 +60,27 @@ TEST(a_lost_link_returns)
         assert_int_equal(mesh_wait_for(nodes[i], NODES, PATIENCE_MS), MESH_OK);
 }
 
+/* Waits until `global` has announced all nodes, since a late announcement causes a dial. A name change waits for the
+ * node's exchanges, a call from a follows a's announcements, and a failed dial follows the queued ones. */
+static void await_name_exchange(void)
+{
+    for (int i = NODES; i-- > 0;)
+        assert_int_equal(mesh_unregister_global(nodes[i], mesh_constant(":none"), PATIENCE_MS), MESH_ENOPROCESS);
+    for (int i = B; i < NODES; i++) {
+        mesh_buf name;
+        mesh_buf_init(&name);
+        assert_int_equal(
+            mesh_rpc(nodes[A], mesh_node_name(nodes[i]), "erlang", "node", mesh_constant("[]"), PATIENCE_MS, &name),
+            MESH_OK);
+        mesh_buf_fini(&name);
+        assert_int_equal(mesh_connect(nodes[i], "absent@127.0.0.1", PATIENCE_MS), MESH_ELOST);
+    }
+}
+
 /* a keeps telling each of the other, which would cause a dial within a second. */
 TEST(disconnected_nodes_stay_apart_until_they_are_connected)
 {
+    await_name_exchange();
     assert_int_equal(mesh_disconnect(nodes[B], mesh_node_name(nodes[C])), MESH_OK);
     nodes_await(nodes[C], 1);
     const uint64_t before = count_connections(C), until_ms = now_ms() + PATIENCE_MS;
