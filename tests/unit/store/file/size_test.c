@@ -276,6 +276,9 @@ TEST(the_journal_is_bounded_while_a_merge_hangs)
         save_again(store, round++);
     assert_in_range(f->written, 4 * LIMIT, 4 * LIMIT + 2 * ROUND_BYTES);
     sql.close(other);
+    for (const time_t until = time(NULL) + LONG_MS / 1000;
+         file_throttle(f, &why) != MESH_OK;) /* until the merge ends */
+        assert_true(time(NULL) <= until);
     save_again(store, round);
     store_close(store, LONG_MS);
 }
