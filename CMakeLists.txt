@@ -78,14 +78,11 @@ if(MESH_FUZZ) # the targets, and what they need
 endif()
 add_subdirectory(src ${unless_fuzzed})
 add_dependencies(programs mesh_static mesh_shared mesh_gateway)
-if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT MESH_SANITIZE) # -O3 is for the path of a call: cmake/flags.cmake
-    set_source_files_properties(${PROJECT_BINARY_DIR}/src/CMakeFiles/mesh_objects.dir/Unity/unity_rest_c.c
-        TARGET_DIRECTORY mesh_objects PROPERTIES COMPILE_OPTIONS -O2)
+# The programs have no part in the path of a message, and their tests run for less time than optimising them would take.
+if(MESH_SANITIZE)
+    set_property(TARGET mesh_cli mesh_shell mesh_http APPEND PROPERTY COMPILE_OPTIONS -O0)
+elseif(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
     set_property(TARGET mesh_cli mesh_shell mesh_http APPEND PROPERTY COMPILE_OPTIONS -O2)
-endif()
-if(MESH_SANITIZE STREQUAL "thread") # the tests spend most of their time in this unit: cmake/flags.cmake
-    set_source_files_properties(${PROJECT_BINARY_DIR}/src/CMakeFiles/mesh_objects.dir/Unity/unity_core_c.c
-        TARGET_DIRECTORY mesh_objects PROPERTIES COMPILE_OPTIONS -O1)
 endif()
 if(NOT MESH_SANITIZE)
     include(cmake/install.cmake)

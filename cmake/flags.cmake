@@ -8,7 +8,7 @@ set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 # call. Names and lines are enough for backtraces, profiles and reports, and take a fifth less time
 # to compile than all that a debugger wants: the preset debug has that.
 set(optimise "-O3 -g1")
-if(MESH_SANITIZE STREQUAL "thread") # clang's -O1 compiles five times as long; only the core gets it: CMakeLists.txt
+if(MESH_SANITIZE STREQUAL "thread") # clang's -O1 compiles five times as long; only the busy units get it: units.cmake
     set(optimise "-O0 -g1")
 elseif(MESH_SANITIZE) # gcc's -O1 compiles twice as long; the tests take 6 % longer without it
     set(optimise "-Og -g1")

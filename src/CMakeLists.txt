@@ -1,29 +1,30 @@
 # One set of objects, two libraries. Tests link the static one and so reach internal functions.
 #
-# The sources are compiled as two units, each optimised once and as a whole: the path of a call goes through many folders,
-# and compiled as one it is a sixth faster. So every name at file scope stands once in src/
-# (scripts/check/names.sh). The preset debug compiles each file by itself, as tools and people want it while they work.
+# The sources are compiled in a few units (cmake/units.cmake), so every name at file scope must be unique in src/
+# (scripts/check/names.sh). The preset debug compiles each file by itself, which suits tools and small edits.
+include(${PROJECT_SOURCE_DIR}/cmake/units.cmake)
 add_library(mesh_objects OBJECT)
 set(together ON)
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND PROJECT_IS_TOP_LEVEL)
     set(together OFF)
 endif()
 set_target_properties(mesh_objects PROPERTIES UNITY_BUILD ${together} UNITY_BUILD_MODE GROUP)
-set(path_of_a_call util term placement containers runtime state durable supervisor inspect remote
-    services core storage beam assembly api)
+foreach(unit ${MESH_UNITS})
+    mesh_level(level ${MESH_UNIT_LEVEL_${unit}})
+    set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/mesh_objects.dir/Unity/unity_${unit}_c.c
+        PROPERTIES COMPILE_OPTIONS "${level}")
+endforeach()
 
 # clang takes functions that are inline, and external by their header (base/util/hot_path.h), for inline definitions of C99.
 target_compile_options(mesh_objects PRIVATE $<$<C_COMPILER_ID:Clang>:-Wno-static-in-inline>)
 
 # mesh_sources(FILE…): files of the folder it is called in.
 function(mesh_sources)
-    get_filename_component(folder ${CMAKE_CURRENT_SOURCE_DIR} NAME)
-    set(unit rest)
-    if(folder IN_LIST path_of_a_call)
-        set(unit core)
-    endif()
     target_sources(mesh_objects PRIVATE ${ARGN})
-    set_source_files_properties(${ARGN} TARGET_DIRECTORY mesh_objects PROPERTIES UNITY_GROUP ${unit})
+    foreach(file ${ARGN})
+        mesh_unit_of(unit ${file})
+        set_source_files_properties(${file} TARGET_DIRECTORY mesh_objects PROPERTIES UNITY_GROUP ${unit})
+    endforeach()
 endfunction()
 
 # mesh_helper_sources(FILE…): like mesh_sources, for stateless helpers. libmesh hides their symbols, so libmesh-gateway

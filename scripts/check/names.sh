@@ -1,7 +1,7 @@
 #!/bin/sh
 # Checks two naming rules in the library and its programs:
 # - Every file-scope function, type, enumerator, macro and variable has a unique name, so that grep, a debugger and a
-#   profile find it, and the sources compile as one unit.
+#   profile find it, and the sources compile in unity builds.
 # - A static name begins with a word of its file's or folder's name, in the singular or plural: pending_take in
 #   pending_calls.c, link_end in net_link_io.c, api_check_text in node/api/check.c.
 # It also checks that no < or > compares the kind of a message.

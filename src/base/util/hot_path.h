@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-/* Forces inlining, also across the files of a unity build (src/CMakeLists.txt). The compiler stops inlining once a unit
+/* Forces inlining, also across the files of a unity build (cmake/units.cmake). The compiler stops inlining once a unit
  * is large, and prologues and epilogues would then be a tenth of a call's instructions. Use it for functions with few
  * callers, and move their rare cases to OFF_PATH functions to keep stack frames small. */
 #if defined(MESH_PERTURB) || !defined(__OPTIMIZE__) /* in these builds, inlining only costs compile time and stack */

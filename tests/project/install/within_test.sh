@@ -42,7 +42,7 @@ built() {
 grep -q '^Total Tests: 0$' "$dir/log" || fail "tests of the library are the project's"
 if [ "${2:-}" != build ]; then
     ninja -C "$dir/mine/build" -t commands game counter | sed -n 's/ -c / -fsyntax-only /p' >"$dir/compile"
-    grep -q unity_core "$dir/compile" || fail "the programs do not have the library built"
+    grep -q unity_path "$dir/compile" || fail "the programs do not have the library built"
     (cd "$dir/mine/build" && sed 's/ -MD -MT [^ ]* -MF [^ ]*//' "$dir/compile" | sh -e) >"$dir/log" 2>&1 || fail "compiling"
     exit 0
 fi
