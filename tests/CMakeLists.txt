@@ -24,7 +24,7 @@ set(MESH_TEST_ENVIRONMENT
 set(MESH_TEST_ENVIRONMENT ${MESH_TEST_ENVIRONMENT} PARENT_SCOPE) # for the tests of examples/, bench/ and tests/chaos/
 
 # Tests that take long in wall time. In a fresh build ctest knows no durations, and would start them too late.
-set(MESH_TESTS_FIRST "^(chaos|stress|install|sim)\\.|^layers\\.(tidy|headers|format|cpp_refused)$|^property\\.answered$"
+set(MESH_TESTS_FIRST "^(chaos|stress|install|sim)\\.|^layers\\.(tidy|headers|format|cpp_refused)$|^property\\.(answered|product)$"
     "^docs\\.(snippets_selftest|docs_cpp|docs_elixir)$|^system\\.(.*_beam|mesh_peer)$|^unit\\.store_(failover|postgres|size)$")
 list(JOIN MESH_TESTS_FIRST "|" MESH_TESTS_FIRST)
 set(MESH_TESTS_FIRST ${MESH_TESTS_FIRST} PARENT_SCOPE)
@@ -88,9 +88,9 @@ function(mesh_compile_test target)
     # Tests run for less time than optimising them would take. gcc's estimates for snprintf need the optimiser, and so do
     # glibc's fortified functions, whose headers warn without it.
     target_compile_options(${target} PRIVATE -O0 -Wno-cpp $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>)
-    if(MESH_SANITIZE STREQUAL "address") # the same checks as calls: C++ compiles a sixth faster
+    if(MESH_SANITIZE STREQUAL "address") # the same checks as calls, which compile a sixth faster
         target_compile_options(${target} PRIVATE
-            $<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=asan-instrumentation-with-call-threshold=0>)
+            $<$<C_COMPILER_ID:GNU>:--param=asan-instrumentation-with-call-threshold=0>)
     endif()
 endfunction()
 
