@@ -67,7 +67,7 @@ target_compile_definitions(unit_cpp_json_plugin PRIVATE FIRST_PLUGIN="$<TARGET_F
     SECOND_PLUGIN="$<TARGET_FILE:json_plugin_2>")
 mesh_test(unit cpp_kit api/cpp/kit_test.cpp DETERMINISTIC COSTLY)
 mesh_test(unit cpp_module api/cpp/module_test.cpp SLOW_IN tsan)
-mesh_test(unit cpp_saved api/cpp/saved_test.cpp DETERMINISTIC)
+mesh_test(unit cpp_saved api/cpp/saved_test.cpp DETERMINISTIC COSTLY)
 mesh_test(unit cpp_sound api/cpp/sound_test.cpp api/cpp/sound_fields.c NOT_UNDER thread)
 mesh_test(unit cpp_store api/cpp/store_test.cpp NOT_UNDER address SLOW_IN tsan)
 mesh_test(unit cpp_table_types api/cpp/table_types_test.cpp DETERMINISTIC COSTLY)
