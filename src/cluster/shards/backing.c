@@ -114,7 +114,8 @@ bool backing_from(const struct cluster *c, const struct cluster_cap *cap, uint32
     return !backing_applies(c, slot) || (backed != NULL && bit_get(backed, shard));
 }
 
-/* Releases the held shards that no majority backs. Returns whether any shard still held is not backed by all peers. */
+/* Releases each held shard that a majority no longer promises to this node. Returns whether some remaining shard still
+ * lacks the promise of a voting peer. */
 static bool backing_release_unbacked(struct cluster *c, struct cluster_cap *cap)
 {
     struct shards lost = {NULL, 0, 0};
@@ -141,7 +142,8 @@ static bool backing_release_unbacked(struct cluster *c, struct cluster_cap *cap)
     return incomplete;
 }
 
-/* Resends `hold` to peers that do not back a held shard. They may have ignored it for a later claim that failed. */
+/* Resends `hold` to each peer that has not promised a held shard to this node. The peer may have ignored the first
+ * `hold` in favour of another node's later claim, which then failed. */
 static void backing_repeat_holds(struct cluster *c, struct cluster_cap *cap)
 {
     struct shards set = {NULL, 0, 0};

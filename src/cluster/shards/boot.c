@@ -15,8 +15,8 @@
 #include "cluster/shards/state.h"
 
 enum {
-    BOOT_SETTLE_MS = 100,  /* the first links have settled when no new one has come for this time */
-    BOOT_REDIAL_MS = 1200, /* the wait for a dial from a running node, which dials at least once a second */
+    BOOT_SETTLE_MS = 100,  /* the first links count as complete after this long without a new link */
+    BOOT_REDIAL_MS = 1200, /* how long to wait to be dialled; a running node dials at least once a second */
     BOOT_BAR_MS = 200,     /* requests wait this long after a refusal, because another peer may accept this node */
 };
 
@@ -81,7 +81,7 @@ static bool boot_is_refused(const struct cluster *c)
     return !boot_has_link(c) || (c->refusal == CLUSTER_REFUSED_BY_CLUSTER && !c->peer_claims);
 }
 
-/* Makes requests fail once a refusal has lasted BOOT_BAR_MS, plus boot_ms if the first dials are still under way. */
+/* Makes requests fail once peers have refused this node for BOOT_BAR_MS (plus boot_ms during the first dials). */
 static void boot_bar(struct cluster *c)
 {
     if (boot_is_barred(c))
@@ -113,7 +113,7 @@ void cluster_revoke_boot(struct cluster *c)
     }
 }
 
-/* Undoes the effects of a refusal that has ended. */
+/* Lets requests proceed again, because peers no longer refuse this node's connections. */
 static void boot_unbar(struct cluster *c)
 {
     for (uint32_t i = 0; boot_is_revoked(c) && i < c->capability_count; i++)

@@ -98,7 +98,7 @@ static struct cluster_key busy_key_of(const struct cluster_cap *cap, const struc
     return key;
 }
 
-/* Returns the first slot in the bitmap from `slot` on, or NO_MEMBER. */
+/* Returns the lowest member slot that is set in the bitmap and is at least `slot`, or NO_MEMBER. */
 static uint16_t busy_next_slot(const uint64_t *members, uint32_t slot)
 {
     for (; slot < CLUSTER_MEMBERS_MAX; slot++) {
@@ -136,7 +136,7 @@ static void busy_cancel(struct cluster *c, struct cluster_cap *cap, struct busy 
 {
     const struct cluster_key key = busy_key_of(cap, b);
     if (bit_get(b->receivers, slot))
-        handoff_add_busy(c, cap, &key, &busy_cancelled, slot); /* ahead, so that no snapshot overtakes it */
+        handoff_add_busy(c, cap, &key, &busy_cancelled, slot); /* jumps the queue, so no snapshot overtakes it */
     bit_clear(b->receivers, slot);
 }
 
@@ -209,7 +209,7 @@ static void busy_begin_list(struct writer *w, const struct cluster_cap *cap, enu
     writer_list(w, F_BUSY, count);
 }
 
-/* Returns whether b is busy here, in a shard of `set` that is not held here, and not yet awaited by the peer. */
+/* Returns whether to tell the peer of b: b runs here, its shard is in `set` and not held, and it is not awaited yet. */
 static bool busy_is_unreported(const struct cluster_cap *cap, const struct busy *b, const struct shards *set,
                                uint16_t slot)
 {
@@ -267,8 +267,8 @@ void busy_supersede(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
     free(superseded);
 }
 
-/* Handles the loss of a peer that owed snapshots of busy processes. Each is fetched from the node that runs the
- * process, or else abandoned, which also cancels the waits of the peers that expect it from this node. */
+/* Handles the loss of a peer that was to send snapshots of busy processes. Each snapshot is fetched from the node that
+ * runs the process. If that is impossible, this node stops waiting, and so do the peers that wait for it. */
 void busy_link_down(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
 {
     bool any = false;
@@ -323,7 +323,7 @@ static void busy_update_known(struct cluster *c, struct cluster_cap *cap, struct
 {
     if (busy_is_held_or_claimed(cap, known->shard))
         busy_cancel_all(c, cap, known);
-    else /* the peer is returning the shard, and must not wait for this node */
+    else /* the peer is giving the shard back, so it must stop waiting for a snapshot from here */
         busy_cancel(c, cap, known, slot);
     if (known->node == NO_MEMBER) /* the first report named a node that was unknown here */
         known->node = at;

@@ -24,23 +24,24 @@ struct busy {
 /* A state with epoch 0 and no snapshot. Sending it tells a peer that the awaited snapshot will not come from here. */
 extern const struct cluster_state busy_cancelled;
 
-/* Returns the chain pointer that leads to the process, or its chain's final NULL pointer. NULL if there is no table. */
+/* Looks up a busy process. Returns the hash chain's pointer to it (*result is NULL if absent); NULL without a table. */
 struct busy **busy_find(const struct cluster_cap *cap, const struct cluster_key *key);
 
-/* Adds a process, unless it is known. `source` is the peer that reported it, or SELF; it runs on at_node. */
+/* Adds a busy process that runs on at_node, unless already listed. `source` is the peer that reported it, or SELF. */
 void busy_add(struct cluster_cap *cap, const struct cluster_key *key, uint16_t source, uint16_t at_node, bool local);
 
 /* Forwards a busy process's snapshot to the peers that await it. Returns whether there were any. */
 bool busy_forward(struct cluster *c, struct cluster_cap *cap, struct busy *b, const struct cluster_state *state);
 
-/* If b is remote and its local twin has become busy too, makes b track the twin first and the remote process second. */
+/* Handles a local process that becomes busy while b tracks a remote one with the same id (has_twin). From then on, b
+ * describes the local process, and the second_* fields describe the remote one. */
 void busy_make_local(struct cluster_cap *cap, struct busy *b);
 
-/* Ends the wait for a snapshot. Returns true if the entry was removed, false if it now tracks the second process. */
+/* Ends the wait for a busy process. Returns true if its entry is freed, false if reused for another with that id. */
 bool busy_end(struct cluster *c, struct cluster_cap *cap, struct busy **at);
 
-/* Records a snapshot or a cancellation from a peer. Returns whether the wait for the process is over, which it is after
- * the first snapshot from any sender, or after the last sender's cancellation. */
+/* Records that a peer has sent a busy process's snapshot, or has cancelled it. Returns whether the wait is over: one
+ * snapshot from any sender ends it, and so does a cancellation from the last remaining sender. */
 bool busy_ends_wait(struct busy *b, uint16_t slot, const struct cluster_state *state);
 
 /* Requests a busy process's snapshot directly from the node that runs it, because no peer will forward it any more. */

@@ -20,7 +20,7 @@
 
 enum {
     AGAIN_MS = 5,          /* the least time between two transmissions of a claim to one peer */
-    CLAIMS_RETRY_MS = 500, /* blocked shards are retried after this time, even without `again` */
+    CLAIMS_RETRY_MS = 500, /* a refused or promised shard is requested again after this time at the latest */
 };
 
 static void claims_free_request(struct claim_request *request)
@@ -111,21 +111,21 @@ static bool claims_is_open(const struct claim_request *request, uint32_t i)
            request->answers[i] == ANSWER_MOVING;
 }
 
-/* Returns whether shard i must be requested from the peer. It is never requested while an earlier request is
- * unanswered: one answer could be a refusal that ends the claim, while the other sends snapshots here. */
+/* Returns whether shard i must be requested from the peer. Only one request for it may be unanswered at a time. With
+ * two, a refusal of the first could end the claim while the peer sends snapshots in answer to the second. */
 static bool claims_needs_request(const struct claim *claim, const struct claim_request *request, uint32_t i)
 {
     return claim->status[i] == CLAIM_WANTED && request->answers[i] != ANSWER_GRANTED && !claims_is_open(request, i);
 }
 
-/* Returns whether the peer has renounced shard i, by granting it or promising it to another node. */
+/* Returns whether the peer has given up shard i: it has granted it to this node, or promised it to another. */
 static bool claims_has_renounced(const struct claim_request *request, uint32_t i)
 {
     return request->answers[i] == ANSWER_GRANTED || request->answers[i] == ANSWER_PROMISED;
 }
 
-/* Collects into `set` the shards to request that `other` has renounced with the same claim number as the shard at index
- * `from`. Returns false unless `from` is the first of them, so that each group is listed once. */
+/* Groups the shards that the peer `other` has given up by its last_claim number. Fills `set` with the group of shard
+ * `from`, limited to shards that `request` still needs. Returns false unless `from` is the group's first shard. */
 static bool claims_released_by(const struct claim *claim, const struct claim_request *request,
                                const struct claim_request *other, uint32_t from, struct shards *set)
 {
@@ -211,7 +211,7 @@ static struct claim *claims_find(struct cluster_cap *cap, uint64_t seq)
     return claim;
 }
 
-/* Repeats the request to the peers that answered `promised` for shard i, because the peer `by` no longer wants it. */
+/* Asks again the peers that had promised shard i to another node, now that the peer `by` has given the shard up. */
 static void claims_retry_promisers(struct claim *claim, const struct claim_request *by, uint32_t i)
 {
     for (uint32_t j = 0; j < claim->count && by->named; j++)
@@ -255,8 +255,9 @@ static void claims_record_answer(struct cluster_cap *cap, struct claim *claim, s
     }
 }
 
-/* Handles the answer that `set` is promised to claim `seq` of the peer `other`. If `other` has renounced that claim,
- * the request is repeated. If `other` has claimed again since it granted, its grant is void and is requested again. */
+/* Handles a peer's answer that it has promised `set` to the peer `other`, for its claim number `seq`. If `other` has
+ * since given that claim up, the first peer is asked again. If the claim is newer than the grant that `other` sent us,
+ * that grant is void, and `other` is asked again. */
 static void claims_promised_to(struct claim *claim, struct claim_request *request, const struct shards *set,
                                struct claim_request *other, uint64_t seq)
 {
@@ -314,8 +315,8 @@ static int claims_read_answer(struct cluster_cap *cap, struct claim *claim, stru
     return error;
 }
 
-/* Sends `hurry` for the queued shards of which this node has states from a second holder. The granter then releases
- * them at once; otherwise its states would keep changing, and win the merge as the later ones (rule 9). */
+/* Sends `hurry` for the shards that their holder has queued for release, if this node has other states of them. The
+ * holder then releases them at once. Otherwise its states would keep changing, and win the merge as newer (rule 9). */
 static void claims_hurry(struct cluster *c, const struct cluster_cap *cap, struct claim *claim)
 {
     struct shards set = {NULL, 0, 0};
@@ -409,7 +410,7 @@ void claims_link_down(struct cluster *c, uint16_t slot)
             claims_remove_request(claim, slot);
 }
 
-/* Stops claiming the shards that are yielded or that the ring no longer assigns here; all shards if `may` is false. */
+/* Stops claiming the shards left to a BEAM node or assigned elsewhere by the ring; all shards if `may` is false. */
 void claims_drop(struct cluster *c, struct cluster_cap *cap, bool may)
 {
     for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next)
@@ -446,7 +447,7 @@ static bool claims_still_open(const struct claim *claim, uint32_t i)
     return false;
 }
 
-/* Grants from before a change of links may block the shards' new owner, so they are given up. plan.c claims again. */
+/* Grants collected before the links changed may block the shards' new owner, so they are given up. plan.c retries. */
 void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t since_ms)
 {
     for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next)
@@ -468,7 +469,7 @@ static void claims_withdraw_grant(struct cluster *c, struct claim *claim, struct
     c->dirty = true;
 }
 
-/* Repeats the request to a peer that has received snapshots of a shard since it granted it, so that it sends them. */
+/* Asks a peer for a shard again, because snapshots have reached it since its grant. It sends them with its answer. */
 void claims_request_again(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot)
 {
     for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next) {
@@ -525,7 +526,7 @@ static bool claims_awaits_answer(const struct claim *claim, const struct claim_r
     return claims_is_open(request, i);
 }
 
-/* Rule 11: repeats the request to each peer that has granted shard i but now backs another node. */
+/* Asks again each peer that granted shard i but no longer reports it as promised to this node (rule 11). */
 static void claims_verify_grants(struct cluster *c, const struct cluster_cap *cap, struct claim *claim, uint32_t i)
 {
     for (uint32_t j = 0; c->config.majority_of != 0 && j < claim->count; j++)
@@ -536,7 +537,8 @@ static void claims_verify_grants(struct cluster *c, const struct cluster_cap *ca
 static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct claim *claim)
 {
     struct shards held = {NULL, 0, 0}, dropped = {NULL, 0, 0};
-    /* A shard with snapshots in transit is held only after their `ack`, since the receiver sends `left` first. */
+    /* Do not hold a shard until the snapshots sent from it are acknowledged. The receiver sends `left` before its
+     * `ack`, so this node learns in time that it must get them back. */
     uint64_t *leaving = handoff_queued_shards(c, cap);
     claim->changed = false;
     for (uint32_t i = 0; i < claim->set.count; i++) {
@@ -562,7 +564,7 @@ static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct cla
     shards_fini(&dropped);
 }
 
-/* Handles a peer that has not answered for claim_ms. The policy `available` assumes a grant; `majority` waits on. */
+/* Handles a peer that has not answered for claim_ms. Policy `available` assumes a grant; `majority` keeps waiting. */
 static void claims_time_out(struct cluster *c, struct cluster_cap *cap, struct claim *claim,
                             struct claim_request *request)
 {
@@ -646,7 +648,7 @@ void claims_run(struct cluster *c, struct cluster_cap *cap)
     }
 }
 
-/* Makes all claims due, because a peer has become ready and can be sent its requests. */
+/* Makes the next run process all open claims, because a new peer has sent its hello and can now be asked. */
 void claims_peer_ready(struct cluster *c)
 {
     for (uint32_t i = 0; i < c->capability_count; i++)
@@ -655,7 +657,8 @@ void claims_peer_ready(struct cluster *c)
     c->dirty = true;
 }
 
-/* Adds a pause of this node to the timeouts: it read no answers, and peers on the same machine were paused too. */
+/* Extends all claim timeouts by the time for which this node was paused. It read no answers meanwhile, and peers on the
+ * same machine were paused too. */
 void claims_extend_timeouts(struct cluster *c, uint64_t gap_ms)
 {
     for (uint32_t i = 0; i < c->capability_count; i++)
@@ -664,8 +667,9 @@ void claims_extend_timeouts(struct cluster *c, uint64_t gap_ms)
                 claim->requests[j].waited_ms += gap_ms;
 }
 
-/* Picks the peer for a claimed shard's requests: its holder, else a bridge (partial.c) that has promised the shard to
- * another node, else a bridge that has refused it. Returns NO_MEMBER if there is none, or the shard is in transit. */
+/* Picks the peer to forward to while shard i is being claimed. Prefers the holder, then a bridge (a peer that reaches
+ * nodes that we cannot) that has promised the shard elsewhere, then a bridge that has refused it. Returns NO_MEMBER if
+ * there is none, or if the shard is in transit. */
 static uint16_t claims_best_relay(const struct cluster *c, const struct claim *claim, uint32_t i, uint16_t holder)
 {
     uint16_t promiser = NO_MEMBER, refuser = NO_MEMBER;

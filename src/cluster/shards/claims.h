@@ -1,4 +1,4 @@
-/* The data of an open claim, which claims.c maintains and check.c verifies. */
+/* The data of an open claim: this node's request to all peers for a set of shards. claims.c maintains it. */
 #ifndef CLUSTER_SHARDS_CLAIMS_H
 #define CLUSTER_SHARDS_CLAIMS_H
 
@@ -20,7 +20,7 @@ enum claim_status {
     CLAIM_ENDED,
 };
 
-/* The state of a claim at one peer. Both arrays have an element for each shard of the claim's set. */
+/* One peer's part of a claim: the request to it, and its answers. Both arrays have an element per claimed shard. */
 struct claim_request {
     uint16_t peer;
     bool sent, again;
@@ -28,8 +28,8 @@ struct claim_request {
     bool stuck;           /* policy `majority`: the peer has timed out, and has not answered since */
     uint64_t sent_ms;     /* when the request was last sent */
     uint64_t waited_ms;   /* when the timeout began: at the last request or answer */
-    uint8_t *answers;     /* enum claim_answer */
-    uint32_t *last_claim; /* the number of the peer's latest claim when it answered; it renounces those up to it */
+    uint8_t *answers;     /* per shard: the peer's last answer, an enum claim_answer */
+    uint32_t *last_claim; /* per shard: the peer's answer gives up its own claims up to this number */
 };
 
 struct claim {

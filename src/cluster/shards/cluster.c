@@ -101,7 +101,7 @@ void cluster_run(struct cluster *c)
 {
     if (c->now_ms < cluster_wake_ms(c))
         return;
-    /* A round may create more work. Each round completes something, so a few suffice. */
+    /* A round may create more work, so it is repeated. Each round completes some work, so a few rounds suffice. */
     for (int round = 0; round < 4 && (round == 0 || c->dirty); round++) {
         c->dirty = false;
         c->wake_ms = UINT64_MAX;
@@ -121,7 +121,7 @@ void cluster_run(struct cluster *c)
     }
     if (c->dirty)
         c->wake_ms = c->now_ms;
-    c->idle_ms = c->now_ms + c->config.suspect_ms / 2; /* a gap longer than suspect_ms would look like a pause */
+    c->idle_ms = c->now_ms + c->config.suspect_ms / 2; /* run even when idle, so as not to suspect a pause */
 }
 
 uint64_t cluster_wake_ms(const struct cluster *c)
@@ -129,7 +129,7 @@ uint64_t cluster_wake_ms(const struct cluster *c)
     return c->dirty ? c->now_ms : min_u64(c->wake_ms, c->idle_ms);
 }
 
-/* The state is not steady while peers have other links, because routes then change with time alone (partial.c). */
+/* While a peer's links differ from ours, routes can change as time passes (partial.c), so the state is not steady. */
 bool cluster_is_steady(const struct cluster *c)
 {
     return !c->dirty && c->now_ms < c->wake_ms && c->differing == 0 && c->unlinked_count == 0;
@@ -173,7 +173,7 @@ int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)
         members_update_delay(c, peer, message_number(&m, F_NOW), message_number(&m, F_CLOCK));
     if (m.op == OP_HELLO && m.version != MESSAGE_HELLO_VERSION)
         return MESH_EBADTERM;
-    /* Only a probe may precede the hello. Lower versions are valid: the sender may not have had our hello yet. */
+    /* Only a probe may precede the hello. A version below the agreed one is valid: the peer may not have our hello. */
     if (m.op != OP_HELLO && m.op != OP_PROBE && (!is_ready(c, peer) || m.version > c->members[peer].version))
         return MESH_EBADTERM;
     if (!c->peer_claims && (m.op == OP_CLAIM || m.op == OP_HOLD))

@@ -47,12 +47,12 @@ struct cluster_config {
     mesh_bytes name; /* the full node name */
     uint32_t creation;
     bool discovery;         /* delay claims until the cluster is found, or boot_ms after cluster_discovered */
-    bool needs_discovered;  /* the node reports that it is starting until it may claim, even with no capability */
-    uint32_t join_ms;       /* a node that peers reach and this node does not counts as down after this time */
-    uint32_t claim_ms;      /* the timeout of a claim; `available` then takes the shards, and `majority` waits */
+    bool needs_discovered;  /* report "starting" until claims are allowed, even without a capability */
+    uint32_t join_ms;       /* how long to wait for a link to a peer's peer before it counts as down */
+    uint32_t claim_ms;      /* the timeout for a peer's answer to a claim; only `available` then takes the shards */
     uint32_t boot_ms;       /* how long a starting node with `discovery` looks for its cluster */
     uint32_t suspect_ms;    /* a longer gap between calls of cluster_begin means that the node was paused */
-    uint32_t quiet_ms;      /* shards are rebalanced once the view has been stable for this time */
+    uint32_t quiet_ms;      /* shards are rebalanced once a capability's nodes have been unchanged this long */
     uint32_t majority_of;   /* 0: policy `available`; n: policy `majority`, in a cluster of n nodes */
     uint32_t window_bytes;  /* the most bytes of unacknowledged snapshots per peer */
     uint32_t message_bytes; /* the largest message that this node's links carry; at least 16 KiB */
@@ -82,11 +82,11 @@ bool cluster_is_steady(const struct cluster *c);
 /* Reports that discovery has delivered its first result, and that each of those nodes has been dialled once. */
 void cluster_discovered(struct cluster *c);
 
-/* Reports that a peer's handshake says CLUSTER_ESTABLISHED. That shortens the wait before the first claim (rule 8). */
+/* Reports that a peer is CLUSTER_ESTABLISHED (booted, and has had links). This node may then claim sooner (rule 8). */
 void cluster_met_established(struct cluster *c);
 
-/* Sets whether an unreached node may be running. While that doubt lasts, this node and its starting peers make no first
- * claim until a peer holds or claims a shard (rule 8). The caller must end the doubt in bounded time. */
+/* Sets whether a node that could not be reached may be running. If so, this node and its starting peers delay their
+ * first claim until some peer holds or claims a shard (rule 8). The caller must clear the flag in bounded time. */
 void cluster_set_doubt(struct cluster *c, bool is_in_doubt);
 
 /* Reports, after cluster_discovered, that this node is linked to all nodes that its peers know. If none is a C node,
@@ -101,22 +101,22 @@ bool cluster_is_discovering(const struct cluster *c);
 /* Whether configured peers refuse this node's connections. It matters only until the node may first claim (rule 8). */
 enum cluster_refusal {
     CLUSTER_NOT_REFUSED,
-    CLUSTER_REFUSED_BY_NODE,    /* this node claims nothing while it has no link */
-    CLUSTER_REFUSED_BY_CLUSTER, /* this node claims nothing until a linked peer claims or holds a shard */
+    CLUSTER_REFUSED_BY_NODE,    /* a peer refuses this node, which claims nothing until it has a link */
+    CLUSTER_REFUSED_BY_CLUSTER, /* a cluster refuses it; it waits until a linked peer claims or holds a shard */
 };
 
 enum cluster_admission {
     CLUSTER_BOOTING,
     CLUSTER_BARRED,      /* the node cannot finish booting because peers refuse it, and requests fail */
-    CLUSTER_FOUNDER,     /* the node has booted, and has never been linked to a C node */
-    CLUSTER_ESTABLISHED, /* the node has booted and has been linked; this is final */
+    CLUSTER_FOUNDER,     /* the node has booted alone: it has never been linked to a C node */
+    CLUSTER_ESTABLISHED, /* the node has booted and has had a link to a C node; this never changes again */
 };
 
 void cluster_set_refusal(struct cluster *c, enum cluster_refusal refusal);
 enum cluster_admission cluster_admission_of(const struct cluster *c);
 
-/* Makes a CLUSTER_FOUNDER that has no links release its shards and boot again, with the refusal
- * CLUSTER_REFUSED_BY_CLUSTER. Has no effect on any other node. */
+/* Makes a node that booted alone (CLUSTER_FOUNDER) release its shards and boot again, because an existing cluster
+ * refuses it (CLUSTER_REFUSED_BY_CLUSTER). Has no effect on a node that has links, or on any other node. */
 void cluster_revoke_boot(struct cluster *c);
 
 enum cluster_kind {
@@ -158,7 +158,7 @@ struct cluster_capability {
  * error. Call it before the first registration with a store. */
 void cluster_set_store_name(struct cluster *c, mesh_bytes name);
 
-/* The relation of a new session's database to that of the previous session. */
+/* How the database behind a new connection relates to the one behind the previous connection. */
 enum cluster_database {
     CLUSTER_CONTINUED, /* the database is the same one, or its standby */
     CLUSTER_REPLACED,  /* the database may be any copy of the previous one */
@@ -173,13 +173,13 @@ void cluster_store_connected(struct cluster *c, uint64_t session, enum cluster_d
 /* Reports that commits fail or are slow, so that the node finds out whether it can still write. */
 void cluster_store_troubled(struct cluster *c);
 
-/* The last stamp that a node has written to the database. */
+/* A node's latest stamp: a number that it writes to the database, so that peers can verify that they share it. */
 struct cluster_stamp {
     mesh_bytes node;
     uint64_t stamp;
 };
 
-/* Answer CLUSTER_STAMP with the stamps that were read, or with a failure. A new session must be reported first. */
+/* These two report the outcome of a CLUSTER_STAMP action. If the database connection is new, report that first. */
 void cluster_stamps_read(struct cluster *c, const struct cluster_stamp *stamps, size_t count);
 void cluster_stamps_failed(struct cluster *c);
 
@@ -204,7 +204,7 @@ void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_byte
  * loss of a BEAM node. */
 void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards, uint64_t until_ms);
 
-/* Moves the deadline of cluster_yield, unless the yield has ended. */
+/* Changes the time until which the shards given up by cluster_yield stay unclaimed, unless that wait is over. */
 void cluster_yield_until(struct cluster *c, mesh_bytes capability, uint64_t until_ms);
 
 /* Returns whether the processes that cluster_yield found in these shards have ended, including the busy ones. The node
@@ -214,7 +214,7 @@ bool cluster_has_yielded(const struct cluster *c, mesh_bytes capability, const u
 /* Hands over all shards and claims no more. CLUSTER_DRAINED reports the end. */
 void cluster_drain(struct cluster *c);
 
-/* Sets whether a drain keeps serving the shards of a capability that has no other node. By default it releases them. */
+/* Sets whether a draining node keeps serving the shards that no other node can take. By default it releases them. */
 void cluster_keep_unclaimed(struct cluster *c, bool keep);
 
 /* Returns whether a drain has ended, and no node has joined since that could take the snapshots that remain here. */
@@ -238,31 +238,31 @@ void cluster_busy(struct cluster *c, const struct cluster_key *key);
 
 /* The saved state of a process. */
 struct cluster_state {
-    uint64_t epoch;      /* the epoch under which the process last ran */
+    uint64_t epoch;      /* the epoch (the timestamp of the shard's hold) under which the process last ran */
     uint64_t age_ms;     /* the time since the last change, or CLUSTER_UNCHANGED if there was none since `init` */
     mesh_bytes snapshot; /* a validated term; empty if there is no state */
-    bool awake;          /* the next holder must start the process; implies a snapshot */
-    bool stateless;      /* there is no state, only the request in `awake`; the snapshot is a placeholder */
+    bool awake;          /* the shard's next holder must start the process at once; `snapshot` is not empty */
+    bool stateless;      /* the entry only carries `awake`; `snapshot` is a placeholder, not a state */
     bool exact;          /* a store must save the state under exactly this epoch */
-    bool deleted;        /* a store must delete the state; implies `exact` and an unused snapshot */
+    bool deleted;        /* a store must delete the state; `exact` is then set, and `snapshot` is unused */
 };
 
 #define CLUSTER_UNCHANGED INT64_MAX
 #define CLUSTER_ANCIENT (INT64_MAX / 2) /* an age so great that any other change wins a merge */
 
-/* Reports the state of an ended or passivated process after CLUSTER_RELEASE. A busy process reports its state later,
- * after cluster_released; the result is then true, because requests for it may be waiting for the next run. */
+/* Reports the state of a process that has ended or was passivated after CLUSTER_RELEASE. A busy process reports later,
+ * after cluster_released. Returns true for such a process, because requests for it may await the next run. */
 bool cluster_snapshot(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
 
 /* Completes a CLUSTER_RELEASE: every process of the shard has been reported by cluster_snapshot or cluster_busy. */
 void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard);
 
-/* Answers CLUSTER_BUSY_ELSEWHERE if a partition has left a process with this id here too. Requests still go to the
- * remote process until it ends; its state then arrives as CLUSTER_CONFLICT. */
+/* Reports, after CLUSTER_BUSY_ELSEWHERE, that a partition has left a process with the same id on this node too.
+ * Requests still go to the remote process until it ends; its state then arrives as CLUSTER_CONFLICT. */
 void cluster_report_local(struct cluster *c, const struct cluster_key *key);
 
-/* Queues a state from CLUSTER_ADOPT if its process already has another state here. The shard's holder gets it as
- * CLUSTER_CONFLICT, now or later. Returns false if it cannot be queued; the caller must then choose one of the two. */
+/* Queues a state from CLUSTER_ADOPT for merging, because its process already has another state here. The shard's holder
+ * gets it as CLUSTER_CONFLICT. Returns false if it cannot be queued; the caller must then keep one of the two. */
 bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
 
 /* Like cluster_queue_conflict, for a process that cannot start now. This node delivers the state a second later. */
@@ -278,20 +278,20 @@ void cluster_requeue_conflict(struct cluster *c, const struct cluster_key *key, 
 
 enum cluster_action_kind {
     CLUSTER_SEND,           /* send message to peer, in order */
-    CLUSTER_HOLD,           /* processes may start in shard, under epoch */
-    CLUSTER_RENEW,          /* raise the fencing tokens of capability's held shards to epoch */
+    CLUSTER_HOLD,           /* this node now holds `shard`: its processes may start, under `epoch` */
+    CLUSTER_RENEW,          /* raise the fencing tokens of the held shards of `capability` to `epoch` */
     CLUSTER_RELEASE,        /* end shard's processes; call cluster_busy or cluster_snapshot, then cluster_released */
-    CLUSTER_PAUSE,          /* serve nothing in shard while cluster_needs_routing is true */
+    CLUSTER_PAUSE,          /* serve no request in `shard` while cluster_needs_routing is true */
     CLUSTER_SUPERSEDE,      /* end shard's remaining processes before their next handler: they may run elsewhere */
-    CLUSTER_ADOPT,          /* save state for key, unless a more recently changed one is here */
-    CLUSTER_CONFLICT,       /* merge state with key's local one: the later wins, the other goes to `conflict` */
+    CLUSTER_ADOPT,          /* save `state` for the process `key`, unless it has a newer one here */
+    CLUSTER_CONFLICT,       /* keep the newer of `state` and the local one; pass the other to `conflict` */
     CLUSTER_OUTDATE,        /* mark shard's local states as older than any other */
     CLUSTER_BUSY_ELSEWHERE, /* key's process is busy elsewhere; call cluster_report_local if it runs here too */
     CLUSTER_WAKE,           /* route the requests parked in shard (or CLUSTER_ALL) again */
-    CLUSTER_STAMP,          /* read all nodes' stamps; a nonzero `number` atomically becomes this node's stamp */
-    CLUSTER_TRUST,          /* a result of cluster_trust_of has changed */
+    CLUSTER_STAMP,          /* read all stamps from the database, and atomically write `number` as ours unless 0 */
+    CLUSTER_TRUST,          /* the result of cluster_trust_of has changed for some capability */
     CLUSTER_CLOSE,          /* close the link to peer */
-    CLUSTER_DIAL,           /* connect to the node named `text`, of the creation `number`, to which a peer is linked */
+    CLUSTER_DIAL,           /* dial a peer's peer: `text` is its name and `number` its creation (incarnation) */
     CLUSTER_LOG,            /* log `note`, which is about `peer`, `capability` or both */
     CLUSTER_DRAINED,        /* the drain is complete; requests in flight may still be forwarded */
 };
@@ -299,22 +299,22 @@ enum cluster_action_kind {
 #define CLUSTER_ALL UINT32_MAX
 
 enum cluster_note {
-    CLUSTER_NOTE_FORCED,      /* `number` shards were taken without peer's answer */
-    CLUSTER_NOTE_UNREACHABLE, /* peers have reached the node in `text` for join_ms, and this node has not */
+    CLUSTER_NOTE_FORCED,      /* `number` shards were taken after `peer` failed to answer a claim in time */
+    CLUSTER_NOTE_UNREACHABLE, /* the node in `text` is linked to peers, but not to us after join_ms */
     CLUSTER_NOTE_DISAGREE,    /* peer or this node has other options; `number` is the right shard count */
-    CLUSTER_NOTE_AGREE,       /* the options are equal again */
+    CLUSTER_NOTE_AGREE,       /* the nodes agree on the capability's options again */
     CLUSTER_NOTE_CONFLICT,    /* `number` shards were also held by peer, and this node released them */
     CLUSTER_NOTE_VERSION,     /* peer has no protocol version in common with this node */
     CLUSTER_NOTE_QUORUM_LOST,
     CLUSTER_NOTE_QUORUM,
     CLUSTER_NOTE_SUSPECT,  /* this node was paused for `number` ms, and probes its peers */
     CLUSTER_NOTE_SERVING,  /* the node serves again after a pause */
-    CLUSTER_NOTE_UNBACKED, /* `number` shards were released because no majority of the nodes backed them */
+    CLUSTER_NOTE_UNBACKED, /* `number` shards were released because no majority promised them to this node */
     CLUSTER_NOTE_PARTIAL,  /* `number` peers, such as `peer`, have had other links than this node for some time */
-    CLUSTER_NOTE_HEALED,   /* all peers have the same links again */
-    CLUSTER_NOTE_UNPROVEN, /* peer is too old to prove that it shares the store */
+    CLUSTER_NOTE_HEALED,   /* a partial partition has ended: all peers have the same links again */
+    CLUSTER_NOTE_UNPROVEN, /* `peer` runs a release that cannot prove that it shares the database */
     CLUSTER_NOTE_PROVING,  /* capability has waited `number` ms for the proof of its store */
-    CLUSTER_NOTE_PROVEN,   /* capability's store was proven, after such a wait or after it had been refuted */
+    CLUSTER_NOTE_PROVEN,   /* the store is proven to be shared, after a logged wait or a failed proof */
     CLUSTER_NOTE_UNMERGED, /* the wait for peer's snapshots of `number` shards has timed out */
 };
 
@@ -327,9 +327,10 @@ struct cluster_action {
     mesh_bytes capability; /* set for HOLD, RENEW, RELEASE, WAKE, LOG */
     uint32_t shard;        /* set for HOLD, PAUSE, RELEASE, WAKE */
     uint64_t epoch;        /* set for HOLD, RENEW */
-    bool follows_loss;     /* HOLD: the first hold since a peer was lost with shards, or before this node served.
+    bool follows_loss;     /* HOLD: the first hold after the loss of a peer that had shards, or of any peer with
+                            * the capability while this node did not serve it.
                             * RENEW: the first renewal since a lost peer has returned or been replaced */
-    bool acknowledges;     /* SEND: the message must wait until earlier states are saved; others may overtake it */
+    bool acknowledges;     /* SEND: delay this `ack` until earlier states are saved; others may overtake it */
     bool stranded;         /* ADOPT: the state is too large for peer, which starts the process without it */
     struct cluster_key key;
     struct cluster_state state; /* set for ADOPT, CONFLICT */
@@ -345,13 +346,13 @@ bool cluster_next(struct cluster *c, struct cluster_action *action);
 
 struct cluster_request {
     struct cluster_key key;
-    /* The peer that sent the request, or 0 for this node. UINT16_MAX if that peer is lost, or if the request was parked
-     * and so may be sent back to it. */
+    /* The peer that sent the request, or 0 for this node. UINT16_MAX if that peer is lost, or if the request has waited
+     * here, since it may then be sent back to that peer. */
     uint16_t from;
     uint16_t hint;      /* for a local request, the peer that a MOVED answer named, or 0 */
-    uint8_t hops;       /* times sent; after parking, 0 at the origin and below CLUSTER_HOPS_MAX elsewhere */
-    bool moved;         /* the sender can be redirected with MOVED: the request is a call from a C node */
-    bool followed;      /* a peer has sent the request here by CLUSTER_FOLLOW */
+    uint8_t hops;       /* how often it was sent; a wait resets it to 0 at the origin, else below the limit */
+    bool moved;         /* the request is a call from a C node, so a MOVED answer can redirect its sender */
+    bool followed;      /* a peer forwarded the request here (CLUSTER_FOLLOW) to reach a busy process */
     bool is_cast;       /* the request is a cast, whose sender would get no error after a wait */
     uint64_t waited_ms; /* the time since a call's first CLUSTER_WAIT at this node; 0 for a cast */
 };
@@ -367,7 +368,7 @@ enum cluster_decision {
 
 enum {
     CLUSTER_HOPS_MAX = 2,
-    CLUSTER_RELAY_HOPS_MAX = 4, /* the hop limit if the request's sender has other links than this node */
+    CLUSTER_RELAY_HOPS_MAX = 4, /* the hop limit in a partial partition, when the sender's links differ from ours */
 };
 
 enum cluster_decision cluster_route(struct cluster *c, const struct cluster_request *request, uint16_t *peer,
@@ -378,8 +379,8 @@ bool cluster_needs_relay(const struct cluster *c, mesh_bytes capability, uint32_
 
 /* ---- queries ---- */
 
-/* Returns whether this node may run processes: it is not probing its peers after a pause, has its quorum, and has not
- * been stopped by cluster_revoke_boot. */
+/* Returns whether this node may run processes. It may not while it probes its peers after a pause, while it lacks its
+ * quorum, or after cluster_revoke_boot. */
 bool cluster_is_serving(const struct cluster *c);
 
 /* Returns when the latest partition began, or 0 if there is none. During a partition, other nodes may have states of
@@ -392,13 +393,13 @@ uint64_t cluster_lost_ms(const struct cluster *c);
 /* Whether a capability may rely on the results of saves in the current database session. */
 enum cluster_trust {
     CLUSTER_TRUSTED,
-    CLUSTER_PENDING, /* the capability must wait until its store is proven to be that of the other nodes */
-    CLUSTER_REFUTED, /* the capability may not rely on them, because the other nodes use another store */
+    CLUSTER_PENDING, /* not yet: the store must first be proven to be the one that the other nodes use */
+    CLUSTER_REFUTED, /* the saves cannot be relied on, because the other nodes use another store */
 };
 
 enum cluster_trust cluster_trust_of(struct cluster *c, mesh_bytes capability);
 
-/* Returns whether all capabilities were trusted at the last run, and the session has not changed since. */
+/* Returns whether every capability's store was CLUSTER_TRUSTED at the last run, with no reconnect since. */
 bool cluster_trusts_all(const struct cluster *c);
 
 /* Optional protocol features, which a node announces in its hello. */
@@ -434,7 +435,7 @@ bool cluster_peer_has(const struct cluster *c, mesh_bytes capability, uint16_t p
 /* Returns the peer on which a process is still busy although its shard has moved, or an empty name. */
 mesh_bytes cluster_busy_node(const struct cluster *c, const struct cluster_key *key);
 
-/* Returns the epoch under which a process may start; 0 if its shard is not held or it is busy from an earlier hold. */
+/* Returns the epoch under which a process may start. 0 if its shard is not held, or the process is still busy. */
 uint64_t cluster_start_epoch(const struct cluster *c, const struct cluster_key *key);
 
 /* cluster_clock_seen records a peer's hybrid clock. cluster_clock returns a value above all returned or seen so far. */
@@ -456,11 +457,11 @@ mesh_bytes cluster_holder(const struct cluster *c, mesh_bytes capability, uint32
 bool cluster_peer(const struct cluster *c, mesh_bytes name, uint16_t *peer);
 mesh_bytes cluster_name(const struct cluster *c, uint16_t peer);
 
-/* Returns whether a process of a held shard may start only after cluster_route has agreed. That is so while a process
- * is busy from an earlier hold, or while snapshots are awaited. */
+/* Returns whether cluster_route must be asked before a process of a held shard starts. That is so while a process is
+ * still inside a handler from before the shard moved, or while snapshots are awaited. */
 bool cluster_needs_routing(const struct cluster *c, mesh_bytes capability, uint32_t shard);
 
-/* Returns whether all ids of a shard have the same route, which is so unless a process is busy from an earlier hold. */
+/* Returns whether all ids of a shard have the same route. They do unless a process stayed busy when the shard moved. */
 bool cluster_routes_uniformly(const struct cluster *c, mesh_bytes capability, uint32_t shard);
 
 /* Iterates over the known capabilities, from index 0 until *exists is false. The name is empty if no node has it. */
@@ -492,7 +493,7 @@ uint32_t cluster_moves(const struct cluster *c, struct cluster_move *moves, uint
 
 struct cluster_stats {
     bool joins;         /* this node has found an older cluster, and has not joined it yet */
-    uint32_t linked;    /* C peers whose hello has arrived */
+    uint32_t linked;    /* the number of C peers whose hello has arrived */
     uint32_t vacancies; /* lost peers that no new node has replaced yet */
     uint32_t earlier;   /* linked C peers of an earlier release, which lack CLUSTER_CLIENTS */
     uint32_t capabilities;

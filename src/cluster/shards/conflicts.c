@@ -10,7 +10,7 @@
 #include "cluster/shards/migration.h"
 #include "cluster/shards/state.h"
 
-enum { CONFLICTS_MAX_BYTES = 64 << 20 }; /* the limit for each capability */
+enum { CONFLICTS_MAX_BYTES = 64 << 20 }; /* the most bytes of queued snapshots for each capability */
 enum { CONFLICTS_RETRY_MS = 1000 };
 
 bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state)
@@ -28,7 +28,7 @@ bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, co
     p->next = cap->conflicts->of_shard[key->shard];
     cap->conflicts->of_shard[key->shard] = p;
     cap->conflicts->bytes += migration_cost(p);
-    duplicates_forget(cap, key, state, NO_MEMBER); /* so that it is not dropped as a duplicate on delivery */
+    duplicates_forget(cap, key, state, NO_MEMBER); /* else delivery would drop it as a duplicate */
     handoff_flag_orphans(cap, key->shard);
     c->dirty = true;
     return true;

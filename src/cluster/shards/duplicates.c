@@ -31,7 +31,7 @@ static uint64_t duplicate_hash(mesh_bytes snapshot)
     return snapshot.len > 0 ? siphash13((struct siphash_key){0, 0}, snapshot.data, snapshot.len) : 0;
 }
 
-/* Returns whether an entry is for this snapshot. A peer's cancellation (epoch 0) matches any copy that it owes. */
+/* Returns whether a filter entry matches this snapshot. A cancellation (epoch 0) matches any entry for its sender. */
 static bool duplicate_matches(const struct duplicate *e, const struct cluster_key *key,
                               const struct cluster_state *state, uint16_t from)
 {
@@ -42,7 +42,7 @@ static bool duplicate_matches(const struct duplicate *e, const struct cluster_ke
     return e->epoch == state->epoch && e->hash == duplicate_hash(state->snapshot);
 }
 
-/* Returns the chain pointer that leads to the entry, or its chain's final NULL pointer. NULL if there is no filter. */
+/* Looks up an entry. Returns the hash chain's pointer to it (*result is NULL if absent), or NULL without a filter. */
 static struct duplicate **duplicate_find(const struct cluster_cap *cap, const struct cluster_key *key,
                                          const struct cluster_state *state, uint16_t from)
 {

@@ -22,7 +22,7 @@ enum grants_verdict {
     VERDICT_COUNT,
 };
 
-/* Shards that, according to the claimer, another node has renounced. */
+/* Shards that a third node has given up, as reported in a peer's claim. */
 struct grants_released {
     uint16_t slot;
     uint32_t seq;
@@ -76,7 +76,7 @@ static bool grants_has_released(const struct grants_released_list *r, const stru
 static bool grants_view_names(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot)
 {
     uint16_t owner = views_owner(c, cap, shard);
-    if (owner == NO_MEMBER) /* this node may lack the custom strategy, and then accepts any active claimer */
+    if (owner == NO_MEMBER) /* without the custom strategy there is no ring, so any active claimer is accepted */
         return cap->strategy == MESH_CUSTOM && bit_get(cap->active, slot);
     return owner == slot;
 }
@@ -106,7 +106,7 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
     c->dirty = true;
 }
 
-/* Returns the verdict on one shard of a peer's claim. `leaving` says that it has snapshots in a hand-off queue. */
+/* Decides the answer for one shard of a peer's claim. `leaving`: the shard has snapshots in a hand-off queue. */
 static enum grants_verdict grants_decide(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot,
                                          uint32_t seq, const struct grants_released_list *r, bool leaving)
 {
@@ -114,7 +114,7 @@ static enum grants_verdict grants_decide(struct cluster *c, struct cluster_cap *
     if (!grants_view_names(c, cap, shard, slot) || record->flags & SHARD_PAUSED)
         return VERDICT_REFUSED;
     if (record->state == SHARD_HELD) {
-        if (!leaving && cap->pacing.shards < cap->record_count) /* the second test limits the queued shards */
+        if (!leaving && cap->pacing.shards < cap->record_count) /* never queue more shards than there are */
             return VERDICT_QUEUED;
         grants_release(c, cap, shard, slot, seq);
         return VERDICT_MOVING;
@@ -130,9 +130,9 @@ static enum grants_verdict grants_decide(struct cluster *c, struct cluster_cap *
     }
     if (grants_promised_elsewhere(c, record, shard, slot, r))
         return VERDICT_PROMISED;
-    if (record->state == SHARD_CLAIMING) /* if two claimers promised it to each other, both would wait */
+    if (record->state == SHARD_CLAIMING) /* if two claimers granted it to each other, both would wait */
         return VERDICT_REFUSED;
-    if (leaving && record->seq != 0) /* refused until the last claimer acknowledges the snapshots, or they return */
+    if (leaving && record->seq != 0) /* snapshots to the last claimer are not yet acknowledged or taken back */
         return VERDICT_REFUSED;
     assert(record->state == SHARD_FREE && !(record->flags & (SHARD_DEFERRED | SHARD_PAUSED)));
     record_promise(cap, record, slot);
@@ -154,8 +154,9 @@ static bool grants_holds_all(const struct cluster_cap *cap, const struct shards 
     return true;
 }
 
-/* Sorts the shards of a claim by verdict. Snapshots that were sent without a claim, as in a heal, may be in flight to a
- * node that has already granted the shard, so the claimer gets copies. Grants wait behind queued snapshots. */
+/* Decides each shard of a claim, and adds it to the set for its verdict. The claimer gets copies of snapshots that are
+ * in flight without a claim, as after a partition: their receiver may already have granted the shard. A grant is queued
+ * behind any unsent snapshots. */
 static void grants_decide_all(struct cluster *c, struct cluster_cap *cap, uint16_t slot, uint32_t seq,
                               const struct shards *requested, const struct grants_released_list *r,
                               struct shards *verdicts)
@@ -191,8 +192,8 @@ static void grants_put_verdict(struct writer *w, enum cluster_field f, const str
         writer_set(w, f, set, total);
 }
 
-/* Collects the shards promised to the same node and claim as the one at index i. Returns false unless i is the first of
- * them, so that each group is listed once. */
+/* Fills `group` with the shards that are promised to the same node, under the same claim, as the shard at index i.
+ * Returns false unless that shard is the first of its group, so that each group is listed once. */
 static bool grants_next_group(const struct cluster_cap *cap, const struct shards *promised, uint32_t i,
                               struct shards *group)
 {
@@ -238,7 +239,7 @@ static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t s
     if (cap != NULL)
         busy_offer(c, cap, &verdicts[VERDICT_GRANTED], slot);
     if (verdicts[VERDICT_GRANTED].count + verdicts[VERDICT_MOVING].count > 0)
-        backing_report(c, cap, slot); /* sent first: the claimer needs this `backs` to use the grant */
+        backing_report(c, cap, slot); /* the claimer can use the grant only after this report of promises */
     writer_begin(&w, MESSAGE_VERSION, OP_GRANT);
     writer_number(&w, F_CLOCK, cluster_clock(c));
     writer_number(&w, F_DIGEST, c->digest);
@@ -274,7 +275,7 @@ void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct que
         if (record->state != SHARD_HELD || record->flags & SHARD_PAUSED ||
             (claim->view != cap->view && !grants_view_names(c, cap, shard, claim->peer))) {
             shards_push(refused, shard);
-            cap->notify = c->dirty = true; /* a repeated claim may get another verdict */
+            cap->notify = c->dirty = true; /* send `again`, since a new request may succeed */
         } else if (moving->count < batch || (urgent != NULL && shards_find(urgent, shard) >= 0)) {
             grants_release(c, cap, shard, claim->peer, claim->seq);
             shards_push(moving, shard);
@@ -452,7 +453,7 @@ int grants_receive_hold(struct cluster *c, uint16_t slot, const struct cluster_m
     struct shards set = {NULL, 0, 0};
     int error;
     struct cluster_cap *cap = grants_read_set(c, m, &set, &error);
-    if (cap != NULL) /* this node may hold the shards too, if a claim has timed out */
+    if (cap != NULL) /* if a claim has timed out, this node may hold the same shards; the merge resolves that */
         capabilities_merge_holds(c, cap, &set, slot, message_number(m, F_CLOCK));
     shards_fini(&set);
     return error;

@@ -29,8 +29,8 @@
 enum {
     HANDOFF_CHUNK_BYTES = 64 << 10, /* the most bytes per message, so that a slow link shows progress too */
     CHUNK_ITEMS = 1024,
-    HANDOFF_FIELDS_BYTES = 2048, /* the size of a message without its snapshots and their keys */
-    HANDOFF_ROOM_MIN = 8192,     /* enough for any key and a part of its snapshot */
+    HANDOFF_FIELDS_BYTES = 2048, /* bytes reserved in a message for all but the snapshots and their keys */
+    HANDOFF_ROOM_MIN = 8192,     /* the least capacity of a message: fits any key and part of a snapshot */
 };
 
 static uint32_t handoff_own_room(const struct cluster *c)
@@ -43,14 +43,15 @@ uint32_t handoff_announced_room(const struct cluster *c)
     return (uint32_t)min_u64(handoff_own_room(c), HANDOFF_CHUNK_BYTES);
 }
 
-/* Returns the most bytes, by migration_cost, for one message to a peer. If it announced no limit, ours is used. */
+/* Returns how many snapshot bytes (by migration_cost) fit in one message to a peer. If the peer has announced no limit,
+ * this node's limit applies. */
 static size_t handoff_room(const struct cluster *c, uint16_t to)
 {
     const uint64_t theirs = c->members[to].room;
     return theirs == 0 ? handoff_own_room(c) : min_u64(max_u64(theirs, HANDOFF_ROOM_MIN), handoff_announced_room(c));
 }
 
-/* Creates a queue entry. A snapshot too large for an older peer, which would close the link, is saved here instead. */
+/* Creates a queue entry. An older peer would close the link on an oversized snapshot, so that one is saved here. */
 static struct migration *handoff_create(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                                         const struct cluster_state *state, uint16_t to)
 {
@@ -61,7 +62,7 @@ static struct migration *handoff_create(struct cluster *c, struct cluster_cap *c
          mesh_term_check(snapshot.data, snapshot.len, NULL, NULL) != MESH_ETOOBIG))
         return p;
     free(p);
-    action_stranded(c, to, key, state); /* not flagged as an orphan, or this peer would be offered it again */
+    action_stranded(c, to, key, state); /* not marked as an orphan, or it would be offered to this peer again */
     return migration_create(c, cap, key, &(struct cluster_state){.epoch = state->epoch});
 }
 
@@ -244,11 +245,11 @@ static void handoff_sort_grants(uint16_t *at, uint32_t count, uint32_t total, st
             shards_push(set, at[i]);
 }
 
-/* Removes from set the shards that received snapshots while their grant was queued, and releases them again, because a
- * peer that awaits a grant ignores `left`. */
+/* Removes from a queued grant's `set` the shards whose snapshots have arrived here meanwhile, and releases them again
+ * to send those first. Announcing them with `left` would not work: a peer that awaits a grant ignores it. */
 static void handoff_release_again(struct cluster *c, uint16_t to, const struct migration *grant, struct shards *set)
 {
-    /* If orphans were released since the grant was queued, their snapshots may be behind it in the queue. */
+    /* If orphaned snapshots were released after this grant was queued, they may be behind it in the queue. */
     const bool overtaken = grant->orphan_releases != grant->cap->orphan_releases;
     uint32_t count = 0;
     for (uint32_t i = 0; i < set->count; i++) {
@@ -312,7 +313,7 @@ void handoff_run(struct cluster *c, uint16_t slot)
 int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct handoff *out = &c->members[slot].out;
-    if (out->in_flight_bytes > 0) { /* otherwise the ack only answers a progress report */
+    if (out->in_flight_bytes > 0) { /* with nothing in flight, the ack only answers a progress report */
         assert(out->first != NULL && out->first != out->unsent);
         progress_note(c, slot);
         out->first->cap->reports = 0;
@@ -323,7 +324,7 @@ int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_m
         out->in_flight_bytes -= migration_cost(out->first);
         handoff_drop_first(out);
         cap->reports = 0;
-        cap->notify = cap->notify || cap->queued == 0; /* claims may have been refused until now */
+        cap->notify = cap->notify || cap->queued == 0; /* claims refused during the transfer may now succeed */
     }
     c->dirty = true;
     return MESH_OK;
@@ -465,7 +466,7 @@ static bool handoff_pass_on(struct cluster *c, struct cluster_cap *cap, const st
     if (!passed)
         handoff_store(c, cap, SELF, key, state);
     if (was_busy)
-        action_shard(c, CLUSTER_WAKE, cap, key->shard, 0); /* only now: the process must restart from its snapshot */
+        action_shard(c, CLUSTER_WAKE, cap, key->shard, 0); /* the snapshot must come before waiting requests */
     c->dirty = true;
     return was_busy;
 }
@@ -510,8 +511,8 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)
 
 /* ---- receiving ---- */
 
-/* Raises the hold's epoch above that of a received snapshot. Otherwise a process that resumes from it would produce
- * states that look older than copies of that snapshot on other nodes. */
+/* Raises the shard's epoch above that of a received snapshot. Otherwise a process that resumes from the snapshot would
+ * produce states that look older than copies of it on other nodes. */
 static void handoff_raise_epoch(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint64_t epoch)
 {
     struct shard_record *record = &cap->records[shard];
@@ -545,7 +546,7 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
     struct shard_record *record = &cap->records[key->shard];
     struct busy **at = busy_find(cap, key);
     if (duplicates_forget(cap, key, state, slot))
-        state = &busy_cancelled; /* drop the copy, but end any new wait for this sender */
+        state = &busy_cancelled; /* drop the duplicate, but still end any wait for this sender */
     const bool known = at != NULL && *at != NULL, away = known && !(*at)->local;
     const bool has_twin = away && (*at)->has_twin;
     bool awaited = away && busy_ends_wait(*at, slot, state);
@@ -570,7 +571,7 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
         action_shard(c, CLUSTER_WAKE, cap, key->shard, 0);
 }
 
-/* Returns the time since the hold with this epoch began. It is the age of a snapshot from a peer that sends no age. */
+/* Returns the time since the timestamp in an epoch. It stands in for a snapshot's age if the peer sends none. */
 static uint64_t handoff_age_of_hold(const struct cluster *c, uint64_t epoch)
 {
     return c->wall_ms > epoch >> 16 ? c->wall_ms - (epoch >> 16) : 0;
@@ -598,7 +599,7 @@ static void handoff_send_ack(struct cluster *c, uint16_t slot, uint64_t seq)
     action_send_ack(c, slot, &w);
 }
 
-/* A piece counts as progress at both nodes, so that no wait times out behind a large snapshot. */
+/* Buffers one piece of a large snapshot. Both nodes count it as progress, so that no wait times out meanwhile. */
 int handoff_receive_piece(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct member *from = &c->members[slot];
@@ -611,7 +612,7 @@ int handoff_receive_piece(struct cluster *c, uint16_t slot, const struct cluster
     return handoff_append_piece(from->pieces, message_bytes(m, F_DATA));
 }
 
-/* Decodes an item's state. Unless NULL, `pieces` has the start of the snapshot, and the result then points into it. */
+/* Decodes a process's state from a `parcel`. `pieces`, if not NULL, has the snapshot's start and receives the rest. */
 static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct items *it, uint32_t arity,
                               mesh_buf *pieces, struct cluster_state *state)
 {
@@ -640,9 +641,9 @@ static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct 
     return error;
 }
 
-/* Recognises a beacon: an item that only asks the holder to start the process. An earlier release sends it as a nil
- * that has not changed since `init`. If such a node could not start the process, it passes the nil on without
- * `awake`. */
+/* Sets state->stateless if the item is a beacon: a request to start the process, without a state. Older releases encode
+ * a beacon as a nil snapshot that is unchanged since `init`. If an older node could not start the process, it forwards
+ * the nil without `awake`. */
 static void handoff_detect_beacon(const struct cluster *c, uint16_t from, struct cluster_state *state)
 {
     const mesh_bytes nil = {term_nil().data, term_nil().len};
@@ -674,9 +675,9 @@ static void handoff_decline(struct cluster *c, struct cluster_cap *cap, uint16_t
     free(bits);
 }
 
-/* Demotes a state from a node with another store, or with snapshots in memory: it does not descend from the state saved
- * here. It gets the lowest epoch, and so is used only if there is no other. A state from a copy of this node's database
- * is left alone, since it does have the same ancestors. */
+/* Gives the lowest epoch to a state from a node with another store, or with snapshots in memory. Such a state does not
+ * descend from the one saved here, so it is used only if there is no other. A state from a copy of this node's database
+ * shares its history, and is left alone. */
 static void handoff_demote_foreign(const struct cluster_cap *cap, const struct cluster_entry *sender,
                                    struct cluster_state *state)
 {
@@ -726,7 +727,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         return MESH_OK;
     }
     if (known)
-        handoff_announce_orphans(c, cap); /* must precede the `ack`, which lets a claiming sender hold the shards */
+        handoff_announce_orphans(c, cap); /* before the `ack`, after which the sender may hold the shards */
     handoff_send_ack(c, slot, message_number(m, F_SEQ));
     return MESH_OK;
 }
@@ -755,12 +756,12 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
     orphans_link_down(c, slot);
 }
 
-/* Offers orphaned snapshots to a peer. If the peer supports `keep`, they stay here until it requests them: it may have
- * passed the shards on, and the next claimer would not find snapshots that are in flight to it. */
+/* Offers orphaned snapshots to a peer. If the peer supports `keep`, they are sent only when it requests them. It may
+ * have passed the shards on already, and the next claimer would miss snapshots that are in flight to it. */
 void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
     struct shards orphans = {NULL, 0, 0};
-    if (!cap->has_orphans) /* a shortcut: this is called often, and there are thousands of records */
+    if (!cap->has_orphans) /* avoids a frequent scan of thousands of records */
         return;
     cap->has_orphans = false;
     for (uint32_t s = 0; s < cap->record_count; s++) {
@@ -785,7 +786,7 @@ static bool handoff_takes_snapshots(struct cluster *c, struct cluster_cap *cap, 
     return owner == NO_MEMBER || c->members[owner].kind == CLUSTER_C;
 }
 
-/* Returns whether orphans are stored here that another node could take. */
+/* Returns whether this node has orphaned snapshots (of shards that it does not hold) that another node could take. */
 bool handoff_has_orphans(struct cluster *c, struct cluster_cap *cap)
 {
     views_refresh(c, cap);
@@ -798,7 +799,8 @@ bool handoff_has_orphans(struct cluster *c, struct cluster_cap *cap)
     return false;
 }
 
-/* Offers the orphans of free shards to all peers: the presumed holder may have yielded, or a claim may be open. */
+/* Offers orphaned snapshots to their shards' holders. If a shard is SHARD_FREE, all peers get the offer, because its
+ * presumed holder may have given it up, or another node may be claiming it. */
 void handoff_announce_orphans(struct cluster *c, struct cluster_cap *cap)
 {
     uint64_t holders[CLUSTER_WORDS] = {0};

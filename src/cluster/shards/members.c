@@ -22,14 +22,14 @@
 #include "cluster/shards/state.h"
 
 enum {
-    ANNOUNCE_MS = 20,     /* minimum batching delay for link changes */
-    ANNOUNCE_PEER_MS = 8, /* while links keep changing, the delay grows up to this much per peer */
+    ANNOUNCE_MS = 20,     /* the least time for which link changes are collected before they are announced */
+    ANNOUNCE_PEER_MS = 8, /* while links keep changing, that time grows up to this many ms per peer */
     ANNOUNCE_MAX_MS = 640,
-    CHECK_MS = 50,         /* the time between checks of `synced` while a peer's digest differs */
-    LIST_DELAY_MS = 100,   /* digests may differ this long before a list is requested */
+    CHECK_MS = 50,         /* how often `synced` is recomputed while a peer's links differ from ours */
+    LIST_DELAY_MS = 100,   /* a peer's links may differ from ours this long before its list is requested */
     LIST_RETRY_MS = 500,   /* the least time between two requests for a peer's list */
-    LIST_REQUESTS_MAX = 8, /* the most peers in a row that one check asks for the same list */
-    DIAL_DELAY_MS = 500,   /* wait before dialling a peer's peer: OTP's `global` does it, but only once */
+    LIST_REQUESTS_MAX = 8, /* one check asks at most this many peers in a row for the same list of links */
+    DIAL_DELAY_MS = 500,   /* the delay before dialling a peer's peer; OTP's `global` dials it too, but once */
     DIAL_EVERY_MS = 1000,
     FLAP_MS = 60000, /* link failures older than this are forgotten */
     DAMPING_MAX_MS = 30000,
@@ -61,7 +61,7 @@ uint16_t member_find(const struct cluster *c, mesh_bytes name)
     return name.len == 0 ? NO_MEMBER : *members_index_cell(c, name, siphash24(member_no_key, name.data, name.len));
 }
 
-/* Rebuilds the index after a slot was reused. */
+/* Rebuilds the hash table of member names, after a slot was reused for another node. */
 static void members_reindex(struct cluster *c)
 {
     memset(c->index, 0xff, INDEX_SIZE * sizeof *c->index);
@@ -137,7 +137,7 @@ void members_fini(struct cluster *c)
 
 /* ---- digests ---- */
 
-/* Schedules a recount of c->differing, after a change of this node's digest or peers. */
+/* Schedules a recount of the peers whose links differ from ours, after this node's links or peers have changed. */
 static void members_recount(struct cluster *c)
 {
     c->recount = true;
@@ -167,14 +167,15 @@ static uint64_t members_longest_batch_ms(const struct cluster *c)
     return max_u64(ANNOUNCE_MS, min_u64((uint64_t)ANNOUNCE_PEER_MS * (c->open + c->ready), ANNOUNCE_MAX_MS));
 }
 
-/* Returns the last batching delay if a link change was announced recently, otherwise 0. "Recently" is measured by the
- * longest delay, not the last: a large cluster needs longer than a short delay to process one announcement per node. */
+/* Returns the delay of the last announcement of link changes if it was recent, otherwise 0. "Recent" means within twice
+ * the longest delay, since a large cluster is slow to process one announcement per node. */
 static uint64_t members_churn_ms(const struct cluster *c)
 {
     return c->now_ms < c->announced_ms + 2 * members_longest_batch_ms(c) ? c->batch_ms : 0;
 }
 
-/* Returns the next batching delay. It quadruples while links keep changing, since N starting nodes send N^3 updates. */
+/* Returns how long to collect link changes before announcing them. The delay quadruples while links keep changing,
+ * because N starting nodes would otherwise send N^3 updates. */
 static uint32_t members_batch_ms(const struct cluster *c)
 {
     return (uint32_t)max_u64(ANNOUNCE_MS, min_u64(4 * members_churn_ms(c), members_longest_batch_ms(c)));
@@ -290,7 +291,7 @@ static bool members_identity_linked(const struct cluster *c, uint64_t identity)
     return false;
 }
 
-/* Returns whether a node is linked. It uses the hash table, as a scan of the slots per list entry is quadratic. */
+/* Returns whether a node is linked. Uses the hash table: scanning all slots for each listed node would be quadratic. */
 static bool members_hash_linked(const struct cluster *c, uint64_t hash, uint64_t identity)
 {
     for (uint32_t i = (uint32_t)hash % INDEX_SIZE; c->index[i] != NO_MEMBER; i = (i + 1) % INDEX_SIZE) {
@@ -376,7 +377,7 @@ int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_
 
 /* ---- being linked to all of the peers' peers (rule 3) ---- */
 
-/* Reuses the list of another peer with the same digest, so that few peers have to be asked. */
+/* Copies the list of links from another peer with the same digest (hash of links), which saves a request. */
 static bool members_copy_list(struct cluster *c, struct member *m)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
@@ -394,13 +395,14 @@ static bool members_copy_list(struct cluster *c, struct member *m)
     return false;
 }
 
-/* The digest whose list was last requested in one check, and from how many peers. */
+/* Counts how many peers in a row one check has asked for their list of links, among those with this digest. */
 struct member_requests {
     uint64_t digest;
     uint32_t count;
 };
 
-/* Requests a peer's list, unless enough peers were just asked for the same one. The next check tries other peers. */
+/* Asks a peer for its list of links, unless enough peers with the same links were just asked. The next check then asks
+ * other peers. */
 static void members_request_list(struct cluster *c, uint16_t slot, struct member_requests *requested)
 {
     struct member *m = &c->members[slot];
@@ -422,7 +424,7 @@ static bool members_is_synced_with(struct cluster *c, uint16_t slot, struct memb
     if (m->digest == c->digest)
         return true;
     if (m->listed != m->digest && c->now_ms < m->differs_ms + LIST_DELAY_MS + 2 * members_churn_ms(c))
-        return false; /* most differences are transient */
+        return false; /* most differences in links are brief, so do not ask for the list yet */
     if (m->listed != m->digest && !members_copy_list(c, m)) {
         members_request_list(c, slot, requested);
         return false;
@@ -485,14 +487,14 @@ static int64_t members_unread_ms(const struct cluster *c, uint64_t clock)
     return ms < pause_ms ? ms : pause_ms;
 }
 
-/* Estimates how much longer a message took than the link's fastest one. That delay is added to the ages in it. */
+/* Estimates how much longer a message took than the link's fastest one. That is added to the ages that it reports. */
 void members_update_delay(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock)
 {
     struct member *m = &c->members[slot];
     const int64_t shift_ms = (int64_t)(c->now_ms - sent_ms);
     const int64_t unread_ms = members_unread_ms(c, clock);
-    const bool fresh = clock != 0 && (uint64_t)unread_ms <= c->now_ms - c->resumed_ms; /* sent after our pause */
-    /* An estimate from the wall clocks includes their skew, and is used only until a fresh message arrives. */
+    const bool fresh = clock != 0 && (uint64_t)unread_ms <= c->now_ms - c->resumed_ms; /* sent after we resumed */
+    /* An offset guessed from the wall clocks includes their skew, so a message sent after our pause replaces it. */
     if (m->shift_ms == INT64_MAX || (m->shift_guessed && fresh)) {
         m->shift_guessed = !fresh && unread_ms > 0;
         m->shift_ms = shift_ms - (m->shift_guessed ? unread_ms : 0);
@@ -509,8 +511,8 @@ static uint64_t members_damped_until(const struct cluster *c, uint64_t downs)
     return downs < 2 ? 0 : c->now_ms + min_u64(retry_delay_ms(&damping, min_u64(downs, 8), 0), DAMPING_MAX_MS);
 }
 
-/* A client does not vote: it has neither a capability nor the policy `majority`. Older nodes do not announce their
- * policy, so all of them vote. */
+/* A peer with neither a capability nor the policy `majority` is only a client, and does not count towards a majority.
+ * Older nodes do not announce their policy, so they always count. */
 bool members_is_voter(const struct cluster *c, uint16_t slot)
 {
     const struct member *m = &c->members[slot];
@@ -720,8 +722,8 @@ static bool members_awaits_states(const struct cluster *c)
 }
 
 /* Lets the node serve again after a pause, once every peer has answered its probe or is down. A lost peer may have
- * taken this node's shards, so the node also waits up to boot_ms until it has as many peers as before and is synced
- * again, and then for the snapshots of pending heals. */
+ * taken this node's shards. So the node also waits up to boot_ms to regain its number of peers and to link to all of
+ * their peers. It then waits for any snapshots that they have of its shards. */
 static void members_check_suspect(struct cluster *c)
 {
     if (!c->suspect || c->probes > 0)

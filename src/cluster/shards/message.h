@@ -24,21 +24,21 @@
     X(LIST, "list")     /* the nodes that the sender is linked to */                                                   \
     X(CLAIM, "claim")   /* the sender asks to hold these shards */                                                     \
     X(GRANT, "grant")   /* the answer to `claim`, with a verdict for each shard */                                     \
-    X(AGAIN, "again")   /* refused shards may be claimed again */                                                      \
+    X(AGAIN, "again")   /* the receiver may repeat its claim for the shards that were refused */                       \
     X(HOLD, "hold")     /* the sender now holds these shards */                                                        \
     X(YIELD, "yield")   /* the sender has given up these shards, or its claim */                                       \
     X(BACKS, "backs")   /* the shards that the sender currently promises to the receiver */                            \
     X(KEEP, "keep")     /* the sender keeps these shards, and requests the receiver's snapshots */                     \
-    X(LEFT, "left")     /* the sender has orphaned snapshots of these shards */                                        \
+    X(LEFT, "left")     /* the sender has snapshots of these shards, but does not hold them */                         \
     X(PARCEL, "parcel") /* the snapshots of processes whose shard moves to the receiver */                             \
     X(FETCH, "fetch")   /* requests snapshots of busy processes that no other node will forward */                     \
-    X(STILL, "still")   /* these processes of the receiver's shards are busy at the sender */                          \
+    X(STILL, "still")   /* these processes of the receiver's shards still run at the sender */                         \
     X(ACK, "ack")       /* the sender has stored the snapshots of all parcels up to `seq` */                           \
     X(PROBE, "probe")   /* liveness check after a pause, or its answer */                                              \
-    X(PROVE, "prove")   /* the sender has written a stamp to its database, and asks for a `proof` */                   \
+    X(PROVE, "prove")   /* the sender wrote a number (stamp) to its database; asks for `proof` */                      \
     X(PROOF, "proof")   /* the answer to `prove`, with the sender's own new stamp */                                   \
     X(PIECE, "piece")   /* leading bytes of the first snapshot in the next `parcel` */                                 \
-    X(HURRY, "hurry")   /* the receiver must release these `queued` shards at once */
+    X(HURRY, "hurry")   /* release at once these shards, whose claim was answered `queued` */
 
 #define MESSAGE_FIELDS(X)                                                                                              \
     X(CLOCK, "clock", NUMBER)     /* the sender's hybrid clock */                                                      \
@@ -60,12 +60,12 @@
     X(SHARDS, "shards", NUMBER) /* the capability's shard count at the sender */                                       \
     X(SEQ, "seq", NUMBER)       /* the sequence number of a claim or a `parcel` */                                     \
     X(SET, "set", BYTES)                                                                                               \
-    X(RELEASES, "releases", LIST) /* [{Node, Seq, Set}]: shards that Node has renounced */                             \
+    X(RELEASES, "releases", LIST) /* [{Node, Seq, Set}]: shards that Node gave up, up to its claim Seq */              \
     X(REFUSED, "refused", BYTES)  /* the shards that the granter refuses, as when its ring names another node */       \
     X(MOVING, "moving", BYTES)    /* the shards that will be granted once their snapshots are sent */                  \
     X(QUEUED, "queued", BYTES)    /* the shards that the granter still serves; another answer follows */               \
     X(PROMISED, "promised", LIST) /* [{Node, Seq, Set}]: shards promised to claim Seq of another Node */               \
-    X(MINE, "mine", NUMBER)       /* the granter's latest claim; it renounces the shards up to that claim */           \
+    X(MINE, "mine", NUMBER)       /* the granter gives up its own claims up to this number */                          \
     X(BUSY, "busy", LIST)         /* [{Shard, Module, Id, Node}]: processes still inside a handler at Node */          \
     X(ITEMS, "items", LIST)       /* [{Shard, Module, Id, Epoch} or {Shard, Module, Id, Epoch, Snapshot, Age}] */      \
     X(ASK, "ask", NUMBER)         /* 1: a request; 0: an answer */                                                     \

@@ -14,12 +14,12 @@ struct migration {
     int64_t changed_ms; /* when the state last changed, by this node's clock; or MIGRATION_UNCHANGED */
     uint64_t due_ms;    /* the earliest time at which a conflicting state is delivered */
     uint32_t shard;
-    uint32_t seq, last_claim; /* for a grant: the claim that it answers, and this node's latest claim then */
+    uint32_t seq, last_claim; /* for a grant: the claim that it answers, and our latest claim when it was queued */
     union {
         uint32_t parcel;          /* the sequence number of the `parcel` that has carried the snapshot */
         uint32_t orphan_releases; /* for a grant: cap->orphan_releases at the time when it was queued */
     };
-    uint32_t module_len, id_len, snapshot_len; /* without a snapshot, the entry only ends the peer's wait */
+    uint32_t module_len, id_len, snapshot_len; /* snapshot_len 0: the entry only ends the peer's wait */
     bool is_grant;
     bool awake, stateless, exact, deleted; /* as in struct cluster_state */
     uint8_t bytes[];

@@ -22,7 +22,8 @@ void origin_put(const struct cluster *c, struct writer *w, const struct origin *
     writer_number(w, F_AGE, (uint64_t)((int64_t)c->now_ms - f->ms));
 }
 
-/* Returns whether two origins are within quiet_ms, and so count as equally old. The lower founder then wins. */
+/* Returns whether two clusters started within quiet_ms of each other, and so count as equally old. The one whose first
+ * node has the lower identity then wins. */
 static bool origin_is_same_age(const struct cluster *c, const struct origin *a, const struct origin *b)
 {
     const int64_t close_ms = c->config.quiet_ms;
@@ -62,7 +63,7 @@ bool origin_is_joining(const struct cluster *c)
     return c->origin.founder != c->oldest.founder;
 }
 
-/* Starts tracking which shards receive snapshots, since those may be the older cluster's. */
+/* Clears SHARD_MIXED in all shards. From now on, the flag marks those that may have snapshots of the older cluster. */
 static void origin_begin(struct cluster *c)
 {
     for (uint32_t i = 0; i < c->capability_count; i++)
@@ -70,7 +71,7 @@ static void origin_begin(struct cluster *c)
             c->capabilities[i]->records[s].flags &= (uint8_t)~SHARD_MIXED;
 }
 
-/* Reads the origin in a message, converted to this node's clock. Returns false if it has no valid one. */
+/* Reads the sender's cluster origin (first node and start time, by our clock). Returns false if absent or invalid. */
 static bool origin_read(const struct cluster *c, uint16_t slot, const struct cluster_message *m, struct origin *theirs)
 {
     const uint64_t late_ms = message_has(m, F_NOW) ? c->members[slot].late_ms : 0;
@@ -81,9 +82,9 @@ static bool origin_read(const struct cluster *c, uint16_t slot, const struct clu
     return true;
 }
 
-/* Gives two equally old origins the earlier of their times, whichever founder wins. Otherwise each node of a staggered
- * start could make the cluster younger, until its first nodes looked like an older cluster. With the same founder, only
- * a clear difference counts, so that clock errors do not accumulate. */
+/* Gives two equally old clusters the earlier of their start times. Otherwise, when nodes start one after another, each
+ * could make the cluster younger, until its first nodes looked like an older cluster. If both have the same first node,
+ * a small difference is ignored, so that clock errors do not accumulate. */
 static void origin_backdate(struct cluster *c, struct origin *ours, struct origin *theirs)
 {
     const bool same = ours->founder == theirs->founder;
@@ -95,15 +96,15 @@ static void origin_backdate(struct cluster *c, struct origin *ours, struct origi
         theirs->ms = ours->ms;
 }
 
-/* Adopts the oldest origin, and notifies the peers, which may have adopted this node's previous one. */
+/* Joins the oldest known cluster by adopting its origin. Tells the peers, which may have adopted our previous one. */
 static void origin_join(struct cluster *c)
 {
     c->origin = c->oldest;
     members_announce(c);
 }
 
-/* Marks the local states as older than any other, except in shards that have received snapshots. Queued snapshots are
- * included: a copy may reach the older cluster, and must not win there against a later version of itself. */
+/* Makes the local states lose any merge, by marking them as oldest. Shards that have received snapshots are exempt.
+ * Queued snapshots are marked too: a copy may reach the older cluster, and must not beat a later version there. */
 static void origin_outdate(struct cluster *c)
 {
     for (uint32_t i = 0; i < c->capability_count; i++) {
@@ -114,7 +115,7 @@ static void origin_outdate(struct cluster *c)
         conflicts_outdate(c, cap);
     }
     handoff_outdate(c);
-    partition_assume(c); /* outside a partition, a read would make an outdated state current again */
+    partition_assume(c); /* outside a partition, even a read counts as a change and would undo the marking */
 }
 
 void origin_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
@@ -163,7 +164,7 @@ static bool origin_is_mixed(const struct cluster *c)
     return false;
 }
 
-/* Joins the older cluster once the links are stable. If it has gone without sending a snapshot, it is forgotten. */
+/* Joins the older cluster once the links are stable. Forgets that cluster if it has left without sending a snapshot. */
 void origin_run(struct cluster *c)
 {
     const uint64_t due_ms = c->oldest_seen_ms + c->config.quiet_ms;

@@ -24,7 +24,7 @@ void orphans_collect(const struct cluster *c, const struct cluster_cap *cap, str
     free(bits);
 }
 
-/* Handles a peer's report that it has orphans of these shards. Both held and claimed shards wait for them. */
+/* Handles a peer's report that it has snapshots of these shards. Shards held or claimed here then wait for them. */
 void orphans_await(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
 {
     struct shards requested = {NULL, 0, 0};
@@ -62,7 +62,7 @@ void orphans_send(struct cluster *c, struct cluster_cap *cap, uint32_t shard, ui
         peer_set_add(&cap->copies, slot, shard, cap->record_count);
         heal_forget(c, cap, shard, slot);
     } else if (record->state == SHARD_CLAIMING && record->flags & SHARD_ORPHANS) {
-        record_promise(cap, record, slot); /* our claim must end first: it may bring more snapshots */
+        record_promise(cap, record, slot); /* send only after our claim ends: it may bring more snapshots */
         record->seq = 0;
         record->epoch = cluster_clock(c);
         record->flags |= SHARD_DEFERRED;

@@ -14,10 +14,10 @@
 #include "cluster/shards/state.h"
 
 enum {
-    PACING_PARTS = 64,        /* a batch is limited to the shard count / this, as any shard may be large */
-    PACING_SPREAD_MS = 500,   /* the total time that slowly ending processes may delay all batches */
-    PACING_CREDIT_MS = 300,   /* the most that they may delay one batch beyond its share of that time */
-    PACING_LARGE_WINDOWS = 8, /* after a batch of this many windows, the next waits until it has been sent */
+    PACING_PARTS = 64,        /* a batch has at most 1/64 of the shards, since any shard may be large */
+    PACING_SPREAD_MS = 500,   /* the time allowed for processes to end, divided among all batches */
+    PACING_CREDIT_MS = 300,   /* the most extra time that one batch may wait for its processes to end */
+    PACING_LARGE_WINDOWS = 8, /* a batch that fills this many send windows is sent before the next starts */
 };
 
 static void pacing_append(struct pacing *p, struct queued_claim *claim)
@@ -35,7 +35,7 @@ void pacing_add(struct cluster *c, struct cluster_cap *cap, uint16_t peer, uint3
     if (set->count == 0)
         return;
     if (p->claims == NULL && c->now_ms >= p->began_ms + PACING_SPREAD_MS)
-        *p = (struct pacing){.credit_ms = PACING_CREDIT_MS}; /* start afresh: the last batch was of an earlier move */
+        *p = (struct pacing){.credit_ms = PACING_CREDIT_MS}; /* the last batch is old, so forget its measurements */
     struct queued_claim *claim = must_calloc(1, sizeof *claim);
     *claim = (struct queued_claim){.peer = peer, .seq = seq, .view = cap->view, .set = *set};
     *set = (struct shards){NULL, 0, 0};
@@ -69,8 +69,8 @@ static bool pacing_has_room(const struct cluster *c, uint16_t peer)
     return out->unsent == NULL && out->in_flight_bytes < c->config.window_bytes;
 }
 
-/* Returns when the next batch may start. The last batch delays it while that batch's size is still unknown, or while it
- * is large and still in transit. */
+/* Returns when the next batch of shards may be released. It waits for the previous batch's processes to end, which
+ * reveals that batch's size. If that batch is large, it also waits for it to be sent. */
 static uint64_t pacing_due_ms(const struct cluster *c, const struct cluster_cap *cap)
 {
     const struct pacing *p = &cap->pacing;
@@ -92,7 +92,7 @@ static uint64_t pacing_next_credit(const struct cluster *c, const struct pacing 
     return min_u64(p->credit_ms - spent_ms + earned_ms, PACING_CREDIT_MS);
 }
 
-/* Starts a batch for the first claimer whose window has room, and moves its claim to the end of the list. */
+/* Releases a batch of shards to the first claimer whose send window has room. That claimer then goes last. */
 static void pacing_start_batch(struct cluster *c, struct cluster_cap *cap)
 {
     struct pacing *p = &cap->pacing;
@@ -126,7 +126,7 @@ void pacing_run(struct cluster *c, struct cluster_cap *cap)
     else
         wake_by(c, due_ms);
     for (struct queued_claim **at = &cap->pacing.claims; *at != NULL;) {
-        if ((*at)->view != cap->view) /* send refusals at once, since the claimer may be leaving too */
+        if ((*at)->view != cap->view) /* the ring has changed: refuse at once, as the claimer may be leaving too */
             grants_answer_queued(c, cap, *at, 0, NULL);
         if ((*at)->set.count == 0)
             pacing_remove(&cap->pacing, at);

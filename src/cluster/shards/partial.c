@@ -9,7 +9,7 @@
 #include "cluster/shards/state.h"
 
 enum {
-    PARTIAL_BRIDGE_PART = 3, /* peers notice a failed node within join_ms / this of each other */
+    PARTIAL_BRIDGE_PART = 3, /* all peers are assumed to notice a node's failure within join_ms / 3 */
     PARTIAL_WAKE_MS = 250,   /* the time between two attempts to route the waiting requests */
 };
 
@@ -57,7 +57,7 @@ bool partial_may_block(const struct cluster *c, const struct cluster_request *r)
     const struct cluster_cap *cap = capability_find(c, r->key.capability);
     if (!c->partitioned || cap == NULL || c->now_ms < c->progress_ms + c->config.claim_ms / 2)
         return false;
-    /* For its own calls to a capability that it does not serve, this node considers only the servers' links. */
+    /* A missing link of this node matters only if it serves the capability, or if it forwards a peer's request. */
     if (c->unlinked_count > 0 && (capability_is_registered(cap) || r->from != SELF))
         return true;
     return !partial_servers_agree(c, cap) && c->now_ms >= c->topology_ms + c->config.join_ms / PARTIAL_BRIDGE_PART;

@@ -31,7 +31,7 @@ void partition_assume(struct cluster *c)
     partition_linger(c);
 }
 
-/* Sets or clears a member's flag `overdue` or `has_lost`, and updates the count of the partition's causes. */
+/* Sets or clears one cause of a partition (a member's flag `overdue` or `has_lost`), and updates their count. */
 static void partition_set_cause(struct cluster *c, bool *cause, bool holds)
 {
     if (*cause == holds)

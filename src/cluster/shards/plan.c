@@ -11,7 +11,7 @@
 #include "cluster/shards/state.h"
 
 enum {
-    QUIET_TIMES = 10, /* the longest wait for a stable view, in units of quiet_ms */
+    QUIET_TIMES = 10, /* rebalancing waits at most this many times quiet_ms for the nodes to stop changing */
     MOVES_MAX = 128,
     MOVES_LOW_WATER = 64, /* the next batch starts when at most this many shards are being claimed */
 };
@@ -21,7 +21,7 @@ static bool plan_may_hold(const struct cluster *c, const struct cluster_cap *cap
     return cap->registration == REGISTRATION_ACTIVE && !cap->excluded && c->quorum && !boot_is_revoked(c);
 }
 
-/* Returns when shards with a live holder may move. */
+/* Returns the earliest time at which this node may claim shards that a live peer still holds. */
 static uint64_t plan_move_time(const struct cluster *c, const struct cluster_cap *cap)
 {
     uint64_t quiet = cap->changed_ms + c->config.quiet_ms;
@@ -70,7 +70,7 @@ static void plan_release_unclaimed(struct cluster *c, struct cluster_cap *cap)
             shards_push(&given, s);
     }
     if (given.count > 0)
-        grants_give_up(c, cap, &given); /* not promised to a BEAM node, which would never end the promise */
+        grants_give_up(c, cap, &given); /* records no promise, because a BEAM node would never end one */
     shards_fini(&given);
 }
 

@@ -11,7 +11,7 @@
 #include "cluster/shards/state.h"
 
 enum {
-    PROGRESS_PER_TIMEOUT = 4, /* the number of reports within claim_ms */
+    PROGRESS_PER_TIMEOUT = 4, /* how many progress reports are sent within one claim_ms */
     PROGRESS_REPORTS_MAX = 30 * PROGRESS_PER_TIMEOUT,
 };
 
@@ -26,14 +26,14 @@ uint64_t cluster_progress_ms(const struct cluster *c)
     return c->progress_ms;
 }
 
-/* Progress and backlog extend the wait, since the answer may be queued behind snapshots or among unhandled messages. */
+/* The peer's answer may be queued behind snapshots or unhandled messages, so both extend the deadline. */
 uint64_t progress_deadline_ms(const struct cluster *c, uint16_t slot, uint64_t since_ms)
 {
     return max_u64(since_ms, c->members[slot].progress_ms) + c->config.claim_ms + c->backlog_ms;
 }
 
-/* Returns whether reports should keep a peer's wait from timing out; seq is its claim, or 0 for a heal. Under the
- * policy `majority`, a claim's timeout takes no shard and only lets requests fail, so it is not prevented. */
+/* Returns whether to send progress reports to a peer that waits for its claim `seq` (0: for a merge after a partition).
+ * Claims under the policy `majority` get none: their timeout only fails requests, and takes no shard. */
 static bool progress_protects(const struct cluster *c, uint32_t seq)
 {
     return c->config.majority_of == 0 || seq == 0;
@@ -50,12 +50,12 @@ static void progress_collect_receivers(const struct cluster *c, const struct clu
             bit_set(peers, copy->peer);
 }
 
-/* Adds to the bitmap the peers that await a release. A release that only waits for a heal is left out; otherwise two
- * nodes could prolong each other's wait. */
+/* Adds to the bitmap the peers that wait for this node to release a shard. It skips a release that itself waits for a
+ * peer's snapshots; otherwise two nodes could prolong each other's wait. */
 static void progress_collect_releases(const struct cluster *c, const struct cluster_cap *cap, uint64_t *peers)
 {
     for (const struct queued_claim *claim = cap->pacing.claims; claim != NULL; claim = claim->next)
-        bit_set(peers, claim->peer); /* under both policies, since the claim's shards are still served */
+        bit_set(peers, claim->peer); /* even under the policy `majority`, since we still serve these shards */
     for (uint32_t s = 0; cap->releasing > 0 && s < cap->record_count; s++) {
         const struct shard_record *record = &cap->records[s];
         if (record->state == SHARD_RELEASING && !(record->flags & SHARD_PAUSED))
@@ -71,8 +71,9 @@ static bool progress_is_unanswered(const struct claim *claim, uint32_t i)
     return false;
 }
 
-/* Adds to the bitmap the peers whose orphans stay here until another peer answers a dropped claim or is lost. Returns
- * whether there are such orphans. The answer `moving` ends the reports: its sender may itself be waiting for a heal. */
+/* Adds to the bitmap the peers that wait for orphaned snapshots which cannot leave yet, because a claim that this node
+ * has dropped is still unanswered. Returns whether there are such snapshots. `moving` counts as an answer, since its
+ * sender may itself be waiting for snapshots. */
 static bool progress_collect_deferred(const struct cluster *c, const struct cluster_cap *cap, uint64_t *peers)
 {
     bool any = false;

@@ -26,12 +26,12 @@ static uint16_t cluster_route_target_of(struct cluster *c, struct cluster_cap *c
         views_listed(c, cap, record->promise))
         return record->promise;
     uint16_t owner = views_owner(c, cap, shard);
-    if (owner == NO_MEMBER && cap->node_count > 0) /* this node lacks the custom strategy, so ask one that has it */
+    if (owner == NO_MEMBER && cap->node_count > 0) /* no ring without the custom strategy: use a node that has it */
         owner = cap->nodes[0];
     return owner;
 }
 
-/* For a shard that belongs to this node but is not held yet, returns a peer that may reach its holder, or else SELF. */
+/* Returns a peer that may reach the current holder of a shard that the ring assigns to this node; SELF if none. */
 static uint16_t cluster_route_relay(const struct cluster *c, const struct cluster_cap *cap,
                                     const struct cluster_request *r)
 {
@@ -46,7 +46,7 @@ static enum cluster_decision cluster_route_forward(struct cluster *c, const stru
     const bool relays = partial_differs(c, r->from), redirects = r->from != SELF && r->moved && !relays;
     bool exhausted = !redirects && r->hops >= (relays ? CLUSTER_RELAY_HOPS_MAX : CLUSTER_HOPS_MAX);
     bool back = r->from != SELF && target == r->from;
-    if (exhausted && !r->followed && !c->reroutes) /* retry soon: the wake-up may have preceded the request */
+    if (exhausted && !r->followed && !c->reroutes) /* retry soon: the shard's CLUSTER_WAKE may have passed */
         c->reroutes = c->dirty = true;
     if ((exhausted || back) && !r->followed)
         return CLUSTER_WAIT;
@@ -105,7 +105,8 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
     if (target == SELF)
         target = cluster_route_relay(c, cap, r);
     const bool expected_here = target == SELF && record != NULL && record->state == SHARD_CLAIMING;
-    /* Follow a hint only after the peer's hello. Until then it seems to support no idempotency keys or live clients. */
+    /* Follow a MOVED redirect only after that peer's hello. Until then it would seem to support neither idempotency
+     * keys nor live clients. */
     if (r->from == SELF && linked(c, r->hint) && c->members[r->hint].link == LINK_READY && !expected_here)
         target = r->hint;
     if (target == NO_MEMBER && cap->node_count == 0 && c->drain != DRAIN_NONE)
@@ -127,7 +128,7 @@ bool cluster_needs_relay(const struct cluster *c, mesh_bytes capability, uint32_
 enum cluster_decision cluster_route(struct cluster *c, const struct cluster_request *r, uint16_t *peer, int *error)
 {
     const enum cluster_decision decision = cluster_route_decide(c, r, peer, error);
-    /* Waking resets the hop count, so a call that is passed on after each wait could circle until its deadline. */
+    /* A wait resets the hop count, so a call that is forwarded after each wait could loop until its deadline. */
     const bool circles = (decision == CLUSTER_TO || decision == CLUSTER_MOVED) &&
                          r->waited_ms > (r->from == SELF ? ROUTE_RETRIES_MS : 0);
     const bool overdue = decision == CLUSTER_WAIT && r->waited_ms >= ROUTE_WAIT_MAX_MS;

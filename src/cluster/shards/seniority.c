@@ -10,14 +10,14 @@
 #include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
-/* Returns a node's rank by seniority; the lowest wins. A node whose store was refused ranks last, so that it cannot
- * exclude a server that restarts. */
+/* Returns a node's rank for deciding the strategy and shard count; the lowest wins. A node whose store was refused
+ * ranks last, so that it cannot exclude a serving node that restarts. */
 static uint64_t seniority_rank(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     const struct cluster_entry *e = views_visible(c, cap, slot);
     if (e->seniority != SENIORITY_UNKNOWN && e->since_ms == STORE_REFUSED)
         return UINT64_MAX;
-    return slot == SELF ? cap->seniority : e->seniority; /* a hello may have sent a newer value than our entry has */
+    return slot == SELF ? cap->seniority : e->seniority; /* a hello may have announced a newer value than our entry */
 }
 
 static bool seniority_precedes(const struct cluster *c, const struct cluster_cap *cap, uint16_t a, uint16_t b)
@@ -26,8 +26,8 @@ static bool seniority_precedes(const struct cluster *c, const struct cluster_cap
     return of_a != of_b ? of_a < of_b : bytes_compare(member_name(c, a), member_name(c, b)) < 0;
 }
 
-/* Returns the entry of the most senior C node, or NULL. Unless `like` is NULL, only active nodes with the same shard
- * count and store as that entry are considered. */
+/* Returns the entry of the C node whose strategy and shard count have been in use longest, or NULL. If `like` is not
+ * NULL, considers only active nodes with the same shard count and store as that entry. */
 static const struct cluster_entry *seniority_find_first(const struct cluster *c, const struct cluster_cap *cap,
                                                         const struct cluster_entry *like)
 {
@@ -43,7 +43,8 @@ static const struct cluster_entry *seniority_find_first(const struct cluster *c,
     return first != NO_MEMBER ? views_visible(c, cap, first) : NULL;
 }
 
-/* If the senior node is leaving, an active node with its shard count and store decides: it can take over all states. */
+/* If the most senior node is leaving, an active node with the same shard count and store decides instead, because it
+ * can take over all states. */
 const struct cluster_entry *seniority_choose(const struct cluster *c, const struct cluster_cap *cap)
 {
     const struct cluster_entry *first = seniority_find_first(c, cap, NULL);

@@ -65,7 +65,7 @@ struct peer_set {
     uint64_t bits[];
 };
 
-/* Returns the list pointer that leads to the peer's set, or the list's final NULL pointer. */
+/* Looks up a peer's set. Returns the list's pointer to it; *result is NULL if the peer has none. */
 struct peer_set **peer_set_find(struct peer_set **list, uint16_t peer);
 /* Adds a shard below total to the peer's set, which is created if needed. Returns false if it was there. */
 bool peer_set_add(struct peer_set **list, uint16_t peer, uint32_t shard, uint32_t total);

@@ -18,9 +18,9 @@
 #include "cluster/shards/state.h"
 
 enum {
-    STAMPS_MISSES = 2,       /* this many failed proofs refute a store; one alone may be due to a deleted row */
-    STAMPS_REPEAT_MS = 1000, /* the delay before repeating a refuted proof; each failure adds this much */
-    STAMPS_REPEAT_TIMES = 3, /* that delay grows to at most this multiple of STAMPS_REPEAT_MS */
+    STAMPS_MISSES = 2,       /* failed proofs until the databases count as different; one may mean a deleted row */
+    STAMPS_REPEAT_MS = 1000, /* the retry delay once the databases count as different; each failure adds this much */
+    STAMPS_REPEAT_TIMES = 3, /* the delay between proofs grows to at most this multiple of STAMPS_REPEAT_MS */
     STAMPS_RETRY_MS = 100,   /* the delay after a failed database access; each further failure adds this much */
     STAMPS_RETRY_TIMES = 10,
     STAMPS_STALL_MS = 3000,     /* a node is stalled after this long without an answer from its database */
@@ -34,7 +34,8 @@ static void stamps_touch(struct cluster *c)
     c->dirty = true;
 }
 
-/* Returns whether a stored stamp is the announced one or a later one. A node's stamps count up from a random number. */
+/* Returns whether the stamp in the database is at least the one that the peer announced. Stamps are counters that start
+ * at a random number. */
 static bool stamps_is_fresh(uint64_t stored, uint64_t announced)
 {
     return stored != 0 && stored - announced <= UINT32_MAX;
@@ -84,7 +85,7 @@ void cluster_store_connected(struct cluster *c, uint64_t session, enum cluster_d
     own->trouble |= database == CLUSTER_WENT_BACK ? TROUBLE_WENT_BACK : 0;
     c->proofs.is_replaced |= database != CLUSTER_CONTINUED;
     if (before == 0)
-        c->proofs.stamp = (session ^ c->members[SELF].identity) >> 1; /* halved, so that it never wraps to 0 */
+        c->proofs.stamp = (session ^ c->members[SELF].identity) >> 1; /* first stamp; halved, so it never wraps to 0 */
     else
         stamps_begin_session(c);
     capabilities_announce_own(c);
@@ -108,8 +109,8 @@ void stamps_put_session(const struct cluster *c, struct writer *w)
     writer_number(w, F_TROUBLE, own->trouble);
 }
 
-/* Records a peer's database session. If the peer has stalled, this node checks its own connection at once. Otherwise an
- * idle node would notice a failover only when a peer needs its proof, and that peer would wait for timeouts twice. */
+/* Records a peer's database connection. If the peer can no longer write, this node tests its own connection at once.
+ * Otherwise an idle node would notice a failover only when a peer needs its proof, which doubles that peer's wait. */
 void stamps_receive_session(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct member_proof *p = &c->members[slot].proof;
@@ -155,7 +156,7 @@ int stamps_receive_prove(struct cluster *c, uint16_t slot, const struct cluster_
     if (c->members[SELF].proof.session == 0)
         return MESH_OK;
     p->request = message_number(m, F_STAMP);
-    p->reply = REPLY_WANTED; /* a database access in progress began too early to see this stamp */
+    p->reply = REPLY_WANTED; /* needs a new database access: one in progress may miss this stamp */
     stamps_touch(c);
     return MESH_OK;
 }
@@ -226,7 +227,7 @@ static void stamps_advance(struct cluster *c, struct member_proof *p, uint64_t s
     }
 }
 
-/* Ends the database access. Returns false if the session has changed meanwhile, so that its result is void. */
+/* Ends the database access. Returns false if the node has reconnected meanwhile, which makes the result invalid. */
 static bool stamps_end_access(struct cluster *c)
 {
     const bool current = !c->proofs.outdated;

@@ -21,13 +21,14 @@
 #include "cluster/shards/state.h"
 
 enum {
-    STANDINGS_STEP_MS = 500, /* at this interval, more witnesses are asked and one more node is a candidate */
-    STANDINGS_FANOUT = 4,    /* each interval multiplies the number of witnesses asked by this */
+    STANDINGS_STEP_MS = 500, /* each step asks more peers for a proof, and lets one more node run for election */
+    STANDINGS_FANOUT = 4,    /* each interval multiplies the number of peers asked for a proof by this */
     STANDINGS_LOG_MS = 5000, /* a wait for a proof is logged after this time */
-    STANDINGS_VOTE = CLUSTER_MEMBERS_MAX, /* a node's votes; more than all nodes that lost commits, at one each */
+    STANDINGS_VOTE = CLUSTER_MEMBERS_MAX, /* a vote's weight; nodes that lost commits get 1, to break ties */
 };
 
-/* Returns a peer's entry if the peer is in the chosen group, or NULL. A refuted peer announces another store. */
+/* Returns a peer's entry if it belongs to the group that shares the capability's database, or NULL. A peer whose proof
+ * has failed announces another store, and so gives NULL. */
 static const struct cluster_entry *standings_peer(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     const struct cluster_entry *e = is_ready(c, slot) ? views_visible(c, cap, slot) : NULL;
@@ -52,7 +53,7 @@ struct standings_witness {
     bool stalled;
 };
 
-/* Finds the preferred witness among the peers: one that can write, then the earliest term, then the lowest name. */
+/* Picks a witness (a peer proven to use the database): prefers one that can write, then lowest term, then name. */
 static struct standings_witness standings_first_witness(const struct cluster *c, const struct cluster_cap *cap)
 {
     struct standings_witness first = {.slot = NO_MEMBER, .stalled = true};
@@ -69,7 +70,7 @@ static struct standings_witness standings_first_witness(const struct cluster *c,
     return first;
 }
 
-/* Returns whether this node, which is a witness itself, must repeat its proof with another. */
+/* Returns whether this node, although already proven, must prove its database again with the preferred peer `first`. */
 static bool standings_must_defer(const struct cluster *c, const struct cluster_cap *cap, struct standings_witness first)
 {
     if (first.stalled)
@@ -79,8 +80,8 @@ static bool standings_must_defer(const struct cluster *c, const struct cluster_c
     return c->members[first.slot].proof.met && standings_name_precedes(c, first.slot, SELF);
 }
 
-/* Applies the results of the proofs with the witnesses that have the same term as `first`, and requests more proofs. An
- * admitted node inherits the group's since_ms, so that the group's age survives a rolling restart. */
+/* Applies the results of the proofs with the proven peers of first's election term, and requests more proofs. After a
+ * successful proof, this node inherits the group's since_ms, so that the group's age survives a rolling restart. */
 static void standings_consult(struct cluster *c, struct cluster_cap *cap, struct standings_witness first)
 {
     uint32_t more = 0;
@@ -114,7 +115,7 @@ static int64_t standings_votes(const struct cluster *c, uint16_t slot)
     return c->members[slot].proof.trouble & TROUBLE_WENT_BACK ? 1 : STANDINGS_VOTE;
 }
 
-/* Returns how many nodes stand for election before this one. If all stood at once, the cost would be quadratic. */
+/* Returns how many nodes run for election before this one. They take turns, to avoid a quadratic number of proofs. */
 static uint32_t standings_rank(const struct cluster *c, const struct cluster_cap *cap)
 {
     uint32_t rank = 0;
@@ -124,7 +125,7 @@ static uint32_t standings_rank(const struct cluster *c, const struct cluster_cap
     return rank;
 }
 
-/* Returns whether an election can do without a peer's vote. A peer of a later term has outvoted this node. */
+/* Returns whether an election may ignore a stalled peer. One of a later term has outvoted this node, and counts. */
 static bool standings_may_skip(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     return !c->proofs.is_replaced && c->proofs.has_written && !stamps_is_stalled(c, SELF) &&
@@ -132,7 +133,8 @@ static bool standings_may_skip(const struct cluster *c, const struct cluster_cap
            standings_peer(c, cap, slot)->standing.term <= cap->standing.term;
 }
 
-/* Runs an election. A node must write before it can outvote a peer: only a write shows if its database lost commits. */
+/* Counts this node as proven if a majority of the group shares its database. To outvote a peer, the node must have
+ * written to the database, because only a write reveals lost commits. */
 static void standings_elect(struct cluster *c, struct cluster_cap *cap)
 {
     const bool stands = c->now_ms >= cap->election_ms + (uint64_t)STANDINGS_STEP_MS * standings_rank(c, cap);
@@ -204,7 +206,7 @@ static void standings_log_older_peers(struct cluster *c, const struct cluster_ca
     }
 }
 
-/* Logs a long wait for a proof, with a peer that the proof depends on. Also logs the end of that wait. */
+/* Logs a long wait for the proof that the database is shared, naming a peer that delays it. Also logs the end. */
 static void standings_log_wait(struct cluster *c, struct cluster_cap *cap, enum cluster_trust trust)
 {
     if (trust == CLUSTER_TRUSTED && (cap->pending_logged || cap->trust == CLUSTER_REFUTED))
@@ -242,7 +244,7 @@ static void standings_decide(struct cluster *c, struct cluster_cap *cap)
         standings_elect(c, cap);
 }
 
-/* Reviews this node's standing for a capability. Returns whether its table entry has changed. */
+/* Re-evaluates whether this node shares the capability's database. Returns whether its table entry has changed. */
 static bool standings_review(struct cluster *c, struct cluster_cap *cap)
 {
     const struct standing before = cap->standing;
@@ -257,7 +259,7 @@ static bool standings_review(struct cluster *c, struct cluster_cap *cap)
            cap->standing.state != before.state;
 }
 
-/* Clears each peer's flag `met` after a review. A stalled peer keeps it, so that it is compared when it recovers. */
+/* Clears each peer's new-link flag `met`. A stalled peer keeps it, so that its database is compared on recovery. */
 static void standings_end_meetings(struct cluster *c)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++)

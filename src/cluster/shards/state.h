@@ -33,13 +33,13 @@ enum member_link {
 
 enum standing_state {
     STANDING_PROVEN,
-    STANDING_UNPROVEN, /* the node keeps its shards, but does not rely on the result of any save */
+    STANDING_UNPROVEN, /* the database awaits a proof: the node keeps its shards, but trusts no save */
     STANDING_REFUTED,  /* the node uses another database, and may not serve the capability */
 };
 
 /* How far a node has proven that it uses the same database as a capability's other nodes (standings.c). */
 struct standing {
-    uint64_t group; /* the id of the nodes that have proven to share a database; 0: the node does no proofs */
+    uint64_t group; /* identifies the nodes that have proven to share a database; 0: the node does no proofs */
     uint32_t term;  /* the number of elections that the group has held */
     uint8_t state;  /* enum standing_state */
 };
@@ -53,17 +53,17 @@ struct cluster_entry {
     uint64_t store, since_ms; /* the store's identity (0: none), and the Unix time of its first use */
     struct standing standing;
     bool durable;       /* the capability is known to have durable processes */
-    uint64_t seniority; /* the node with the lowest value decides the strategy and the shard count */
+    uint64_t seniority; /* when this strategy and shard count were first used; the lowest value decides */
 };
 
 #define SENIORITY_UNKNOWN 0      /* the seniority of BEAM nodes and of earlier releases, which send none */
-#define SENIORITY_NONE INT64_MAX /* the node's placement is not the chosen one, or was not compared yet */
+#define SENIORITY_NONE INT64_MAX /* the node's options are not the chosen ones, or not compared yet */
 
 /* The value of since_ms for a store that was refused because other nodes use another one. It stays refused until the
  * node restarts: if it took over after those nodes had stopped, their saved state would appear lost. */
 #define STORE_REFUSED UINT64_MAX
 
-/* The store identity that a node with in-memory snapshots announces once a peer has a real store; until then, 0. */
+/* The store identity of a node that keeps snapshots in memory. It announces 0 instead until a peer has a real store. */
 #define STORE_OF_MEMORY UINT64_C(1)
 
 enum { STORE_NAME_MAX = 160 }; /* bytes; a longer name is truncated */
@@ -81,11 +81,11 @@ struct handoff {
 };
 
 enum store_trouble {
-    TROUBLE_STALLED = 1,   /* the node has failed to write its stamp */
+    TROUBLE_STALLED = 1,   /* the node has failed to write to its database */
     TROUBLE_WENT_BACK = 2, /* the node's database lacks one of its earlier commits */
 };
 
-/* The steps of a database proof (stamps.c): of this node's request to a peer, and of its reply to the peer's. */
+/* The steps of a proof that two nodes share a database (stamps.c), for the asking side and for the replying side. */
 enum stamps_ask { ASK_NONE, ASK_WANTED, ASK_WRITING, ASK_SENDING, ASK_SENT, ASK_ANSWERED, ASK_READING };
 enum stamps_reply { REPLY_NONE, REPLY_WANTED, REPLY_WRITING, REPLY_SENDING };
 
@@ -95,13 +95,13 @@ enum stamps_result { STAMPS_UNKNOWN, STAMPS_SAME, STAMPS_DIFFERENT };
 struct member_proof {
     uint64_t session; /* identifies the member's connection to its database; 0: none */
     uint8_t trouble;  /* enum store_trouble */
-    bool met;         /* the link to the peer is new, and the standings have not been compared */
+    bool met;         /* the link is new, and the two nodes have not compared their databases yet */
     bool logged;      /* CLUSTER_NOTE_UNPROVEN has been logged for this peer */
 
     enum stamps_ask ask;
     uint64_t asked, answer; /* the stamp that this node sent in `prove`, and the peer's stamp from `proof` */
     bool answer_saw;
-    uint64_t overdue_ms;       /* the deadline for the peer's `proof`, after which it is stalled; 0: none */
+    uint64_t overdue_ms;       /* the deadline for the peer's `proof`, after which it counts as stalled; 0: none */
     enum stamps_result result; /* the proof's result, valid for the current sessions of both nodes */
     uint8_t misses;            /* consecutive proofs that have failed */
     uint64_t retry_ms;         /* the earliest time for the next request */
@@ -113,7 +113,7 @@ struct member_proof {
 
 /* The state of this node's database accesses, which read and write the stamps for proofs (stamps.c). */
 struct proofs {
-    uint64_t stamp;       /* the last stamp passed to CLUSTER_STAMP */
+    uint64_t stamp;       /* the last number that this node has tried to write to the database as its stamp */
     bool busy;            /* a database access (CLUSTER_STAMP) is in progress */
     bool writes;          /* the access in progress writes a stamp */
     bool outdated;        /* the node has reconnected to the database since that access began */
@@ -127,7 +127,7 @@ struct proofs {
     bool stamps_changed;  /* stamps_run has messages to send or an access to start */
     uint64_t review_ms;   /* when standings_run must next review the capabilities */
     bool notifies;        /* CLUSTER_TRUST must be emitted, even if no capability's `trust` has changed */
-    bool doubts;          /* the store of some capability is not CLUSTER_TRUSTED */
+    bool doubts;          /* some capability's store is not proven to be shared (not CLUSTER_TRUSTED) */
 };
 
 struct member {
@@ -138,7 +138,7 @@ struct member {
     enum cluster_kind kind;
     uint32_t version;   /* the agreed protocol version */
     uint64_t name_hash; /* SipHash-2-4 of the name */
-    uint64_t identity;  /* a hash of the name and the creation */
+    uint64_t identity;  /* a hash of the name and the creation, which differs for each start of a node */
 
     uint64_t counter;              /* the version of the member's capability table */
     struct cluster_entry *entries; /* the member's capabilities, sorted by cluster_cap.place */
@@ -146,8 +146,8 @@ struct member {
     char *store; /* the name of the member's store, for error messages, or NULL */
     struct member_proof proof;
 
-    uint64_t digest;    /* the digest of the member's links, as last announced */
-    uint64_t digest_ms; /* when that digest last changed */
+    uint64_t digest;    /* the hash of the member's set of links, as last announced */
+    uint64_t digest_ms; /* when the member's `digest` last changed */
     bool relist;        /* we have lost a link since the peer's `list` came, so `missing` may be incomplete */
     uint64_t listed;    /* the digest of the `list` from which `missing` was computed; 0: none */
     uint64_t *missing;  /* the identities of the nodes that the peer is linked to and this node was not */
@@ -162,10 +162,10 @@ struct member {
     bool in_doubt;      /* the peer is starting, and a node that it has not reached may be running */
     uint64_t features;  /* enum cluster_feature */
     uint64_t room;      /* the most snapshot bytes that the peer takes per message; 0: it takes no `piece` */
-    mesh_buf *pieces;   /* the bytes of the `piece` messages since the peer's last `parcel`, or NULL */
-    bool merges;        /* the peer supports the messages `left` and `keep`, which collect orphans */
+    mesh_buf *pieces;   /* the start of a large snapshot, received in `piece` messages; or NULL */
+    bool merges;        /* the peer supports `left` and `keep`, which send stray snapshots to their holder */
     bool lost;          /* the link is down, and the peer may still be serving */
-    bool overdue;       /* this node or the peer has timed out on the other, and the peer is silent since */
+    bool overdue;       /* a wait between this node and the peer timed out, and the peer has been silent since */
     bool has_lost;      /* the peer reports that it has lost peers */
     uint64_t heard_ms;  /* when the peer's last message arrived */
     bool older;         /* the peer has announced an older cluster than ours */
@@ -196,7 +196,7 @@ enum record_state {
 
 enum record_flags {
     SHARD_ORPHANS = 1,   /* orphaned snapshots are stored here */
-    SHARD_DEFERRED = 2,  /* the node in `promise` holds the shard, and gets the orphans once our dropped claim ends */
+    SHARD_DEFERRED = 2,  /* the orphans go to the holder in `promise` once our abandoned claim has ended */
     SHARD_CONTESTED = 4, /* a peer has announced that it holds the shard too */
     SHARD_YIELDED = 8,   /* the shard was left to a BEAM node, and must not be claimed for now (yield.c) */
     SHARD_GIVEN = 16,    /* the shard was handed to the node in `promise`, which has not sent `hold` yet */
@@ -218,10 +218,10 @@ struct shard_record {
 enum { BUSY_BUCKETS = 64, DUPLICATE_BUCKETS = 64 };
 
 struct backing {
-    uint16_t *reported;                    /* for each shard, the node that it was promised to at the last reports */
-    uint64_t *backed[CLUSTER_MEMBERS_MAX]; /* for each peer, a bitmap of the shards that it backs; or NULL */
-    uint64_t check_ms;                     /* when to check the held shards; UINT64_MAX: all peers back them */
-    uint64_t repeat_ms; /* when to resend `hold` to the peers that do not back this node; 0: there are none */
+    uint16_t *reported;                    /* per shard, the node it was promised to at the last `backs` report */
+    uint64_t *backed[CLUSTER_MEMBERS_MAX]; /* per peer, a bitmap of the shards that it promises to us; or NULL */
+    uint64_t check_ms;                     /* when to recount the promises; UINT64_MAX: none is missing */
+    uint64_t repeat_ms; /* when to resend `hold` to peers whose promise is missing; 0: there are none */
 };
 
 struct duplicate {
@@ -248,7 +248,7 @@ struct conflicts {
 struct queued_claim {
     struct queued_claim *next;
     struct shards set;
-    uint64_t view; /* the capability's view when the claim was last answered */
+    uint64_t view; /* the hash of the capability's ring when the claim was last answered */
     uint32_t seq;
     uint16_t peer;
 };
@@ -270,7 +270,7 @@ struct pacing {
 enum durable_beam {
     DURABLE_BEAM_NONE,     /* there are no such nodes */
     DURABLE_BEAM_EXCLUDED, /* C nodes serve all shards */
-    DURABLE_BEAM_REFUSED,  /* an older C node keeps them in the ring, so requests for their shards are refused */
+    DURABLE_BEAM_REFUSED,  /* an older C node keeps BEAM nodes in the ring; requests for their shards fail */
 };
 
 struct cluster_cap {
@@ -285,10 +285,10 @@ struct cluster_cap {
     uint64_t store_since_ms; /* the Unix time since which this node uses its store, or STORE_REFUSED */
     bool was_durable;        /* the capability has turned out to have durable processes */
     struct standing standing;
-    bool outside;             /* this node is not in the chosen `group`, and announces itself as `proving` */
-    enum cluster_trust trust; /* the trust in the store, as last reported by CLUSTER_TRUST */
+    bool outside;             /* this node has not joined the chosen `group`, and announces itself as `proving` */
+    enum cluster_trust trust; /* whether saves can be relied on, as last reported by CLUSTER_TRUST */
     uint64_t pending_ms;      /* when `trust` ceased to be CLUSTER_TRUSTED */
-    uint64_t election_ms;     /* when the group's current election began; 0: there is none */
+    uint64_t election_ms;     /* when the nodes began to vote on which database is the right one; 0: no vote */
     bool pending_logged;
     uint64_t seniority;
     bool reviews_seniority;  /* the view was refreshed, so seniority_update must recompute `seniority` */
@@ -304,14 +304,14 @@ struct cluster_cap {
     enum durable_beam durable_beam;
     enum mesh_strategy strategy;
     uint64_t store;  /* the chosen store, which excludes nodes with another one; 0: no node has one */
-    uint64_t group;  /* the chosen group (standings.c); nodes of other groups are inactive. 0: there is none */
+    uint64_t group;  /* the group of nodes proven to share the store; others are inactive. 0: none */
     uint32_t shards; /* the shard count; 0: no node has the capability */
     uint64_t view;   /* hash of the ring's inputs; 0: no ring */
     uint16_t *nodes; /* active members, sorted by name once the ring is built */
     uint32_t node_count;
     uint64_t active[CLUSTER_WORDS];    /* `nodes` as a bitmap */
-    uint64_t damped_ms;                /* the latest damped_ms among the active members */
-    uint64_t changed_ms, unsettled_ms; /* the view's last change, and its first since it was stable */
+    uint64_t damped_ms;                /* no rebalancing until this time, as an active member's link was flapping */
+    uint64_t changed_ms, unsettled_ms; /* when the view last changed, and when this series of changes began */
     struct ring *ring;                 /* NULL: not built yet */
     uint32_t my_index;                 /* this node's index in the ring; UINT32_MAX: it is not in it */
 
@@ -322,14 +322,14 @@ struct cluster_cap {
     uint64_t move_ms;                /* when rebalancing is due; UINT64_MAX: never */
     uint64_t yield_ms;               /* when shards left to a BEAM node may be claimed again; 0: there are none */
     bool moves_pending;              /* more shards are to be claimed once the current batch has arrived */
-    uint64_t blocked[CLUSTER_WORDS]; /* bitmap of the peers that were answered `refused` or `promised` */
+    uint64_t blocked[CLUSTER_WORDS]; /* bitmap of the peers whose claims we answered `refused` or `promised` */
     bool notify;                     /* the peers in `blocked` must be sent `again`, so that they retry */
     bool promises_changed;           /* a shard's promise has changed since the last backing_report */
-    struct backing *backing;         /* NULL unless the policy `majority` has needed it */
+    struct backing *backing;         /* the peers' promises to this node, under the policy `majority`; or NULL */
     struct claim *claims;
     struct pacing pacing;
     struct peer_set *heals;
-    struct peer_set *copies;       /* for each peer, the shards being released whose snapshots it gets copies of */
+    struct peer_set *copies;       /* per peer, the shards in release whose snapshots must also be copied to it */
     struct busy **busy;            /* a hash table of the busy processes, by shard; or NULL */
     struct duplicates *duplicates; /* the filter of duplicate snapshots, or NULL */
     struct conflicts *conflicts;   /* the queued conflicting snapshots, or NULL */
@@ -340,7 +340,7 @@ struct cluster_cap {
     uint32_t reports;         /* progress reports sent since a release ended or a snapshot was acknowledged */
     bool unmapped_orphans;    /* orphaned snapshots are stored here, but `records` is NULL and cannot flag them */
     bool announce_orphans;    /* orphaned snapshots must be offered to the peers in the next run */
-    bool follows_loss;        /* the next CLUSTER_HOLD reports the loss of a peer */
+    bool follows_loss;        /* a peer was lost, which the next CLUSTER_HOLD reports */
     bool has_orphans;         /* some record may have SHARD_ORPHANS */
 };
 
@@ -358,10 +358,10 @@ struct cluster {
     uint64_t idle_ms;        /* when to run even if nothing is due, so that idling is not taken for a pause */
     bool dirty;              /* a run is needed before wake_ms */
     uint64_t clock;          /* the hybrid logical clock: Unix ms << 16 | counter */
-    uint64_t renewal;        /* the pending fencing token for held shards, or 0 */
+    uint64_t renewal;        /* the fencing token that the held shards get at the next renewal, or 0 */
     uint32_t vacancies;      /* the number of lost peers that no new node has replaced yet */
     bool replaced;           /* a lost peer has returned or been replaced since the last renewal */
-    uint64_t outnumbered_ms; /* when this side last outnumbered the lost peers; earlier losses no longer count */
+    uint64_t outnumbered_ms; /* when the linked nodes last outnumbered the lost ones; earlier losses are ignored */
     uint32_t most_peers;     /* the most peers linked at once since outnumbered_ms */
 
     struct member *members; /* an array of CLUSTER_MEMBERS_MAX members, indexed by slot */
@@ -369,12 +369,12 @@ struct cluster {
     uint16_t *index;        /* hash table of slots by name; NO_MEMBER: empty */
     uint32_t open, ready;   /* the number of linked C peers still without a hello, and the number with one */
     bool recount;           /* `differing` is out of date, and must be recounted */
-    uint32_t differing;     /* the number of ready peers whose digest of links differs from ours */
+    uint32_t differing;     /* the number of ready peers whose set of links differs from ours */
     uint64_t digest, announced;
-    uint64_t announce_ms;  /* when to announce `digest`; UINT64_MAX: nothing to announce */
-    uint64_t announced_ms; /* when the digest was last announced */
-    uint32_t batch_ms;     /* the batching delay of the latest announcement */
-    uint64_t check_ms;     /* when to recompute `synced` (rule 3); UINT64_MAX: never */
+    uint64_t announce_ms;  /* when to send the peers `digest`, the hash of our links; UINT64_MAX: never */
+    uint64_t announced_ms; /* when the hash of our links was last sent to the peers */
+    uint32_t batch_ms;     /* for how long link changes were collected before the latest announcement */
+    uint64_t check_ms;     /* when to check again that we reach all peers' peers; UINT64_MAX: never */
     bool synced;
     bool ever_linked;
     uint64_t first_link_ms, last_link_ms; /* when the first and the latest link came up */
@@ -382,7 +382,7 @@ struct cluster {
     enum boot_phase boot;
     bool discovered;      /* discovery has delivered a result */
     bool in_doubt;        /* a node that this one has not reached may be running */
-    bool met_established; /* a peer has been met that has booted and has had links */
+    bool met_established; /* some peer has reported that it is CLUSTER_ESTABLISHED */
     uint64_t discovered_ms;
     bool knows_cluster; /* the first discovery has ended, and its nodes have announced their capabilities */
     enum cluster_refusal refusal;
@@ -404,7 +404,7 @@ struct cluster {
     uint64_t topology_ms; /* when the links of this node or of a peer last changed */
     bool partitioned;     /* a partial partition is in effect: not all peers are linked to each other */
     bool reroutes;        /* a request is parked because it has used up its hops */
-    uint64_t reroute_ms;  /* when to route parked requests again, if one of the two flags above is set */
+    uint64_t reroute_ms;  /* when to route parked requests again, during a partial partition or for `reroutes` */
 
     struct origin origin, oldest; /* the origins of this node's cluster, and of the oldest one found */
     uint64_t oldest_seen_ms;
@@ -441,7 +441,7 @@ static inline bool rule_off(const struct cluster *c, unsigned rule)
     return c->config.rules_off >> rule & 1;
 }
 
-/* Returns whether the peer takes part in claims and grants: a C node whose hello has arrived. */
+/* Returns whether the peer is a C node whose hello has arrived. Only such peers claim and grant shards. */
 static inline bool is_ready(const struct cluster *c, uint16_t slot)
 {
     return slot != SELF && slot < c->member_count && c->members[slot].link == LINK_READY &&
@@ -500,8 +500,8 @@ static inline void record_promise(struct cluster_cap *cap, struct shard_record *
     record->promise = slot;
 }
 
-/* Returns whether peers may regard this node as the shard's holder until it sends `yield`. A shard that is being
- * claimed needs none: its claim ends with `hold` or `yield` anyway, and an earlier `yield` would undo its grants. */
+/* Returns whether peers may regard this node as the shard's holder until it sends `yield`. False during a claim: the
+ * claim ends with `hold` or `yield` anyway, and an earlier `yield` would cancel the grants that it has collected. */
 static inline bool record_needs_yield(const struct shard_record *record)
 {
     return record->flags & SHARD_GIVEN && record->state != SHARD_CLAIMING;
@@ -516,7 +516,7 @@ static inline void wake_by(struct cluster *c, uint64_t ms)
 /* actions.c: each function enqueues an action, with a copy of its arguments */
 /* Sends the writer's message to a peer, and frees it. NO_MEMBER means all linked C nodes, even before their hello. */
 void action_send(struct cluster *c, uint16_t peer, struct writer *w);
-void action_send_ack(struct cluster *c, uint16_t peer, struct writer *w); /* the same, with `acknowledges` set */
+void action_send_ack(struct cluster *c, uint16_t peer, struct writer *w); /* action_send with `acknowledges` set */
 struct block *action_message(struct writer *w); /* moves the message into a new block, and frees the writer */
 void action_send_block(struct cluster *c, uint16_t peer, struct block *block); /* takes over the reference */
 /* Sends a set of shards to a peer, or to all (NO_MEMBER). An empty set is not sent, except in a `backs` message. */
@@ -541,7 +541,7 @@ void boot_receive_doubt(struct cluster *c, uint16_t slot, bool is_in_doubt);
 bool boot_is_done(const struct cluster *c);
 bool boot_delays_service(const struct cluster *c);
 
-/* members.c */
+/* members.c: the table of peers and their links */
 uint16_t member_find(const struct cluster *c, mesh_bytes name);                                /* NO_MEMBER if none */
 const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint64_t identity); /* NULL if none */
 bool members_is_voter(const struct cluster *c, uint16_t slot); /* whether the peer counts towards a majority */
@@ -560,7 +560,7 @@ bool members_may_claim(const struct cluster *c);
 void members_init(struct cluster *c, mesh_bytes name, uint32_t creation);
 void members_fini(struct cluster *c);
 
-/* capabilities/table.c */
+/* capabilities/table.c: which node has which capability */
 struct cluster_cap *capability_find(const struct cluster *c, mesh_bytes name);
 struct cluster_cap *capability_get(struct cluster *c, mesh_bytes name); /* creates it if needed; NULL at the limit */
 bool capabilities_valid_name(mesh_bytes name);
@@ -573,19 +573,19 @@ void capabilities_announce_own(struct cluster *c); /* rebuilds this node's entri
 void capabilities_run(struct cluster *c);
 void capabilities_free_all(struct cluster *c);
 
-/* capabilities/encoding.c */
+/* capabilities/encoding.c: the wire format of the table of capabilities */
 void capabilities_put_entries(struct cluster *c, struct writer *w);
 void capabilities_send_table(struct cluster *c); /* sends this node's capabilities to all C peers */
 int capabilities_receive_table(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 
-/* capabilities/hello.c */
+/* capabilities/hello.c: the first message on a link, and shards with two holders */
 void capabilities_send_hello(struct cluster *c, uint16_t slot);
 int capabilities_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void capabilities_merge_holds(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot,
                               uint64_t clock);
 int capabilities_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 
-/* views.c */
+/* views.c: each capability's active nodes, options and ring */
 void views_refresh(struct cluster *c, struct cluster_cap *cap);
 void views_free_departed(struct cluster *c); /* frees the unneeded records of capabilities that no node has */
 struct ring *views_ring(struct cluster *c, struct cluster_cap *cap); /* builds it if needed; may return NULL */
@@ -608,23 +608,23 @@ static inline bool views_is_closed(const struct cluster_cap *cap)
     return cap->beam && cap->strategy == MESH_CUSTOM;
 }
 
-/* seniority.c */
-/* Returns the entry that decides the placement. NULL if no C node has the capability, or an earlier release does. */
+/* seniority.c: whose strategy and shard count apply if nodes disagree */
+/* Returns the entry whose options apply. NULL if no C node has the capability, or one of an earlier release has it. */
 const struct cluster_entry *seniority_choose(const struct cluster *c, const struct cluster_cap *cap);
-/* Updates this node's seniority for a registered capability. Returns whether its table must be announced. */
+/* Updates since when this node has used the capability's options. Returns whether its table must be announced. */
 bool seniority_update(struct cluster *c, struct cluster_cap *cap);
 
-/* stamps.c */
+/* stamps.c: the proof that this node and one peer use the same database */
 void stamps_request(struct cluster *c, uint16_t slot); /* starts a proof, unless one is running or just failed */
 enum stamps_result stamps_result_of(const struct cluster *c, uint16_t slot);
 bool stamps_is_stalled(const struct cluster *c, uint16_t slot);     /* it cannot write, or its `proof` is late */
-void stamps_put_session(const struct cluster *c, struct writer *w); /* adds the session to a table message */
+void stamps_put_session(const struct cluster *c, struct writer *w); /* adds our database session to a table message */
 void stamps_receive_session(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int stamps_receive_prove(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int stamps_receive_proof(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void stamps_run(struct cluster *c); /* call after capabilities_run, so that peers know the session before a proof */
 
-/* standings.c */
+/* standings.c: whether this node uses the same database as a capability's other nodes */
 void standings_reconnected(struct cluster *c);
 void standings_run(struct cluster *c); /* call before capabilities_run */
 
@@ -635,22 +635,22 @@ static inline void standings_touch(struct cluster *c)
     c->dirty = true;
 }
 
-/* plan.c */
+/* plan.c: which shards to claim, and when */
 void plan_run(struct cluster *c, struct cluster_cap *cap);
 bool plan_has_next_batch(const struct cluster_cap *cap); /* whether enough moves have ended to start more */
 
-/* pacing.c */
+/* pacing.c: the release of claimed shards in batches */
 /* Queues the shards of a peer's claim for release in batches. Takes ownership of set's contents. */
 void pacing_add(struct cluster *c, struct cluster_cap *cap, uint16_t peer, uint32_t seq, struct shards *set);
 void pacing_drop(struct cluster_cap *cap, uint16_t peer);    /* drops the peer's queued claims; NO_MEMBER: all */
 void pacing_run(struct cluster *c, struct cluster_cap *cap); /* call after handoff_run, which may drain the queues */
 
-/* yield.c */
+/* yield.c: leaving shards to an Elixir Mesh node */
 void yield_end(struct cluster_cap *cap); /* call when the view has changed */
 void yield_end_all(struct cluster *c);   /* call when a BEAM node announces capabilities or is lost */
 void yield_run(struct cluster *c, struct cluster_cap *cap); /* call before planning claims */
 
-/* claims.c */
+/* claims.c: requesting shards from the peers */
 /* Opens a claim for free shards. Takes ownership of set's contents. */
 void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set);
 void claims_drop(struct cluster *c, struct cluster_cap *cap, bool may);
@@ -671,7 +671,7 @@ bool claims_is_stuck(const struct cluster_cap *cap, uint32_t shard);
 void claims_extend_timeouts(struct cluster *c, uint64_t gap_ms); /* call after a pause of this node */
 void claims_fini(struct cluster_cap *cap);
 
-/* grants.c */
+/* grants.c: answering the peers' requests for shards */
 int grants_receive_claim(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 /* Handles a `grant` that matches no open claim: a late one, or one that follows snapshots sent without a claim. */
 int grants_receive_unclaimed(struct cluster *c, struct cluster_cap *cap, uint16_t slot,
@@ -685,7 +685,7 @@ void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct que
 int grants_receive_hurry(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void grants_notify(struct cluster *c, struct cluster_cap *cap);
 void grants_link_down(struct cluster *c, uint16_t slot);
-/* Completes the hand-off of a SHARD_DEFERRED shard, now that the dropped claim for it has ended. */
+/* Hands a SHARD_DEFERRED shard's snapshots to its holder, now that this node's abandoned claim for it has ended. */
 void grants_resume_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
 void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
 /* Records the peer as the holder as of `clock`, unless a later promise is known. Returns whether it was recorded. */
@@ -694,8 +694,8 @@ bool grants_accept_hold(struct cluster *c, struct cluster_cap *cap, struct shard
 /* Releases held shards that no node has claimed, and notifies all peers. */
 void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set);
 
-/* backing.c */
-/* Sends `backs` to each peer whose promised shards have changed, and in any case to `grantee`, unless NO_MEMBER. */
+/* backing.c: under the policy `majority`, a holder needs the promises of a majority */
+/* Tells each peer which shards are promised to it, if that has changed. `grantee` (or NO_MEMBER) is always told. */
 void backing_report(struct cluster *c, struct cluster_cap *cap, uint16_t grantee);
 int backing_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void backing_link_changed(struct cluster *c, uint16_t slot);
@@ -704,20 +704,20 @@ bool backing_from(const struct cluster *c, const struct cluster_cap *cap, uint32
 void backing_run(struct cluster *c, struct cluster_cap *cap);
 void backing_fini(struct cluster_cap *cap); /* call before the records are freed */
 
-/* fencing.c */
+/* fencing.c: the renewal of fencing tokens */
 void fencing_link_up(struct cluster *c);
 void fencing_peer_serves(struct cluster *c); /* call when a C peer announces its first capability */
 void fencing_run(struct cluster *c);
 
-/* partition.c */
+/* partition.c: whether other nodes may have states of the processes that run here */
 void partition_note_overdue(struct cluster *c, uint16_t slot);
-void partition_assume(struct cluster *c);  /* begins or prolongs a partition that ends by itself */
+void partition_assume(struct cluster *c);  /* begins or prolongs a partition that ends after a timeout */
 void partition_prolong(struct cluster *c); /* restarts the timer that ends a partition, if it is running */
 void partition_receive(struct cluster *c, uint16_t slot, const struct cluster_message *msg); /* call on each message */
 void partition_link_down(struct cluster *c, uint16_t slot); /* call before the member is marked as down */
 void partition_peer_ready(struct cluster *c, uint16_t slot);
 
-/* partial.c */
+/* partial.c: partial partitions, in which not all peers are linked to each other */
 bool partial_differs(const struct cluster *c, uint16_t slot);   /* whether the peer has other links than ours */
 bool partial_is_bridge(const struct cluster *c, uint16_t slot); /* whether the peer reaches a node that we cannot */
 uint16_t partial_find_bridge(const struct cluster *c, uint16_t except); /* NO_MEMBER if there is none */
@@ -725,7 +725,7 @@ uint16_t partial_find_bridge(const struct cluster *c, uint16_t except); /* NO_ME
 bool partial_may_block(const struct cluster *c, const struct cluster_request *r);
 void partial_run(struct cluster *c);
 
-/* handoff.c */
+/* handoff.c: moving a shard's snapshots to its new holder */
 void handoff_add(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                  const struct cluster_state *state, uint16_t to);
 
@@ -733,7 +733,7 @@ void handoff_add(struct cluster *c, struct cluster_cap *cap, const struct cluste
  * the snapshot must not arrive after that grant. */
 void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                       const struct cluster_state *state, uint16_t to);
-/* Flags the shard as having orphaned snapshots, for its next claimer. */
+/* Marks a shard that is not held as having snapshots on this node, so that its next claimer gets them. */
 void handoff_flag_orphans(struct cluster_cap *cap, uint32_t shard);
 /* Stores a snapshot on this node, as an orphan unless the shard is held. */
 void handoff_store(struct cluster *c, struct cluster_cap *cap, uint16_t from, const struct cluster_key *key,
@@ -761,33 +761,33 @@ bool handoff_has_orphans(struct cluster *c, struct cluster_cap *cap);
 void handoff_announce_orphans(struct cluster *c, struct cluster_cap *cap);
 void handoff_fini(struct cluster *c);
 
-/* duplicates.c */
+/* duplicates.c: the filter for snapshots that arrive twice */
 /* Records a received snapshot, so that a second copy is dropped. `from` is the peer that will send that copy. It is
  * NO_MEMBER if the snapshot stays on this node, and a copy from any peer is then dropped. */
 void duplicates_add(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                     const struct cluster_state *state, uint16_t from);
-/* Returns the epoch for an outgoing snapshot: the one that it arrived with, if it is unchanged. */
+/* Returns the epoch for an outgoing snapshot. A snapshot that has not changed since it arrived keeps its old epoch. */
 uint64_t duplicates_epoch(const struct cluster_cap *cap, const struct cluster_key *key,
                           const struct cluster_state *state);
 bool duplicates_has(const struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state);
-/* Removes a snapshot from the filter, because the copy from the peer `from` has arrived or, with NO_MEMBER, because the
- * snapshot leaves this node unchanged. Returns whether it was in the filter. */
+/* Removes a snapshot from the duplicate filter, and returns whether it was there. `from` is the peer whose expected
+ * copy has arrived, or NO_MEMBER if the snapshot leaves this node unchanged. */
 bool duplicates_forget(struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state,
                        uint16_t from);
 void duplicates_link_down(struct cluster_cap *cap, uint16_t slot);
 void duplicates_fini(struct cluster_cap *cap);
 
-/* origin.c */
+/* origin.c: which of two clusters is older when they meet */
 void origin_init(struct cluster *c);
 /* Writes the founder and the age of a cluster to a message. f is &c->origin or &c->oldest. */
 void origin_put(const struct cluster *c, struct writer *w, const struct origin *f);
 void origin_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-/* Returns whether this node knows a clearly older cluster than the parcel's sender did; its snapshots then lose. */
+/* Returns whether a parcel's snapshots must lose any merge, because we know a clearly older cluster than its sender. */
 bool origin_is_outdated(const struct cluster *c, uint16_t slot, const struct cluster_message *parcel);
 bool origin_is_joining(const struct cluster *c); /* whether an older cluster was found, and is not joined yet */
 void origin_run(struct cluster *c);
 
-/* heal.c */
+/* heal.c: collecting a shard's snapshots from other nodes after a partition */
 /* Pauses a held shard until the peer's snapshots of it have arrived. Returns false if they are already awaited. */
 bool heal_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
 /* Ends the wait for a peer, all of whose snapshots of these shards have arrived. */
@@ -801,7 +801,7 @@ void heal_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uin
 void heal_run(struct cluster *c, struct cluster_cap *cap);
 void heal_fini(struct cluster_cap *cap);
 
-/* conflicts.c */
+/* conflicts.c: snapshots that wait to be merged with another state of their process */
 void conflicts_run(struct cluster *c, struct cluster_cap *cap); /* delivers the states whose process can now run */
 /* Passes on a released shard's conflicting states, after its other snapshots. */
 void conflicts_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
@@ -810,14 +810,14 @@ void conflicts_outdate(const struct cluster *c, struct cluster_cap *cap);
 void conflicts_flush(struct cluster *c, struct cluster_cap *cap);
 void conflicts_fini(struct cluster_cap *cap);
 
-/* progress.c */
+/* progress.c: keeping waits from timing out while a hand-off advances */
 void progress_note(struct cluster *c, uint16_t slot); /* records progress of a hand-off to or from the peer */
 /* Returns when a wait for a peer's grants or snapshots times out, given when it began or last got an answer. */
 uint64_t progress_deadline_ms(const struct cluster *c, uint16_t slot, uint64_t since_ms);
 void progress_run(struct cluster *c, struct cluster_cap *cap);
 
-/* orphans.c */
-/* Collects the shards that the hello lists as having orphans, which include unacknowledged snapshots. */
+/* orphans.c: snapshots stored at a node that does not hold their shard */
+/* Collects, for the hello, the shards not held here that have snapshots here, including unacknowledged ones. */
 void orphans_collect(const struct cluster *c, const struct cluster_cap *cap, struct shards *set);
 void orphans_await(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 int orphans_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
@@ -838,10 +838,10 @@ uint16_t busy_source(const struct cluster_cap *cap, const struct cluster_key *ke
 void busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap, const struct shards *set,
               uint16_t to);
 void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to);
-/* Tells the holder or claimer of these shards, with `still`, of the local busy processes that it does not await yet. */
+/* Sends `still` to the holder or claimer of these shards, listing the local busy processes that it does not know of. */
 void busy_offer(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 void busy_held(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
-/* Emits CLUSTER_SUPERSEDE for the local busy processes that a peer (NO_MEMBER: any node) may now restart elsewhere. */
+/* Stops (CLUSTER_SUPERSEDE) the local busy processes that `peer` (NO_MEMBER: any node) may now restart elsewhere. */
 void busy_supersede(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
 void busy_clear(struct cluster_cap *cap);
 

@@ -62,7 +62,7 @@ static void views_reset_records(struct cluster *c, struct cluster_cap *cap)
         const struct shard_record *record = &cap->records[s];
         if (record->state == SHARD_HELD)
             action_shard(c, CLUSTER_RELEASE, cap, s, 0);
-        /* Flag the orphans now, because the next claim may arrive before the release has reported a snapshot. */
+        /* Mark the snapshots as orphaned now: the next claim may arrive before the release has reported any. */
         cap->unmapped_orphans =
             cap->unmapped_orphans || record->flags & SHARD_ORPHANS || record->state == SHARD_RELEASING;
     }
@@ -153,7 +153,7 @@ static bool views_is_durable(const struct cluster *c, const struct cluster_cap *
     return false;
 }
 
-/* All C nodes must support the exclusion: one that kept the BEAM node in its ring would refuse the others' claims. */
+/* Every C node must support excluding BEAM nodes. One that kept them in its ring would refuse the others' claims. */
 bool views_excludes_beam(const struct cluster *c, const struct cluster_cap *cap)
 {
     return cluster_all_support(c, CLUSTER_DURABLE) && views_is_durable(c, cap);
@@ -191,7 +191,7 @@ static bool views_in_group(const struct cluster_cap *cap, const struct cluster_e
     return e->standing.group == 0 || e->standing.group == cap->group;
 }
 
-/* Among the nodes with the chosen store, chooses the group (standings.c) that has used the store the longest. */
+/* Chooses the active group: of the groups of nodes proven to share the chosen store, the one that used it first. */
 static void views_choose_group(const struct cluster *c, struct cluster_cap *cap)
 {
     uint64_t first_ms = STORE_REFUSED;
@@ -326,7 +326,7 @@ static void views_check_agreement(struct cluster *c, struct cluster_cap *cap, co
         if (outlier == NO_MEMBER || bytes_compare(member_name(c, slot), member_name(c, outlier)) < 0)
             outlier = slot;
     }
-    if (!disagree && views_is_closed(cap) && best->nodes > 1) { /* the capability cannot even be called from here */
+    if (!disagree && views_is_closed(cap) && best->nodes > 1) { /* C nodes cannot even route calls */
         disagree = true;
         outlier = best->lowest;
     }
@@ -357,7 +357,7 @@ static bool views_choose_placement(struct cluster *c, struct cluster_cap *cap)
         if (!is_beam && (senior != NULL ? e != senior : e->seniority == SENIORITY_NONE))
             continue;
         if (is_beam && !beam)
-            count = 0; /* the groups of C nodes do not count */
+            count = 0; /* a BEAM node decides the options, so discard the C nodes counted so far */
         beam = is_beam;
         count = views_add_to_group(c, groups, count, e, slot);
     }
@@ -434,7 +434,8 @@ void views_free_departed(struct cluster *c)
     }
 }
 
-/* Clears the view of a capability that no node has. A node that once had it keeps the records, to find its orphans. */
+/* Clears the view of a capability that no node has. If this node once had it, the shard records stay, because they
+ * track its orphaned snapshots. */
 static void views_clear(struct cluster *c, struct cluster_cap *cap)
 {
     if (!cap->any)
@@ -465,7 +466,7 @@ void views_refresh(struct cluster *c, struct cluster_cap *cap)
     cap->any = true;
     cap->replan = cap->reviews_seniority = true;
     uint64_t view = views_collect(c, cap);
-    views_release_ring(cap); /* the ring needs cap->nodes sorted again; an unchanged one is still cached */
+    views_release_ring(cap); /* cap->nodes is unsorted now, so get the ring anew; it may be in the cache */
     if (view == cap->view && !first)
         return;
     cap->view = view;

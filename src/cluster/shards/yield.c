@@ -12,7 +12,8 @@ static bool cluster_yield_is_named(const uint64_t *bits, uint32_t shards, uint32
     return shard < shards && bit_get(bits, shard);
 }
 
-/* Returns whether a BEAM node may get shards: its shard count must match, and no durable processes may exclude it. */
+/* Returns whether shards may go to a BEAM node. They may not if its shard count differs, or if the capability's durable
+ * processes exclude BEAM nodes. */
 static bool cluster_yield_applies(const struct cluster *c, const struct cluster_cap *cap, uint32_t shards)
 {
     return cap != NULL && cap->shards == shards && !views_excludes_beam(c, cap);

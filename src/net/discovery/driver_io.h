@@ -21,7 +21,7 @@ struct driver_ops {
     void (*close)(struct discovery *d);
 };
 
-/* The first member of each running strategy, which is a single heap allocation. */
+/* The state common to all running strategies. Each is one heap allocation, with this as its first member. */
 struct discovery {
     const struct driver_ops *ops;
     struct discovery_env env;

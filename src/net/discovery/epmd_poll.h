@@ -6,7 +6,7 @@
 #include "net/discovery/options.h"
 #include "net/discovery/source.h"
 
-/* For how many intervals a name stays listed while epmd does not answer. A reply without the name unlists it. */
+/* A node stays listed for this many polling intervals while epmd is silent. A reply without it removes it at once. */
 #define EPMD_POLL_GRACE_INTERVALS 3u
 
 /* Creates a source for 1 to HOSTS_MAX valid hosts, which are copied and all due immediately. It lists NAME@HOST with
@@ -17,7 +17,7 @@ struct source *epmd_poll_create(struct roster *roster, const mesh_bytes *hosts, 
 /* Returns the name of the host with this index. It is valid as long as the source. */
 const char *epmd_poll_host(const struct source *s, size_t host);
 
-/* Report the result of a query to a host's epmd. Call exactly one of them for each source_action. reply is everything
+/* These two report the result of a query to a host's epmd; call exactly one for each source_action. reply is everything
  * that epmd sent, and need not be valid. */
 void epmd_poll_answer(struct source *s, size_t host, mesh_bytes reply, uint64_t now_ms);
 void epmd_poll_failed(struct source *s, size_t host, enum dial_verdict verdict, uint64_t now_ms);

@@ -69,14 +69,14 @@ bool gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms)
     return gossip_decode(&g->codec, packet, name) == GOSSIP_GOOD && source_list(s, mesh_str(name), listing, now_ms);
 }
 
-/* Sends a heartbeat at once. Peers do not dial a name to which they are linked, so only the heartbeat tells a starting
- * node that its name is already in use. */
+/* Answers with a heartbeat at once. Peers do not dial a name that they are already linked to, so only this heartbeat
+ * tells the starting node that its name is in use. */
 void gossip_note_twin(struct source *s, const char *address, uint64_t now_ms)
 {
     struct gossip *g = (struct gossip *)s;
     const char *host = node_name_host(s->roster->options.own);
     if (strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0 || strcmp(host, "localhost") == 0)
-        return; /* such a name belongs to one machine, so the other node is in another cluster */
+        return; /* a loopback name is local to each machine, so the other node is in another cluster */
     if (s->status.twin_ms == 0 || now_ms >= s->status.twin_ms + GOSSIP_SILENCE_MS) {
         g->send_ms = now_ms;
         g->bound_ms = GOSSIP_FIRST_MS;

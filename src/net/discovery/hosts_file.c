@@ -1,4 +1,4 @@
-/* Parser of .hosts.erlang. It alternates whitespace, a host and a dot, and counts lines for error messages. */
+/* Parser of .hosts.erlang, a list of hosts that each end with a dot. It counts lines for error messages. */
 #include <string.h>
 
 #include <mesh/error.h>

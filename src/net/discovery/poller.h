@@ -1,7 +1,7 @@
-/* Common part of the discovery sources (source.h) that repeat a fixed set of queries. All queries are due at the start,
- * and each again one interval after its answer, minus up to a quarter at random, so that nodes started together spread
- * out. A query that lists nobody is repeated sooner: it backs off to the interval if it was answered, and otherwise to
- * ROSTER_RETRY_MS. No I/O and no clock. */
+/* Common part of the discovery sources (source.h) that repeat a fixed set of queries. All queries are due at the start.
+ * Each is repeated one interval after its answer, minus up to a quarter at random, to spread out nodes that started
+ * together. A query that finds no node is repeated sooner, with a back-off that grows to the interval, or only to
+ * ROSTER_RETRY_MS if the query fails. No I/O and no clock. */
 #ifndef NET_DISCOVERY_POLLER_H
 #define NET_DISCOVERY_POLLER_H
 
@@ -16,7 +16,7 @@ struct poller_query {
     uint32_t misses;           /* consecutive attempts that have listed no name */
 };
 
-/* The first member of a polling source. */
+/* The state common to the sources that poll. Each embeds it as its first member. */
 struct poller {
     struct source source;
     uint32_t interval_ms;

@@ -19,14 +19,14 @@ enum {
     ROSTER_SAMPLE = 32,
     ROSTER_WINDOW_MS = 1000,
     ROSTER_FIRST_RETRY_MS = 250,
-    ROSTER_INTRODUCED_MS = 3000, /* a peer's link to a node counts as ended unless reported this often */
+    ROSTER_INTRODUCED_MS = 3000, /* a peer's link to a node counts as ended if not reported for this long */
     ROSTER_DIAL_MS = 60000,      /* a dial without a result ends after this time; real dials take less */
 };
 
 void roster_init(struct roster *r, const struct roster_options *options)
 {
     *r = (struct roster){.options = *options, .next_ms = ROSTER_FOREVER};
-    (void)roster_add_source(r, (struct roster_policy){.is_configured = false}); /* becomes ROSTER_MEMORY */
+    (void)roster_add_source(r, (struct roster_policy){.is_configured = false}); /* its index is ROSTER_MEMORY */
 }
 
 void roster_fini(struct roster *r)
@@ -50,7 +50,7 @@ size_t roster_add_source(struct roster *r, struct roster_policy policy)
 
 /* ---- listings ---- */
 
-/* Returns when the last listing by a source of discovery ends. */
+/* Returns the time until which at least one discovery source lists the name. */
 static uint64_t roster_listed_until(const struct roster *r, const struct roster_peer *peer)
 {
     uint64_t until_ms = 0;
@@ -72,7 +72,7 @@ bool roster_is_expected(const struct roster *r, const struct roster_peer *peer, 
     return false;
 }
 
-/* Whether an entry can be removed: it is not dialled, linked, listed or remembered, and did not part on purpose. */
+/* Whether an entry can be removed: its node is not being dialled, linked, listed, remembered, or marked as parted. */
 static bool roster_has_expired(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
 {
     return peer->state == ROSTER_WAITING && !peer->is_parted && roster_listed_until(r, peer) <= now_ms &&
@@ -140,8 +140,8 @@ static bool roster_evict(struct roster *r, uint64_t now_ms)
     return sampled > 0;
 }
 
-/* Forgets the oldest names that no source lists, until `max` remain. It considers the nodes whose links were ended on
- * purpose if is_parted is set, and otherwise the remembered ones. */
+/* Removes the oldest names that no source lists, until `max` remain. If is_parted is set, it counts the nodes that
+ * disconnected on purpose; otherwise, the lost nodes that are remembered for redialling. */
 static void roster_forget_beyond(struct roster *r, bool is_parted, size_t max, uint64_t now_ms)
 {
     for (;;) {
@@ -192,13 +192,13 @@ static void roster_back_off(struct roster *r, struct roster_peer *peer, uint64_t
     r->next_ms = min_u64(r->next_ms, now_ms);
 }
 
-/* Returns the earliest time from now on at which a source's rate allows a dial. */
+/* Returns the earliest time, at or after now_ms, at which a source's rate limit allows another dial. */
 static uint64_t roster_allowed_ms(const struct roster_source *s, uint64_t now_ms)
 {
     return s->dials < s->policy.per_second ? now_ms : max_u64(now_ms, s->window_ms + ROSTER_WINDOW_MS);
 }
 
-/* Returns the source that lists a name and allows a dial first, or NULL if there is none. */
+/* Of the sources that list a name, returns the one whose rate limit allows a dial soonest. NULL if none lists it. */
 static struct roster_source *roster_choose_source(struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
 {
     struct roster_source *best = NULL;
@@ -225,7 +225,7 @@ static void roster_dial(struct roster *r, struct roster_peer *peer, struct roste
     r->options.dial(r->options.context, peer->name, options);
 }
 
-/* Dials at most `max` of the trusted or the untrusted names that are due, and lowers r->next_ms for the others. */
+/* Dials at most `max` due names whose trust equals is_trusted. Lowers r->next_ms to when the next one is due. */
 static void roster_scan(struct roster *r, bool is_trusted, size_t max, uint64_t now_ms)
 {
     const size_t start = r->cursors[is_trusted];
@@ -270,7 +270,7 @@ void roster_run(struct roster *r, uint64_t now_ms)
 
 /* ---- input from the sources ---- */
 
-/* Forgets the failures of a name that had no listing or has been linked, and makes it due. */
+/* Clears a name's dial failures and reschedules it, because it is newly listed or has just been linked. */
 static void roster_renew(struct roster_peer *peer, uint64_t due_ms)
 {
     peer->dials = 0;
@@ -316,8 +316,8 @@ void roster_unlist(struct roster *r, size_t source, uint8_t group, uint64_t now_
 
 /* ---- input from the net and the cluster ---- */
 
-/* Records how the link to one creation of a node has ended. A lost node is remembered, so that it is dialled again, and
- * one that left on purpose is marked as parted. */
+/* Records how the link to a node has ended; `creation` identifies that run of the node. A lost node is remembered, so
+ * that it is dialled again. One that left on purpose is marked as parted. */
 static void roster_set_memory(struct roster *r, struct roster_peer *peer, uint32_t creation, enum roster_end end,
                               uint64_t now_ms)
 {
@@ -342,12 +342,13 @@ void roster_link_down(struct roster *r, const char *name, uint32_t creation, enu
 {
     struct roster_peer *peer = roster_find(r, mesh_str(name));
     assert(peer != NULL && peer->state == ROSTER_LINKED);
-    /* A link that fails as soon as it is up must not be dialled in a loop. */
+    /* For a lost link, the redial delay counts from the time when the link came up. This keeps a link that fails at
+     * once from being dialled in a loop. */
     peer->dialled_ms = end == ROSTER_END_LOST ? peer->since_ms : now_ms;
     peer->state = ROSTER_WAITING;
     roster_set_memory(r, peer, creation, end, now_ms);
     peer->due_ms = peer->dialled_ms + roster_retry_ms(r, peer, now_ms);
-    /* A peer that has stopped is expected to be away for a while, as in a rolling restart. */
+    /* A peer that stopped on purpose will be away for a while, as in a rolling restart, so do not log failures yet. */
     peer->log_ms = end == ROSTER_END_INTENDED ? now_ms + ROSTER_LOG_MS : now_ms;
 }
 
@@ -370,7 +371,7 @@ static void roster_update_refusal(const struct roster *r, struct roster_peer *pe
 {
     struct roster_refusal *refusal = &peer->refusal;
     const enum dial_verdict verdict = peer->failure.verdict;
-    /* Ignore a new refusal by a node that its own peers refuse, so that it cannot keep a correct node from starting. */
+    /* Ignore a first refusal from a node that its own peers refuse. It must not keep a correct node from starting. */
     if (verdict == DIAL_REFUSED && (refusal->why != NULL || reason->standing != HANDSHAKE_OUTCAST)) {
         const bool overrules = refusal->overrules || (!peer->has_answered && reason->standing == HANDSHAKE_ESTABLISHED);
         *refusal = (struct roster_refusal){peer->failure.why, reason->standing,
@@ -383,8 +384,8 @@ static void roster_update_refusal(const struct roster *r, struct roster_peer *pe
     peer->has_answered |= verdict == DIAL_REFUSED || verdict == DIAL_DOWN || verdict == DIAL_NO_HOST;
 }
 
-/* Whether to log a failed dial. A listed name is logged once a minute, and when it begins to refuse this node. A
- * remembered name is logged once, unless its node is down, which was already reported when its link ended. */
+/* Whether to log a failed dial. A name that a source lists is logged once a minute, and when it begins to refuse this
+ * node. An unlisted name is logged once, and not if its node is down: the end of its link was already logged. */
 static bool roster_is_news(const struct roster *r, struct roster_peer *peer, enum dial_verdict verdict, uint64_t now_ms)
 {
     const bool is_listed = roster_listed_until(r, peer) > now_ms;
@@ -407,7 +408,7 @@ bool roster_dial_failed(struct roster *r, const char *name, const struct net_rea
     peer->failure = (struct roster_failure){verdict, net_reason_text(reason),
                                             peer->failure.verdict != DIAL_NO_FAILURE ? peer->failure.since_ms : now_ms};
     roster_update_refusal(r, peer, reason, now_ms);
-    if (reason->why == NET_CREATION) /* the remembered node has ended for good */
+    if (reason->why == NET_CREATION) /* another run of the node answered, so the remembered one is gone */
         roster_set_memory(r, peer, peer->creation, ROSTER_END_INTENDED, now_ms);
     if (is_own)
         roster_back_off(r, peer, now_ms);

@@ -29,9 +29,9 @@
 enum {
     ROSTER_MAX = 4096,                   /* the most names; linked and remembered ones may exceed it */
     ROSTER_SOURCES_MAX = 16,             /* the most discovery sources */
-    ROSTER_MEMORY = 0,                   /* the index under which remembered names are listed; sources follow it */
-    ROSTER_REMEMBERED_MAX = 64,          /* the most remembered names that no source lists and no peer is linked to */
-    ROSTER_PARTED_MAX = 1024,            /* the most parted nodes that no source lists; the newest are kept */
+    ROSTER_MEMORY = 0,                   /* the source index of lost nodes that are redialled; real sources follow */
+    ROSTER_REMEMBERED_MAX = 64,          /* the most lost nodes kept that no source lists and no peer is linked to */
+    ROSTER_PARTED_MAX = 1024,            /* the most unlisted nodes kept that left on purpose; the newest stay */
     ROSTER_STRANGERS_MAX = 128,          /* the most untrusted names that are dialled at once */
     ROSTER_PER_SECOND = 32,              /* the default limit on a source's dials per second */
     ROSTER_RETRY_MS = DEFAULT_REDIAL_MS, /* longest delay between the dials of a trusted name */
@@ -61,7 +61,7 @@ struct roster_source {
 
 enum roster_state { ROSTER_WAITING, ROSTER_DIALLING, ROSTER_LINKED };
 
-/* The dials that have failed since the node was last listed anew or linked. */
+/* The failed dials of a node since it was last linked, or since a source began to list it. */
 struct roster_failure {
     enum dial_verdict verdict; /* the latest failure; DIAL_NO_FAILURE: there is none */
     const char *why;           /* the description of the latest failure, a static text */
@@ -73,7 +73,7 @@ struct roster_refusal {
     const char *why; /* the reason for the refusal, a static text; NULL if the node does not refuse this one */
     enum handshake_standing standing;
     bool is_twin;     /* the node refuses because it is linked to another node with this node's name */
-    bool overrules;   /* the node's first answer was this refusal, and it belongs to an established cluster */
+    bool overrules;   /* an established cluster's node refused us in its very first answer */
     uint64_t down_ms; /* when a dial first found the node down after its refusal; 0 if none has */
 };
 
@@ -87,7 +87,7 @@ struct roster_peer {
     bool has_answered;      /* a dial has shown whether the node is running */
     uint8_t dials;          /* the number of dials since the last link; stops at UINT8_MAX */
     uint32_t creation;      /* the node's creation (its incarnation) when it was remembered or parted */
-    uint64_t since_ms;      /* when the node was last linked, remembered or parted */
+    uint64_t since_ms;      /* when its link last came up or ended, or a peer made the node known */
     uint64_t introduced_ms; /* when a peer last reported a link to the node; 0 if none has */
     uint64_t dialled_ms, due_ms;
     uint64_t log_ms; /* a failure before this time is not logged */
@@ -128,7 +128,7 @@ size_t roster_add_source(struct roster *r, struct roster_policy policy);
 
 struct roster_listing {
     size_t source;
-    uint8_t group; /* a number of the source's choice; roster_unlist ends all listings that have it */
+    uint8_t group; /* a tag that the source chooses; roster_unlist ends all listings with that tag */
     uint64_t until_ms;
     bool is_alive; /* the node itself has just announced the name, which ends the back-off of a trusted name */
 };
@@ -137,7 +137,7 @@ struct roster_listing {
  * this node's own name, which is ignored. */
 bool roster_list(struct roster *r, mesh_bytes name, const struct roster_listing *listing, uint64_t now_ms);
 
-/* Ends the listings of a group. A name that is listed again with the same now_ms is unaffected. */
+/* Removes a source's listings with this group tag. A name that is listed again at the same now_ms is unaffected. */
 void roster_unlist(struct roster *r, size_t source, uint8_t group, uint64_t now_ms);
 
 /* ---- input from the net and the cluster ---- */
@@ -145,7 +145,7 @@ void roster_unlist(struct roster *r, size_t source, uint8_t group, uint64_t now_
 enum roster_end {
     ROSTER_END_LOST,     /* a link to a C node has failed */
     ROSTER_END_INTENDED, /* the link was ended by a stop, or on request */
-    ROSTER_END_OTHER,    /* any other link has ended: BEAM nodes and clients part on purpose, and do not say so */
+    ROSTER_END_OTHER,    /* the link was to a BEAM node or a client, which may leave on purpose without notice */
 };
 
 void roster_link_up(struct roster *r, const char *name, uint64_t now_ms);
@@ -155,8 +155,8 @@ void roster_link_down(struct roster *r, const char *name, uint32_t creation, enu
  * every second while the peer's link lasts. */
 void roster_introduce(struct roster *r, const char *name, uint32_t creation, uint64_t now_ms);
 
-/* Records a failed dial, whoever started it. Returns whether to log it, which is so if the roster did not start the
- * dial or the failure is new. */
+/* Records a failed dial, whoever started it. Returns whether to log it: true if the roster did not start the dial, or
+ * if the failure is worth reporting (see roster_is_news). */
 bool roster_dial_failed(struct roster *r, const char *name, const struct net_reason *reason, uint64_t now_ms);
 
 /* ---- output ---- */

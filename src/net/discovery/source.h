@@ -10,7 +10,7 @@
 #include "net/discovery/env.h"
 #include "net/discovery/roster.h"
 
-/* An action for the I/O shell. Each source uses only one of the fields. */
+/* An action that the strategy's I/O code must perform. Each source uses only one of the fields. */
 struct source_action {
     mesh_bytes packet; /* for gossip, the packet to send; valid until the next call on the source */
     size_t host;       /* for a polling source, the index of the host or DNS record type to query */
@@ -30,7 +30,7 @@ struct source_ops {
     void (*destroy)(struct source *s);
 };
 
-/* The first member of each source. */
+/* The state common to all discovery sources. Each embeds it as its first member. */
 struct source {
     const struct source_ops *ops;
     struct roster *roster;

@@ -17,11 +17,11 @@ enum dial_verdict {
     DIAL_NO_FAILURE, /* nothing has failed */
     DIAL_NO_HOST,    /* DNS says that there is no such host */
     DIAL_DOWN,       /* the host answers, and the node does not run there */
-    DIAL_CLOSED,     /* the port accepts and then closes, as does a relay that cannot reach its node */
+    DIAL_CLOSED,     /* the port accepts and then closes, like a proxy that cannot reach the node */
     DIAL_SILENT,     /* the host does not answer, or there is no route to it */
     DIAL_UNASKED,    /* this node could not ask: its resolver fails, or it lacks a resource */
     DIAL_HUNG,       /* the node is registered or accepts the connection, and does not answer */
-    DIAL_REFUSED,    /* the node runs, and rejects this one or has another host in its name */
+    DIAL_REFUSED,    /* the node runs, but rejects this one, or its name has another host part */
     DIAL_SELF,       /* the name leads to this node */
 };
 

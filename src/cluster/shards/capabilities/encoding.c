@@ -3,7 +3,7 @@
 #include "base/util/bytes.h"
 #include "cluster/shards/state.h"
 
-/* The arities of an entry's tuple, which later releases have extended. */
+/* The sizes of the tuple that encodes one capability. Successive releases have appended elements to it. */
 enum { ENTRY_PLAIN = 5, ENTRY_WITH_STORE = 7, ENTRY_WITH_STANDING = 11, ENTRY_WITH_SENIORITY = 14 };
 
 static void capabilities_put_placement(struct writer *w, enum mesh_strategy strategy, uint32_t shards)
@@ -12,7 +12,8 @@ static void capabilities_put_placement(struct writer *w, enum mesh_strategy stra
     writer_must(mesh_put_uint(&w->buf, shards));
 }
 
-/* Encodes an entry. Older nodes read only the first of its two placements, and put only `active` nodes in the ring. */
+/* Encodes one capability of this node's table. The placement (strategy and shard count) appears twice: first for older
+ * nodes, which put only `active` nodes in the ring, and last as this node has configured it. */
 static void capabilities_put_entry(struct writer *w, const struct cluster_entry *e)
 {
     const struct cluster_cap *cap = e->capability;

@@ -13,7 +13,7 @@ static void capabilities_held_shards(const struct cluster_cap *cap, struct shard
             shards_push(set, s);
 }
 
-/* Writes F_HOLDS or F_LEFT: one set of shards for each capability that has any. */
+/* Writes the hello's list of held shards (F_HOLDS) or of shards with orphaned snapshots (F_LEFT), by capability. */
 static void capabilities_put_sets(struct cluster *c, struct writer *w, enum cluster_field f)
 {
     struct shards *sets = must_calloc(c->capability_count + 1, sizeof *sets);
@@ -69,7 +69,8 @@ enum capabilities_outcome {
     OUTCOME_GIVEN, /* this node gave the shard to a third node, but peers may still regard it as the holder */
 };
 
-/* Handles a shard that a peer holds. If this node does too, the ring's owner wins, or else the lower name (rule 6). */
+/* Handles a peer's announcement that it holds a shard. If this node holds the shard too, the node that the ring assigns
+ * it to keeps it. If that is neither of them, the node with the lower name keeps it (rule 6). */
 static enum capabilities_outcome capabilities_resolve_hold(struct cluster *c, struct cluster_cap *cap, uint32_t shard,
                                                            uint16_t slot, uint64_t clock)
 {

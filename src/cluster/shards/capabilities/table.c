@@ -41,7 +41,7 @@ struct cluster_cap *capability_find(const struct cluster *c, mesh_bytes name)
     return at != 0 ? c->capabilities[at - 1] : NULL;
 }
 
-/* Rebuilds the index after a record was reused. */
+/* Rebuilds the hash table of capability names, after a record was reused for another capability. */
 static void capabilities_reindex(struct cluster *c)
 {
     memset(c->capability_index, 0, CAPABILITY_INDEX_SIZE * sizeof *c->capability_index);
@@ -141,7 +141,7 @@ bool capabilities_add_entry(struct cluster_entry *entries, uint32_t *count, stru
     return true;
 }
 
-/* Drops the entries' references, and frees the array. */
+/* Frees an array of table entries, and decrements the reference count of each entry's capability. */
 void capabilities_drop_entries(struct cluster_entry *entries, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++)
@@ -237,7 +237,8 @@ static void capabilities_set_drain(struct cluster *c, enum drain_phase next)
     c->drain = next;
 }
 
-/* Builds this node's entry. A store whose proof failed gets another identity, so that older nodes exclude it too. */
+/* Builds this node's table entry for a capability. If its database has proved to be a different one from the peers',
+ * the entry gets an altered store identity, so that older nodes exclude this node too. */
 static struct cluster_entry capabilities_own_entry(struct cluster_cap *cap)
 {
     const bool refuted = cap->standing.state == STANDING_REFUTED;
@@ -400,7 +401,7 @@ static bool capabilities_is_refused(const struct cluster_cap *cap)
            cap->standing.state != STANDING_REFUTED;
 }
 
-/* Compares this node's placements and stores with those of its peers, before it claims anything. */
+/* Checks this node's strategies, shard counts and stores against those of its peers, before it claims any shard. */
 static void capabilities_review_own(struct cluster *c)
 {
     bool changed = false;

@@ -52,8 +52,8 @@ static bool dns_is_label(const char *text)
     return n > 0 && n <= 63 && text[n] == 0;
 }
 
-/* Returns the length of _PORT._tcp. at the start of a service's name, or 0. Kubernetes' specification promises SRV
- * records only for this form; those of the bare name are an extension of CoreDNS and kube-dns. */
+/* Returns the length of the prefix _PORT._tcp. of a service's name, or 0. Kubernetes guarantees SRV records only for
+ * names with this prefix; CoreDNS and kube-dns also serve them without it. */
 static size_t dns_port_prefix(const char *service)
 {
     static const char protocol[] = "._tcp.";

@@ -18,7 +18,7 @@ enum dns_type { DNS_A = 1, DNS_AAAA = 28, DNS_SRV = 33 };
 enum dns_search_order {
     DNS_SEARCH_NEVER,
     DNS_SEARCH_BY_NDOTS, /* the domains are tried before or after the name as given, as resolv.conf says */
-    DNS_SEARCH_LAST,     /* the domains are tried only if the name as given does not exist, or its query fails */
+    DNS_SEARCH_LAST,     /* the search domains are tried only if the bare name is missing or its query fails */
 };
 
 /* The options of all three strategies. Each *_option field has an option's name, for error messages. */
@@ -45,8 +45,8 @@ void dns_options_name(const struct dns_options *o, char out[DNS_NAME_MAX_BYTES +
  * each record. The options must be validated. Free it with source_destroy. */
 struct source *dns_create(struct roster *roster, const struct dns_options *o, size_t count);
 
-/* Report the result of a DNS query. Call exactly one of them for each source_action. hosts has one NUL-terminated
- * string for each record. Names that it lacks are removed from the roster only if the answer is `complete`. */
+/* These two report the result of a DNS query; call exactly one for each source_action. hosts has one NUL-terminated
+ * string for each record. Nodes missing from it are removed from the roster only if the answer is `complete`. */
 void dns_answer(struct source *s, size_t index, mesh_bytes hosts, bool complete, uint64_t now_ms);
 void dns_failed(struct source *s, size_t index, uint64_t now_ms);
 

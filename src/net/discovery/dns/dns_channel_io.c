@@ -16,7 +16,7 @@ enum {
     DNS_CHANNEL_ABANDONED_MAX = 16,
 };
 
-static _Atomic unsigned dns_channel_abandoned; /* abandoned set-ups that still occupy a thread; orders no other data */
+static _Atomic unsigned dns_channel_abandoned; /* the number of abandoned set-ups still running; guards no data */
 
 struct dns_channel_setup {
     struct offload call;

@@ -10,8 +10,8 @@
 
 struct dns_channel_setup;
 
-/* Starts a set-up, and copies the question. on_socket is not called before the channel is used. Returns NULL while too
- * many abandoned set-ups of this program still wait for the file system. */
+/* Starts to set up a channel, and copies the question. on_socket is not called before the channel is used. Returns NULL
+ * while too many abandoned set-ups in this OS process are still blocked on the file system. */
 struct dns_channel_setup *dns_channel_start(const struct dns_question *question, ares_sock_state_cb on_socket,
                                             void *context);
 

@@ -21,7 +21,7 @@ struct dns_io_slot {
     size_t index;
     struct dns_question question;
     struct dns_query *query;   /* the query in flight, or NULL */
-    enum dns_io_health health; /* the health that the log last reported */
+    enum dns_io_health health; /* how the queries were faring when that was last logged */
 };
 
 struct dns_io {

@@ -22,11 +22,11 @@
 #include "net/discovery/dns/dns_search.h"
 
 enum {
-    DNS_QUERY_IN_TURN_MS = 500, /* how long names are asked one by one; leaves time for two silent servers */
+    DNS_QUERY_IN_TURN_MS = 500, /* after this, all names are queried at once; allows for two silent servers */
     CLASS_IN = 1,
 };
 
-/* The question for one name of the search. */
+/* The lookup of one candidate name: the queried name, alone or with a search domain appended. */
 struct dns_lookup {
     struct dns_query *query;
     bool finished; /* the lookup has ended, and the following fields are set */
@@ -85,7 +85,7 @@ static void dns_query_on_poll_closed(uv_handle_t *handle)
     dns_query_release(q);
 }
 
-/* Closes all handles. `answered` is not called by later events. */
+/* Closes all of the query's handles. No later event calls the `answered` callback. */
 static void dns_query_close(struct dns_query *q)
 {
     assert(!q->done);
@@ -98,8 +98,8 @@ static void dns_query_close(struct dns_query *q)
     uv_close((uv_handle_t *)&q->timer, dns_query_on_timer_closed);
 }
 
-/* Whether a failed lookup can be ignored, given that the earlier names had no records. It can if one of those names
- * exists, with the other address family, or if the failed name has no dot, since many resolvers refuse such names. */
+/* Whether a failed lookup can be ignored when the earlier names had no records. That is so if one of those names exists
+ * with the other address family. It is also so if the failed name has no dot, which many resolvers refuse. */
 static bool dns_query_is_excused(const struct dns_query *q, size_t failed)
 {
     for (size_t i = 0; i < failed; i++)
@@ -108,8 +108,8 @@ static bool dns_query_is_excused(const struct dns_query *q, size_t failed)
     return failed > 0 && strchr(q->search.names[failed], '.') == NULL;
 }
 
-/* Whether a name that relies on the search list exists in no domain. Such an answer removes no nodes from the roster: a
- * headless service of Kubernetes has no name while no pod is ready, and its nodes must still find each other again. */
+/* Whether a relative name exists in none of the search domains. Such an answer removes no nodes from the roster: a
+ * headless Kubernetes service has no DNS name while no pod is ready, and its nodes must still find each other. */
 static bool dns_query_is_unknown(const struct dns_query *q)
 {
     const char *name = q->question->name;
@@ -151,7 +151,7 @@ static const char *dns_query_read_reply(struct dns_lookup *l, int status, mesh_b
     l->truncated = kind == DNS_REPLY_TRUNCATED;
     if (kind != DNS_REPLY_EMPTY)
         return kind == DNS_REPLY_BAD ? "Malformed DNS reply" : NULL;
-    if (dns_reply_is_truncated(reply)) /* c-ares has tried TCP already, and ignores the flag there */
+    if (dns_reply_is_truncated(reply)) /* c-ares has already retried over TCP, where it ignores the truncation flag */
         return "The answer is truncated and has no records";
     return status != ARES_ENOTFOUND && dns_reply_is_referral(reply) ? "The server refers to others instead of answering"
                                                                     : NULL;
@@ -168,7 +168,7 @@ static void dns_query_on_reply(void *context, int status, int timeouts, unsigned
     l->finished = true;
     l->error = dns_query_read_reply(l, status, (mesh_bytes){reply, reply != NULL ? (size_t)len : 0});
     if (l == q->lookups && l->exists && q->question->search == DNS_SEARCH_LAST)
-        q->search.count = 1; /* a wildcard in a search domain must not supply the other address family */
+        q->search.count = 1; /* the name exists, so skip the search domains, where a wildcard might match */
 }
 
 static struct dns_socket **dns_query_find(struct dns_query *q, ares_socket_t fd)
@@ -216,8 +216,7 @@ static void dns_query_on_socket(void *context, ares_socket_t fd, int readable, i
 
 static void dns_query_on_timer(uv_timer_t *timer);
 
-/* Returns the index of the first lookup that has records or is unfinished, or the number of lookups if there is
- * none. */
+/* Returns the index of the first lookup that has records or is unfinished, or else the number of lookups. */
 static size_t dns_query_decisive(const struct dns_query *q)
 {
     size_t i = 0;
@@ -277,7 +276,7 @@ static void dns_query_await_channel(struct dns_query *q)
     }
 }
 
-/* Once there is a channel, the timer handles retries and the deadline. */
+/* Polls for the c-ares channel until it is ready, and then handles retries and the deadline. */
 static void dns_query_on_timer(uv_timer_t *timer)
 {
     struct dns_query *q = timer->data;

@@ -21,10 +21,10 @@ struct dns_question {
 
 struct dns_query_fns {
     /* Called once from uv_run, unless the query is cancelled. hosts has one NUL-terminated string for each record, and
-     * `complete` says that no other records exist. A missing name or record gives an empty answer, which is not
-     * complete if a search domain is in doubt, or none has the name. error is NULL on success. After an error the
-     * answer is not complete, and hosts is empty unless a later search domain has records. error and hosts are valid
-     * during the call. */
+     * `complete` says that no other records exist. A missing name or record gives an empty answer. That answer is not
+     * complete if a search domain's lookup failed, or if no domain has the name. error is NULL on success. After an
+     * error the answer is not complete, and hosts is empty unless a later search domain has records. error and hosts
+     * are valid during the call. */
     void (*answered)(void *context, const char *error, mesh_bytes hosts, bool complete);
 
     /* Always called last, after the query has been freed. */

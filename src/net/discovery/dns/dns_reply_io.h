@@ -22,8 +22,8 @@ enum dns_reply_kind dns_reply_read(mesh_bytes reply, enum dns_type type, mesh_bu
 /* Whether the header's truncation flag is set. reply may be empty or malformed. */
 bool dns_reply_is_truncated(mesh_bytes reply);
 
-/* Whether a reply without records only names other servers, and so says nothing about the name: its server neither
- * has authority nor recurses. reply may be empty or malformed. */
+/* Whether a reply without records is a referral to other servers, and so says nothing about the name. Its server is
+ * neither authoritative nor recursive. reply may be empty or malformed. */
 bool dns_reply_is_referral(mesh_bytes reply);
 
 #endif

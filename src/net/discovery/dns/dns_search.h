@@ -1,4 +1,4 @@
-/* The system's search list, and the names that it makes of a relative name. Pure functions. Source: resolv.conf(5). */
+/* Expands a relative DNS name with the system's search domains, as resolv.conf(5) describes. Pure functions. */
 #ifndef NET_DISCOVERY_DNS_DNS_SEARCH_H
 #define NET_DISCOVERY_DNS_DNS_SEARCH_H
 
@@ -12,9 +12,9 @@
 struct dns_search_sources {
     const char *file;         /* the contents of /etc/resolv.conf */
     const char *local_domain; /* LOCALDOMAIN, which replaces the file's list */
-    const char *options;      /* RES_OPTIONS, which follows the file's options */
+    const char *options;      /* RES_OPTIONS, which is applied after the file's options */
     const char *host;         /* this machine's name, whose domain is the default list */
-    bool is_last;             /* the name as given comes first, whatever ndots says */
+    bool is_last;             /* try the name as given before the search domains, whatever ndots says */
 };
 
 struct dns_search_names {
