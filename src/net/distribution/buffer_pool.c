@@ -3,7 +3,7 @@
 
 #include <malloc.h>
 
-/* Returns the block's usable size, which may exceed its length. */
+/* Returns the block's capacity, which may exceed block->len. */
 static size_t buffer_pool_capacity_of(struct block *block)
 {
     return malloc_usable_size(block) - sizeof *block;

@@ -54,6 +54,6 @@ enum fallback_verdict fallback_next(struct fallback *plan, struct fallback_optio
     if (plan->transport == HANDSHAKE_TLS && !failure.heard && !options.allow_plain)
         return fallback_retry(plan, HANDSHAKE_NOT_PLAIN, plan->old_cookie);
     if (failure.refusal == REFUSAL_NO_TLS && options.allow_plain)
-        return FALLBACK_FAILED; /* the attempt without TLS broke by chance; the next dial tries that again */
+        return FALLBACK_FAILED; /* the earlier attempt without TLS failed by chance; the next dial repeats it */
     return fallback_is_mismatch(failure.refusal) ? FALLBACK_MISMATCH : FALLBACK_FAILED;
 }

@@ -17,7 +17,7 @@
 
 /* The transport and the cookie for one attempt of a dial. */
 struct fallback {
-    enum handshake_transport transport; /* HANDSHAKE_NOT_PLAIN: the attempt only asks why TLS has failed */
+    enum handshake_transport transport; /* HANDSHAKE_NOT_PLAIN: a probe without TLS, to learn why TLS has failed */
     bool old_cookie;
     bool rejected; /* the previous attempt has failed on a rejected certificate */
 };
@@ -33,7 +33,7 @@ struct fallback_failure {
     enum refusal refusal; /* REFUSAL_NONE: the peer closed the connection, or the time ran out */
     bool heard;           /* the peer has sent at least one byte */
     bool timed_out;
-    bool proved; /* this node had sent its digest of the cookie */
+    bool proved; /* this node had already sent its cookie digest */
 };
 
 enum fallback_verdict {

@@ -12,8 +12,8 @@
  *
  * Links between C nodes are resumable (DIST_RESUME). When a connection breaks, both ends redial immediately and then
  * every 250 ms, and resend unacknowledged data; no callback reports this. A stalled connection is replaced in the same
- * way. Such a link ends when the peer's port refuses and no relay is involved, another node answers there, the peer is
- * silent for probe_ms, or either side ends it explicitly: docs/internals/protocol.md, "A link and its connections".
+ * way. Such a link ends if the peer's port refuses a direct (unproxied) dial, if another node answers there, if the
+ * peer is silent for probe_ms, or on request: docs/internals/protocol.md, "A link and its connections".
  *
  * Any thread may send. Each sender's messages arrive in order, but other senders can overtake a large message
  * (outbox.h). Messages still unwritten when a link ends are lost, and `down` is the only notification. */
@@ -73,7 +73,7 @@ struct net_reason {
     enum net_end_reason why;
     enum refusal refusal; /* the details of NET_REFUSED or NET_HANDSHAKE; otherwise REFUSAL_NONE */
 
-    /* The next fields describe a failed dial, as its last attempt found it. */
+    /* The next fields describe the last attempt of a failed dial. */
     int error;       /* a negative errno, UV_EAI_* for NET_UNRESOLVED, or 0; -ETIMEDOUT for NET_TIMEOUT */
     bool registered; /* epmd has answered with the node's port */
     bool connected;  /* the node's port has accepted a connection */
@@ -82,11 +82,11 @@ struct net_reason {
     bool mismatch;   /* the peer is running, but has another cookie, disagrees on TLS, or rejects this name */
     enum handshake_standing standing; /* whether the peer serves and has had peers; valid with `mismatch` */
 
-    /* The next fields describe an ended link. The end is intended if either node has called net_disconnect or is
-     * stopping. A BEAM peer never says so. Nor does a C node up to 0.5, whose end counts as intended unless a timeout
-     * is likely. */
+    /* The next fields describe an ended link. `intended` means that either node has called net_disconnect or is
+     * stopping. A BEAM peer never reports this. A C node up to 0.5 does not either, but is assumed to intend the end
+     * unless a timeout is likely. */
     bool intended;
-    uint64_t untaken; /* the bytes that the peer never got, apart from messages that the end makes obsolete */
+    uint64_t untaken; /* the bytes that the peer never got, not counting messages that are obsolete without a link */
 };
 
 /* Returns the text of the refusal, if any, or else of `why`: a static string without a full stop. */
@@ -110,9 +110,9 @@ struct net_ops {
      * block_hold keeps them alive. */
     void (*message)(void *context, struct net_link *link, const struct control *control, struct block *hold);
 
-    /* Replaces `message` for a packet that starts with the prefix given to net_link_expect, or is a compact frame on
-     * such a link. The bytes are not validated. Return REFUSAL_TERM to end the link for a protocol violation, or
-     * REFUSAL_TOO_BIG to skip the message. May be NULL if net_link_expect is not used. */
+    /* Called instead of `message` for a packet that starts with the control tuple given to net_link_expect, and for
+     * compact frames (flags.h) on that link. The bytes are not validated. Return REFUSAL_TERM to end the link for a
+     * protocol violation, or REFUSAL_TOO_BIG to skip the message. May be NULL if net_link_expect is not used. */
     enum refusal (*expected)(void *context, struct net_link *link, mesh_bytes message, struct block *hold);
 
     /* A message exceeded a limit and was skipped. *control is its prefix, with the atom `toobig` for each missing part,
@@ -123,7 +123,7 @@ struct net_ops {
     /* The link has ended. net_find no longer returns it, and sending on it gives MESH_ESTOPPED. */
     void (*down)(void *context, struct net_link *link, const struct net_reason *reason);
 
-    /* An accepted net_dial has failed. name is valid during the call. Runs on worker 0. */
+    /* A dial has failed after net_dial returned MESH_OK. name is valid during the call. Runs on worker 0. */
     void (*dial_failed)(void *context, const char *name, const struct net_reason *reason);
 };
 
@@ -178,8 +178,8 @@ bool net_is_stopping(const struct net *net);
 /* Whether this node's certificate is valid for the host `name`. Call on worker 0. */
 bool net_certificate_matches(const struct net *net, mesh_bytes name);
 
-/* Sets this node's *standing*, by which its handshakes tell peers whether it serves and has had peers. It begins as
- * HANDSHAKE_NEWCOMER. Call on worker 0. */
+/* Sets this node's *standing*: whether it serves requests and has ever had peers. Handshakes report it to the peer. It
+ * begins as HANDSHAKE_NEWCOMER. Call on worker 0. */
 void net_set_standing(struct net *net, enum handshake_standing standing);
 
 /* Sets whether a dial that fails on a certificate connects again, to learn whether the peer serves and has had peers
@@ -190,10 +190,10 @@ void net_ask_for_standing(struct net *net, bool ask);
  * of the lookup of its host, which may take 30 s. Returns MESH_ESTOPPED after net_stop. Thread-safe. */
 int net_dial(struct net *net, const char *name);
 
-/* Restrictions of a dial. Requests for one name share a dial, which keeps only the restrictions that all have. */
+/* Restrictions of a dial. Concurrent requests for one name share a dial, with only their common restrictions. */
 struct net_dial_options {
     bool untrusted;    /* the name comes from an untrusted source, so few such DNS lookups may run at once */
-    uint32_t creation; /* unless 0, a peer with another creation gets no link, and NET_CREATION results */
+    uint32_t creation; /* the peer's required incarnation number (else NET_CREATION); 0: any */
 };
 
 /* Requests a link to a node as net_dial does, but with restrictions. */
@@ -211,7 +211,7 @@ void net_disconnect(struct net_link *link);
 /* Ends a link asynchronously after an error. Unlike with net_disconnect, both nodes count the end as a loss. */
 void net_abort(struct net_link *link);
 
-/* Return the peer's name, its creation, and the link's flags. None of them ever changes. */
+/* Return the peer's name, its creation (incarnation number), and the link's flags. None of them ever changes. */
 const char *net_link_peer(const struct net_link *link);
 uint32_t net_link_creation(const struct net_link *link);
 uint64_t net_link_flags(const struct net_link *link); /* the negotiated flags, for control_put */
@@ -220,7 +220,7 @@ uint64_t net_link_flags(const struct net_link *link); /* the negotiated flags, f
 struct net_link_origin {
     bool plain; /* the link has no TLS, on any of its connections */
     bool old_cookie;
-    enum handshake_standing standing; /* whether the peer served and had had peers when the link was made */
+    enum handshake_standing standing; /* whether the peer was serving and had ever had peers, when the link was made */
 };
 
 struct net_link_origin net_link_origin_of(const struct net_link *link);
@@ -245,8 +245,8 @@ void net_link_release(struct net_link *link);
  * MESH_ESYSTEM if waiting is impossible. After an error nothing was sent. */
 int net_send(struct net_link *link, const struct outbox_message *m, uint32_t wait_ms);
 
-/* Enqueues a message without waiting. The messages of the calling worker w are collected until its next poll, to reduce
- * lock contention. The sender must send nothing else until it has the reply, or its messages could be reordered. */
+/* Enqueues a message without waiting. To reduce lock contention, the calling worker w collects such messages until its
+ * next poll. The sender must send nothing else until it has the reply, or its messages could be reordered. */
 int net_send_packed(struct net_link *link, struct worker *w, const struct outbox_message *m);
 
 /* Appends a compact frame (a short encoding between C nodes) to output whose flush is already scheduled. If it returns
@@ -257,9 +257,9 @@ bool net_append(struct net_link *link, const struct worker *w, mesh_bytes frame)
  * so each thread may add one message beyond the limit. */
 bool net_admit(struct net_link *link, size_t bytes, enum send_rank rank);
 
-/* Returns the bytes of marked messages that the peer's host has not acknowledged, apart from housekeeping. With `mark`,
- * it first marks all messages sent so far. The result may be too high, so each call asks the link's worker to measure
- * again. Thread-safe. */
+/* Returns the bytes of marked messages that the peer's TCP has not acknowledged, except those flagged `housekeeping`.
+ * With `mark`, it first marks all messages sent so far. The result may be out of date and too high, so each call asks
+ * the link's worker to measure again. Thread-safe. */
 uint64_t net_count_untaken(struct net_link *link, bool mark);
 
 /* Returns when any link last carried a part of a large message, in either direction, or 0. Thread-safe. */
@@ -273,7 +273,7 @@ void net_note_slow_reply(struct net_link *link);
  * read less often (read_delay.h). Thread-safe. */
 void net_note_reply_sent(struct net_link *link, mesh_term alias);
 
-/* A *twin* is a node that was refused because a linked node has its name. It has not proved that it has the cookie. */
+/* A *twin* is a node that was refused because a connected node has the same name. It is not authenticated. */
 struct net_twin {
     char name[NAME_MAX_BYTES + 1];
     char address[SOCKET_TEXT_BYTES]; /* the address that the twin dialled from */
@@ -289,7 +289,7 @@ struct net_stats {
     uint64_t refusals[REFUSAL_KINDS];  /* the refusals of each kind, both in handshakes and on links */
     uint64_t expires_ms[EXPIRY_PARTS]; /* when the TLS certificates expire, since 1970; 0: there is none */
     bool tls_files_refused;
-    struct net_twin twin; /* the last node refused for having a linked node's name; it redials every few seconds */
+    struct net_twin twin; /* the last node refused for using a connected node's name; such a node keeps redialling */
 };
 
 /* Reads the counters one by one, so they are not a consistent snapshot. Thread-safe. */

@@ -3,8 +3,8 @@
  * An attempt begins with the epmd query of a dial (net_dial_io.c) or with an accepted socket. It ends exactly once, in
  * attempt_end or by handing its connection to a link.
  *
- * The listener's link is up one message before the dialler's. If the connection is reset in between, the dialler keeps
- * the number of the link that it offered, and the next connection completes that link, whichever side dials. */
+ * The accepting node has its link one message before the dialling node does. If the connection is reset in between, the
+ * dialler remembers the link number that it proposed. The next connection, from either side, completes that link. */
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -79,7 +79,7 @@ static void attempt_detach(struct attempt *s)
 }
 
 /* Logs a refusal with the peer's name or, if that is unknown, its address. Peers dial every second, so repeats within a
- * minute are only counted. So are refusals of a name in use, which twin_judge or the failed dial logs. */
+ * minute are only counted. A name in use is also only counted, because twin_judge or the failed dial logs it. */
 static void attempt_log_refusal(struct attempt *s, enum refusal refusal)
 {
     const char *name = s->name[0] != '\0' ? s->name : s->handshake.peer;
@@ -99,8 +99,8 @@ static void attempt_log_refusal(struct attempt *s, enum refusal refusal)
     net_refused(s->net, peer, refusal);
 }
 
-/* Records in the dial request that the peer may already have the new link that this attempt has proposed. If the
- * attempt set out to resume a link and found the peer restarted, this ends the old link and creates the request. */
+/* Saves the link number that this attempt has proposed in the dial request, since the peer may already use it. If the
+ * attempt began as a resume and found the peer restarted, this also ends the old link and creates the dial request. */
 static void attempt_save_offer(struct attempt *s)
 {
     struct net *net = s->net;
@@ -134,14 +134,14 @@ static void attempt_close(struct attempt *s, bool redials, struct net_reason rea
     attempt_release(s);
 }
 
-/* Whether the peer has merely asked if this node can do without TLS, and will dial again with it. */
+/* Whether the refused peer has a certificate, and so will dial again with TLS. It only tried without TLS first. */
 static bool attempt_is_upgraded(const struct attempt *s, enum refusal refusal)
 {
     return !s->dialling && refusal == REFUSAL_NO_TLS && s->handshake.peer_flags & DIST_HAS_TLS;
 }
 
-/* An attempt to resume a link has found the peer restarted, and perhaps with other settings. Ends that link, and
- * requests a new one. */
+/* Ends a broken link and dials for a new one. Called when an attempt to resume the link finds that the peer has
+ * restarted, perhaps with other settings. */
 static void attempt_give_up_link(struct attempt *s)
 {
     struct net_link *link = attempt_find_link(s->net, s->resumed_first);
@@ -151,7 +151,7 @@ static void attempt_give_up_link(struct attempt *s)
     dial_add(s->net, s->name, (struct net_dial_options){0});
 }
 
-/* Whether the other end has stated this node's name and creation. */
+/* Whether this node is connected to itself: the other end has its name and its creation (incarnation number). */
 static bool attempt_meets_self(const struct attempt *s)
 {
     return strcmp(s->handshake.peer, s->net->options.name) == 0 && s->handshake.peer_creation == s->config.creation;
@@ -187,7 +187,7 @@ void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusa
         else if (s->resumes == 0 || refusal == REFUSAL_NO_TLS || refusal == REFUSAL_NO_OWN_TLS)
             attempt_give_up_link(s);
     }
-    const bool vanished = s->dialling && reason.refusal == REFUSAL_TLS_ENDED; /* no refusal: the peer has left */
+    const bool vanished = s->dialling && reason.refusal == REFUSAL_TLS_ENDED; /* the peer has closed; not logged */
     if (!falls_back && !vanished && reason.refusal != REFUSAL_NONE && reason.refusal != REFUSAL_SUPERSEDED &&
         reason.refusal != REFUSAL_PEER_NOK && !attempt_is_upgraded(s, refusal))
         attempt_log_refusal(s, reason.refusal);
@@ -216,8 +216,8 @@ static bool attempt_is_resumable(const struct attempt *s)
     return (s->handshake.flags & DIST_RESUME) != 0;
 }
 
-/* The dialler appends its link request to the challenge reply, so the listener has it before it confirms the
- * connection. If the peer's creation has changed, the old link cannot be resumed, and a new one is requested. */
+/* Appends the dialler's link request to its challenge reply, so that the listener has it before it confirms the
+ * connection. If the peer has restarted, the old link cannot be resumed, and this requests a new one. */
 static int attempt_put_link_request(struct attempt *s)
 {
     uint8_t bytes[LINK_REQUEST_BYTES];
@@ -301,7 +301,8 @@ static void attempt_become_link(struct attempt *s)
     attempt_release(s);
 }
 
-/* Queues an acknowledgement of 0 bytes. A peer that resumes a link waits for one, even if the link is new here. */
+/* Queues an acknowledgement of 0 bytes. A peer that asks to resume a link waits for one, even if this node has only
+ * just created the link. */
 static void attempt_accept_resume(struct attempt *s)
 {
     uint8_t ack[FRAME_ACK_BYTES];
@@ -319,7 +320,7 @@ static void attempt_establish(struct attempt *s)
     }
     peers_set_up(&net->peers, mesh_str(s->name), s->conn);
     (void)handshake_finish(&s->handshake);
-    if (attempt_write_out(s) != 0) /* the link's first read reports the error */
+    if (attempt_write_out(s) != 0) /* the error is ignored here, because the link's first read reports it */
         s->out_at = s->out.len;
     if (attempt_is_resumable(s) && !s->link_request.is_new)
         attempt_accept_resume(s);
@@ -354,7 +355,8 @@ static void attempt_start_link(struct attempt *s, uint64_t old)
         link_schedule_end(link, NET_REPLACED);
 }
 
-/* Whether the peer asks to resume a link that this node has proposed, and that came up only at the peer. */
+/* Whether the peer asks to resume a link that it has, but this node lacks. This node proposed that link on a connection
+ * that then failed. */
 static bool attempt_resumes_offer(struct attempt *s)
 {
     const struct dial_request *request = dial_find(s->net, s->name);
@@ -362,8 +364,8 @@ static bool attempt_resumes_offer(struct attempt *s)
            s->link_request.received == 0;
 }
 
-/* Handles a dialling C node's link request. A request for a new link that already exists resumes it from its first
- * byte. */
+/* Handles a dialling C node's request to start or resume a link. If it asks to start a link that already exists, that
+ * link is resumed from its first byte. */
 static void attempt_on_link_request(struct attempt *s)
 {
     struct net *net = s->net;
@@ -495,7 +497,7 @@ static void attempt_process_input(struct attempt *s)
     do {
         event = handshake_feed(&s->handshake, &in, clock_now_ms());
         if (event == HANDSHAKE_NAMED && net->closing && peers_find(&net->peers, mesh_str(s->handshake.peer)) == NULL) {
-            attempt_end(s, NET_STOPPING, REFUSAL_NONE); /* a later close would look like a wrong cookie to the peer */
+            attempt_end(s, NET_STOPPING, REFUSAL_NONE); /* the peer would mistake a later close for a wrong cookie */
             return;
         }
         if (event == HANDSHAKE_NAMED)
@@ -607,7 +609,7 @@ static bool attempt_watch(struct attempt *s, int fd)
     struct net *net = s->net;
     s->channel.fd = fd;
     socket_tune(fd, net->options.ticktime_ms);
-    socket_keep_alive(fd, true); /* the peer's reset may be lost in an outage, and keep-alives reveal that */
+    socket_keep_alive(fd, true); /* detects a connection whose reset was lost in a network outage */
     if (uv_poll_init(net->deadline_timer.loop, &s->poll, fd) != 0)
         return false;
     s->poll.data = s;
@@ -639,7 +641,7 @@ void attempt_accept(void *context, int fd)
     struct attempt *s = attempt_create(net, challenge);
     handshake_accept(&s->handshake, &s->config, challenge, clock_now_ms());
     s->stage = net->credentials != NULL ? ATTEMPT_DETECTING : ATTEMPT_HANDSHAKE;
-    /* The address is read now: a socket that has been reset has none. */
+    /* Read the peer's address now, because a socket no longer reports it after a reset. */
     if (!attempt_watch(s, fd) || !socket_peer(fd, &s->address))
         attempt_end(s, NET_HANDSHAKE, REFUSAL_NONE);
 }
@@ -658,7 +660,8 @@ void attempt_start_handshake(struct attempt *s, int fd)
         handshake_dial(&s->handshake, &s->config, mesh_str(s->name), s->challenge, clock_now_ms());
     s->handshake.old_cookie = s->plan.old_cookie;
     s->handshake.old_cookie_creation = s->resumes != 0 ? s->creation : 0;
-    /* An unregistered node accepts any node that answers. epmd stores no hosts, so the dialled host may be wrong. */
+    /* A node that is not registered with epmd accepts a peer of any name. epmd stores no host names, so the host part
+     * of the dialled name may be wrong. */
     s->handshake.any_name = net->options.unregistered && s->resumes == 0 && s->checks == 0;
     if (event == HANDSHAKE_FAILED) {
         attempt_end(s, NET_HANDSHAKE, s->handshake.why);
@@ -699,8 +702,8 @@ void attempt_on_link_ended(struct net *net, const char *name, uint64_t conn)
         dial_continue(net, name, true, (struct net_reason){.why = NET_BROKEN});
 }
 
-/* Returns the first attempt that has expired, or whose connection has stalled. Ending one can end others, so each
- * search starts from the head. */
+/* Returns the first attempt that has expired, or whose connection has stalled. Ending an attempt can end others, so
+ * each search starts from the head of the list. */
 static struct attempt *attempt_find_expired(struct net *net, uint64_t now_ms)
 {
     struct attempt *s = net->attempts;

@@ -7,7 +7,7 @@
 #include "base/util/container_of.h"
 #include "net/distribution/net_io.h"
 
-/* How long a silent peer gets to read what its host has acknowledged. It is longer than a C node's tick interval. */
+/* How long a silent peer gets to read the data that its TCP has acknowledged. It exceeds a C node's tick interval. */
 enum { NET_CLOSE_GRACE_MS = 1000 };
 
 void link_measure_taken(struct net_link *link)

@@ -15,7 +15,7 @@
 #include "base/util/threads/descriptors.h"
 #include "net/distribution/net_io.h"
 
-enum { DIAL_YIELD_MS = 500 }; /* how long the peer's own dial gets to arrive before this node redials */
+enum { DIAL_YIELD_MS = 500 }; /* the delay before a redial, after the peer's simultaneous dial has won */
 
 static struct dial_request **dial_find_entry(struct net *net, const char *name)
 {
@@ -119,7 +119,7 @@ void dial_continue(struct net *net, const char *name, bool retry, struct net_rea
     } else if (retry) {
         dial_try(net, at);
     } else if (reason.refusal == REFUSAL_PEER_NOK) {
-        uint64_t until = clock_now_ms() + HANDSHAKE_TIMEOUT_MS; /* the peer's own attempt is in progress */
+        uint64_t until = clock_now_ms() + HANDSHAKE_TIMEOUT_MS; /* the peer's own dial has won, so wait for that */
         (*at)->deadline_ms = until < (*at)->deadline_ms ? until : (*at)->deadline_ms;
         (*at)->redial_ms = clock_now_ms() + DIAL_YIELD_MS;
     } else {
@@ -248,7 +248,8 @@ static void dial_on_found(void *context, int error, const struct lookup_addresse
     request->lookup = NULL;
     request->addresses = *addresses;
     request->deadline_ms = clock_now_ms() + NET_DIAL_MS;
-    if (error == 0 || peers_find(&net->peers, mesh_str(request->name)) != NULL) /* the peer may have dialled in */
+    /* After a failed lookup, continue only if the peer has connected meanwhile. */
+    if (error == 0 || peers_find(&net->peers, mesh_str(request->name)) != NULL)
         dial_try(net, at);
     else
         dial_fail_for(net, at, (struct net_reason){.why = NET_UNRESOLVED, .error = error});
@@ -297,7 +298,7 @@ static void dial_try(struct net *net, struct dial_request **at)
     case PEERS_IS_UP:
         if (!dial_is_ending(net, name))
             dial_remove(net, at);
-        return; /* otherwise the end of the old link triggers a retry */
+        return; /* if the old link is ending, the request stays and dials again after that end */
     case PEERS_FULL:
         limit_reached(net->runtime->limits, LIMIT_CONNECTING);
         dial_fail(net, at, NET_FULL);

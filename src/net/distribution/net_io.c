@@ -124,7 +124,7 @@ static void net_report_start(void *context, int error)
     pthread_mutex_unlock(&net->lock);
 }
 
-/* Starts accepting peers. The node keeps the runtime's creation instead of epmd's, because existing pids contain it. */
+/* Starts accepting peers. The node ignores epmd's creation (incarnation number): its pids already have another. */
 static void net_start_accepting(struct net *net)
 {
     uv_loop_t *loop = &net->runtime->workers[0].loop;
@@ -192,7 +192,7 @@ static void net_on_timer_closed(uv_handle_t *handle)
     net_note_closed(handle->data);
 }
 
-/* Closes the port only after the last link, because a peer whose dial is refused gives up resuming. */
+/* Closes the timers and the port after the last link has ended. With the port closed, peers would give up resuming. */
 static void net_close_handles(struct net *net)
 {
     uv_close((uv_handle_t *)&net->reload_timer, net_on_timer_closed);
@@ -495,7 +495,7 @@ int net_dial_with(struct net *net, const char *name, struct net_dial_options opt
     d->net = net;
     d->options = options;
     memcpy(d->name, name, len);
-    pthread_mutex_lock(&net->lock); /* the dial is queued before net_stop's callback, or rejected */
+    pthread_mutex_lock(&net->lock); /* the lock ensures that no dial is queued after net_stop's callback */
     bool stopping = net_is_stopping(net);
     if (!stopping)
         worker_defer_to_poll(&net->runtime->workers[0], &d->deferred);

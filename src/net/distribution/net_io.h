@@ -42,7 +42,7 @@ enum {
     NET_PARTED_MAX = 128
 };
 
-/* A worker's part of the net. Only that worker accesses it. */
+/* One worker's links, with their timers and buffers. Only that worker accesses this struct. */
 struct net_worker {
     struct net *net;
     struct worker *worker;
@@ -64,13 +64,13 @@ struct dial_request {
     struct lookup_addresses addresses; /* the host's addresses, for all attempts; empty before the lookup */
     unsigned holds;                    /* the reference count: one for net->dials, and one for each open lookup */
     uint64_t deadline_ms;
-    uint64_t redial_ms; /* when to dial again, in case the peer's own dial, which won, fails; 0: not planned */
+    uint64_t redial_ms; /* when to dial again if the peer's simultaneous dial has won but then fails; 0: never */
     uint32_t redials;
     struct net_dial_options options;
     bool registered, connected;     /* whether the latest attempt has got a port from epmd, and has connected */
     struct fallback plan;           /* the transport and the cookie of the next attempt */
-    struct net_reason before_probe; /* why the last attempt failed that was meant to become a link */
-    bool offered;                   /* an attempt has proposed the link `number`, so the peer may already have it */
+    struct net_reason before_probe; /* why the last real attempt failed, before a diagnostic probe (fallback.h) */
+    bool offered; /* an attempt has sent `number` as the new link's number, so the peer may already use it */
     uint32_t number;
     char name[NAME_MAX_BYTES + 1];
 };
@@ -80,7 +80,7 @@ enum attempt_stage {
     ATTEMPT_CONNECTING,
     ATTEMPT_DETECTING, /* this node has TLS, and waits for the first byte to see whether the dialler uses it */
     ATTEMPT_HANDSHAKE,
-    ATTEMPT_AWAITS_NAME,    /* the dialler waits, because a link to another creation has its name */
+    ATTEMPT_AWAITS_NAME,    /* the dialler waits, because an existing link has its name but another incarnation */
     ATTEMPT_AWAITS_REQUEST, /* the dialler has proved the cookie, and its link request has yet to arrive */
     ATTEMPT_AWAITS_OLD,     /* the attempt waits for an older link to the same peer to end */
     ATTEMPT_ENDED,
@@ -95,21 +95,21 @@ struct attempt {
     bool dialling;
     char name[NAME_MAX_BYTES + 1]; /* the peer's name; empty until it is known */
     uint32_t challenge;
-    struct fallback plan;             /* the transport and the cookie that a dialling attempt uses */
-    struct handshake_config config;   /* a copy of net->config, with this connection's transport */
-    uint64_t resumes;                 /* the `conn` of the broken link that the attempt resumes; 0 for a new link */
-    uint64_t resumed_first;           /* the initial value of `resumes`, which is cleared if the peer has restarted */
-    uint32_t creation;                /* the creation that the peer must have for the link to resume */
-    uint64_t checks;                  /* the `conn` of the link whose peer's address this attempt checks, or 0 */
-    bool probes;                      /* the attempt only asks who answers at the peer's address, for a link in doubt */
-    bool checks_source;               /* the attempt checks the address from which the peer has connected */
+    struct fallback plan;           /* the transport and the cookie that a dialling attempt uses */
+    struct handshake_config config; /* a copy of net->config, with this connection's transport */
+    uint64_t resumes;               /* the id (`conn`) of the broken link that the attempt resumes; 0 for a new link */
+    uint64_t resumed_first; /* the initial value of `resumes`, kept when a restart of the peer clears `resumes` */
+    uint32_t creation;      /* the peer's incarnation number, which must be unchanged for the link to resume */
+    uint64_t checks;        /* the id (`conn`) of a link, if the attempt only verifies that peer's address; else 0 */
+    bool probes;            /* the attempt only tests whether the peer of a stalled or broken link still answers */
+    bool checks_source;     /* the address being verified is the one from which the peer has connected */
     char alias[NAME_MAX_BYTES + 1];   /* the name under which this node dials when it only checks an address */
     struct link_request link_request; /* the dialler's request to start or resume a link */
     bool request_sent;
-    uint64_t claimed_ms;               /* when the attempt began to wait for the peer's name to be free, or 0 */
-    bool probed;                       /* the attempt has asked who answers for the link that has the peer's name */
+    uint64_t claimed_ms; /* when the attempt began to wait for the end of a link with the same name, or 0 */
+    bool probed;         /* while waiting, the attempt has started a test of whether that link's peer still runs */
     struct lookup_addresses addresses; /* the host's addresses, copied because the dial request may expire first */
-    uint32_t only_creation;            /* the only creation that the dial request accepts; 0: any */
+    uint32_t only_creation;            /* the only incarnation of the peer that the dial request accepts; 0: any */
     int error;                         /* the negative errno that ended the attempt, or 0 */
     bool heard;                        /* handshake bytes have arrived */
     union socket_address address;      /* the remote address */
@@ -134,11 +134,11 @@ struct net {
     struct net_options options; /* the options with their defaults filled in; the net owns their strings */
     const struct net_ops *ops;
     void *context;
-    struct net_worker *parts; /* each worker's share of the links, by worker index */
+    struct net_worker *parts; /* the per-worker state, indexed by worker */
     uint32_t part_count;
     uint16_t port;
     struct handshake_config config; /* the handshakes' settings; only `standing` changes, on worker 0 */
-    bool needs_standing;            /* a dial that fails on a certificate asks for the peer's standing; worker 0 only */
+    bool needs_standing;            /* the setting of net_ask_for_standing; only worker 0 uses it */
     mesh_limits terms;
 
     pthread_mutex_t lock; /* a leaf lock; guards the next ten fields */
@@ -147,7 +147,7 @@ struct net {
     int start_error;                 /* why the start failed: a negative errno, or -ECANCELED if ops->created failed */
     int refused;                     /* the result of ops->created */
     struct net_link *links;          /* all links, until they have ended; only worker 0 modifies the list */
-    uint32_t parted[NET_PARTED_MAX]; /* a ring buffer with the numbers of the last links given to net_disconnect */
+    uint32_t parted[NET_PARTED_MAX]; /* a ring buffer with the numbers of the links that net_disconnect ended last */
     uint64_t parted_count;
     struct net_twin twin;
     _Atomic bool stopping; /* net_stop has begun; written under the lock, and read without it */
@@ -214,14 +214,14 @@ struct net_link {
     union socket_address peer_address; /* the peer's listening address */
     bool address_confirmed;            /* the peer has answered at peer_address, which is otherwise only a guess */
     bool reached;                      /* the peer's port has accepted a dial from here */
-    bool direct; /* the broken connection had no proxy, so a port that now refuses means that the peer is down */
+    bool direct; /* the broken connection had no proxy, so a refused dial means that the peer is down */
     enum net_end_reason break_reason;
     uint64_t noticed_ms; /* when worker 0 learned of the break */
     uint64_t broken_at;  /* how many bytes had arrived when the connection broke */
-    uint64_t stalled_ms; /* heard_ms when the link stopped delivering, or 0; the link is stalled while they are equal */
+    uint64_t stalled_ms; /* heard_ms at the time of a stall, or 0; the stall lasts until heard_ms changes */
     uint64_t twin_log_due_ms;
     uint64_t dialled_ms;
-    uint64_t assigned_conn; /* the connection last handed to the link's worker */
+    uint64_t assigned_conn; /* the number of the connection that worker 0 last handed to the link's worker */
 
     /* Any thread. */
     _Alignas(64) struct spin lock; /* a leaf lock; guards the next four fields */
@@ -236,7 +236,7 @@ struct net_link {
 
     struct read_delay read_delay;
 
-    _Atomic bool up;                /* net_find may return the link; link_set_phase releases, and net_find acquires */
+    _Atomic bool up; /* net_find may return the link; link_set_phase's release pairs with net_find's acquire */
     _Atomic bool end_requested;     /* the link is ending; the first requester queues the `end` callback */
     enum net_end_reason end_reason; /* why the end was requested; read by the `end` callback */
 
@@ -248,16 +248,16 @@ struct net_link {
     uv_poll_t *poll; /* the libuv handle that polls the connection; NULL in TRAFFIC_NONE */
     struct reply_stream stream;
     struct channel channel;
-    struct channel stalled;      /* a connection that is being replaced: open, but not read (link_retire) */
+    struct channel stalled;      /* a stalled connection that is being replaced; it stays open but is not read */
     X509 *certificate;           /* the peer's certificate, from the first connection; NULL without TLS */
     int polled;                  /* the libuv events that `poll` waits for */
     bool paused;                 /* the link is not read until part->pause fires */
     enum frame_cause peer_cause; /* the cause that the peer has stated in its end packet */
     bool out_of_memory;          /* an allocation in link_create failed */
-    uint64_t received_ms;        /* the time of the last input, moved forward by any pauses of this process */
-    _Atomic uint64_t heard_ms;   /* when input last arrived; worker 0 also reads it, relaxed, as it orders nothing */
+    uint64_t received_ms;        /* when input last arrived, plus the time for which this process was paused since */
+    _Atomic uint64_t heard_ms;   /* when input last arrived; worker 0 reads it too, and needs no ordering */
     uint64_t resumed_ms;         /* when the current connection replaced an earlier one, or 0 */
-    uint64_t busy_ms;            /* when messages were last unacknowledged, or a backlog was being written */
+    uint64_t busy_ms;            /* the last time that the link had unacknowledged messages or a backlog to write */
     uint64_t ticked_ms;          /* when the last keep-alive was sent */
     struct frame_reader reader;
     struct outbox_batch batch;
@@ -265,13 +265,13 @@ struct net_link {
     uint64_t connection;     /* the number of the current connection, or of the last one */
     uint64_t broken_ms;      /* when the last connection broke */
     uint64_t acked;          /* how many received bytes this node has acknowledged */
-    uint16_t dialler_port;   /* the port of the connection's dialling end, as seen here; 0: unknown */
+    uint16_t dialler_port;   /* the TCP port of the connection's dialling end, as this node sees it; 0: unknown */
     bool relayed;            /* the peer sees another dialler_port, so a proxy or NAT is between the nodes */
     bool ack_due;
     uint8_t first_ack[FRAME_ACK_BYTES]; /* the acknowledgement that answers a peer's request to resume */
     mesh_buf early;                     /* the packets that arrived together with the end of the handshake */
     mesh_buf expected;                  /* the control tuple that is matched by its bytes (net_link_expect), or empty */
-    bool is_reset;        /* a write has consumed ECONNRESET, so the EOF that link_fail reads is no clean close */
+    bool is_reset;        /* a write has failed with ECONNRESET, so the EOF that follows is not a clean close */
     bool early_delivered; /* the input that came with this connection's handshake is delivered */
     struct read_pace pace;
 
@@ -289,7 +289,7 @@ static inline bool link_is_connected(const struct net_link *link)
     return link->traffic != TRAFFIC_NONE;
 }
 
-/* Whether the link has a connection on which its output has begun. Call on the link's worker. */
+/* Whether the link has a connection and is past waiting for a resume's first acknowledgement. Call on its worker. */
 static inline bool link_has_begun_output(const struct net_link *link)
 {
     return link->traffic == TRAFFIC_FLOWING || link->traffic == TRAFFIC_OUTPUT_ENDED;
@@ -333,11 +333,11 @@ void link_resume(struct net_link *link, struct channel channel, uint64_t conn, b
 /* Ends the link asynchronously, on its worker. Thread-safe. */
 void link_schedule_end(struct net_link *link, enum net_end_reason why);
 
-/* Whether this node has recently ended the link with this number on request. Thread-safe. */
+/* Whether net_disconnect has recently ended the link with this number. Thread-safe. */
 bool link_was_parted(struct net *net, uint32_t number);
 
-/* link_end ends the link unless it has ended. link_break ends it after a lost connection, or has it resumed if it is
- * resumable. link_fail does so after an error, but first delivers the remaining input. Call on the link's worker. */
+/* link_end ends the link; it is idempotent. link_break handles a lost connection: a resumable link waits for a new one,
+ * and any other ends. link_fail delivers the remaining input and then calls link_break. Call on the link's worker. */
 void link_end(struct net_link *link, enum net_end_reason why, enum refusal refusal);
 void link_break(struct net_link *link, enum net_end_reason why);
 void link_fail(struct net_link *link, int error);
@@ -376,10 +376,10 @@ static inline bool link_is_congested(const struct net_link *link)
  * outbox.owed.written without the lock, because only the link's worker changes that. */
 void link_measure_taken(struct net_link *link);
 
-/* Returns the bytes of all messages that the peer's host has not acknowledged, apart from housekeeping. */
+/* Returns the bytes of all messages that the peer's TCP has not acknowledged, except those flagged `housekeeping`. */
 uint64_t link_count_owed(struct net_link *link);
 
-/* The callback of link->close. */
+/* Begins to close a link when the node stops. It is the callback of link->close. */
 void link_run_close(struct worker *w, struct poll_callback *e);
 
 /* Whether a closing link should wait no longer for its peer. */
@@ -419,7 +419,7 @@ void net_worker_init(struct net_worker *part, struct net *net, struct worker *w)
 
 /* ---- net_attempt_io.c, on worker 0 ---- */
 
-/* Creates an attempt numbered net->last_conn, which the caller has added or admitted to the peer table. */
+/* Creates an attempt with the connection number net->last_conn. The caller has called peers_dial or peers_admit. */
 struct attempt *attempt_create(struct net *net, uint32_t challenge);
 
 /* Closes an attempt, removes it from the peer table, and continues any dial request for its peer. May free s. */
@@ -454,12 +454,12 @@ void attempt_end_resuming(struct net *net, uint64_t conn);
  * name. Returns PEERS_REPLACE for a free name too. */
 enum peers_verdict twin_judge(struct attempt *s);
 
-/* Whether an attempt to resume a link has found another creation at an address that is only a guess. */
+/* Whether an attempt to resume a link has found another incarnation of the peer at an address that was only guessed. */
 bool twin_is_at_guess(const struct attempt *s);
 
 /* ---- net_locate_io.c, on worker 0 ---- */
 
-/* Whether the host in the peer's name is link->peer_address in numeric form. */
+/* Whether the host part of the peer's name is a numeric address that equals link->peer_address. */
 bool locate_is_named(const struct net_link *link);
 
 /* Starts the search for the listening address of a peer that has dialled this node. */
@@ -492,20 +492,20 @@ void resume_on_probe_answered(const struct attempt *s);
 /* Dials a resumable link's peer. That resumes a broken link; otherwise it only tests whether the port is reachable. */
 void resume_dial(struct net_link *link);
 
-/* Handles a dial answered by a different node. Ends the link if its peer is known to have listened at that address. */
+/* Handles a redial that a different node has answered. Ends the broken link if that address was the peer's for sure. */
 void resume_on_other_node(struct attempt *s);
 
 /* Handles the end of an attempt to resume the link `conn`. After the first failure it dials again at once. */
 void resume_on_attempt_ended(struct net *net, uint64_t conn);
 
-/* Dials for the broken and stalled links that are due. Returns whether there is any such link. */
+/* Redials the peers of broken and stalled links, where a dial is due. Returns whether any link is broken or stalled. */
 bool resume_redial_due(struct net *net, uint64_t now_ms);
 
 /* ---- net_dial_io.c, on worker 0 ---- */
 
 void dial_add(struct net *net, const char *name, struct net_dial_options options);
 
-/* Whether the dial accepts the creation that the peer has stated in its challenge, so that the handshake may go on. */
+/* Whether the dial request accepts the peer's creation (incarnation number), which came with the peer's challenge. */
 bool dial_accepts_creation(const struct attempt *s);
 
 /* Removes the request for a name whose link is up. */
@@ -514,8 +514,8 @@ void dial_complete(struct net *net, const char *name);
 /* Returns the dial request for a name, or NULL. */
 struct dial_request *dial_find(struct net *net, const char *name);
 
-/* Handles a dialled attempt that has connected and then failed. Returns whether the dial request has another transport
- * or cookie to try. If it has none, *reason explains the failure. */
+/* Handles an outgoing attempt that has connected and then failed. Returns whether the dial request has another
+ * transport or cookie to try. If it has none, *reason explains the failure. */
 bool dial_fall_back(struct attempt *s, struct net_reason *reason);
 
 /* Continues any dial request for name, after an attempt or a link has ended. With `retry`, the request dials again

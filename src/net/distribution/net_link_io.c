@@ -52,7 +52,8 @@ struct net_link *link_create(struct net *net, struct channel channel, const stru
     link->channel = channel;
     link->stalled = CHANNEL_NONE;
     link->dialler_port = net_link_dialler_port_of(channel.fd, h->dialling);
-    link->ack_due = link->resumable && unsent.len == 0; /* reports the port, unless it would overtake `unsent` */
+    /* An early ack tells the peer dialler_port, but must not overtake `unsent`. */
+    link->ack_due = link->resumable && unsent.len == 0;
     link->certificate = channel.tls != NULL ? tls_certificate(channel.tls) : NULL;
     frame_reader_init(&link->reader, &net->options.receive);
     link->reader.pool = link->outbox.pool = &link->part->pool;
@@ -216,8 +217,8 @@ void link_close_stalled(struct net_link *link)
 
 /* ---- ending ------------------------------------------------------------------------------------------------------ */
 
-/* Tells a C node that the link has ended, unless the peer has replaced the link or a packet is partly written. A peer
- * that misses this packet gets it when it redials. */
+/* Sends the end packet to a C node. It sends nothing if the peer has replaced the link, or if another packet is partly
+ * written. A peer that misses the end packet gets it when it redials. */
 static void net_link_send_end(struct net_link *link, const struct net_reason *reason)
 {
     const mesh_bytes end = frame_end_packet(reason->intended);
@@ -226,9 +227,9 @@ static void net_link_send_end(struct net_link *link, const struct net_reason *re
         (void)channel_write(&link->channel, &end, 1);
 }
 
-/* Whether the link ends on request or for a stop. An older C node states no cause, and ends a link in the same way
- * after a timeout. A timeout is assumed if its end answers a request to resume, if this process was paused, or if this
- * node's packets do not reach the peer. */
+/* Whether the link ends on purpose, by net_disconnect or a node's stop. An older C node states no cause, so its timeout
+ * looks the same. This assumes a timeout if that node ended the link in answer to a resume, if this process was paused,
+ * or if TCP is retransmitting. */
 static bool net_link_is_end_intended(const struct net_link *link, enum net_end_reason why)
 {
     if (why == NET_DISCONNECTED || link->phase == LINK_CLOSING)
@@ -293,8 +294,8 @@ void link_break(struct net_link *link, enum net_end_reason why)
     net_link_await_resume(link, why);
 }
 
-/* The stalled connection is no longer read, because the request to resume states how many bytes have arrived. It stays
- * open until the peer uses the next one, because a node up to 0.5 ends the link if a silent connection breaks. */
+/* The stalled connection is no longer read, because the resume request must state the final count of received bytes. It
+ * stays open until the peer uses the new one: a node up to 0.5 would end the link if a silent connection closed. */
 void link_retire(struct net_link *link, uint64_t heard_ms)
 {
     if (link_read_some(link) || !link_is_connected(link) || link_heard_ms(link) != heard_ms)
@@ -306,8 +307,8 @@ void link_retire(struct net_link *link, uint64_t heard_ms)
     net_link_await_resume(link, NET_SILENT);
 }
 
-/* Input that arrived before the error is delivered first, unless it would overtake the input that came with the
- * handshake. */
+/* Delivers the input that arrived before the error. It skips that while input from the handshake is undelivered, since
+ * the order would be wrong. */
 void link_fail(struct net_link *link, int error)
 {
     link->is_reset = error == -ECONNRESET;
@@ -322,12 +323,12 @@ void link_schedule_end(struct net_link *link, enum net_end_reason why)
 {
     if (atomic_exchange_explicit(&link->end_requested, true, memory_order_relaxed))
         return;
-    link->end_reason = why; /* only the first requester gets here; queueing the callback publishes the reason */
+    link->end_reason = why; /* only the first caller gets here; queueing the callback makes this write visible */
     net_link_hold(link);
     worker_defer_to_poll(link->part->worker, &link->end);
 }
 
-/* Whether the link still accepts messages. A sender's abort must not cut the last output of a closing link. */
+/* Whether the link still accepts messages. A closing link ignores requests to end, so that it can finish its output. */
 static bool net_link_is_open(struct net_link *link)
 {
     spin_lock(&link->lock);
@@ -371,7 +372,7 @@ static void net_link_begin_traffic(struct net_link *link, mesh_bytes early)
 {
     link->early_delivered = false;
     link_flush(link);
-    if (link_is_connected(link)) /* otherwise the connection broke, and the peer resends this input */
+    if (link_is_connected(link)) /* if the flush has broken the connection, the peer resends `early` */
         link_feed(link, early);
     link->early_delivered = true;
 }
@@ -417,7 +418,7 @@ static void net_link_switch_channel(struct net_link *link, const struct net_link
     uv_loop_t *loop = &link->part->worker->loop;
     uv_update_time(loop);
     const uint64_t now_ms = uv_now(loop), since_ms = channel_is_open(&link->channel) ? 0 : now_ms - link->broken_ms;
-    net_link_close_channel(link); /* the peer may have noticed the break first */
+    net_link_close_channel(link); /* the old connection is still open if the peer noticed the break first */
     link->channel = c->channel;
     link->dialler_port = net_link_dialler_port_of(c->channel.fd, c->dialled);
     link->connection = c->conn;
@@ -449,7 +450,7 @@ static void net_link_run_resume(struct worker *w, struct poll_callback *e)
     struct net_link *link = c->link;
     (void)w;
     if (link->phase == LINK_ENDED)
-        channel_close(&c->channel); /* the peer redials, and gets the end packet */
+        channel_close(&c->channel); /* the peer will redial, and then learns that the link has ended */
     else
         net_link_switch_channel(link, c);
     mesh_buf_fini(&c->early);

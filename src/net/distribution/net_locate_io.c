@@ -1,10 +1,10 @@
 /* The search for the address at which a peer listens, by the side that has accepted its link. Runs on worker 0.
  *
  * The link request names only the port. The connection's source address is a guess: the peer may listen on another of
- * its addresses, or be behind NAT. If the peer's name has the same address, a dial that connects is proof enough.
- * Otherwise another program may have that port, and its exit must not count as the peer's. A *check* therefore runs a
- * handshake up to the challenge, which has the listener's name and creation. The source address is checked first, and
- * then all addresses of the host in the peer's name at once.
+ * its addresses, or be behind NAT. If the peer's name contains that same address, a successful connect confirms it.
+ * Otherwise another program may own that port, and its exit must not be mistaken for the peer's. A *check* therefore
+ * runs a handshake up to the challenge, which reveals the listener's name and incarnation. The source address is
+ * checked first, and then all addresses of the host in the peer's name at once.
  *
  * A check dials under an alias. Under this node's name, it would supersede the peer's own connection attempts. */
 #include <inttypes.h>
@@ -25,7 +25,7 @@ bool locate_is_named(const struct net_link *link)
     return strcmp(text, locate_host_of(link->peer)) == 0;
 }
 
-/* Returns the link whose peer's address the attempt checks, or NULL if it has ended or the address is confirmed. */
+/* Returns the link for which the attempt verifies an address, or NULL if it has ended or its address is confirmed. */
 static struct net_link *locate_find_link(const struct attempt *s)
 {
     struct net_link *link = attempt_find_link(s->net, s->checks);
@@ -81,7 +81,8 @@ void locate_on_challenge(struct attempt *s)
     if (s->probes) {
         resume_on_probe_answered(s);
     } else if (link != NULL && link->creation == s->handshake.peer_creation) {
-        attempt_end_resuming(s->net, link->conn); /* they dial the old guess, where a refusal proves nothing */
+        /* Those attempts dial the guessed address, so a refusal there proves nothing. */
+        attempt_end_resuming(s->net, link->conn);
         link->peer_address = s->address;
         link->reached = link->address_confirmed = true;
         socket_text(&s->address, text);

@@ -1,5 +1,5 @@
-/* The transitions between the phases of a link, each checked against the tables in net_phase.h. They are rare, so no
- * message pays for the checks. Each setter runs on the worker that owns its phase. */
+/* The transitions between the phases of a link, each checked against the tables in net_phase.h. Transitions are rare,
+ * so the checks cost nothing per message. Each setter runs on the worker that owns its phase. */
 #include "net/distribution/net_phase.h"
 
 #include <assert.h>
@@ -33,7 +33,7 @@ void link_set_phase(struct net_link *link, enum link_phase phase)
         break;
     case LINK_ENDED:
         assert(net_phase_is_live(link));
-        atomic_store_explicit(&link->end_requested, true, memory_order_relaxed); /* suppresses later requests */
+        atomic_store_explicit(&link->end_requested, true, memory_order_relaxed); /* makes link_schedule_end a no-op */
         atomic_store_explicit(&link->up, false, memory_order_release);
         break;
     }
@@ -73,7 +73,7 @@ void link_set_resume_phase(struct net_link *link, enum link_resume_phase phase)
         assert(link->resume_phase == RESUME_BROKEN);
         break;
     case RESUME_UNLISTED:
-        assert(link->phase == LINK_ENDED); /* the link's worker set this last phase before it deferred `unlist` */
+        assert(link->phase == LINK_ENDED); /* the link's worker set LINK_ENDED before it queued this callback */
         break;
     }
     link->resume_phase = phase;

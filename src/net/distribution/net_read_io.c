@@ -117,7 +117,7 @@ size_t link_feed(struct net_link *link, mesh_bytes in)
     enum frame_event event = FRAME_TICK;
     size_t messages = 0;
     bool large = false;
-    worker_clock(link->part->worker); /* reads the clock once for all this input; its calls' deadlines start here */
+    worker_clock(link->part->worker); /* one clock read for all this input; call deadlines count from it */
     while (why == REFUSAL_NONE && event != FRAME_END) {
         event = frame_read(&link->reader, &in, &frame, &why);
         if (event == FRAME_MORE)

@@ -1,12 +1,12 @@
 /* Reconnection of resumable links between C nodes, on worker 0. After a connection breaks, both sides dial the other's
  * listening port until one succeeds or the peer is known to be down.
  *
- * A refused connection means that the peer has exited, but only if this node has reached that port before: some
- * networks never allow it. Behind a relay (a proxy) it means nothing, since that may be restarting. The accepting side
- * therefore looks for the port while the link is healthy (net_locate_io.c). epmd is not queried, because it may have
- * exited with the peer or restarted empty. Unanswered dials are repeated until the link times out (net_worker_io.c).
+ * A refused connection means that the peer has exited, but only if this node has reached that port before, which some
+ * networks never allow. The accepting side therefore looks for the port while the link is healthy (net_locate_io.c). A
+ * proxy's refusal means nothing, since it may be restarting. epmd is not queried, because it may have exited with the
+ * peer or restarted empty. Unanswered dials are repeated until the link times out (net_worker_io.c).
  *
- * A link whose connection is open but delivers nothing has *stalled*. It is probed in the same rhythm, and gives up
+ * A link whose connection is open but delivers nothing has *stalled*. Its peer is probed every 250 ms. The link drops
  * that connection only when the peer has answered on a new one. */
 #include <assert.h>
 #include <errno.h>
@@ -121,7 +121,7 @@ void resume_dial(struct net_link *link)
     s->connector = connect_start_to(link->net->deadline_timer.loop, &link->peer_address, &resume_connect_fns, s);
 }
 
-/* An exiting node may accept one last connection and drop it. Retry once without delay, to see the refusal early. */
+/* The first retry is immediate, because an exiting node may accept and drop one last connection before it refuses. */
 void resume_on_attempt_ended(struct net *net, uint64_t conn)
 {
     struct net_link *link = attempt_find_link(net, conn);
@@ -133,9 +133,10 @@ void resume_on_attempt_ended(struct net *net, uint64_t conn)
     resume_dial(link);
 }
 
-/* The kernel repeats a lost SYN only after a second, so new dials start beside unanswered ones. Those continue, because
- * the route may just be slow. The second dial comes early, since a closing port may drop a SYN instead of refusing it.
- * Probes, and dials beyond the second, start only while half of the limit on handshakes is free. */
+/* Starts another dial or probe if one is due. The kernel repeats a lost SYN only after a second, so new dials start
+ * beside unanswered ones, which continue in case the route is just slow. The second dial starts early, because a
+ * closing port may drop a SYN instead of refusing it. Probes, and dials beyond the second, start only while less than
+ * half of the limit on handshakes is in use. */
 static void resume_dial_if_due(struct net_link *link, uint64_t now_ms)
 {
     const struct peers *peers = &link->net->peers;

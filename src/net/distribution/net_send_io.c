@@ -1,6 +1,6 @@
 /* Sending on links to other nodes, from any thread. A sender appends to the outbox under the link's lock, or to its
- * worker's pack, which is moved there as a whole. It then schedules a flush on the link's worker, unless one is
- * pending. */
+ * worker's *pack*, a private buffer that later moves into the outbox as a whole. The sender then schedules a flush on
+ * the link's worker, unless one is pending. */
 
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -11,8 +11,8 @@
 #include "base/util/threads/wait.h"
 #include "net/distribution/net_io.h"
 
-/* No wake-up is lost. A waiter that checked for room before the change has held the spin lock earlier, so its count is
- * visible here. It also holds room_lock until it sleeps. */
+/* A wake-up cannot be lost. A waiter increments room_waiters and then checks for room under link->lock, so the relaxed
+ * load sees every waiter that checked before the change. A waiter also holds room_lock until it sleeps. */
 void link_notify_room(struct net_link *link)
 {
     if (atomic_load_explicit(&link->room_waiters, memory_order_relaxed) == 0)
@@ -98,7 +98,7 @@ void link_run_pack(struct worker *w, struct poll_callback *e)
 int net_send_packed(struct net_link *link, struct worker *w, const struct outbox_message *m)
 {
     struct net_pack *p = &link->packs[w->index];
-    if (!atomic_load_explicit(&link->takes_packs, memory_order_relaxed)) { /* also true once the link has ended */
+    if (!atomic_load_explicit(&link->takes_packs, memory_order_relaxed)) { /* an ended link also takes this branch */
         net_link_put_pack(link, &p->pack);
         return net_link_put(link, m);
     }
@@ -138,7 +138,7 @@ static void net_link_await_room(void *arg)
     struct net_link *link = a->link;
     int error = 0;
     pthread_mutex_lock(&link->room_lock);
-    atomic_fetch_add_explicit(&link->room_waiters, 1, memory_order_relaxed); /* net_admit's spin lock publishes it */
+    atomic_fetch_add_explicit(&link->room_waiters, 1, memory_order_relaxed); /* net_admit's lock makes this visible */
     while (error == 0 && !net_admit(link, a->m->control.len + a->m->message.len, a->m->rank))
         error = wait_for_change(&link->room, &link->room_lock, a->until_ns);
     atomic_fetch_sub_explicit(&link->room_waiters, 1, memory_order_relaxed);

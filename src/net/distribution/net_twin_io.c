@@ -9,7 +9,7 @@
 
 enum { TWIN_LOG_MS = 60000 };
 
-/* Returns the link to a C node that has the dialler's name but another creation, or NULL. */
+/* Returns the link to a C node with the same name as the dialling node but another incarnation number, or NULL. */
 static struct net_link *twin_find_holder(const struct attempt *s, const struct net_peer *peer)
 {
     struct net_link *link = peer != NULL ? attempt_find_link(s->net, peer->up) : NULL;
@@ -53,7 +53,8 @@ enum peers_verdict twin_judge(struct attempt *s)
     const enum peers_verdict verdict = peers_judge_claim(&claim);
     if (verdict == PEERS_TWIN)
         twin_report(s, link, now_ms);
-    /* A restarted node may refuse this node's redials in favour of its own dial, but it answers one under an alias. */
+    /* Find out whether the peer has restarted. It may refuse this node's redials because it is dialling too, so the
+     * probe uses another node name. */
     if (verdict == PEERS_WAIT && link_is_broken(link) && !s->probed) {
         s->probed = true;
         locate_probe(link);

@@ -29,9 +29,9 @@ static uint32_t net_worker_interval_ms(const struct net_worker *part)
     return ms > 0 ? ms : 1;
 }
 
-/* Sends a keep-alive four times within the silence that the peer tolerates. On a resumable link it is an
- * acknowledgement. A busy link sends them too, because a program built on OTP's ei library writes only to answer them,
- * and a node up to 0.5 ends a link that breaks after half that silence. */
+/* Sends a keep-alive if one is due, four times per silence limit. A resumable link sends an acknowledgement instead.
+ * Busy links send them too: a program built on OTP's ei library writes only to answer them, and a node up to 0.5 does
+ * not resume a link that has been silent for half the limit. */
 static void net_worker_tick_link(struct net_link *link, uint64_t now_ms)
 {
     if (now_ms + net_worker_interval_ms(link->part) / 2 < link->ticked_ms + net_worker_silence_ms(link) / 4)
@@ -57,10 +57,10 @@ static bool net_worker_link_is_silent(struct net_link *link, uint64_t now_ms)
     return link->phase != LINK_ENDED;
 }
 
-/* Whether a new connection may help a link that has missed a tick. TCP doubles its wait between retransmissions, and so
- * prolongs an outage. If the peer's host acknowledges everything, the peer is slow or paused, and dials would only add
- * to its load; a proxy between the nodes hides that difference. A connection that stalls right after a resume is not
- * replaced again: the path carries handshakes but no data, as with a wrong MTU, and the link must end. */
+/* Whether a link has missed a tick and a new connection may help, because TCP's growing waits between retransmissions
+ * prolong an outage. If TCP is not retransmitting, the peer is only slow or paused, and dials would add to its load.
+ * Behind a proxy the two cases look alike. A connection that stalls right after a resume is not replaced again: the
+ * path carries handshakes but no data, as with a wrong MTU, and the link must end. */
 static bool net_worker_link_is_stalled(const struct net_link *link, uint64_t now_ms)
 {
     return link->resumable && link_is_connected(link) &&
@@ -101,8 +101,8 @@ static void net_worker_discount_pause(struct net_worker *part, uint64_t now_ms)
 
 static void net_worker_on_tick(uv_timer_t *timer);
 
-/* Arms the tick timer for the next multiple of its interval on the wall clock that is at least half an interval away.
- * During a stop it fires sooner. */
+/* Arms the tick timer for the next wall-clock multiple of its interval, skipping one that is less than half an interval
+ * away. While the node stops, the timer fires sooner. */
 void net_worker_arm_timer(struct net_worker *part)
 {
     const uint64_t interval_ms = net_worker_interval_ms(part), left_ms = interval_ms - clock_wall_ms() % interval_ms;

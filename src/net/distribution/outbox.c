@@ -1,5 +1,5 @@
 /* Send queue of a link to another node. Its items are chunks of small packets, or large messages. A sender's later
- * items are chained to its large message, and replace it when its last fragment enters a batch. */
+ * items wait in its large message's `following` list, and are released when the last fragment enters a batch. */
 #include "net/distribution/outbox.h"
 
 #include <assert.h>
@@ -82,7 +82,7 @@ static struct outbox_item *outbox_find_large(const struct outbox_list *list, uin
     return item;
 }
 
-/* Returns the list of items that wait behind the sender's non-urgent large message, or NULL if it has none. */
+/* Returns the list of items that wait behind the sender's non-urgent large message, or NULL without such a message. */
 static struct outbox_list *outbox_following(const struct outbox *o, uint64_t sender)
 {
     struct outbox_item *item = outbox_find_large(&o->active, sender);
@@ -395,8 +395,8 @@ static size_t outbox_take_chunks(struct outbox *o, struct outbox_list *list, str
     return batch->chunk_bytes - before;
 }
 
-/* After a large message's last fragment, releases the items that waited for it. The sender that has waited longest
- * starts its large message next, before the same sender can start another. */
+/* Releases the items that waited for a large message, after its last fragment. For fairness, queued large messages of
+ * other senders start before the next one of this sender. */
 static void outbox_deactivate(struct outbox *o, struct outbox_item *item)
 {
     assert(item->large && item->writer.left == 0);
@@ -526,7 +526,7 @@ static bool outbox_encode_piece(struct outbox_batch *batch, struct atoms_out *at
     const size_t following = item->len - item->writer.at;
     const bool first = item->atoms == NULL;
     if (item->raw || packet->message.len == 0)
-        return false; /* the encoding has failed before, or the control tuple fills the fragment */
+        return false; /* an earlier encoding failed, or this fragment has only the control tuple */
     if (first)
         item->atoms = atoms_fragmenter_create();
     batch->encoded = malloc(ATOMS_ENCODED_BYTES(packet->control.len + packet->message.len));
@@ -600,7 +600,7 @@ void outbox_finish(struct outbox *o, struct outbox_batch *batch)
         o->finished = item->next;
         o->large_count--;
         if (o->retains)
-            continue; /* the record of the message's last fragment frees it when that is acknowledged */
+            continue; /* the message is freed when the peer acknowledges its last fragment */
         o->large_bytes -= item->len;
         outbox_free_large(item, o->pool);
     }

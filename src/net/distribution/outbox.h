@@ -34,13 +34,13 @@
 #include "net/distribution/codec/atoms_out.h"
 #include "net/distribution/codec/frame.h"
 
-#define OUTBOX_BYTES (4u << 20)           /* the default of outbox_limits.bytes */
-#define OUTBOX_LARGE_BYTES (64u << 20)    /* the default of outbox_limits.large_bytes */
-#define OUTBOX_ACCEPTED_FACTOR 8u         /* multiplies the limit for SEND_ACCEPTED; 100 Mbit/s sends that in 3 s */
-#define OUTBOX_ENVELOPE_BYTES 4096u       /* the most that a control tuple and tags add to a payload */
-#define OUTBOX_ACTIVE_MAX 8u              /* the most large messages in flight: half of what a receiver allows */
-#define OUTBOX_URGENT_TURNS 8u            /* a large urgent message leaves one batch in this many to the others */
-#define OUTBOX_SEGMENTS 32u               /* the most segments in one batch */
+#define OUTBOX_BYTES (4u << 20)        /* the default of outbox_limits.bytes */
+#define OUTBOX_LARGE_BYTES (64u << 20) /* the default of outbox_limits.large_bytes */
+#define OUTBOX_ACCEPTED_FACTOR 8u      /* SEND_ACCEPTED may queue this many times the limit: 3 s at 100 Mbit/s */
+#define OUTBOX_ENVELOPE_BYTES 4096u    /* the most that a control tuple and tags add to a payload */
+#define OUTBOX_ACTIVE_MAX 8u           /* the most large messages in flight: half of what a receiver allows */
+#define OUTBOX_URGENT_TURNS 8u /* while a large urgent message is sent, other messages get one batch in this many */
+#define OUTBOX_SEGMENTS 32u    /* the most segments in one batch */
 #define OUTBOX_IN_FLIGHT_BYTES (1u << 20) /* unacknowledged bytes beyond this count towards the queue's limit */
 #define OUTBOX_BATCH_BYTES 262144u        /* the bytes of small messages that fill a batch; one chunk may exceed it */
 
@@ -57,12 +57,12 @@ struct outbox_list {
     struct outbox_item **tail;
 };
 
-/* Message bytes that are written but not acknowledged by the peer's host: at most `bytes`, all before offset `end`. */
+/* An upper bound, `bytes`, on the written message bytes that TCP has not acknowledged. All lie before offset `end`. */
 struct outbox_span {
     uint64_t bytes, end;
 };
 
-/* Message bytes that have left the queues, but are still *owed*: the peer's host has not acknowledged them. */
+/* Counts *owed* bytes: those of messages that have left the queues, but that the peer's TCP has not acknowledged. */
 struct outbox_owed {
     size_t batch;
     bool batch_marked;
@@ -80,8 +80,8 @@ struct outbox {
     size_t urgent_bytes;             /* the total size of the large messages in `urgent` */
     uint32_t urgent_turn;
     uint32_t active_count, large_count;
-    uint64_t enqueued, dequeued;  /* the total bytes that have entered `ready`, and that have left it */
-    uint64_t accepted_end;        /* the value of `dequeued` once the last one-way message over the limit has left */
+    uint64_t enqueued, dequeued; /* the total bytes that have entered `ready`, and that have left it */
+    uint64_t accepted_end; /* the position in `ready` (as for `dequeued`) of the last one-way message over the limit */
     size_t bytes, large_bytes;    /* the queued bytes of small and of large messages, including the current batch */
     uint64_t sequence;            /* the sequence number of the last message enqueued */
     struct outbox_item *finished; /* large messages whose last fragment is in the batch */
@@ -106,14 +106,15 @@ struct outbox_message {
     bool fence;          /* the message overtakes no earlier message of any sender; it must be small */
     bool urgent;         /* the message overtakes all others; all urgent messages must have the same sender */
     bool housekeeping;   /* the link's end makes the message obsolete, so it never counts as lost */
-    uint32_t modulus;    /* unless 0, a fence follows only senders that equal its own modulo this, in 32 bits */
+    uint32_t modulus;    /* a fence waits only for senders with the same (uint32_t)sender % modulus; 0: for all */
 };
 
 /* The next bytes to write: segments at..count-1, of which the first may be partly written. All zero means empty. */
 struct outbox_batch {
     mesh_bytes segments[OUTBOX_SEGMENTS];
     uint32_t at, count;
-    struct outbox_list chunks; /* the chunks behind the first segments; if o->retains, also a fragment's record */
+    /* The chunks that the first segments point into; with o->retains, also a fragment's record. */
+    struct outbox_list chunks;
     size_t chunk_bytes;
     struct frame_packet packet; /* the batch's fragment of a large message, which fills the last segments */
     struct outbox_item *large;  /* the fragment's message, or NULL */
@@ -145,7 +146,7 @@ struct outbox_pack {
 /* Adds a message to the pack. Returns false if the message is too large for a pack, or the pack is full. */
 bool outbox_pack_add(struct outbox_pack *pack, const struct outbox_message *m);
 
-/* Whether collected small messages may be enqueued: there is room, and no large message that they could overtake. */
+/* Whether a pack may be enqueued now: there is room, and no large message is pending that it could overtake. */
 bool outbox_takes_packs(const struct outbox *o);
 
 /* Enqueues the pack's messages regardless of the limits, and empties it. */
@@ -192,13 +193,13 @@ bool outbox_rewind(struct outbox *o, uint64_t bytes);
  * message that shares a chunk or the socket's queue with a marked one may count too. */
 uint64_t outbox_count_owed(struct outbox *o, bool mark);
 
-/* The first records that a batch with messages has been written, up to this offset of the connection. The second
- * records that the peer's host has acknowledged all before an offset. Offsets restart at outbox_rewind. */
+/* outbox_note_written records that a batch of messages has been written up to this offset of the connection.
+ * outbox_note_taken records that TCP has acknowledged all bytes before an offset. Offsets restart at outbox_rewind. */
 void outbox_note_written(struct outbox *o, uint64_t offset);
 void outbox_note_taken(struct outbox *o, uint64_t offset);
 
-/* Returns whether the limits allow a message of this rank, which the caller may then enqueue as SEND_FORCED. bytes may
- * omit the envelope. A one-way message that is admitted beyond the limit takes no room from later calls. */
+/* Returns whether the limits allow a message of this rank, which the caller may then enqueue as SEND_FORCED. bytes need
+ * not include the control tuple. One-way messages admitted beyond the limit do not reduce the room for later calls. */
 bool outbox_admit(struct outbox *o, size_t bytes, enum send_rank rank);
 
 #endif

@@ -10,9 +10,9 @@
 struct outbox_item {
     struct outbox_item *next;
     bool large;
-    bool raw;    /* the bytes, or a large message's further fragments, are sent without cached atoms */
+    bool raw;    /* the item is sent without the atom cache; for a large message, from its next fragment on */
     bool marked; /* outbox_count_owed has marked the item, and counts only marked items */
-    size_t owed; /* the bytes whose loss would be reported, without the fragments already written */
+    size_t owed; /* the bytes that count as lost if the link ends now, without fragments already written */
     size_t len;  /* the used part of `bytes`; for a large message, the size of control and message */
     size_t cap;
     uint64_t sequence; /* the position of a large message or a fence among all enqueued messages */
@@ -28,7 +28,7 @@ struct outbox_item {
     /* If `piece` is set, the item records a written fragment for resending. `writer` is then the state before that
      * fragment, and `cap` is the size of its payload. */
     bool piece;
-    struct outbox_item *ends; /* the large message, if this is its last fragment; else NULL */
+    struct outbox_item *ends; /* the large message that this fragment completes; NULL for any earlier fragment */
 
     uint8_t bytes[];
 };
@@ -116,7 +116,7 @@ static inline void outbox_add_packet(struct outbox_batch *batch, struct frame_wr
 /* Frees a chunk or a fragment record. The last fragment also frees its message. */
 void outbox_free_sent(struct outbox_item *item, struct buffer_pool *pool);
 
-/* Adds a record to the batch, by which batch->packet, a fragment of item, can be resent. */
+/* Adds a record to the batch that allows batch->packet, a fragment of the large message `item`, to be resent. */
 void outbox_sent_record(struct outbox_batch *batch, struct outbox_item *item, size_t owed);
 
 /* Keeps the items of a finished batch until the peer acknowledges them. */

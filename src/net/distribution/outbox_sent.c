@@ -121,7 +121,7 @@ bool outbox_sent_fill(struct outbox *o, struct outbox_batch *batch)
         if (item->piece) {
             struct frame_writer writer = item->writer;
             outbox_add_packet(batch, &writer);
-            break; /* a batch has room for one fragment */
+            break; /* a batch has room for only one fragment */
         }
         outbox_add_segment(batch, (mesh_bytes){item->bytes, item->len});
         batch->chunk_bytes += item->len;

@@ -8,7 +8,8 @@
 #include "base/util/bytes.h"
 
 enum {
-    PEERS_CLAIM_MS = 1500, /* how long a dial waits for its name: two ticks, and half a starting node's wait */
+    /* How long an incoming dial waits if a linked node has its name: two ticks, or half a starting node's wait. */
+    PEERS_CLAIM_MS = 1500,
     PEERS_RESUME_MS = 250, /* the time that a running peer gets to resume a broken link */
 };
 
@@ -106,7 +107,7 @@ enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_
 {
     assert(conn != 0);
     *abort = 0;
-    int order = bytes_compare(mesh_str(peers->self), name); /* bytewise, as all Erlang nodes compare */
+    int order = bytes_compare(mesh_str(peers->self), name); /* bytewise, the order that every Erlang node uses */
     if (order == 0)
         return HANDSHAKE_NOT_ALLOWED;
     struct net_peer *p = peers_look_up(peers, name);
@@ -130,10 +131,12 @@ enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_
 
 enum peers_verdict peers_judge_claim(const struct peers_claim *claim)
 {
-    /* The linked node is the duplicate: it took the name while the original node was away, or it dialled first. */
+    /* An established node replaces a linked node that its own peers refuse. The linked one is then the duplicate: it
+     * took the name while the original was away, or it dialled first. */
     if (claim->holder == HANDSHAKE_OUTCAST && claim->standing == HANDSHAKE_ESTABLISHED)
         return PEERS_REPLACE;
-    /* A broken link gives way without a refused redial, since a killed peer's address may be gone or unreachable. */
+    /* A broken link is replaced after a short wait. Waiting for a refused redial could take for ever, since a killed
+     * peer's address may be gone or unreachable. */
     if (claim->broken)
         return !claim->behind_relay && claim->broken_ms >= PEERS_RESUME_MS ? PEERS_REPLACE : PEERS_WAIT;
     const uint32_t half_ms = claim->silence_limit_ms / 2, wait_ms = half_ms < PEERS_CLAIM_MS ? half_ms : PEERS_CLAIM_MS;
@@ -160,7 +163,7 @@ void peers_set_up(struct peers *peers, mesh_bytes name, uint64_t conn)
     struct net_peer *p = peers_look_up(peers, name);
     assert(p && p->up == 0 && (p->out.conn == conn || p->in.conn == conn));
     assert(peers->half_open > 0);
-    p->out = peers_no_attempt; /* at most one of the two was set */
+    p->out = peers_no_attempt; /* conn is either `out` or `in`, and the other is already empty */
     p->in = peers_no_attempt;
     p->up = conn;
     peers->half_open--;

@@ -90,16 +90,16 @@ bool peers_admit(struct peers *peers);
 enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge,
                                    bool out_unconnected, uint64_t *abort);
 
-/* Another creation of a linked C node has dialled: that node has restarted, or a *twin* runs under its name. */
+/* A dial under the name of a linked C node, by another incarnation. That node has restarted, or two share the name. */
 struct peers_claim {
     uint64_t waited_ms;               /* how long the dial has waited since its name arrived */
     enum handshake_standing standing; /* whether the dialling node says that it serves and has had peers */
     /* The next fields describe the existing link with that name. */
-    enum handshake_standing holder; /* whether the link's peer served and had had peers when it connected */
+    enum handshake_standing holder; /* whether the link's peer was serving and had ever had peers, when it connected */
     uint32_t silence_limit_ms;
     uint64_t silent_ms;
     bool broken;        /* the link has no connection */
-    uint64_t broken_ms; /* how long the link has been broken; 0 while a handshake may resume it */
+    uint64_t broken_ms; /* how long the link has been broken; 0 while a handshake that may resume it runs */
     bool behind_relay;  /* this node reaches the link's peer through a proxy */
 };
 
@@ -109,15 +109,15 @@ enum peers_verdict {
     PEERS_TWIN,    /* a running node has the name: answer HANDSHAKE_NAME_IN_USE */
 };
 
-/* Decides whether an incoming dial may replace the link that has its name. It may not while that link's peer answers.
- * Call before peers_accept, so that a waiting dial is not in the table, and cannot supersede attempts to resume. */
+/* Decides whether an incoming dial may replace an existing link with the same name. It may not while the link's peer
+ * answers. Call before peers_accept: a waiting dial in the table would supersede the attempts to resume the link. */
 enum peers_verdict peers_judge_claim(const struct peers_claim *claim);
 
 /* Whether conn is still this node's outgoing attempt (HANDSHAKE_MUST_CONFIRM). */
 bool peers_is_current(const struct peers *peers, mesh_bytes name, uint64_t conn);
 
-/* Call on HANDSHAKE_AUTHENTICATED. Returns false if conn has been superseded, and must be closed. Otherwise first end
- * the connection *old, unless it is 0, up to its peers_closed; then call peers_set_up and handshake_finish. */
+/* Call on HANDSHAKE_AUTHENTICATED. Returns false if conn has been superseded, and must be closed. Otherwise the caller
+ * ends the connection *old (0: none) and reports it to peers_closed, then calls peers_set_up and handshake_finish. */
 bool peers_authenticated(const struct peers *peers, mesh_bytes name, uint64_t conn, uint64_t *old);
 void peers_set_up(struct peers *peers, mesh_bytes name, uint64_t conn);
 

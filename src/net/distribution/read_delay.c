@@ -6,10 +6,11 @@
 
 #include "base/util/clock.h"
 
-/* At most one reply is sampled per millisecond; otherwise fast replies would be overrepresented. */
+/* The values of read_delay.sample that are not a reply's id. At most one reply is sampled per millisecond, or fast
+ * replies would be overrepresented. */
 enum read_delay_sampling { SAMPLE_NEXT, SAMPLE_NONE, SAMPLE_CLAIMED };
 
-/* Identifies a reference by its first two id words. It is encoded as a tag, a word count, node, creation and words. */
+/* Returns the first two id words of a reference. Its encoding is a tag, a word count, node, creation and the words. */
 static uint64_t read_delay_id_of(mesh_term ref)
 {
     const uint8_t *bytes = ref.data;
@@ -48,7 +49,7 @@ static void read_delay_start_sample(struct read_delay *p, uint64_t now_ms)
         p->sampled_ms = now_ms;
     } else if (sample == SAMPLE_NONE || now_ms - p->sampled_ms >= READ_DELAY_SAMPLE_TIMEOUT_MS) {
         p->sample_was_slow = p->sample_was_slow && sample == SAMPLE_NONE;
-        /* Release: pairs with read_delay_note_reply, which overwrites the replied_ns that this thread has read. */
+        /* Release: this thread's read of replied_ns must precede the next write, in read_delay_note_reply. */
         atomic_store_explicit(&p->sample, SAMPLE_NEXT, memory_order_release);
         p->sampled_ms = now_ms;
     }
@@ -58,7 +59,7 @@ bool read_delay_should_pause(struct read_delay *p, uint64_t now_ms)
 {
     if (now_ms == p->checked_ms)
         return p->pause;
-    /* Relaxed: the counter orders nothing. Increments by other workers may count in the next millisecond. */
+    /* Relaxed: the counter guards no other data. A concurrent increment may count for the next millisecond. */
     const uint32_t slow_replies = atomic_exchange_explicit(&p->slow_replies, 0, memory_order_relaxed);
     read_delay_start_sample(p, now_ms);
     p->pause =

@@ -5,9 +5,10 @@
 #include "base/util/minmax.h"
 
 enum {
-    READ_PACE_MIN_MESSAGES = POLL_TURNS / 8, /* the smallest read; a poll handles more, so that a backlog shrinks */
-    READ_PACE_FAST_NS = 250,                 /* each such period since the last read allows one queued message */
-    READ_PACE_SLOW_NS = 2000,                /* a link reads one message per such period, however long the queue */
+    /* The fewest messages per read; less than a poll handles, so backlogs shrink. */
+    READ_PACE_MIN_MESSAGES = POLL_TURNS / 8,
+    READ_PACE_FAST_NS = 250,  /* a read may fill the run queue to (time since the last read) / this */
+    READ_PACE_SLOW_NS = 2000, /* a read may always take (time since the last read) / this many messages */
     READ_PACE_MAX_NS = 10000000,
 };
 

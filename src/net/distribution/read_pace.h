@@ -17,7 +17,7 @@
 /* The state of a link's pacing, used only by its worker. A zeroed struct does not limit the first read. */
 struct read_pace {
     uint64_t read_ns;     /* when the last input had been delivered */
-    size_t message_bytes; /* the mean size of the messages in that input; 0 if none ended in it */
+    size_t message_bytes; /* the mean size of the messages in the last read; 0 if it completed no message */
 };
 
 /* Returns how many bytes this poll may read, at least 1, or SIZE_MAX for no limit. queued is the run queue's length. */

@@ -210,7 +210,7 @@ void global_peer_down(struct global *g, mesh_bytes peer, uint64_t now_ms)
     name_node_down(g, peer);
     if (!p)
         return;
-    const bool lost = p->up && !p->removing; /* after a failed dial, is_mesh is unknown */
+    const bool lost = p->up && !p->removing; /* a failed dial does not count: the peer may be a C node */
     p->up = false;
     session_node_down(g, peer);
     request_node_down(g, peer);
@@ -277,7 +277,7 @@ static void global_on_call(struct global *g, mesh_bytes peer, const struct servi
 {
     int built = MESH_OK;
     LOCAL_BUF(value);
-    /* Accept only the peer's own processes: a third node's lock would not be released when this connection closes. */
+    /* Accept calls only from the peer's own processes. This connection's end would not release a third node's lock. */
     if (bytes_equal(peer, service_node(call->from)) && global_on_request(g, call, &value, &built))
         service_reply(g->service, peer, g->config.server, call, built, &value);
 }
@@ -370,7 +370,7 @@ struct global *global_create(const struct global_config *config)
     g->config = *config;
     g->service = config->service;
     g->random = config->seed;
-    /* The incarnation differs for each run of the node: it has random high bits, and the creation in the low ones. */
+    /* Each run of the node gets another incarnation: random high bits, and the node's Erlang creation as low bits. */
     g->incarnation = (int64_t)(global_random(g, UINT64_C(1) << 28) << 32 | config->service->creation);
     return g;
 }

@@ -38,10 +38,10 @@
 
 struct global_config {
     const struct service *service;
-    uint64_t server, locker, registrar; /* the pid numbers that are reserved for the three roles */
-    uint32_t ref_word;                  /* the third word of the server's references, which no others use */
-    uint64_t seed;                      /* seeds the random delays; tests use a fixed value */
-    bool overlapping;                   /* OTP's prevent_overlapping_partitions is off */
+    uint64_t server, locker, registrar; /* the local pids, as numbers, of the server's three processes */
+    uint32_t ref_word; /* the third id word of the server's references, which sets them apart from all others */
+    uint64_t seed;     /* seeds the random delays; tests use a fixed value */
+    bool overlapping;  /* OTP's prevent_overlapping_partitions is off */
 
     /* Delivers an exit signal (CONTROL_EXIT2) or message (CONTROL_SEND) to a local process that lost its name. */
     bool (*deliver)(void *context, mesh_bytes self, const struct control *signal);
@@ -71,7 +71,7 @@ void global_monitor_names(struct global *g, mesh_bytes peer);
 /* Handles a message to the name global_name_server or to one of the three pids. */
 void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64_t now_ms);
 
-/* Handles a CONTROL_DOWN addressed to the server's pid. */
+/* Handles a CONTROL_DOWN, which reports the exit of a process that holds a name or a lock. */
 void global_monitor_down(struct global *g, const struct control *down, uint64_t now_ms);
 
 /* Runs timeouts and retries. Call about every 100 ms. */

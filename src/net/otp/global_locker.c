@@ -17,7 +17,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/log/limits.h"
 
-/* Schedules the locker's next attempt. The delay gives a turn to the lockers that this node's lock has blocked. */
+/* Schedules the locker's next attempt to take the lock. The delay gives the lockers of other nodes a turn. */
 void locker_schedule(struct global *g, bool just_synced)
 {
     uint64_t known = 0;
@@ -61,7 +61,7 @@ static void locker_send_lock_set(struct global *g, const struct peer_state *p, b
     global_cast(g, p, built, &message);
 }
 
-/* Consumes the peer's lock_set in the state WAITS_PEER. */
+/* Handles the peer's lock_set message, which says whether its locker got the lock. The state is WAITS_PEER. */
 static void locker_handle_peer_lock(struct global *g, struct peer_state *p)
 {
     assert(g->locker == LOCKER_WAITS_PEER && g->locking == p);

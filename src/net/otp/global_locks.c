@@ -13,7 +13,7 @@
 struct lock_acquirer {
     struct lock_acquirer *next;
     mesh_term pid;    /* an owned copy of the pid that holds the lock */
-    uint64_t monitor; /* the number of the monitor on the acquirer; 0 if that is a local process */
+    uint64_t monitor; /* identifies the monitor on that process; 0 if the process is local */
 };
 
 struct global_lock {
@@ -256,9 +256,8 @@ bool lock_global_is_set(const struct global *g)
     return global_locks_main(g) != NULL;
 }
 
-/* Returns whether a name change is still covered by its lock. It may not be, because the change can arrive after the
- * locking node has disconnected. The lock is identified by the process `acquirer` or, if that is empty, by
- * `requester`. */
+/* Returns whether the lock under which a name change was sent is still held. The change may arrive after the locking
+ * node has disconnected. The lock is identified by the process `acquirer` or, if that is empty, by `requester`. */
 bool lock_is_still_set(const struct global *g, mesh_term acquirer, mesh_term requester)
 {
     const struct global_lock *lock = global_locks_main(g);

@@ -28,8 +28,8 @@ static void multilock_add(struct multilock *multilock, mesh_bytes node, enum mul
     bytes_put((uint8_t *)n->name, node.data, node.len);
 }
 
-/* Prepares to take the lock `global` on all known nodes, which must be connected. This node and `partner`, which may be
- * NULL, are locked in the step own_step. */
+/* Prepares to take the lock `global` on all known nodes, which must be connected. own_step is the step that locks this
+ * node and `partner`, which may be NULL. */
 int multilock_start(struct global *g, struct multilock *multilock, mesh_term requester, enum multilock_step own_step,
                     const struct peer_state *partner)
 {
@@ -86,7 +86,8 @@ static void multilock_unlock(struct global *g, struct multilock *multilock, stru
         g->service->actions->disconnect(g->service->context, mesh_str(n->name));
 }
 
-/* Releases the lock on all nodes. The boss is unlocked last, so that the next acquirer finds the others unlocked. */
+/* Releases the lock on all nodes. The node that is locked first (the boss) is unlocked last, so that the next acquirer
+ * finds the others unlocked. */
 void multilock_release(struct global *g, struct multilock *multilock)
 {
     LOCAL_BUF(buf);

@@ -202,8 +202,8 @@ void names_fini(struct global *g)
 
 /* ---- methods ----------------------------------------------------------------------------------------------------- */
 
-/* Each name carries a function that resolves clashes. OTP's own are recognized by their encoding as external funs;
- * other functions cannot be called here. */
+/* The encodings of OTP's three functions that resolve name clashes. Each name carries such a function, and this node
+ * can run only these. */
 static const uint8_t global_method_exit[] = "\161\167\6global\167\20random_exit_name\141\3";
 static const uint8_t global_method_notify[] = "\161\167\6global\167\22random_notify_name\141\3";
 static const uint8_t global_method_all[] = "\161\167\6global\167\17notify_all_name\141\3";
@@ -351,7 +351,7 @@ static void global_names_record_winner(struct peer_state *p, mesh_term name, mes
     }
 }
 
-/* Asks the node of the process in `ours` to resolve a name clash. Returns false if no request was sent. */
+/* Asks the node that runs ours->pid to resolve a name clash. Returns false if no request was sent. */
 static bool global_names_request_resolution(struct global *g, struct peer_state *p, mesh_term name, mesh_term pid,
                                             const struct global_name *ours)
 {

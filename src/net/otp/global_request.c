@@ -62,8 +62,8 @@ static int global_request_prepare(struct global *g, struct global_request *r)
     return error ? error : multilock_start(g, &r->multilock, mesh_buf_term(&pid), MULTILOCK_REST, NULL);
 }
 
-/* Returns whether a change keeps to one process per name and one name per process. A full table allows no new name,
- * because it may lack names that are taken. */
+/* Returns whether a name change is allowed: a name has one process, and a process one name. A full table allows no new
+ * name, because it may have dropped names that are taken. */
 static bool global_request_allowed(const struct global *g, const struct global_request *r)
 {
     mesh_term pid;
@@ -220,7 +220,7 @@ void request_tick(struct global *g)
     struct global_request *r = global_request_running(g);
     if (r && g->now_ms >= r->multilock.since_ms + GLOBAL_STEP_MS) {
         limit_reached(g->service->limits, LIMIT_GLOBAL);
-        if (r->multilock.step == MULTILOCK_BROADCAST) { /* all responsive nodes have applied the change */
+        if (r->multilock.step == MULTILOCK_BROADCAST) { /* the change is made; only unresponsive nodes lack it */
             global_request_end_change(g, r, true);
         } else {
             multilock_release(g, &r->multilock);

@@ -58,7 +58,7 @@ void session_end(struct global *g, struct peer_state *p)
 static void session_restart(struct global *g, struct peer_state *p)
 {
     const bool had_one = p->my_tag != 0;
-    p->pending = false; /* the peer has sent or received cancel_connect */
+    p->pending = false; /* session_end need not cancel: the peer has already sent or received cancel_connect */
     session_end(g, p);
     if (had_one)
         session_start(g, p);
@@ -76,7 +76,7 @@ static void session_init_connect(struct global *g, struct peer_state *p, uint32_
         session_restart(g, p);
     }
     if (p->my_tag == 0)
-        return; /* the peer is already known, and learns that from in_sync */
+        return; /* no session is needed: this node already knows the peer, and in_sync tells it so */
     p->peer_tag = tag;
     p->version = version;
     mesh_term_release(&p->peer_locker);
@@ -136,7 +136,7 @@ static void session_finish(struct global *g, struct peer_state *p)
     if (items_list(&p->ops, &ops) != MESH_OK || items_list(&added, &nodes) != MESH_OK ||
         mesh_build(&message, "{:new_nodes, ~a, ~t, [], ~t, [{:vsn, 8}, {:lock, ~t}]}", service_self(g->service), ops,
                    nodes, g->locker_lock.id) != MESH_OK) {
-        g->service->actions->disconnect(g->service->context, mesh_str(p->name)); /* or the peer would wait forever */
+        g->service->actions->disconnect(g->service->context, mesh_str(p->name)); /* else the peer would wait forever */
         return;
     }
     names_apply(g, ops, requester);
@@ -272,14 +272,14 @@ bool session_info(struct global *g, struct peer_state *p, mesh_term message)
     return true;
 }
 
-/* Returns the peer whose session waits for another node to resolve a name clash, or NULL. Only the locker's peer can,
- * because names are compared under the lock. */
+/* Returns the peer whose session waits for another node to resolve a name clash, or NULL. Only g->locking can be that
+ * peer, because names are compared under the lock. */
 static struct peer_state *session_find_clash(const struct global *g)
 {
     return g->locking && g->locking->clash_ref != 0 ? g->locking : NULL;
 }
 
-/* Handles the reply to a gen_call. Returns false unless it is for the locker or resolves a name clash. */
+/* Handles the reply to a gen_call. Returns false unless it answers the locker, or a request to resolve a name clash. */
 bool session_on_reply(struct global *g, struct peer_state *p, uint64_t ref, mesh_term value)
 {
     const mesh_bytes node = mesh_str(p->name);

@@ -18,7 +18,7 @@
 
 /* ---- peers ------------------------------------------------------------------------------------------------------- */
 
-struct global_queued_signal; /* global_names.c */
+struct global_queued_signal; /* a signal that waits for its node to connect (global_names.c) */
 
 enum peer_lock { PEER_LOCK_NONE, PEER_LOCK_SET, PEER_LOCK_FAILED };
 
@@ -27,15 +27,15 @@ struct peer_state {
     struct hash_node by_name;
     bool up;
     uint64_t up_ms;
-    bool is_mesh;                        /* the peer is a C node, and stays connected when a third node loses it */
-    bool known;                          /* this node has the peer's names */
-    bool synced;                         /* the peer has confirmed the synchronization */
-    bool removing;                       /* the peer is being disconnected, so its nodedown is not announced */
-    bool sync_pending;                   /* in_sync is to be sent once the peer is connected */
+    bool is_mesh;      /* the peer is a C node, and stays connected when a third node loses it */
+    bool known;        /* this node has the peer's names */
+    bool synced;       /* the names have been exchanged, in a session or as confirmed by in_sync */
+    bool removing;     /* the peer is being disconnected on purpose, so other nodes are not told of it */
+    bool sync_pending; /* in_sync is to be sent once the peer is connected */
     struct global_queued_signal *queued; /* the signals to send once the peer is connected, newest first */
     uint32_t version;
 
-    /* The state of the session, in which the two nodes exchange their names. The tags are 0 if there is none. */
+    /* The next fields describe the session in which both nodes exchange names. The tags identify it; 0: no session. */
     int64_t my_tag, peer_tag;
     bool pending;                  /* both sides have sent init_connect */
     mesh_term peer_locker;         /* the pid of the peer's locker; owned */
@@ -50,7 +50,8 @@ struct peer_state {
     struct item_list ops; /* the changes of names that this node must apply */
     struct item_list res; /* the changes of names that the peer must apply */
     bool ops_ready;
-    mesh_term peer_ops, peer_known; /* the changes and the known nodes in the peer's `resolved`; owned */
+    /* Owned copies of the name changes and known nodes in the peer's `resolved` message. */
+    mesh_term peer_ops, peer_known;
 
     char name[NAME_MAX_BYTES + 1];
 };
@@ -68,7 +69,7 @@ enum multilock_step {
 enum multilock_reply { MULTILOCK_NEW, MULTILOCK_REQUESTED, MULTILOCK_YES, MULTILOCK_NO, MULTILOCK_GONE };
 
 struct multilock_node {
-    enum multilock_step step; /* the step that locks this node */
+    enum multilock_step step; /* the step in which the named node is locked */
     enum multilock_reply answer;
     char name[NAME_MAX_BYTES + 1];
 };
@@ -99,8 +100,8 @@ struct global_request {
     struct multilock multilock;
 };
 
-struct global_lock; /* global_locks.c */
-struct global_name; /* global_names.c */
+struct global_lock; /* an entry of the lock table (global_locks.c) */
+struct global_name; /* an entry of the name table (global_names.c) */
 struct lock_whereis_query;
 struct lost;
 
@@ -127,7 +128,7 @@ struct global {
     struct global_name **names; /* the name table, sorted by name */
     size_t name_count, name_cap;
 
-    struct peer_state *locking; /* the peer whose session the locker serves; NULL while the locker is idle */
+    struct peer_state *locking; /* the peer for whose session the locker takes the lock; NULL while it is idle */
     enum locker_step locker;
     bool has_lock_sets; /* some peer may have sent a lock_set that is not handled yet */
     struct multilock locker_lock;
@@ -145,7 +146,7 @@ static inline bool name_equals(const char *name, mesh_bytes bytes)
     return bytes_equal(mesh_str(name), bytes);
 }
 
-/* global.c */
+/* Peers, and the messages that the server sends to them (global.c). */
 struct peer_state *peer_find(const struct global *g, mesh_bytes name);
 /* Finds or adds a peer. Returns NULL if the name is invalid or this node's own, or if there are too many peers. */
 struct peer_state *peer_get(struct global *g, mesh_bytes name);
@@ -168,7 +169,7 @@ static inline void global_begin(struct global *g, uint64_t now_ms)
     g->idle = false;
 }
 
-/* global_lost.c */
+/* Notices of lost connections, which prevent overlapping partitions (global_lost.c). */
 bool lost_prevents_overlap(const struct global *g);
 void lost_announce(struct global *g, mesh_bytes node);
 void lost_expire(struct global *g);
@@ -176,7 +177,7 @@ void lost_connection(struct global *g, mesh_term message);
 void lost_remove(struct global *g, mesh_bytes node);
 void lost_fini(struct global *g);
 
-/* global_locks.c */
+/* This node's table of locks, and monitors on remote processes (global_locks.c). */
 bool lock_set(struct global *g, mesh_term id, mesh_term pid);
 bool lock_can_set(const struct global *g, mesh_term id);
 void lock_del(struct global *g, mesh_term id, mesh_term pid);
@@ -189,7 +190,7 @@ void locks_fini(struct global *g);
 uint64_t monitor_put(struct global *g, mesh_term pid);
 void monitor_drop(struct global *g, mesh_term pid, uint64_t ref);
 
-/* global_multilock.c */
+/* Acquiring one lock on several nodes (global_multilock.c). */
 int multilock_start(struct global *g, struct multilock *multilock, mesh_term requester, enum multilock_step own_step,
                     const struct peer_state *partner);
 enum multilock_result multilock_run(struct global *g, struct multilock *multilock);
@@ -200,7 +201,7 @@ bool multilock_has(const struct multilock *multilock, mesh_bytes node);
 void multilock_release(struct global *g, struct multilock *multilock);
 void multilock_fini(struct multilock *multilock);
 
-/* global_names.c */
+/* The table of names, and the resolution of name clashes (global_names.c). */
 void name_insert(struct global *g, mesh_term name, mesh_term pid, mesh_term method);
 void name_delete(struct global *g, mesh_term name);
 bool name_of_pid(const struct global *g, mesh_term pid);
@@ -215,7 +216,7 @@ bool names_compare(struct global *g, struct peer_state *p);
 bool names_on_clash_reply(struct global *g, struct peer_state *p, mesh_term winner);
 mesh_term names_default_method(void);
 
-/* global_session.c */
+/* The session in which two newly connected nodes exchange their names (global_session.c). */
 void session_start(struct global *g, struct peer_state *p);
 void session_end(struct global *g, struct peer_state *p);
 void session_clear(struct peer_state *p);
@@ -226,7 +227,7 @@ void session_node_down(struct global *g, mesh_bytes node);
 void session_locked(struct global *g, struct peer_state *p);
 void session_tick(struct global *g);
 
-/* global_locker.c */
+/* The locker, which holds the lock `global` during a session (global_locker.c). */
 bool locker_reaches_all(const struct global *g);
 void locker_schedule(struct global *g, bool just_synced);
 void locker_idle(struct global *g);
@@ -236,7 +237,7 @@ bool locker_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term 
 void locker_node_down(struct global *g, mesh_bytes node);
 void locker_tick(struct global *g);
 
-/* global_request.c */
+/* This node's own requests to register and unregister names (global_request.c). */
 void request_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value);
 void request_node_down(struct global *g, mesh_bytes node);
 void request_tick(struct global *g);

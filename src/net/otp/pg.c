@@ -12,7 +12,7 @@
 
 enum {
     PG_BATCH_BYTES = 256 << 10, /* the limit on the names and pids in one message, unless max_message is less */
-    PG_BATCH_MIN = 32,          /* the fewest pids in a batch; a link accepts that much beyond max_message */
+    PG_BATCH_MIN = 32,          /* the pids that a batch may always hold; links allow that much beyond max_message */
     PG_PID_BYTES = 16           /* the most bytes of an encoded pid, without its node's name */
 };
 
@@ -188,7 +188,7 @@ static void pg_send_joins(const struct pg *pg, const struct pg_peer *p, const st
     }
 }
 
-/* Appends [{Group, Pids}, ...] with the groups that fit into the sync, and marks the others as late. */
+/* Appends [{Group, Pids}, ...] with the groups that fit into the sync message. The others get `late` set. */
 static int pg_put_sets(struct pg *pg, mesh_buf *out)
 {
     LOCAL_ITEMS(sets);
@@ -290,7 +290,7 @@ void pg_monitored(struct pg *pg, mesh_bytes peer, const struct control *monitor)
         !mesh_pid_equal(&from, &p->process))
         return;
     mesh_buf_clear(&p->watcher);
-    (void)mesh_put_term(&p->watcher, monitor->ref); /* without memory, the monitor fires only when the link ends */
+    (void)mesh_put_term(&p->watcher, monitor->ref); /* if this fails, the peer gets no DOWN until it disconnects */
 }
 
 /* ---- incoming messages ------------------------------------------------------------------------------------------- */
@@ -305,7 +305,7 @@ static void pg_change(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_te
         pg_remove(pg, p, group, member.number);
     else if (pg->remote_members >= PG_MEMBERS_MAX)
         limit_reached(pg->config.service->limits, LIMIT_GROUP_MEMBERS);
-    else if (pg_add(pg, p, group, member.number) == MESH_ENOMEM) /* the peer's next link resends all its members */
+    else if (pg_add(pg, p, group, member.number) == MESH_ENOMEM) /* after reconnecting, the peer resends all */
         pg->config.service->actions->disconnect(pg->config.service->context, mesh_str(p->name));
 }
 

@@ -11,10 +11,10 @@
  * This is the protocol of OTP 24 to 28. OTP 29 announces a newer one with {discover, Scope, 1} and falls back to this
  * one for peers that send no version.
  *
- * struct pg is the state machine of one scope process. It exits before its node only without local members, so C nodes
- * need not monitor each other's; a BEAM's scope process can exit at any time and is monitored. A peer receives changes
- * only after the sync, because pg crashes on a leave for an unknown group. See service.h for events, actions, threading
- * and send failures. */
+ * struct pg is the state machine of one scope process. On a C node it exits before the node only if it has no local
+ * members, so C nodes need not monitor each other's. A BEAM's scope process can exit at any time, and is monitored. A
+ * peer receives changes only after the sync, because pg crashes on a leave for an unknown group. See service.h for
+ * events, actions, threading and send failures. */
 #ifndef NET_OTP_PG_H
 #define NET_OTP_PG_H
 
@@ -27,16 +27,17 @@ enum { PG_NAME_BYTES_MAX = 1 << 30 }; /* the most bytes that a node's group name
 
 /* The state that all scopes of a node share. A zeroed struct is the initial one. */
 struct pg_shared {
-    uint64_t last_ref; /* the last monitor's number; a BEAM finds a monitor on a name by its reference alone */
+    /* The last monitor number; shared, since a BEAM tells monitors on names apart only by reference. */
+    uint64_t last_ref;
     uint64_t name_bytes;
 };
 
 struct pg_config {
-    const struct service *service; /* must outlive the scope */
-    const char *name;              /* must outlive the scope */
-    uint64_t number;               /* the pid number that is reserved for the scope process */
-    uint32_t ref_word;             /* the third word of the scope's references, which no others use */
-    struct pg_shared *shared;      /* must outlive the scope */
+    const struct service *service; /* the node's identity and callbacks; must outlive the scope */
+    const char *name;              /* the scope's registered name; must outlive the scope */
+    uint64_t number;               /* the local pid, as a number, that is reserved for the scope process */
+    uint32_t ref_word;             /* the third id word of the scope's references, which sets them apart from others */
+    struct pg_shared *shared;      /* the state common to the node's scopes; must outlive the scope */
     uint32_t max_own_groups;       /* the most groups that one local process may join; 0: no limit */
     uint32_t max_message;          /* the most bytes of a message; longer lists are split. 0: no limit */
     struct siphash_key key;        /* a random key for the hash tables */

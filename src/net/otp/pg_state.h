@@ -9,13 +9,13 @@
 
 /* A peer node, or the local node. */
 struct pg_peer {
-    struct hash_node hashed; /* in pg->by_name; must be first */
-    struct list in;          /* in pg->peers */
+    struct hash_node hashed; /* the entry in the hash table pg->by_name; must be first */
+    struct list in;          /* the entry in the list pg->peers */
     struct list sets;
     bool is_mesh;
     bool settled;          /* the peer has sent its members, or lacks the scope */
     bool sync_sent;        /* the peer has been sent the local members */
-    uint64_t name_monitor; /* the monitor on the scope's name there; 0 once it has found the name unregistered */
+    uint64_t name_monitor; /* the monitor on the scope's name at the peer; 0 once that monitor has fired */
     uint64_t pid_monitor;  /* the monitor on the pid of the peer's scope process, or 0 */
     mesh_buf watcher;      /* the reference of the peer's monitor on this scope; empty if it has none */
     mesh_pid process;      /* the peer's scope process; its number is 0 while it is unknown */
@@ -24,8 +24,8 @@ struct pg_peer {
 
 /* The nonempty set of one node's members in one group. */
 struct pg_member_set {
-    struct list in;             /* in peer->sets; must be first */
-    struct pg_member_set *next; /* in group->sets */
+    struct list in;             /* the entry in the list peer->sets; must be first */
+    struct pg_member_set *next; /* the next set in the list group->sets */
     struct pg_group *group;
     struct pg_peer *peer;
     struct index_set numbers;
@@ -33,7 +33,7 @@ struct pg_member_set {
 };
 
 struct pg_group {
-    struct hash_node hashed; /* in pg->groups; must be first */
+    struct hash_node hashed; /* the entry in the hash table pg->groups; must be first */
     struct pg_member_set *sets;
     size_t len;
     uint8_t bytes[];
@@ -41,7 +41,7 @@ struct pg_group {
 
 /* A local process that is in at least one group. */
 struct pg_own {
-    struct hash_node hashed; /* in pg->own; must be first */
+    struct hash_node hashed; /* the entry in the hash table pg->own; must be first */
     uint64_t number;
     struct index_set groups; /* the process's groups, as addresses of struct pg_group */
 };
@@ -63,7 +63,7 @@ static inline mesh_term pg_group_term(const struct pg_group *g)
 
 struct pg_group *pg_group_find(const struct pg *pg, mesh_term name);
 
-/* Adds a process of `peer` to a group. Errors: MESH_ENOMEM, or MESH_ELIMIT if a new name exceeds PG_NAME_BYTES_MAX. */
+/* Adds a process of `peer` to a group. Errors: MESH_ENOMEM, or MESH_ELIMIT if the group names exceed their limit. */
 int pg_add(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number);
 
 /* Removes one membership, if present. */

@@ -160,8 +160,8 @@ void service_reply(const struct service *s, mesh_bytes peer, uint64_t from, cons
     service_send(s, peer, from, service_reply_to(call), built, &message);
 }
 
-/* To avoid copying a large value, the bytes of {Tag, Value} that precede it are passed separately. A local reply must
- * be one term, so it is always copied. */
+/* A large value is not copied: the start of {Tag, Value} and the value are sent as two parts. A reply to a local
+ * process must be one term, so it is always copied. */
 void service_reply_term(const struct service *s, mesh_bytes peer, uint64_t from, const struct service_call *call,
                         mesh_term value)
 {
@@ -190,7 +190,7 @@ void service_noproc(const struct service *s, mesh_bytes peer, const struct contr
 
 mesh_bytes service_error(int error, char name[SERVICE_ERROR_SIZE])
 {
-    if (error == MESH_EMOVED) /* only C nodes know this error; other nodes see a missing capability */
+    if (error == MESH_EMOVED) /* this error is internal to C nodes, so report it as a missing capability */
         error = MESH_ENOCAPABILITY;
     const char *text = mesh_error_name(error) + strlen("MESH_E");
     size_t len = 0;

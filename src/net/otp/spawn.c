@@ -101,7 +101,7 @@ static void spawn_job_end(const struct spawn *spawn, const struct spawn_job *job
         spawn_send_exit(spawn, job, built, &encoded);
         break;
     case FORM_REX_CALL:
-    case FORM_REX_INFO: /* its tag is the atom rex, so the reply is {rex, Reply} */
+    case FORM_REX_INFO: /* the call's tag is the atom rex, so the reply is {rex, Reply} */
         built = built ? built : spawn_encode_rex(&encoded, outcome, result, trace);
         service_reply(spawn->service, job->peer, job->pid, &call, built, &encoded);
         break;

@@ -35,7 +35,7 @@ enum spawn_outcome {
     SPAWN_LATER,  /* the outcome is deferred; there is no result yet */
 };
 
-/* The origin of calls to unlocked functions, which receives their deferred outcomes. */
+/* The origin of calls to functions that run outside the services' lock. It receives their deferred outcomes. */
 struct spawn_requester {
     /* Completes a call. Call it once, from any thread, with no lock held. result need only be valid during the call.
      * head is usually empty; otherwise head and result together form one term, which avoids copying a large value. */
@@ -60,8 +60,8 @@ struct spawn_call {
     mesh_bytes function;
     mesh_term args; /* the arguments, as a proper list that may be encoded as STRING_EXT */
     uint32_t arity;
-    uint64_t token; /* identifies a deferred call; 0 only in casts to unlocked functions */
-    mesh_term from; /* the caller's pid; not set for unlocked functions */
+    uint64_t token; /* identifies the call if its outcome is deferred; 0 only for a cast that runs without the lock */
+    mesh_term from; /* the caller's pid; not set for functions that run outside the services' lock */
 
     /* The remaining fields are set only for unlocked functions, which run outside the services' lock. */
     struct spawn_requester *requester; /* receives a deferred outcome */
@@ -84,7 +84,7 @@ struct spawn {
     const struct service *service;
     struct spawn_table table;            /* functions that run under the services' lock */
     struct spawn_table *unlocked_table;  /* functions that run outside that lock, or NULL */
-    uint64_t (*next_pid)(void *context); /* returns a fresh local pid number */
+    uint64_t (*next_pid)(void *context); /* returns an unused number for a local pid */
     /* Arranges for a function of unlocked_table to run outside the lock. Returns the outcome, as the function's `run`
      * does. It may be NULL if unlocked_table is. */
     enum spawn_outcome (*defer)(void *context, const struct spawn_function *function, const struct spawn_call *call,
@@ -94,7 +94,7 @@ struct spawn {
     struct spawn_job **jobs; /* the deferred calls, indexed by the low half of their tokens; NULL in a free slot */
     uint32_t cap;
     uint32_t free; /* the lowest index of `jobs` that may be free */
-    uint32_t last; /* the high half of the last token */
+    uint32_t last; /* the generation number in the high 32 bits of the last token */
 };
 
 /* Starts with an empty table; fill it with spawn_table_add. The arguments are borrowed and must outlive spawn. */

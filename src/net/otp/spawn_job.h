@@ -20,7 +20,7 @@ struct spawn_job {
     uint64_t token;
     enum form form;
     uint32_t flags; /* CONTROL_SPAWN_LINKED and CONTROL_SPAWN_MONITORED, as the caller requested */
-    uint64_t pid;   /* the pid number of the spawned process, or of rex */
+    uint64_t pid;   /* the local pid, as a number, of the spawned process or of the rpc server `rex` */
     uint32_t arity;
     mesh_bytes peer;
     mesh_bytes module;
@@ -32,7 +32,7 @@ struct spawn_job {
     void *names;    /* in a saved job, the allocation that holds `module` and `function` */
 };
 
-/* Returns a token for the next call: an unused index and a generation number. */
+/* Returns a token that identifies the next call. It combines an unused index of spawn->jobs and a generation number. */
 uint64_t job_token(struct spawn *spawn);
 
 /* Returns the saved job with this token, or NULL. */

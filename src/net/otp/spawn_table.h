@@ -1,5 +1,5 @@
-/* Table of the functions that other nodes may call, keyed by module, name and arity. A function may still be
- * run after its removal, by a thread that has found it before. Thread-safe: the table has its own leaf lock. */
+/* Table of the functions that other nodes may call, keyed by module, name and arity. A thread that has looked a
+ * function up may still run it after its removal. Thread-safe: the table has its own leaf lock. */
 #ifndef NET_OTP_SPAWN_TABLE_H
 #define NET_OTP_SPAWN_TABLE_H
 

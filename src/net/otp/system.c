@@ -18,8 +18,9 @@ static bool system_deliver(struct system *sys, mesh_bytes peer, const struct con
 
 /* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
-/* Implements global:resolve_it(Method, Name, Pid, Pid2). When two partitions merge, the node with the lower name calls
- * it for a clash that involves Pid2, a process of this node. If Pid2 no longer has the name, Pid wins. */
+/* Implements global:resolve_it(Method, Name, Pid, Pid2), which decides a name clash when partitions merge. The merging
+ * node with the lower name calls it here, because Pid2 is a process of this node. If Pid2 no longer has the name, Pid
+ * wins. */
 static enum spawn_outcome system_resolve_it(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct system *sys = context;

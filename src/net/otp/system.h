@@ -15,14 +15,14 @@
 #include "net/otp/service.h"
 #include "net/otp/spawn.h"
 
-/* The services' pid numbers, as offsets from first_pid. */
+/* The services. Each one's local pid has the number first_pid plus this value. */
 enum { SYSTEM_NET_KERNEL, SYSTEM_REX, SYSTEM_LEADER, SYSTEM_SERVER, SYSTEM_LOCKER, SYSTEM_REGISTRAR, SYSTEM_PIDS };
 
 struct system_config {
     mesh_bytes self; /* the node's full name, which must satisfy names_valid_node */
     uint32_t creation;
-    uint64_t first_pid; /* the first of SYSTEM_PIDS numbers reserved for the services */
-    uint32_t ref_word;  /* the third word of the services' references, which no others use */
+    uint64_t first_pid; /* the first of SYSTEM_PIDS consecutive numbers that are reserved for the services' pids */
+    uint32_t ref_word;  /* the third id word of the services' references, which sets them apart from all others */
     uint64_t seed;      /* seeds the random delays of the global name server */
     bool overlapping;   /* OTP's prevent_overlapping_partitions is off; all nodes must agree on this */
 
@@ -31,7 +31,7 @@ struct system_config {
     size_t function_count;
     struct spawn_table *unlocked_table; /* functions that run outside the lock, added at any time; may be NULL */
 
-    /* Returns a fresh local pid number for a call. */
+    /* Returns an unused number for the local pid that represents a call. */
     uint64_t (*next_pid)(void *context);
 
     /* Arranges for a function of unlocked_table to run outside the lock. It may be NULL if unlocked_table is. */

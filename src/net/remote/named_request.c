@@ -20,7 +20,8 @@ static bool named_set_timeout(struct named_request *parsed, mesh_term value)
     uint64_t ms = MESH_NEVER;
     if (mesh_match(value, ":infinity") != MESH_OK && mesh_match(value, "~u", &ms) != MESH_OK)
         return false;
-    parsed->request.timeout_ms = ms == 0 ? 1 : ms < MESH_NEVER ? (uint32_t)ms : MESH_NEVER; /* 0 would mean default */
+    /* 0 ms becomes 1 ms, because a timeout_ms of 0 selects the default. */
+    parsed->request.timeout_ms = ms == 0 ? 1 : ms < MESH_NEVER ? (uint32_t)ms : MESH_NEVER;
     return true;
 }
 

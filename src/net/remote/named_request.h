@@ -37,7 +37,7 @@ struct named_request {
 
     /* A request without Options may have put them in the place of InitArg by mistake. */
     mesh_bytes misplaced;  /* the name of an option that was found in InitArg, or empty */
-    bool is_misplaced_key; /* the InitArg of a call has a valid key, and nothing but options */
+    bool is_misplaced_key; /* a call's InitArg contains only options, including a valid idempotency key */
 };
 
 /* Parses a request to `mesh`. Errors: MESH_ENOMATCH (it is malformed), MESH_EBADID, MESH_EBADNAME, MESH_EINVAL. */

@@ -13,8 +13,8 @@
 enum ref_tag_kind {
     REF_TAG_NONE,
     REF_TAG_REQUEST, /* a request to a BEAM node (beam.h) */
-    REF_TAG_MONITOR, /* a monitor of a process on that node */
-    REF_TAG_CHECK,   /* a lookup or liveness check of that process; has its monitor's number */
+    REF_TAG_MONITOR, /* a monitor of a process on a BEAM node */
+    REF_TAG_CHECK,   /* a lookup or liveness check of a monitored BEAM process; it reuses the monitor's number */
     REF_TAG_CALL,    /* an outgoing gen_server call (remote_client.c) */
 };
 

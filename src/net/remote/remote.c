@@ -112,7 +112,7 @@ static void remote_push_by_link(struct remote *f, struct worker *w, const struct
         .kind = kind, .from = s->number, .by_link = kind == MESSAGE_EXIT, .who = s->pid, .term = reason};
     s->refs++;
     if (signal_push_reliably(f->runtime, w, rel->local, signal) != MESH_OK)
-        remote_proxy_release(f, s); /* not the last reference: the relation has one */
+        remote_proxy_release(f, s); /* this cannot free the proxy, because `rel` still references it */
 }
 
 static void remote_push_down(struct remote *f, struct worker *w, const struct remote_relation *rel, mesh_term reason)
@@ -123,8 +123,8 @@ static void remote_push_down(struct remote *f, struct worker *w, const struct re
     signal_push_reliably(f->runtime, w, rel->local, signal);
 }
 
-/* Adds a peer's monitor or link. The link may exist already, if both sides have linked at once or this node's unlink is
- * in flight. */
+/* Records a monitor or link that a remote process has requested. A link may exist already, if both sides have linked at
+ * once or this node's unlink is in flight. */
 static int remote_accept_relation(struct remote *f, struct worker *w, const struct remote_relation *key)
 {
     if (remote_relation_find(f, key) != NULL)
@@ -150,7 +150,7 @@ static bool remote_on_monitor_or_link(struct remote *f, struct worker *w, mesh_b
     uint64_t local = remote_local_number(f, c->to);
     if (local == PIDS_MESH || local == PIDS_REQUESTS || local == PIDS_CLIENT ||
         (c->kind == CONTROL_MONITOR && remote_is_mesh(c->to)))
-        return true; /* these pids live as long as the node, whose end the peer sees anyway */
+        return true; /* no record is needed: these pids exit only with the node, and the peer sees that */
     mesh_term name = {NULL, 0, NULL};
     if (local == 0 && c->kind == CONTROL_MONITOR) {
         local = remote_named_number(f, c->to);
@@ -354,7 +354,7 @@ static bool remote_is_denied(struct remote *f, mesh_bytes peer, const struct con
     if (number == 0 || !route_inspect(f->runtime, number, &info, NULL))
         return false;
     if (clients_is_endpoint(info.class) && (c->kind == CONTROL_SEND || c->kind == CONTROL_MONITOR))
-        return false; /* an endpoint must get the answers of the processes that it has joined */
+        return false; /* a gateway's endpoint must get the replies of the processes that it has joined */
     return !f->ops.may_call(f->context, peer, mesh_str(info.class->capability->name));
 }
 
@@ -394,7 +394,8 @@ void remote_peer_up(struct remote *f, struct worker *w, mesh_bytes peer)
     pthread_mutex_unlock(&f->lock);
 }
 
-/* Removes a relation whose remote side is unreachable, and signals the local side as if the remote one had exited. */
+/* Removes a monitor or link whose remote process is unreachable. The local process gets a signal as if the remote one
+ * had exited. */
 static void remote_break_relation(struct remote *f, struct worker *w, struct remote_relation *rel)
 {
     if (rel->kind == RELATION_MONITOR_IN) {
@@ -412,7 +413,8 @@ void remote_peer_down(struct remote *f, struct worker *w, mesh_bytes peer)
 {
     pthread_mutex_lock(&f->lock);
     struct remote_peer *p = remote_peer_find(f, peer);
-    /* Take the calls before signalling any process, so that a retry waits for the next link and is not failed here. */
+    /* Remove the peer's pending calls before signalling any process. A process may react with a new call, which must
+     * wait for the next link instead of failing here. */
     struct outgoing_call *lost = remote_client_take(f, peer);
     if (p != NULL) {
         p->connecting = true; /* keeps the peer from being freed with its last proxy */

@@ -70,8 +70,8 @@ struct remote *remote_create(struct runtime *rt, const struct remote_ops *ops, v
  * uses the module. */
 void remote_destroy(struct remote *f);
 
-/* Stops promising the clients of the name `mesh` that this node will accept their requests. Returns when the last such
- * promise (a lease) ends, by clock_now_ns, or 0 if none was made. Any thread may call it. */
+/* Stops granting leases, which promise clients of the name `mesh` that this node will accept their requests. Returns
+ * the time (clock_now_ns) at which the last lease expires, or 0 if none was granted. Any thread may call it. */
 uint64_t remote_end_leases(struct remote *f);
 
 /* Fails pending and future outgoing calls with MESH_ESTOPPING. Call from a plain thread. Idempotent; NULL is
@@ -98,7 +98,7 @@ size_t remote_count_queued(struct remote *f, mesh_bytes peer);
 /* Whether the local process with this number is alive. */
 bool remote_is_alive(struct remote *f, uint64_t number);
 
-/* Looks up the pid behind a proxy's number. Returns false if the proxy is gone. */
+/* Looks up the remote pid that a local number (its proxy) stands for. Returns false if the proxy is gone. */
 bool remote_pid_of(struct remote *f, uint64_t number, mesh_pid *pid);
 
 /* Arranges for one call of ops.on_exit when a local process exits. Idempotent. Returns false if the process does not

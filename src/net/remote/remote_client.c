@@ -25,16 +25,16 @@
 
 struct outgoing_call {
     struct outgoing_call *next; /* links the calls that remote_client_take returns */
-    struct message *message;    /* the call's message, of which this struct holds the callee's reference */
-    uint64_t from;              /* the number of the calling process; if it is 0, the server sees PIDS_CLIENT */
+    struct message *message;    /* the call's message; this struct holds the reference that a local callee would */
+    uint64_t from; /* the number of the calling process; 0 if there is none, which is sent as PIDS_CLIENT */
     uint64_t number;
     size_t peer_len, to_len;
     uint8_t bytes[]; /* the name of the server's node, followed by the server's encoded pid or name */
 };
 
-enum { OUTGOING_INDEX_BITS = 24 }; /* the low bits of a tag's number hold a handle's index, the others its serial */
+enum { OUTGOING_INDEX_BITS = 24 }; /* a tag holds a handle's index in this many low bits, and its serial above */
 
-/* Packs a handle into the bits of a tagged reference. A handle reserves 32 bits for its index, but uses few. */
+/* Packs a call's handle into the fewer bits of a tagged reference, by dropping the unused high bits of its index. */
 static uint64_t remote_handle_to_tag(uint64_t number)
 {
     return (number >> 32) << OUTGOING_INDEX_BITS | (number & ((1U << OUTGOING_INDEX_BITS) - 1));
@@ -90,8 +90,8 @@ static struct outgoing_call *remote_client_remove(struct remote *f, uint64_t num
 
 /* ---- completing a call ---- */
 
-/* Returns the encoded node of the server and sets *number to its pid number, which together make the pid in the call's
- * result. Returns NULL if the server was called by name. */
+/* Returns the server's pid in the two parts that a call's result needs: the encoded node, and *number. Returns NULL if
+ * the server was called by name. */
 static struct block *remote_call_place(const struct outgoing_call *a, uint64_t *number)
 {
     mesh_reader r = mesh_reader_of(remote_call_target(a));
@@ -129,7 +129,7 @@ static void remote_client_demonitor(struct remote *f, const struct outgoing_call
                               .from = mesh_buf_term(&from),
                               .to = remote_call_target(a),
                               .ref = mesh_buf_term(&tag)};
-    if (put) /* without memory the monitor stays, and its DOWN is ignored when it arrives */
+    if (put) /* if encoding failed for lack of memory, the monitor stays, and its DOWN is later ignored */
         remote_send_follow_up(f, remote_call_peer(a), &c, a->from);
 }
 
@@ -161,7 +161,7 @@ bool remote_client_on_down(struct remote *f, struct worker *w, mesh_bytes peer, 
         return true;
     mesh_term ring;
     if (mesh_match(c->message, "{:mesh_cycle, ~t}", &ring) == MESH_OK) {
-        remote_client_demonitor(f, a); /* the server is alive: its node cancelled the call */
+        remote_client_demonitor(f, a); /* the server still runs: its node sent this DOWN to break a deadlock */
         remote_client_complete(f, w, a, MESH_ECYCLE, ring);
     } else if (mesh_match(c->message, ":noproc") == MESH_OK)
         remote_client_complete(f, w, a, MESH_ENOPROCESS, (mesh_term){0});

@@ -131,7 +131,7 @@ static void remote_proxy_free(struct remote *f, struct proxy *s)
 
 static int remote_proxy_create(struct remote *f, mesh_term pid, const char *node, uint64_t hash, struct proxy **proxy)
 {
-    /* Proxies can outnumber relations, because some only wait for their last signal to be handled. */
+    /* Twice as many proxies as monitors and links are allowed, since a proxy stays until its last signal is handled. */
     if (f->proxy_count / 2 >= f->limits.relations)
         return limit_refuse(f->runtime->limits, LIMIT_REMOTE_RELATIONS, MESH_ELIMIT);
     struct proxy *s = calloc(1, sizeof *s);
@@ -306,7 +306,7 @@ void remote_relations_fini(struct remote *f)
              cursor = 0)
             remote_relation_remove(f, t);
     }
-    for (size_t i = 0; i < f->proxies.stripe_count; i++) { /* only signals that were never handled keep these */
+    for (size_t i = 0; i < f->proxies.stripe_count; i++) { /* only unhandled signals still reference these proxies */
         struct id_table_stripe *stripe = &f->proxies.stripes[i];
         uint32_t cursor = 0;
         for (struct proxy *s; (s = (struct proxy *)id_table_next(stripe, &cursor)) != NULL; cursor = 0) {

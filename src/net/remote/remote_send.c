@@ -41,8 +41,8 @@ static mesh_term remote_copy_term(struct queued_control *w, mesh_term term)
     return (mesh_term){at, term.len, NULL};
 }
 
-/* Queues a copy of a control message. `force` ignores the limits. It is for follow-ups such as DEMONITOR, whose number
- * is bounded by the signals that they follow. */
+/* Queues a copy of a control message. `force` ignores the limits. That is safe for follow-ups such as DEMONITOR,
+ * because each follows a signal that was subject to the limits. */
 static int remote_enqueue(struct remote *f, struct remote_peer *peer, const struct control *c, uint64_t sender,
                           bool force)
 {
@@ -69,8 +69,8 @@ static int remote_enqueue(struct remote *f, struct remote_peer *peer, const stru
     return MESH_OK;
 }
 
-/* Whether a control message would be lost without its sender's knowledge. That holds for an exit signal, and for any
- * message but a call. */
+/* Whether a control message expects no answer, so that its sender would not notice its loss. That holds for an exit
+ * signal, and for any message but a call. */
 static bool remote_is_one_way(const struct control *c)
 {
     struct service_call call;
@@ -147,8 +147,8 @@ static int remote_send_locked(struct remote *f, mesh_bytes name, const struct co
     return rc;
 }
 
-/* Sends a follow-up such as DEMONITOR behind any queued messages, and never connects. If queueing runs out of memory,
- * the peer keeps a stale relation until its process exits. */
+/* Sends a follow-up such as DEMONITOR after any queued messages, and never connects. If queueing runs out of memory,
+ * the peer keeps a stale monitor or link until its process exits. */
 static void remote_send_behind(struct remote *f, mesh_bytes name, const struct control *c, uint64_t sender)
 {
     struct remote_peer *peer = remote_peer_find(f, name);
@@ -230,7 +230,8 @@ static uint64_t remote_hook_find(void *context, const mesh_pid *pid)
     return number;
 }
 
-/* Sends a control message about a monitor or a link. With `begin`, it may request a connection, and may fail. */
+/* Sends a control message about a monitor or a link. `begin` means that the message creates one; it may then request a
+ * connection, and may fail. */
 static int remote_send_relation(struct remote *f, enum control_kind kind, const struct remote_relation *rel, bool begin)
 {
     assert(rel->kind == RELATION_MONITOR_OUT || rel->kind == RELATION_LINK);
@@ -264,8 +265,8 @@ static int remote_start_monitor(struct remote *f, struct proxy *s, const struct 
     return rc;
 }
 
-/* Links a local process to a remote one. If the link exists and is inactive, it awaits the acknowledgement of an
- * unlink, and is reactivated. If it is active, the peer has made it, and the local process has not seen that yet. */
+/* Links a local process to a remote one. An existing inactive link, whose unlink is not yet acknowledged, is
+ * reactivated. An existing active link was made by the peer, and the local process has not seen that yet. */
 static int remote_start_link(struct remote *f, struct proxy *s, const struct signal *signal)
 {
     const struct remote_relation key = {.kind = RELATION_LINK, .active = true, .local = signal->from, .proxy = s};
@@ -342,7 +343,7 @@ static void remote_send_on_link_end(struct remote *f, struct proxy *s, const str
     remote_relation_remove(f, rel);
 }
 
-/* Handles the DOWN of a process passed to remote_watch. Those monitors use a reserved number that no proxy has. */
+/* Handles the DOWN of a process passed to remote_watch. A reserved number stands in for the monitoring process. */
 static void remote_notify_exit(struct remote *f, const struct signal *signal)
 {
     pthread_mutex_lock(&f->lock);

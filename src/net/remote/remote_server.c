@@ -40,7 +40,7 @@ enum { REMOTE_LOGS_PER_SECOND = 5, REMOTE_LEASE_MS = 1000 };
 /* An incoming call in flight. */
 struct incoming_call {
     struct remote *remote;
-    uint64_t number;  /* the pid number of the process that replies */
+    uint64_t number;  /* the local pid, as a number, from which the reply is sent */
     bool plain_state; /* the reply omits the {ok, _} around the state, as sys expects before OTP 26.1 */
     bool durable;     /* the call counts against the quota of calls to durable processes */
     bool delays_stop; /* ops.enter_call has admitted the call, so a stop waits for it */
@@ -51,7 +51,7 @@ struct incoming_call {
 static void remote_server_on_disconnect(void *context, mesh_bytes peer)
 {
     struct remote *f = context;
-    (void)peer; /* a reply could not be encoded for lack of memory, so its caller will time out */
+    (void)peer; /* this runs when a reply cannot be encoded for lack of memory; the caller will time out */
     discard_message(f->runtime, NULL, CLASS_UNLISTED, DISCARD_REPLY, DISCARD_LIMIT);
 }
 
@@ -138,8 +138,8 @@ static bool remote_expects_plain_state(const struct service_call *call)
     return mesh_match(call->tag, "[:alias | ~r]", &alias) != MESH_OK || alias.count <= 3;
 }
 
-/* Tells the caller that its call has failed although the process lives on. Other errors come with an exit, which the
- * caller's monitor reports. Only C nodes take part in deadlock probes, so the caller understands :mesh_cycle. */
+/* Fails a remote call whose target process lives on. For other errors the process exits, and the caller's monitor
+ * reports that. :mesh_cycle reaches only C nodes, because only they take part in deadlock detection. */
 static void remote_fail_call(struct remote *f, struct worker *w, const struct service_call *call, int error,
                              mesh_term detail)
 {
@@ -259,8 +259,8 @@ static void remote_on_found(void *context, int error, const mesh_result *result)
     remote_answer(context, built, &value);
 }
 
-/* Starts a query by tag, or returns MESH_ENOMATCH for any other request. Checking the rights for one capability is
- * enough, because the decoder of queries rejects a second one. */
+/* Starts a query by tag, or returns MESH_ENOMATCH for any other request. It checks the peer's right to the first
+ * capability only, because the query decoder rejects a query that names two. */
 static int remote_find(struct remote *f, mesh_bytes peer, const struct service_call *call)
 {
     mesh_term query;
@@ -317,7 +317,7 @@ static int remote_begin_call(struct remote *f, struct worker *w, const struct na
     return rc;
 }
 
-/* Whether a call has a key in the place of an init_arg that its durable module cannot read. */
+/* Whether a call has put its idempotency key into the init_arg, and its module is durable and ignores init_arg. */
 static bool remote_refuses_key(struct remote *f, const struct named_request *parsed)
 {
     const struct module *m = parsed->is_misplaced_key ? runtime_module(f->runtime, parsed->module) : NULL;
@@ -337,7 +337,7 @@ static int remote_check_init_arg(struct remote *f, mesh_bytes peer, const struct
     return remote_refuses_key(f, parsed) ? MESH_EINVAL : MESH_OK;
 }
 
-/* Checks the peer's right to a request, and its init_arg. A push or a leave relies on the check of its join. */
+/* Checks that the peer may make a request, and checks its init_arg. A push or a leave passes: its join was checked. */
 static int remote_admit(struct remote *f, mesh_bytes peer, const struct named_request *parsed)
 {
     if (parsed->op == NAMED_PUSH || parsed->op == NAMED_LEAVE)
@@ -355,7 +355,7 @@ static int remote_begin_request(struct remote *f, struct worker *w, mesh_bytes p
     if (rc != MESH_OK)
         return rc;
     const bool durable =
-        parsed->op == NAMED_PUSH || /* a push counts as durable, since only the endpoint knows its target */
+        parsed->op == NAMED_PUSH || /* a push counts as durable, because its target is not known here */
         (parsed->op != NAMED_LEAVE && runtime_is_durable(f->runtime, parsed->module, parsed->capability));
     struct incoming_call *a = remote_create_incoming(f, PIDS_MESH, durable, call);
     if (a == NULL)
@@ -373,8 +373,8 @@ static int remote_begin_request(struct remote *f, struct worker *w, mesh_bytes p
     return rc;
 }
 
-/* Promises a client that this node accepts requests for REMOTE_LEASE_MS. A client that sends only under a lease turns
- * to another node before a stop ends the link, and so never has to guess whether a request was handled. */
+/* Grants a lease: a promise to accept the client's requests for REMOTE_LEASE_MS. A client that sends only under a lease
+ * switches to another node before this one stops, and so never has to guess whether a request was handled. */
 static int remote_grant_lease(struct remote *f, const struct service_call *call)
 {
     pthread_mutex_lock(&f->lock);

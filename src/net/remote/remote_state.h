@@ -33,34 +33,34 @@ struct remote_peer {
 
 /* The local representative of a remote pid. Reference-counted. */
 struct proxy {
-    struct id_table_entry entry; /* in remote->proxies, by pid; must be first */
+    struct id_table_entry entry; /* the entry in the table remote->proxies, hashed by pid; must be first */
     uint64_t hash;
     uint64_t number;
-    uint32_t refs;     /* one for each relation, and one for each link signal that a local process has not handled */
+    uint32_t refs;     /* one for each monitor or link, and one for each link signal not yet handled locally */
     struct block *pid; /* the remote pid, as mesh_put_pid encodes it */
     struct remote_peer *peer;
-    struct list in; /* in peer->proxies */
+    struct list in; /* the entry in the list peer->proxies */
     struct list relations;
 };
 
 enum remote_relation_kind {
     RELATION_MONITOR_OUT, /* `local` monitors the remote process, under this node's reference `ref` */
-    RELATION_MONITOR_IN,  /* the remote process monitors `local` under remote_ref; the runtime sees `ref` */
+    RELATION_MONITOR_IN,  /* the remote process monitors `local`; its reference is remote_ref there, `ref` here */
     RELATION_LINK,        /* a link between the two processes; kept until an unlink is acknowledged */
     RELATION_WATCH,       /* remote_watch awaits the exit of `local`; there is no remote process */
 };
 
 struct remote_relation {
-    struct id_table_entry entry; /* in remote->relations; must be first */
+    struct id_table_entry entry; /* the entry in the table remote->relations; must be first */
     uint64_t hash;
     enum remote_relation_kind kind;
     bool active;          /* for a link: false while this node's unlink awaits its acknowledgement */
-    uint64_t local;       /* the pid number of the local process */
+    uint64_t local;       /* the local process, by the number in its pid */
     uint64_t ref;         /* the number of a monitor's reference; for an inactive link, the id of the unlink */
     mesh_term remote_ref; /* for RELATION_MONITOR_IN, the peer's reference; points into `bytes` */
     mesh_term name;       /* the registered name, if monitored by name; points into `bytes` */
     struct proxy *proxy;  /* the remote process; NULL for RELATION_WATCH */
-    struct list in;       /* in proxy->relations */
+    struct list in;       /* the entry in the list proxy->relations */
     uint8_t bytes[];
 };
 

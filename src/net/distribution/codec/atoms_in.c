@@ -10,7 +10,7 @@
 
 struct atoms_in_entry {
     uint32_t refs;
-    uint32_t len; /* the size of the encoded atom; at least TOKEN_SLACK_BYTES of `bytes` are readable */
+    uint32_t len; /* the size of the encoded atom; `bytes` is padded to at least TOKEN_SLACK_BYTES */
     uint8_t bytes[];
 };
 
@@ -134,7 +134,7 @@ struct atoms_in_fun {
 struct atoms_in_expansion {
     const struct atoms_refs *refs;
     const uint8_t *at, *end;
-    const uint8_t *from; /* the input from here to `at` is not yet copied */
+    const uint8_t *from; /* the start of the input that is scanned but not yet copied; it ends at `at` */
     size_t max;
     struct block *block;
     size_t len;                /* the bytes of output so far */
@@ -294,7 +294,7 @@ struct block *atoms_expand_truncated(const struct atoms_refs *refs, mesh_bytes t
     struct atoms_in_expansion x;
     if (!atoms_in_begin(&x, refs, terms, (ATOMS_TEXT_BYTES + 3) * terms.len, NULL))
         return NULL;
-    (void)atoms_in_expand(&x); /* the expansion fails where the terms are cut off, as expected */
+    (void)atoms_in_expand(&x); /* an error is expected here, because the terms are cut off */
     (void)atoms_in_copy_pending(&x, 0);
     if (x.fun_count > 0) /* drop an incomplete fun, whose size is unknown */
         x.len = x.funs[0].size_at - 1;

@@ -30,7 +30,7 @@
 
 struct atoms_in; /* a connection's cache of received atoms */
 
-/* The atoms of one packet. Later packets that overwrite their cache slots do not affect them. */
+/* The cached atoms that one packet uses. They stay valid even if a later packet overwrites their cache slots. */
 struct atoms_refs {
     uint32_t count;
     size_t bytes; /* the total encoded size of the atoms */

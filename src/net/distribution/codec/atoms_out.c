@@ -16,7 +16,7 @@ struct atoms_out_picks {
 };
 
 struct atoms_out {
-    uint8_t *texts[ATOMS_SLOTS];  /* a copy of the peer's cache: each slot's length byte and text, or NULL */
+    uint8_t *texts[ATOMS_SLOTS];  /* mirrors the peer's cache: an atom's length byte and text, or NULL */
     struct atoms_out_picks picks; /* the atoms of the packet that is being encoded; otherwise empty */
 };
 
@@ -31,7 +31,7 @@ struct atoms_fragmenter {
     struct atoms_out_walk walk;
 };
 
-enum { ATOMS_OUT_FLAG_NEW = 8, ATOMS_OUT_HEAD = 2 }; /* the head is an atom's tag and length byte */
+enum { ATOMS_OUT_FLAG_NEW = 8, ATOMS_OUT_HEAD = 2 }; /* HEAD: the size of an atom's tag and length */
 
 struct atoms_out *atoms_out_create(void)
 {
@@ -108,8 +108,8 @@ static uint32_t atoms_out_choose(const struct atoms_out *out, const struct atoms
                                                                                                             : slot;
 }
 
-/* Returns the atom's 1-based index in the header, adding it unless out is NULL. Returns 0 if it must be sent in
- * full. */
+/* Returns the atom's 1-based index in the packet's header, or 0 if the atom must be sent in full. An atom that the
+ * header lacks is added to it, unless out is NULL. */
 static unsigned atoms_out_pick(const struct atoms_out *out, struct atoms_out_picks *p, const uint8_t *atom)
 {
     uint32_t slot = atoms_out_slot_of(atom);
@@ -142,8 +142,8 @@ static void atoms_out_skip_token(struct atoms_out_walk *w, const uint8_t *at, si
     w->tail = token.tail;
 }
 
-/* Encodes one piece of the terms, after which `following` bytes remain, and returns the end of the output. The output
- * is no longer than the piece, but up to TOKEN_SLACK_BYTES more may be overwritten. */
+/* Encodes one piece of the terms, and returns the end of the output. `following` is the number of input bytes after the
+ * piece. The output is no longer than the piece, but up to TOKEN_SLACK_BYTES more may be overwritten. */
 static uint8_t *atoms_out_put_terms(const struct atoms_out *out, struct atoms_out_picks *p, struct atoms_out_walk *w,
                                     mesh_bytes piece, size_t following, uint8_t *to)
 {
@@ -179,7 +179,7 @@ static uint8_t atoms_out_put_reference(struct atoms_out *out, uint32_t slot, con
     if (atoms_out_is_cached(out, slot, atom))
         return (uint8_t)(slot >> 8);
     free(out->texts[slot]);
-    out->texts[slot] = malloc(len); /* on failure the text is sent again next time */
+    out->texts[slot] = malloc(len); /* if this fails, the next packet resends the text */
     if (out->texts[slot] != NULL)
         memcpy(out->texts[slot], atom + 1, len);
     memcpy(*to, atom + 1, len);

@@ -31,16 +31,16 @@ struct atoms_out *atoms_out_create(void);
 
 void atoms_out_destroy(struct atoms_out *out);
 
-/* Encodes the header, from its count of atoms on, and the terms into `to`, which has ATOMS_ENCODED_BYTES. Returns the
- * length. The terms have at most FRAME_PIECE_BYTES, and scratch must be 16 bytes longer than they are. */
+/* Encodes a packet's atom references (with their count) and its terms, and returns the length. `to` must hold
+ * ATOMS_ENCODED_BYTES. terms may have up to FRAME_PIECE_BYTES, and scratch must be 16 bytes longer than terms. */
 size_t atoms_put(struct atoms_out *out, mesh_bytes terms, uint8_t *to, uint8_t *scratch);
 
 struct atoms_fragmenter *atoms_fragmenter_create(void);
 
 void atoms_fragmenter_destroy(struct atoms_fragmenter *fragmenter);
 
-/* Encodes a first fragment, with buffers as for atoms_put. It has the control tuple and the first piece of the message,
- * after which `following` bytes remain. The message must outlive the fragmenter. */
+/* Encodes a first fragment: the control tuple and the first piece of the message. `following` is the number of message
+ * bytes after that piece. The buffers are as for atoms_put. The message must outlive the fragmenter. */
 size_t atoms_put_first_fragment(struct atoms_out *out, struct atoms_fragmenter *fragmenter, mesh_bytes control,
                                 mesh_bytes piece, size_t following, uint8_t *to, uint8_t *scratch);
 

@@ -13,21 +13,21 @@ enum control_element {
     CONTROL_END,
     CONTROL_ANY,     /* any term that is ignored, such as an obsolete cookie or a trace token */
     CONTROL_TOKEN,   /* any term; may carry a trace context */
-    CONTROL_FROM,    /* a pid */
-    FROM_PEER,       /* a pid of the peer itself */
-    FROM_ANY,        /* a pid or an atom */
-    CONTROL_TO,      /* a pid */
-    TO_NAME,         /* an atom */
-    TO_ANY,          /* a pid or an atom */
-    TO_ALIAS,        /* a reference */
-    CONTROL_REF,     /* a reference */
-    CONTROL_ID,      /* an integer, not 0 */
-    CONTROL_REASON,  /* any term; stored as the message */
-    CONTROL_LEADER,  /* a pid */
+    CONTROL_FROM,    /* the sender: a pid */
+    FROM_PEER,       /* the sender: a pid, which must be on the peer node */
+    FROM_ANY,        /* the sender: a pid or an atom */
+    CONTROL_TO,      /* the recipient: a pid */
+    TO_NAME,         /* the recipient: an atom */
+    TO_ANY,          /* the recipient: a pid or an atom */
+    TO_ALIAS,        /* the recipient: a reference */
+    CONTROL_REF,     /* the reference of a monitor or a spawn request */
+    CONTROL_ID,      /* the id of an unlink: an integer, not 0 */
+    CONTROL_REASON,  /* an exit reason: any term; stored in control.message */
+    CONTROL_LEADER,  /* the group leader: a pid */
     CONTROL_MFA,     /* {Module, Function, Arity} */
-    CONTROL_OPTIONS, /* any term */
-    SPAWN_FLAGS,     /* an integer */
-    CONTROL_RESULT,  /* a pid or an atom */
+    CONTROL_OPTIONS, /* the options of a spawn: any term */
+    SPAWN_FLAGS,     /* the flags of a spawn reply: an integer */
+    CONTROL_RESULT,  /* the result of a spawn: a pid, or an atom that names the error */
 };
 
 enum { ELEMENTS_MAX = 6, OPERATION_MAX = 37, ALTACT_SIG_SEND = 37 };
@@ -80,7 +80,7 @@ static const struct control_shape control_shapes[OPERATION_MAX + 1] = {
 /* The flags of ALTACT_SIG_SEND (operation 37), which determine its shape. Flag 1 asks for priority, and is ignored. */
 enum { ALTACT_TOKEN = 2, ALTACT_ALIAS = 4, ALTACT_NAME = 8, ALTACT_EXIT = 16, ALTACT_KNOWN = 31 };
 
-/* Whether every term that quick_check accepts is within the limits. */
+/* Whether quick_check is enough to validate a term of len bytes, because nothing that it accepts exceeds the limits. */
 static bool control_quick_suffices(size_t len, const mesh_limits *limits)
 {
     static const mesh_limits defaults = {0, 0, 0};
@@ -166,7 +166,8 @@ static enum refusal control_read_small(mesh_reader *r, uint32_t max, uint32_t *o
     return refusal;
 }
 
-/* Reads a module or function name. Non-ASCII Latin-1 atoms have no UTF-8 view, and name no callable function. */
+/* Reads a module or function name. It rejects a Latin-1 atom with non-ASCII characters, which cannot be viewed as UTF-8
+ * and never names a callable function. */
 static enum refusal control_read_name(mesh_reader *r, mesh_bytes *out)
 {
     mesh_term atom;
@@ -322,7 +323,7 @@ enum refusal control_read(mesh_bytes body, mesh_bytes peer, const mesh_limits *l
     if (refusal)
         return refusal;
     const bool has_version =
-        in.r.at < in.r.end && *in.r.at == TAG_VERSION; /* a node without fragments repeats the version byte */
+        in.r.at < in.r.end && *in.r.at == TAG_VERSION; /* peers that lack fragmentation repeat this byte */
     mesh_term rest = {in.r.at + has_version, (size_t)(in.r.end - in.r.at) - has_version, NULL};
     if (message != (rest.len > 0))
         return message ? REFUSAL_NO_MESSAGE : REFUSAL_EXTRA_MESSAGE;

@@ -44,7 +44,7 @@ enum control_kind {
     CONTROL_SPAWN_REPLY,  /* ref, to, flags, result (a pid, or an atom: the reason) */
 };
 
-/* Whether a kind makes, removes or fires a monitor or a link. The end of the connection fires them all. */
+/* Whether this kind of message creates, removes or fires a monitor or a process link. A disconnect fires them all. */
 static inline bool control_is_relation(enum control_kind kind)
 {
     return (kind >= CONTROL_LINK && kind <= CONTROL_EXIT) || (kind >= CONTROL_MONITOR && kind <= CONTROL_DOWN);
@@ -59,7 +59,7 @@ struct control {
     mesh_term to;      /* the recipient: a pid, an atom or a reference */
     mesh_term ref;     /* the reference of a monitor or a spawn request */
     mesh_term message; /* the payload or the exit reason; its `owner` is the block that contains it, or NULL */
-    mesh_bytes head;   /* a prefix of an outgoing message, kept apart to avoid a copy */
+    mesh_bytes head;   /* the first bytes of an outgoing message, passed separately so that `message` is not copied */
     uint64_t id;       /* the number that pairs an unlink with its acknowledgement; never 0 */
 
     const mesh_trace *trace; /* the trace context, or NULL; only a send from a pid to a pid or name has one */
@@ -67,7 +67,7 @@ struct control {
     mesh_term leader;  /* the pid of a spawned process's group leader */
     mesh_bytes module; /* the names of the module and the function to spawn */
     mesh_bytes function;
-    uint32_t arity;    /* the number of arguments, even if no function can have so many */
+    uint32_t arity;    /* the number of arguments as received; it may exceed any real function's arity */
     mesh_term options; /* the options of a spawn, which may be any term; a BEAM answers unknown ones with badopt */
     uint32_t flags;
     mesh_term result;

@@ -54,10 +54,10 @@
 #define DIST_COMPACT (UINT64_C(1) << 60)
 #define DIST_COMPACT_END 4u
 
-/* The sender has a certificate, and dials without TLS only in case the peer has none. This flag is not negotiated. */
+/* The sender has a certificate, and has dialled without TLS only to see whether the peer lacks one. Not negotiated. */
 #define DIST_HAS_TLS (UINT64_C(1) << 59)
 
-/* The position of two bits that are not negotiated, and hold the sender's enum handshake_standing. */
+/* The position of two flag bits in which the sender states its enum handshake_standing. They are not negotiated. */
 #define DIST_STANDING_SHIFT 57
 
 /* The flags that OTP 25 requires of its peers, and those that OTP 26 adds. */

@@ -29,7 +29,7 @@ enum {
 
 struct frame_unfinished {
     uint64_t sequence;
-    uint64_t left;           /* the count in the latest fragment, which is 1 in the last one */
+    uint64_t left;           /* the fragment countdown in the latest fragment's header; 1 in the last fragment */
     size_t size;             /* the bytes of the message that have arrived */
     size_t len;              /* the bytes that are stored in `block` */
     enum refusal skipped;    /* why the rest of the message is discarded, or REFUSAL_NONE */
@@ -96,8 +96,8 @@ static enum frame_event frame_refuse(struct frame_reader *reader, enum refusal r
     return FRAME_REFUSED;
 }
 
-/* Grows *block, which has `used` bytes, to at least `needed`. It allocates twice that, up to max, so that appending is
- * cheap and memory stays within twice the bytes received. */
+/* Grows *block, which has `used` bytes, to hold at least `needed`. It allocates 2 * needed, up to max, so that
+ * appending is cheap and memory stays within twice the bytes received. */
 static bool frame_reserve(struct block **block, size_t used, size_t needed, size_t max)
 {
     if (*block && (*block)->len >= needed)
@@ -231,7 +231,7 @@ static enum refusal frame_store(struct frame_reader *reader, struct frame_unfini
     return REFUSAL_NONE;
 }
 
-/* Reduces an oversized message, including the next piece, to a short prefix that does not count toward the limits. */
+/* Appends a piece to an oversized message, and keeps only a short prefix. The prefix does not count toward limits. */
 static void frame_truncate(struct frame_reader *reader, struct frame_unfinished *u, mesh_bytes piece)
 {
     const size_t whole = u->len + piece.len, len = whole < FRAME_PREFIX_BYTES ? whole : FRAME_PREFIX_BYTES;
@@ -260,7 +260,7 @@ static enum frame_event frame_append(struct frame_reader *reader, struct frame_u
     return u->left > 1 ? FRAME_MORE : frame_complete(reader, u, out);
 }
 
-/* Stores a message's atom references. If they exceed the limit, the message is skipped without a readable prefix. */
+/* Stores a message's atom references. If they exceed the memory limit, the message is skipped and has no prefix. */
 static void frame_store_references(struct frame_reader *reader, struct frame_unfinished *u, struct atoms_refs *refs)
 {
     if (reader->unfinished_bytes + refs->bytes > reader->limits.unfinished_bytes) {
@@ -272,7 +272,7 @@ static void frame_store_references(struct frame_reader *reader, struct frame_unf
     reader->unfinished_bytes += refs->bytes;
 }
 
-/* Whether `count` fragments exceed the limit, assuming that all but the last are full. */
+/* Whether a message of `count` fragments must exceed max_message, assuming that all fragments but the last are full. */
 static bool frame_count_exceeds_limit(const struct frame_reader *reader, uint64_t count)
 {
     return count - 1 >= (reader->limits.max_message + FRAME_PIECE_BYTES - 1) / FRAME_PIECE_BYTES;

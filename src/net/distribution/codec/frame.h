@@ -15,8 +15,8 @@
  *    u32 11, 1, u64 bytes, u16 port                                acknowledges this many bytes; 0.5 omits the port
  *    u32 2, 2, u8 cause                                            the sender has ended the link; 0.5 omits the cause
  *
- * `port` is that of the connection's dialling end, as the sender sees it. The two ends differ on it if a relay joins
- * them.
+ * `port` is the TCP port of the connection's dialling end, as the sender sees it. The two nodes see different ports if
+ * a proxy is between them.
  *
  * A body is a control term and an optional message term, both without the version byte 131. A body longer than
  * FRAME_PIECE_BYTES is split into pieces of that size, regardless of term boundaries. Fragments of different messages
@@ -65,13 +65,13 @@ enum frame_event {
     FRAME_MESSAGE,
     FRAME_SKIPPED, /* a message exceeded the limit in *why; out->body is its prefix */
     FRAME_ACK,     /* the peer has acknowledged out->received bytes */
-    FRAME_END,     /* the peer has ended the link, for out->cause */
+    FRAME_END,     /* the peer has ended the link; out->cause says why */
     FRAME_REFUSED, /* close the connection; the reason is in *why */
 };
 
 /* Why the peer has ended a link. The values are those on the wire. */
 enum frame_cause {
-    FRAME_UNSTATED, /* the peer is an older node, or has stated a cause that this node does not know */
+    FRAME_UNSTATED, /* the peer is an older node that states no cause, or its cause is unknown here */
     FRAME_LOST,     /* the peer has had a timeout or an error */
     FRAME_INTENDED, /* the peer was asked to disconnect, or is stopping */
 };
@@ -83,7 +83,7 @@ struct frame {
     mesh_bytes body;
     struct block *block;    /* the block that contains the body, or NULL */
     uint64_t received;      /* for FRAME_ACK, the bytes that the peer has received */
-    uint16_t port;          /* for FRAME_ACK, the dialler's port as the peer sees it; 0: not stated */
+    uint16_t port;          /* for FRAME_ACK, the TCP port of the dialling end as the peer sees it; 0: not stated */
     size_t size;            /* for FRAME_SKIPPED, the body's size on the wire, or an estimate of it */
     enum frame_cause cause; /* for FRAME_END, why the peer has ended the link */
 };
@@ -103,7 +103,7 @@ struct frame_reader {
     uint32_t unfinished_count;
     size_t unfinished_cap;
     size_t unfinished_bytes;
-    uint64_t untracked;       /* the messages beyond limits.unfinished whose fragments are being skipped */
+    uint64_t untracked;       /* the fragmented messages that are being discarded because of limits.unfinished */
     struct atoms_in *atoms;   /* the cache of received atoms; NULL if it was not negotiated */
     struct buffer_pool *pool; /* the pool for large blocks, which the owner may set; or NULL */
     enum refusal refused;     /* why the input was refused; once it is set, every read fails */
@@ -141,7 +141,8 @@ void frame_put_ack(uint8_t to[FRAME_ACK_BYTES], uint64_t received, uint16_t port
 /* Encodes an unfragmented packet, which is FRAME_WHOLE_BYTES longer than control and message together. */
 void frame_put_whole(uint8_t *to, mesh_bytes control, mesh_bytes message);
 
-/* Return the size of a packet for a node that does not support fragments, and encode it. */
+/* For a peer that does not support fragments: frame_plain_bytes returns a packet's size, and frame_put_plain encodes
+ * the packet. */
 size_t frame_plain_bytes(mesh_bytes control, mesh_bytes message);
 void frame_put_plain(uint8_t *to, mesh_bytes control, mesh_bytes message);
 

@@ -24,7 +24,7 @@ static const char *const handshake_statuses[] = {
     [HANDSHAKE_NAME_IN_USE] = "not_allowed",
 };
 
-/* The start of the message that a C node appends to a rejection. One byte follows: its enum handshake_standing. */
+/* The header of the message that a C node appends to a rejection. The node's enum handshake_standing follows it. */
 static const uint8_t handshake_standing_head[] = {0, 2, 'm'};
 
 static enum handshake_event handshake_fail(struct handshake *h, enum refusal why)
@@ -114,7 +114,7 @@ static uint64_t handshake_offer(const struct handshake *h)
     return h->assigns_name ? (flags & ~DIST_PUBLISHED) | DIST_NAME_ME : flags;
 }
 
-/* Sends the 'N' message, which has this node's flags, creation and name. The accepting side adds its challenge. */
+/* Sends the 'N' message: this node's flags, creation (incarnation number) and name. A listener adds its challenge. */
 static void handshake_put_name(struct handshake *h)
 {
     char space[NAME_MAX_BYTES];
@@ -125,7 +125,7 @@ static void handshake_put_name(struct handshake *h)
     uint8_t *p = handshake_put_message(h, 15 + extra + name.len);
     p[0] = 'N';
     store_be64(p + 1, handshake_offer(h));
-    store_be32(p + 9, h->challenge); /* overwritten by the creation when dialling */
+    store_be32(p + 9, h->challenge); /* a dialler sends no challenge; the next line overwrites it */
     store_be32(p + 9 + extra, h->config->creation);
     store_be16(p + 13 + extra, (uint16_t)name.len);
     memcpy(p + 15 + extra, name.data, name.len);
@@ -202,8 +202,8 @@ static bool handshake_is_own_challenge(const struct handshake *h, uint32_t chall
     return challenge == h->challenge || h->config->outstanding(h->config->context, challenge);
 }
 
-/* Whether the digest of `key` and `challenge` is also that of `other` and one of this node's challenges. A digest
- * does not separate its two parts: "mesh2" and 345 give the same one as "mesh" and 2345. */
+/* Whether the digest of the cookie `key` with `challenge` equals that of the cookie `other` with one of this node's
+ * open challenges. A digest just concatenates its inputs, so "mesh2" with 345 equals "mesh" with 2345. */
 static bool handshake_answers_own(const struct handshake *h, mesh_bytes key, uint32_t challenge, mesh_bytes other)
 {
     char digits[16];
@@ -220,7 +220,7 @@ static bool handshake_answers_own(const struct handshake *h, mesh_bytes key, uin
     return len > other.len && handshake_is_own_challenge(h, (uint32_t)alias);
 }
 
-/* Whether the answer to the peer's challenge would also answer one of this node's own: a reflection attack. */
+/* Detects a reflection attack: the answer to the peer's challenge would also answer one that this node has issued. */
 static bool handshake_reflected(const struct handshake *h, uint32_t challenge)
 {
     const mesh_bytes cookie = h->config->cookie, old = h->config->old_cookie;
@@ -244,7 +244,8 @@ static enum handshake_event handshake_not_allowed(struct handshake *h, enum refu
     return handshake_fail(h, why);
 }
 
-/* Tells a plain peer to use TLS. An older C node recognizes the reason only if nothing follows it. */
+/* Tells a peer without TLS to use TLS. Older C nodes would not understand the reply if this node's enum
+ * handshake_standing followed it, so only peers that state their own get it. */
 static enum handshake_event handshake_demand_tls(struct handshake *h, uint64_t flags)
 {
     h->peer_flags = flags;
@@ -254,7 +255,7 @@ static enum handshake_event handshake_demand_tls(struct handshake *h, uint64_t f
     return handshake_fail(h, REFUSAL_NO_TLS);
 }
 
-/* Rejects the first bytes of a peer that has no TLS, whatever they are. */
+/* Rejects a peer that does not use TLS. `first` is its first input, which need not be a valid message. */
 static enum handshake_event handshake_refuse_plain(struct handshake *h, mesh_bytes first)
 {
     struct cursor c = cursor_of(first);
@@ -270,7 +271,7 @@ static mesh_bytes handshake_read_name(struct cursor *c, uint64_t flags, char spa
     return flags & DIST_MESH ? name : names_from_latin1(name, space);
 }
 
-/* Assigns a random name and creation to a peer on `host`. */
+/* Assigns a random name and creation (incarnation number) to a peer on `host`. */
 static enum refusal handshake_assign_name(struct handshake *h, mesh_bytes host)
 {
     struct {
@@ -278,7 +279,7 @@ static enum refusal handshake_assign_name(struct handshake *h, mesh_bytes host)
         uint32_t creation;
     } random = {0, 0};
     char name[2 * NAME_MAX_BYTES];
-    if (!names_valid_alive(host)) /* a valid host, like the part before the @, contains no @ */
+    if (!names_valid_alive(host)) /* a host obeys the same rules as the part of a name before the @ */
         return REFUSAL_NAME;
     if (random_bytes(&random, sizeof random) != MESH_OK)
         return REFUSAL_MEMORY;
@@ -286,7 +287,7 @@ static enum refusal handshake_assign_name(struct handshake *h, mesh_bytes host)
     if (!names_valid_node(mesh_str(name)))
         return REFUSAL_NAME;
     h->assigns_name = true;
-    h->peer_creation = random.creation | 1; /* a creation is never 0 */
+    h->peer_creation = random.creation | 1; /* sets the low bit, because 0 is not a valid creation */
     bytes_to_text(h->peer, mesh_str(name));
     return REFUSAL_NONE;
 }
@@ -514,7 +515,7 @@ static enum handshake_event handshake_on_message(struct handshake *h, mesh_bytes
     }
 }
 
-/* Returns the event to repeat in a state that consumes no input, and otherwise HANDSHAKE_MORE. */
+/* Returns the event that is still pending if the handshake waits for its caller or has ended, else HANDSHAKE_MORE. */
 static enum handshake_event handshake_pending_event(const struct handshake *h)
 {
     switch (h->state) {
@@ -553,7 +554,7 @@ static bool handshake_fill(struct handshake *h, mesh_bytes *in, size_t until)
     return h->in_len == until;
 }
 
-/* Whether the input begins a TLS record. No handshake message begins so, because that length would be too great. */
+/* Whether the input begins a TLS record. Read as a length, those bytes would be too large for a handshake message. */
 static bool handshake_detect_tls(const struct handshake *h)
 {
     return h->config->transport != HANDSHAKE_TLS &&

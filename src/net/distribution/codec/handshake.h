@@ -52,11 +52,11 @@
 /* The values by which the first two bytes of a TLS record are recognized. */
 enum { HANDSHAKE_TLS_ALERT = 21, HANDSHAKE_TLS_HELLO = 22, HANDSHAKE_TLS_VERSION = 3 };
 
-/* Whether a node serves and has had peers. A node states this before authentication, so that a peer that it refuses can
- * tell which of the two is misconfigured (node/transport/admission.c). */
+/* A node's *standing*: whether it serves requests and has ever had peers. A node states it before authentication. When
+ * it refuses a peer, that peer can thus tell which of them is misconfigured (node/transport/admission.c). */
 enum handshake_standing {
     HANDSHAKE_UNSTATED,    /* the node is a BEAM node, or an older C node */
-    HANDSHAKE_NEWCOMER,    /* the node is starting, or has only served alone */
+    HANDSHAKE_NEWCOMER,    /* the node is starting, or has never had a peer */
     HANDSHAKE_OUTCAST,     /* the node does not serve, because its own peers refuse it */
     HANDSHAKE_ESTABLISHED, /* the node serves, and has had peers */
 };
@@ -64,8 +64,8 @@ enum handshake_standing {
 enum handshake_transport {
     HANDSHAKE_PLAIN,        /* no TLS, because this node has no certificate */
     HANDSHAKE_TLS,          /* the handshake runs inside TLS */
-    HANDSHAKE_PLAIN_OR_TLS, /* no TLS, which this node allows only if the peer has no certificate */
-    HANDSHAKE_NOT_PLAIN,    /* no TLS, although this node requires it, so the first message is rejected */
+    HANDSHAKE_PLAIN_OR_TLS, /* no TLS; this node has a certificate, and accepts only a peer without one */
+    HANDSHAKE_NOT_PLAIN,    /* no TLS, but this node requires TLS and rejects the peer's first message */
 };
 
 /* A node's settings for handshakes. They must outlive every handshake that uses them. */
@@ -76,8 +76,8 @@ struct handshake_config {
     uint64_t flags;        /* the distribution flags that this node offers */
     uint32_t creation;     /* identifies this incarnation of the node; never 0 */
 
-    /* Whether any handshake of this node, possibly this one, has issued this challenge and awaits its answer. Answering
-     * such a challenge would allow a reflection attack. */
+    /* Whether this node has issued this challenge in any handshake, even this one, and still awaits the answer.
+     * Answering such a challenge would allow a reflection attack. */
     bool (*outstanding)(void *context, uint32_t challenge);
     void *context;
 
@@ -125,12 +125,12 @@ struct handshake {
     bool assigns_name;            /* the dialling peer has asked this node to assign it a name */
     bool any_name;                /* a dial accepts a peer with any name; set it after handshake_dial */
     bool old_cookie;              /* the digests use the old cookie; when dialling, set it after handshake_dial */
-    uint32_t old_cookie_creation; /* unless 0, a dial uses the old cookie only if the peer has this creation */
+    uint32_t old_cookie_creation; /* a dial uses the old cookie only with this incarnation of the peer; 0: any */
     uint32_t challenge;           /* the challenge that this side has issued */
     uint64_t deadline_ms;
 
-    /* The peer's name is valid after dialling or HANDSHAKE_NAMED; the other fields after HANDSHAKE_AUTHENTICATED.
-     * After REFUSAL_OTHER_NAME, the name and the creation are those of the node that answered. */
+    /* The peer's name is valid after dialling or HANDSHAKE_NAMED; the other fields after HANDSHAKE_AUTHENTICATED. After
+     * REFUSAL_OTHER_NAME, `peer` and peer_creation describe the node that answered instead of the dialled one. */
     char peer[NAME_MAX_BYTES + 1]; /* the peer's name, terminated by NUL */
     uint64_t peer_flags;           /* the flags as the peer sent them */
     uint64_t flags;                /* the negotiated flags */
@@ -167,8 +167,8 @@ enum handshake_event handshake_finish(struct handshake *h);
 /* Returns HANDSHAKE_FAILED (REFUSAL_TIMEOUT) if an unfinished handshake is past its deadline, else HANDSHAKE_MORE. */
 enum handshake_event handshake_tick(struct handshake *h, uint64_t now_ms);
 
-/* Returns the enum handshake_standing that a C node appends to a rejection, or else HANDSHAKE_UNSTATED. The rejection
- * may be any bytes. */
+/* Returns the enum handshake_standing that a C node has appended to its rejection, or HANDSHAKE_UNSTATED if there is
+ * none. `rejection` may contain arbitrary bytes. */
 enum handshake_standing handshake_read_standing(mesh_bytes rejection);
 
 /* Takes the pending output. The view is valid until the next call on this handshake. */

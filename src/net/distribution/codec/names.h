@@ -7,7 +7,7 @@
 
 #include <mesh/bytes.h>
 
-#define NAME_MAX_BYTES 255 /* the capacity of a mesh_pid */
+#define NAME_MAX_BYTES 255 /* the longest node name that fits into a mesh_pid */
 
 /* Whether name is alive@host: 3 to NAME_MAX_BYTES bytes of UTF-8 without control characters, with exactly one @, which
  * is neither first nor last. */

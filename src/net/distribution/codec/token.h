@@ -12,8 +12,8 @@
 #define TAG_CACHED_ATOM 82 /* followed by a u8 index into the packet header's references */
 
 struct token {
-    size_t len;    /* the token's size with its tag; it ends before the embedded atom, if there is one */
-    uint32_t tail; /* the bytes that follow the embedded atom; 0 if there is no such atom */
+    size_t len;    /* the token's size with its tag; for a pid, port or reference, only up to its node atom */
+    uint32_t tail; /* the bytes of a pid, port or reference that follow its node atom; 0 for other tokens */
 };
 
 /* The size of a fun's first token: its tag, its u32 size, and the 25 bytes before its module. */
@@ -23,7 +23,7 @@ struct token_form {
     uint8_t fixed; /* the fixed part of the size, including the tag; 0 for an invalid tag */
     uint8_t width; /* the width of the length field after the tag, whose value adds to the size */
     uint8_t tail;
-    uint8_t words; /* whether a u16 after the tag counts extra words in the tail */
+    uint8_t words; /* whether a u16 after the tag gives a number of 32-bit words to add to `tail` */
 };
 
 static const struct token_form token_forms[256] = {
@@ -68,8 +68,8 @@ static inline bool token_is_atom(uint8_t tag)
     return tag == TAG_SMALL_ATOM_UTF8 || tag == TAG_ATOM_UTF8 || tag == TAG_SMALL_ATOM || tag == TAG_ATOM;
 }
 
-/* Copies n bytes. A short copy is one move of TOKEN_SLACK_BYTES, if that many are `readable` at `from`. So `to` must
- * have that much spare room. */
+/* token_copy copies n bytes. For speed, a short copy moves TOKEN_SLACK_BYTES at once if that many are `readable` at
+ * `from`. `to` must therefore have that much spare room. */
 #define TOKEN_SLACK_BYTES 16u
 static inline uint8_t *token_copy(uint8_t *to, const uint8_t *from, size_t n, size_t readable)
 {

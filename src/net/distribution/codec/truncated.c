@@ -13,7 +13,7 @@ struct truncated_level {
     const uint8_t *at; /* the container's first byte */
     bool is_map;
     uint32_t count; /* the container's size as encoded; a map counts pairs */
-    uint64_t left;  /* the elements that are missing, except a truncated child that has its own level */
+    uint64_t left;  /* the missing elements, not counting a partial one that has its own truncated_level */
 };
 
 struct truncated_levels {

@@ -207,7 +207,7 @@ enum epmd_read epmd_read_register(mesh_bytes reply, uint32_t *creation, enum ref
         return epmd_refuse(why, REFUSAL_LENGTH);
     if (result != 0)
         return EPMD_DENIED;
-    if (value == 0) /* in a pid, 0 would mean "any creation" */
+    if (value == 0) /* 0 is not a valid creation (incarnation number): in a pid it matches any */
         return epmd_refuse(why, REFUSAL_MALFORMED);
     *creation = value;
     return EPMD_COMPLETE;

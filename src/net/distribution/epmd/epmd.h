@@ -32,7 +32,7 @@ struct epmd_node {
     mesh_bytes name; /* the part of the node's name before the @ */
     mesh_bytes extra;
     uint16_t port;
-    uint8_t type;     /* usually an enum epmd_type; only handshake flags decide visibility */
+    uint8_t type;     /* usually an enum epmd_type; whether a node is hidden depends only on its handshake */
     uint8_t protocol; /* the transport protocol; 0 means TCP over IPv4 */
     uint16_t highest; /* the range of handshake versions that the node supports; Mesh has only 6 */
     uint16_t lowest;

@@ -43,7 +43,7 @@ static void epmd_query_on_closed(uv_handle_t *handle)
     epmd_query_release(handle->data);
 }
 
-/* Closes all handles. `answered` is not called by later events. */
+/* Closes all handles of the query, so that no later event calls `answered`. */
 static void epmd_query_close(struct epmd_query *q)
 {
     assert(!q->done);
@@ -126,7 +126,7 @@ static const struct connect_fns epmd_query_connect_fns = {.connected = epmd_quer
 static void epmd_query_connect(struct epmd_query *q, const struct lookup_addresses *addresses)
 {
     uv_update_time(q->timer.loop);
-    /* A request that could not be encoded fails as an immediate timeout. */
+    /* If the request could not be encoded, the timer fires at once and the query fails with a timeout. */
     uv_timer_start(&q->timer, epmd_query_on_timer, q->request.len > 0 ? EPMD_QUERY_MS : 0, 0);
     q->handles++;
     q->connector = connect_start(q->timer.loop, addresses, q->port, &epmd_query_connect_fns, q);

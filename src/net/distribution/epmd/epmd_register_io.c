@@ -218,7 +218,7 @@ static void epmd_register_on_connected(void *context, int fd, const union socket
 static const struct connect_fns epmd_register_connect_fns = {.connected = epmd_register_on_connected,
                                                              .closed = epmd_register_release};
 
-/* Without a loopback address no other epmd can be reached, so the node registers with its own. */
+/* Without a loopback address, the node cannot reach another epmd. It therefore registers with its embedded one. */
 static void epmd_register_on_no_loopback(uv_timer_t *timer)
 {
     struct epmd_registration *r = timer->data;

@@ -37,7 +37,7 @@ static struct epmd_entry *epmd_server_find(const struct epmd_server *server, mes
     return e;
 }
 
-/* Returns a new creation. Skips 0, which means any creation, and 1 to 3, which old nodes use. */
+/* Returns a new creation (incarnation number). Skips 0, which matches any, and 1 to 3, which old nodes use. */
 static uint32_t epmd_server_next_creation(struct epmd_server *server)
 {
     if (server->creation < 4)

@@ -19,7 +19,7 @@ struct epmd_server {
     struct epmd_entry *entries; /* the registered nodes, newest first */
     uint32_t count;
     uint32_t waiting;  /* the open connections that have not registered a node */
-    uint32_t creation; /* the creation that the next registration gets */
+    uint32_t creation; /* the creation (incarnation number) for the next node that registers */
     uint16_t port;
 };
 
@@ -41,7 +41,7 @@ enum epmd_action {
 };
 
 /* Initializes an empty server. port is its own port, which it reports with the list of names. first_creation should be
- * random, so that a restarted node gets a new creation even if its epmd was restarted or replaced too. */
+ * random, so that a restarted node gets a new incarnation number even if its epmd was restarted or replaced too. */
 void epmd_server_init(struct epmd_server *server, uint16_t port, uint32_t first_creation);
 
 /* Frees the names. The server's connections need no teardown, and must not be used afterwards. */

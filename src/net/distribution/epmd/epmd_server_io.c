@@ -262,8 +262,8 @@ static void epmd_io_on_paused(void *context, int error)
 static const struct acceptor_fns epmd_io_acceptor_fns = {
     .accept = socket_accept, .accepted = epmd_io_on_accepted, .paused = epmd_io_on_paused, .closed = epmd_io_release};
 
-/* Parses the address list. at[0] is the loopback address, if there is one, or the wildcard that includes it: binding it
- * decides which server is this machine's epmd. */
+/* Parses the address list. If the machine has a loopback address, at[0] is that address or a wildcard that includes it.
+ * It comes first because the server that binds it becomes this machine's epmd. */
 static int epmd_io_parse(const char *text, union socket_address *at, unsigned *count)
 {
     const char *loopback = loopback_address();

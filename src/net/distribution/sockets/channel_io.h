@@ -65,7 +65,8 @@ static inline bool channel_has_output(const struct channel *channel)
     return channel->tls != NULL && tls_has_output(channel->tls);
 }
 
-/* Return the offsets in the TCP stream where all output ends, and where the part acknowledged by TCP ends. */
+/* channel_offset returns the TCP stream offset at which all output ends, and channel_taken that of the part which TCP
+ * has acknowledged. */
 static inline uint64_t channel_offset(const struct channel *channel)
 {
     return channel->tls != NULL ? tls_produced(channel->tls) : channel->sent;

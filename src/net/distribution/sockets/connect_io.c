@@ -12,7 +12,7 @@
 
 enum {
     CONNECT_NEXT_MS = 250,
-    CONNECT_RENEW_MS = 2000, /* the kernel repeats a SYN after 1 s, and then waits ever longer */
+    CONNECT_RENEW_MS = 2000, /* when to add a fresh socket, since the kernel repeats a SYN ever more slowly after 1 s */
 };
 
 /* A socket that is connecting. */
@@ -22,8 +22,8 @@ struct connect_socket {
     int fd;
 };
 
-/* An address to connect to. `first` is its first socket, or NULL unless the address is being tried. That socket stays
- * open beside the latest one, `fresh`, in case the route is just slow. */
+/* An address to connect to. `first` is the first socket that tries it, or NULL if it is not being tried. `fresh` is the
+ * latest retry. `first` stays open beside it, in case the route is just slow. */
 struct connect_target {
     union socket_address address;
     struct connect_socket *first, *fresh;

@@ -136,8 +136,8 @@ static int credentials_load_certificate(const struct credentials_check *c, SSL_C
     return credentials_fail(error, path, why);
 }
 
-/* OpenSSL keeps a certificate and a key for each type of key. It would accept a key of another type without comparing
- * it, and then have no certificate for it. */
+/* Loads the private key and compares it with the certificate. OpenSSL alone would accept a key of another type, because
+ * it keeps a separate certificate for each key type. */
 static int credentials_load_key(const struct credentials_check *c, SSL_CTX *context, mesh_reason *error)
 {
     const char *path = c->paths[CREDENTIALS_KEY], *why = NULL;
@@ -257,7 +257,7 @@ static void credentials_adopt(struct credentials *c, SSL_CTX *context, const str
         credentials_warn(c, CREDENTIALS_CERT, t->why);
 }
 
-/* Whether peers that still have the CA file in use would accept the certificate of the context. */
+/* Whether peers that still have the old CA file would accept the new certificate in `context`. */
 static bool credentials_old_ca_trusts(const struct credentials *c, SSL_CTX *context, int64_t now_s)
 {
     struct tls_selftest t = {.now_s = now_s, .trusted = SSL_CTX_get_cert_store(c->context)};
@@ -320,7 +320,7 @@ static void credentials_refuse(struct credentials *c, const mesh_reason *error, 
               log_bytes("why", mesh_str(error->text)));
 }
 
-/* Acts on the result of the running check, if it ends within wait_ms of its start. */
+/* Waits for the running check of the files, until wait_ms after its start. If the check ends, applies its result. */
 static void credentials_finish_check(struct credentials *c, uint32_t wait_ms)
 {
     struct credentials_check *check = c->check;

@@ -1,7 +1,7 @@
 /* A node's TLS credentials: its certificate, its private key, and the cluster's CA certificates, as PEM files.
  *
- * Changed files replace the credentials only if they pass a self-test (tls_selftest_io.h). Faults that those in use
- * have too are only logged, as are all faults at the start: peers may trust other CAs than this node, or never dial it.
+ * Changed files replace the credentials only if they pass a self-test (tls_selftest_io.h). A fault that the current
+ * files also have is only logged, as is any fault at the start: peers may trust other CAs, or never dial this node.
  *
  * Existing connections keep the credentials that they started with, and may outlive this object. Not thread-safe,
  * except for credentials_read_status. Times are seconds since 1970. */
@@ -34,9 +34,9 @@ int credentials_create(const struct credentials_files *files, mesh_bytes host, s
                        struct credentials **out, mesh_reason *error);
 void credentials_destroy(struct credentials *c);
 
-/* Reloads the files if they have changed, and logs the outcome and the expiries that are due. Refused files are tried
- * again, at most once a second, because they may become valid. Call it every few seconds. It waits for the files at
- * most wait_ms, and a later call then takes their result. Files that hang count as refused. */
+/* Reloads the files if they have changed, and logs the outcome and any expiry warnings. Call it every few seconds.
+ * Refused files are retried, at most once a second, because they may become valid. If reading takes longer than
+ * wait_ms, a later call gets the result. Files whose read hangs count as refused. */
 void credentials_refresh(struct credentials *c, int64_t now_s, uint32_t wait_ms);
 
 /* The context for new connections, and its certificate. Both are valid until the next credentials_refresh. */

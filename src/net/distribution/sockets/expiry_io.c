@@ -13,7 +13,7 @@ const char *expiry_format_time(int64_t time_s, char out[EXPIRY_TIME_BYTES])
     return out;
 }
 
-/* Whether a log message is due. It also is if the clock was set back, so that this cannot postpone the next message. */
+/* Whether a log message is due. One is also due after the clock was set back, which would otherwise postpone it. */
 static bool expiry_is_due(const struct expiry *e, int64_t now_s)
 {
     if (e->at_s == 0 || e->at_s - now_s > EXPIRY_WARNING_S)

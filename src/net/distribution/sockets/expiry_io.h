@@ -10,7 +10,7 @@
 enum {
     EXPIRY_HOUR_S = 3600,
     EXPIRY_DAY_S = 24 * EXPIRY_HOUR_S,
-    EXPIRY_WARNING_S = 28 * EXPIRY_DAY_S, /* less than the 30 days before expiry at which tools commonly renew */
+    EXPIRY_WARNING_S = 28 * EXPIRY_DAY_S, /* warnings start only after tools commonly renew, at 30 days before expiry */
 };
 
 enum expiry_part {

@@ -24,7 +24,7 @@ enum {
     LOOKUP_REPEAT_MS = 2000,     /* the wait before a second getaddrinfo starts; the resolver's own wait is 5 s */
     LOOKUP_LONG_GONE_MS = 10000, /* a host unknown for this long is looked up only every LOOKUP_REPEAT_MS */
     LOOKUP_JOBS_MAX = 512,
-    LOOKUP_REPEAT_JOBS_MAX = 64, /* no second getaddrinfo starts for a host while this many run in all */
+    LOOKUP_REPEAT_JOBS_MAX = 64, /* a slow getaddrinfo is repeated only while fewer calls than this run in total */
     LOOKUP_UNTRUSTED_JOBS_MAX = 16,
     LOOKUP_HOSTS_MAX = 1024, /* the table's size; only hosts that are being looked up can exceed it */
 };
@@ -36,9 +36,9 @@ struct lookup_host {
     const struct lookup_job *newest; /* the call of getaddrinfo that started last; NULL once it has ended */
     uint64_t started_ms;             /* when the last call of getaddrinfo started */
     uint64_t trusted_ms;             /* when the last trusted lookup started, or 0 */
-    uint64_t settled_ms;             /* when the call began that last found addresses, or no such host */
-    uint64_t unknown_ms;             /* since when the resolver has always found no such host, or 0 */
-    int error;                       /* the result of the last call of getaddrinfo */
+    uint64_t settled_ms; /* the start time of the last call with a definite answer: addresses, or no such host */
+    uint64_t unknown_ms; /* since when every answer has been "no such host", or 0 */
+    int error;           /* the result of the last call of getaddrinfo */
     struct lookup_addresses known;
     char name[];
 };
@@ -161,7 +161,7 @@ static void lookup_add_family(struct lookup_addresses *to, const struct addrinfo
 
 static int lookup_translate_error(int error)
 {
-    if (errno == EMFILE || errno == ENFILE) /* glibc may report that as an unknown host */
+    if (errno == EMFILE || errno == ENFILE) /* glibc may report a lack of descriptors as an unknown host */
         return -errno;
     switch (error) {
     case EAI_AGAIN:

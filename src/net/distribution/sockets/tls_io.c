@@ -25,9 +25,9 @@
 #include "net/distribution/sockets/socket_io.h"
 
 enum {
-    TLS_RECORD_BYTES = 16384,                         /* the most plaintext in one record */
-    TLS_HEAD_BYTES = TLS_RECORD_BYTES + 2304,         /* where ciphertext starts in a read: past one record */
-    TLS_UNSENT_BYTES = 4 * TLS_RECORD_BYTES,          /* how much is encrypted for one write to the socket */
+    TLS_RECORD_BYTES = 16384,                 /* the most plaintext in one record */
+    TLS_HEAD_BYTES = TLS_RECORD_BYTES + 2304, /* the offset of ciphertext in a read buffer; exceeds one record */
+    TLS_UNSENT_BYTES = 4 * TLS_RECORD_BYTES,  /* how much is encrypted for one write to the socket */
     TLS_OUT_RETAINED_BYTES = TLS_RECORD_BYTES + 4096, /* a larger output buffer is freed when it is empty */
 };
 

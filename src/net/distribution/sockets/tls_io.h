@@ -58,7 +58,7 @@ bool tls_has_ended(const struct tls *t);
 /* Why TLS failed, or REFUSAL_TLS_ENDED if the connection closed before any application data; else REFUSAL_NONE. */
 enum refusal tls_refusal(const struct tls *t);
 
-/* Returns the enum handshake_standing that a C node without TLS has appended to its alert. */
+/* Returns the enum handshake_standing that the peer appended to its alert, if it is a C node without TLS. */
 enum handshake_standing tls_peer_standing(const struct tls *t);
 
 /* Whether any bytes have arrived. */

@@ -10,7 +10,7 @@
 
 #include "base/util/reason.h"
 
-/* Each round moves at least one buffer of 17 KiB, and OpenSSL accepts chains of up to 100 KiB. */
+/* This many rounds are enough: each moves at least 17 KiB, and OpenSSL accepts certificate chains of up to 100 KiB. */
 enum { TLS_SELFTEST_ROUNDS_MAX = 32 };
 
 int64_t tls_selftest_seconds(const ASN1_TIME *time)
@@ -91,7 +91,7 @@ static struct expiry tls_selftest_expiry_of(const X509 *certificate)
     return e;
 }
 
-/* Finds the trusted certificate that expires last, among `like` and its renewals, or among all if `like` is NULL. */
+/* Returns the latest expiry among `like` and its renewals in `trusted`, or among all of `trusted` if `like` is NULL. */
 static struct expiry tls_selftest_latest_expiry(X509_STORE *trusted, const X509 *like)
 {
     const STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(trusted);

@@ -24,7 +24,7 @@ struct tls_selftest {
     /* Set by the caller. */
     int64_t now_s;       /* seconds since 1970 */
     X509_STORE *trusted; /* the peer's CAs; NULL: those of the context */
-    unsigned tolerated;  /* faults that `why` describes only if there is no other */
+    unsigned tolerated;  /* the faults of low priority; `why` describes one only if there is no other fault */
 
     unsigned faults; /* the result: all faults that were found */
     char why[320];   /* describes one of the faults */
@@ -34,7 +34,7 @@ struct tls_selftest {
 /* Runs the handshake and fills in the results. The context must have a certificate. Host names are not checked. */
 void tls_selftest_run(struct tls_selftest *t, SSL_CTX *context);
 
-/* Converts a time of a certificate to seconds since 1970. An earlier or malformed time gives 1. */
+/* Converts a certificate's time to seconds since 1970. Returns 1 for a time before 1970, or a malformed one. */
 int64_t tls_selftest_seconds(const ASN1_TIME *time);
 
 #endif
