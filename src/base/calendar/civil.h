@@ -13,7 +13,7 @@ enum { CIVIL_DAY_S = 86400 };
 /* Returns the first day of a month, in days since 1970. Months count from 1; month 13 is the next January. */
 static inline int64_t civil_first_day(int year, int month)
 {
-    /* A year that begins in March ends with its leap day, and every five of its months have 153 days. */
+    /* Years are counted from March, so that the leap day comes last. Each run of five months then has 153 days. */
     const int64_t y = year - (month <= 2), m = (month + 9) % 12;
     return y * 365 + y / 4 - y / 100 + y / 400 + (m * 153 + 2) / 5 - 719468;
 }

@@ -74,7 +74,7 @@ static bool cron_has(const struct cron *cron, enum cron_field field, int64_t val
     return (cron->bits[field] >> value & 1) != 0;
 }
 
-/* Whether any date matches. It suffices to test a leap year: each date falls on every weekday in some year. */
+/* Whether the expression matches any date. Weekdays need no test, since a date falls on each of them in some year. */
 static bool cron_has_date(const struct cron *cron)
 {
     for (int month = 1; month <= 12; month++)
@@ -133,7 +133,7 @@ static int64_t cron_find_minute(const struct cron *cron, int64_t minute)
     return -1;
 }
 
-/* Returns the first matching local time from local_s on. It is at most 40 years away. */
+/* Returns the first local time at or after local_s that matches the expression. It is at most 40 years later. */
 static int64_t cron_find_local(const struct cron *cron, int64_t local_s)
 {
     int64_t day = civil_day_of(local_s), minute = (local_s - day * CIVIL_DAY_S + 59) / 60;
@@ -177,8 +177,8 @@ int64_t cron_next(const struct cron *cron, const struct tzif *zone, int64_t afte
     return CIVIL_END_S;
 }
 
-/* Returns due_s, or the later time to which a change of the zone's rules has moved that saved occurrence. A saved time
- * stands for the nearest time of the schedule, and in a tie for the later one. */
+/* Returns due_s, the saved time of an occurrence, corrected for a change of the zone's rules since it was saved. If the
+ * schedule's next time after due_s is also the nearest to it (a tie counts), that time is returned instead. */
 static int64_t cron_moved_time(const struct cron *cron, const struct tzif *zone, int64_t due_s)
 {
     const int64_t later_s = cron_next(cron, zone, due_s), shift_s = later_s - due_s;

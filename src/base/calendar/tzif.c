@@ -25,7 +25,7 @@ static bool tzif_skip_name(const char **at)
     return len > 0 && (!is_quoted || civil_skip(at, '>'));
 }
 
-/* Reads [+-]h[:m[:s]], multiplied by `sign`. */
+/* Reads a time of the form [+-]h[:m[:s]] at *at, and sets *time_s to its seconds multiplied by `sign`. */
 static bool tzif_read_time(const char **at, int max_hours, int sign, int32_t *time_s)
 {
     sign = !civil_skip(at, '+') && civil_skip(at, '-') ? -sign : sign;
@@ -76,8 +76,8 @@ static int64_t tzif_local_time_of(const struct tzif_change *c, int year)
     return day * CIVIL_DAY_S + c->time_s;
 }
 
-/* Returns the period that contains a time, by the TZ string's rule. A change may fall into a neighbouring year. If two
- * changes coincide, the later year's wins, which is how a rule expresses permanent summer time. */
+/* Returns the period that contains time_s, by the TZ string's yearly rule. It checks nearby years too, since a clock
+ * change may spill into them. Of two simultaneous changes the later year's wins, which gives permanent summer time. */
 static struct tzif_period tzif_apply_rule(const struct tzif *z, int64_t time_s)
 {
     struct tzif_period period = {z->standard_s, INT64_MAX};

@@ -14,7 +14,7 @@ enum { TZIF_OFFSET_MAX_S = 26 * 3600 }; /* the largest offset from UTC, in eithe
 
 /* A rule for the day and time at which the clock changes each year, to or from summer time. */
 struct tzif_change {
-    int32_t month, week, day, time_s; /* if month is set, `day` is a weekday; otherwise a day of the year from 0 */
+    int32_t month, week, day, time_s; /* `day` is a weekday, or a day of the year (from 0) if month is 0 */
     bool is_julian;                   /* `day` is a day of the year that counts from 1, and omits 29 February */
 };
 

@@ -20,7 +20,7 @@
 #include "base/util/threads/lock.h"
 #include "base/util/threads/threads.h"
 
-enum { ZONES_SLOTS = 1024, ZONES_PATH_SIZE = 1024, ZONES_SOURCE_MAX = 1 << 20 /* of tzdata.zi */, ZONES_HOPS_MAX = 8 };
+enum { ZONES_SLOTS = 1024, ZONES_PATH_SIZE = 1024, ZONES_SOURCE_MAX = 1 << 20, ZONES_HOPS_MAX = 8 };
 enum { ZONES_WAIT_MS = 1000 };
 
 struct zones_entry {
@@ -89,7 +89,7 @@ static bool zones_is_absent(int error)
     return error == ENOENT || error == ENOTDIR || error == EISDIR;
 }
 
-/* Copies the Link lines of tzdata.zi, from the cache if possible. A missing or forbidden file counts as having none. */
+/* Copies the Link lines of tzdata.zi to `links`, from the cache if possible. A missing or forbidden file has none. */
 static ssize_t zones_read_links(const char *directory, char links[ZONES_FILE_MAX])
 {
     char path[ZONES_PATH_SIZE];

@@ -9,15 +9,15 @@
 
 #include "base/util/bytes.h"
 
-/* Describes one type, as a mesh_shape does. Its texts are UTF-8, it has the parts that its kind requires, and every
- * cycle of types includes a struct. */
+/* Describes one type, like a mesh_shape. Its parts are its fields, elements or alternatives, as its kind requires. Its
+ * texts are UTF-8, and a type can contain itself only through a struct. */
 struct catalog_type {
     enum mesh_shape_kind kind;
     uint32_t count;
     struct catalog_part {
         const char *label;
         struct catalog_type *type;
-        const char *declared; /* in a schema: the part's name in the source, or "" if it is read but never written */
+        const char *declared; /* in a schema: the name in the source code; "" if the part is only read, never saved */
     } * parts;
     const char *name;
     int64_t min;

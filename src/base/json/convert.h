@@ -63,7 +63,7 @@ int convert_read_sorted(mesh_bytes json, mesh_buf *out, bool *reordered, mesh_re
  * Returns the errors of mesh_inspect; out then contains partial output. */
 int convert_write(mesh_term term, mesh_buf *out);
 
-/* Formats the start of an error text that names a position. number is a string literal, or a printf conversion. */
+/* Expands to "line N, ", the start of a parse error's text. number is a string literal such as "1" or "%zu". */
 #define CONVERT_LINE(number) "line " number ", "
 
 /* These read and write JSON with the exact mapping, which preserves a term's bytes. Whatever is written can be read: if
@@ -91,7 +91,7 @@ int convert_write_template(mesh_term term, enum quote_style style, mesh_buf *out
 /* Parses JSON with the plain mapping, and sorts each object's members by name. Recurses to the depth of the JSON. */
 int convert_read_plain_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
-/* Parses a live client's JSON with the plain mapping. It may nest CONVERT_CLIENT_DEPTH - outer levels deep. */
+/* Parses a live client's JSON with the plain mapping. The depth limit is CONVERT_CLIENT_DEPTH minus `outer`. */
 int convert_read_client(mesh_bytes json, size_t outer, mesh_buf *out, mesh_reason *reason);
 
 /* Parses a live client's JSON, up to CONVERT_CLIENT_DEPTH deep, and sorts each object's members by name. */
@@ -111,10 +111,10 @@ int convert_sort_plain(mesh_term term, mesh_buf *out);
 /* Returns the hash of an object's key, for convert_pop_distinct_hashes. It is never 0. */
 uint64_t convert_hash_key(const uint8_t *key, size_t len);
 
-/* Removes the last count (> 0) key hashes from the buffer. Returns true only if they are certainly all different. */
+/* Pops the hashes of an object's `count` (> 0) keys. Returns true if they all differ, and false if two may be equal. */
 bool convert_pop_distinct_hashes(mesh_buf *hashes, uint32_t count);
 
-/* Returns the first key of the reader's next map that repeats an earlier key. NULL means none, or out of memory. */
+/* Returns the first duplicate key in the map at the reader's position, or NULL if there is none or memory runs out. */
 const uint8_t *convert_find_repeated_key(mesh_reader map);
 
 static inline bool convert_starts(mesh_bytes text, char c)

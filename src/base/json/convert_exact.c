@@ -19,10 +19,10 @@ enum {
 
 struct convert_exact {
     mesh_buf *out;
-    mesh_buf again; /* the bytes that the decoder would produce for the term that is being written */
+    mesh_buf again; /* the current term, re-encoded as the decoder would, for comparison with the original */
     mesh_buf text;
     int max_depth;
-    size_t values; /* the number of values written in this attempt at the whole term */
+    size_t values; /* the number of JSON values written so far in the current attempt to encode the term */
 };
 
 static mesh_buf *convert_exact_again(struct convert_exact *w)
@@ -31,7 +31,7 @@ static mesh_buf *convert_exact_again(struct convert_exact *w)
     return &w->again;
 }
 
-/* Whether w->again was encoded successfully (rc is MESH_OK), and the term begins with the same bytes. */
+/* Whether the term begins with the bytes in w->again, its re-encoding. rc is the result of that re-encoding. */
 static bool convert_exact_agrees(const struct convert_exact *w, int rc, mesh_term term)
 {
     return rc == MESH_OK && w->again.len <= term.len && memcmp(w->again.data, term.data, w->again.len) == 0;
@@ -76,7 +76,7 @@ static int convert_exact_float(struct convert_exact *w, mesh_term term)
     return mesh_buf_append(w->out, w->text.data, w->text.len);
 }
 
-/* Reads an atom's name. Returns false unless the decoder would encode that name in the same bytes. */
+/* Reads an atom's name. Returns false if the term is no atom, or if re-encoding the name gives different bytes. */
 static bool convert_exact_read_atom(struct convert_exact *w, mesh_term term, mesh_bytes *name)
 {
     mesh_reader r = mesh_reader_of(term);
@@ -102,7 +102,7 @@ static bool convert_exact_is_text(mesh_bytes bytes)
     return true;
 }
 
-/* Writes a binary. It checks the tag, since a bitstring of whole bytes also reads as a binary, but has other bytes. */
+/* Writes a binary. The tag check excludes bitstrings, which can be read as binaries but are encoded differently. */
 static int convert_exact_binary(struct convert_exact *w, mesh_term term)
 {
     mesh_reader r = mesh_reader_of(term);
@@ -200,7 +200,7 @@ static int convert_exact_value(struct convert_exact *w, mesh_term term, int dept
     const mesh_reader r = mesh_reader_of(term);
     const bool too_deep = depth >= w->max_depth;
     if (++w->values > CONVERT_EXACT_MAX_ELEMENTS)
-        return MESH_ETOOBIG; /* the decoder would refuse the result, so the rest is not worth writing */
+        return MESH_ETOOBIG; /* stops early, since the decoder would reject this many values */
     switch (mesh_read_type(&r)) {
     case MESH_TYPE_INT:
         return convert_exact_integer(w, term);

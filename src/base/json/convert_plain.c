@@ -23,7 +23,7 @@
 #include "base/util/utf8.h"
 
 enum { CONVERT_PLAIN_HEADER_BYTES = 5, CONVERT_PLAIN_MAX_EXPONENT = 100000000, CONVERT_PLAIN_SHOWN_BYTES = 20 };
-enum { CONVERT_PLAIN_EXACT_DIGITS = 19 /* this many digits always fit uint64_t; one fewer fit int64_t */ };
+enum { CONVERT_PLAIN_EXACT_DIGITS = 19 /* this many digits always fit uint64_t, and 18 fit int64_t */ };
 
 enum convert_plain_place { CONVERT_PLAIN_VALUE, CONVERT_PLAIN_KEY, CONVERT_PLAIN_AFTER };
 
@@ -47,7 +47,7 @@ struct convert_plain {
     } open[CONVERT_MAX_DEPTH];
 };
 
-/* Sets the reason, with the line and column of the next byte or, if p->is_strict, of the last character read. */
+/* Sets the error text, with a line and column: those of the next byte, or in strict mode of the last character read. */
 __attribute__((cold, format(printf, 3, 4))) static int convert_plain_fail(const struct convert_plain *p, int error,
                                                                           const char *format, ...)
 {
@@ -167,7 +167,7 @@ static int convert_plain_escape(struct convert_plain *p)
                         : convert_plain_put_character(p->out, 0xFFFD);
 }
 
-/* Reads up to the next quote, backslash or control character. */
+/* Sets *run to a string's text up to the next quote, backslash or control character, and consumes that text. */
 static ON_PATH int convert_plain_run(struct convert_plain *p, mesh_bytes *run)
 {
     bool is_ascii;
@@ -192,7 +192,7 @@ static int convert_plain_unterminated(const struct convert_plain *p)
                           : convert_plain_fail(p, MESH_EBADTERM, "control character 0x%x", (unsigned)*p->at);
 }
 
-/* Reads the rest of a string, from its first escape, into the binary at this offset. */
+/* Reads the rest of a string, from its first escape on, and appends it to the binary whose header is at header_at. */
 static OFF_PATH int convert_plain_escapes(struct convert_plain *p, size_t header_at)
 {
     mesh_bytes run;
@@ -237,7 +237,7 @@ static bool convert_plain_is_short(mesh_bytes whole, mesh_bytes part)
     return len <= CONVERT_PLAIN_EXACT_DIGITS;
 }
 
-/* Converts a float with strtod, the slow path. It passes no decimal point, since that depends on the locale. */
+/* Converts a float with strtod, the slow path. It passes 1.5 as 15e-1, to avoid the locale's decimal point. */
 static OFF_PATH int convert_plain_float(struct convert_plain *p, bool negative, mesh_bytes whole, mesh_bytes part,
                                         long exponent)
 {
@@ -254,7 +254,7 @@ static OFF_PATH int convert_plain_float(struct convert_plain *p, bool negative, 
     return rc ? rc : mesh_put_float(p->out, negative ? -value : value);
 }
 
-/* Reads the rest of a number that is not a short integer. digits is the value of the digits in `whole`. */
+/* Finishes reading a float or a long integer. `whole` holds the digits read so far, and `digits` their value. */
 static OFF_PATH int convert_plain_fraction(struct convert_plain *p, bool negative, mesh_bytes whole, uint64_t digits)
 {
     uint64_t n, places = 0;
@@ -382,7 +382,7 @@ static int convert_plain_open(struct convert_plain *p, bool is_object)
                                   p->depth == CONVERT_MAX_DEPTH ? CONVERT_MAX_DEPTH : CONVERT_CLIENT_DEPTH);
     convert_plain_skip_blanks(p);
     if (convert_plain_accept(p, is_object ? '}' : ']')) {
-        if (p->is_strict && ++p->elements > p->max_elements) /* an empty container counts twice, as in convert_read.c */
+        if (p->is_strict && ++p->elements > p->max_elements) /* counted twice, to agree with convert_read.c */
             return MESH_ETOOBIG;
         return is_object ? cursor_put_header(p->out, TAG_MAP, 0) : cursor_put_byte(p->out, TAG_NIL);
     }
@@ -443,7 +443,7 @@ static ON_PATH int convert_plain_value(struct convert_plain *p)
         return convert_plain_unexpected(p, CONVERT_PLAIN_VALUE,
                                         is_cut_array ? "a comma or ] after the value" : "a value");
     }
-    if (p->is_strict) /* earlier releases accept a C string's NUL after a number or literal, so this does too */
+    if (p->is_strict) /* for compatibility, a NUL after a number or literal is skipped */
         (void)convert_plain_accept(p, '\0');
     return rc;
 }
@@ -464,7 +464,7 @@ static int convert_plain_values(struct convert_plain *p)
     return rc;
 }
 
-/* Checks for a duplicate key. If p->is_strict, it then parses the text again up to that key, to report its position. */
+/* Fails if an object has a duplicate key. In strict mode, it parses the text again to find that key's position. */
 static int convert_plain_check_keys(struct convert_plain *p)
 {
     size_t map_at = 0;

@@ -167,7 +167,7 @@ static int convert_read_pairs(uint32_t count, const struct convert_reader *r)
     return rc ? rc : mesh_read_empty(r->in);
 }
 
-/* Translates the value of a key that begins with $, in an object of `pairs` members. */
+/* Translates a special object such as {"$base64": …}. `key` is its $ key, and `pairs` its number of members. */
 static OFF_PATH int convert_read_special(mesh_bytes key, uint32_t pairs, const struct convert_reader *r)
 {
     static const struct {

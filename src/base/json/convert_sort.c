@@ -34,8 +34,8 @@ static int convert_reorder(struct convert_member *members, uint32_t pairs, mesh_
 
 static int convert_sort_members(mesh_reader *r, mesh_buf *out);
 
-/* Copies an object with its members sorted. It writes them first and then reorders their bytes, since finding each key
- * by skipping values would decode a nested value once for each level. */
+/* Copies an object with its members sorted by name. It copies them in their given order, and sorts the output. Sorting
+ * first would mean skipping over every value, so a nested value would be scanned again at each level. */
 static int convert_sort_object(mesh_reader *r, uint32_t pairs, mesh_buf *out)
 {
     struct convert_member *members = calloc((size_t)pairs + 1, sizeof *members);

@@ -18,7 +18,7 @@ struct convert_typed {
     mesh_buf *out;
     const char *name; /* the method's name, which begins its message; NULL for a live client's arguments */
     uint32_t depth;   /* the number of open containers, including those in the JSON of a key */
-    char path[200];   /* the place of the mismatch, built as the error returns; a long path loses its beginning */
+    char path[200];   /* the path to the mismatched value, built from its end; if too long, it loses its start */
     char problem[200];
     bool is_cut;
     bool is_document; /* the input is another program's document (convert_typed_document); `name` is then empty */
@@ -60,7 +60,7 @@ __attribute__((format(printf, 3, 4))) static int convert_typed_fail(struct conve
     return MESH_ENOMATCH;
 }
 
-/* Prepends a step to the path of a mismatch. Returns error. */
+/* If error is MESH_ENOMATCH, prepends a component such as ".price" to t->path, the error's location. Returns error. */
 __attribute__((format(printf, 3, 4))) static int convert_typed_in(struct convert_typed *t, int error,
                                                                   const char *format, ...)
 {
@@ -90,7 +90,7 @@ static int convert_typed_copy(struct convert_typed *t, mesh_reader *r)
                                                : convert_typed_fail(t, *r, "expected a value of JSON");
 }
 
-/* Reads a string or an atom: the test kit and `mesh call --as` may send an atom where JSON has a string. */
+/* Reads a string or an atom as a name. Atoms are accepted because the test kit and `mesh call --as` may send them. */
 static ON_PATH bool convert_typed_name(mesh_reader *r, mesh_bytes *name)
 {
     return cursor_read_binary(r, name) == MESH_OK || mesh_read_atom(r, name) == MESH_OK;
@@ -133,7 +133,7 @@ static int convert_typed_whole(mesh_buf *out, const struct catalog_type *type, m
     return convert_typed_holds(type, whole) ? mesh_put_int(out, whole) : MESH_ENOMATCH;
 }
 
-/* The slow path for an integer: it also reads a whole float, and a string of digits if the type has 64 bits. */
+/* Converts an integer on the slow path. It also accepts a float such as 3.0 and, for 64-bit types, a digit string. */
 static OFF_PATH int convert_typed_other_integer(struct convert_typed *t, const struct catalog_type *type,
                                                 mesh_reader *r)
 {
@@ -283,7 +283,8 @@ static bool convert_typed_is_nullable(const struct catalog_type *type)
     return type->kind == MESH_SHAPE_OPTIONAL_ || type->kind == MESH_SHAPE_NIL_ || type->kind == MESH_SHAPE_ANY_;
 }
 
-/* Whether a document's member, whose value is at r, is left out of the struct. field is NULL if it is unknown. */
+/* Whether to skip a document's member, whose value is at r. That applies to an unknown member (field is NULL), unless
+ * the struct keeps or upgrades unknown fields, and to a null that the field's type does not allow. */
 static bool convert_typed_is_skipped(const struct catalog_type *type, const struct catalog_part *field, mesh_reader r)
 {
     if (field == NULL)
@@ -296,12 +297,12 @@ static bool convert_typed_is_skipped(const struct catalog_type *type, const stru
     return !convert_typed_is_nullable(field->type);
 }
 
-/* Converts one member of an object, unless it is skipped. The search starts at *next, as fields tend to be in order. */
+/* Converts or skips one member of an object. Its field is sought from index *next, as members tend to be in order. */
 static int convert_typed_field(struct convert_typed *t, const struct catalog_type *type, size_t *next, mesh_reader *r)
 {
     const mesh_reader key = *r;
     mesh_bytes name;
-    t->needs_check |= !cursor_begins(r, TAG_BINARY, 1); /* an atom key may duplicate a string key */
+    t->needs_check |= !cursor_begins(r, TAG_BINARY, 1); /* "a" and :a would become duplicate keys */
     if (!convert_typed_name(r, &name))
         return convert_typed_fail(t, key, "expected the name of a field, got");
     const struct catalog_part *field = catalog_find_from(type, name, *next);
@@ -328,7 +329,7 @@ static bool convert_typed_read_key(const struct convert_typed *t, mesh_bytes tex
     return t->depth < CONVERT_CLIENT_DEPTH && convert_read_client(text, t->depth, out, &ignored) == MESH_OK;
 }
 
-/* Reads a key that is an integer below 10^18 in canonical form. Other forms, such as "1.0", could yield equal keys. */
+/* Parses a map key that is a canonical integer of up to 18 digits. Unlike "1.0", such a key cannot equal another. */
 static bool convert_typed_read_digits(mesh_bytes text, int64_t *whole)
 {
     const char *at = text.data;
@@ -406,8 +407,8 @@ static bool convert_typed_is_untagged(const struct convert_typed *t, const struc
     return false;
 }
 
-/* Returns the first alternative for an object or an array without a tag, or NULL. Only the kinds are compared, because
- * trying each alternative of a recursive type would take exponential time. */
+/* Chooses a variant's alternative for an untagged object or array: the first of a suitable kind, or NULL. It does not
+ * try to convert the value to each alternative, which would take exponential time for a recursive type. */
 static const struct catalog_part *convert_typed_alternative_for(const struct catalog_type *type, enum mesh_type found)
 {
     const bool is_object = found == MESH_TYPE_MAP, is_array = found == MESH_TYPE_LIST || found == MESH_TYPE_EMPTY;
@@ -459,7 +460,7 @@ static OFF_PATH int convert_typed_variant(struct convert_typed *t, const struct 
 static OFF_PATH int convert_typed_container(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
 {
     const bool is_object = type->kind == MESH_SHAPE_STRUCT_ || type->kind == MESH_SHAPE_MAP_;
-    t->needs_check |= ++t->depth > MESH_TERM_MAX_DEPTH - 3; /* a message adds one level, and a duration two */
+    t->needs_check |= ++t->depth > MESH_TERM_MAX_DEPTH - 3; /* a message adds 1 level, a duration 2 more */
     const int rc = is_object                           ? convert_typed_object(t, type, r)
                    : type->kind == MESH_SHAPE_VARIANT_ ? convert_typed_variant(t, type, r)
                                                        : convert_typed_array(t, type, r);
@@ -520,8 +521,8 @@ int convert_typed_document(const struct catalog_type *type, mesh_term document, 
 
 /* ---- Messages ---- */
 
-/* Advances to the first argument, and sets *count to the number of arguments. A first argument may come without a list
- * even after the method has gained optional parameters, so that its clients keep working. */
+/* Advances to the first argument, and sets *count to the number of arguments. A single argument need not be in a list,
+ * even if optional parameters follow it, so that adding such a parameter does not break existing clients. */
 static int convert_typed_count(struct convert_typed *t, const struct catalog_type *method, mesh_reader *r,
                                uint32_t *count)
 {
@@ -558,7 +559,7 @@ static int convert_typed_body(const struct catalog_type *method, const char *nam
         rc = mesh_put_atom(out, mesh_str(name));
     while (rc == MESH_OK && done < count)
         rc = convert_typed_value(&t, method->parts[++done].type, &r);
-    if (rc == MESH_OK && !t.needs_check && out->len <= MESH_TERM_MAX_ELEMENTS) /* an element takes at least a byte */
+    if (rc == MESH_OK && !t.needs_check && out->len <= MESH_TERM_MAX_ELEMENTS) /* bytes bound the element count */
         out->sound = out->len;
     reason->text[0] = '\0';
     if (rc == MESH_ENOMATCH && done > 0)
@@ -575,7 +576,7 @@ bool convert_typed_unwrap(mesh_term body, mesh_term *value)
            bytes_equal_text(key, "value") && mesh_read_term(&r, value) == MESH_OK;
 }
 
-/* Returns the type of the first parameter if a JSON object, sent as the whole body, can be that argument; else NULL. */
+/* Returns the type of the method's first parameter if a JSON object can be its only argument, and otherwise NULL. */
 static const struct catalog_type *convert_typed_object_of(const struct catalog_type *method)
 {
     if (method->count == 1 || catalog_required(method) > 1)
@@ -585,7 +586,8 @@ static const struct catalog_type *convert_typed_object_of(const struct catalog_t
                                                                                                                  : NULL;
 }
 
-/* Adds the hint to send {"value": x} to the reason. {} is not read as 0, since the argument may have been forgotten. */
+/* If the body is an object, appends the hint to send {"value": x} to the error text. phoenix.js sends 0 as {}, but {}
+ * is not read as 0, since the client may have forgotten the argument. */
 static void convert_typed_advise(const struct catalog_type *method, mesh_term body, mesh_reason *reason)
 {
     mesh_reader r = mesh_reader_of(body);
@@ -597,7 +599,8 @@ static void convert_typed_advise(const struct catalog_type *method, mesh_term bo
                  pairs == 0 ? ", because phoenix.js turns false, 0, \"\" and null into {}" : "");
 }
 
-/* Retries a body that did not fit as {"value": x}. If that fails too, it reports the error of the likelier form. */
+/* After a body has failed to convert, tries x instead if the body is {"value": x}. If x fails too, it reports the error
+ * of x, unless "value" could be a member of the method's argument. */
 static int convert_typed_wrapped(const struct catalog_type *method, const char *name, mesh_term body, mesh_buf *out,
                                  mesh_reason *reason)
 {

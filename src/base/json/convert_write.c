@@ -36,7 +36,7 @@ bool convert_is_utf8(mesh_bytes text)
     return utf8_count(text.data, text.len, &characters);
 }
 
-/* Appends and consumes text with the escapes of QUOTE_MINIMAL. It stops at a character that needs a \u escape. */
+/* Appends *text with JSON's short escapes, such as \n, and advances it. Stops at a character that needs \uXXXX. */
 static ON_PATH int convert_write_runs(mesh_buf *out, mesh_bytes *text)
 {
     static const uint8_t names[] = {

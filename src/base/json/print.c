@@ -27,7 +27,8 @@ void json_print_pattern(FILE *to, const char *end, struct mesh_pattern *site, co
         fprintf(stderr, "mesh: cannot write JSON: %s\n", mesh_strerror(rc));
         abort();
     }
-    /* Adds the escapes for a terminal, which embedded terms and JSON lack. Bytes above '~' occur only in strings. */
+    /* Escapes non-ASCII characters that are unsafe for a terminal, since embedded terms and JSON were written without
+     * those escapes. Bytes above '~' occur only within strings, so no parsing is needed. */
     char escape[QUOTE_ESCAPE_SIZE];
     for (mesh_bytes rest = mesh_buf_bytes(&json); rest.len > 0;) {
         const uint8_t *at = rest.data;

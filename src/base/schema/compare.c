@@ -10,7 +10,7 @@
 #include "base/util/alloc.h"
 #include "base/util/siphash.h"
 
-enum { COMPARE_MAX_STEPS = 1 << 24, COMPARE_PAIR_STEPS = 256 /* the steps charged for one pair or difference */ };
+enum { COMPARE_MAX_STEPS = 1 << 24, COMPARE_PAIR_STEPS = 256 /* the cost of one pair or one difference */ };
 
 bool compare_spend(struct comparison *c, size_t steps)
 {
@@ -123,8 +123,8 @@ static void compare_report_change(struct comparison *c, enum schema_verdict verd
 
 /* ---- Rules ---- */
 
-/* Returns how well type r reads what type w wrote, like fit_of, but with two rules that depend on the place. A map's
- * string key also reads atoms and enums, and a fixed array in a method's arguments must be complete. */
+/* Returns how well type r reads what type w wrote. It adds two rules to fit_of: a map's string key also reads atoms and
+ * enums, and a fixed-size array in a method's arguments does not read a shorter list. */
 static enum fit compare_fit(const struct comparison *c, const struct catalog_type *w, const struct catalog_type *r)
 {
     const enum fit fit = fit_of(w, r);
@@ -143,7 +143,7 @@ static bool compare_has_nil(const struct catalog_type *type)
     return FIT_IS(type, OPTIONAL, NIL) || type->kind == MESH_SHAPE_ANY_;
 }
 
-/* Reports differences in how the two types treat nil. Returns false if no other values remain to be compared. */
+/* Reports a type that has become, or is no longer, optional. Returns false if nil was the only saved value. */
 static bool compare_nil(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
 {
     if (saved->kind == MESH_SHAPE_OPTIONAL_ && next->kind == saved->kind) {
@@ -221,8 +221,8 @@ static void compare_untagged(struct comparison *c, const struct catalog_type *sa
     }
 }
 
-/* Whether two tuples or argument lists have the same types in another order, and each position can still read the
- * values that were saved there. Such values would be misread without an error. */
+/* Whether two tuples or argument lists have the same types in a different order, and each new type still accepts the
+ * values saved at its position. Such values would be misread without an error. */
 static bool compare_is_reordered(struct comparison *c, const struct catalog_type *saved,
                                  const struct catalog_type *next)
 {
@@ -241,7 +241,7 @@ static bool compare_is_reordered(struct comparison *c, const struct catalog_type
     return has_moved && balance == 0;
 }
 
-/* Compares, or queues for comparison, the elements of two types of which the new one can read the saved one. */
+/* Compares the elements of two types, now or through the queue. The new type must be able to read the saved one. */
 static void compare_elements(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
 {
     const bool is_same = saved->kind == next->kind,

@@ -12,7 +12,7 @@
 #define COMPARE_WRONG_ROWS "lookups miss the saved rows, and ranges select the wrong ones"
 
 /* Flags for compare_pair.mode, which say where a pair of types occurs. The pairs of its elements inherit them. */
-enum { COMPARE_IN_KEY = 1, COMPARE_CONVERTED = 2 /* user code sees the saved term first */ };
+enum { COMPARE_IN_KEY = 1, COMPARE_CONVERTED = 2 /* the module's code converts the saved term */ };
 
 /* The type that wrote saved data (saved), and the type that reads that data in the new build (next). */
 struct compare_pair {
@@ -31,13 +31,13 @@ struct comparison {
     bool advises;   /* only SCHEMA_ADVICE is reported, and no other verdict */
     bool is_strict; /* a harmful difference keeps its verdict even if the module converts the value */
     enum schema_verdict worst;
-    bool loses_facts; /* the new types could not have written everything that the saved types did (schema_subsumes) */
+    bool loses_facts; /* the new types cannot express all that the saved types did; for schema_subsumes */
     struct hash_table reported, visited;
     struct schema_part saved, next;
     struct compare_pair *at, *last;
     size_t steps;
-    mesh_reason remedy; /* the remedy that the next compare_report prints */
-    mesh_reason unread; /* the names to suggest for the current struct's MESH_DROPPED_FIELDS, each after a comma */
+    mesh_reason remedy; /* the suggested fix, which the next compare_report includes */
+    mesh_reason unread; /* field names for a suggested MESH_DROPPED_FIELDS line, each preceded by a comma */
 };
 
 /* Compares the types of the parts c->saved and c->next, which schema_part_open has opened, and reports differences. */
@@ -53,7 +53,7 @@ __attribute__((format(printf, 4, 5))) struct compare_pair *compare_queue(struct 
 __attribute__((format(printf, 4, 5))) void compare_report(struct comparison *c, enum schema_verdict verdict,
                                                           const char *label, const char *format, ...);
 
-/* Sets c->remedy to the advice `otherwise`, followed by how to convert the saved values of the current pair. */
+/* Sets the suggested fix (c->remedy) to the text `otherwise`, followed by how to convert the pair's saved values. */
 void compare_suggest_conversion(struct comparison *c, const char *otherwise);
 
 void compare_free_node(struct hash_node *node);
@@ -65,7 +65,7 @@ bool compare_spend(struct comparison *c, size_t steps);
 void compare_members(struct comparison *c);
 void compare_alternatives(struct comparison *c);
 
-/* The text with which a remedy begins a suggested row of a field table, up to the row's first argument. */
+/* The start of a field table's row in a suggested fix: "(MACRO, " if the module uses MESH_FIELDS, or else "MACRO(". */
 #define COMPARE_ROW(c, macro) ((c)->next.flags & SCHEMA_SHORT_ROWS ? "(" macro ", " : macro "(")
 
 #endif

@@ -8,7 +8,7 @@
 
 /* ---- Fields and enum values ---- */
 
-/* Returns the part that reads the saved name `label`, or NULL. A conversion takes precedence over a member. */
+/* Returns the part that reads the saved name `label`, or NULL. A MESH_CONVERT wins over a member of the same name. */
 static const struct catalog_part *compare_reader(const struct catalog_type *type, const char *label)
 {
     const struct catalog_part *found = NULL;
@@ -27,8 +27,8 @@ static const struct catalog_part *compare_declared(const struct catalog_type *ty
     return NULL;
 }
 
-/* Returns the member of the new type that is most likely `gone` under a new name, or NULL. A candidate is either new,
- * or the same member without its MESH_RENAMED, whose present name the older build read but never wrote. */
+/* Guesses which member of the new type is the missing member `gone` under a new name. Returns NULL if none is. The
+ * candidates are the new members, and `gone` itself if removing its MESH_RENAMED has changed its saved name. */
 static const struct catalog_part *compare_successor(const struct compare_pair *at, const struct catalog_part *gone,
                                                     const bool *is_new)
 {
@@ -63,7 +63,7 @@ static void compare_gone(struct comparison *c, const struct catalog_part *gone, 
     const bool in_c = c->next.flags & SCHEMA_IN_C, keeps = next->flags & MESH_SHAPE_KEEPS_;
     const bool moves_rows = heir != NULL && c->at->mode & COMPARE_IN_KEY;
     mesh_reason *remedy = &c->remedy;
-    if (heir != NULL && keeps && strcmp(heir->declared, gone->label) == 0) /* MESH_SAVED_AS was added one build late */
+    if (heir != NULL && keeps && strcmp(heir->declared, gone->label) == 0) /* MESH_SAVED_AS came after the rename */
         reason_write(remedy, "if no build has saved %s, remove that MESH_SAVED_AS; else merge %s in upgrade_fields",
                      heir->label, gone->label);
     else if (heir != NULL && fit_of(catalog_unwrap(gone->type), catalog_unwrap(heir->type)) == FIT_ALL)
@@ -94,7 +94,7 @@ static void compare_gone(struct comparison *c, const struct catalog_part *gone, 
                               : "saved values that have it are refused");
 }
 
-/* Queues the comparison with the member that a MESH_CONVERT of the same name takes precedence over, if there is one. */
+/* If a MESH_CONVERT hides a member with the same saved name, queues the comparison of `writer` with that member. */
 static void compare_behind_conversion(struct comparison *c, const struct catalog_part *writer)
 {
     const struct catalog_type *next = c->at->next;
@@ -103,8 +103,8 @@ static void compare_behind_conversion(struct comparison *c, const struct catalog
             compare_queue(c, writer, p->type, ".%s", writer->label)->mode |= COMPARE_CONVERTED;
 }
 
-/* Judges a saved name that the new type still reads. Its data is misread only if the name has moved between two members
- * that both builds have; moving it to a new member is allowed. */
+/* Judges a saved name that the new type still reads. The data counts as misread if that name now belongs to a different
+ * member, and both members exist in both builds. Giving the name to a new member is allowed. */
 static void compare_kept(struct comparison *c, const struct catalog_part *writer, const struct catalog_part *reader)
 {
     const struct catalog_part *moved = compare_declared(c->at->next, writer->declared);
@@ -122,7 +122,7 @@ static void compare_kept(struct comparison *c, const struct catalog_part *writer
 
 static void compare_added(struct comparison *c, const struct catalog_part *added)
 {
-    /* A renamed member's other names (MESH_RENAMED) are the parts just before the one under which it is written. */
+    /* The parts just before `added` hold the names under which it is read but not written (MESH_RENAMED). */
     for (const struct catalog_part *p = added; p != c->at->next->parts && p[-1].declared[0] == '\0'; p--)
         if (p[-1].type == added->type && compare_reader(c->at->saved, p[-1].label) != NULL) {
             reason_write(&c->remedy, "if a value has both fields, merge them with `%s\"%s\", function)`",
@@ -196,8 +196,8 @@ static const struct catalog_part *compare_tagged(const struct catalog_type *vari
                                                                                              : named;
 }
 
-/* Scores how alike two alternatives are: at least COMPARE_SAME_TYPE for one type, otherwise the number of trailing
- * components that their qualified names share, which survive a renamed namespace. b may be NULL. */
+/* Scores the similarity of two alternatives of a variant; b may be NULL. Equal types score at least COMPARE_SAME_TYPE.
+ * Others score a point for each trailing name component in common, so a::Item resembles b::Item. */
 static unsigned compare_likeness(const struct catalog_part *a, const struct catalog_part *b)
 {
     if (b == NULL)
@@ -211,8 +211,8 @@ static unsigned compare_likeness(const struct catalog_part *a, const struct cata
     return a->type->kind == b->type->kind ? shared : 0;
 }
 
-/* Returns the new alternative that is most like the saved alternative `writer`. It is `reader`, which has the same tag,
- * unless another is more like `writer` than like the saved alternative with its own tag. */
+/* Returns the new alternative that best matches the saved alternative `writer`. The default is `reader`, which has the
+ * same tag. Another one is ruled out if it matches the saved alternative with its own tag at least as well. */
 static const struct catalog_part *compare_counterpart(const struct compare_pair *at, const struct catalog_part *writer,
                                                       const struct catalog_part *reader)
 {
@@ -240,8 +240,8 @@ static void compare_suggest_tag(struct comparison *c, const struct catalog_part 
                      is_repeated ? position : p->declared, tag);
 }
 
-/* Judges a tag that now belongs to another type. If a second new alternative is just as similar to the saved one, only
- * their order has decided which got the tag, and that counts as misreading. */
+/* Judges a variant's tag that now belongs to another type, which may be the old type renamed. If a second new
+ * alternative resembles the old type equally, the tag may have gone to the wrong one, so the verdict is "misreads". */
 static void compare_renamed(struct comparison *c, const struct catalog_part *writer, const struct catalog_part *reader,
                             const char *tag, const bool *is_new)
 {

@@ -42,7 +42,7 @@ static enum fit fit_time(const struct catalog_type *w, const struct catalog_type
     if (count == FIT_NONE || __builtin_mul_overflow(has_unit ? (uint64_t)w->min : 1, r->max, &num) ||
         __builtin_mul_overflow(has_unit ? w->max : 1000, (uint64_t)r->min, &den) || den == 0)
         return FIT_NONE;
-    if (to->kind == MESH_SHAPE_FLOAT_) /* nanoseconds since 1970 have more digits than a double */
+    if (to->kind == MESH_SHAPE_FLOAT_) /* a double cannot hold a time in nanoseconds exactly */
         return to->flags & MESH_SHAPE_SINGLE_ || (w->kind == MESH_SHAPE_TIME_ && w->max > 1000000) ? count : FIT_ALL;
     return num == den || (num % den == 0 && to->max >= INT64_MAX) ? count : FIT_SOME;
 }

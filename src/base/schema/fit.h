@@ -9,7 +9,7 @@
 
 #include "base/json/catalog_type.h"
 
-/* How many of the values that one type writes the other type can read. */
+/* Whether one type can read none, some or all of the values that another type writes. */
 enum fit { FIT_NONE, FIT_SOME, FIT_ALL };
 
 enum fit fit_of(const struct catalog_type *writer, const struct catalog_type *reader);
@@ -17,7 +17,7 @@ enum fit fit_of(const struct catalog_type *writer, const struct catalog_type *re
 /* Returns whether equal values of the two types have the same bytes in a table's key. */
 bool fit_as_key(const struct catalog_type *a, const struct catalog_type *b);
 
-/* For a duration or time in milliseconds, which is saved as a number, returns that number's type; otherwise `type`. */
+/* Returns the type in which a value is saved: a number type for a duration or time in milliseconds, or else `type`. */
 const struct catalog_type *fit_plain(const struct catalog_type *type);
 
 /* Writes a description of a type, such as "a list", to *out for use in a message. Returns that text. */

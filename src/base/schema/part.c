@@ -41,7 +41,7 @@ static int schema_encode(uint32_t kind, mesh_bytes name, uint32_t flags, enum ty
     if (source != NULL) {
         struct type_graph graph;
         type_graph_init_schema(&graph, form, source);
-        if (form == TYPE_GRAPH_TABLE) /* a process's state keeps its unknown fields, even without MESH_REST */
+        if (form == TYPE_GRAPH_TABLE) /* C state keeps unknown fields, even without MESH_REST */
             graph.root.type.flags |= MESH_SHAPE_KEEPS_;
         for (const struct type_graph_node *n = &graph.root; n != NULL && graph.problem == NULL; n = n->next)
             items_add_built(&types, schema_encode_type(&n->type, &types.one));
@@ -132,7 +132,8 @@ bool schema_part_open(struct schema_part *part, mesh_term term)
     return true;
 }
 
-/* Copies a text into part->texts. There is room, because the binary's header in the term is longer than a NUL. */
+/* Copies a text and a NUL to part->texts. That buffer is as large as the encoded types, where each text has a header
+ * that is longer than a NUL, so there is always room. */
 static const char *schema_keep_text(struct schema_part *part, mesh_bytes bytes)
 {
     char *text = part->texts_end;

@@ -11,7 +11,7 @@ enum {
     SCHEMA_DROPPED = 2,
     SCHEMA_IN_C = 4,
     SCHEMA_OWN_RESTORE = 8,   /* the module's own code reads the state */
-    SCHEMA_OWN_HANDLERS = 16, /* the module's own code reads the messages that name no method */
+    SCHEMA_OWN_HANDLERS = 16, /* the module's own handlers read the messages that are not method calls */
     SCHEMA_OLD_BINARY = 32,
     SCHEMA_SHORT_ROWS = 64, /* the module is in C, and uses MESH_FIELDS */
 };
@@ -21,13 +21,13 @@ struct schema_part {
     uint32_t version, flags, count;
     mesh_term encoded_types;
     struct schema_type {
-        struct catalog_type type; /* must be the first field; types may form cycles, but not of optionals alone */
+        struct catalog_type type; /* must be the first field; a cycle of types never consists only of optionals */
         uint64_t hash;
     } * types; /* the root type is first */
     char *texts, *texts_end;
 };
 
-/* Reads a part's header without its types, and allocates nothing. Returns false if it is no part of a known kind. */
+/* Reads a part's header, but not its types, without allocating. Returns false for a malformed part or unknown kind. */
 bool schema_part_open(struct schema_part *part, mesh_term term);
 
 /* Decodes an open part's types, or returns false if they are missing or malformed. Call schema_part_fini afterwards. */

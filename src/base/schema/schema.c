@@ -26,11 +26,11 @@ static bool schema_have_same_types(const struct schema_part *a, const struct sch
     return a->version == b->version && mesh_term_equal(a->encoded_types, b->encoded_types);
 }
 
-/* What the new schema has that helps to judge, and to suggest a remedy for, a saved part that it lacks. */
+/* Facts about the new schema, used to report a saved method or table that it lacks, and to suggest a fix. */
 struct schema_survey {
     uint32_t flags;      /* the union of the flags of all parts of the new schema */
     mesh_reason owner;   /* the name of the module's class */
-    mesh_reason heir;    /* the name of a new part with the same types, which may be the renamed one */
+    mesh_reason heir;    /* the name of a new part with the missing part's types, which suggests a rename */
     mesh_reason dropped; /* the arguments of the module's MESH_DROPPED_TABLES, each after a comma */
 };
 
@@ -83,7 +83,8 @@ static void schema_report_gone(struct comparison *c, mesh_term saved, mesh_term 
                    is_table ? "rows are no longer read" : "posts and reminders are refused");
 }
 
-/* Compares c->saved with its counterpart, which may be empty. saved and next are the whole schemas, or empty. */
+/* Compares the saved part c->saved with the new schema's part of the same name, `counterpart`, which is empty if there
+ * is none. saved and next are the two whole schemas, or empty. */
 static void schema_judge(struct comparison *c, mesh_term counterpart, mesh_term saved, mesh_term next)
 {
     const bool exists = schema_part_open(&c->next, counterpart);

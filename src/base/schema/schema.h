@@ -14,21 +14,21 @@ enum {
     SCHEMA_TEXT_BYTES = 2048, /* a buffer of this size holds any result of schema_format */
 };
 
-/* What a part describes. Stores hold these numbers, so they never change. */
+/* The kind of data whose types one part of a schema describes. Stores hold these numbers, so they never change. */
 enum schema_kind { SCHEMA_STATE, SCHEMA_METHOD, SCHEMA_TABLE };
 
-/* Parts with the same kind and name describe the same data. */
+/* Identifies a part of a schema. Two parts with the same kind and name describe the same data. */
 struct schema_id {
     enum schema_kind kind;
     mesh_bytes name; /* the name of the method or table, or empty for the state; points into the part */
-    bool is_listed;  /* if a schema lacks this part, it was removed; false for a table not in MESH_TABLES */
+    bool is_listed;  /* a later schema without this part has removed it; false for a table not in MESH_TABLES */
     bool is_dropped; /* the part only records that its table was removed on purpose, and describes no data */
 };
 
 /* What a change of types does to saved data, in order of severity. */
 enum schema_verdict {
     SCHEMA_SAFE,
-    SCHEMA_ADVICE,    /* nothing has changed, but a harmless-looking change would misread data */
+    SCHEMA_ADVICE,    /* the types are unchanged, but a change that looks harmless would make them misread data */
     SCHEMA_UNCHECKED, /* the module's own code reads the data, or the types are unknown */
     SCHEMA_ONE_WAY,
     SCHEMA_ORPHANS,
@@ -61,16 +61,16 @@ bool schema_identify(mesh_term part, struct schema_id *id);
 /* Returns a view of the first part of a schema with this kind and name, or an empty term. */
 mesh_term schema_find(mesh_term schema, enum schema_kind kind, mesh_bytes name);
 
-/* Writes the beginning of a part's paths, which is "state", "methods.NAME" or "tables.NAME", and returns text. */
+/* Writes the prefix of the paths in a part's reports ("state", "methods.NAME" or "tables.NAME"), and returns text. */
 const char *schema_path(const struct schema_id *id, char *text, size_t size);
 
 /* ---- Comparison: these return the worst verdict. `report`, which may be NULL, gets each unsafe difference ---- */
 
-/* Judges how the new part `next` reads the data that the part `saved` wrote. An empty `next` means that it is gone. */
+/* Judges how the new types `next` read data that was written with the types `saved`. An empty `next` was removed. */
 enum schema_verdict schema_compare_parts(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
 
-/* Compares each part of the list `saved`, which may have several of one name, with its counterpart in the schema
- * `next`. Equal differences are reported once. */
+/* Compares each part in the list `saved` with the part of the same name in the schema `next`. `saved` may hold several
+ * versions of one part. Identical differences are reported once. */
 enum schema_verdict schema_compare(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
 
 /* Compares two schemas like schema_compare, but a harmful difference counts even if the module converts the value. */

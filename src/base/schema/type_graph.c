@@ -20,7 +20,7 @@ static const struct {
   type_graph_string = {.shape.kind = MESH_SHAPE_STRING_},
   type_graph_converted = {.details = {.flags = MESH_SHAPE_HAND_WRITTEN_, .type_name = "MESH_CONVERT"}};
 
-/* Whether the node describes `data`. A C++ class's state shape and value shape count as one, except in a schema. */
+/* Whether the node describes `data`. Outside a schema, two shapes of one C++ class (the same layout) count as equal. */
 static bool type_graph_is_node(const struct type_graph *g, const struct type_graph_node *n, enum type_graph_form form,
                                const void *data)
 {
@@ -29,7 +29,7 @@ static bool type_graph_is_node(const struct type_graph *g, const struct type_gra
            (a == b || (form == TYPE_GRAPH_SHAPE && !g->is_schema && a->layout != NULL && a->layout == b->layout));
 }
 
-/* Adds a part to the current type, and queues the part's type if it is new. A field table is named by its first use. */
+/* Adds a part to the current type. If the part's type is new to the graph, it is queued, and gets the name `name`. */
 static void type_graph_part(struct type_graph *g, const char *label, enum type_graph_form form, const void *data,
                             const char *name)
 {
@@ -58,7 +58,8 @@ static void type_graph_declare(struct type_graph *g, const char *name)
 
 /* ---- C++ ---- */
 
-/* Returns the name of a shape's part, or "". An alternative with a repeated tag also gets "", and goes by its index. */
+/* Returns the name of a shape's part, or "". A variant's alternative that repeats an earlier tag also gets "", so that
+ * its index serves as its tag. */
 static const char *type_graph_label(const mesh_shape *shape, uint32_t at)
 {
     if (shape->labels == NULL || shape->labels[at] == NULL)
@@ -131,7 +132,7 @@ static void type_graph_field(struct type_graph *g, const char *label, const mesh
         type_graph_member(g, label, row);
 }
 
-/* Returns the shape that the same method would have in C++. Registration has checked its field tables. */
+/* Describes a typed C method by the shape that it would have in C++. Registration has validated its field tables. */
 static mesh_shape type_graph_typed_method(struct type_graph *g, const mesh_typed_method_ *type)
 {
     const bool is_public = method_is_client(type->parameters);
@@ -173,7 +174,7 @@ static void type_graph_version_row(struct type_graph *g, const mesh_field *row)
         g->current->type.flags |= TYPE_GRAPH_CONVERTS_WHOLE;
 }
 
-/* Describes a field table. Each field gets its oldest name, which is the one under which it is written. */
+/* Describes a C field table. A renamed field is listed under its oldest name, because it is saved under that name. */
 static mesh_shape type_graph_table(struct type_graph *g, const mesh_field *fields, const char *name)
 {
     bool is_open = false;
@@ -302,7 +303,7 @@ int type_graph_convert_payload(enum type_graph_form form, const void *method, me
                                    : convert_typed_arguments(&graph.root.type, payload, out, why);
     type_graph_fini(&graph);
     if (rc == MESH_OK && out->sound != out->len)
-        rc = mesh_term_check(out->data, out->len, NULL, NULL); /* keys such as "1" and "1.0" may have become equal */
+        rc = mesh_term_check(out->data, out->len, NULL, NULL); /* "1" and "1.0" may now be duplicate keys */
     if (rc == MESH_OK || rc == MESH_ENOMATCH)
         return rc;
     return rc == MESH_ENOMEM ? reason_set(why, rc, "%s", mesh_strerror(rc))

@@ -11,8 +11,8 @@ enum type_graph_form {
     TYPE_GRAPH_MODULE,  /* a mesh_module of C */
     TYPE_GRAPH_METHOD,  /* a mesh_method */
     TYPE_GRAPH_TABLE,   /* a field table */
-    TYPE_GRAPH_ARRAY,   /* a field table's row, taken as a list */
-    TYPE_GRAPH_ELEMENT, /* a field table's row, or one element if it is an array */
+    TYPE_GRAPH_ARRAY,   /* a row of a field table, described as a list */
+    TYPE_GRAPH_ELEMENT, /* a row of a field table; for an array, the type of one element */
     TYPE_GRAPH_ROW,     /* two pointers to shapes: a table's key and value */
 };
 

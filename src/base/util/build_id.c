@@ -20,7 +20,7 @@ struct build_id_search {
     struct build *build;
 };
 
-/* Continues an FNV-1a hash. ASan is disabled, because a segment includes its red zones between constants. */
+/* Adds bytes to an FNV-1a hash. ASan is off here, because hashing a whole segment also reads ASan's red zones. */
 __attribute__((no_sanitize_address)) static uint64_t build_id_hash(uint64_t hash, const uint8_t *bytes, size_t len)
 {
     for (size_t i = 0; i < len; i++)

@@ -85,8 +85,8 @@ static inline void bytes_to_text(char *text, mesh_bytes bytes)
 
 enum { COPY_FEW_MAX = 64 };
 
-/* Copies 0 to COPY_FEW_MAX bytes between disjoint buffers, as a fixed-size head and tail that may overlap. Uses the
- * builtin because the fortified memcpy would check the bounds of each piece. */
+/* Copies 0 to COPY_FEW_MAX bytes between disjoint buffers, without a loop: it copies fixed-size pieces from both ends,
+ * which may overlap. __builtin_memcpy avoids the bounds checks of the fortified memcpy. */
 static ON_PATH void copy_few(void *to, const void *from, size_t len)
 {
     uint8_t *t = to;

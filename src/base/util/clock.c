@@ -11,7 +11,7 @@
 #define SIMULATED_WALL_MS UINT64_C(1767225600000)
 #define CLOCK_DAY_MS UINT64_C(86400000)
 
-/* It is not inlined, because its local timespec would give each caller of cycles_now a stack protector. */
+/* This is not inlined, because its local timespec would add a stack protector to every caller of cycles_now. */
 OFF_PATH uint64_t clock_now_ns(void)
 {
     const struct simulation *s = simulation_here();

@@ -61,9 +61,9 @@ static inline uint64_t cycles_count(void)
 
 enum { CYCLES_MAX_COUNTS = 1 << 22, CYCLES_MAX_NS = 1000000 };
 
-/* Returns the time in ns, which may be a few ns behind another thread's last reading. It extrapolates from the counter
- * for at most a millisecond, and then reads the real clock. Longer would be unsafe: a suspended machine's counter may
- * run on or restart, and a preemption within cycles_sync falsifies the rate. */
+/* Returns the time in ns, which may lag another thread's reading by a few ns. For a millisecond after cycles_sync it
+ * uses the CPU's counter, and then the real clock. The counter is not trusted for longer, because it may jump when the
+ * machine is suspended, and its measured rate is wrong if cycles_sync was preempted. */
 static ON_PATH uint64_t cycles_now(const struct cycles *c)
 {
     if (__builtin_expect(c->rate == 0, 0))

@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-/* Returns the `type` whose `member` is at `pointer`. The conditional only makes the compiler compare the two types. */
+/* Returns the `type` whose `member` is at `pointer`. The ?: expression makes the compiler check the pointer's type. */
 #define container_of(pointer, type, member)                                                                            \
     ((type *)((char *)(1 ? (pointer) : &((type *)NULL)->member) - offsetof(type, member)))
 

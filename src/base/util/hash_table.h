@@ -23,7 +23,7 @@ struct hash_table {
     uint32_t size, count; /* the numbers of buckets (0 or a power of two) and of nodes */
 };
 
-/* Adds a node before any others with its hash. If memory is exhausted, returns false, or the must_ form aborts. */
+/* These add a node ahead of others with its hash. Without memory, the first returns false and the second aborts. */
 bool hash_table_add(struct hash_table *table, struct hash_node *node);
 void hash_table_must_add(struct hash_table *table, struct hash_node *node);
 

@@ -16,7 +16,7 @@
 
 #define HISTOGRAM_BUCKETS 256
 
-/* A zeroed struct is empty. Accesses are relaxed: a reader that sees a partial update is briefly off by one value. */
+/* A zeroed struct is empty. Its atomics are relaxed, so a concurrent reader may briefly be off by one sample. */
 struct histogram {
     _Atomic uint64_t counts[HISTOGRAM_BUCKETS];
     _Atomic uint64_t sum_ns;

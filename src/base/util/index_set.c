@@ -57,8 +57,8 @@ bool index_set_add(struct index_set *set, uint64_t number)
     return true;
 }
 
-/* Returns the slot of the index that points to `position`, or to any occurrence of number if position is UINT32_MAX.
- * The slot is empty if the number is absent. */
+/* Returns the hash slot that refers to numbers[position]. If position is UINT32_MAX, returns the slot of any occurrence
+ * of `number`, or an empty slot if there is none. */
 static uint32_t index_set_slot(const struct index_set *set, uint64_t number, uint32_t position)
 {
     uint32_t slot = index_set_home(set, number);

@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <stdint.h>
 
-enum { LITERALS_PAGE_BYTES = 4096 }; /* a smaller gap between segments cannot hold another mapping */
+enum { LITERALS_PAGE_BYTES = 4096 }; /* segments less than a page apart have no other mapping between them */
 
 static pthread_once_t literals_once = PTHREAD_ONCE_INIT;
 static uintptr_t literals_from, literals_to;

@@ -23,7 +23,7 @@ static const struct web_range web_address_special[] = {
     WEB_IPV4(192, 31, 196, 24), WEB_IPV4(192, 52, 193, 24), WEB_IPV4(192, 88, 99, 24), WEB_IPV4(192, 168, 0, 16),
     WEB_IPV4(192, 175, 48, 24), WEB_IPV4(198, 18, 0, 15), WEB_IPV4(198, 51, 100, 24), WEB_IPV4(203, 0, 113, 24),
     WEB_IPV4(224, 0, 0, 3), {{{[10] = 0xff, 0xff, 168, 63, 129, 16}}, 128},
-    {{{0x20, 0x01}}, 23} /* with Teredo */, {{{0x20, 0x01, 0x0d, 0xb8}}, 32}, {{{0x20, 0x02}}, 16} /* 6to4 */,
+    {{{0x20, 0x01}}, 23} /* includes Teredo */, {{{0x20, 0x01, 0x0d, 0xb8}}, 32}, {{{0x20, 0x02}}, 16} /* 6to4 */,
     {{{0x26, 0x20, 0, 0x4f, 0x80}}, 48}, {{{0x3f, 0xff}}, 20},
 };
 /* clang-format on */

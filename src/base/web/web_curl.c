@@ -43,10 +43,10 @@ bool web_curl_load(void)
 bool web_curl_configure(void *easy, const char *agent, const char *ca_file, const char *cert_file, const char *key_file,
                         bool ignores_proxy)
 {
-    /* With this option (libcurl 7.87 and later), a timeout or a stop does not wait for a silent name server. */
+    /* With this option (libcurl 7.87 and later), ending a transfer does not wait for a DNS lookup that hangs. */
     (void)libcurl.easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
     if (ca_file != NULL)
-        (void)libcurl.easy_setopt(easy, CURLOPT_CAPATH, (const char *)NULL); /* may fail: some TLS libraries lack it */
+        (void)libcurl.easy_setopt(easy, CURLOPT_CAPATH, (const char *)NULL); /* some TLS libraries lack this option */
     return libcurl.easy_setopt(easy, CURLOPT_USERAGENT, agent) == 0 &&
            libcurl.easy_setopt(easy, CURLOPT_NOSIGNAL, 1L) == 0 &&
            (!ignores_proxy || libcurl.easy_setopt(easy, CURLOPT_PROXY, "") == 0) &&

@@ -42,10 +42,10 @@ struct web_multi {
     uint64_t due_ns;
 };
 
-/* A socket of libcurl. It can outlive its transfer, because libcurl 8.9 and later close TLS gracefully. */
+/* A socket that libcurl uses. It can outlive its transfer, while libcurl (8.9 and later) shuts TLS down gracefully. */
 struct web_socket {
     struct web_multi *multi; /* the multi handle that waits for the socket, or NULL */
-    struct web_job *job;     /* the job that uses the socket or keeps it idle; or NULL */
+    struct web_job *job;     /* the job that uses the socket, or keeps it open for reuse; may be NULL */
     struct list link;        /* its link in job->sockets */
     uint32_t events;         /* the events that epoll watches; 0 if the socket is not in the epoll set */
     int fd;
@@ -57,13 +57,13 @@ struct web_engine {
     int epoll, wakeup;
     pthread_t thread;
     atomic_bool is_stopping;
-    atomic_bool is_asleep; /* set under the lock if the queue is empty; the thread that clears it wakes the engine */
+    atomic_bool is_asleep; /* set under the lock when the queue is empty; whoever clears it writes to `wakeup` */
 
     pthread_mutex_t lock; /* leaf lock for `queue` and for the `job` of each transfer */
     struct list queue;    /* jobs to begin, resume or cancel */
 
-    struct web_multi multis[2];       /* one for trusted routes and one for untrusted ones, by is_untrusted */
-    struct list all, resolving, idle; /* all jobs, those that resolve a name, and the idle ones, oldest first */
+    struct web_multi multis[2];       /* indexed by is_untrusted, so that untrusted requests have their own handle */
+    struct list all, resolving, idle; /* all jobs; those in a DNS lookup; those kept for reuse, oldest first */
     size_t idle_count, socket_count;
     struct web_socket **sockets; /* indexed by descriptor; an entry is NULL before its first use */
     uint64_t now_ns;
@@ -90,7 +90,7 @@ void web_engine_start(void *engine, struct web_transfer *t)
 {
     struct web_job *job = must_malloc(sizeof *job);
     *job = (struct web_job){.engine = engine, .transfer = t, .end.detail = ""};
-    /* Large bodies avoid HTTP/2, since libcurl 7.88 spins if a 2xx arrives while a body waits for flow control. */
+    /* Large bodies use HTTP/1.1, since libcurl 7.88 spins if a 2xx arrives while HTTP/2 flow control blocks a body. */
     job->offers_http2 = t->request.allows_http2 && t->request.body.len <= UINT16_MAX;
     mesh_buf_init(&job->key);
     mesh_buf_init(&job->head);
@@ -157,7 +157,7 @@ static int web_engine_on_close(void *engine, int fd)
     return close(fd);
 }
 
-/* Updates epoll for a socket as libcurl asks. After a response the socket stays in, to be watched while idle. */
+/* libcurl's socket callback, which updates epoll. After a response, the socket stays in epoll for its idle period. */
 static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, void *unused)
 {
     struct web_multi *multi = context;
@@ -171,7 +171,7 @@ static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, v
     s->multi = wanted != CURL_POLL_REMOVE ? multi : NULL;
     web_socket_assign(s, wanted != CURL_POLL_REMOVE ? job : NULL);
     if (wanted == CURL_POLL_REMOVE && job != NULL && job->transfer != NULL && !job->has_head)
-        wheel_add(&multi->engine->wheel, &job->timer, multi->engine->now_ns); /* runs web_engine_try_next_address */
+        wheel_add(&multi->engine->wheel, &job->timer, multi->engine->now_ns); /* to run web_engine_try_next_address */
     return 0;
 }
 
@@ -197,7 +197,7 @@ static void web_engine_end_lookup(struct web_job *job, const char *failure)
             web_job_fail(waiter, WEB_ERROR_CONNECT, failure);
         web_engine_resume(job->engine, waiter->transfer);
     }
-    list_init(&job->waiters); /* already empty, which the analyser cannot deduce */
+    list_init(&job->waiters); /* a no-op that tells the static analyser that the list is empty */
 }
 
 struct web_curl_address {
@@ -236,9 +236,9 @@ static int web_engine_on_connect(void *context, int purpose, const struct web_cu
 
 /* ---- The life of a job ---- */
 
-/* Stops or resumes watching the sockets of a job that has no response, before and after libcurl removes the job.
- * libcurl closes a connecting socket before it reports that, and another thread may reuse the descriptor. The sockets
- * that remain afterwards are shared. */
+/* Removes the sockets of a job without a response from epoll, or adds them back. They must be out of epoll while
+ * libcurl removes the job: it closes a connecting socket before reporting that, and another thread may then reuse the
+ * descriptor. Sockets that are still open afterwards are shared with other jobs, so they are added back. */
 static void web_engine_watch_unanswered(struct web_job *job, bool watches)
 {
     if (!job->has_head)
@@ -254,7 +254,7 @@ static void web_engine_detach(struct web_job *job, bool keeps_handle)
     web_engine_watch_unanswered(job, true);
     while (!list_is_empty(&job->sockets))
         web_socket_assign(container_of(job->sockets.next, struct web_socket, link), NULL);
-    libcurl.slist_free_all(job->headers); /* the handle's stale pointer is replaced by its next request */
+    libcurl.slist_free_all(job->headers); /* the libcurl handle still points here, until its next request */
     job->headers = NULL;
     job->multi = NULL;
     if (keeps_handle)
@@ -276,7 +276,7 @@ static void web_engine_discard(struct web_engine *e, struct web_job *job)
     free(job);
 }
 
-/* Keeps the handle of a job that has succeeded, and watches its connection if that is still open. */
+/* Keeps a successful job's libcurl handle for reuse, and watches its connection so that a close is noticed. */
 static void web_engine_make_idle(struct web_engine *e, struct web_job *job)
 {
     int fd = -1;
@@ -291,7 +291,7 @@ static void web_engine_make_idle(struct web_engine *e, struct web_job *job)
     wheel_add(&e->wheel, &job->timer, e->now_ns + (uint64_t)WEB_IDLE_MS * NS_PER_MS);
 }
 
-/* Discards an idle job if its connection is readable. Asks the kernel, because epoll's events may be out of date. */
+/* Discards an idle job if its connection is readable, which counts as closed. It polls, as epoll's events may lag. */
 static bool web_engine_discard_if_closed(struct web_engine *e, struct web_job *job)
 {
     const int fd = list_is_empty(&job->sockets) ? -1 : container_of(job->sockets.next, struct web_socket, link)->fd;
@@ -362,7 +362,7 @@ static bool web_engine_make_key(struct web_job *job)
                       mesh_str(r->route.key_file)) == MESH_OK;
 }
 
-/* Returns the latest job of a list that has the same key, or NULL. */
+/* Returns the last job in the list with the same key (origin and route) as `job`, or NULL. */
 static struct web_job *web_engine_find(struct list *jobs, const struct web_job *job)
 {
     for (struct list *at = jobs->prev; at != jobs; at = at->prev)
@@ -371,7 +371,7 @@ static struct web_job *web_engine_find(struct list *jobs, const struct web_job *
     return NULL;
 }
 
-/* Returns a job's current deadline. Activity does not move the job's timer, so this is checked when the timer fires. */
+/* Returns a job's deadline, which activity postpones. The job's timer is not moved, but rechecks this when it fires. */
 static uint64_t web_engine_deadline_ns(const struct web_job *job)
 {
     const uint64_t silence_ns = (uint64_t)job->transfer->request.silence_ms * NS_PER_MS;
@@ -394,7 +394,7 @@ static void web_engine_begin(struct web_engine *e, struct web_job *job)
         return;
     }
     job->multi = &e->multis[job->transfer->request.route.is_untrusted];
-    /* libcurl gives an address half of the time left to connect. WEB_SLACK_MS lets the job's timer expire first. */
+    /* libcurl gives each address half of this connect timeout. With WEB_SLACK_MS added, the job's timer fires first. */
     const uint64_t left_ms = (max_u64(web_engine_deadline_ns(job), e->now_ns) - e->now_ns) / NS_PER_MS + WEB_SLACK_MS;
     if (!web_job_prepare(job, e->agent) ||
         libcurl.easy_setopt(job->easy, CURLOPT_CONNECTTIMEOUT_MS, (long)min_u64(left_ms, INT32_MAX)) != 0 ||
@@ -404,7 +404,7 @@ static void web_engine_begin(struct web_engine *e, struct web_job *job)
         libcurl.easy_setopt(job->easy, CURLOPT_RESOLVER_START_FUNCTION, web_engine_on_lookup) != 0 ||
         libcurl.multi_add_handle(job->multi->handle, job->easy) != 0)
         web_engine_end(e, job, CURLE_FAILED_INIT);
-    else /* starts now, while a reused connection is still open, and so that the next job finds this one's lookup */
+    else /* starts at once, before a reused connection can close, and so that later jobs can share its DNS lookup */
         web_engine_drive(job->multi, CURL_SOCKET_TIMEOUT, 0);
 }
 
@@ -518,7 +518,7 @@ static void web_engine_poll(struct web_engine *e)
         web_engine_expire(e, container_of(timer, struct web_job, timer));
 }
 
-/* The engine's thread. It also closes the connections at the end, because it has SIGPIPE blocked. */
+/* The engine's thread. At shutdown it closes the connections itself, because SIGPIPE is blocked on this thread. */
 static void *web_engine_run(void *engine)
 {
     struct web_engine *e = engine;
@@ -553,7 +553,8 @@ static void web_engine_free(struct web_engine *e)
 static bool web_engine_init_multi(struct web_engine *e, struct web_multi *multi)
 {
     *multi = (struct web_multi){.engine = e, .handle = libcurl.multi_init(), .due_ns = UINT64_MAX};
-    /* From libcurl 8.20 on, lookups share 20 threads. Hanging ones would use them up, and block the cleanup. */
+    /* libcurl 8.20 and later share 20 threads among DNS lookups. This lifts that limit, because hanging lookups would
+     * use up the threads and block the cleanup. */
     (void)libcurl.multi_setopt(multi->handle, CURLMOPT_RESOLVE_THREADS_MAX, (long)INT32_MAX);
     (void)libcurl.multi_setopt(multi->handle, CURLMOPT_QUICK_EXIT, 1L);
     return multi->handle != NULL &&
@@ -578,7 +579,7 @@ int web_engine_create(const char *agent, struct web_engine **engine, mesh_reason
     list_init(&e->resolving);
     list_init(&e->idle);
     wheel_init(&e->wheel, WHEEL_FINE, e->now_ns);
-    struct epoll_event wakeup = {.events = EPOLLIN | EPOLLET, .data.fd = e->wakeup}; /* edge-triggered; never read */
+    struct epoll_event wakeup = {.events = EPOLLIN | EPOLLET, .data.fd = e->wakeup}; /* edge-triggered, so never read */
     if (epoll_ctl(e->epoll, EPOLL_CTL_ADD, e->wakeup, &wakeup) != 0 || !web_engine_init_multi(e, &e->multis[0]) ||
         !web_engine_init_multi(e, &e->multis[1]) || !threads_start(&e->thread, NULL, web_engine_run, e)) {
         web_engine_free(e);

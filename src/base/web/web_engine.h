@@ -34,7 +34,7 @@ struct web_request {
     mesh_bytes body;   /* the request's body; it is not sent with the method HEAD */
     struct web_route route;
     uint32_t timeout_ms; /* the time limit for the whole transfer; must not be 0 */
-    uint32_t silence_ms; /* the time limit without a byte in either direction, except in a pause; must not be 0 */
+    uint32_t silence_ms; /* the longest time without traffic, not counting pauses; must not be 0 */
     bool allows_http2;   /* allows HTTP/2 over TLS; unsuitable if the transfer pauses, as libcurl keeps buffering */
 };
 

@@ -148,7 +148,7 @@ static size_t web_job_on_line(const char *data, size_t size, size_t count, void 
         return web_job_fail(job, WEB_ERROR_TOO_BIG, "the head of the response is too large");
     if (job->has_head) /* a trailer, which is ignored */
         return len;
-    if (data[0] == '\n' || (data[0] == '\r' && len > 1)) { /* an empty line; libcurl 8.23 may also pass a lone CR */
+    if (data[0] == '\n' || (data[0] == '\r' && len > 1)) { /* an empty line; a lone CR (libcurl 8.23) is not one */
         long status = 0;
         (void)libcurl.easy_getinfo(job->easy, CURLINFO_RESPONSE_CODE, &status);
         if (status >= 200)
@@ -166,8 +166,9 @@ static size_t web_job_on_line(const char *data, size_t size, size_t count, void 
 
 /* ---- The request and the result ---- */
 
-/* Scans libcurl's log, the only sign that an HTTP/2 server has not processed a request (RFC 9113, section 8.7). If the
- * wording changes, such a transfer fails instead of being repeated. A connection's streams are numbered 1, 3, 5… */
+/* Scans libcurl's log for an HTTP/2 request that the server has not processed (RFC 9113, section 8.7), which libcurl
+ * reports nowhere else. If the log's wording changes, such a transfer fails instead of being repeated. A GOAWAY names
+ * the last processed stream, and this request's stream is 2 * served + 1. */
 static int web_job_on_log(void *easy, int kind, const char *text, size_t len, void *context)
 {
     struct web_job *job = context;
@@ -208,11 +209,13 @@ static bool web_job_create_handle(struct web_job *job, const char *agent)
     if (!is_set || strncasecmp(job->transfer->request.url, "https:", 6) != 0)
         return is_set;
     web_trust_attach(easy);
-    /* A small buffer adds no system call, since TLS buffers a whole record anyway. A paused transfer keeps two. */
+    /* A small receive buffer saves memory (a paused transfer keeps two), and adds no system call, since TLS buffers a
+     * whole record anyway. */
     if (!job->offers_http2)
         return libcurl.easy_setopt(easy, CURLOPT_BUFFERSIZE, 2048L) == 0;
     (void)libcurl.easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS); /* if libcurl has HTTP/2 */
-    /* Without this RTSP option, libcurl logs a refusal on a reused connection as a disconnect. HTTP is unaffected. */
+    /* This RTSP option stops libcurl from logging a refused stream on a reused connection as a disconnect, which would
+     * hide it from web_job_on_log. It does not affect HTTP otherwise. */
     (void)libcurl.easy_setopt(easy, CURLOPT_RTSP_REQUEST, (long)CURL_RTSPREQ_RECEIVE);
     return libcurl.easy_setopt(easy, CURLOPT_DEBUGFUNCTION, web_job_on_log) == 0 &&
            libcurl.easy_setopt(easy, CURLOPT_VERBOSE, 1L) == 0;
@@ -230,7 +233,7 @@ bool web_job_prepare(struct web_job *job, const char *agent)
     void *easy = job->easy;
     for (size_t i = 0; i < sizeof contexts / sizeof contexts[0]; i++)
         (void)libcurl.easy_setopt(easy, contexts[i], job);
-    /* Each of these options overrides the kind of request that the previous ones imply. */
+    /* The order matters: each of the following options overrides the HTTP method that the earlier ones imply. */
     (void)libcurl.easy_setopt(easy, CURLOPT_HTTPGET, 1L);
     (void)libcurl.easy_setopt(easy, CURLOPT_NOBODY, (long)(strcmp(r->method, "HEAD") == 0));
     const bool has_length = r->body.len > 0 || bytes_text_is_among(r->method, with_length, 3);
@@ -258,7 +261,7 @@ bool web_job_has_sent(const struct web_job *job)
     return job->multi != NULL && (libcurl.easy_getinfo(job->easy, CURLINFO_REQUEST_SIZE, &bytes) != 0 || bytes > 0);
 }
 
-static char web_job_proxy_details[600][40]; /* error texts by status; static, since they outlive a job */
+static char web_job_proxy_details[600][40]; /* a text for each status of a refusing proxy; outlives the jobs */
 
 static void web_job_write_proxy_details(void)
 {

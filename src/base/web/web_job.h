@@ -11,8 +11,8 @@ struct web_job {
     struct web_engine *engine;
     struct web_transfer *transfer; /* NULL once the transfer has ended */
     struct list queued;            /* its link in the engine's queue; protected by the engine's lock */
-    atomic_bool is_cancelled;      /* relaxed: it publishes nothing, and the job is also queued under the lock */
-    struct list all, link;         /* its links among all jobs, and in one of the lists idle, resolving or waiters */
+    atomic_bool is_cancelled;      /* relaxed, because queuing the job under the lock provides the ordering */
+    struct list all, link;         /* its links in the list of all jobs, and in `idle`, `resolving` or `waiters` */
     struct list waiters;           /* the jobs that wait for this job's DNS lookup */
     struct list sockets;           /* the sockets that libcurl waits on for this job, or its idle connection */
     struct timer timer;
@@ -22,7 +22,7 @@ struct web_job {
     struct web_multi *multi; /* the multi handle that runs the transfer; NULL while libcurl is not running it */
     bool is_resolving, is_paused, has_head, has_socket, has_refused_address, lacks_descriptors;
     bool offers_http2, is_refused; /* is_refused: an HTTP/2 server has refused the request without processing it */
-    uint32_t refusals, served;     /* the transfer's retries after refusals; earlier transfers on its connection */
+    uint32_t refusals, served;     /* the number of retries after refusals, and of earlier uses of the connection */
     struct curl_slist *headers;
     mesh_buf head;     /* the response's header lines so far, each ended by LF */
     size_t head_bytes; /* the size of all headers so far, including those of 1xx responses and trailers */
@@ -41,7 +41,7 @@ bool web_job_has_sent(const struct web_job *job);
 /* Completes job->end from libcurl's result, and frees the state of the response. */
 void web_job_conclude(struct web_job *job, int code);
 
-/* Makes a new libcurl handle verify certificates with the shared CA stores, if libcurl uses Mesh's own OpenSSL. */
+/* Makes a new libcurl handle use the shared cache of CA certificates, if libcurl and Mesh use the same OpenSSL. */
 void web_trust_attach(void *easy);
 
 #endif

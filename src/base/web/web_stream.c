@@ -13,7 +13,7 @@
 #define WEB_STREAM_REPLACEMENT "\xEF\xBF\xBD"
 
 enum { WEB_STREAM_ID_MAX = 4096 };   /* the limit on an event's id, which every later event repeats */
-enum { WEB_STREAM_LINE_SLACK = 16 }; /* a line may exceed max_bytes by a byte order mark, a field name and a CR */
+enum { WEB_STREAM_LINE_SLACK = 16 }; /* room beyond max_bytes for a line's byte order mark, field name and CR */
 
 struct web_stream {
     enum web_framing framing;
@@ -64,7 +64,7 @@ static bool web_stream_skip(mesh_bytes *from, const char *prefix)
     return bytes_have_prefix(*from, prefix) && web_stream_take(from, strlen(prefix)).len > 0;
 }
 
-/* Reads a line without its break. The result is WEB_STREAM_EVENT if it is whole, or WEB_STREAM_CUT if the body ends. */
+/* Reads a line without its line break. Returns WEB_STREAM_EVENT if it is whole, or WEB_STREAM_CUT if truncated. */
 static enum web_stream_result web_stream_read_line(struct web_stream *s, mesh_bytes *input, bool is_last,
                                                    mesh_bytes *line)
 {
@@ -112,7 +112,7 @@ static enum web_stream_result web_stream_next_line(struct web_stream *s, mesh_by
     return line->len <= s->max_bytes ? WEB_STREAM_EVENT : WEB_STREAM_TOO_BIG;
 }
 
-/* Returns the length of the first character, or else of the malformed bytes that one U+FFFD replaces. */
+/* Returns the length of the first UTF-8 character. If it is malformed, returns how many bytes one U+FFFD replaces. */
 static size_t web_stream_measure(const uint8_t *text, size_t len, bool *is_valid)
 {
     const uint8_t lead = text[0];

@@ -13,7 +13,7 @@ enum web_framing {
     WEB_STREAM_CHUNKS,     /* the bytes as they arrive, without any framing */
 };
 
-/* One event, line or chunk. Its pointers are never NULL. They are valid until the next call, while the input lasts. */
+/* One event, line or chunk. Its pointers are never NULL. They last until the next call, or until the input is freed. */
 struct web_event {
     mesh_bytes data;
     mesh_bytes name; /* a server-sent event's type, by default "message"; otherwise empty */

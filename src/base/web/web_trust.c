@@ -39,7 +39,7 @@ static X509_STORE *web_trust_find(const char *file)
     X509_STORE_free(t->store);
     t->changed = status.st_ctim;
     t->store = X509_STORE_new();
-    if (t->store == NULL || X509_STORE_set_flags(t->store, X509_V_FLAG_PARTIAL_CHAIN) != 1 || /* libcurl sets it too */
+    if (t->store == NULL || X509_STORE_set_flags(t->store, X509_V_FLAG_PARTIAL_CHAIN) != 1 || /* as libcurl does */
         (file[0] != '\0' ? X509_STORE_load_locations(t->store, file, NULL) : X509_STORE_set_default_paths(t->store)) !=
             1) {
         X509_STORE_free(t->store);
@@ -52,7 +52,7 @@ static int web_trust_on_context(void *easy, void *context, void *job)
 {
     const char *file = ((struct web_job *)job)->transfer->request.route.ca_file;
     (void)easy;
-    SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS); /* saves 33 KB per quiet connection */
+    SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS); /* frees OpenSSL's buffers (33 KB) when idle */
     pthread_mutex_lock(&web_trust_lock);
     X509_STORE *store = web_trust_find(file != NULL ? file : "");
     const bool is_set = store != NULL && SSL_CTX_set1_verify_cert_store(context, store) == 1;

@@ -9,7 +9,7 @@ enum send_rank {
     SEND_OF_HANDLER, /* a message that a handler sends to a pid, name or topic; it cannot wait for room */
     SEND_ACCEPTED,   /* a one-way message whose sender already got MESH_OK, so it is lost if the queue refuses it */
     SEND_CALL,
-    SEND_FORCED, /* never refused: a message that has passed the limits, a reply, a signal or a cluster message */
+    SEND_FORCED, /* never refused: a reply, a signal, a cluster message, or one already checked against the limits */
 };
 
 #endif

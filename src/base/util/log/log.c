@@ -37,7 +37,7 @@ static void log_write_line(void *context, const mesh_log_event *event)
         limit_reached(logger->limits, LIMIT_LOG_QUEUE);
 }
 
-/* This runs only if a program calls it directly. When it is given as a node's sink, log_init uses log_write_line. */
+/* Writes an event to stderr as JSON, unqueued. Only direct calls get here: as a node's sink, log_init replaces it. */
 void mesh_log_json(void *context, const mesh_log_event *event)
 {
     char room[JOURNAL_PREFIX_BYTES + LOG_JSON_MAX_BYTES], *line = room + JOURNAL_PREFIX_BYTES;
@@ -78,7 +78,7 @@ void log_trace_add(mesh_log_event *event, const mesh_trace *trace, struct log_tr
 }
 
 #ifdef MESH_LOG_OBSERVED
-/* Defined by tests/project/signals/observer.c, in builds that only tests use. */
+/* Shows each logged event to the tests. Only test builds call it; tests/project/signals/observer.c defines it. */
 void log_observe(const mesh_log_event *event);
 #endif
 
@@ -99,7 +99,7 @@ void log_forward(struct logger *logger, mesh_log_level level, const char *messag
     logger->sink(logger->context, &event);
 }
 
-/* A node that a test has killed has the log level 0, and a strict test ignores its messages. */
+/* The test kit sets the log level of a killed node to 0, so the last condition ignores that node's messages. */
 bool log_is_checked(struct logger *logger, mesh_log_level level)
 {
     const struct simulation *test = level <= MESH_LOG_WARN ? simulation_here() : NULL;
@@ -135,7 +135,7 @@ bool log_limit_pass(struct log_limit *limit, uint64_t now_ns)
     uint64_t old = atomic_load_explicit(&limit->window, memory_order_relaxed), next;
     /* The accesses are relaxed, because `window` is the only state that the rate limit changes. */
     do {
-        /* A thread with a slightly stale clock reading counts towards the later second. */
+        /* Only a later second starts a new window. A thread with a slightly old `now_ns` counts in the current one. */
         if ((uint32_t)(second - (old >> 32)) - 1 < UINT32_MAX / 2)
             next = second << 32 | 1;
         else

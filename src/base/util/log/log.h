@@ -19,7 +19,7 @@
 #define LOG_LINE_MAX_BYTES 1024
 #define LOG_JSON_MAX_BYTES 2048
 
-#define LOG_LIMITED_MAX 96 /* must be at least the number of log_limited and process_log calls in the sources */
+#define LOG_LIMITED_MAX 96 /* size of logger.suppressed; each log_limited or process_log call site needs an entry */
 
 struct limits;
 struct log_tail;

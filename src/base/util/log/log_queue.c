@@ -93,7 +93,8 @@ static void log_queue_write_buffer(const char *text, size_t len)
     }
 }
 
-/* Logs the number of dropped lines, on the writer thread. It cannot wait for itself, since a drop sets is_behind. */
+/* Logs the number of dropped lines. It runs on the writer thread, which does not wait for this line to be written,
+ * because the drop has set is_behind. */
 static void log_queue_report(uint64_t dropped)
 {
     struct logger logger;
@@ -157,7 +158,7 @@ static void log_queue_await_line(uint32_t count)
         return;
     if (!log_queue_await(count, start_ns + LOG_QUEUE_WAIT_MS * NS_PER_MS)) {
         log_queue.is_behind = true;
-        log_queue_wake_writer(); /* the writer may have just caught up, and must then clear is_behind */
+        log_queue_wake_writer(); /* if the writer has just gone idle, it must wake to clear is_behind */
     }
     wait_budget_spend(&log_queue.budget, start_ns);
 }

@@ -36,7 +36,7 @@ void acceptor_take(struct acceptor *a, unsigned max)
             return;
         } else if (fd == -EAGAIN) {
             return;
-        } /* any other error concerns only that connection */
+        } /* any other error affects only one connection, so the loop continues */
     }
 }
 

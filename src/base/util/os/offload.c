@@ -6,7 +6,7 @@
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_thread.h"
 
-enum { OFFLOAD_ABANDON_MS = 1000 }; /* offload_abandon waits this long, so that a healthy call ends first */
+enum { OFFLOAD_ABANDON_MS = 1000 }; /* how long offload_abandon lets a call run, so that it normally ends first */
 
 static void offload_discard(struct offload *call)
 {
@@ -20,7 +20,7 @@ static void *offload_run(void *arg)
     pthread_setname_np(pthread_self(), "mesh-files");
     call->run(call);
     sem_post(&call->ended);
-    /* Pairs with the exchange in offload_abandon. The later side sees the other's writes, and frees the call. */
+    /* offload_abandon does the same exchange. Whichever comes second sees the other's writes, and frees the call. */
     if (atomic_exchange(&call->is_released, true))
         offload_discard(call);
     return NULL;

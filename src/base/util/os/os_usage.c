@@ -154,7 +154,7 @@ uint64_t os_group_lowest(const char *root, const char *self, const char *control
     return os_lower(v2, os_group_climb(root_v1, os_group_path(groups, controller), false, read));
 }
 
-/* Returns a control group's memory limit, or 0 for "max". memory.high counts too: a process above it barely runs. */
+/* Returns a control group's memory limit, or 0 if it has none. memory.high counts too, since it throttles severely. */
 uint64_t os_group_memory(const char *directory, bool v2)
 {
     char hard[OS_GROUP_FILE_BYTES], high[OS_GROUP_FILE_BYTES];
@@ -163,7 +163,7 @@ uint64_t os_group_memory(const char *directory, bool v2)
     return os_lower(strtoull(hard, NULL, 10), strtoull(high, NULL, 10));
 }
 
-/* A limit file that cannot be opened looks like no limit, so the result is saved only while files can be opened. */
+/* When no file can be opened, the cgroups seem to have no limit. That result is not saved, and the last one applies. */
 uint64_t os_memory_limit(void)
 {
     char first;

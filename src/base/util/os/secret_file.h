@@ -34,20 +34,20 @@ struct secret_reading {
  * is not an absolute path of plain words. Preserves errno. */
 const char *secret_shown_path(const char *path);
 
-/* secret_reading_destroy wipes and frees the result of secret_read, or does nothing for NULL. */
+/* secret_read reads a secret's file once. secret_reading_destroy wipes and frees its result, and accepts NULL. */
 struct secret_reading *secret_read(const char *path, enum secret_access rule);
 void secret_reading_destroy(struct secret_reading *r);
 
 /* Whether the file was read, and its permissions obey the access rule. Otherwise sets *reason. */
 bool secret_reading_is_private(const struct secret_reading *r, mesh_reason *reason);
 
-/* Reads a file again on another thread (offload.h). A zeroed struct is ready. */
+/* Rereads a secret's file on another thread (offload.h), so that the caller cannot hang. Initialize it to zero. */
 struct secret_reader {
     struct secret_call *call; /* the read in progress, or NULL */
 };
 
-/* Reads a secret's file on another thread (rule: SECRET_OWNER_OR_MOUNTED), and waits at most wait_ms. While a slower
- * read is in progress, it returns NULL, or a failure once that read has stalled. A later call gets the result. */
+/* Reads a secret's file on another thread, under SECRET_OWNER_OR_MOUNTED. If the read takes more than wait_ms, it
+ * returns NULL, and a later call returns the result. Once the read has stalled, it returns a failed reading. */
 struct secret_reading *secret_reader_read(struct secret_reader *reader, const char *path, uint32_t wait_ms);
 void secret_reader_fini(struct secret_reader *reader);
 
@@ -55,7 +55,7 @@ struct secret_file {
     char *path;
     struct secret_reader reader;
     struct secret_reading *last;
-    uint64_t due_ms; /* when `last` is due to be put to use, or reported as unusable; UINT64_MAX if it is in use */
+    uint64_t due_ms; /* when to try to adopt the contents in `last`; UINT64_MAX if they are already in use */
 };
 
 enum secret_change {
@@ -64,7 +64,7 @@ enum secret_change {
     SECRET_KEPT,     /* the file is unusable, so the old contents stay in use; *reason says why */
 };
 
-/* Copies the path, and reads the file under the rule SECRET_OWNER_OR_MOUNTED. _fini also accepts a zeroed struct. */
+/* secret_file_init copies the path and reads the file (SECRET_OWNER_OR_MOUNTED). The _fini accepts a zeroed struct. */
 void secret_file_init(struct secret_file *file, const char *path);
 void secret_file_fini(struct secret_file *file);
 

@@ -12,8 +12,8 @@ void completion_init(struct completion *c, size_t pending, void (*destroy)(void 
     wait_init_cond(&c->finished);
 }
 
-/* Drops a reference, and with `finishes` also ends an operation. Both counts change under one lock, so a waiter that
- * sees the last operation end also finds its reference released. */
+/* Drops a reference and, if `finishes`, marks an operation as ended. Both happen under one lock, so that all operations
+ * have dropped their references by the time that the waiter sees the last one end. */
 static void completion_drop(struct completion *c, bool finishes)
 {
     pthread_mutex_lock(&c->lock);

@@ -4,7 +4,7 @@
 
 #include <mesh/bytes.h>
 
-/* Returns at least 1. Thread-safe; reads files, so call it at startup. */
+/* Returns the number of usable cores, at least 1. It is thread-safe, but reads files, so call it at startup. */
 unsigned cpus_usable(void);
 
 /* The functions below are exposed for tests. A quota of 0 means unlimited, and malformed text gives 0. Quotas are

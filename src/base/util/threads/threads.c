@@ -45,8 +45,8 @@ __attribute__((noinline)) void threads_set_worker(bool is_worker)
     threads_runs_worker = is_worker;
 }
 
-/* Sets SCHED_IDLE as well as the nice value. With only a high nice value, hundreds of such threads still run one after
- * another, for seconds. Errors are ignored, because a sandbox may refuse either call. */
+/* Sets both the highest nice value and SCHED_IDLE. With the nice value alone, hundreds of lowered threads could still
+ * occupy a core for seconds. Errors are ignored, because a sandbox may refuse either call. */
 void threads_lower(pid_t tid)
 {
     (void)setpriority(PRIO_PROCESS, (id_t)tid, THREADS_LOWEST_NICE);

@@ -39,7 +39,7 @@ struct threads {
     pthread_cond_t all_exited; /* signalled when count reaches 0 */
     size_t count;
     size_t idle_count;
-    size_t simulated_count;       /* the number of unfinished simulated jobs; counted only with bounds_pools */
+    size_t simulated_count;       /* unfinished jobs in a simulation; counted only if it has bounds_pools set */
     uint16_t simulated_origin;    /* the node that simulated jobs belong to; 0 for the node that starts them */
     struct threads_thread *idle;  /* a stack of idle threads, so that recent ones are reused and the others time out */
     struct threads_thread *ended; /* the last thread to exit, not joined yet, or NULL */
@@ -69,7 +69,7 @@ void threads_lower(pid_t tid);
 /* Makes the calling pool thread exit after its job. */
 void threads_retire(void);
 
-/* Whether the calling thread runs a worker, and so must not wait for a file (base/util/os/offload.h). */
+/* Whether the calling thread runs a worker. A worker must not block on a file, and uses offload.h instead. */
 bool threads_is_worker(void);
 void threads_set_worker(bool is_worker);
 
