@@ -42,9 +42,9 @@ struct module {
     bool has_spare_state; /* the module declares no state, so it gets LOSSES_SPARE_BYTES of zeros (hazards/losses.h) */
     uint8_t pointers; /* the kinds of pointers in the state, as flags like FIELDS_COPIED (base/term/fields/fields.h) */
     bool is_plain;    /* a typed method may take the fast path: no state values need copying, and guard_states is off */
-    /* Set by crash_limit_repeats to skip a callback that keeps crashing. Relaxed: a late reader crashes once more. */
+    /* Set by crash_limit_repeats to skip a callback that keeps crashing. Relaxed: a stale read costs one more crash. */
     atomic_bool skips_snapshot, skips_terminate;
-    atomic_bool has_checked_members;  /* the search for unlisted members has run (hazards/unlisted.h). Relaxed */
+    atomic_bool has_checked_members;  /* the state was checked for unlisted members (hazards/unlisted.h). Relaxed */
     _Atomic uint64_t held_results;    /* counts unreleased call results, to report leaks. Relaxed: read after a stop */
     struct module_versions *versions; /* the versions that `ops` forwards to; NULL unless reloadable (versions.h) */
     struct schema_build *schemas;     /* the schemas of the types that the module saves; NULL if none are checked */
@@ -55,14 +55,14 @@ struct module {
 struct local_shard {
     struct spin lock;  /* guards all fields; nests inside a stripe lock */
     _Atomic bool held; /* this node holds the shard, so processes may start. Also read without the lock */
-    bool guarded;      /* each start needs a permit from routing.take, since the old holder may still run the process */
+    bool guarded;      /* the previous holder may still run some processes, so each start needs routing.take's permit */
     bool paused;       /* some processes have ACTOR_PAUSED */
     bool stalls;       /* some processes may have ACTOR_STALLED */
     uint32_t count;    /* the number of live processes. Stored atomically, like `actors`, for route_fetch's prefetch */
     uint32_t capacity;
     struct actor **actors; /* the shard's processes, unordered; actor->place is each one's index */
-    uint64_t epoch;        /* the epoch at which this node's hold began */
-    uint64_t token;        /* the fencing token, if it was raised above the epoch: epochs.h */
+    uint64_t epoch;        /* the epoch (a hybrid timestamp) at which this node began to hold the shard */
+    uint64_t token;        /* the shard's fencing token, if it was raised above `epoch` (epochs.h) */
 };
 
 /* A capability (a named set of shards in which processes run) that this node has, or had until it was removed. */
@@ -71,10 +71,10 @@ struct capability {
     char *name;
     uint32_t shards;
     bool supervised;                /* only supervisors start its processes: no passivation, snapshots or restarts */
-    _Atomic bool closing;           /* the capability gets no new work, but finishes what it has (closing.h) */
+    _Atomic bool closing;           /* the capability accepts no new work, but finishes its current work (closing.h) */
     _Atomic bool needs_search;      /* the store must still be searched for durable processes of this capability */
-    _Atomic uint32_t outdated_tick; /* the tick of the last merge_outdate. Relaxed: the shard's lock orders it */
-    _Atomic(struct shard_table *) table; /* the shards; NULL while the capability is retired (classes.h) */
+    _Atomic uint32_t outdated_tick; /* when merge_outdate last ran, in ticks. Relaxed: ordered by the shard's lock */
+    _Atomic(struct shard_table *) table; /* the shards; NULL while the capability is removed (classes.h) */
     struct local_shard vacant;           /* stands in for every shard while `table` is NULL; never held */
     struct class *classes;               /* the capability's classes, linked by `sibling`; guarded by runtime->lock */
     _Atomic(struct capability *) next;
@@ -96,7 +96,7 @@ struct class
     bool durable;    /* its processes are durable, so calls to them wait for a store */
     bool is_checked; /* the node checks this class's handlers for hazards (the option guard_states) */
     bool absent;     /* this node lacks the module or the capability: see absent.h */
-    uint32_t known;  /* an absent class is outdated once runtime->known differs from this value */
+    uint32_t known;  /* runtime->known when an absent class was made; a mismatch outdates it */
     const struct state_ops *state_ops;
     mesh_bytes module_name, capability_name; /* borrowed from the module and the capability */
     _Atomic(struct class *) next;            /* the next class in the same bucket of runtime->buckets */
@@ -113,7 +113,7 @@ static inline uint32_t class_index_of(const struct class *class)
 /* How far an activation has got in starting. The phase begins as NEW or RESTARTING; only actor_set_phase changes it. */
 enum actor_phase {
     PHASE_RUNNING,
-    /* A live client has started the process, which had no saved state and has not yet accepted that client. */
+    /* A live client has started the process, which had no saved state. The process has not accepted the client yet. */
     PHASE_TENTATIVE,
     PHASE_DORMANT,    /* the durable process is loaded, but its module has not started (actor/durable/start.h) */
     PHASE_NEW = 4,    /* the state is not loaded, and the module has not started */
@@ -130,9 +130,9 @@ enum actor_flags {
     ACTOR_SAVED = 128, /* this activation has saved a snapshot */
     ACTOR_EVICTING = 256,     /* the process is being evicted, and no longer counts against max_processes (lru.h) */
     ACTOR_COMPARES = 512,     /* before its next message, the process must check the store for a later state */
-    ACTOR_MEMBER = 1024,      /* the process is in a group or a topic (registered.h), so it is not passivated */
+    ACTOR_MEMBER = 1024,      /* the process is in a group or a topic (registered.h), so it stays in memory */
     ACTOR_CLOSED = 2048,      /* the process is about to move, so the mailbox refuses new requests (route_admit) */
-    ACTOR_AWAITED = 4096,     /* the closed mailbox has refused a request, so routing.reopened must be called */
+    ACTOR_AWAITED = 4096,     /* the closed mailbox has refused a request; call routing.reopened when it reopens */
     ACTOR_STALLED = 8192,     /* the process is in no run queue until the node's lease is renewed (lease.h) */
     ACTOR_SUPERSEDED = 16384, /* the process runs no more handlers, and forwards its requests (lease.h, overdue.h) */
     ACTOR_TRAPS = 32768,      /* exit signals become infos */
@@ -143,7 +143,7 @@ enum actor_fact {
     ACTOR_HAS_CLIENTS = 1,    /* the process has live clients: relations->audience exists */
     ACTOR_HAS_TRANSFERS = 2,  /* an attempt of one of the process's fetches is pending (fetch_hooks.h) */
     ACTOR_FAILED_POST = 4,    /* the previous activation ended because it failed to handle a post */
-    ACTOR_MAY_RELATE = 8,     /* the mailbox may have a link, a monitor or a call by pid; set by their senders */
+    ACTOR_MAY_RELATE = 8,     /* the mailbox may hold a link or monitor signal, or a call by pid; senders set this */
     ACTOR_HAS_STOPPED = 16,   /* the previous activation ended by mesh_stop or mesh_forget */
     ACTOR_HAS_DEFERRED = 32,  /* the process owes deferred replies; written under their lock (deferred_reply.h) */
     ACTOR_HAS_OPEN_PACK = 64, /* the newest message is a pack that senders may append to; they set this (pack.h) */
@@ -159,7 +159,7 @@ struct actor {
     struct class *class;
     /* A thread with a stale hint (route_hints.h) may read `slot` and `inbox` even after the actor is freed. */
     uint32_t slot;           /* index in the pid table; stored atomically */
-    _Atomic uint32_t serial; /* numbers the activation; the pid's number is serial << 32 | slot */
+    _Atomic uint32_t serial; /* tells apart the users of `slot`; a pid as an integer is serial << 32 | slot */
     _Atomic(struct message *) inbox;
     struct message *pending;   /* the messages taken from the inbox but not yet handled, oldest first; owner only */
     _Atomic uint32_t pushed;   /* counts the messages that enter the mailbox; written under the stripe lock */
@@ -293,8 +293,8 @@ static ON_PATH uint64_t actor_number(const struct actor *a)
     return (uint64_t)atomic_load_explicit(&a->serial, memory_order_relaxed) << 32 | a->slot;
 }
 
-/* Returns the number of messages in the mailbox. Two counters, each with one writer at a time, spare every message two
- * atomic additions. Acquire: pairs with actor_count_taken, so that the difference is never negative. */
+/* Returns the number of messages in the mailbox. Each of the two counters has one writer at a time, so neither needs an
+ * atomic addition. Acquire: pairs with actor_count_taken, so that the difference is never negative. */
 static ON_PATH uint32_t actor_queued(const struct actor *a)
 {
     const uint32_t taken = atomic_load_explicit(&a->taken, memory_order_acquire);

@@ -155,7 +155,7 @@ bool runtime_retire_capability(struct runtime *rt, struct capability *capability
     }
     pthread_mutex_unlock(&rt->lock);
     if (retired)
-        trim_request(rt); /* empties the workers' caches, so that they cache routes if a peer adds the capability */
+        trim_request(rt); /* clears the workers' caches, so routes are cached anew if a peer adds the capability */
     return retired;
 }
 
@@ -180,8 +180,8 @@ static struct class *class_find(struct runtime *rt, uint64_t hash, const char *m
     return c;
 }
 
-/* An actor is laid out as struct, state, id. Only a type whose size is a multiple of 16 can need 16-byte alignment, so
- * only such states are preceded by padding. */
+/* Computes the offsets within an actor: the struct comes first, then the state, then the id. The state is aligned to 16
+ * bytes only if its size is a multiple of 16, because no other type can need that alignment. */
 static void class_lay_out(const struct runtime *rt, struct class *c)
 {
     const uint32_t size = (uint32_t)c->module->ops.state_size;
@@ -194,7 +194,7 @@ static void class_lay_out(const struct runtime *rt, struct class *c)
     }
     c->id_at = c->state_at + size + c->guard_bytes + c->state_ops->extra_bytes;
     if (c->module->ops.awake)
-        c->id_at += (uint32_t)sizeof(uint32_t); /* room for the tick of the process's start (shard_note_start) */
+        c->id_at += (uint32_t)sizeof(uint32_t); /* room for the time at which the process started (shard_note_start) */
 }
 
 /* Sets a class's mailbox limit and idle timeout from its module or the node's defaults, and adapts the idle scan. */

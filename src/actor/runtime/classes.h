@@ -24,7 +24,7 @@ struct worker;
 
 enum {
     CLASSES_MAX = 4096,           /* the most classes per node */
-    CLASS_UNLISTED = CLASSES_MAX, /* the indexes from here on belong to absent classes */
+    CLASS_UNLISTED = CLASSES_MAX, /* shared by classes without an index; higher indexes are for absent classes */
     CLASS_INDEXES = 2 * CLASSES_MAX,
     CLASS_BUCKETS = 256, /* buckets of the hash table that finds a class by its names */
     CLASS_CACHE = 64,    /* entries of a worker's cache, which is keyed by the addresses of the names */

@@ -1,8 +1,8 @@
 /* Hooks for live clients: the runtime's only interface to src/actor/live.
  *
- * The runtime calls them only for a message that is marked `client` or `watched` (on_reply must see its outcome), for
- * MESSAGE_CLIENTS, and for an actor with clients. A hook that takes a coroutine c runs on c, inside the runtime, and
- * owns the process a. An *endpoint* is a gateway's process, which gets a process's events through a *stream*. */
+ * The runtime calls them only for a MESSAGE_CLIENTS, a message with the flag `client` or `watched`, or an actor with
+ * clients. A hook that takes a coroutine c runs on c, inside the runtime, and owns the process a. An *endpoint* is the
+ * process that represents a gateway's clients. It gets another process's events through a *stream*. */
 #ifndef ACTOR_RUNTIME_CLIENT_HOOKS_H
 #define ACTOR_RUNTIME_CLIENT_HOOKS_H
 
@@ -24,11 +24,11 @@ enum client_signal {
     CLIENTS_TICK,     /* a timer, or a batch of presence changes, may be due */
     CLIENTS_COMMANDS, /* tells an endpoint that its queue of commands is not empty */
     CLIENTS_GAP,      /* tells an endpoint that a message of the stream `from` (0: any stream) was dropped */
-    CLIENTS_ACCEPTED, /* a watched call was accepted outside the process's handlers; the body is the reply's value */
+    CLIENTS_ACCEPTED, /* a `watched` call (message.h) was accepted outside a handler; the body is the reply's value */
     CLIENTS_REFUSED,  /* like CLIENTS_ACCEPTED, but the call was refused */
-    CLIENTS_EXPIRED,  /* a watched call has timed out */
-    CLIENTS_FAILED,   /* a watched call has ended without a reply in another way */
-    CLIENTS_DEPARTED, /* the process must handle the next {:left, Client} */
+    CLIENTS_EXPIRED,  /* a client's call with the flag `watched` has timed out */
+    CLIENTS_FAILED,   /* a `watched` call has ended without a reply, other than by a timeout */
+    CLIENTS_DEPARTED, /* a client has left, so the process must handle the next {:left, Client} */
     CLIENTS_UNSENT,   /* a message of the stream could not be sent */
     CLIENTS_RESET,    /* all clients must join again */
 };
@@ -36,9 +36,9 @@ enum client_signal {
 struct client_hooks {
     /* Whether a client's call may enter the last quarter of a mailbox. Any thread, while a cannot be freed. */
     bool (*may_queue)(const struct actor *a, const struct message *m);
-    /* Returns the *tenant* of a client's call, which is a hash of its subject, or 0 if unknown. The caller owns a. */
+    /* Returns a hash that identifies the user who made a client's call, or 0 if unknown. The caller owns a. */
     uint64_t (*tenant)(const struct actor *a, const struct message *m);
-    /* Checks a client's call before it starts the process or a durable step. If false, it has refused and freed m. */
+    /* Checks a client's call before it starts a process or a durable step. False: the hook has refused and freed m. */
     bool (*admit)(struct coroutine *c, struct actor *a, struct message *m);
     /* Runs the handler for a client's call, whose payload is `term`, and returns its result. */
     int (*run)(struct coroutine *c, struct actor *a, struct message *m, mesh_term term);
@@ -47,14 +47,14 @@ struct client_hooks {
     void (*on_reply)(struct runtime *rt, struct worker *w, struct message *m);
     /* Handles a MESSAGE_CLIENTS, which tells the process news about its live clients, and consumes m. */
     enum fate (*handle)(struct coroutine *c, struct actor *a, struct message *m);
-    /* Whether the MESSAGE_DOWN m is about an endpoint, and so is not for the handler. Does not consume m. */
+    /* Whether the MESSAGE_DOWN m is about a gateway's process, so the handler must not get it. Does not consume m. */
     bool (*on_down)(struct coroutine *c, struct actor *a, const struct message *m);
     /* Tells all clients to join again. They receive no later event. */
     void (*reset)(struct coroutine *c);
     /* Called when a reload has switched the process to a new version of its module, or when that version has refused
      * the process's state (has_switched is false). */
     void (*on_reload)(struct coroutine *c, bool has_switched);
-    /* Called when the running durable step is undone, with its events. restores: the state will be replaced too. */
+    /* Called when the running durable step and its events are undone. restores: the state will be replaced too. */
     void (*on_undo)(struct coroutine *c, bool restores);
     /* Whether the running handler is handling {:left, Client}. */
     bool (*handles_leave)(struct actor *a);

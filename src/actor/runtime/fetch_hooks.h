@@ -31,22 +31,24 @@ struct fetch_hooks {
     enum fate (*handle)(struct coroutine *c, struct message *m);
     /* Whether m, a request to end the process, must wait for its transfers. If so, the hook keeps m and resends it. */
     bool (*delays_end)(struct coroutine *c, struct message *m);
-    /* For a durable process that is about to end, marks its unsent fetches as not attempted in their rows. For any
-     * other process, runs as user code and cancels the fetches that a failed restore (c->speculation) has started. */
+    /* If a durable process is about to end, marks the rows of its unsent fetches as not attempted. For any other
+     * process, runs as user code and cancels the fetches that a failed restore (c->speculation) has started. */
     void (*withdraw)(struct coroutine *c);
     /* Called, on any thread, when the process has ended. w: the running worker or NULL. */
     void (*on_exit)(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason);
 
-    /* Gives a loaded durable process, before its due work, the slots and transfers that the node has kept for it.
-     * Returns whether the process is a waiter. This hook and the next two run only if has_waiters is set. */
+    /* Gives a newly loaded durable process the fetch slots and transfers that the node has kept for it, before its due
+     * work runs. Returns whether it waits for a slot. This hook and the next two run only if has_waiters is set. */
     bool (*resume)(struct coroutine *c);
     /* Records the Unix time of the process's next work. is_idle: it will not use the slots offered to it so far. */
     void (*on_agenda)(struct gate *g, uint64_t next_ms, bool is_idle);
-    /* Returns the time of a waiter's next work, or 0 if the process is no waiter. Any thread. */
+    /* If the process waits for a fetch slot, returns the time of its next work; otherwise 0. Any thread. */
     uint64_t (*next_ms)(struct runtime *rt, const struct class *class, mesh_bytes id);
 
     struct fetches *context;
-    _Atomic bool has_waiters; /* some process is a waiter. Relaxed: each sets it for itself, and a poll may miss it */
+    /* Whether any process waits for a fetch slot. Relaxed: a process sets the flag itself when it begins to wait, and a
+     * poll may safely miss it. */
+    _Atomic bool has_waiters;
 };
 
 static inline bool fetch_hooks_have_waiters(const struct fetch_hooks *hooks)

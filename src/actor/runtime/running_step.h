@@ -17,7 +17,7 @@ enum step_cause {
     STEP_FAILED_ATTEMPT, /* the step has failed, in any way, while delivering a post, a reminder or a fetch's result */
     STEP_REFUSED_SNAPSHOT, /* the state is too large, or a handler that was declared read-only has changed it */
     STEP_STALE,            /* the store has refused the save of an earlier step */
-    STEP_VOID,             /* a load of a table or a schema has failed, or was outdated */
+    STEP_VOID,             /* loading a table or a schema has failed, or has given outdated data */
     STEP_BAD_VALUE,        /* the handler has failed because a client sent an invalid value */
     STEP_FAILED_END,       /* the last snapshot of an ending process has failed */
     STEP_FATAL_SIGNAL,     /* a fatal signal has stopped the coroutine for good, and another thread cleans up */

@@ -172,8 +172,8 @@ static int runtime_init_threads(struct runtime *rt)
     return threads_init(&rt->worker_threads, &options);
 }
 
-/* Sizes the pool of coroutines. User code gets max_suspended, plus the running and cached ones of all workers. The
- * reserve adds one for each spare thread, and one for each task, because waiting for a task is never refused. */
+/* Sizes the pool of coroutines. User code gets max_suspended, plus the running and cached coroutines of all workers. A
+ * reserve adds one per spare thread and one per task, so that waiting for a task never has to be refused. */
 static int runtime_init_coroutines(struct runtime *rt)
 {
     rt->coroutine_max = rt->options.max_suspended + 2 * rt->options.workers + rt->options.max_threads;
@@ -229,7 +229,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     int rc = random_bytes(key, sizeof key);
     if (rc == MESH_OK)
         rc = random_bytes(&rt->creation, sizeof rt->creation);
-    rt->creation |= 4; /* old nodes use creations below 4, and 0 means "any" */
+    rt->creation |= 4; /* avoid 1 to 3, which old Erlang nodes use, and 0, which means "any" */
     rt->key = siphash_key_of(key);
     rt->class_by_index = must_calloc(CLASSES_MAX, sizeof *rt->class_by_index);
     rt->shared_stats = must_calloc(CLASS_INDEXES, sizeof *rt->shared_stats);

@@ -141,7 +141,7 @@ struct runtime {
     mesh_node_options options; /* with all defaults filled in */
     char name[MESH_NAME_SIZE];
     size_t name_size;       /* the length of `name`, including its NUL */
-    uint32_t creation;      /* tells this run of the node from earlier runs in its pids, as in Erlang */
+    uint32_t creation;      /* a random number in each pid that tells this run of the node from others, as in Erlang */
     struct siphash_key key; /* the secret hash key of the id table */
     uint32_t max_relations; /* the most monitors, groups or topics per process: RELATIONS_MAX, except in tests */
     struct worker *workers;
@@ -161,7 +161,7 @@ struct runtime {
     struct logger log;
     bool uses_log_queue;             /* runtime_start has opened the log queue, so runtime_fini must close it */
     struct limits *limits;           /* counts how often each limit was reached (base/util/log/limits.h) */
-    struct log_limit log_bad_values; /* limits the warnings about handlers that fail on a client's value */
+    struct log_limit log_bad_values; /* limits the warnings about handlers that fail on a client's invalid input */
     struct log_limit log_unanswered; /* limits the warnings about handlers' calls that time out */
     struct log_limit log_overdue;    /* limits the warnings about processes that delay a move or a reload (overdue.h) */
     struct log_limit log_cycles;     /* limits the reports of deadlocks */

@@ -42,14 +42,14 @@ struct state_ops {
 
     /* Whether there is capacity to start a process for a call. Only the durable kind sets this member. */
     bool (*may_start)(struct runtime *rt);
-    /* Whether the start for m has to wait for capacity. If so, m is back in the mailbox. If *fate is then ACTOR_GONE,
-     * the caller has lost ownership of the actor, which this layer schedules later. */
+    /* Whether the start of the process must wait for capacity. If so, m is put back into the mailbox. If *fate is then
+     * ACTOR_GONE, the caller no longer owns the actor, and this layer schedules it later. */
     bool (*defer_start)(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
     /* Loads the saved state into the process, or only prepares its deletion if `discard` is set. Returns
      * MESH_ENOPROCESS if no state is saved. */
     int (*restore)(struct coroutine *c, struct actor *a, bool discard);
-    /* Saves the state, and logs and counts a failure. is_last: the process ends whatever the outcome, so the limits
-     * that would keep it running do not apply. False: the process still has the only copy of its state. */
+    /* Saves the state, and logs and counts a failure. is_last: the process ends even if the save fails, so the limits
+     * that would keep it running do not apply. Returns false if the process still has the only copy of its state. */
     bool (*save)(struct coroutine *c, struct actor *a, bool is_last);
     /* For a strict test: passivates the idle process, restores it, and handles m. The snapshot is not saved, so a later
      * kill or crash loses as much as without this rehearsal. NULL if a passivation would save nothing new. */
@@ -127,7 +127,7 @@ struct state_ops {
     void (*prepare_move)(struct runtime *rt, struct actor *a, struct saved_state *state, mesh_buf *rival);
     /* Saves a state from another node, unless the saved state wins. state_adopt has the errors and `conflict`. */
     int (*adopt)(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
-    /* Fills in own->version before a merge. False: `incoming` is only a copy of a state that the process has had. */
+    /* Fills in own->version before a merge. Returns false if `incoming` duplicates an earlier state of the process. */
     bool (*prepare_merge)(struct runtime *rt, struct actor *a, struct saved_state *own,
                           const struct saved_state *incoming);
     /* Called after the process's state has been merged with `incoming`. */

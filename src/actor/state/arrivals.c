@@ -17,7 +17,7 @@
 #include "base/util/container_of.h"
 #include "base/util/siphash.h"
 
-enum { ARRIVALS_STRANDS = 512 }; /* the number of strands, unless a quarter of max_suspended is less */
+enum { ARRIVALS_STRANDS = 512 }; /* the number of save queues; capped at a quarter of max_suspended */
 
 /* A queue of arrivals. A task saves them, and runs exactly as long as the queue is not empty. */
 struct arrivals_strand {
@@ -111,7 +111,7 @@ static void arrivals_add(struct arrivals *s, struct arrival *a)
     atomic_fetch_add_explicit(&s->count, 1, memory_order_relaxed);
 }
 
-/* Removes a saved arrival. Its waiting callbacks move to the arrival before it, or to `passed` if there is none. */
+/* Removes an arrival that has been saved. Its callbacks move to the previous arrival, or else to `passed`. */
 static void arrivals_remove(struct arrivals *s, struct arrival *a, struct list *passed)
 {
     struct list *previous = a->pending.prev;

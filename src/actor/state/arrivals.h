@@ -25,7 +25,7 @@ struct runtime;
 struct arrival {
     mesh_store_key key;
     struct saved_state state;
-    void (*save)(struct arrival *arrival); /* saves the state, in a task; skipped if it is only a beacon */
+    void (*save)(struct arrival *arrival); /* saves the state, in a task; skipped if there is no snapshot */
     void (*done)(struct arrival *arrival); /* called last, and may free the arrival; must not block */
 
     /* The remaining fields are private to arrivals.c. */
@@ -65,7 +65,7 @@ static inline bool arrivals_are_pending(const struct arrivals *s)
 bool arrivals_has(struct runtime *rt, const mesh_store_key *key);
 bool arrivals_has_module(struct runtime *rt, const char *capability, const char *module);
 
-/* Implements state_ops.defer_start. A process waits for its snapshot without a stack, since the save needs one. */
+/* Implements state_ops.defer_start. The process waits without a coroutine, because the save needs a free one. */
 bool arrivals_defer_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
 
 #endif

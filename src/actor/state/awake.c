@@ -1,8 +1,8 @@
 /* Restarts the processes of `.awake` modules on their shard's new holder.
  *
- * The beacon of a running process is the `awake` flag of its entry in snapshots.h. That entry has no snapshot if the
- * process has left none, or if the node has a store. Starting the process clears the flag. If the shard moves on before
- * that, the beacon moves with it. */
+ * A *beacon* records that a process was running. It is the `awake` flag of the process's entry in snapshots.h. That
+ * entry has no snapshot if the process has left none, or if the node has a store. Starting the process clears the flag.
+ * If the shard moves again before that, the flag moves with it. */
 #include "actor/state/awake.h"
 
 #include <stdlib.h>
@@ -28,8 +28,8 @@ struct awake_job {
     size_t at;
 };
 
-/* Starts one process with a MESSAGE_WAKE, whose body of nil distinguishes it from a restart (awake_beacon.c).
- * MESH_EMOVED needs no action, because the beacon has moved on with the shard. */
+/* Starts one process with a MESSAGE_WAKE. The nil body distinguishes this from a restart (awake_beacon.c). MESH_EMOVED
+ * needs no action, because the process's `awake` flag has moved on with the shard. */
 static void awake_start_one(struct runtime *rt, const mesh_store_key *key)
 {
     struct incoming_request s = {.id = key->id, .payload = term_nil(), .signal = MESSAGE_WAKE, .permit = 1};

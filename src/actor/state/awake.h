@@ -7,8 +7,8 @@
 struct capability;
 struct runtime;
 
-/* Starts the processes that have a beacon in a shard, in small batches. Does nothing unless the shard is held and
- * starts in it need no consent of the cluster; call it again then. Thread-safe; call without a lock. */
+/* Starts, in small batches, the processes that were running when their shard moved here. Does nothing if the shard is
+ * not held, or starts still need the cluster's permit; call it again later. Thread-safe; call without a lock. */
 void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard);
 
 #endif

@@ -73,7 +73,7 @@ static bool memory_prepare_merge(struct runtime *rt, struct actor *a, struct sav
     return true;
 }
 
-/* Saves an incoming state that has won as if the process had started from it, so that a duplicate is recognized. */
+/* Saves the incoming state if it has won the merge, so that a second copy of it is recognized as a duplicate. */
 static void memory_on_merged(struct runtime *rt, struct actor *a, const struct saved_state *incoming, bool wins)
 {
     struct saved_state winner = *incoming;

@@ -25,7 +25,7 @@
 
 /* ---- The time of the last change ---- */
 
-enum { MERGE_BYTES_PER_TICK = 2048 }; /* a process may hash its snapshot again after one tick per this many bytes */
+enum { MERGE_BYTES_PER_TICK = 2048 }; /* the wait between two hashes of a snapshot is one tick per this many bytes */
 
 struct merge_baseline {
     uint64_t hash;
@@ -111,8 +111,8 @@ bool merge_is_required(struct runtime *rt, const mesh_store_key *key, const stru
            snapshots_has_other(&rt->state->snapshots, key, state);
 }
 
-/* Returns the permit with which a conflict message starts its process without asking the cluster, which may be holding
- * the shard back for this very state. */
+/* Returns a permit (route.h) that lets a conflict message start its process without asking the cluster. The cluster may
+ * be holding the shard back until this very state has arrived. */
 static uint64_t merge_permit(const struct class *class, mesh_bytes id)
 {
     struct local_shard *local = shard_lock(class->capability, phash2_range(id, class->capability->shards));
@@ -190,7 +190,7 @@ int merge_take_own(struct coroutine *c, struct actor *a, mesh_buf *out, struct s
     return rc;
 }
 
-/* After a failed restore, leaves the merge to the next activation, which starts from the winner and gets the loser. */
+/* After a failed restore, saves the winning state and requeues the loser, so that the next activation merges them. */
 static void merge_postpone(struct coroutine *c, struct actor *a, const struct merge *merge)
 {
     const mesh_store_key key = state_key_of(a);
@@ -202,7 +202,7 @@ static void merge_postpone(struct coroutine *c, struct actor *a, const struct me
         discard(c->self.runtime, c->worker, DISCARD_STATE, DISCARD_CONFLICT);
     }
     struct saved_state loser = merge->own;
-    loser.version.epoch = STATE_LOWEST_EPOCH; /* undo merge_decide's copy of the epoch, or a store would accept it */
+    loser.version.epoch = STATE_LOWEST_EPOCH; /* with the winner's epoch, a store would accept the loser */
     merge_defer(c->self.runtime, a->class, key.id, &merge->incoming, &loser);
 }
 
@@ -212,7 +212,7 @@ static int merge_replace_state(struct coroutine *c, struct actor *a, const struc
     const uint32_t own = merge->own.version.changed, incoming = merge->incoming.version.changed;
     const int rc = process_replace_state(c, merge->incoming.snapshot, REPLACE_MERGE, NULL);
     shard_note_start(a);
-    /* A store without epoch_of gives no time for its state, so the loser's time serves as a lower bound. */
+    /* A store without epoch_of gives no time for its state. That state has won, so use the loser's time for it. */
     const bool undated = merge->incoming.version.epoch == 0 && own > incoming;
     atomic_store_explicit(&a->last_use, undated ? own : incoming, memory_order_relaxed);
     if (rc != MESH_OK && merge->own.snapshot.data != NULL && !a->class->durable)
@@ -251,7 +251,7 @@ static bool merge_decide(struct runtime *rt, struct actor *a, struct merge *merg
     struct state_version *own = &merge->own.version;
     const struct state_version *incoming = &merge->incoming.version;
     own->is_running = true;
-    own->epoch = incoming->epoch; /* a shard's epoch grows without any change, so it must not break a tie */
+    own->epoch = incoming->epoch; /* ignore the shard's epoch in a tie: it grows even if the state is unchanged */
     if (kind->prepare_merge != NULL && !kind->prepare_merge(rt, a, &merge->own, &merge->incoming))
         return false;
     merge->incoming_wins = a->class->module->ops.restore != NULL && state_version_wins(incoming, own);
@@ -266,7 +266,7 @@ enum fate merge_handle(struct coroutine *c, struct actor *a, struct message *m)
     LOCAL_BUF(own);
     int rc = merge_decode(m, &merge);
     const int snapshot_rc = merge_take_own(c, a, &own, &merge.own);
-    if (rc == MESH_OK && a->class->durable) /* a failed snapshot must not make the intact saved state lose */
+    if (rc == MESH_OK && a->class->durable) /* abort if the snapshot failed, or the intact saved state would lose */
         rc = snapshot_rc;
     if (rc == MESH_OK && merge_decide(rt, a, &merge))
         rc = merge_apply(c, a, m, &merge);

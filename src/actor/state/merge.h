@@ -27,7 +27,7 @@ bool merge_message_has(const struct message *m, const struct saved_state *state)
 /* Whether the module's `conflict` callback must receive this state if it loses a merge. */
 bool merge_is_wanted(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
 
-/* Wraps a snapshot in a state that loses to every change, for one that only the `conflict` callback still needs. */
+/* Wraps a snapshot in a state that loses to any changed state. Used when only the `conflict` callback needs it. */
 struct saved_state merge_loser_of(mesh_term snapshot);
 
 /* Whether adopting this state without a merge would drop a snapshot that the `conflict` callback must receive. */

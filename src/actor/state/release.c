@@ -56,7 +56,7 @@ static void release_emit(const struct release *r, const struct class *class, mes
     const bool has_own = own.snapshot.data != NULL;
     if (!own.version.exact)
         own.version.epoch = r->epoch;
-    /* Leave the saved snapshot if the shard has come back, since the next activation may be about to start from it. */
+    /* If this node holds the shard again, leave the saved snapshot: the next activation may be about to load it. */
     struct snapshot_entry *entry =
         has_own || !shard_is_held(r->capability, r->shard) ? snapshots_take(&rt->state->snapshots, &key, &saved) : NULL;
     /* A snapshot that the process has saved is older than `own`, but one that a peer has sent since may be newer. */
@@ -87,7 +87,7 @@ struct release_ending {
     struct process_alarm alarm;
 };
 
-/* Reports a slowly ending process as busy, so that its shard can move. Its `terminate` may wait for that very move. */
+/* Reports a process that is slow to end as busy, so that its shard can move: `terminate` may be waiting for that. */
 static void release_on_slow_end(struct process_alarm *alarm)
 {
     struct release_ending *e = container_of(alarm, struct release_ending, alarm);
@@ -104,7 +104,7 @@ static void release_on_slow_end(struct process_alarm *alarm)
     wait_group_done(group, false);
 }
 
-/* Passes on the state before the actor leaves the id table, since a scan reports a missing actor as having no state. */
+/* Passes on the state before the actor leaves the id table. After that, a scan would report that it has no state. */
 static void release_before_removal(const struct process_ending *ending)
 {
     const struct release_ending *e = container_of(ending, const struct release_ending, ending);
@@ -165,7 +165,7 @@ static bool release_visit(struct runtime *rt, struct worker *w, const struct sha
     return is_sent;
 }
 
-/* Whether a saved snapshot may leave now. That of a process that still runs stays until the process ends. */
+/* Whether a saved snapshot may be handed over now. If its process still runs, it stays until the process ends. */
 static bool release_is_passivated(void *context, const mesh_store_key *key)
 {
     const struct release *r = context;
@@ -211,9 +211,9 @@ void release_shard(struct runtime *rt, struct capability *cap, uint32_t shard, c
     all->context = idle->context = r;
     all->on_empty = release_on_all_ended;
     idle->on_empty = release_on_idle_ended;
-    wait_group_add(all);  /* this count ends when the idle processes have ended */
-    wait_group_add(idle); /* this count ends with the scan of the shard */
-    wait_group_add(idle); /* this count ends when the snapshots that have arrived are saved or kept for a retry */
+    wait_group_add(all);  /* done when the idle processes have ended */
+    wait_group_add(idle); /* done when the scan of the shard ends */
+    wait_group_add(idle); /* done when the snapshots from other nodes are saved, or queued for a retry */
     arrivals_call_after(rt, cap->name, release_on_arrivals_saved, idle);
     const struct shard_scan scan = {
         .job.urgent = true, .capability = cap, .shard = shard, .group = all, .visit = release_visit, .second = idle};

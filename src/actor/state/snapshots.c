@@ -13,7 +13,7 @@
 
 enum { SNAPSHOT_LOG_INTERVAL_S = 60 };
 
-/* An entry's stripe in the table is its id's phash2 modulo this count. A shard is computed in the same way. */
+/* The number of stripes in the table. Like its shard, an id's stripe is its phash2 modulo the count. */
 enum { SNAPSHOT_STRIPES = 4096, SNAPSHOT_STRIPE_BITS = 12 };
 
 struct snapshot_entry {
@@ -21,7 +21,7 @@ struct snapshot_entry {
     uint32_t phash2;             /* the id's phash2, all 32 bits */
     uint64_t epoch;
     uint32_t changed; /* the time of the state's last change, in ticks */
-    uint32_t len;     /* the length of the snapshot; 0 if the entry is only a beacon */
+    uint32_t len;     /* the length of the snapshot; 0 if the entry holds only the `awake` flag */
     uint16_t id_len;
     uint8_t capability_len, module_len;     /* the lengths of the names, without their NULs */
     bool awake : 1, exact : 1, adopted : 1; /* the flags of struct saved_state and its version */
@@ -267,8 +267,8 @@ static void snapshots_remove(struct snapshots *s, struct id_table_stripe *stripe
 
 /* ---- Eviction ---- */
 
-/* Removes the next entry to evict from the table and the list, or returns NULL. It takes the list lock first, against
- * the lock order, so it only tries the stripe lock. */
+/* Removes and returns the next entry to evict, or NULL. Taking the list lock first is against the lock order, so the
+ * stripe is locked with trylock. */
 static struct snapshot_entry *snapshots_take_oldest(struct snapshots *s)
 {
     for (;;) {
@@ -330,8 +330,8 @@ static bool snapshots_same(const struct snapshot_entry *entry, const struct save
            memcmp(entry->bytes + snapshots_key_bytes(entry), state->snapshot.data, entry->len) == 0;
 }
 
-/* Whether `state` replaces `old`. A local save (conflict NULL) needs at least the same epoch; an adopted state must win
- * the comparison of versions. A beacon yields to any snapshot. */
+/* Whether `state` replaces `old`. A local save (conflict is NULL) needs at least the same epoch. A peer's state must
+ * win the comparison of versions. An entry with only the `awake` flag loses to any snapshot. */
 static bool snapshots_is_replaced(const struct snapshot_entry *old, const struct saved_state *state, bool *conflict)
 {
     if (old->len == 0 || saved_is_beacon(state))
@@ -410,7 +410,7 @@ static struct snapshot_entry *snapshots_lock(struct snapshots *s, const mesh_sto
     return k;
 }
 
-/* Like snapshots_lock, but ignores an entry that is only a beacon. */
+/* Like snapshots_lock, but ignores an entry that has no snapshot, only the `awake` flag. */
 static struct snapshot_entry *snapshots_lock_state(struct snapshots *s, const mesh_store_key *key,
                                                    struct id_table_stripe **stripe)
 {

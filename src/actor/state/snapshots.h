@@ -33,9 +33,9 @@ struct snapshots {
     void (*on_evicted)(void *context, const mesh_store_key *key, bool has_state); /* called without a lock; or NULL */
     void *context;
     _Atomic uint64_t count, bytes;
-    _Atomic uint64_t awake;           /* the number of entries that have a beacon */
+    _Atomic uint64_t awake;           /* the number of entries with the `awake` flag */
     _Atomic uint64_t dropped;         /* total number of evictions */
-    _Atomic uint64_t dropped_adopted; /* evictions of peers' snapshots. Relaxed: the adopting thread reads it */
+    _Atomic uint64_t dropped_adopted; /* evictions of peers' snapshots. Relaxed: read by the evicting thread */
     _Atomic uint64_t logged_ns;       /* when evictions were last logged */
 
     struct slab_pool cells, arrays; /* memory for the entries and for the table */
@@ -66,15 +66,15 @@ int snapshots_save(struct snapshots *s, const mesh_store_key *key, const struct 
                    struct snapshot_entry **replaced);
 
 /* Saves a snapshot from another node, unless the saved one wins (MESH_EMOVED). Sets *conflict if the two differ and
- * both have changes, so that one change is lost. Other errors are those of snapshots_save. The winner gets the beacon
- * if either has one. */
+ * both have changes, so that one change is lost. Other errors are those of snapshots_save. The winner gets the `awake`
+ * flag if either has it. */
 int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
 
 /* Copies a snapshot into `out`. Only a starting process passes `changed`, which receives the time of the last change;
  * the snapshot then no longer counts as adopted. MESH_ENOPROCESS: there is no snapshot. */
 int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out, uint32_t *changed);
 
-/* Whether the key has a snapshot that differs from `state`. An equal one is a peer's repeat after a broken link. */
+/* Whether the key has a snapshot that differs from `state`. A peer may resend the same one after a broken link. */
 bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state);
 
 /* Whether the key's snapshot has a change from another node, and no process has started from it. */
@@ -90,7 +90,7 @@ void snapshots_free(struct snapshots *s, struct snapshot_entry *taken);
 /* Returns the state in a removed entry. It is valid until snapshots_free. */
 struct saved_state snapshots_view(const struct snapshot_entry *k);
 
-/* Clears the awake beacon, and returns whether there was one. The snapshot, if any, stays. */
+/* Clears the entry's `awake` flag, and returns whether it was set. The snapshot, if any, stays. */
 bool snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key);
 
 static inline bool snapshots_empty(const struct snapshots *s)
@@ -120,8 +120,8 @@ void snapshots_take_shard(struct snapshots *s, const char *capability, uint32_t 
 /* Sets the time of the last change to `tick` in all of a shard's snapshots that have changed since `init`. */
 void snapshots_set_changed(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, uint32_t tick);
 
-/* Appends the keys of a shard's snapshots that have a beacon. snapshots_next_key iterates over them: *at starts at 0,
- * each key points into `keys`, and false marks the end. */
+/* Appends the keys of a shard's entries that have the `awake` flag. snapshots_next_key iterates over them: *at starts
+ * at 0, each key points into `keys`, and false marks the end. */
 void snapshots_list_awake(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, mesh_buf *keys);
 bool snapshots_next_key(const mesh_buf *keys, size_t *at, mesh_store_key *key);
 

@@ -39,8 +39,8 @@ static bool state_delays_stop(struct runtime *rt)
 static const struct state_ops state_none_ops = {
     .release = release_process, .refuse = release_refuse, .merge = merge_handle, .requeue = merge_requeue};
 
-/* Probes the database when a stop begins, as a save would. If the database hangs or fails, its deadline then runs
- * during the handover and not after it. */
+/* Probes the database when a stop begins. If the database hangs or fails, its timeout thus runs during the handover,
+ * instead of starting with the first save after it. */
 static int state_probe_store(struct background *job)
 {
     struct runtime *rt = job->runtime;

@@ -26,12 +26,12 @@ struct store_health;
 /* The state layer of one node. */
 struct state {
     mesh_store store;           /* the program's store; all zero if it has none */
-    struct snapshots snapshots; /* the snapshots in memory; a node with a store keeps only beacons here */
+    struct snapshots snapshots; /* the snapshots in memory; with a store, only `awake` flags are kept here */
     struct spares spares;
     struct unsaved unsaved;
     struct arrivals arrivals;
     struct load_slots loads;
-    atomic_bool has_earlier_peer; /* a peer is too old to understand beacons. Relaxed: set before a release starts */
+    atomic_bool has_earlier_peer; /* a peer is too old for `awake` flags. Relaxed: set before a release starts */
     uint16_t retry_group;         /* the built-in store's group in which `unsaved` retries its saves; constant */
     struct background stop_probe;
     _Atomic uint64_t stop_ns; /* the beginning of the node's stop, or 0. Relaxed: it orders nothing */
@@ -58,13 +58,13 @@ void state_read_health(struct runtime *rt, struct store *store, struct store_hea
  * after drain_ms without progress. */
 void state_begin_stop(struct runtime *rt);
 
-/* Returns how long the stop may wait for other nodes. That is drain_ms, unless the database does not respond. The wait
- * then ends just after the database's deadline, since the other nodes probably wait for it too. */
+/* Returns how long the stop may wait for other nodes: normally drain_ms. If the database does not respond, the wait
+ * ends just after the database's deadline, because the other nodes are probably waiting for the database too. */
 uint32_t state_stop_wait_ms(const struct runtime *rt);
 
-/* Returns and logs the number of unsaved changes, to which it adds `running`, the processes that have the only copy of
- * their state. If all processes have `stopped`, the store's deadline lasts until state_close, because background jobs
- * may still wait for the store. Otherwise the deadline ends now. */
+/* Ends a stop. Returns and logs the number of unsaved changes plus `running`, the number of processes that have the
+ * only copy of their state. If all processes have `stopped`, the store's deadline applies until state_close, because
+ * background jobs may still wait for the store. Otherwise the deadline is lifted now. */
 uint64_t state_end_stop(struct runtime *rt, bool stopped, uint64_t running);
 
 /* Returns the time of state_begin_stop, or 0 outside a stop. */
@@ -118,8 +118,8 @@ int state_store_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *ou
  * MESH_EMOVED: the store has a later state. */
 int state_store_retry(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write);
 
-/* The two halves of state_adopt with a store. The first records the beacon without blocking, and returns whether there
- * is also a snapshot. The second saves that snapshot, and the caller counts a failure. */
+/* The two halves of state_adopt with a store. The first records the `awake` flag without blocking, and returns whether
+ * there is also a snapshot. The second saves that snapshot, and the caller counts a failure. */
 bool state_store_beacon(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
 int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
 

@@ -6,7 +6,8 @@
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
 
-/* An age omits the time in transit, so a delayed copy of an old state can look this much newer than it is. */
+/* Times of changes that are this close are not trusted. Peers send them as ages, which omit the time in transit, so a
+ * delayed state looks newer than it is. */
 enum { VERSION_UNCERTAIN_TICKS = 8 /* about a second */ };
 
 bool state_version_wins(const struct state_version *incoming, const struct state_version *present)
@@ -33,7 +34,7 @@ uint64_t state_version_store_epoch(const struct runtime *rt, const struct state_
 {
     if (version->exact)
         return version->epoch;
-    if (version->equals_ancestor) /* saving an unchanged snapshot again must not replace a descendant */
+    if (version->equals_ancestor) /* an unchanged snapshot must not overwrite a newer state derived from it */
         return STATE_LOWEST_EPOCH;
     uint64_t epoch = STATE_LOWEST_EPOCH;
     if (version->changed > STATE_LONG_AGO)

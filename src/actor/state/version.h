@@ -23,7 +23,7 @@ enum {
     STATE_LONG_AGO = 1,  /* the state has changed at an unknown time, or before every other change */
 };
 
-/* The epoch under which a store gets a state that must not replace any saved change. */
+/* The lowest epoch. A state is saved under it if it must not replace any saved change. */
 enum { STATE_LOWEST_EPOCH = 1 };
 
 /* The ages with which STATE_UNCHANGED and STATE_LONG_AGO are sent to other nodes. */
@@ -31,9 +31,9 @@ enum { STATE_LOWEST_EPOCH = 1 };
 #define STATE_AGE_LONG_AGO ((uint64_t)INT64_MAX / 2)
 
 struct state_version {
-    uint64_t epoch;   /* the epoch of the hold under which the process ran, unless `exact` */
+    uint64_t epoch;   /* the epoch of the shard when the process ran, unless `exact` is set */
     uint32_t changed; /* time of the last change, in ticks (TICK_SHIFT) */
-    bool exact;       /* `epoch` is the one under which a store saves the state, above those of its ancestors */
+    bool exact;       /* `epoch` is the state's own epoch in a store, higher than those of the states it derives from */
 
     /* The remaining fields are set only for the state of a running process. */
     bool is_running;

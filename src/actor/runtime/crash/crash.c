@@ -203,8 +203,8 @@ static void crash_write_frame(const struct crash_frame *frame)
     crash_write_line(&line);
 }
 
-/* Writes the addr2line command for all frames in the file of the first one, and clears their entries of `files`. Even a
- * frame with a name needs it, because the culprit may have been inlined. */
+/* Writes an addr2line command for all frames in the binary files[0], and clears their entries of `files`. Frames that
+ * have a symbol are included, because the crashed function may have been inlined into them. */
 static void crash_write_command(const char **files, const uintptr_t *in_file, size_t count)
 {
     const char *file = files[0];
@@ -233,7 +233,7 @@ static void crash_write_stack(const void *trampoline)
     for (size_t i = 0; i < CRASH_WALKED - CRASH_FRAMES && first == 0; i++)
         first = addresses[i] == trampoline ? i + 1 : 0;
     for (; count < CRASH_FRAMES && addresses[first + count] != NULL; count++) {
-        /* A return address may belong to the next line or function, but the byte before it is in the call. */
+        /* Subtract 1 from a return address to get into the call instruction, and so to the right source line. */
         struct crash_frame frame = {.address = (uintptr_t)addresses[first + count] - (count > 0)};
         crash_try(crash_name_frame, &frame);
         crash_write_frame(&frame);
@@ -262,9 +262,9 @@ static void crash_report(int number, size_t index, const siginfo_t *info)
 
 /* Returns the coroutine whose user code has caused a signal, or NULL if the runtime itself may be broken.
  *
- * User code holds no lock of the runtime, so other threads can drain the node. A fault in a function that a handler has
- * called is almost always due to a wild argument or to the end of the stack, so it counts too, unless the coroutine has
- * begun to suspend: its worker could then resume it. */
+ * User code holds no lock of the runtime, so other threads can drain the node. A fault in a library function that a
+ * handler has called also counts as user code: the cause is almost always a wild argument or a stack overflow. The
+ * exception is a coroutine that has begun to suspend, because its worker could still resume it. */
 static struct coroutine *crash_culprit(const struct thread_slot *thread, int number, const siginfo_t *info)
 {
     struct coroutine *c = thread != NULL ? thread->running : crash_blocked;
@@ -319,7 +319,8 @@ static void crash_on_signal(int number, siginfo_t *info, void *context)
     crash_write_stack(__builtin_return_address(0));
     struct thread_slot *thread = thread_slot_current();
     struct coroutine *culprit = crash_culprit(thread, number, info);
-    /* Decide this before the drain starts, so that a crash in the drain cannot replace the exit status and the core. */
+    /* Choose the thread that will end the program before the drain starts. Otherwise a crash during the drain could
+     * determine the exit status and the core dump. */
     const bool first = !atomic_exchange_explicit(&crash_installed.crashed, true, memory_order_relaxed);
     if (culprit != NULL)
         crash_request_drain(culprit, thread, crash_signals[index].name);
@@ -340,8 +341,8 @@ static void crash_on_trace(int number, siginfo_t *info, void *context)
     struct thread_slot *thread = thread_slot_current();
     struct crash_trace *trace = thread != NULL ? &thread->trace : NULL;
     uint32_t wanted = TRACE_WANTED;
-    /* `running` is cleared before a stack switch, during which no stack can be walked. Acquire and release on
-     * trace->state hand the frames over between this thread and the requester. */
+    /* A stack cannot be walked during a coroutine switch, and `running` is NULL then. Acquire and release on
+     * trace->state pass the frames from this thread to the requester. */
     if (trace != NULL && thread->running != NULL &&
         atomic_load_explicit(&thread->taken, memory_order_relaxed) == SLOT_TAKEN &&
         atomic_compare_exchange_strong_explicit(&trace->state, &wanted, TRACE_WRITING, memory_order_acquire,
@@ -362,7 +363,7 @@ static bool crash_get_trace(struct thread_slot *thread)
     if (state == TRACE_WRITING || !crash_installed.traces)
         return false;
     atomic_store_explicit(&trace->state, TRACE_WANTED, memory_order_release);
-    /* The tid may have been reused. That thread then finds no slot, or one without a request. */
+    /* If another thread has reused the tid, the signal is harmless: its handler finds no request for a trace. */
     long tid = atomic_load_explicit(&thread->tid, memory_order_relaxed);
     uint64_t until = clock_now_ns() + (uint64_t)CRASH_TRACE_MS * 1000000;
     bool sent = tid != 0 && syscall(SYS_tgkill, getpid(), tid, CRASH_TRACE_SIGNAL) == 0;
@@ -492,7 +493,7 @@ void crash_uninstall(void)
             if (crash_is_ours(crash_signals[i].number, crash_on_signal))
                 sigaction(crash_signals[i].number, &crash_installed.before[i], NULL);
         if (crash_installed.traces && crash_is_ours(CRASH_TRACE_SIGNAL, crash_on_trace)) {
-            /* Ignoring the signal discards a pending one, which the default action would turn into a kill. */
+            /* SIG_IGN discards a pending signal, which would kill the program once SIG_DFL is restored. */
             signal(CRASH_TRACE_SIGNAL, SIG_IGN);
             signal(CRASH_TRACE_SIGNAL, SIG_DFL);
         }

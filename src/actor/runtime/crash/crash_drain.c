@@ -125,7 +125,7 @@ void crash_await_drain(struct runtime *rt)
 
 /* ---- The watchdog ---- */
 
-/* Moves the worker to another thread. No membarrier is needed, because the crashed thread never re-enters. */
+/* Moves a crashed thread's worker to a new thread. No membarrier is needed: the old thread never uses it again. */
 static void crash_replace_thread(struct runtime *rt, struct thread_slot *thread)
 {
     thread->watched_reported = true; /* do not report it as stuck */
@@ -139,7 +139,7 @@ static void crash_replace_thread(struct runtime *rt, struct thread_slot *thread)
 static void crash_drain(void *arg)
 {
     struct runtime *rt = arg;
-    /* Quarantining the id may last until CRASH_BLAMED. The extra 1 % lets the process's caller get its error first. */
+    /* Let the quarantine of the crashed id finish first. The extra 1 % of the drain is for failing the crashed call. */
     (void)crash_await_flag(&rt->crash.crashes[0].settled, crash_deadline_ns(rt, CRASH_BLAMED + 1));
     rt->crash.drain(rt);
     crash_set_flag(&rt->crash.drain_done);

@@ -23,7 +23,7 @@ enum {
 
 /* The deadlines of the drain's steps, in percent of its duration. Each step may hang, so each has its own. */
 enum crash_deadline {
-    CRASH_BLAMED = 10,      /* the peers and the store have the crashed id's quarantine record */
+    CRASH_BLAMED = 10,      /* by then, the peers and the store know that the crashed id is quarantined */
     CRASH_HANDED_OVER = 62, /* processes are handed over; allows 3 s for a silent peer to be replaced */
     CRASH_INTERRUPTED = 72, /* suspended handlers have been interrupted, and their processes handed over too */
     CRASH_CLOSED = 76,      /* pending calls have ended, and the node has left the cluster */
@@ -50,7 +50,7 @@ struct crash_state {
 
     _Atomic uint64_t since_ns;   /* the time of the first fatal signal; 0: none */
     _Atomic uint32_t count;      /* the number of fatal signals so far; may exceed CRASH_MAX */
-    _Atomic uint32_t lost;       /* processes that have crashed and ended, but stay in the tables */
+    _Atomic uint32_t lost;       /* counts the crashed processes, which have ended but stay in the tables */
     _Atomic uint32_t drain_done; /* futex word: 1 when the drain is done */
     uint32_t noticed;            /* the signals that crash_notice has handled; watchdog only */
 };

@@ -34,7 +34,8 @@ static size_t crash_word_len(const char *text)
     return len;
 }
 
-/* Whether a word is likely to vary between crashes. In an atom, only a separate number counts, as in :user_17. */
+/* Whether a word is likely to vary between crashes: it has an @ or a digit. In an atom, a digit counts only at the
+ * start or after an underscore, as in :user_17. */
 static bool crash_word_varies(const char *word, size_t len, bool is_atom)
 {
     for (size_t i = 0; i < len; i++)
@@ -58,7 +59,7 @@ static bool crash_begins_with_id(const char *text, mesh_bytes id)
            crash_word_len(text) <= id.len && !crash_is_word_part(text[id.len]);
 }
 
-/* Appends "*", unless that only continues a run, as in a list of numbers. Returns the new length. */
+/* Appends "*", or merges it with a preceding "*, " so that a list of numbers gives one "*". Returns the new length. */
 static size_t crash_put_wildcard(char *pattern, size_t len)
 {
     if (len >= 3 && memcmp(pattern + len - 3, "*, ", 3) == 0)

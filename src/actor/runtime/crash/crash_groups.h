@@ -41,8 +41,8 @@ void crash_groups_note(struct crash_groups *groups, const struct class *class, m
 void crash_groups_each(struct crash_groups *groups, void (*visit)(void *context, const struct crash_group *group),
                        void *context);
 
-/* Writes the pattern of a printed reason. "*" replaces each word that has a digit or is the process's id, each string
- * without a space inside a larger term, and each run of these. An atom is kept, as in :utf8. */
+/* Writes the pattern of a printed reason, in which "*" replaces the parts that vary: words with a digit, the process's
+ * id, and nested strings without a space. Consecutive parts become one "*". An atom such as :utf8 is kept. */
 void crash_pattern_of(const char *reason, mesh_bytes id, char pattern[CRASH_REASON_SIZE]);
 
 #endif

@@ -83,7 +83,7 @@ static void crash_fail_calls(const struct crash_victim *v)
     }
 }
 
-/* If the process crashed while its shard was moving, completes its part of that move, with any snapshot it took. */
+/* If the process crashed while its shard was moving, reports its end to the move, with its snapshot if it took one. */
 static void crash_finish_release(const struct crash_victim *v)
 {
     const struct coroutine *c = v->coroutine;

@@ -21,8 +21,8 @@ enum { QUARANTINE_FILTER_WORDS = 256, QUARANTINE_SIGNAL_NAMES = 16 };
 struct quarantine {
     struct quarantine_hooks hooks; /* constant once the runtime runs; NULL in a runtime without a node */
 
-    /* One bit for the hash of each recorded id; written under the lock. Relaxed, like runtime->quarantine_records: the
-     * handover of a shard orders a record before any start that must see it. */
+    /* A filter with one bit set for the hash of each recorded id; written under the lock. Relaxed access suffices, here
+     * and for runtime->quarantine_records: a record precedes the shard's handover, which precedes any start there. */
     _Atomic uint64_t filter[QUARANTINE_FILTER_WORDS];
     _Atomic int64_t unclean_ms; /* when a node's crash or kill was last noticed; INT64_MIN: never */
 
@@ -182,8 +182,8 @@ static void quarantine_log(struct runtime *rt, const struct quarantine_record *r
                   log_name("from", mesh_str(from)));
 }
 
-/* Passes a change to the hook and logs it. Call it without the lock. The log comes last, because a crashed thread may
- * be blocking it. */
+/* Passes a change to the `changed` hook, and logs it. Call it without the lock. Logging comes last, because it can hang
+ * if a thread has crashed while it was writing to the log. */
 static void quarantine_announce(struct runtime *rt, const struct quarantine_record *r, enum quarantine_change change,
                                 enum quarantine_source source, const char *from)
 {
@@ -261,7 +261,7 @@ void quarantine_blame(struct runtime *rt, const struct class *class, mesh_bytes 
 
 uint64_t quarantine_since_unclean_ms(struct runtime *rt)
 {
-    /* Acquire: pairs with quarantine_learn_unclean, so that the clock is read later here than there. */
+    /* Acquire: pairs with quarantine_learn_unclean, so that the clock reading below is not earlier than noted_ms. */
     const int64_t noted_ms = atomic_load_explicit(&rt->quarantine->unclean_ms, memory_order_acquire);
     return noted_ms != INT64_MIN ? (uint64_t)(quarantine_now_ms() - noted_ms) : UINT64_MAX;
 }

@@ -35,9 +35,9 @@ void quarantine_fini(struct runtime *rt);
 struct quarantine_status quarantine_look_up(struct runtime *rt, const struct class *class, mesh_bytes id,
                                             uint64_t saved_message);
 
-/* If the id is quarantined, returns the name of its fatal signal, and m must not start the process. Otherwise returns
- * NULL. Housekeeping is never refused: MESSAGE_FORGET runs no user code, and src/actor/durable checks the quarantine
- * itself before it starts the module for a saved message. */
+/* Returns the name of the fatal signal if the id is quarantined, in which case m must not start the process. Otherwise
+ * returns NULL, as it always does for an IS_HOUSEKEEPING message: MESSAGE_FORGET runs no user code, and
+ * src/actor/durable checks the quarantine itself before it starts the module for a saved message. */
 const char *quarantine_refusal(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m);
 
 /* Blames an id, and the saved message that it was handling, for a fatal signal. Sends the record to the peers and the
@@ -47,15 +47,15 @@ const char *quarantine_refusal(struct runtime *rt, const struct class *class, me
 void quarantine_blame(struct runtime *rt, const struct class *class, mesh_bytes id, uint64_t saved_message,
                       const char *signal, uint32_t wait_ms);
 
-/* Returns the time since any node last noticed that a node had ended uncleanly, or UINT64_MAX if none has. A node
- * notices that when it opens a store that was not closed, or takes over shards that were not handed over, before any
- * durable process of those shards runs. A clean start, join, drain or restart does not count. */
+/* Returns the time since a node's crash or kill was last noticed anywhere in the cluster, or UINT64_MAX if never. A
+ * node notices one when it opens a store that was not closed, or takes over shards that were not handed over. It does
+ * so before any durable process of those shards runs. A clean start, join, drain or restart does not count. */
 uint64_t quarantine_since_unclean_ms(struct runtime *rt);
 
 /* Records that this node has just noticed that a node ended without a clean stop. May be called under any lock. */
 void quarantine_note_unclean(struct runtime *rt);
 
-/* Records that a peer noticed age_ms ago that a node ended without a clean stop, unless a later case is known. */
+/* Records a peer's report that it noticed a node's crash or kill age_ms ago. Ignored if a later one is known. */
 void quarantine_learn_unclean(struct runtime *rt, uint64_t age_ms);
 
 /* Fills the quarantine's fields of the statistics. */

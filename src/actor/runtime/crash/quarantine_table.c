@@ -65,7 +65,7 @@ static bool quarantine_add_blame(struct quarantine_record *r, const struct quara
     return true;
 }
 
-/* Whether a is newer than b, of two records with the same key and era: it has more signals, or else ends later. */
+/* Whether record a is newer than b, which has the same key and era (version). More signals win, then the later end. */
 static bool quarantine_is_later(const struct quarantine_record *a, const struct quarantine_record *b)
 {
     if (a->signals != b->signals)
@@ -193,7 +193,8 @@ enum quarantine_change quarantine_table_merge(struct quarantine_table *t, const 
 
 /* ---- Events ---- */
 
-/* Eras follow the wall clock, so that a new record also wins over one that this table never had or has forgotten. */
+/* Returns the next era (a record's version). It follows the wall clock, so that it also exceeds the eras of records
+ * that this table has never seen or has forgotten. */
 static uint64_t quarantine_next_era(uint64_t era, uint64_t wall_ms)
 {
     return wall_ms > era ? wall_ms : era + 1;
@@ -230,7 +231,7 @@ bool quarantine_after_lift(const struct quarantine_table *t, const struct quaran
         if (r->signals == 0 || r->era == UINT64_MAX || quarantine_is_forgotten(r, time.now_ms) ||
             !quarantine_same_id(&r->key, key))
             continue;
-        /* With this length, the lift is remembered for as long as any copy of the record that it replaces. */
+        /* The lift keeps the remaining time as its length, so it is forgotten no earlier than the old record. */
         *lift = (struct quarantine_record){.key = {key->capability, key->module, key->id, r->key.build},
                                            .era = quarantine_next_era(r->era, time.wall_ms),
                                            .since_ms = time.now_ms,

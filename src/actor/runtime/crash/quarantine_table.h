@@ -42,7 +42,7 @@ struct quarantine_record {
     uint64_t era;
     int64_t since_ms;   /* the time of the latest signal, or of the lift; it may precede the clock's origin */
     uint32_t length_ms; /* the length of the quarantine; after a lift, the time that was left */
-    uint32_t signals;   /* the number of signals in this era; 0 if lifted */
+    uint32_t signals;   /* the number of fatal signals in this era (version of the record); 0 if lifted */
     char signal[QUARANTINE_SIGNAL_SIZE];
     uint32_t blame_count;
     struct quarantine_suspect blames[QUARANTINE_MESSAGES_MAX]; /* latest first */
@@ -64,8 +64,8 @@ struct quarantine_time {
 enum quarantine_change {
     QUARANTINE_UNCHANGED,
     QUARANTINE_UPDATED, /* a change that does not begin or end a quarantine */
-    QUARANTINE_IMPOSED, /* a new signal, whose quarantine has not ended yet */
-    QUARANTINE_LIFTED,  /* a lift of a quarantine that had not ended */
+    QUARANTINE_IMPOSED, /* a new fatal signal has started a quarantine, which has not ended yet */
+    QUARANTINE_LIFTED,  /* a quarantine was lifted before its end */
 };
 
 void quarantine_table_fini(struct quarantine_table *t);

@@ -115,7 +115,7 @@ int diagnosis_effect_result(const char *function, int rc)
     return scratch_note_effect(diagnosis_durable_result(function, rc));
 }
 
-/* Whether an address may be that of a value from the message. Typed methods and ~m get copies of its strings. */
+/* Whether an address may point into the current message, or into the scratch memory with copies of its strings. */
 static bool diagnosis_is_input(const struct coroutine *c, const void *address)
 {
     const mesh_term message = c->current != NULL ? payload_term(&c->current->body) : (mesh_term){0};
@@ -135,7 +135,8 @@ OFF_PATH int diagnosis_check_request(const mesh_request *r, int rc)
     return rc;
 }
 
-/* A missing capability is reported only outside a cluster, or in a test without faults: its last node may have left. */
+/* A missing capability may only mean that its last node has left. So it is reported only outside a cluster, or in a
+ * test without faults. */
 OFF_PATH int diagnosis_check_receiver(const mesh_request *r, int rc)
 {
     struct coroutine *c = coroutine_here();
@@ -150,7 +151,7 @@ OFF_PATH int diagnosis_check_receiver(const mesh_request *r, int rc)
     return rc;
 }
 
-/* Reads the first byte only if it lies in a loaded binary, as a literal does; no other pointer is known to be valid. */
+/* Dereferences bytes.data only if it points into a loaded binary, as a literal does. Other pointers may be invalid. */
 void diagnosis_check_bytes(const struct coroutine *c, const char *member, mesh_bytes bytes)
 {
     if (bytes.len == 0 && bytes.data != NULL && c->self.actor->class->is_checked &&
@@ -171,7 +172,7 @@ void diagnosis_check_ignored(struct coroutine *c, bool has_changed)
                          d->why[0] != '\0' ? d->why : mesh_strerror(d->error));
 }
 
-/* A recorded error that differs from rc was handled by the callback, so it is not the cause. */
+/* If the recorded error differs from rc, the callback has handled that error, so it is not kept as the cause. */
 OFF_PATH void diagnosis_note_failure(struct coroutine *c, const char *callback, mesh_term message, int rc)
 {
     if ((c->self.requests.notes & NOTED_CAUSE) == 0 || c->diagnosis.error != rc)

@@ -22,24 +22,24 @@ mesh_bytes diagnosis_method(const struct coroutine *c);
  * explanation is empty, the error's description is used. Returns error. Any thread. */
 __attribute__((format(printf, 3, 4))) int diagnosis_explain(const char *function, int error, const char *format, ...);
 
-/* Return rc, the result of a public function. After an error they record the function, and report a hazard if terminate
- * may not call it. diagnosis_durable_result also reports a call by a process that is not durable. Any thread. */
+/* These return rc, a public function's result. On an error they record the function, and report a hazard if terminate
+ * may not call it. diagnosis_durable_result also reports a caller that is not durable. Any thread. */
 int diagnosis_result(const char *function, int rc);
 int diagnosis_durable_result(const char *function, int rc);
 
 /* Like diagnosis_durable_result, for a post, reminder or table write. An error also fails the running typed method. */
 int diagnosis_effect_result(const char *function, int rc);
 
-/* Both return rc, the error of the request r, after it was recorded. The first reports a hazard if r (may be NULL) is
- * invalid, and the second if a cast or a post names a module or capability that does not exist. Any thread. */
+/* Both return rc, the already recorded error of the request r. The first reports a hazard if r (may be NULL) is
+ * invalid. The second reports a cast or post to a module or capability that does not exist. Any thread. */
 int diagnosis_check_request(const mesh_request *r, int rc);
 int diagnosis_check_receiver(const mesh_request *r, int rc);
 
 /* With guard_states, reports a mesh_bytes member that was set to a bare string, as in `.prefix = "text"` (length 0). */
 void diagnosis_check_bytes(const struct coroutine *c, const char *member, mesh_bytes bytes);
 
-/* Reports a recorded error that a C callback has ignored, if only a programming mistake can cause it. An error that a
- * caller's value can cause counts only if the callback has changed what is saved (has_changed). */
+/* Reports a hazard if a C callback has ignored an error that only a programming mistake can cause. An error that bad
+ * input can cause is reported only if the callback has also changed saved data (has_changed). */
 void diagnosis_check_ignored(struct coroutine *c, bool has_changed);
 
 /* Returns the usual remedy for a failure with this error or reason, or "". Any thread. */

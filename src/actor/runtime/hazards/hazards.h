@@ -22,7 +22,7 @@ enum hazard {
 
 enum { HAZARDS_MAX = 256 };
 
-/* The hashes of the hazards that a node has reported, followed by zeros. Relaxed: they publish nothing. */
+/* The hashes of the hazards that a node has reported; unused entries are 0. Relaxed: they publish no other data. */
 struct hazards {
     _Atomic uint64_t reported[HAZARDS_MAX];
     _Atomic uint64_t held_results; /* counts the unreleased results of calls to unknown or remote modules */
@@ -36,8 +36,8 @@ struct hazard_site {
 
 void hazard_report_at(struct runtime *rt, enum hazard hazard, const struct hazard_site *site);
 
-/* Whether `module` lists the hazard `name` in on_purpose. If it is not among the modules from `newest` on, whether any
- * of them does. hazard_report_named reports a hazard by the name of a module, which the node may lack. */
+/* Whether `module` lists the hazard `name` in on_purpose. If the list of modules at `newest` lacks `module`, any module
+ * that lists the hazard counts. hazard_report_named reports a hazard of a module that the node may lack. */
 bool hazard_is_intended(const struct module *newest, mesh_bytes module, const char *name);
 void hazard_report_named(struct runtime *rt, enum hazard hazard, const char *module, mesh_log_field place,
                          mesh_bytes id);

@@ -29,7 +29,7 @@ static bool losses_has_state(const struct actor *a)
     return hazard_is_of_class(module) ? (module->traits & MESH_MODULE_HAS_STATE_) != 0 : module->state_size > 0;
 }
 
-/* Whether the process can be restored, and no code of the program runs in that restore. */
+/* Whether the process has snapshots, and restoring one runs no user code. */
 static bool losses_has_plain_restore(const struct actor *a)
 {
     const mesh_module *module = &actor_module(a)->declared;
@@ -71,7 +71,8 @@ static size_t losses_count_timers(const struct coroutine *c)
     return list != NULL ? list->count : 0;
 }
 
-/* Short timers are not reported: a zero delay only continues the callback's work, and others often batch events. */
+/* Timers under a second are not reported as unsaved, since they often just batch events. A timer without a delay only
+ * continues the callback's work, so it is not reported when init sets it either. */
 void losses_note_timer(struct coroutine *c, mesh_timer timer, uint64_t delay_ms)
 {
     enum { LOSSES_LONG_TIMER_MS = 1000 };
@@ -104,7 +105,8 @@ void losses_check_end(struct coroutine *c, const struct process_ending *e)
     const char *occasion = ending_rules[e->cause].occasion;
     const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
     losses_check_spare_state(c);
-    /* A test usually ends before a timed-out call is expired, so check it now. No other thread can answer in a test. */
+    /* In a test, check a timed-out call now: the test usually ends before the call expires, and no other thread can
+     * reply to it. */
     const struct message *call =
         c->self.runtime->simulation != NULL && a->relations != NULL ? a->relations->deferred_replies : NULL;
     if (call != NULL && call->deadline_ns != 0 && call->deadline_ns <= c->worker->now_ns)
@@ -112,7 +114,7 @@ void losses_check_end(struct coroutine *c, const struct process_ending *e)
     if (e->cause == ENDING_LINK_FAILED && !a->class->durable && a->class->module->ops.snapshot != NULL &&
         !has_checkpoint)
         hazard_report_in(c, HAZARD_LINKED_EXIT, log_name("cause", mesh_str("link")), NULL);
-    /* Without a store, nothing is expected to outlive the last node of a capability. */
+    /* Without a store, losing the state is no hazard when the last node of a capability stops. */
     const bool is_last = e->cause == ENDING_SHUTDOWN || capability_is_closing(a->class->capability);
     if (is_last && (e->cause == ENDING_MOVE || ending_rules[e->cause].state == ENDING_SAVES))
         occasion = c->self.runtime->kinds.snapshots->in_memory ? NULL : "stop";
@@ -141,8 +143,9 @@ static bool losses_has_dependants(const struct coroutine *c)
            state_pins_has(c->self.runtime, actor_module_state(a));
 }
 
-/* The call is not reported if the process may still keep its mesh_from, which contains the call's address, in its state
- * or in memory that terminate frees. C++ drops unkept calls itself, and a repeated call with a key ran no handler. */
+/* Skips the report if the process may have kept the call's mesh_from: its state contains the call's address, or it has
+ * a terminate that may free a copy. Also skips C++ classes, which drop such calls themselves, and repeated calls with
+ * an idempotency key, which ran no handler. */
 void losses_check_expired(struct coroutine *c, const struct message *call)
 {
     struct actor *a = c->self.actor;

@@ -11,14 +11,14 @@ struct coroutine;
 struct message;
 struct process_ending;
 
-/* The callbacks of a module without a state still get a state pointer. Without guard_states, it points to this many
- * zeros, so that a write caused by a forgotten field table is reported, and usually spares the process's id. */
+/* The size of the zeroed dummy state that a module without a state gets, unless guard_states is on. If the module has
+ * forgotten its field table and writes to the state, the write is reported, and usually does not reach the id. */
 enum { LOSSES_SPARE_BYTES = 32 };
 
-/* Reports a write to the spare bytes. To spare the fast path, it runs only after the first message and at the end. */
+/* Reports a write to the dummy state. To keep the fast path fast, it runs only after the first message and at exit. */
 void losses_check_spare_state(const struct coroutine *c);
 
-/* Reports that init has set up `subject`, such as a timer, if no code of the module would renew it after a restore. */
+/* Reports a hazard if init sets up `subject`, such as a timer, and no user code would do so again after a restore. */
 void losses_note_setup(const struct coroutine *c, const char *subject);
 
 /* Records a timer that the process has set for itself. */

@@ -25,7 +25,8 @@ static ON_PATH uint64_t backlog_bytes(struct runtime *rt)
            atomic_load_explicit(&rt->messages.taken, memory_order_relaxed) * sizeof(struct message);
 }
 
-/* Whether queued messages exceed max_bytes. Timers have their own limit, so they are subtracted, but only if needed. */
+/* Whether queued messages exceed max_bytes, not counting timers, which have their own limit. The first comparison
+ * avoids the cost of counting the timers. */
 static bool backlog_exceeds(struct runtime *rt, uint64_t max_bytes)
 {
     const uint64_t bytes = backlog_bytes(rt);
@@ -57,7 +58,7 @@ void backlog_charge_payload(struct runtime *rt, struct message *m)
     backlog_charge(rt, m->charged_bytes);
 }
 
-/* A timer's message and a state from another node are in memory already, so refusing them would only lose them. */
+/* Whether m is exempt from the bound. A timer's message or a peer's state is in memory already, and would be lost. */
 static bool backlog_is_exempt(const struct message *m)
 {
     return m->from_timer || (m->kind == MESSAGE_CAST && m->conflict);

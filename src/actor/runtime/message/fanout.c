@@ -16,7 +16,8 @@
 
 enum { FANOUT_CHUNK = 15, FANOUT_BATCH_MAX = 4 * FANOUT_CHUNK /* receivers per worker_enter in fanout_send */ };
 
-/* The term that all chunks of a fan-out share. Both reference counts are acquire-release, so reads precede the free. */
+/* The term that all chunks of a fan-out share. Bodies and chunks drop references with acquire-release order, so that
+ * every read precedes the free. */
 struct fanout_body {
     _Atomic uint32_t refs; /* one for the sender, and one for each chunk */
     struct block *block;   /* holds the encoded term */
@@ -24,7 +25,7 @@ struct fanout_body {
 
 struct fanout_chunk {
     _Alignas(64) unsigned char entries[FANOUT_CHUNK][MESSAGE_SHORT_BYTES];
-    _Atomic uint32_t refs; /* counts the entries that were neither expanded nor refused, and the sender */
+    _Atomic uint32_t refs; /* one for the sender, and one for each entry that was not yet expanded or refused */
     struct fanout_body *body;
 };
 

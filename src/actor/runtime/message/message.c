@@ -142,7 +142,7 @@ ON_PATH void message_unref(struct runtime *rt, struct worker *w, struct message 
         atomic_store_explicit(&m->refs, left, memory_order_relaxed);
         if (left > 0)
             return;
-    } else if (atomic_load_explicit(&m->refs, memory_order_acquire) > 1 && /* the last holder skips the decrement */
+    } else if (atomic_load_explicit(&m->refs, memory_order_acquire) > 1 && /* skip the decrement if the count is 1 */
                atomic_fetch_sub_explicit(&m->refs, 1, memory_order_acq_rel) > 1) {
         return;
     }

@@ -59,7 +59,7 @@ enum message_trait {
     NEEDS_MODULE = 32,     /* a dormant process must start its module before it handles the message */
     FOLLOWS_RELOAD = 64,   /* a process with outdated code is reloaded before it handles the message */
     IS_HOUSEKEEPING = 128, /* the message loads a durable process, but starts its module only if a handler must run */
-    MAY_BE_PASSED = 256,   /* live clients' calls (actor/live/turns.h) and offers may be reordered around this kind */
+    MAY_BE_PASSED = 256,   /* live clients' calls (actor/live/turns.h) and waiting casts may be reordered past it */
     FOR_HANDLER = RUNS_HANDLER | NEEDS_LEASE | FOLLOWS_RELOAD, /* an abbreviation for kinds.def */
 };
 
@@ -117,13 +117,13 @@ enum {
 /* Stored in the code of a MESSAGE_CAST: decides whether a failure during a stop or a move counts as a loss. */
 enum {
     CAST_PLAIN,
-    CAST_FOLLOW_UP, /* a handler sent the cast to a closing capability, so it may be part of an endless loop */
-    CAST_TOO_LATE,  /* the cast first ran after the stop or move had begun, so its failure is a loss */
+    CAST_FOLLOW_UP, /* a handler sent the cast while the capability was stopping; it may be in an endless loop */
+    CAST_TOO_LATE,  /* the handler first ran after the stop or move began, so a failure counts as a lost cast */
 };
 
-/* A suspended call that led to the present call. A chain of them detects a process that indirectly calls itself. */
+/* A suspended call that led to the current call. The list of these detects a process that indirectly calls itself. */
 struct chain_entry {
-    uint64_t pid;  /* number of the waiting process */
+    uint64_t pid;  /* the pid of the waiting process, as an integer */
     uint64_t call; /* the call_number of that process's coroutine, which identifies the call */
 };
 
@@ -175,7 +175,7 @@ struct message {
     _Atomic uint64_t ticket; /* odd while the call is open; a mesh_from carries the odd value */
     _Atomic uint32_t refs;
     _Atomic uint32_t thread; /* WAITER_THREAD: the futex word on which the caller waits (call_thread.c) */
-    uint64_t pid;            /* number of the process that took the call or is its target; 0: none */
+    uint64_t pid;            /* the pid, as an integer, of the target or of the process that took the call; 0: none */
 
     /* Line 2. The thread that closes the ticket writes reply and error, and the caller reads them. */
     union {
@@ -187,7 +187,7 @@ struct message {
     bool client; /* MESSAGE_CALL: the call is from a live client (client_hooks.h) */
     union {
         bool watched; /* for a client's call: client_hooks.on_reply must see the outcome */
-        bool is_owed; /* for a cast or an info: it was accepted, and must not be freed unhandled (message_set_owed) */
+        bool is_owed; /* the cast or info was accepted, so freeing it unhandled is a bug (message_set_owed) */
     };
     bool conflict;        /* MESSAGE_CAST: the body is a conflicting state from another node, for state_ops.merge */
     bool allowed;         /* the cluster layer has routed the message here, so even a paused process handles it */
@@ -216,10 +216,10 @@ struct message {
     void *done_context;
     union {
         struct {
-            uint64_t from;     /* pid number of the sending process; 0: none */
-            union {            /* the member depends on the kind; code that copies or clears any of them uses `ref` */
-                uint64_t ref;  /* a monitor's reference */
-                uint64_t code; /* EXIT, CAST, CLIENTS, RETRY_RELEASE, RELOAD: a constant of that kind */
+            uint64_t from;         /* the sender's pid as an integer; 0: none */
+            union {                /* the member depends on the kind; `ref` is used to copy or clear any of them */
+                uint64_t ref;      /* a monitor's reference */
+                uint64_t code;     /* EXIT, CAST, CLIENTS, RETRY_RELEASE, RELOAD: a constant of that kind */
                 uint64_t subject;  /* ANSWER, POSTS, FETCH: identifies the key, the post or queue, or the fetch */
                 uint64_t last_use; /* PASSIVATE: the process's last_use when it was found idle */
                 uint64_t serial;   /* a timer and its ticks: a number that orders timers by age (reload.h) */
@@ -246,7 +246,7 @@ struct message {
         bool interrupts; /* MESSAGE_EXIT: the signal has interrupted the receiver by setting ACTOR_ENDING */
     };
     bool is_far;     /* for a timer: it is in its worker's coarse wheel, far_timers */
-    bool is_chained; /* for a timer: its handler may be expected to set the next timer (timers_note_chain) */
+    bool is_chained; /* for a timer: its handler probably sets the next timer (timers_note_chain) */
 
     /* The trace context of a call or a cast (tracing.h). Valid only if `traced` is set. */
     mesh_trace trace;
@@ -343,7 +343,7 @@ static inline void payload_drop(struct payload *p)
     *p = (struct payload){0};
 }
 
-/* Convert between m->once with m->client, and the single `once` value in which requests and envelopes carry both. */
+/* Requests and envelopes pack m->once and m->client into one `once` value. These two functions convert it. */
 static inline void message_set_once(struct message *m, uint32_t once)
 {
     m->once = (uint8_t)(once & ~(uint32_t)MESSAGE_FROM_CLIENT);

@@ -18,7 +18,7 @@ struct message_region {
     struct message_region *next;
     _Alignas(64) struct message_region *next_open;
     bool is_open;
-    uint64_t first_ticket; /* the initial ticket of a newly resident slab's messages; exceeds all released tickets */
+    uint64_t first_ticket; /* exceeds all tickets on released pages; a slab's messages restart from it on reuse */
     uint64_t free[POOL_SLABS];
     bool resident[POOL_SLABS];
 };
@@ -68,7 +68,7 @@ static bool message_pool_grow(struct message_pool *pool)
     struct message_region *region = region_map();
     if (region == NULL)
         return false;
-    /* Huge pages would make a small node large, and refill released pages. */
+    /* Huge pages would inflate a small node's memory, and the kernel would refill released pages to form them. */
     (void)madvise(region, REGION_BYTES, MADV_NOHUGEPAGE);
     region->runtime = pool->runtime;
     region->next = pool->regions;
@@ -170,7 +170,7 @@ struct message_pool_usage message_pool_read_usage(struct message_pool *pool)
     return (struct message_pool_usage){resident, resident > peak ? resident - peak : 0};
 }
 
-/* Marks the messages of the pool's batches as free in their regions. Bounded, since workers keep adding batches. */
+/* Marks the messages of all batches as free in their regions. The loop is bounded, as workers keep adding batches. */
 static void message_pool_sort_batches(struct message_pool *pool)
 {
     spin_lock(&pool->lock);

@@ -29,7 +29,7 @@ static ON_PATH bool pack_may_hold(const struct message *m)
            !message_has_references(m);
 }
 
-/* Returns the newest message if it is a pack with room for len bytes, or NULL. Relaxed: the stripe lock orders it. */
+/* Returns the newest message if it is a pack with room for len bytes, or NULL. Relaxed: the stripe lock is held. */
 static ON_PATH struct message *pack_with_room(struct actor *a, size_t len)
 {
     struct message *pack = atomic_load_explicit(&a->inbox, memory_order_relaxed);
@@ -91,7 +91,7 @@ ON_PATH mesh_term pack_read(const struct message *pack, uint16_t *offset)
     return term;
 }
 
-/* Waits, by taking the stripe lock once, for a sender that may still be appending to the pack that the owner took. */
+/* Waits until no sender is appending to the pack that the owner has taken. Senders append under the stripe lock. */
 static OFF_PATH void pack_close(struct runtime *rt, const struct actor *a)
 {
     struct id_table_stripe *stripe = route_stripe_of(rt, a);

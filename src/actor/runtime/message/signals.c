@@ -211,7 +211,7 @@ int signal_demonitor(struct mesh_process *self, const mesh_ref *ref)
     return MESH_OK;
 }
 
-/* Returns the number or proxy pid under which relations list a process, or 0. */
+/* Returns the integer that identifies a process in links and monitors (a local proxy's, if it is remote), or 0. */
 static uint64_t signal_number_of(struct runtime *rt, const mesh_pid *pid)
 {
     if (!signal_is_remote(rt, pid))

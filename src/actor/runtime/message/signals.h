@@ -47,10 +47,10 @@ int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid
 /* Like signal_push, for a signal that must arrive: without memory for the term, it sends nil instead. */
 int signal_push_reliably(struct runtime *rt, struct worker *w, uint64_t to, struct signal signal);
 
-/* Tells the remote layer that a remote UNLINK or link's EXIT was handled or refused, so it may forget the link. */
+/* Tells the remote layer that a remote UNLINK, or EXIT of a link, was handled or refused, so the link can be freed. */
 void signal_settled(struct runtime *rt, const struct message *m);
 
-/* Returns the number of the process whose handler runs on the calling thread, or 0. */
+/* Returns the pid, as an integer, of the process whose handler runs on the calling thread, or 0. */
 uint64_t signal_running(struct runtime *rt);
 
 /* Implement mesh_send and mesh_exit, in user code on any thread. An exit signal is sent even if the link is full. */

@@ -30,7 +30,9 @@
 #include "base/util/threads/shortage.h"
 
 #define TIMERS_NEAR_NS UINT64_C(1000000000)
-#define TIMERS_CLOSING_NS UINT64_C(100000000) /* the delay of a closing process's timers; a drain may be undone */
+/* While a capability is closing (closing.h), its timers are postponed by this much. They are not dropped, because a
+ * drain may be undone. */
+#define TIMERS_CLOSING_NS UINT64_C(100000000)
 
 struct timers_signal {
     struct timers_signal *next;
@@ -40,7 +42,9 @@ struct timers_signal {
 
 /* The state that a repeating timer shares with its tick. It is stored in init_arg.block; init_arg.data stays NULL. */
 struct timers_series {
-    atomic_bool has_ended; /* relaxed: it publishes nothing, and a process sees its own store in its next handler */
+    /* Whether the timer has ended. Relaxed: it publishes no other data, and a process that sets it sees the new value
+     * in its next handler. */
+    atomic_bool has_ended;
 };
 
 /* Returns the shared state of a repeating timer or its tick, or NULL for a timer that fires once. */
@@ -163,7 +167,7 @@ uint64_t timers_count(struct runtime *rt)
     return count;
 }
 
-/* Checks the limits for a new timer. Sums the workers' counters only if enough messages are in use to exceed them. */
+/* Checks the limits for a new timer. Each timer is a message, so timers are counted only if many messages exist. */
 static int timers_admit(struct runtime *rt, mesh_term term)
 {
     if (term.len >= BACKLOG_LARGE_BYTES && backlog_is_full(rt))
@@ -174,8 +178,8 @@ static int timers_admit(struct runtime *rt, mesh_term term)
     return shortage_strikes(SHORTAGE_TIMER) ? limit_refuse(rt->limits, LIMIT_TIMERS, MESH_ELIMIT) : MESH_OK;
 }
 
-/* Sets is_chained on a one-shot timer that a process sets for itself while it starts, or while it handles another
- * timer. That timer now has a successor, so its flag is cleared, except in a durable step, which may be undone. */
+/* Sets is_chained on the one-shot timer m if a process sets it for itself while starting or handling another timer.
+ * That other timer now has a successor, so its flag is cleared, except in a durable step, which may be undone. */
 static void timers_note_chain(struct runtime *rt, uint64_t number, struct message *m)
 {
     const struct coroutine *c = callback_of(rt, number) != IN_RUNTIME ? coroutine_here() : NULL;

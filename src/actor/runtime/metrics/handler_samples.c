@@ -9,7 +9,7 @@
 
 enum {
     HANDLER_SAMPLES_FIRST = 16,   /* the initial capacity of the ring */
-    HANDLER_SAMPLES_RAMP = 32,    /* after a stratum exceeds its share, its weight doubles every this many samples */
+    HANDLER_SAMPLES_RAMP = 32,    /* once a stratum exceeds its share, its weight doubles after this many samples */
     HANDLER_SAMPLES_BATCH = 64,   /* the samples that a reader copies before it briefly releases the lock */
     HANDLER_WEIGHT_MAX = 1 << 24, /* keeps the distance between two samples within the int32_t `skip` */
 };
@@ -23,9 +23,9 @@ static uint32_t handler_sampler_draw(struct handler_sampler *s, uint32_t bound)
     return (uint32_t)((s->random >> 32) * bound >> 32);
 }
 
-/* Sets a stratum's weight, and draws its first countdown. Distances between samples are uniform from 1 to 2 * weight -
- * 1. Counting starts at a random point within such a distance, and the rest of that is distributed like the lesser of
- * the two draws. So even the first handlers are each recorded with probability 1 / weight. */
+/* Sets a stratum's weight, and draws its first countdown. Gaps between samples are uniform in [1, 2 * weight). The
+ * first countdown is the remainder of a gap from a random point in it, which is distributed like the minimum of two
+ * draws. So even the first handlers are each recorded with probability 1 / weight. */
 static void handler_sampler_set_weight(struct handler_sampler *s, size_t stratum, uint64_t wanted, uint32_t quota)
 {
     const uint32_t weight = wanted < HANDLER_WEIGHT_MAX ? (uint32_t)wanted : HANDLER_WEIGHT_MAX;

@@ -35,7 +35,7 @@ enum {
 
 struct handler_sample {
     const struct class *class;
-    uint64_t number;   /* the number of the process, which may have ended */
+    uint64_t number;   /* the pid, as an integer; the process may have ended */
     uint64_t ended_ns; /* when the handler returned */
     uint64_t took_ns;
     uint32_t weight;  /* the number of handlers that this sample represents */

@@ -142,7 +142,7 @@ void samples_report(struct thread_slot *thread, const struct actor *a)
     if (atomic_load_explicit(&thread->taken, memory_order_acquire) != SLOT_SAMPLING)
         return;
     atomic_store_explicit(&thread->found, 1 + (a != NULL ? actor_number(a) : 0), memory_order_relaxed);
-    /* Fails if the watchdog is taking the worker now. */
+    /* The exchange fails if the watchdog is moving the worker to another thread right now. */
     atomic_compare_exchange_strong_explicit(&thread->taken, &expected, SLOT_OWNED, memory_order_release,
                                             memory_order_relaxed);
 }

@@ -25,7 +25,7 @@ struct thread_slot;
 enum { SAMPLES_MAX = 8192 }; /* samples per window */
 
 struct sample {
-    uint64_t number; /* the number of a process; 0: a task or a completion */
+    uint64_t number; /* the pid, as an integer; 0: a task or a completion callback */
     uint64_t ns;
 };
 

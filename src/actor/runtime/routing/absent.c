@@ -15,7 +15,7 @@
 
 enum {
     ABSENT_SLOTS_MAX = CLASS_INDEXES - CLASS_UNLISTED - 1,
-    ABSENT_SLOTS_KEPT = 64, /* no slot is reused before this many exist, so old statistics are kept */
+    ABSENT_SLOTS_KEPT = 64, /* no slot is reused before this many exist, so that old statistics stay readable */
     ABSENT_PROBES = 16,     /* slots examined for reuse before a new one is taken */
 };
 
@@ -39,16 +39,18 @@ struct absent_table {
     struct hash_table by_name;
     uint32_t count, cursor;
     struct absent_slot *slots[ABSENT_SLOTS_MAX];
-    struct absent_errors *errors[ABSENT_ERRORS_MAX]; /* filled from the start, and never removed */
+    struct absent_errors *errors[ABSENT_ERRORS_MAX]; /* used in order from index 0; entries are never removed */
 };
 
 struct absent_object {
-    struct class class;                    /* must be first */
-    _Atomic uint64_t refs;                 /* the reference count, including the references in `stock` */
-    _Atomic(const struct worker *) keeper; /* the worker that owns `stock`, or NULL. Relaxed: others never match it */
-    uint64_t stock;                        /* the references that the keeper has not handed out */
-    struct absent_slot *slot;              /* the slot that has the class's index; NULL for CLASS_UNLISTED */
-    struct module module;                  /* `module` and `capability` are placeholders that have only a name */
+    struct class class;    /* must be first */
+    _Atomic uint64_t refs; /* the reference count, including the references in `stock` */
+    /* The worker that owns `stock`, or NULL. Relaxed: a worker only compares this with itself, and no other thread
+     * stores that worker here. */
+    _Atomic(const struct worker *) keeper;
+    uint64_t stock;           /* references that the keeper took in advance, and has not used yet */
+    struct absent_slot *slot; /* the slot that has the class's index; NULL for CLASS_UNLISTED */
+    struct module module;     /* `module` and `capability` are placeholders that have only a name */
     struct capability capability;
     char names[];
 };
@@ -90,7 +92,7 @@ static bool absent_is_unused(const struct absent_slot *slot)
     return atomic_load_explicit(&slot->classes, memory_order_acquire) == 0;
 }
 
-/* Whether any node has the capability. Releases the lock meanwhile, so name must not point into a slot. */
+/* Whether any node has the capability. Drops the table's lock for the query, so name must not point into a slot. */
 static bool absent_exists(struct runtime *rt, const char *name)
 {
     pthread_mutex_unlock(&rt->absent->lock);
@@ -100,7 +102,7 @@ static bool absent_exists(struct runtime *rt, const char *name)
 }
 
 /* Whether a slot may be reused: no class uses it, and no node has its capability. Its cached routes have then expired,
- * and no new route can be cached. Releases the lock meanwhile. */
+ * and no new route can be cached. Temporarily drops the table's lock. */
 static bool absent_is_stale(struct runtime *rt, const struct absent_slot *slot)
 {
     char name[MESH_NAME_SIZE];
@@ -120,7 +122,7 @@ static struct absent_slot *absent_find_stale(struct runtime *rt)
     return NULL;
 }
 
-/* Gives the names a slot, or returns NULL if all are in use. Releases the lock meanwhile. */
+/* Assigns a slot to the names, or returns NULL if all are in use. Temporarily drops the table's lock. */
 static struct absent_slot *absent_assign(struct runtime *rt, uint64_t hash, const struct absent_names *names)
 {
     struct absent_table *table = rt->absent;
@@ -184,7 +186,7 @@ struct class *absent_class(struct runtime *rt, const struct absent_names *names)
 
 static OFF_PATH void absent_drop(struct absent_object *o, uint64_t refs)
 {
-    /* Acquire-release: the other owners' accesses happen before the free. */
+    /* Acquire-release, so that all accesses through other references happen before the free. */
     if (atomic_fetch_sub_explicit(&o->refs, refs, memory_order_acq_rel) > refs)
         return;
     if (o->slot != NULL)

@@ -52,8 +52,8 @@ static inline void class_release(const struct class *class)
     class_count(NULL, class, -1);
 }
 
-/* Gives w, the worker that caches an absent class, 2^62 references, which class_count takes and returns on w without
- * atomic operations. That worker calls this again with w NULL to drop the unused ones. class may be NULL. */
+/* Gives w, the worker that caches an absent class, a stock of 2^62 references. class_count on w then uses the stock,
+ * and needs no atomic operation. That worker calls this again with w NULL to drop the stock. class may be NULL. */
 void class_set_keeper(const struct class *class, const struct worker *w);
 
 /* Calls visit for each absent class index that matches a capability and a module (NULL: any), and returns their number.

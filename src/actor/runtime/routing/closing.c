@@ -88,7 +88,8 @@ static uint64_t closing_count_handled(struct runtime *rt)
     return handlers.count;
 }
 
-/* A handler may send work to a process that the scan has passed. That handler then ends, which changes `handled`. */
+/* During the scan, a handler may send work to a process that was already scanned, and then return. Comparing `handled`
+ * before and after the scan detects that. */
 struct closing_work closing_find_work(struct runtime *rt)
 {
     struct closing_work work = {.handled = closing_count_handled(rt)};

@@ -33,8 +33,8 @@ int closing_refusal(struct runtime *rt, const char *capability);
 /* Whether the calling thread runs a handler of this node, or a task, completion or blocking function of one. */
 bool closing_is_in_handler(const struct runtime *rt);
 
-/* Whether a closing process must delay its timers, and refuse casts by pid from outside a handler. A process that owes
- * a reply is exempt, because the reply may depend on them. */
+/* Whether a process's capability is closing, so that its timers must wait, and casts to its pid from outside a handler
+ * are refused. False if the process owes a reply, because the reply may depend on those messages. */
 bool closing_delays_timers(struct runtime *rt, uint64_t number);
 
 /* Like closing_delays_timers, for the due work (such as reminders) of a process that need not be running. */
@@ -42,7 +42,7 @@ bool closing_delays_wakeup(struct runtime *rt, const struct class *class, mesh_b
 
 /* The remaining work of all processes. A supervised process may never be idle, so only its queued messages count. */
 struct closing_work {
-    uint64_t queued;  /* messages in mailboxes; while this number falls, the work is not endless */
+    uint64_t queued;  /* messages in mailboxes; while this number falls, the node is making progress */
     uint64_t handled; /* messages handled since the node started */
     bool running;     /* a handler runs, or has run during the scan, or an idle process has a message or a fetch */
     bool suspended;   /* a handler waits for a call or a task */

@@ -25,7 +25,7 @@ static uint64_t epochs_raise(_Atomic uint64_t *word, uint64_t min)
 
 /* ---- The clock ---- */
 
-/* Returns the epoch clock's time without its jumps. It may be negative if the node's wall clock started near 1970. */
+/* Returns the epoch clock's time without its forward jumps. It may be negative if the wall clock started near 1970. */
 static int64_t epochs_own_us(const struct runtime *rt, uint64_t at_ns)
 {
     return (int64_t)(rt->wall_ns + at_ns) / 1000;
@@ -48,8 +48,8 @@ uint64_t epochs_latest(const struct runtime *rt)
     return atomic_load_explicit(&rt->epoch, memory_order_relaxed);
 }
 
-/* The epoch's time was rounded down, and was taken before the local time is read here. So this clock never passes the
- * clock that made the epoch, and two nodes cannot keep pushing each other forward. */
+/* This clock never jumps past the clock that made the epoch, because the epoch's time was rounded down and is already
+ * in the past. So two nodes cannot keep pushing each other's clocks forward. */
 uint64_t epochs_observe(struct runtime *rt, uint64_t epoch)
 {
     if (epoch >= EPOCH_LIMIT || epoch <= epochs_latest(rt))

@@ -31,7 +31,7 @@ struct lease {
     _Atomic bool stalls;         /* some process may be stalled */
 };
 
-/* Any thread may ask. A relaxed load is enough, because lease_stall checks again. */
+/* Whether the lease has expired. Any thread. A relaxed load is enough, because lease_stall checks again. */
 static inline bool lease_has_expired(struct lease *lease, uint64_t now_ns)
 {
     return now_ns > atomic_load_explicit(&lease->until_ns, memory_order_relaxed);

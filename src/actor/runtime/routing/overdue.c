@@ -35,8 +35,8 @@ static void overdue_mark(void *context, const struct shard_member *p)
         overdue_log(scan->runtime, info.class, (mesh_bytes){id, info.id_len}, "move");
 }
 
-/* Makes an overdue process give up the deferred replies that its release waits for. Every scan sends this signal, so a
- * full mailbox is skipped: the signals must not pile up behind a blocked handler. */
+/* Tells an overdue process to give up the deferred replies that delay its move. Every scan sends this signal again, so
+ * a full mailbox is skipped: the signals must not pile up behind a blocked handler. */
 static void overdue_retry_release(void *context, const struct shard_member *p)
 {
     const struct overdue_scan *scan = context;
@@ -54,7 +54,7 @@ static void overdue_visit(struct overdue_scan *scan, void (*visit)(void *context
             shard_each_remaining(cap, visit, scan);
 }
 
-/* Ends the waits of this worker's overdue handlers, and of their tasks, which an interrupted handler still awaits. */
+/* Interrupts this worker's waiting overdue handlers. Also interrupts their tasks, since handlers still await those. */
 static void overdue_interrupt_waits(struct worker *w, struct deferred *p)
 {
     coroutine_arm_waits(w);
@@ -67,7 +67,7 @@ static void overdue_interrupt_waits(struct worker *w, struct deferred *p)
 void overdue_interrupt(struct runtime *rt, uint64_t patience_ns)
 {
     struct overdue_scan scan = {rt, patience_ns >> TICK_SHIFT};
-    overdue_visit(&scan, overdue_mark); /* mark all first: a failed call would crash an unmarked caller */
+    overdue_visit(&scan, overdue_mark); /* mark all first, or an interrupted callee would crash an unmarked caller */
     overdue_visit(&scan, overdue_retry_release);
     runtime_defer_to_all(rt, overdue_interrupt_waits);
 }

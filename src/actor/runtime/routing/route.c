@@ -68,9 +68,9 @@ static bool route_is_cycle(struct runtime *rt, struct actor *a, const struct mes
     return false;
 }
 
-/* Whether m must not queue behind a MESSAGE_RELEASE, which ends the process. m would then be forwarded, and the
- * sender's next request could overtake it on a direct route. The call of a suspended handler is exempt: its sender
- * sends nothing more before the reply, and cycles are found only in mailboxes (deadlock.h). */
+/* Whether m must not queue behind a MESSAGE_RELEASE, which ends the process. It would then be forwarded to the new
+ * node, and the sender's next request could overtake it. A call from a suspended handler is exempt: its sender sends
+ * nothing more before the reply, and deadlock detection sees only calls that are in mailboxes (deadlock.h). */
 static bool route_is_ordered(const struct message *m)
 {
     return message_has_trait(m, IS_REQUEST) && !m->by_pid && !m->conflict && m->chain_count == 0;
@@ -124,8 +124,8 @@ static OFF_PATH int route_admit_post(struct runtime *rt, struct actor *a, struct
     return rc;
 }
 
-/* Whether a cast may exceed max_mailbox. A state from another node may, or it would be lost. So may casts that have
- * waited for their shard: they arrive in a burst, and each full mailbox would force a retry of all of them. */
+/* Whether a cast may exceed max_mailbox. One that carries a peer's state may, because the state would be lost. So may
+ * casts that waited for their shard: they arrive in a burst, and each full mailbox would force a retry of them all. */
 static bool route_may_exceed_mailbox(const struct message *m, uint32_t queued)
 {
     enum { ROUTE_WAITED_MAX = 16384 };
@@ -203,7 +203,7 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
             route_shard(r);
             path_fetch(r->local);
         }
-    } else if (r->known != w->fetched) { /* a second prefetch would take the cache lines from the actor's core */
+    } else if (r->known != w->fetched) { /* repeating a prefetch would take cache lines from the actor's core */
         w->fetched = r->known;
         path_fetch(r->known);
         path_fetch((const char *)r->known + r->class->state_at);

@@ -29,7 +29,7 @@ static ON_PATH struct message *route_cast_make(struct runtime *rt, struct worker
     return m;
 }
 
-/* Casts to a, which the caller has just acquired, and enqueues it. On failure, releases a and returns false. */
+/* Casts to the actor a, which the caller has just acquired, and schedules it. On failure, releases the actor. */
 static ON_PATH bool route_cast_to_idle(struct runtime *rt, struct worker *w, struct actor *a, const struct class *class,
                                        mesh_bytes id, mesh_bytes term)
 {

@@ -48,7 +48,7 @@ static inline uint64_t route_hint_tag(uint64_t hash)
 static ON_PATH struct actor *route_hint_find(struct worker *w, uint64_t hash)
 {
     const uint64_t *set = route_hint_set(w, hash), tag = route_hint_tag(hash);
-    /* Branch-free: the way with this tag gives the smallest XOR. */
+    /* Find the entry without a branch: XOR clears a matching tag, so the matching entry gives the smallest result. */
     uint64_t min = __atomic_load_n(&set[0], __ATOMIC_RELAXED) ^ tag;
 #pragma GCC unroll 4
     for (int way = 1; way < HINT_WAYS; way++)

@@ -85,7 +85,8 @@ static void route_interrupt_if_ending(struct runtime *rt, struct actor *a, struc
         coroutine_interrupt(rt, waiting, actor_number(a));
 }
 
-/* Whether the list m has a signal that still interrupts: an unlinked or trapped exit no longer does. Owner only. */
+/* Whether the list m has a signal that still interrupts the process. An exit signal no longer does if the process has
+ * since unlinked the sender or begun to trap exits. Owner only. */
 static bool route_any_is_interrupting(const struct actor *a, const struct message *m)
 {
     for (; !inbox_is_empty(m); m = (const struct message *)m->item.next)
@@ -118,7 +119,7 @@ bool route_mark_overdue(struct runtime *rt, uint64_t number)
     /* Skip a process that has not started or has ended: it may never get the MESSAGE_RELEASE that would end it. */
     const bool marks = (atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_FRESH | ACTOR_ENDED)) == 0 &&
                        !actor_is_overdue(a) && !shard_is_held(a->class->capability, a->shard);
-    if (marks) /* relaxed: worker_defer publishes it to the workers that interrupt the waits */
+    if (marks) /* the flags are relaxed: worker_defer publishes them to the workers that interrupt the waits */
         atomic_fetch_or_explicit(&a->flags, ACTOR_OVERDUE, memory_order_relaxed);
     id_table_unlock(stripe);
     return marks;

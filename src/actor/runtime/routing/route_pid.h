@@ -14,15 +14,15 @@ struct worker;
 /* Pushes a message. Fails with MESH_ENOPROCESS or, unless m is a signal, MESH_EBUSY. w: the running worker or NULL. */
 int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct message *m);
 
-/* Clears ACTOR_ENDING, so that a process may call again, after it has dequeued, unlinked or trapped the signal that set
- * it. Does nothing if the process is ending or overdue, or another such signal is queued. Call it on its coroutine. */
+/* Clears ACTOR_ENDING, so that the process may make calls again. Call it on its coroutine, after it has dequeued,
+ * unlinked or trapped the exit signal. Does nothing if it is ending or overdue, or another such signal is queued. */
 void route_end_interruption(struct runtime *rt, struct actor *a);
 
 /* Whether the process is alive. This turns false before any monitor or link is notified of the end. Thread-safe. */
 bool route_is_alive(struct runtime *rt, uint64_t number);
 
-/* Marks a process as overdue, without ending its wait (overdue.h). False: it was marked already, is not running, or
- * its shard is held. Thread-safe. */
+/* Marks a process as overdue (overdue.h), but does not interrupt its wait. Returns false if it is already marked or is
+ * not running, or if this node holds its shard. Thread-safe. */
 bool route_mark_overdue(struct runtime *rt, uint64_t number);
 
 enum process_activity {

@@ -36,7 +36,7 @@ static struct pids_cache *route_slots_of(struct worker *w)
     return w != NULL ? &w->slots : NULL;
 }
 
-/* Allocates an actor, or returns NULL. Its inbox stays 0, because stale hints may read it meanwhile. */
+/* Allocates an actor, or returns NULL. Its inbox stays 0, so that a thread with a stale hint cannot acquire it. */
 static struct actor *route_create(struct runtime *rt, struct worker *w, const struct class *class, mesh_bytes id,
                                   uint32_t shard)
 {
@@ -82,7 +82,7 @@ static int route_shard_grow(struct runtime *rt, struct local_shard *local)
     return MESH_OK;
 }
 
-/* Adds a to its shard's list. A post may exceed max_shard by one, since its own sender may occupy the last place. */
+/* Adds the actor to its shard's list. A post may exceed max_shard by one, as its sender may occupy the last place. */
 static int route_shard_add(struct runtime *rt, struct actor *a, const struct route *r)
 {
     const uint32_t max = rt->options.max_shard;
@@ -161,7 +161,7 @@ static void route_count_ended(struct worker *w)
 
 uint64_t runtime_live(struct runtime *rt)
 {
-    /* Ends are read before starts, so the result is never too low. */
+    /* Read the `ended` counters before the `started` ones, so that the result is never too low. */
     uint64_t started = 0, ended = 0;
     for (uint32_t i = 0; i < rt->worker_count; i++)
         ended += atomic_load_explicit(&rt->workers[i].ended, memory_order_acquire);
@@ -173,7 +173,7 @@ uint64_t runtime_live(struct runtime *rt)
 /* ---- Starting ---- */
 
 /* Inserts a new actor with its message into all tables, under the stripe lock. Sets *full at max_processes. The shard
- * list comes last, because a scan may read the pid there at once; the scan's signal then waits for the stripe lock. */
+ * list comes last, because a scan may find the actor there at once. Any signal it sends waits for the stripe lock. */
 static int route_enter(struct runtime *rt, struct worker *w, struct id_table_stripe *stripe, struct actor *a,
                        struct route *r, uint32_t spare, bool *full)
 {
@@ -249,7 +249,7 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     if (backoff_refuses(&rt->backoff, class_index_of(r->class), r->id, w != NULL ? w->now_ns : clock_now_ns()))
         return MESH_EBACKOFF;
     int rc = MESH_OK;
-    if (r->init_arg.data != NULL && r->message->init_arg.data == NULL) /* otherwise route_to_cluster has copied it */
+    if (r->init_arg.data != NULL && r->message->init_arg.data == NULL) /* route_to_cluster may have copied it */
         rc = payload_set_slow(&r->message->init_arg, r->init_arg);
     struct actor *a = NULL;
     uint32_t slot = 0;
@@ -288,9 +288,9 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     return rc;
 }
 
-/* Returns how many places beyond max_processes m may take if no idle process can be evicted. Later starts evict more. A
- * post gets one, since its sender is busy and so cannot make room for the receiver. A supervised child is not limited,
- * since each refusal would count as a restart, and a few would end the supervision tree. */
+/* Returns by how much m may exceed max_processes if no idle process can be evicted; later starts evict the excess. A
+ * post gets 1, because its sender is busy and cannot be evicted to make room. A supervised child has no limit, because
+ * each refusal would count as a restart, and a few would end the supervision tree. */
 static uint32_t route_spare_places(const struct message *m)
 {
     if (m->kind == MESSAGE_START && m->from != 0)

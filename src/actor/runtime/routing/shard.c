@@ -12,7 +12,7 @@
 
 enum { SHARD_CHUNK = 8 };
 
-/* Returns the address of an awake process's start tick, which is unaligned. It is written under the shard's lock. */
+/* Returns the unaligned address at which an `.awake` process keeps its start time. Written under the shard's lock. */
 static char *shard_start_tick(struct actor *a)
 {
     return actor_id(a) - a->class->state_ops->extra_bytes - sizeof(uint32_t);
@@ -85,7 +85,7 @@ void shard_compare_with_store(struct capability *cap, uint32_t shard)
 void shard_hold(struct capability *cap, uint32_t shard, uint64_t epoch)
 {
     struct local_shard *local = shard_lock(cap, shard);
-    local->held = local != &cap->vacant; /* a hold may come late, for a capability that was removed */
+    local->held = local != &cap->vacant; /* the capability may have been removed meanwhile */
     local->epoch = epoch;
     if (local->paused) /* another node has held the shard too, and may have saved later states */
         shard_mark_for_comparison(local);
@@ -161,7 +161,7 @@ void shard_supersede(struct runtime *rt, struct capability *cap, uint32_t shard)
     spin_unlock(&local->lock);
     for (uint32_t place = UINT32_MAX, n; !held && (n = shard_read_members(cap, shard, &place, seen)) > 0;)
         for (uint32_t i = 0; i < n; i++)
-            if (seen[i].has_deferred) /* its release waits for deferred replies that will never be sent */
+            if (seen[i].has_deferred) /* its move waits for deferred replies that will never be sent */
                 (void)signal_send(rt, seen[i].number, &(struct signal){.kind = MESSAGE_EXPIRE_REPLIES});
 }
 
@@ -257,7 +257,7 @@ static bool shard_visit_to_passivate(struct runtime *rt, struct worker *w, const
     if (!p->busy && ticks_between(p->idle_since, scan->now_tick) >= scan->idle_ticks)
         shard_request_end(rt, w, p->number, (struct signal){.kind = MESSAGE_PASSIVATE, .last_use = p->last_use},
                           scan->group);
-    return true; /* a process that has restarted is not idle */
+    return true; /* no need to visit the entry again: a process that has restarted is not idle */
 }
 
 void shard_passivate(struct runtime *rt, struct capability *cap, uint32_t shard, uint32_t idle_ms,

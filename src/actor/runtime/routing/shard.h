@@ -30,7 +30,7 @@ void shard_close(struct runtime *rt, struct capability *cap, uint32_t shard, str
 void shard_passivate(struct runtime *rt, struct capability *cap, uint32_t shard, uint32_t idle_ms,
                      struct wait_group *group);
 
-/* Makes the processes that remain in a shard that is no longer held end without running another handler (lease.h). */
+/* Ends the remaining processes of a shard that this node no longer holds. They run no more handlers (lease.h). */
 void shard_supersede(struct runtime *rt, struct capability *cap, uint32_t shard);
 
 /* Sets whether a start in a held shard must go through routing.take first. False also ends a pause. */
@@ -39,8 +39,8 @@ void shard_set_guarded(struct capability *cap, uint32_t shard, bool guarded);
 /* Makes all requests for the shard go through routing.take, even those for running processes. Handlers continue. */
 void shard_pause(struct capability *cap, uint32_t shard);
 
-/* Tells the live clients of a paused shard's processes to join again, since another node may have run these too. Call
- * it only when the pause ends: handling {:left, Client} before the merge would make a stale state look newer. */
+/* Tells the live clients of a paused shard to join again, since another node may have run the same processes. Call it
+ * only when the pause ends: handling {:left, Client} before the merge would make a stale state look newer. */
 void shard_reset_clients(struct runtime *rt, struct capability *cap, uint32_t shard);
 
 bool shard_is_held(struct capability *cap, uint32_t shard);
@@ -55,9 +55,9 @@ bool shard_has_process(struct capability *cap, uint32_t shard, const mesh_store_
 
 enum { SHARD_USE_OUTDATED = 1 }; /* merge_outdate sets last_use to this, so that the state loses every merge */
 
-/* Record and read the tick since which a process counts as idle. That is usually last_use, with two exceptions. An
- * `.awake` process starts without a message, so its owner calls shard_note_start after `init` or `restore`. If
- * merge_outdate has overwritten last_use, the time of that call counts. shard_idle_since needs the shard's lock. */
+/* shard_idle_since returns the tick since which a process counts as idle, and needs the shard's lock. That is usually
+ * last_use, or the time of merge_outdate if that has overwritten last_use. An `.awake` process starts without a
+ * message, so its owner records the start time with shard_note_start, after `init` or `restore`. */
 void shard_note_start(struct actor *a);
 uint32_t shard_idle_since(struct actor *a, uint32_t last_use);
 
@@ -74,7 +74,7 @@ struct shard_member {
     bool has_clients, has_transfers;
 };
 
-/* Visits every process in the shards of a capability that are not held, on the calling thread and without a lock. */
+/* Visits every process in the shards that this node no longer holds. Runs on the calling thread, without a lock. */
 void shard_each_remaining(struct capability *cap, void (*visit)(void *context, const struct shard_member *p),
                           void *context);
 

@@ -51,7 +51,7 @@ static void shard_table_clear(struct local_shard *shards, uint32_t count)
     for (struct local_shard *s = shards; s < shards + count; s++) {
         assert(s->actors == NULL && s->capacity == 0);
         s->guarded = s->paused = s->stalls = false;
-        s->epoch = s->token = 0; /* the epoch clock has observed both, so the next hold exceeds them */
+        s->epoch = s->token = 0; /* safe: the epoch clock is past both, so the shard's next epoch will be higher */
     }
     const bool released = begin < end && madvise((void *)begin, end - begin, MADV_DONTNEED) == 0;
     for (struct local_shard *s = shards; s < shards + count; s++)
@@ -68,7 +68,7 @@ bool shard_table_detach(struct shard_table_pool *pool, struct capability *cap)
             spin_unlock(&table->shards[i].lock);
         return false;
     }
-    /* Sequentially consistent, because most of the locks are released by madvise, which is no atomic operation. */
+    /* Sequentially consistent, because madvise then unlocks most shards by zeroing them, and gives no release order. */
     atomic_store(&cap->table, NULL);
     shard_table_clear(table->shards, cap->shards);
     table->next = pool->unused[order];

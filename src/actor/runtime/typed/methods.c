@@ -26,7 +26,7 @@ enum {
     METHODS_NONE = -1,         /* returned instead of an error: the message names no method */
     METHODS_FRAME_BYTES = 192, /* the largest frame of arguments, with their strings, that is kept on the stack */
     METHODS_UNSET = 0xa5, /* with guard_states, a result is first filled with this byte, to detect that it is not set */
-    METHODS_NEAR = 2048   /* an int32 this close to that fill counts as unset; one random value in a million does */
+    METHODS_NEAR = 2048   /* an int32 this close to the fill counts as unset (false positives: 1 in a million) */
 };
 
 /* A call, cast or info that is being dispatched to a method. */
@@ -51,8 +51,8 @@ static ON_PATH int methods_serve(const mesh_method *method, mesh_process *self, 
 
 /* ---- The end of a method ---- */
 
-/* Returns MESH_OK, MESH_EREFUSED for the method's own refusal, or the error that crashes its process. A callee's reason
- * may be private, so it is not passed on as a refusal. */
+/* Returns MESH_OK, MESH_EREFUSED if the method itself has refused, or the error that crashes its process. A refusal by
+ * a process that the method has called is not passed on, because its reason may be private. */
 static OFF_PATH int methods_outcome(mesh_process *self, int rc)
 {
     const struct scratch *s = scratch_of(self->coroutine);
@@ -75,14 +75,15 @@ static int methods_answer(const struct methods_call *call, int rc, mesh_term res
     return call->from != NULL ? mesh_reply(*call->from, result.len > 0 ? result : mesh_constant(":ok")) : MESH_OK;
 }
 
-/* Whether the result may be filled with METHODS_UNSET. A small integer could equal that, and a struct has defaults. */
+/* Whether to fill the result with METHODS_UNSET. Excludes small integers, which could validly equal the pattern, and
+ * structs, which have default values. */
 static bool methods_may_mark(const struct methods_call *call, const mesh_field *result)
 {
     return call->self->actor->class->is_checked && result->kind != MESH_FIELD_STRUCT_ &&
            (result->size >= sizeof(int32_t) || result->kind == MESH_FIELD_BOOL_);
 }
 
-/* Whether a result still holds METHODS_UNSET. An integer near that value counts too: it was only added to. */
+/* Whether a result still holds METHODS_UNSET. An integer near that value counts too, as after `+=` on an unset one. */
 static bool methods_has_mark(const mesh_field *row, const uint8_t *result)
 {
     uint8_t mark[sizeof(mesh_term)];
@@ -265,8 +266,8 @@ static OFF_PATH int methods_handle_any_call(mesh_process *self, void *state, mes
 
 /* ---- The fast path: the usual encoding of a method that takes only integers, bytes and short strings ---- */
 
-/* Reads an argument, and returns its end, or NULL for the slow path. Copies a string to *text, and advances that. Empty
- * strings, and all with guard_states, take the slow path, because the hazard checks look for them in the scratch. */
+/* Reads an argument, and returns its end, or NULL for the slow path. Copies a string to *text, and advances *text. A
+ * string takes the slow path if it is empty or guard_states is on, as hazard checks expect it in scratch memory. */
 static ON_PATH const uint8_t *methods_read_usual(const mesh_process *self, const mesh_field *row, const uint8_t *term,
                                                  union methods_frame *frame, uint8_t **text)
 {
@@ -381,7 +382,7 @@ int methods_handle_info(mesh_process *self, void *state, mesh_term info)
         return rc;
     if (has_handler)
         return typed_state_handle_info(self, state, info);
-    if (is_saved && !is_reminder) /* a returned post or the outcome of a fetch, which becomes a dead letter */
+    if (is_saved && !is_reminder) /* an unhandled returned post or fetch result is kept as a dead letter */
         return mesh_crash(self, info);
     return mesh_cpp_is_left(info) ? MESH_OK : mesh_cpp_reject(self, NULL, call.message, NULL);
 }

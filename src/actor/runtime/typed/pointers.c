@@ -14,14 +14,14 @@
 #include "base/term/pattern.h"
 #include "base/util/log/log.h"
 
-enum { POINTERS_VIEWS_MAX = 256 }; /* the most views that a callback tracks; a faulty loop shows early */
+enum { POINTERS_VIEWS_MAX = 256 }; /* the most rows and results tracked per callback; bugs show in the first few */
 
 /* ---- Rows and results ---- */
 
 struct pointers_view {
     struct pointers_view *next;
     mesh_bytes bytes;
-    uint64_t cursor; /* 1 + the cursor whose current row this is; 0: the row or result is no longer valid */
+    uint64_t cursor; /* for a cursor's current row, the cursor + 1; 0 if the row or result is no longer valid */
 };
 
 static bool pointers_may_track(const struct coroutine *c)

@@ -27,7 +27,7 @@ static bool scratch_is_in_uncopied_state(struct actor *a, const void *address)
 
 struct arena **scratch_memory_for(const void *owner)
 {
-    struct coroutine *c = (struct coroutine *)state_pins_caller(); /* c is suspended during its blocking function */
+    struct coroutine *c = (struct coroutine *)state_pins_caller(); /* also finds c from its blocking function */
     if (c == NULL || (owner != NULL && (c->self.actor == NULL || scratch_is_in_uncopied_state(c->self.actor, owner))))
         return NULL;
     return &scratch_of(c)->memory;

@@ -154,7 +154,7 @@ static int typed_state_snapshot(mesh_process *self, const void *state, mesh_buf 
     const mesh_term unknown =
         relations != NULL && relations->unknown_fields != NULL ? *relations->unknown_fields : (mesh_term){0};
     struct fields_fault fault;
-    if (self->actor->class->is_checked) /* literals are allowed if terminate may clear them before the free */
+    if (self->actor->class->is_checked) /* string literals are allowed only if a terminate could clear them */
         pointers_check_owned(self->coroutine, typed_state_module(self)->fields, state,
                              typed_state_module(self)->terminate == NULL);
     mesh_buf_clear(out);
