@@ -75,7 +75,7 @@ static void action_on_snapshot(void *context, const mesh_store_key *key, const s
     membership_update_clocks(r->m);
     if (cluster_snapshot(r->m->cluster, &k, &state))
         runner_wake_for_cluster(r->m);
-    else /* batch the snapshots, since a run of the cluster costs more than ending a process */
+    else /* wake later to batch snapshots: running the cluster costs more than ending a process */
         runner_wake_at(r->m, clock_now_ns() + ACTION_GATHER_NS);
     pthread_mutex_unlock(&r->m->lock);
 }
@@ -112,7 +112,7 @@ static bool action_has_ended(void *context, const mesh_store_key *key)
     return !shard_has_process(cap, phash2_range(key->id, cap->shards), key);
 }
 
-/* Hands over the states stored here for a shard that a peer numbers by another shard count than this node does. */
+/* Hands over the states stored here for a shard of a peer whose shard count, `shards`, differs from this node's. */
 static void action_release_foreign(struct membership *m, struct capability *cap, uint32_t shard, uint32_t shards)
 {
     struct action_releasing r = {m, cap, shard};
@@ -146,7 +146,7 @@ static void action_release(struct membership *m, const struct cluster_action *a)
 
 /* ---- holding ---- */
 
-/* Adds a shard to the list of guarded ones, whose guards action_settle lifts later. */
+/* Records a guarded shard (starts in it need a check with the cluster), so that action_settle can lift the guard. */
 static void action_add_guarded(struct membership *m, struct capability *cap, uint32_t shard)
 {
     pthread_mutex_lock(&m->lock);
@@ -156,8 +156,8 @@ static void action_add_guarded(struct membership *m, struct capability *cap, uin
     pthread_mutex_unlock(&m->lock);
 }
 
-/* Takes the hold of a shard. Starts in it need the cluster's consent until all actions have run, because only then is
- * it known whether one of its processes is still busy on another node. */
+/* Makes this node the holder of a shard. Until all actions have run, a process starts there only after a check with the
+ * cluster, because it is not yet known whether that process is still busy on another node. */
 static void action_hold(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
@@ -170,8 +170,8 @@ static void action_hold(struct membership *m, const struct cluster_action *a)
     action_add_guarded(m, cap, a->shard);
 }
 
-/* Renews a capability's fencing tokens. After the loss of a peer it also compares the shards with the store, because
- * that peer may have saved states while it was cut off, and does not report them if it has restarted since. */
+/* Raises a capability's fencing tokens. After a peer is lost, also compares the shards with the store: the peer may
+ * have saved states while it was cut off, and it will not report them if it has restarted. */
 static void action_renew(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
@@ -182,8 +182,8 @@ static void action_renew(struct membership *m, const struct cluster_action *a)
         shard_compare_with_store(cap, shard);
 }
 
-/* Passes the start of a partition to the runtime, which then records each process's state before its next use. The time
- * is rounded up to the next tick, so that uses in the rest of the current tick count too. */
+/* Tells the runtime when a network partition began. The runtime then records each process's state before its next use.
+ * The time is rounded up to the next tick, so that uses later in the current tick count too. */
 static void action_update_partition(struct membership *m)
 {
     const uint64_t partitioned_ms = cluster_partitioned_ms(m->cluster);
@@ -263,8 +263,8 @@ bool action_store_key(const struct cluster_key *key, struct action_names *names,
     return true;
 }
 
-/* Pauses the shard if a process that is busy on another node also runs here. The shard is guarded before the check, so
- * that the process cannot start unnoticed in between. */
+/* Handles the news that a process is busy on another node: pauses its shard if the process also runs here. The shard is
+ * guarded first (starts need a check with the cluster), so the process cannot start unnoticed meanwhile. */
 static void action_absent(struct membership *m, const struct cluster_action *a)
 {
     struct action_names names;
@@ -328,7 +328,7 @@ void action_send_message(const struct node_link *link, struct block *block)
         ops->close(link->peer);
 }
 
-/* After a fatal signal, a node with a store adopts no snapshots: it saves its own spare copies (spares.h). */
+/* After a fatal signal, a node with a store accepts no snapshots: it saves its own spare copies (spares.h). */
 bool action_outlasts_close(const struct membership *m, const struct cluster_action *a)
 {
     if (a->kind == CLUSTER_ADOPT || a->kind == CLUSTER_CONFLICT)
@@ -357,7 +357,7 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
     case CLUSTER_SUPERSEDE:
         action_apply_to_shard(m, a, shard_supersede);
         break;
-    case CLUSTER_OUTDATE: /* an older cluster also holds this shard */
+    case CLUSTER_OUTDATE: /* an older cluster also holds this shard, so its states outrank the local ones */
         action_apply_to_shard(m, a, merge_outdate);
         break;
     case CLUSTER_RELEASE:
@@ -395,6 +395,6 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         handover_on_drained(m);
         break;
     case CLUSTER_WAKE:
-        break; /* runner_take_action has already woken the requests, under the lock */
+        break; /* nothing to do: runner_take_action has already woken the parked requests */
     }
 }

@@ -26,7 +26,7 @@ struct guarded_shard {
 /* State of the actions in progress. Guarded by membership->lock. */
 struct action_state {
     struct capability *last; /* caches the last lookup, since one capability has many actions; runner only */
-    uint32_t releasing;      /* the number of shards under release whose idle processes have not all ended */
+    uint32_t releasing;      /* the number of shards being released that still have idle processes to end */
     struct guarded_shard *guarded;
     uint32_t guarded_count, guarded_capacity;
     bool cluster_ran; /* the cluster has run since action_settle, so guarded shards need another check */
@@ -53,12 +53,12 @@ bool action_store_key(const struct cluster_key *key, struct action_names *names,
 /* Converts a saved state to the cluster's form. The result points into the snapshot. */
 struct cluster_state action_state_of(const struct saved_state *saved);
 
-/* The runtime's callback that gives the cluster a conflicting snapshot which its process could not merge. `context` is
- * the membership. Takes the lock. */
+/* Runtime callback: a process could not merge a conflicting snapshot, so the cluster queues the snapshot again.
+ * `context` is the membership. Takes the lock. */
 void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct saved_state *saved);
 
-/* Lets processes start freely again in the shards that have no busy process left on a previous holder, and updates the
- * lease. Call with the lock, once all actions have been executed. */
+/* Lifts the start checks of shards that no longer have a busy process on a previous holder, and updates the lease (how
+ * long handlers may run without asking the cluster). Call with the lock, after all actions. */
 void action_settle(struct membership *m);
 
 /* Whether an action is still executed after membership_close: the node then answers peers, but moves no shard. */

@@ -48,7 +48,7 @@ struct adoption {
     struct action_names names;
     uint32_t shard;
     bool merges;      /* the module's `conflict` callback must receive the state that loses */
-    bool is_conflict; /* the action is a CLUSTER_CONFLICT, so the saved state is a rival and not an ancestor */
+    bool is_conflict; /* true for CLUSTER_CONFLICT: the saved state is not an earlier version of the received one */
 };
 
 static bool adoption_init(struct adoption *adoption, struct membership *m, const struct cluster_action *a)
@@ -90,8 +90,8 @@ static bool adoption_queue(const struct adoption *adoption, const struct saved_s
     return queued;
 }
 
-/* Saves the later of the received and the saved state. The loser is queued for a merge if its module wants it, and then
- * counts neither as an error nor in *conflict. */
+/* Compares the received state with the saved one, and saves the later. If the module merges conflicts, the other state
+ * is queued for a merge. Once queued, it is not reported as an error or in *conflict. */
 static int adoption_save_winner(const struct adoption *adoption, bool *conflict)
 {
     struct runtime *rt = adoption->m->runtime;
@@ -149,7 +149,7 @@ struct adoption_ack {
     struct block *block;
 };
 
-/* Whether the node has left the cluster with unsaved snapshots. It then acknowledges none, so peers keep theirs. */
+/* Whether the node has left the cluster with unsaved snapshots. If so it sends no acks, so peers keep their copies. */
 static bool adoption_may_lose_snapshots(struct membership *m)
 {
     const struct runtime *rt = m->runtime;
@@ -209,7 +209,7 @@ static void adoption_save(struct membership *m, const struct cluster_action *a, 
         adoption_save_in_memory(m, a, link);
     struct capability *cap = a->state.awake ? action_capability(m, a->capability) : NULL;
     if (cap != NULL && a->shard < cap->shards)
-        awake_start(m->runtime, cap, a->shard); /* the state may arrive after the hold, if its process was busy */
+        awake_start(m->runtime, cap, a->shard); /* a busy process's state may arrive later than its shard */
 }
 
 /* Queues a snapshot for a merge if its process has another state in memory and a `conflict` callback. Returns whether
@@ -246,7 +246,7 @@ void adoption_perform(struct membership *m, const struct cluster_action *a, cons
         adoption_save(m, a, link);
 }
 
-/* Whether a process must merge the received state itself: it is active, or passivated and has a conflict callback. */
+/* Whether the received state must go to its process: one that is running, or passivated with a conflict callback. */
 static bool adoption_needs_process(struct membership *m, const struct cluster_action *a, const mesh_store_key *key,
                                    const struct saved_state *saved)
 {
@@ -269,7 +269,7 @@ void adoption_resolve_conflict(struct membership *m, const struct cluster_action
     pthread_mutex_unlock(&m->lock);
     if (!action_store_key(&a->key, &names, &key))
         return;
-    /* A deletion or a beacon is not sent to a running process, which survives the one and does not need the other. */
+    /* A running process is not sent a deletion, which it survives, or a beacon (a note that it should be running). */
     if (!adoption_needs_process(m, a, &key, &saved) ||
         (adoption_has_snapshot(a) && merge_send(m->runtime, &key, &saved, adoption_sender(m, link)) != MESH_OK))
         adoption_save(m, a, link);

@@ -47,7 +47,7 @@ void capabilities_fini(struct capabilities *caps)
     pthread_mutex_destroy(&caps->lock);
 }
 
-/* Returns the list pointer that leads to the entry of `name`, or at which to insert one. Requires the lock. */
+/* Finds `name` in the sorted list. Returns the link to its entry, or else the insertion point. Requires the lock. */
 static struct capability_entry **capabilities_find(struct capabilities *caps, const char *name, bool *found)
 {
     struct capability_entry **at = &caps->entries;
@@ -58,7 +58,7 @@ static struct capability_entry **capabilities_find(struct capabilities *caps, co
     return at;
 }
 
-/* Returns NULL if the capability is unknown or removed. Requires the lock. */
+/* Returns a capability's entry, or NULL if the capability is unknown or removed. Requires the lock. */
 static struct capability_entry *capabilities_find_live(struct capabilities *caps, const char *name)
 {
     bool found;
@@ -137,8 +137,8 @@ static int capabilities_may_add(struct capabilities *caps, const char *name, con
     return earlier == NULL || earlier->shards == options->shards ? MESH_OK : MESH_EEXISTS;
 }
 
-/* Frees the older removed capabilities, or all of them if over half of the class table is in use. One that still has
- * processes, or that another node has, is left to a later call. Requires the lock. */
+/* Frees removed capabilities, except for the latest few. If the class table is over half full, it frees those too. A
+ * capability that still has processes, or that another node has, is left for a later call. Requires the lock. */
 static void capabilities_retire_removed(struct capabilities *caps)
 {
     const struct mesh_node *node = caps->runtime->owner;
@@ -156,7 +156,7 @@ static void capabilities_retire_removed(struct capabilities *caps)
     }
 }
 
-/* A node announces all its capabilities in one cluster message, which limits their number. Requires the lock. */
+/* Checks that all capabilities would still fit into the one message that announces them. Requires the lock. */
 static int capabilities_have_room(struct capabilities *caps, const char *const *names, size_t count)
 {
     _Static_assert(MESH_CLUSTER_CAPABILITIES_MAX == CLUSTER_ENTRIES_MAX, "the public limit must match the protocol");
@@ -199,12 +199,12 @@ void capabilities_announce_store(struct capabilities *caps)
 {
     pthread_mutex_lock(&caps->lock);
     for (struct capability_entry *e = caps->entries; e != NULL && caps->membership != NULL; e = e->next)
-        if (e->ring != NULL) /* fails only during a drain; membership_undrain then announces again */
+        if (e->ring != NULL) /* registering fails only during a drain, and membership_undrain repeats it */
             (void)membership_register(caps->membership, e->capability->name, &e->options);
     pthread_mutex_unlock(&caps->lock);
 }
 
-/* Ends the holds on a removed capability's shards, and waits for its idle processes to end. */
+/* Releases a removed capability's shards, and waits for its idle processes to end. */
 static void capabilities_close(struct capabilities *caps, struct capability *capability)
 {
     if (caps->membership != NULL) {

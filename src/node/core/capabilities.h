@@ -23,7 +23,7 @@ struct capabilities {
     struct runtime *runtime;
     struct membership *membership;    /* NULL on a standalone node */
     pthread_mutex_t lock;             /* guards entries; taken before runtime->lock */
-    struct capability_entry *entries; /* current capabilities and removed ones that are not retired, sorted by name */
+    struct capability_entry *entries; /* sorted by name; includes removed capabilities until they are freed */
     uint64_t removals;
 };
 

@@ -114,7 +114,7 @@ static void event_apply_down(struct membership *m, struct link_event *event)
     assert(m->links[link->slot] == link && m->stats.links > 0);
     event->drops_link = true;
     event->is_unclean = !m->closed && cluster_may_share_capability(m->cluster, link->slot);
-    /* Note the loss now, because the peer's busy processes may start here as soon as the lock is released. */
+    /* Record the loss now: once the lock is released, processes that were running on the peer may restart here. */
     if (event->is_unclean)
         quarantine_note_unclean(m->runtime);
     if (cluster_peer_serves(m->cluster, link->slot) || atomic_load_explicit(&link->has_crashed, memory_order_relaxed))
@@ -190,7 +190,7 @@ void event_finish(struct membership *m, struct link_event *event)
     if (event->kind == EVENT_UP && event->error == MESH_OK)
         quarantine_spread_on_link_up(link);
     if (event->kind == EVENT_SYNC) {         /* everything queued before the SYNC has been executed */
-        (void)link_await_reservations(link); /* the peer may stop once it has the reply */
+        (void)link_await_reservations(link); /* let sends in progress finish: the peer may stop after this reply */
         relay_send_sync(m, link, event->number, true);
     }
     if (event->kind == EVENT_SEND_RECALL) {

@@ -20,7 +20,7 @@ enum event_kind {
     EVENT_UP,
     EVENT_DOWN,
     EVENT_MESSAGE,      /* block: a cluster message */
-    EVENT_CAPABILITIES, /* a BEAM node's capabilities: block has the NUL-terminated names, number the shards */
+    EVENT_CAPABILITIES, /* a BEAM node's capabilities; block: NUL-terminated names, number: shard count */
     EVENT_SYNC,         /* a draining peer asks for confirmation that its earlier messages have taken effect */
 
     /* Recall events (recalls.h), which do not go to the cluster. */
@@ -41,7 +41,7 @@ struct link_event {
 
     /* Set by event_apply. */
     int error;            /* on an error, event_finish closes the link */
-    bool drops_link;      /* event_finish must drop the reference that membership->links had to the link */
+    bool drops_link;      /* event_finish must drop the link reference that membership->links held */
     bool is_unclean;      /* the lost peer may have been running processes that this node can take over */
     struct list returned; /* for EVENT_RECALL: the requests to send back to the peer, linked by item.in */
 
@@ -53,7 +53,7 @@ static inline mesh_bytes event_capability(const struct link_event *event)
     return (mesh_bytes){event->capability, event->capability_len};
 }
 
-enum { EVENT_BYTES_MAX = 256 << 20 }; /* the most bytes of queued events per link, not counting one largest message */
+enum { EVENT_BYTES_MAX = 256 << 20 }; /* limit on a link's queued event bytes; max_message is added to it */
 
 /* Checks that a link's queue has room for an event that its peer has sent. After MESH_ELIMIT the link must be closed,
  * because the protocol tolerates no lost message. Snapshots are sent with flow control, so only a faulty peer or a hung
@@ -70,8 +70,8 @@ void event_enqueue_shard(struct node_link *link, enum event_kind kind, mesh_byte
 /* Applies a dequeued event; event_finish must follow. Requires the lock. */
 void event_apply(struct membership *m, struct link_event *event);
 
-/* Applies the queued events out of turn, and moves them to `applied`, linked by item.in. Syncs and recalls stay in the
- * queue, because they must follow the requests ahead of them. Requires the lock. */
+/* Applies the queued events now, ahead of queued requests, and moves them to the list `applied`. Syncs and recalls stay
+ * in the queue, because they must not overtake requests. Requires the lock. */
 void event_apply_all(struct membership *m, struct list *applied);
 
 /* These make the transport calls that follow from applied events, and free the events. Call without the lock. */

@@ -1,4 +1,4 @@
-/* The runner's polls during a drain: they track progress, enforce deadlines and report losses. See handover.h. */
+/* Drives a drain: the runner task polls here to track progress, enforce deadlines and report lost states. */
 #include "node/core/handover.h"
 
 #include <assert.h>
@@ -22,7 +22,7 @@
 
 enum {
     HANDOVER_POLL_MAX_MS = 100,
-    HANDOVER_ROUNDS_MAX = 8, /* bounds the confirmations: a node that relays for two peers never goes quiet */
+    HANDOVER_ROUNDS_MAX = 8, /* limit on confirmation rounds: a node that relays for peers never goes quiet */
 };
 
 bool handover_is_end_of_test(void)
@@ -37,8 +37,8 @@ struct handover_survey {
     uint32_t shared_shards, sole_shards; /* held shards of the shared capabilities, and of all others */
 };
 
-/* Counts the shared capabilities and the held shards. Closes the capabilities that no other node serves, and reopens
- * the others. Requires the lock. */
+/* Counts the capabilities that other nodes also serve, and the shards held here. Also closes the capabilities that only
+ * this node serves, so they get no new work, and reopens the others. Requires the lock. */
 static struct handover_survey handover_take_survey(struct membership *m)
 {
     struct handover_survey survey = {0, 0, 0};
@@ -90,8 +90,8 @@ uint64_t handover_count_states(struct membership *m)
     return max_u64(runtime_live(m->runtime) + passivated + stats.handoffs_queued, 1);
 }
 
-/* Records progress if fewer states or shards remain. Shards count too, because new processes keep starting in those
- * that have not moved. Requires the lock. */
+/* Records the time if fewer states or shards remain to be moved. Shards are counted too, because new processes keep
+ * starting in unmoved shards, so the number of states may not fall. Requires the lock. */
 static void handover_note_progress(struct membership *m, struct handover_survey survey)
 {
     struct handover *h = &m->handover;
@@ -102,7 +102,7 @@ static void handover_note_progress(struct membership *m, struct handover_survey 
     h->shards = min_u64(h->shards, survey.shared_shards);
 }
 
-/* A state in memory has no other copy, so the stop waits twice drain_ms for a handler that cannot be interrupted. */
+/* Without a store a state has no other copy, so a stop then waits twice drain_ms for uninterruptible handlers. */
 uint64_t handover_extension_ns(struct membership *m)
 {
     struct runtime *rt = m->runtime;
@@ -118,7 +118,7 @@ uint64_t handover_extension_ns(struct membership *m)
     return has_only_copy ? max_u64(until_ns, state_stop_began_ns(rt) + 2 * wait_ns) : until_ns;
 }
 
-/* Whether the handover has stalled for 4/5 of drain_ms, so that the states need the rest. Requires the lock. */
+/* Whether the handover has stalled for 4/5 of drain_ms. The last fifth is kept for the states. Requires the lock. */
 static bool handover_is_late(const struct membership *m)
 {
     const uint64_t since_ns = max_u64(state_stop_began_ns(m->runtime), m->handover.progress_ns);
@@ -149,7 +149,7 @@ struct closing_work handover_find_work(struct mesh_node *node)
     return work;
 }
 
-/* Releases the shards of the closing capabilities, once the peers' last requests have arrived and all work is done. */
+/* Releases the shards that no other node can take, once the peers' last requests have arrived and all work is done. */
 static void handover_poll_closing(struct membership *m, struct handover_survey survey)
 {
     char peer[MESH_NAME_SIZE];
@@ -284,7 +284,7 @@ const char *handover_name_busy(struct runtime *rt, char text[HANDOVER_BUSY_SIZE]
 
 /* ---- Losses ---- */
 
-/* If a capability has lost its other nodes, its states stay in memory for a node that may return. */
+/* If a capability's other nodes are gone, its states are kept in memory in case one of those nodes returns. */
 int handover_check(struct membership *m, bool is_forced, mesh_reason *why)
 {
     struct runtime *rt = m->runtime;
@@ -354,8 +354,8 @@ static void handover_report_ended(void *context, const mesh_store_key *key, cons
     discard(losses->runtime, NULL, DISCARD_STATE, DISCARD_NOT_HANDED_OVER);
 }
 
-/* Whether a peer should have received the states in memory, but the drain is incomplete or has lost a peer. The last
- * node of a cluster is expected to lose its states, and so is every node at the end of a test. */
+/* Whether the drain failed to move the states in memory: a peer could have taken them, but the drain is incomplete or
+ * has lost a peer. Losing them is expected on a cluster's last node, and at the end of a test. */
 static bool handover_has_failed(struct membership *m)
 {
     if (handover_is_end_of_test())

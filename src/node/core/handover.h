@@ -1,8 +1,8 @@
 /* The runner's part of a drain, and the report of the states that a drain leaves behind.
  *
- * The cluster moves the shards. The runner polls for the rest: it interrupts overdue processes, closes the capabilities
- * that no other node has (actor/runtime/routing/closing.h), and in the end has the peers confirm the drain. Deadlines
- * count from the last progress, so a handover may take as long as its states need.
+ * The cluster state machine moves the shards. The runner task does the rest by polling: it interrupts overdue
+ * processes, closes the capabilities that no other node has (closing.h), and finally asks the peers to confirm the
+ * drain. Deadlines count from the last progress, so a handover may take as long as its states need.
  *
  * Call these functions without the membership's lock, unless noted. */
 #ifndef NODE_CORE_HANDOVER_H
@@ -26,15 +26,15 @@ struct handover {
     bool has_taker;   /* a C peer had one of the node's capabilities, and so could take its states */
 
     uint64_t poll_ns;        /* when the next poll is due */
-    uint64_t progress_ns;    /* when the drain began, one of the counts below fell, or the last state left */
+    uint64_t progress_ns;    /* when the drain last made progress: it began, a count below fell, or all states left */
     uint64_t states, shards; /* the lowest counts so far of states and shards that have yet to leave */
     uint64_t queued;         /* the lowest count of queued and waiting messages, while capabilities close */
-    bool has_backlog;        /* large casts of peers may be on their way here, or back */
-    bool interrupts;         /* the deadline of a stop has made every busy process overdue */
-    bool closes;             /* a capability without other nodes is closing, and the peers were sent a SYNC */
+    bool has_backlog;        /* large casts from peers may still be in transit, to this node or back to them */
+    bool interrupts;         /* the deadline of a stop or crash is near, so all busy processes are interrupted */
+    bool closes;             /* a capability that no other node has is closing, and the peers were sent a SYNC */
     uint32_t rounds;         /* rounds of confirmation requested from the peers since the last state left */
     uint64_t received;       /* number of requests received from peers before the latest round */
-    bool confirmed;          /* the peers have the node's messages, and send it no more requests */
+    bool confirmed;          /* the peers have received all of this node's messages, and send no more requests */
 };
 
 /* Whether mesh_test_end is stopping the node. Its work is then neither finished nor reported as lost. */
@@ -63,9 +63,9 @@ uint64_t handover_count_states(struct membership *m);
 /* Returns the time to which the deadline of a stop is extended, because the handover is making progress. */
 uint64_t handover_extension_ns(struct membership *m);
 
-/* Returns MESH_ENOTSAVED if a complete drain has left states behind or dropped messages. The cluster's last node may
- * keep its states, unless it is the last because a peer was lost. A forced drain ignores peers that were lost before it
- * began. `why` may be NULL. */
+/* Returns MESH_ENOTSAVED if a finished drain has left states behind or dropped messages. States left on the cluster's
+ * last node are no error, unless it became the last by losing a peer. With is_forced, peers lost before the drain are
+ * ignored. `why` may be NULL. */
 int handover_check(struct membership *m, bool is_forced, mesh_reason *why);
 
 enum { HANDOVER_BUSY_SIZE = 192 }; /* commands show 256 bytes of an error's text */
@@ -74,8 +74,8 @@ enum { HANDOVER_BUSY_SIZE = 192 }; /* commands show 256 bytes of an error's text
  * Returns `text`, which is empty if there are none. */
 const char *handover_name_busy(struct runtime *rt, char text[HANDOVER_BUSY_SIZE]);
 
-/* Logs the states that are lost with the node although a peer or the store should have received them. Returns the
- * number of those whose processes still run, and may yet be saved; state_end_stop counts the others. */
+/* Logs the states that will be lost with the node, although a peer or the store should have received them. Returns how
+ * many of them belong to running processes, which may still be saved. state_end_stop counts the others. */
 uint64_t handover_report(struct mesh_node *node);
 
 #endif

@@ -1,4 +1,4 @@
-/* Counts what a leaving node still owes to others, and waits for it: see leaving.h. handover.c does the work. */
+/* Makes a draining or stopping node wait until its states, replies and casts are delivered (moved by handover.c). */
 #include "node/core/leaving.h"
 
 #include <assert.h>
@@ -22,7 +22,7 @@
 enum {
     LEAVING_POLL_MS = 10,
     LEAVING_CLAIMS_MS = 250,
-    LEAVING_LAST_STEP_MS = 1000, /* the time for a step of a stop that begins near the deadline or after it */
+    LEAVING_LAST_STEP_MS = 1000, /* time allowed for each of a stop's last steps, even past the deadline */
     LEAVING_SUSPENDED_MS = 250,  /* how long suspended handlers delay a stop (leaving_finish_mailboxes) */
 };
 
@@ -49,7 +49,7 @@ static uint32_t leaving_count_rpc(struct mesh_node *node)
     return refuses ? atomic_load_explicit(&node->rpc_calls, memory_order_seq_cst) : 0;
 }
 
-/* What a leaving node can owe, in the order in which it waits. Work of one kind can cause work of the later kinds. */
+/* The kinds of work that a leaving node waits for, in order. Work of one kind can cause work of the later kinds. */
 enum owed_kind {
     OWED_STATES,
     OWED_SAVES,
@@ -80,8 +80,8 @@ static uint64_t leaving_drain_ns(const struct mesh_node *node)
     return node->runtime.options.drain_ms * NS_PER_MS;
 }
 
-/* Counts the states that still wait to be saved here. Returns 0 in a stop with a built-in store, which has its own
- * deadline and needs no peer. Arrivals are read first, because one that fails becomes an unsaved state. */
+/* Counts the states that have yet to be saved here. Returns 0 during a stop with a built-in store, which has its own
+ * deadline and needs no peer. Arriving snapshots are read first, because a failed one moves to the unsaved count. */
 static uint64_t leaving_count_saves(struct runtime *rt)
 {
     const uint64_t stop_ns = state_stop_began_ns(rt);
@@ -106,7 +106,7 @@ static uint64_t leaving_count_replies(struct membership *m)
     return count;
 }
 
-/* Whether to keep waiting for an Elixir Mesh node. It gets 3/5 of drain_ms, to leave time for the rest of a stop. */
+/* Whether to keep waiting for an Elixir Mesh node. The limit is 3/5 of drain_ms, leaving time to finish a stop. */
 static bool leaving_awaits_elixir(struct membership *m, char peer[MESH_NAME_SIZE])
 {
     if (m->transport.ops->has_dependent == NULL || !m->transport.ops->has_dependent(m->transport.context, peer))
@@ -143,8 +143,8 @@ static uint64_t leaving_count(struct membership *m, enum owed_kind kind, char pe
     return count;
 }
 
-/* Waits until the node owes nothing of the kinds from first to last, or until_ns has come, or the membership closes.
- * Returns the first kind that it still owes, or a count of 0. */
+/* Waits until no work of the kinds `first` to `last` remains, until_ns passes, or the membership closes. Returns the
+ * first kind that remains, with its count, or a count of 0. */
 static struct owed leaving_await(struct membership *m, enum owed_kind first, enum owed_kind last, uint64_t until_ns)
 {
     for (bool waits = true;;) {
@@ -208,8 +208,8 @@ static void leaving_await_poll(uint64_t since_ns)
     leaving_sleep_until(clock_now_ns() + handover_poll_interval_ns(since_ns));
 }
 
-/* Waits for the processes that no drain moves: the supervised ones, or all of a node without a cluster. A handler that
- * is suspended in a call may wait for the very thread that stops the node, so it delays the stop only briefly. */
+/* Waits for the processes that a drain does not move: supervised ones, or all of them on a standalone node. Handlers
+ * suspended in a call get only a short wait, because they may be waiting for the thread that stops the node. */
 static void leaving_finish_mailboxes(struct mesh_node *node)
 {
     struct runtime *rt = &node->runtime;
@@ -258,7 +258,7 @@ bool leaving_is_last(struct mesh_node *node)
     return last;
 }
 
-/* A draining node claims no shards, so the last node first waits to take those of peers that have only just left. */
+/* If this is the last node, waits briefly to take over the shards of peers that just left. A drain would prevent it. */
 static void leaving_await_claims(struct mesh_node *node)
 {
     struct membership *m = node->membership;
@@ -285,7 +285,7 @@ static void leaving_hand_over(struct mesh_node *node)
     do {
         rest = leaving_await(m, 0, OWED_KINDS - 1, until_ns);
         pthread_mutex_lock(&m->lock);
-        m->handover.has_backlog |= rest.kind == OWED_CONFIRMATION; /* confirmations queue behind the casts */
+        m->handover.has_backlog |= rest.kind == OWED_CONFIRMATION; /* large casts may be delaying the confirmation */
         pthread_mutex_unlock(&m->lock);
         until_ns = node->stop_deadline_ns = max_u64(until_ns, handover_extension_ns(m));
     } while (rest.count > 0 && clock_now_ns() < until_ns && !crash_has_happened(&node->runtime));
@@ -308,7 +308,8 @@ void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns)
         leaving_await_poll(began_ns);
     if (node->membership != NULL)
         (void)leaving_await(node->membership, OWED_REPLIES, OWED_REPLIES, until_ns);
-    const uint32_t pending = leaving_count_rpc(node); /* membership_close and callables_close count the others */
+    /* membership_close and callables_close count the other lost replies. */
+    const uint32_t pending = leaving_count_rpc(node);
     for (uint32_t i = 0; i < pending; i++)
         discard(&node->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED);
     if (pending > 0)
@@ -316,7 +317,7 @@ void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns)
                   log_number("drain_ms", node->runtime.options.drain_ms));
 }
 
-/* This is the last step of a stop, because from here on the node ignores redirects, which a pending call may need. */
+/* This must be a stop's last step: the node now ignores peers' `redirect` messages, which a pending call may need. */
 uint64_t leaving_finish_casts(struct mesh_node *node, uint64_t until_ns)
 {
     struct membership *m = node->membership;
@@ -339,12 +340,13 @@ void leaving_finish_work(struct mesh_node *node)
         return;
     }
     leaving_hand_over(node);
-    /* End the clients' leases only now, or their casts through another node would overtake those waiting here. */
+    /* Only now tell remote clients to use another node. Earlier, their new casts could overtake those waiting here. */
     if (node->remote != NULL)
         leaving_sleep_until(remote_end_leases(node->remote));
     leaving_finish_replies(node, leaving_allow_step(node));
-    crash_await_end(&node->runtime); /* the emergency drain closes the membership when it no longer needs it */
-    /* Casts to new Elixir actors leave at the peer's pace. No new casts are accepted, so wait while the count falls. */
+    crash_await_end(&node->runtime); /* after a fatal signal, the emergency drain closes the membership itself */
+    /* Casts to new Elixir actors go only as fast as the peer takes them. No more are accepted now, so keep waiting as
+     * long as their number falls. */
     uint64_t before = leaving_finish_casts(node, 0), rest = leaving_finish_casts(node, leaving_allow_step(node));
     while (rest > 0 && rest < before) {
         before = rest;

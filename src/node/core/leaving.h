@@ -1,4 +1,4 @@
-/* The wait of a draining or stopping node until it has delivered what it owes: states, replies and casts.
+/* Makes a draining or stopping node wait until it has delivered what it *owes*: states, replies and casts.
  *
  * A drain is complete when the node owes nothing. A stop waits for the same, and then shuts off one source of new work
  * after the other. It gives up whatever remains at its deadline, and reports that.
@@ -18,10 +18,11 @@ struct mesh_node;
  * (`why` names what the node still owes), MESH_ENOTSAVED (`why` counts the losses). */
 int leaving_drain(struct mesh_node *node, uint32_t timeout_ms, bool is_forced, mesh_reason *why);
 
-/* Starts the time that a stop allows the store, and begins to count the stop's losses. Idempotent. Any thread. */
+/* Starts the store's time limit for a stop, and begins to count what the stop loses. Idempotent. Any thread. */
 void leaving_begin_stop(struct mesh_node *node);
 
-/* Serves until the node owes nothing or the stop's deadline has come. Then closes the membership, if there is one. */
+/* Keeps serving until all states, replies and casts are delivered, or until the stop's deadline. Then closes the
+ * membership, if there is one. */
 void leaving_finish_work(struct mesh_node *node);
 
 /* The last steps of leaving_finish_work, for the emergency drain. The first refuses the calls of remote clients, and

@@ -54,7 +54,7 @@ ON_PATH void link_hold_share(struct node_link *link, uint32_t share)
 
 ON_PATH void link_drop_share(struct node_link *link, uint32_t share)
 {
-    /* Acquire-release: the accesses of the share's other owners happen before the link is freed. */
+    /* Acquire-release: other threads that used this count have finished with the link before it is freed. */
     if (atomic_fetch_sub_explicit(&link->shares[share].refs, 1, memory_order_acq_rel) == 1)
         link_drop(link);
 }
@@ -65,7 +65,7 @@ bool link_await_reservations(const struct node_link *link)
     int left = LINK_PAUSES;
     if (link_pending(link) != NULL)
         pending_synchronize(link_pending(link));
-    /* A count of 1 is the table's own. Acquire: pairs with link_drop_share, so the sends happen before the return. */
+    /* The pending-call table holds one reference itself. Acquire: pairs with link_drop_share, so the sends are done. */
     for (size_t i = 0; i < PENDING_PARTS_MAX; i++)
         for (; left > 0 && atomic_load_explicit(&link->shares[i].refs, memory_order_acquire) > 1; left--)
             os_sleep_ns(LINK_PAUSE_NS);
@@ -165,8 +165,8 @@ static int link_queue_block(struct node_link *link, enum event_kind kind, struct
     return rc;
 }
 
-/* Closes the link to a peer that breaks an access rule. Rules are checked before an event is queued, because they are
- * forgotten when the link ends. Returns MESH_OK, since the message is not malformed. */
+/* Closes the link to a peer that breaks an access rule. The check is made before an event is queued, because a peer's
+ * rights are forgotten when its link ends. Returns MESH_OK, since the message is not malformed. */
 static int link_close_unauthorized(const struct node_link *link)
 {
     log_write(&link->m->runtime->log, MESH_LOG_ERROR, "peer is not authorized to serve its capability; disconnecting",
@@ -229,7 +229,7 @@ static mesh_bytes link_drop_message(void)
     return (mesh_bytes){message.data, message.len};
 }
 
-/* Sends a short notice to a peer. Errors are ignored, because a lost notice only costs the peer a report. */
+/* Sends a short notice to a peer. Errors are ignored: without the notice, the peer only fails to report a problem. */
 static void link_announce(const struct node_link *link, mesh_bytes message)
 {
     (void)link->m->transport.ops->send(link->peer, message, NULL,

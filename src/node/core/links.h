@@ -29,18 +29,18 @@ struct node_link {
     /* Immutable. */
     struct membership *m;
     void *peer;          /* the transport's handle */
-    struct block *place; /* the peer's name and creation, for ticket_end; NULL if out of memory */
-    mesh_pid self;       /* the peer's identity; only node and creation are set */
-    uint64_t hash;       /* membership_hash_node of the peer's name and creation */
+    struct block *place; /* the peer's encoded name and creation (run number), for its pids; NULL if out of memory */
+    mesh_pid self;       /* the peer's identity; only `node` and `creation` (its run number) are set */
+    uint64_t hash;       /* identifies this run of the peer (membership_hash_node) */
     enum cluster_kind kind;
     bool compact; /* both ends support compact frames */
 
-    _Atomic(struct pending_calls *) calls; /* see link_pending */
+    _Atomic(struct pending_calls *) calls; /* the peer's pending-call table; read it with link_pending */
     _Atomic bool is_down;                  /* node_link_down was called; written under membership->lock */
     _Atomic bool has_crashed;              /* the peer has announced a fatal signal; relaxed */
     _Atomic uint32_t features;             /* the enum cluster_feature bits that the peer is known to have; relaxed */
 
-    /* Each call from the peer writes these two, so they stay off the cache line above, which all senders read. */
+    /* Each call from the peer writes these two counters, so they are kept off the cache line that senders read. */
     _Alignas(64) _Atomic uint32_t refs;
     _Atomic uint32_t durable; /* the peer's calls in flight to durable processes here */
 
@@ -58,8 +58,8 @@ struct node_link {
 struct node_link *link_hold(struct node_link *link);
 void link_drop(struct node_link *link); /* NULL is allowed */
 
-/* Take and drop a reference through a worker's own count, which avoids a shared cache line. A share that is not 0 holds
- * one reference to the link. The caller of link_hold_share must know that the link is alive. */
+/* These take and drop a reference through a per-worker count, to avoid a contended cache line. Each nonzero count holds
+ * one ordinary reference. The caller of link_hold_share must know that the link is alive. */
 void link_hold_share(struct node_link *link, uint32_t share);
 void link_drop_share(struct node_link *link, uint32_t share);
 
@@ -80,13 +80,13 @@ static inline bool link_is_of_peer(const struct node_link *link, const mesh_pid 
     return pid->node[0] == '\0' || (pid->creation == link->self.creation && strcmp(pid->node, link->self.node) == 0);
 }
 
-/* Returns a reference to the encoded node of a received pid, for ticket_end. NULL: the pid is 0, or out of memory. */
+/* Returns a reference to a pid's encoded node identity, for ticket_end. NULL if its number is 0, or out of memory. */
 struct block *link_place_of(const struct node_link *link, const mesh_pid *pid);
 
 /* Handles a reply that another worker has read and passed to worker w in a batch (reply_batch.h). */
 void link_handle_reply(struct node_link *link, struct worker *w, mesh_bytes message);
 
-/* Tells a peer that is handing over states that this node had no room for one. That fails the peer's drain. */
+/* Tells a peer that this node had no room for a state that the peer handed over. The peer's drain then fails. */
 void link_announce_drop(const struct node_link *link);
 
 /* Tells the C peers that this node is ending on a fatal signal; its drain would otherwise look like a normal stop. */

@@ -25,7 +25,7 @@
 #include "node/core/node.h"
 #include "node/storage/durable_capabilities.h"
 
-enum { MEMBERSHIP_FRESH_MS = 10 }; /* how long requests may bypass the cluster; at most half of suspect_ms */
+enum { MEMBERSHIP_FRESH_MS = 10 }; /* how long requests may skip the cluster check; capped at suspect_ms / 2 */
 
 void membership_update_lease(struct membership *m, bool settled)
 {
@@ -44,7 +44,7 @@ void membership_update_lease(struct membership *m, bool settled)
 
 void membership_update_clocks(struct membership *m)
 {
-    m->updated_ns = clock_now_ns(); /* read first, so that the cluster or the lease detects any later pause */
+    m->updated_ns = clock_now_ns(); /* read first, so that any later pause of the node is detected */
     const uint64_t clock = membership_clock(m);
     epochs_observe(m->runtime, clock);
     const uint64_t now_ms = clock_boot_ms();
@@ -400,7 +400,8 @@ static bool membership_saves_states(struct runtime *rt)
 int membership_register(struct membership *m, const char *name, const mesh_capability_options *o)
 {
     const bool saves = membership_saves_states(m->runtime);
-    const struct store *store = saves ? m->node->durable.store : NULL; /* a custom store has no identity */
+    /* Nodes compare their stores by identity. A custom store has none, so `store` is NULL for it. */
+    const struct store *store = saves ? m->node->durable.store : NULL;
     const bool in_memory = saves && store == NULL && m->node->state.store.save == NULL;
     const struct cluster_capability capability = {.strategy = o->strategy,
                                                   .shards = o->shards,
@@ -413,8 +414,8 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
     struct list applied;
     list_init(&applied);
     pthread_mutex_lock(&m->lock);
-    /* Apply pending link events first. Otherwise the node could miss a peer that has this capability, and take its
-     * shards without claiming them. */
+    /* Apply pending link events first. Otherwise the node could miss a peer that has this capability, and take the
+     * peer's shards without asking it. */
     event_apply_all(m, &applied);
     membership_refresh(m);
     cluster_set_store_name(m->cluster, mesh_str(store != NULL ? store_name(store) : ""));

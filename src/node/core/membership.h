@@ -91,10 +91,10 @@ struct membership {
     struct runtime *runtime;
     struct transport transport;
     struct beams *beams;
-    uint64_t self_hash; /* hash of this node's name and creation; identifies it in call chains */
+    uint64_t self_hash; /* identifies this run of the node in call chains (membership_hash_node) */
     uint32_t max_requests;
-    uint64_t fresh_ns;   /* how long requests may bypass the cluster after its clock was updated */
-    uint64_t suspect_ns; /* a longer pause of the node suspends serving */
+    uint64_t fresh_ns;   /* how long after membership_refresh requests may skip the check with the cluster */
+    uint64_t suspect_ns; /* after a longer pause, the node stops serving until it has probed its peers */
 
     /* Read without the lock. */
     struct routes routes;
@@ -137,7 +137,7 @@ void membership_drain(struct membership *m);
 int membership_undrain(struct membership *m);
 
 /* Fails all requests with MESH_ESTOPPING and rejects new ones. States that no peer has confirmed stay here. The runner
- * still answers the peers, whose claims would otherwise wait for this node. Idempotent. */
+ * still answers peers that ask to take a shard, so they need not wait for this node. Idempotent. */
 void membership_close(struct membership *m);
 
 /* Stops the runner of a closed membership. Call it from a plain thread, just before the transport stops. */
@@ -156,11 +156,11 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
  * processes have ended. While shards are still held, the timeout counts from the handover's last progress. */
 void membership_unregister(struct membership *m, const char *name, uint32_t timeout_ms);
 
-/* Tells the cluster whether discovery has ended its first round, and whether an unreached node may be running. `why`
- * says what discovery is waiting for, for health reports, and may be "". Any thread. */
+/* Tells the cluster whether discovery has finished its first queries and dials, and whether a node that it could not
+ * reach may be running. `why` tells health reports what discovery waits for, and may be "". Any thread. */
 void membership_set_discovery(struct membership *m, bool is_discovered, bool is_in_doubt, const char *why);
 
-/* Reports that a peer belongs to an established cluster. Call before its link is reported. Any thread. */
+/* Reports that a new peer belongs to a cluster that already serves. Call it before node_link_up. Any thread. */
 void membership_note_established(struct membership *m);
 
 /* Reports that this node is linked to all nodes that its peers know (cluster_all_linked). Any thread. */
@@ -174,7 +174,7 @@ enum cluster_admission membership_set_refusal(struct membership *m, enum cluster
 /* Makes a node that has only ever served alone release its shards and boot again (cluster_revoke_boot). Any thread. */
 void membership_revoke_boot(struct membership *m);
 
-/* Returns the peers' refusal while it keeps the node from serving, and otherwise zeros. Any thread. */
+/* Returns how many peers refuse this node and why, or zeros unless that keeps it from serving. Any thread. */
 struct membership_refusal membership_read_refusal(struct membership *m);
 
 /* Returns a hash that identifies one run of a node. It has no secret key, since all nodes must get the same value. */
@@ -191,19 +191,19 @@ bool membership_has_peer(struct membership *m, uint64_t hash);
  * False: until_ns has passed. Blocks; call it without the lock. */
 bool membership_confirm(struct membership *m, uint64_t until_ns);
 
-/* The two halves of membership_confirm. The first sends a SYNC to every C peer and returns its number; call it without
- * the lock. The second requires the lock, counts the peers that owe an answer up to `number`, and names one of them. */
+/* The two halves of membership_confirm. membership_send_syncs sends each C peer a SYNC and returns its number; call it
+ * without the lock. The other counts the peers yet to answer up to `number`, and names one; it requires the lock. */
 uint64_t membership_send_syncs(struct membership *m);
 uint32_t membership_count_unconfirmed(const struct membership *m, uint64_t number, char peer[MESH_NAME_SIZE]);
 
-/* Updates the cluster's clocks, which must precede every other use of the cluster. Requires the lock. */
+/* Updates the cluster's clocks. Call it before any other use of the cluster. Requires the lock. */
 void membership_refresh(struct membership *m);
 
-/* Updates the cluster's clocks without extending the time in which requests may bypass it. Requires the lock. */
+/* Like membership_refresh, but does not extend the time in which requests may skip the cluster. Requires the lock. */
 void membership_update_clocks(struct membership *m);
 
-/* Extends the runtime's lease (actor/runtime/routing/lease.h) if the cluster may serve, and otherwise revokes it. A
- * revoked lease is granted again only if `settled`: all actions have been executed. Requires the lock. */
+/* Extends the lease (the time until which handlers may run) if this node may serve, and otherwise revokes it. A revoked
+ * lease is granted again only if `settled`, meaning that all actions have run. Requires the lock. */
 void membership_update_lease(struct membership *m, bool settled);
 
 /* Returns the hybrid logical clock that requests and replies carry. Sending does not advance it. Any thread. */

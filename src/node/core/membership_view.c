@@ -110,7 +110,7 @@ bool membership_has_taker(struct membership *m, const char *capability)
     return found;
 }
 
-/* Gets the node to which the ring assigns a shard or, without a ring, its last known holder. Requires the lock. */
+/* Gets a shard's owner according to the ring. If there is no ring, gets its last known holder. Requires the lock. */
 static int membership_find_owner(struct membership *m, mesh_bytes capability, uint32_t shard, mesh_bytes *name)
 {
     uint32_t shards = 0;

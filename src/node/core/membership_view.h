@@ -16,7 +16,7 @@ struct membership;
 struct membership_stats;
 struct ring;
 
-/* Whether the result of any query here may have changed since the last call with the same *seen, which starts at 0. */
+/* Whether any query in this file may now give a new result. *seen keeps the state between calls; start it at 0. */
 bool membership_has_changed(struct membership *m, uint64_t *seen);
 
 /* Implement mesh_nodes_for, mesh_all_capabilities and mesh_owner_node (mesh/node.h). */
@@ -34,7 +34,7 @@ bool membership_busy_node(struct membership *m, const mesh_store_key *key, char 
 /* Whether another node has a capability and is not leaving. Returns true if out of memory. */
 bool membership_has_taker(struct membership *m, const char *capability);
 
-/* Whether capabilities that are still unknown may be about to appear (cluster_is_discovering). */
+/* Whether discovery may still find capabilities that this node does not know yet. */
 bool membership_is_discovering(struct membership *m);
 
 /* Returns the shard count of a capability that any node has. Errors: MESH_ENOCAPABILITY. */
@@ -54,8 +54,8 @@ struct membership_link {
 };
 struct membership_link *membership_links(struct membership *m, size_t *count);
 
-/* Describes a capability's placement, or returns false if no node has it. Unless `ring` is NULL, it receives the ring,
- * which the caller releases, or NULL if there is none (cluster_ring). */
+/* Describes a capability's placement in *sight, or returns false if no node has it. If `ring` is not NULL, *ring is set
+ * to the capability's ring, or to NULL if it has none. The caller releases the ring. */
 bool membership_placement(struct membership *m, const char *capability, struct cluster_view *sight, struct ring **ring);
 
 /* membership_moves returns the shards in transit to and from this node, grouped by capability and nodes, in an array

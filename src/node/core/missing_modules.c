@@ -1,4 +1,4 @@
-/* The check for modules that a node lacks: see missing_modules.h. */
+/* Background check that reports modules which this node lacks, although its store or its peers use them. */
 #include "node/core/missing_modules.h"
 
 #include <stdlib.h>
@@ -51,7 +51,7 @@ static void missing_on_id(void *context, const struct store_id *of)
     copy_bytes(scan->id, of->id.data, scan->id_len);
 }
 
-/* Reports the modules with saved states that this node lacks. Skips a capability that only peers have. */
+/* Reports modules that have saved states but that this node lacks. Skips a capability that only peers have. */
 static int missing_check_capability(struct mesh_node *node, const char *capability, struct missing_scan *scan)
 {
     struct runtime *rt = &node->runtime;
@@ -61,7 +61,7 @@ static int missing_check_capability(struct mesh_node *node, const char *capabili
     if (!is_known && durable_peers_of(&node->durable, like.capability) != DURABLE_NO_PEERS)
         return MESH_OK;
     for (;;) {
-        /* A module's name with its NUL sorts after all of that module's ids, so the listing skips to the next one. */
+        /* The name plus its NUL sorts after all of this module's ids, so the listing continues with the next module. */
         const struct store_id after = {like.capability, {module, strlen(module) + 1}, like.id};
         scan->found = false;
         const int rc = store_list_ids(node->durable.store, &like, &after, 1, missing_on_id, scan);
@@ -103,7 +103,7 @@ static void missing_check_entry(struct mesh_node *node, mesh_term entry)
                             mesh_str(""));
 }
 
-/* Modules are not bound to capabilities, so only a peer's statistics tell which modules it serves in each. */
+/* Asks a peer for its module statistics, since nothing else tells which modules it serves in which capability. */
 static int missing_ask_peer(struct mesh_node *node, const char *peer)
 {
     mesh_term entries, entry;

@@ -1,5 +1,5 @@
-/* Reports the modules that a node seems to need but lacks: those that have states in its file store, as after a rename,
- * and those that a peer serves in one of its capabilities.
+/* Reports modules that this node lacks but seems to need. Either its file store has their states, as after a rename, or
+ * a peer serves them in a capability that this node has too.
  *
  * The check is a background job. It runs some seconds after the node last took a shard, so that a program has time to
  * register its other modules and capabilities. Nodes of the test kit, whose clock jumps, do not check. */

@@ -29,7 +29,7 @@ struct mesh_node {
     struct runtime runtime;
     struct state state;
     struct durable durable;
-    _Atomic uint64_t warned_tags[64]; /* hashes of the tags that find_warn has logged lately; relaxed */
+    _Atomic uint64_t warned_tags[64]; /* hashes of the query tags that find_warn has recently warned about; relaxed */
     struct clients clients;
     struct capabilities capabilities;
     struct transport transport; /* stopped and destroyed with the node */
@@ -38,12 +38,12 @@ struct mesh_node {
     struct membership *_Atomic membership;
     struct remote *remote;         /* messaging with remote pids, or NULL; set before the first process */
     struct groups *groups;         /* process groups and topics */
-    struct services *services;     /* the services that fetches may use, and the secrets */
+    struct services *services;     /* the outside services that HTTP fetches may use, and their secrets */
     struct callables *callables;   /* functions that other nodes may call */
     struct rights *rights;         /* the access rules, or NULL for none; immutable from the first link on */
     struct stats_history *history; /* statistics of the last hour */
     struct vitals *vitals;         /* the node's recent trouble, for `mesh doctor` */
-    struct letter_census *census;  /* counts of the store's letters */
+    struct letter_census *census;  /* counts of the saved posts, reminders and fetches */
     struct table_census *largest;  /* the store's largest tables */
     struct background letter_count, table_count; /* the jobs that refresh `census` and `largest` */
     struct background probe;                     /* job that probes an idle database, for health checks */
@@ -52,7 +52,7 @@ struct mesh_node {
     struct plugin_set *plugins;          /* the files of mesh_load_modules */
     _Atomic(struct exporter *) exporter; /* exports trace spans, or NULL; set once */
     _Atomic uint32_t rpc_calls;          /* calls in progress for remote clients (leaving_begin_rpc) */
-    _Atomic bool refuses_rpc;            /* node_destroy has begun to wait for rpc_calls */
+    _Atomic bool refuses_rpc;            /* set when a stop begins to wait for rpc_calls; new ones are refused */
     uint64_t stop_deadline_ns;           /* the current deadline of the node's stop; only its thread uses it */
     bool is_unconfirmed;                 /* at the stop's deadline, casts from peers may have been in flight */
     bool left;                           /* node_destroy has called leaving_finish_work */

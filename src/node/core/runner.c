@@ -23,11 +23,11 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 
-/* How long a sender waits for the runner. It is short, because the sender may hold a lock that the log's sink needs, or
- * be a worker with other duties. One request per millisecond from each thread still lets the queue shrink. */
+/* How long a sender waits for the runner to catch up. It is short, because the sender may be a worker with other work,
+ * or hold a lock that the log's sink needs. Even so, it slows each thread enough for the queue to shrink. */
 enum { RUNNER_PATIENCE_MS = 1 };
 
-enum { RUNNER_BATCH_NS = 2000000 }; /* queued messages delay a run of the cluster for at most this long */
+enum { RUNNER_BATCH_NS = 2000000 }; /* the longest that cluster_run is postponed to batch queued messages */
 
 /* ---- one step ---- */
 
@@ -41,7 +41,7 @@ struct runner_step {
     struct link_event *event;
     struct request *request;
     struct request_decision decision;
-    bool counted; /* the request stays in requests->waiting, under `hash`, until the step is executed */
+    bool counted; /* keep the request counted in requests->waiting, under `hash`, until this step is done */
     uint32_t hash;
 };
 
@@ -53,7 +53,7 @@ static void runner_take_action(struct membership *m, struct runner_step *step)
     step->kind = RUNNER_STEP_ACTION;
     step->link = link != NULL ? link_hold(link) : NULL;
     if (m->closed && !action_outlasts_close(m, a))
-        step->action.kind = CLUSTER_WAKE; /* skips the action: a closed node has no request to wake */
+        step->action.kind = CLUSTER_WAKE; /* turns the action into a no-op: a closed node has nothing to wake */
     if (a->kind == CLUSTER_HOLD)
         recalls_on_hold(m, a->capability, a->shard);
     if (a->kind == CLUSTER_WAKE || a->kind == CLUSTER_HOLD)
@@ -97,7 +97,7 @@ static void runner_check_cluster(const struct membership *m)
     }
 }
 
-/* Whether to postpone cluster_run so that queued messages share one: each run visits every capability. */
+/* Whether to postpone cluster_run, so that one run covers several queued messages. A run visits every capability. */
 static bool runner_defers_run(const struct membership *m)
 {
     const struct runner_item *item = (const struct runner_item *)m->runner.queue.next;
@@ -185,7 +185,7 @@ static void runner_set_tick(struct membership *m)
         runner_wake_at(m, clock_now_ns() + (wake_ms > now_ms ? wake_ms - now_ms : 0) * 1000000);
 }
 
-/* Records whether the runner is routing requests, the only time in which senders wait for it. Requires the lock. */
+/* Records whether the runner is routing requests. Senders wait for it only during that time. Requires the lock. */
 static void runner_set_routing(struct membership *m, bool routes)
 {
     m->runner.router = routes ? thread_slot_current() : NULL;

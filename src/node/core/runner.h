@@ -27,13 +27,13 @@ struct runner_item {
     enum runner_kind kind;
 };
 
-/* Guarded by membership->lock. */
+/* The state of the task that drives the cluster state machine. Guarded by membership->lock. */
 struct runner {
     bool running;
     bool needs_run;                   /* the cluster has new input, and needs cluster_run */
     bool changed;                     /* the cluster may have changed since the route cache last opened */
     uint64_t runs, ran_ns;            /* the number of calls of cluster_run, and the time of the last one */
-    struct list queue;                /* the struct runner_item that wait for the runner, oldest first */
+    struct list queue;                /* the events and requests that wait for the runner, oldest first */
     size_t events;                    /* the number of link events in the queue */
     uint64_t events_since_ms;         /* no event in the queue is older than this */
     const struct thread_slot *router; /* the runner's thread while it routes requests or is ending; otherwise NULL */

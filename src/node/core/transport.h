@@ -27,18 +27,18 @@ struct node_link;
 
 struct send_options {
     uint64_t order; /* messages with the same value arrive in order; 0 except in requests and replies */
-    uint8_t rank;   /* enum send_rank, by which a full link refuses messages; a forced one is never refused */
+    uint8_t rank;   /* an enum send_rank: the priority on a full link; SEND_FORCED is never refused */
     bool frame;     /* the message is a compact frame (compact.h), not a term */
     bool fence;     /* the message is short, and must arrive after all earlier ones, whatever their `order` */
     bool urgent;    /* the message belongs to the cluster protocol, and may overtake all that are not urgent */
-    /* If not 0, a fence waits only for messages whose `order` equals its own in the low 32 bits, modulo this. */
+    /* If not 0, a fence waits only for messages whose `order` (low 32 bits) equals the fence's modulo this number. */
     uint32_t modulus;
-    /* If set, the message may wait for this worker's next poll, to be written with others. Only a call that the worker
-     * sends from inside the runtime may set it, and only if its caller sends nothing more before the reply. */
+    /* If set, the write may be delayed until this worker's next poll, to batch it. Set it only for a call that this
+     * worker sends from inside the runtime, and whose caller sends nothing else before the reply. */
     struct worker *batch;
 };
 
-/* Kinds of link that a node allows only while its secrets are being changed. */
+/* Kinds of link that are allowed only while a cluster changes over to TLS or to a new cookie. */
 enum transport_trait { TRANSPORT_PLAIN, TRANSPORT_OLD_COOKIE };
 
 /* The functions that a transport implements. Any threads may call them concurrently. Only `ask` and `stop` block. */
@@ -50,8 +50,8 @@ struct transport_ops {
     int (*send)(void *peer, mesh_bytes message, struct block *block, struct send_options opts);
     /* A faster `send` for a compact frame; `batch` is as in send_options. False: use `send` instead. May be NULL. */
     bool (*append)(void *peer, mesh_bytes frame, const struct worker *batch);
-    /* Sends a control message from PIDS_REQUESTS to a BEAM node. Its terms are valid only during the call. Errors as
-     * for `send`. NULL if the transport has no BEAM peers. */
+    /* Sends a control message to a BEAM node, from the pid that this node uses for requests (PIDS_REQUESTS). Its terms
+     * are valid only during the call. Errors as for `send`. NULL if the transport has no BEAM peers. */
     int (*send_control)(void *peer, const struct control *message, struct send_options opts);
     /* Whether `send` would accept this many bytes without MESH_EBUSY. Takes only a leaf lock, so it may be called under
      * membership->lock. NULL means always. */
@@ -65,23 +65,23 @@ struct transport_ops {
     void (*close)(void *peer);
     /* Frees the handle. Called once, after node_link_down. */
     void (*release)(void *peer);
-    /* Lists the peers, hidden ones too, whose links have the trait. The caller frees *names. Errors: MESH_ENOMATCH (the
-     * node is not changing that secret), MESH_ENOMEM. May be NULL. */
+    /* Lists the peers, including hidden ones, whose links are of the given kind. The caller frees *names. Errors:
+     * MESH_ENOMATCH (the node does not allow such links), MESH_ENOMEM. May be NULL. */
     int (*list_peers)(void *context, enum transport_trait trait, mesh_names **names);
     /* Whether an Elixir Mesh node sees a capability differently than this node does. NULL means never. */
     bool (*view_differs)(void *context, const char *capability);
-    /* Whether an Elixir Mesh node may still route requests to this node or awaits an answer, and if so, names one. Such
-     * a node takes no part in the handover, and does not repeat a failed request. NULL means never. */
+    /* Whether an Elixir Mesh node may still send requests here, or awaits a reply. If so, names one in `peer`. Such
+     * nodes take no part in a drain, and do not retry failed requests. NULL means never. */
     bool (*has_dependent)(void *context, char peer[MESH_NAME_SIZE]);
     /* Returns when any link last carried a part of a large message (clock_now_ns), or 0. Takes no lock. May be NULL. */
     uint64_t (*last_fragment_ns)(void *context);
-    /* Marks the end of the output that count_untaken counts, since a drained node may keep sending. May be NULL. */
+    /* Marks the output so far. count_untaken ignores later output, as a drained node may keep sending. May be NULL. */
     void (*mark_output)(void *context);
-    /* Returns how many bytes from before the last mark_output the connected peers, hidden ones too, have yet to
-     * receive. Unless that is 0, it names one such peer. NULL means 0. */
+    /* Returns how many bytes sent before the last mark_output have not yet reached the connected peers, including
+     * hidden ones. If there are any, names one such peer. NULL means 0. */
     uint64_t (*count_untaken)(void *context, char peer[MESH_NAME_SIZE]);
-    /* Reports a C node to which a peer is linked and this node is not, so that it is dialled. Repeated every second
-     * while that lasts. name is not validated. May be NULL. */
+    /* Asks the transport to dial a C node that a peer is linked to but this node is not. Called every second until they
+     * are linked. `name` is not validated. May be NULL. */
     void (*introduce)(void *context, mesh_bytes name, uint32_t creation);
     /* Calls a function of a peer's mesh_admin, and blocks as mesh_rpc does. MESH_ENOPROCESS: the peer is not linked.
      * May be NULL. */
@@ -113,7 +113,7 @@ void node_link_down(struct node_link *link, struct worker *w);
  * used only during the call. An error is a protocol violation, and the transport should close the link. */
 int node_link_message(struct node_link *link, struct worker *w, mesh_bytes message);
 
-/* Delivers a BEAM node's message to PIDS_REQUESTS. It is validated by control_read, and used only during the call. */
+/* Delivers a BEAM node's message to this node's request pid. control_read has validated it; it is not retained. */
 void node_link_control(struct node_link *link, struct worker *w, const struct control *message);
 
 /* Reports a BEAM node's complete list of capabilities. The names contain no NUL. `shards` is its shard count, or 0 for

@@ -46,7 +46,7 @@ struct callables {
 struct callables_call {
     struct list in; /* links the call into callables->open until its reply is sent */
     struct callables_entry *export;
-    struct spawn_requester *requester; /* set to NULL under the lock before the reply, which may free it */
+    struct spawn_requester *requester; /* gets the reply; cleared under the lock first, as replying may free it */
     uint64_t token;
     bool is_abandoned; /* the caller has gone, so a stop does not wait for the reply; guarded by the lock */
     mesh_export_fn fn;

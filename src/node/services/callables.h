@@ -1,8 +1,8 @@
 /* Exported functions: C functions that other nodes may call by rpc (mesh_export in mesh/cluster.h).
  *
  * Each call runs in its own task, so the function may call and wait like a handler. It replies through a mesh_from,
- * before or after it returns. An entry lasts until the node stops, so calls in flight never lose it. Once a name is
- * unexported, callers get undef, and a table of CALLABLES_MAX entries reuses it. Thread-safe. */
+ * before or after it returns. An entry lasts until the node stops, so calls in flight never lose it. Callers of an
+ * unexported name get undef. Its entry is reused once the table has CALLABLES_MAX entries. Thread-safe. */
 #ifndef NODE_SERVICES_CALLABLES_H
 #define NODE_SERVICES_CALLABLES_H
 
@@ -18,7 +18,7 @@ struct runtime;
 /* Creates an empty table of exported functions. `rt` must be the runtime of a mesh_node. */
 struct callables *callables_create(struct runtime *rt);
 
-/* Returns the table of callable functions, to which higher layers add their own. All may run on any thread. */
+/* Returns the table of callable functions. Higher layers add theirs to it; each must be safe on any thread. */
 struct spawn_table *callables_table(struct callables *e);
 
 /* Implements mesh_export. Copies the names. */

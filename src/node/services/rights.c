@@ -170,7 +170,7 @@ bool rights_may_serve_here(const struct rights *r, mesh_bytes capability)
 
 static bool rights_allow(struct rights *r, mesh_bytes peer, enum right right, mesh_bytes capability)
 {
-    /* Relaxed: the thread that handles a peer's messages is the one that has counted the peer. */
+    /* Relaxed: a peer's messages are handled on the same thread that added the peer to peer_count. */
     if (r == NULL || atomic_load_explicit(&r->peer_count, memory_order_relaxed) == 0)
         return true;
     pthread_rwlock_rdlock(&r->lock);
@@ -214,7 +214,7 @@ bool rights_may_send(struct rights *r, mesh_bytes peer, mesh_bytes message)
     struct cluster_message m;
     if (rights_may_serve(r, peer, (mesh_bytes){NULL, 0}) || message_read(message, &m) != MESH_OK)
         return true; /* the cluster rejects malformed messages */
-    /* Every node replies to claims, even for shards that it may not serve. */
+    /* Every node answers requests to take a shard, so an answer may name a capability that the peer may not serve. */
     const bool answers = m.op == OP_GRANT || m.op == OP_BACKS || m.op == OP_AGAIN || m.op == OP_ACK;
     return (answers || !message_has(&m, F_CAP) || rights_may_serve(r, peer, message_bytes(&m, F_CAP))) &&
            rights_allow_list(r, peer, &m, F_ENTRIES) && rights_allow_list(r, peer, &m, F_HOLDS) &&

@@ -13,7 +13,7 @@ void running_nodes_clear(void)
 
 static void running_watch_forks(void)
 {
-    (void)pthread_atfork(NULL, NULL, running_nodes_clear); /* if out of memory, calls in a child hang */
+    (void)pthread_atfork(NULL, NULL, running_nodes_clear); /* on failure, calls in a forked child hang */
 }
 
 /* Replaces `from` with `to` in a set, where NULL is a free entry. Returns false if `from` is absent. */

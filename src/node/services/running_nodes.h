@@ -1,10 +1,11 @@
 /* The set of this program's running nodes, by address.
  *
- * API functions check it first, so that using a stopped and freed node returns an error instead of crashing. A reused
- * address means the new node. The set is empty in a forked child, where calls would wait for the parent's threads.
+ * API functions check it first, so that using a stopped and freed node returns an error instead of crashing. If a new
+ * node has the same address, the pointer refers to that node. The set is empty in a forked child, where calls would
+ * wait for the parent's threads.
  *
- * A lookup takes no lock and reads one cache line of a set-associative table. A node that finds its set full is only
- * counted, and while that count is not 0, every address of that set passes as running. */
+ * A lookup takes no lock and reads one cache line of a set-associative table. If a set is full, further nodes are only
+ * counted. While that count is not 0, every address that maps to the set is taken to be running. */
 #ifndef NODE_SERVICES_RUNNING_NODES_H
 #define NODE_SERVICES_RUNNING_NODES_H
 
@@ -29,7 +30,7 @@ static inline struct running_set *running_set_of(const struct mesh_node *node)
     return &running_sets[((uintptr_t)node >> 12) % RUNNING_SETS];
 }
 
-/* Relaxed: a thread can only have obtained a node's address after the node was added. */
+/* Whether a node is running. Relaxed: a thread can only have obtained its address after it was added. */
 static inline bool running_nodes_contains(const struct mesh_node *node)
 {
     struct running_set *set = running_set_of(node);

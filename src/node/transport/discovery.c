@@ -1,4 +1,4 @@
-/* Connects the roster to the strategies, the net and the cluster: see discovery.h. */
+/* Runs node discovery: feeds the roster (the list of nodes to dial) from the strategies and link events, and dials. */
 #include "node/transport/discovery.h"
 
 #include <assert.h>
@@ -11,7 +11,7 @@
 #include "net/discovery/node_name.h"
 #include "node/transport/junction.h"
 
-/* An input for the roster from another thread. */
+/* An event that another thread queues for the roster, the list of nodes to dial. */
 struct discovery_event {
     struct discovery_event *next;
     enum { DISCOVERY_UP, DISCOVERY_DOWN, DISCOVERY_INTRODUCED } kind;
@@ -222,7 +222,7 @@ int junction_discovery_start(struct junction *j, const mesh_cluster_options *opt
                                                      .context = j,
                                                      .limits = rt->limits});
     d->events_end = &d->events;
-    d->is_running = true; /* no other thread has a link yet */
+    d->is_running = true; /* needs no lock: there are no links yet, so no other thread reads it */
     int rc = MESH_OK;
     for (size_t i = 0; i < options->discovery_count && rc == MESH_OK; i++)
         rc = discovery_start_one(j, &options->discovery[i], mesh_buf_bytes(&files[i]), reason);

@@ -1,7 +1,8 @@
-/* Node discovery: runs the strategies and the roster (net/discovery/roster.h) on worker 0's loop, tells the roster of
- * every link and every failed dial, and dials for it. The roster also runs without any strategy, to restore lost links.
+/* Node discovery: runs the strategies and the *roster*, which decides which nodes to dial and when, on worker 0. It
+ * reports links and failed dials to the roster, and dials for it. Even with no strategy, the roster restores lost
+ * links.
  *
- * start_wait.h, admission.h and separation.h read the roster and the strategies, and draw their conclusions.
+ * start_wait.h, admission.h and separation.h use the results to decide when to serve and what to report.
  *
  * Functions run on worker 0 unless noted. */
 #ifndef NODE_TRANSPORT_DISCOVERY_H
@@ -32,7 +33,8 @@ struct junction_discovery {
     uv_timer_t timer; /* fires when the roster is next due */
     uv_async_t wake;  /* wakes worker 0 for the queued events */
 
-    /* The queued events, under junction->lock. Worker 0 makes every link, so they cannot pile up while it is busy. */
+    /* The event queue, guarded by junction->lock. It needs no limit: worker 0 creates every link, so events cannot pile
+     * up while that worker is busy. */
     struct discovery_event *events, **events_end;
     bool is_running; /* discovery has started and not stopped; only worker 0 writes it */
 };
@@ -57,16 +59,16 @@ static inline bool discovery_is_kubernetes(const struct junction_strategy *s)
 bool junction_discovery_lacks(const struct junction *j, const struct junction_strategy *s,
                               const struct roster_peer *peer);
 
-/* Report the events of a link, on its worker and without junction->lock. is_member: both ends are C nodes, and neither
- * is hidden. */
+/* These report that a link is up or down. Call them on the link's worker, without junction->lock. is_member: both ends
+ * are C nodes, and neither is hidden. */
 void junction_discovery_on_link_up(struct junction *j, const struct net_link *link);
 void junction_discovery_on_link_down(struct junction *j, const struct net_link *link, const struct net_reason *reason,
                                      bool is_member);
 
-/* Tells the roster of a node that a peer is linked to. A transport_ops callback; any thread may call it. */
+/* Reports a node that a peer is linked to, so that this node dials it too. A transport_ops callback; any thread. */
 void discovery_introduce(void *context, mesh_bytes name, uint32_t creation);
 
-/* Tells the roster of a failed dial. Returns whether the failure should be logged. */
+/* Reports a failed dial to discovery. Returns whether the failure should be logged. */
 bool junction_discovery_on_dial_failed(struct junction *j, const char *name, const struct net_reason *reason);
 
 #endif

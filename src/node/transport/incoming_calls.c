@@ -52,7 +52,7 @@ static mesh_term incoming_res_of(const struct incoming_entry *a)
 
 struct incoming_outcome {
     enum spawn_outcome kind; /* never SPAWN_LATER */
-    mesh_bytes head;         /* for SPAWN_RETURN: a prefix that forms one term with `result`; usually empty */
+    mesh_bytes head;         /* for SPAWN_RETURN: bytes to put before `result` to complete the term; usually empty */
     mesh_term result;
     mesh_term args; /* for SPAWN_UNDEF: the arguments, which the stack trace shows */
 };
@@ -129,8 +129,8 @@ static int incoming_put_pid(const struct junction_peer *p, mesh_buf *out, uint64
     return service_put_pid(&p->junction->system.service, out, incoming_pid_of(token));
 }
 
-/* Sends a reply, unless `built` is an error. The caller waits without a timeout, so any failure closes the link. Each
- * call counts as a separate sender, so that a large result does not delay the others. */
+/* Sends a reply, unless encoding it failed (`built` is that result). Any failure closes the link, since the caller has
+ * no timeout. Each call uses its own sender id, so that a large result does not delay the others. */
 static void incoming_send(const struct junction_peer *p, struct control *c, struct block *block, uint64_t token,
                           int built)
 {
@@ -281,7 +281,7 @@ static void incoming_set_deadline(struct spawn_requester *requester, uint64_t to
     if (a != NULL) {
         a->due_ns = due_ns;
         list_append(&incoming->timed, &a->in);
-        /* Relaxed: incoming_expire takes the lock before it reads the list, and sees a late flag at its next tick. */
+        /* Relaxed: incoming_expire reads the list under the lock. If it misses the flag, the next tick sees it. */
         atomic_store_explicit(&incoming_peer_of(incoming)->junction->has_deadlines, true, memory_order_relaxed);
     }
     spin_unlock(&incoming->lock);

@@ -29,11 +29,11 @@ struct incoming_slot {
 };
 
 struct incoming_calls {
-    struct spawn_requester requester; /* the callbacks for deferred calls, each of which holds a peer reference */
+    struct spawn_requester requester; /* callbacks for calls that reply later; each such call holds a peer reference */
 
     struct spin lock; /* protects the fields below */
     struct incoming_slot *slots;
-    uint32_t cap, count, unused; /* the numbers of slots and of calls, and the first free slot if count < cap */
+    uint32_t cap, count, unused; /* slots allocated, slots in use, and the first free slot (if count < cap) */
     uint64_t last;               /* sequence number of the last call */
     struct list timed;           /* the calls that have a deadline, oldest first */
 };

@@ -23,7 +23,7 @@
 
 enum {
     DIAL_LOGS_PER_SECOND = 2,
-    TOOL_DIAL_LOGS_PER_SECOND = 4096, /* a command-line tool dials rarely, and reads each failure in the log */
+    TOOL_DIAL_LOGS_PER_SECOND = 4096, /* a command-line tool needs every dial failure in its log, and dials rarely */
     JUNCTION_DIAL_POLL_NS = 5000000,  /* interval at which a stop checks the messages that wait for a connection */
     JUNCTION_POLL_MS = 100            /* interval at which waiters check for shutdown */
 };
@@ -31,7 +31,7 @@ enum {
 /* The arguments of mesh_cluster_join, valid while it waits. */
 struct junction_startup {
     const mesh_cluster_options *options;
-    const mesh_buf *files; /* the contents of the strategies' files */
+    const mesh_buf *files; /* the contents of the files that the discovery strategies use */
     mesh_reason *reason;
     int error; /* the error of starting discovery */
 };
@@ -99,7 +99,7 @@ static void junction_open_parts(struct junction *j)
     j->parts = 1;
 }
 
-/* Closes the tick and discovery, and waits until they are closed. Call after junction_open_parts, not on a worker. */
+/* Closes the tick timer and discovery, and waits for both. Call it after junction_open_parts, and not on a worker. */
 static void junction_close_parts(struct junction *j)
 {
     worker_defer_to_poll(&j->node->runtime.workers[0], &j->close);
@@ -130,7 +130,7 @@ static int junction_put_to_mesh(mesh_buf *out, const char *name, size_t name_siz
     return rc ? rc : control_put(out, &c, DIST_OFFERED, &message);
 }
 
-/* The peer's control tuple is the one that this node would encode with the peer's name and creation. */
+/* Predicts the control tuple of the peer's membership messages by encoding one with the peer's node identity. */
 int junction_expect(struct net_link *link)
 {
     const char *name = net_link_peer(link);
@@ -177,14 +177,14 @@ int junction_created(void *context, struct net *net)
     start_wait_begin(j, b->options);
     admission_begin(j);
     if (junction_put_to_mesh(&j->to_mesh, rt->name, rt->name_size, rt->creation) != MESH_OK)
-        abort(); /* only a lack of memory can cause this, on which must_calloc aborts too */
+        abort(); /* only out of memory, which is fatal here as in must_calloc */
     services_begin(j, rt->creation);
     processes_begin(j);
     junction_become_member(j, b->options);
     return MESH_OK;
 }
 
-/* Returns the listen address, or NULL for all. A node named with a loopback address listens only there by default. */
+/* Returns the address to listen on, or NULL for all. If the node's name has a loopback address, that is the default. */
 static const char *junction_listen_of(const mesh_node *node, const mesh_cluster_options *o)
 {
     const char *at = strchr(node->runtime.name, '@');

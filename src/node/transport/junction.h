@@ -31,7 +31,7 @@
 #include "node/transport/separation.h"
 #include "node/transport/start_wait.h"
 
-enum { JUNCTION_REF_SERVICES = 1 }; /* third word of the services' references; processes use 0 */
+enum { JUNCTION_REF_SERVICES = 1 }; /* marks the OTP services' references, in their third word; processes use 0 */
 enum { JUNCTION_TICK_MS = 100 };
 
 struct elixir;
@@ -46,7 +46,7 @@ struct junction_peer {
     struct net_link *link; /* the connection; holds a reference */
     _Atomic uint32_t refs; /* one reference until the link is down, one for the membership, one for each call */
 
-    /* Constant. */
+    /* These do not change after the link is up. */
     bool visible;           /* the peer is listed by nodes() on both sides */
     enum cluster_kind kind; /* the kind of peer; the membership never learns of a CLUSTER_HIDDEN one */
 
@@ -134,7 +134,7 @@ extern const struct transport_ops junction_transport_ops;
 struct junction_peer *peer_hold(struct junction_peer *p);
 void peer_release(struct junction_peer *p);
 
-/* The ids of senders, each of whose messages stay in order. A process uses its number, and a request its `order`. */
+/* Sender ids: messages with the same id stay in order. A process's id is its number, and a request's is its `order`. */
 enum { SENDER_MEMBERSHIP, SENDER_SERVICES, SENDER_HOUSEKEEPING };
 #define SENDER_REQUESTS (UINT64_C(1) << 63)
 
@@ -146,8 +146,8 @@ int link_send_control(struct net_link *link, const struct control *message, uint
 /* Sends a control message whose term is in `block`, without copying it. It is sent even if the link is full. */
 int link_send_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender);
 
-/* Sends a message that the receiver awaits without a timeout, so it ignores the queue limit and closes the link on a
- * failure. MESH_ENOPROCESS: there is no link. `housekeeping`: the message is not a loss if the link ends first. */
+/* Sends a message that the receiver awaits without a timeout. It therefore ignores the queue limit, and closes the link
+ * on failure. MESH_ENOPROCESS: there is no link. `housekeeping`: do not count it as lost if the link ends first. */
 int link_send_or_close(struct junction *j, mesh_bytes peer, const struct control *message, uint64_t sender,
                        bool housekeeping);
 
@@ -164,8 +164,8 @@ void link_disconnect(void *context, mesh_bytes peer);
 /* The net_ops callback that starts the node's cluster support, once the node is registered. Runs on worker 0. */
 int junction_created(void *context, struct net *net);
 
-/* Lets a member's link recognize membership messages without parsing their control tuple. Call from `up`. May return
- * MESH_ENOMEM. */
+/* Lets the link recognize membership messages without parsing their control tuple. Call it from the `up` callback.
+ * Errors: MESH_ENOMEM. */
 int junction_expect(struct net_link *link);
 
 /* Counts one of junction->parts as closed, and wakes the stopping thread after the last. `context` is the junction. */
@@ -176,10 +176,10 @@ void junction_handle_closed(uv_handle_t *handle); /* does the same for a handle 
 uint64_t junction_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE]);
 void junction_destroy(void *context);
 
-/* oversized.c: a peer's message was too large, and only its beginning is available (`skipped` in net.h). */
+/* oversized.c: these handle a peer's message that was too large to receive. Only its beginning is available. */
 
-/* Fails the call or reply in a C node's membership message. Returns false for other messages; the link must then close,
- * because the peer assumes that they were delivered. */
+/* Fails the call or reply in an oversized message from a C node, or drops its cast. Returns false for any other
+ * message. The link must then close, because the peer assumes that the message was delivered. */
 bool oversized_handle_envelope(struct junction_peer *p, struct worker *w, mesh_term message);
 
 /* Notifies a remote caller that its call was too large. Returns true if *instead is to be delivered in place of the
@@ -193,8 +193,8 @@ void rotation_tick(struct junction *j, uint64_t now_ms); /* call every JUNCTION_
 void rotation_read_stats(struct junction *j, mesh_cluster_stats *stats);
 int rotation_list_peers(void *context, enum transport_trait trait, mesh_names **names); /* a transport_ops member */
 
-/* Waits briefly for `changed`; requires junction->lock. Returns MESH_OK if the caller should check its condition again,
- * MESH_ETIMEOUT once until_ns (clock_now_ns) has passed, or MESH_ESTOPPING. */
+/* Waits briefly on the condition variable j->changed; requires junction->lock. Returns MESH_OK if the caller should
+ * check again, MESH_ETIMEOUT once until_ns (clock_now_ns) has passed, or MESH_ESTOPPING. */
 int junction_wait(struct junction *j, uint64_t until_ns);
 
 #endif

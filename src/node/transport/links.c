@@ -35,7 +35,7 @@ void peer_release(struct junction_peer *p)
     free(p);
 }
 
-/* Classifies a peer by the negotiated flags. If either side is hidden, the link carries only requests. */
+/* Classifies a peer by the negotiated flags. If either side is hidden, the peer is not a cluster member. */
 static enum cluster_kind link_kind_of(const struct net_link *link)
 {
     const uint64_t flags = net_link_flags(link);
@@ -111,7 +111,7 @@ static bool link_is_to_mesh(const struct control *c)
            mesh_match(c->message, "{:\"$gen_cast\", _}") != MESH_OK;
 }
 
-/* Returns whether a BEAM node's message belongs to one of the membership's requests. */
+/* Whether a BEAM node's message answers a call or cast that the membership has sent to it. */
 static bool link_is_for_requests(const struct junction_peer *p, const struct control *c)
 {
     uint64_t number;
@@ -169,7 +169,7 @@ static void link_on_skipped(void *context, struct net_link *link, const struct c
         link_on_message(context, link, &instead, NULL);
 }
 
-/* Counts the bytes of lost messages towards the result of the node's stop, if one has begun. */
+/* If the node is stopping, adds undelivered bytes to the losses that the stop reports. */
 static void link_note_lost(struct junction *j, const char *peer, uint64_t bytes)
 {
     pthread_mutex_lock(&j->lock);
@@ -190,8 +190,8 @@ static void link_on_down(void *context, struct net_link *link, const struct net_
     const bool client_left = !p->visible && !j->hidden && (reason->why == NET_CLOSED || reason->why == NET_BROKEN);
     if (!client_left)
         link_note_lost(j, net_link_peer(link), reason->untaken);
-    /* Tell the services first. Their notice of this loss must be sent before local code can see the loss and restart
-     * the node, or peers would apply the notice to the restarted node. */
+    /* Tell the OTP services first, so that they notify peers of the lost node before local code can react and restart
+     * it. Otherwise the peers would apply the notice to the restarted node. */
     services_down(j, net_link_peer(link));
     pthread_mutex_lock(&j->lock);
     struct junction_peer **at = &j->peers;
@@ -230,7 +230,7 @@ static void link_on_dial_failed(void *context, const char *name, const struct ne
         log_limited(&j->node->runtime.log, is_news ? &j->log_dial : &j->log_redial, clock_now_ns(), level,
                     "cannot connect to node", log_name("peer", mesh_str(name)),
                     log_bytes("why", mesh_str(net_reason_text(reason))));
-    if (reason->why == NET_STOPPING || reason->why == NET_TIMEOUT) /* after other failures, no receiver exists */
+    if (reason->why == NET_STOPPING || reason->why == NET_TIMEOUT) /* other failures mean there is no receiver */
         link_note_lost(j, name, remote_count_queued(j->node->remote, mesh_str(name)));
     services_down(j, name);
     remote_peer_down(j->node->remote, thread_slot_current()->worker, mesh_str(name));

@@ -1,5 +1,5 @@
-/* Reports the progress of a change of the cookie or to TLS: which links lack TLS, and which use the old cookie. Any
- * thread may call these functions, except rotation_tick, which runs on worker 0. */
+/* Reports the progress of a changeover to a new cookie or to TLS: which links still use the old cookie, or lack TLS.
+ * Any thread may call these functions, except rotation_tick, which runs on worker 0. */
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
@@ -15,7 +15,7 @@ static bool rotation_has_trait(const struct junction_peer *p, enum transport_tra
     return trait == TRANSPORT_PLAIN ? origin.plain : origin.old_cookie;
 }
 
-/* Counts the links that have a trait. Requires junction->lock. */
+/* Counts the links without TLS, or those with the old cookie, as `trait` selects. Requires junction->lock. */
 static size_t rotation_count(const struct junction *j, enum transport_trait trait)
 {
     size_t count = 0;

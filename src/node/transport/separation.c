@@ -1,4 +1,4 @@
-/* Finds the nodes that are missing from the cluster, and other causes of separation: see separation.h. */
+/* Finds and reports listed nodes that are missing from the cluster, and other signs that this node is cut off. */
 #include "node/transport/separation.h"
 
 #include "base/term/items.h"
@@ -10,9 +10,9 @@
 enum {
     SEPARATION_EVERY_MS = 1000,
     SEPARATION_LOG_MS = 60000,
-    SEPARATION_RESTART_MS = 20000, /* longer than an ordinary restart, and than a first pod takes to get ready */
+    SEPARATION_RESTART_MS = 20000, /* longer than an ordinary restart, or the startup of a first Kubernetes pod */
     SEPARATION_STALE_MS = 45000,   /* DNS and gossip list a node for 30 s after it has gone, and are polled every 5 s */
-    SEPARATION_ALONE_MS = 5000,    /* leaves time for a lost link to return */
+    SEPARATION_ALONE_MS = 5000,    /* wait before reporting that the node is alone, since a lost link may return */
     SEPARATION_TWIN_MS = 30000,    /* a node with the same name counts as gone after this much silence */
 };
 
@@ -49,7 +49,7 @@ static void separation_list_missing(const struct junction *j, struct item_list *
 
 /* ---- other causes ---- */
 
-/* Adds a cause of separation to the list `apart`. Returns whether it is time to log this kind of cause again. */
+/* Adds a reason why the node is cut off to the report `apart`. Returns whether it is time to log this kind again. */
 static bool separation_report(struct junction *j, struct item_list *apart, enum separation_kind kind, const char *name,
                               const char *detail)
 {
@@ -77,8 +77,8 @@ static void separation_check_strategy(struct junction *j, const struct junction_
                   log_name("address", mesh_str(status->twin)));
 }
 
-/* Whether a configured node that is not linked may be serving too. One that is itself refused says that it does not
- * serve, and one that has left may still be listed in DNS. */
+/* Whether a configured node without a link to this one may be serving too. Two kinds are excluded: a node that says
+ * that it is refused itself, and one that left recently but may still be listed in DNS. */
 static bool separation_may_serve(const struct junction *j, const struct roster_peer *peer)
 {
     const uint64_t now_ms = clock_now_ms();
@@ -102,7 +102,7 @@ static bool separation_serves_alone(struct junction *j)
 static void separation_check_solitude(struct junction *j, struct item_list *apart)
 {
     const struct junction_discovery *d = &j->discovery;
-    const char *name = NULL, *why = NULL; /* a node or DNS name that may hide a running node, and the reason */
+    const char *name = NULL, *why = NULL; /* a node or DNS name that could not be checked, and why */
     for (const struct junction_strategy *s = d->strategies; s < d->strategies + d->strategy_count; s++)
         if (s->status->dns_name != NULL && s->status->is_doubtful && !s->status->has_listed_own) {
             name = s->status->dns_name;
@@ -118,7 +118,7 @@ static void separation_check_solitude(struct junction *j, struct item_list *apar
                   log_name("name", mesh_str(name)), log_bytes("why", mesh_str(why)));
 }
 
-/* Reports a node that this one has refused because its name is in use. The net has logged that already. */
+/* Reports a node that this one refused because its name is already in use. The network layer has logged it already. */
 static void separation_check_refused_twin(struct junction *j, struct item_list *apart)
 {
     struct net_stats stats;

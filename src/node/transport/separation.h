@@ -1,4 +1,4 @@
-/* Reports what keeps this node apart from others, in the log and in the record that `mesh doctor` reads
+/* Reports why this node is cut off from other nodes, in the log and in the record that `mesh doctor` reads
  * (node/assembly/vitals.h). It only observes. Runs on worker 0. */
 #ifndef NODE_TRANSPORT_SEPARATION_H
 #define NODE_TRANSPORT_SEPARATION_H
@@ -14,13 +14,13 @@ enum separation_kind {
     SEPARATION_KINDS
 };
 
-/* When the causes of separation are next reported and logged. It is valid when zeroed. */
+/* The times of the next report and log messages on why the node is cut off. A zeroed struct is valid. */
 struct separation {
     uint64_t due_ms;                   /* when the next report is due */
     uint64_t log_ms[SEPARATION_KINDS]; /* when each kind may next be logged */
 };
 
-/* Reports the causes of separation, once a second. Call at every tick of the transport. */
+/* Reports why the node is cut off from others, at most once a second. Call it at every tick of the transport. */
 void separation_tick(struct junction *j);
 
 #endif

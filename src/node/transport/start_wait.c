@@ -1,4 +1,4 @@
-/* The wait of a starting node for discovery: see start_wait.h. */
+/* Keeps a starting node from serving until discovery has shown whether other nodes are running. */
 #include "node/transport/start_wait.h"
 
 #include "base/util/minmax.h"
@@ -8,14 +8,14 @@
 #include "node/transport/junction.h"
 
 enum {
-    /* How many ticks all known nodes must be linked. The second lets BEAM nodes announce their capabilities. */
+    /* All known nodes must stay linked for this many ticks. The second tick lets BEAM nodes announce capabilities. */
     START_CONNECTED_TICKS = 2,
     START_LOG_MS = 5000,                   /* delay before the wait is logged */
     START_TIMEOUT_MS = 30000,              /* maximum wait, unless boot_ms is set */
-    START_FIRST_ROUND_MS = 5000,           /* a short boot_ms still leaves this long for the first queries and dials */
-    START_STALE_PODS_MS = 40000,           /* the longest wait for listed pods: the DNS cache's time, and one retry */
+    START_FIRST_ROUND_MS = 5000,           /* the least time for the first queries and dials, whatever boot_ms is */
+    START_STALE_PODS_MS = 40000,           /* the longest wait for listed pods: DNS cache lifetime plus one retry */
     START_UNLISTED_LOG_MS = 60000,         /* interval of the warning while DNS does not list this node */
-    START_REPAIR_MS = 2 * ROSTER_RETRY_MS, /* the wait after a doubt ends, so that other nodes can dial this one */
+    START_REPAIR_MS = 2 * ROSTER_RETRY_MS, /* extra wait after an inconclusive dial or query, so others can dial in */
 };
 
 /* The reasons why a starting node does not serve yet. */
@@ -128,7 +128,7 @@ void start_wait_check(struct junction *j)
     w->is_in_doubt = is_in_doubt;
 }
 
-/* Tells the cluster once `global` knows no unlinked node. BEAM nodes announce all their peers there, even C nodes. */
+/* Tells the cluster when all nodes known to `global` are linked. BEAM nodes list even their C peers in `global`. */
 static void start_wait_poll_global(struct junction *j)
 {
     struct start_wait *w = &j->start;

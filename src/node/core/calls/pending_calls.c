@@ -77,7 +77,7 @@ static OFF_PATH bool pending_grow(struct pending_part *t)
     return true;
 }
 
-/* Frees a large array of entries once it is unused. The serial continues, so a late reply matches no later call. */
+/* Frees a large entry array once it is empty. The serial number is not reset, so late replies match no new call. */
 static void pending_shrink(struct pending_part *t)
 {
     if (t->entry_count <= PENDING_ENTRIES_KEPT || atomic_load_explicit(&t->count, memory_order_relaxed) > 0)
@@ -208,7 +208,8 @@ uint64_t pending_count(const struct pending_calls *calls)
     return count;
 }
 
-/* Whether `max` calls are pending. Adds up all parts only if part t has its share of `max`. Requires t->lock. */
+/* Whether at least `max` calls are pending. To save time, the parts are summed only if part t alone has at least max /
+ * part_count calls. Requires t->lock. */
 static ON_PATH bool pending_is_full(const struct pending_calls *calls, const struct pending_part *t, uint32_t max)
 {
     const uint64_t count = atomic_load_explicit(&t->count, memory_order_relaxed);
@@ -241,7 +242,7 @@ static ON_PATH struct pending_part *pending_part_for(struct pending_calls *calls
     return &calls->parts[1 + (w->index < others ? w->index : w->index % others)];
 }
 
-/* Grants a reservation after pending_check_room, and returns a call's entry. Requires t->lock. */
+/* Fills in *res after pending_check_room has passed. Returns a call's entry, or NULL for a cast. Requires t->lock. */
 static ON_PATH struct pending_entry *pending_grant(struct pending_calls *calls, struct pending_part *t, bool call,
                                                    struct reservation *res)
 {
@@ -289,7 +290,7 @@ static void pending_lower_due(struct pending_calls *calls, uint64_t due_ns)
         ;
 }
 
-/* Lowers the part's due_ns to a new call's deadline if that is earlier, and then sets *due_ns too. Requires t->lock. */
+/* If a new call's deadline is the earliest in part t, stores it in t->due_ns and in *due_ns. Requires t->lock. */
 static ON_PATH void pending_track_deadline(struct pending_calls *calls, struct pending_part *t, uint64_t deadline_ns,
                                            uint64_t *due_ns)
 {
@@ -371,7 +372,7 @@ struct request *pending_reclaim(struct pending_calls *calls, uint64_t number, st
     return q;
 }
 
-/* Prefetches for the likely next reply: its call usually took the entry that followed this one in the free list. */
+/* Prefetches the data of the call that is likely to be answered next, which is usually in entry->next_free. */
 static ON_PATH void pending_prefetch_next(const struct pending_part *t, const struct pending_entry *entry)
 {
     const struct pending_entry *next = entry->next_free < t->entry_count ? &t->entries[entry->next_free] : NULL;

@@ -82,7 +82,7 @@ struct reservation {
     struct pending_part *part;
     struct node_link *link; /* the link to send over; holds a reference until pending_release */
     uint64_t number;        /* the request's number, which is never 0, even for a cast */
-    bool call;              /* an entry is reserved, which needs pending_insert or pending_cancel */
+    bool call;              /* a table entry is reserved too; pending_insert or pending_cancel must follow */
 };
 
 /* A node's pending-call tables, by peer number. They are created under membership->lock, and looked up without it. */
@@ -108,10 +108,11 @@ void pending_destroy(struct pending_calls *calls); /* the table must be closed; 
 
 void pending_open(struct pending_calls *calls, struct node_link *link);
 
-/* Rejects new reservations, and moves all calls to `out`, by item.in. The caller must hold a link reference. */
+/* Rejects new reservations, and moves all calls to the list `out`. The caller must hold a reference to the link. */
 void pending_close(struct pending_calls *calls, struct list *out);
 
-/* Locks and unlocks each part, so that the caller sees earlier reservations, and later ones see the caller's writes. */
+/* A memory barrier, made by locking and unlocking each part. The caller then sees all earlier reservations, and threads
+ * that reserve later see the caller's writes. */
 void pending_synchronize(struct pending_calls *calls);
 
 /* Returns 1 + the index of the worker that sent a call, or 0 for any other thread. */
@@ -120,9 +121,9 @@ static inline uint32_t pending_worker(uint64_t number)
     return (uint32_t)(number >> PENDING_INDEX_BITS) % PENDING_PARTS_MAX;
 }
 
-/* Reserves a number, and for a call an entry, in w's part (part 0 if w is NULL). On success, pending_release must
- * follow, and for an entry also pending_insert or pending_cancel. Errors: MESH_EMOVED (no link), MESH_EBUSY (`max`
- * calls are pending), MESH_ENOMEM. */
+/* Reserves a request number, and for a call a table entry, in worker w's part (part 0 if w is NULL). After success,
+ * call pending_insert or pending_cancel if an entry was reserved, and always pending_release. Errors: MESH_EMOVED (no
+ * link), MESH_EBUSY (`max` calls are pending), MESH_ENOMEM. */
 int pending_reserve(struct pending_calls *calls, const struct worker *w, bool call, uint32_t max,
                     struct reservation *res);
 
@@ -148,10 +149,10 @@ struct request *pending_take(struct pending_calls *calls, uint64_t number);
  * sent again. Sets *res to that reservation. Returns NULL if another thread has taken the call. */
 struct request *pending_reclaim(struct pending_calls *calls, uint64_t number, struct reservation *res);
 
-/* Removes the call that a reply answers. Sets *message if the caller is local, and otherwise returns the request. */
+/* Removes the call that a reply answers. Returns its request if it came from a peer, and otherwise sets *message. */
 struct request *pending_take_replied(struct pending_calls *calls, uint64_t number, struct message **message);
 
-/* Moves expired calls to `out`, by item.in. Runner only. */
+/* Moves expired calls to the list `out`, linked through item.in. Only the runner task may call it. */
 void pending_collect_expired(struct pending_calls *calls, uint64_t now_ns, struct list *out);
 
 /* Returns the number of entries in use. */

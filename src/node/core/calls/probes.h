@@ -1,8 +1,8 @@
 /* Forwarding of deadlock probes between C nodes, when a chain of waiting calls (actor/runtime/call/deadlock.h) crosses
  * nodes.
  *
- * A probe is routed to the callee's holder like a request, but is dropped where a request would be parked, because its
- * sender probes again. */
+ * A probe is routed to the callee's node like a request. If a request would have to wait for its shard, the probe is
+ * dropped instead, because its sender probes again. */
 #ifndef NODE_CORE_CALLS_PROBES_H
 #define NODE_CORE_CALLS_PROBES_H
 
@@ -17,7 +17,7 @@ struct node_link;
 struct route;
 struct worker;
 
-/* The runtime's hooks that send a probe to a remote callee: the first if it was called by id, the second if by pid. */
+/* Runtime hooks that send a deadlock probe to a remote callee, addressed by id (probes_send) or by pid. */
 void probes_send(void *context, struct worker *w, const struct class *class, mesh_bytes id,
                  const struct deadlock_probe *q);
 

@@ -1,5 +1,5 @@
-/* Both sides of the recall protocol, which takes parked requests back from a peer before their route changes, so that
- * they stay in order. The origin tracks each shard's last peer, suspension and route overrides. */
+/* Both sides of the recall protocol. Before a shard's route changes, the node that sent requests takes back those that
+ * still wait at the old peer, so that they stay in order. */
 #include "node/core/calls/recalls.h"
 
 #include <assert.h>
@@ -20,7 +20,8 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 
-/* Nodes that disagree about a holder keep returning the same requests, so each round after the third pauses first. */
+/* While nodes disagree about a shard's holder, recalls keep returning the same requests. After RECALL_QUICK_ROUNDS such
+ * recalls in a row, each further one is followed by a pause. */
 enum { RECALL_QUICK_ROUNDS = 3, RECALL_PAUSE_MS = 10 };
 
 struct route_override {
@@ -30,16 +31,16 @@ struct route_override {
     uint8_t bytes[]; /* the module, then the id */
 };
 
-/* The recalls and route overrides of one shard. It is freed once the shard has had neither for RECALL_IDLE_MS. */
+/* One shard's open recalls and route overrides (routes for single ids). Freed after RECALL_IDLE_MS without either. */
 struct recall_shard {
     struct list in; /* in recalls->shards; must be first */
     struct recall_capability *capability;
     uint32_t shard;
-    bool suspended; /* the shard's requests wait, because of an open recall or the pause between two rounds */
+    bool suspended; /* the shard's requests must wait: a recall is open, or the pause after one is running */
     bool counted;   /* the shard is counted in requests->waiting, because it is suspended or has overrides */
     uint8_t rounds; /* the number of consecutive recalls that have returned requests */
     uint32_t open_count;
-    uint64_t open[CLUSTER_MEMBERS_MAX / 64]; /* a bit for each slot whose `recalled` is awaited */
+    uint64_t open[CLUSTER_MEMBERS_MAX / 64]; /* bit set of the peers that still owe a `recalled` reply */
     uint64_t first_number;                   /* a reply with a lower number belongs to an expired recall */
     uint64_t began_ns, due_ns;
     struct list returned; /* the requests that peers have returned, oldest first */
@@ -47,7 +48,7 @@ struct recall_shard {
 };
 
 struct recall_route {
-    uint16_t peer;                /* where the shard's requests last went; 0 if none can be recalled */
+    uint16_t peer;                /* the peer that last got the shard's requests; 0 if there are none to recall */
     struct recall_shard *changes; /* the shard's recalls and overrides, or NULL */
 };
 
@@ -106,8 +107,8 @@ static void recall_schedule_pruning(struct membership *m)
     runner_wake_at(m, recalls->prune_ns);
 }
 
-/* Frees the routes of capabilities that no node had in two passes in a row. One pass is not enough, because a peer may
- * still redirect a request. */
+/* Frees a capability's routes once two consecutive passes have found that no node has the capability. One pass is not
+ * enough, because a peer may still redirect a request. */
 static void recall_prune(struct membership *m)
 {
     m->recalls.prune_ns = UINT64_MAX;
@@ -180,7 +181,8 @@ static void recall_free_shard(struct recall_shard *s)
     free(s);
 }
 
-/* Counts the shard as waiting while earlier requests may be at a peer, so that local senders cannot overtake them. */
+/* Keeps the shard in requests->waiting while it is suspended or has overrides. Earlier requests may then be at a peer,
+ * and the count stops local senders from overtaking them on the fast path. */
 static void recall_recount(struct membership *m, struct recall_shard *s)
 {
     const bool counted = s->suspended || s->overrides != NULL;
@@ -214,7 +216,7 @@ static struct route_override *recall_find_override(const struct recall_shard *s,
     return d;
 }
 
-/* Adds an override for a request's id, unless it has one. Returns false if there are too many. */
+/* Routes q's id to `peer`, unless the id already has a route override. Returns false if there are too many. */
 static bool recall_add_override(struct membership *m, struct recall_shard *s, const struct request *q, uint16_t peer)
 {
     if (recall_find_override(s, q) != NULL)
@@ -254,7 +256,7 @@ static bool recall_is_open(const struct recall_shard *s, uint16_t peer)
     return s != NULL && (s->open[peer / 64] >> peer % 64 & 1) != 0;
 }
 
-/* Suspends a shard, drops its routes to a connected peer, and queues the recall for the runner. */
+/* Starts a recall from a connected peer: suspends the shard, drops its routes to the peer, and queues `recall`. */
 static void recall_begin(struct membership *m, struct recall_shard *s, uint16_t peer)
 {
     struct recall_route *route = &s->capability->routes[s->shard];
@@ -300,8 +302,8 @@ static bool recall_is_supported(struct membership *m, uint16_t peer)
     return m->links[peer] != NULL && cluster_supports(m->cluster, peer, CLUSTER_RECALLS);
 }
 
-/* Routes a request by its id's override. The override is valid while the process is remote and its peer has the
- * capability; otherwise this recalls the requests from that peer. */
+/* Routes a request whose id has a route override to peer `to`. If the process is no longer remote, or that peer has
+ * lost the capability, this recalls the requests from the peer instead. */
 static enum cluster_decision recall_route_override(struct membership *m, struct recall_shard *s, uint16_t to,
                                                    enum cluster_decision decision, uint16_t *peer)
 {
@@ -328,13 +330,14 @@ enum cluster_decision recalls_route(struct membership *m, const struct request *
         return decision;
     if (route.changes != NULL && override != NULL)
         return recall_route_override(m, route.changes, override->peer, decision, peer);
-    if (decision == CLUSTER_WAIT && route.peer != 0) /* recall now, before more states queue on the link */
+    if (decision == CLUSTER_WAIT && route.peer != 0) /* recall early, before snapshots fill the link */
         recall_begin(m, recall_get_shard(m, q->capability, q->shard), route.peer);
-    /* Wait until the release has closed all mailboxes, or the sender's next request could enter one and overtake. */
+    /* While this node releases the shard, wait: the sender's next request could enter a mailbox that is still open, and
+     * overtake this one. */
     if (decision == CLUSTER_WAIT ||
         (decision == CLUSTER_TO && cluster_is_releasing(m->cluster, q->capability, q->shard)))
         return CLUSTER_WAIT;
-    /* A process that was busy and stayed here gets its requests here, although its shard has moved. */
+    /* This node no longer holds the shard (epoch 0), but the process is still busy here, so deliver it here. */
     if (decision == CLUSTER_SERVE && cluster_epoch(m->cluster, q->capability, q->shard) == 0)
         return decision;
     if (decision == CLUSTER_FOLLOW &&
@@ -373,7 +376,7 @@ void recalls_on_recalled(struct node_link *link, const struct envelope *e)
         recall_end(link->m, s, link->slot);
 }
 
-/* Routes a returned request's id to the node that the peer named, unless this node's own view is more recent. */
+/* Routes the id of a returned request to `node`, which the peer suggested, unless this node has newer information. */
 static void recall_follow_name(struct membership *m, struct recall_shard *s, struct request *q, mesh_bytes node)
 {
     const struct cluster_request query = {.key = {q->capability, q->module, q->id, q->shard}};
@@ -544,7 +547,7 @@ void recalls_adopt(struct membership *m, struct node_link *link)
     }
 }
 
-/* Gets the name of the node at which a returned request belongs, or that of its origin if the node is unknown. */
+/* Gets the node name to send back with a returned request: where it belongs, or its origin if that is unknown. */
 static void recall_name_target(struct membership *m, const struct request *q, char name[MESH_NAME_SIZE])
 {
     pthread_mutex_lock(&m->lock);

@@ -1,9 +1,10 @@
 /* Recalls: the protocol that keeps a sender's requests in order while their route changes.
  *
  * A request is *recallable* if it comes straight from its origin, and both nodes support recalls. The receiver never
- * forwards it, because later requests could overtake it on a direct route. It either delivers it to a mailbox, which is
- * final, or parks it, with later ones for the id behind it, until it can be delivered, expires or is recalled. An id's
- * undelivered requests thus wait at one peer at most: the shard's last peer, or that of the id's *route override*.
+ * forwards it, because later requests could overtake it on a direct route. Delivery to a mailbox is final. Otherwise
+ * the receiver *parks* it (keeps it waiting) until it can be delivered, expires or is recalled. Later requests for the
+ * id wait behind it. So an id's undelivered requests wait at one peer at most: the one that last got the shard's
+ * requests, or the one in the id's *route override* (a route for that id alone).
  *
  * Before the origin sends a request elsewhere, it suspends the shard and sends that peer `recall`. The peer returns the
  * shard's parked requests, oldest first, and replies `recalled`. They are rerouted ahead of those that waited at the
@@ -11,8 +12,8 @@
  *
  * A peer that learns where a parked request belongs sends `redirect` to trigger a recall, and names that node when it
  * returns the request. If the origin's route differs, as for a process still busy at the previous holder, the id gets a
- * route override. A recall ends the overrides after RECALL_IDLE_MS, or after up to 32 times that if recalls keep
- * returning requests.
+ * route override. After RECALL_IDLE_MS, another recall removes the overrides. That time grows up to 32-fold if recalls
+ * keep returning requests.
  *
  * All functions require membership->lock, unless noted. */
 #ifndef NODE_CORE_CALLS_RECALLS_H
@@ -42,7 +43,7 @@ enum {
     RECALL_BUCKETS = 64,
 };
 
-/* A node's recall state. Its size is bounded by the cluster's shards, and by max_requests route overrides. */
+/* A node's recall state. It has at most one record per shard, and at most max_requests route overrides. */
 struct recalls {
     struct recall_capability *capabilities[RECALL_BUCKETS]; /* hash table by name */
     struct list shards; /* the struct recall_shard of each shard with a recent recall or override */
@@ -56,7 +57,7 @@ struct recalls {
 
 void recalls_init(struct recalls *recalls);
 
-/* Resumes all shards and frees everything. Returned requests go to the runner's queue. */
+/* Resumes all suspended shards and frees the recall state. Returned requests join the runner's queue. */
 void recalls_close(struct membership *m);
 
 /* Adjusts the cluster's route (`decision` and *peer) for a local request. The request waits while its shard is
@@ -65,7 +66,8 @@ void recalls_close(struct membership *m);
 enum cluster_decision recalls_route(struct membership *m, const struct request *q, enum cluster_decision decision,
                                     uint16_t *peer, bool *cacheable);
 
-/* Recalls a shard's requests from its last peer. Call before this node holds the shard, or new ones overtake them. */
+/* Takes back a shard's requests from the peer that last got them. Call it before this node starts to serve the shard,
+ * or new requests would overtake them. */
 void recalls_on_hold(struct membership *m, mesh_bytes capability, uint32_t shard);
 
 void recalls_on_redirect(struct node_link *link, const struct envelope *e);
@@ -75,14 +77,15 @@ void recalls_on_recalled(struct node_link *link, const struct envelope *e);
  * and leaves q with the caller, if no recall to this peer is open for its shard. */
 bool recalls_take_back(struct node_link *link, struct request *q, mesh_bytes node);
 
-/* Ends the recalls and routes to a peer whose link is down. */
+/* Ends the open recalls to a peer whose link is down, and forgets the routes to it. */
 void recalls_on_link_down(struct membership *m, uint16_t slot);
 
-/* Returns the time wait_ms after large messages last made progress, at most RECALL_BACKLOG_MS after since_ns, or 0 if
- * there were none. A handover overtakes large casts on their link, so its recall must wait until they have returned. */
+/* Returns a deadline that allows for large messages in transit: wait_ms after their last progress, but no later than
+ * RECALL_BACKLOG_MS after since_ns. Returns 0 if there were none. A shard's handover overtakes large casts on their
+ * link, so the recall must wait until those casts have come back. */
 uint64_t recalls_backlog_deadline_ns(const struct membership *m, uint64_t since_ns, uint64_t wait_ms);
 
-/* Whether recalls keep returning the requests of q's shard. The traffic of those returns must not extend deadlines. */
+/* Whether recalls keep returning the requests of q's shard. If so, their own traffic must not extend q's deadline. */
 bool recalls_is_repeating(struct membership *m, const struct request *q);
 
 /* Expires recalls, pauses and overrides. Returns the number of recalls that timed out. */
@@ -92,16 +95,17 @@ uint32_t recalls_run(struct membership *m, uint64_t now_ns);
 
 bool recalls_is_recallable(const struct membership *m, const struct request *q);
 
-/* Parks a recallable request that belongs at `peer`, and sends its origin `redirect`. */
+/* Keeps a peer's request waiting because it belongs at `peer`, and sends `redirect` so that its origin recalls it. */
 void recalls_redirect(struct membership *m, struct request *q, uint16_t peer);
 
 /* Moves the parked requests that a peer recalls to the event's list `returned`. */
 void recalls_collect(struct membership *m, struct link_event *recall);
 
-/* Makes this node the origin of the parked casts that came over a lost link. The caller must hold a link reference. */
+/* After a link is lost, treats the casts that came over it and still wait here as local ones, and reroutes them. The
+ * caller must hold a reference to the link. */
 void recalls_adopt(struct membership *m, struct node_link *link);
 
-/* Sends back and frees the collected requests, then sends `recalled`. Call without the lock. */
+/* Returns the requests from recalls_collect to the peer, frees them, and sends `recalled`. Call without the lock. */
 void recalls_return(struct membership *m, struct link_event *recall);
 
 #endif

@@ -28,8 +28,8 @@ static void relay_cancel(const struct reservation *res)
     pending_release(res);
 }
 
-/* Whether a cached route may have changed since it was read. Call it while holding a reservation: a recall waits for
- * all reservations, so the request is either sent before the recall or rerouted. */
+/* Whether the route cache has changed since `version` was read. Call it between pending_reserve and pending_release. A
+ * recall waits for such senders, so the request is either sent before the recall or rerouted. */
 static ON_PATH bool relay_is_stale(struct membership *m, uint64_t version)
 {
     return __builtin_expect(routes_state(&m->routes) != version, 0);
@@ -48,8 +48,8 @@ static bool relay_supports(struct membership *m, struct node_link *link, enum cl
     return supported;
 }
 
-/* Returns an error if a request is a post, has an idempotency key or comes from a live client, and the peer lacks
- * support for that. Such a peer would handle each retry again. A BEAM node supports none of them. */
+/* Returns an error if the peer does not support the request's kind: an exactly-once cast (post), a call with an
+ * idempotency key, or a live client's call. Such a peer would run each retry again. BEAM nodes support none. */
 static int relay_check_once(struct membership *m, struct node_link *link, uint8_t once)
 {
     if (once == MESSAGE_ONCE_NONE)
@@ -102,7 +102,7 @@ static ON_PATH int relay_send_call(struct membership *m, struct request *q, cons
                                    const struct encoded_message *encoded, struct worker *batch)
 {
     uint64_t due_ns = UINT64_MAX;
-    /* Read q first: once in the table, it may end at any moment. */
+    /* Read q now: once it is in the pending table, another thread may free it. */
     const struct send_options opts = {relay_order(q->hash), .rank = SEND_CALL, .batch = batch};
     if (!pending_insert(res, q, &due_ns))
         return MESH_EMOVED;
@@ -162,7 +162,7 @@ static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, c
         relay_cancel(&res);
         return is_stale ? MESH_EMOVED : MESH_ENOMEM;
     }
-    q->ordered = true; /* the request has come by a cached route, and only ordered requests use those */
+    q->ordered = true; /* this path uses a cached route, and those are only for requests that keep their order */
     rc = relay_forward(m, w, q, &res, false);
     if (rc != MESH_OK)
         request_free(q); /* the caller keeps the message */
@@ -219,7 +219,7 @@ ON_PATH int relay_send(struct membership *m, struct worker *w, const struct rout
         return relay_send_as_term(m, w, r, hash, calls, version);
     struct reservation res;
     uint64_t due_ns = UINT64_MAX;
-    /* Read the message first: once in the table, a call may end at any moment. */
+    /* Read the message now: once a call is in the pending table, another thread may complete it. */
     const bool call = r->message->kind == MESSAGE_CALL;
     struct worker *batch = call ? relay_batch_worker(r->message, w) : NULL;
     int rc = call ? pending_put(calls, r, batch != NULL ? r->message->coroutine : NULL, m->max_requests, &res, &due_ns)
@@ -239,7 +239,7 @@ ON_PATH int relay_send(struct membership *m, struct worker *w, const struct rout
     else if (!call)
         message_finish(m->runtime, w, r->message);
     if (!call && w != NULL)
-        w->turns++; /* poll sooner, since the poll writes the casts and the peer is idle until then */
+        w->turns++; /* makes w poll sooner; the cast is written only then, and the peer idles until it is */
     pending_release(&res);
     return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
 }
@@ -251,7 +251,7 @@ static void relay_fill_envelope(struct membership *m, const struct request *q, s
     e->once = q->once;
     e->traceparent = q->traceparent;
     e->left_ms = relay_left_ms(q->deadline_ns, clock_now_ns());
-    /* A time below CAST_WAIT_MS tells the peer that the cast has waited (request_waited_at_peer). */
+    /* Tell the peer that the cast has already waited, by a left_ms below CAST_WAIT_MS (request_waited_at_peer). */
     if (q->cast && q->parked_ns != 0 && e->left_ms >= CAST_WAIT_MS)
         e->left_ms = CAST_WAIT_MS - 1;
     e->hops = q->hops + 1U;
@@ -278,7 +278,7 @@ static int relay_write_request(struct membership *m, const struct request *q, co
     return envelope_write(&e, encoded);
 }
 
-/* The cast is sent even if the link is full, which is safe because the number of parked requests is bounded. */
+/* The cast is sent even if the link is full. That is safe, because only a bounded number of casts can wait here. */
 int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes node)
 {
     struct envelope e;
@@ -324,7 +324,7 @@ int relay_forward(struct membership *m, struct worker *w, struct request *q, con
 
 /* ---- replies from peers ---- */
 
-/* Maps an error code of a later version to MESH_ELOST, since its outcome is unknown. */
+/* Maps an error code that only a later release knows to MESH_ELOST, which means that the outcome is unknown. */
 static int relay_known_error(int error)
 {
 #define RELAY_ERROR(name, text) MESH_##name,

@@ -32,12 +32,12 @@ struct worker;
 int relay_send(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                struct pending_calls *calls, uint64_t version);
 
-/* Returns the rank by which a full link may refuse q. A local cast that has waited is never refused: its sender has
- * returned, and relay_check_room admitted it. */
+/* Returns q's send priority, which decides whether a full link refuses it. A local cast that has waited is never
+ * refused, because its sender has already returned and relay_check_room has admitted it. */
 enum send_rank relay_rank(const struct request *q);
 
-/* Returns MESH_EBUSY if the link's backlog has no room for a request. Call it before queueing one that will be sent
- * regardless of the backlog. Takes only a leaf lock. */
+/* Returns MESH_EBUSY if the link's send queue has no room for q. Call it before queueing a request that will later be
+ * sent without this check. Takes only a leaf lock. */
 int relay_check_room(const struct node_link *link, const struct request *q);
 
 /* Sends a request to a peer, and releases its reservation. `follow`: the peer has released the shard but still has the
@@ -46,15 +46,15 @@ int relay_check_room(const struct node_link *link, const struct request *q);
 int relay_forward(struct membership *m, struct worker *w, struct request *q, const struct reservation *res,
                   bool follow);
 
-/* Delivers a peer's request to its local process, which may start under the epoch `permit`. The caller still frees q.
- * MESH_EMOVED: the shard is not held here. */
+/* Delivers a peer's request to its local process, which may be started under the shard epoch `permit`. The caller still
+ * frees q. MESH_EMOVED: this node does not hold the shard. */
 int relay_serve(struct membership *m, struct worker *w, struct request *q, uint64_t permit);
 
 /* Delivers a request that was just decoded, without consulting the cluster. A deadline_ns of 0 means no deadline.
  * MESH_EMOVED: the process is not active here, and starting it needs the cluster's consent. */
 int relay_serve_envelope(struct node_link *from, struct worker *w, const struct envelope *e, uint64_t deadline_ns);
 
-/* Reply to a peer's call with an error, or with the name of the node to try instead. */
+/* These two answer a peer's call: relay_reject with an error, relay_send_moved with the node to try instead. */
 void relay_reject(struct membership *m, struct node_link *to, uint64_t number, int error);
 void relay_send_moved(struct membership *m, struct node_link *to, uint64_t number, mesh_bytes node);
 
@@ -65,7 +65,8 @@ void relay_send_sync(struct membership *m, struct node_link *to, uint64_t number
 void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes capability, uint32_t shard,
                           uint64_t number);
 
-/* Return a request to its origin with the node to try instead. The caller still owns q. Errors: the transport's. */
+/* These send a recalled request back to its origin, naming the node to try instead. The caller still owns q. Errors:
+ * the transport's. */
 void relay_return_call(struct membership *m, const struct request *q, mesh_bytes node);
 int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes node);
 
@@ -75,7 +76,7 @@ static inline uint64_t relay_order(uint32_t hash)
     return UINT64_C(1) << 32 | hash;
 }
 
-/* Returns the send_options.order of a shard's recall. Each shard has its own, so large casts delay no other shard. */
+/* Returns the send_options.order for a shard's recall. It differs by shard, so large casts delay no other shard. */
 static inline uint64_t relay_recall_order(uint32_t shard)
 {
     return UINT64_C(3) << 32 | shard;
@@ -101,8 +102,8 @@ void relay_send_envelope(struct membership *m, struct node_link *to, struct enve
 int relay_send_frame(const struct node_link *to, mesh_bytes frame, uint64_t order, enum send_rank rank,
                      struct worker *batch);
 
-/* Copies a call chain from a local message to an envelope. On the wire each `call` is XORed with its node's hash. The
- * receiver XORs its own, which restores its call numbers and makes other nodes' numbers match none. */
+/* Copies a call chain from a local message to an envelope, and XORs each call number with this node's hash. A receiver
+ * XORs them with its own hash, so a number is restored only on the node that issued it. */
 static inline void relay_copy_chain(uint64_t self_hash, const struct chain_entry *from, uint32_t count,
                                     struct chain_entry *to)
 {

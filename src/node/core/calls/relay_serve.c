@@ -18,7 +18,7 @@
 
 /* ---- replying ---- */
 
-/* Returns the send_options.order of a reply. Each reply has its own, so that a large one delays no other. */
+/* Returns a different send_options.order for each reply, so that a large reply does not delay the others. */
 static uint64_t relay_reply_order(uint64_t number)
 {
     return UINT64_C(2) << 32 | (uint32_t)number;
@@ -66,8 +66,8 @@ static void relay_send_status(struct membership *m, struct node_link *to, enum e
     relay_send_envelope(m, to, &e);
 }
 
-/* A drained node that is stopping answers `moved` with the peer's own name, which means "route again". The call was not
- * handled, and the peer has already learnt the new holder over this link. */
+/* A stopping node that has drained replies `moved` instead of MESH_ESTOPPING. It names the peer itself, which means
+ * "route again": the call was not handled, and the peer has already learnt the new holder over this link. */
 void relay_reject(struct membership *m, struct node_link *to, uint64_t number, int error)
 {
     if (error == MESH_ESTOPPING && atomic_load_explicit(&m->drained, memory_order_relaxed))
@@ -107,8 +107,8 @@ static uint32_t relay_count_shards(struct membership *m, mesh_bytes capability)
     return known ? view.shards : 0;
 }
 
-/* A `recall` must arrive after its shard's requests, so it is sent as a fence. The link finds those requests by their
- * order, which is the id's hash, modulo the shard count. */
+/* A `recall` must arrive after its shard's requests, so it is sent as a fence, which waits for earlier messages. The
+ * link recognizes the shard's requests by their `order` (the id's hash) modulo the shard count. */
 void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes capability, uint32_t shard,
                           uint64_t number)
 {
@@ -166,7 +166,7 @@ static PATH_ENTRY void relay_on_reply(void *context, const uint64_t tags[2], int
     link_drop(to);
 }
 
-/* Completion callback of a peer's call to a durable process. It also frees the call's place in the peer's quota. */
+/* Like relay_on_reply, for a durable process. It also lowers the peer's count of durable calls in flight. */
 static void relay_on_durable_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct node_link *to = context;
@@ -180,7 +180,7 @@ struct relay_sender {
     uint64_t number; /* the peer's call number; 0 for a cast */
 };
 
-/* Delivers a peer's request to its process. A call first gets the callback that sends its reply. */
+/* Delivers a peer's request to its process. For a call, it first sets the callback that will send the reply. */
 static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s,
                                        const struct relay_sender *sender)
 {
@@ -234,7 +234,7 @@ static ON_PATH bool relay_is_named(mesh_bytes name, mesh_bytes bytes)
     return name.len == bytes.len && route_same_id(name.data, bytes.data, name.len);
 }
 
-/* Looks up a request's class, nearly always in the link's cache. NULL: this node lacks it. */
+/* Returns a request's class (module and capability), usually from the link's cache, or NULL if this node lacks it. */
 static ON_PATH struct class *relay_find_cached_class(struct node_link *from, const struct envelope *e)
 {
     const uint8_t *last = (const uint8_t *)e->module.data + e->module.len - 1;
@@ -260,6 +260,6 @@ ON_PATH int relay_serve_envelope(struct node_link *from, struct worker *w, const
                                  .chain = e->chain,
                                  .chain_count = e->chain_count};
     const struct relay_sender sender = {from, e->op == ENVELOPE_CALL ? e->number : 0};
-    /* If this node lacks the class, the cluster routes the request. */
+    /* If this node lacks the module or capability, MESH_EMOVED makes the caller ask the cluster for a route. */
     return s.class != NULL ? relay_serve_message(from->m, w, &s, &sender) : MESH_EMOVED;
 }

@@ -40,7 +40,7 @@ static bool reply_batch_take(struct reply_batch *batch, bool by_post, size_t *le
 static void reply_batch_deliver(struct reply_batch *batch, struct worker *w, bool by_post)
 {
     size_t len = 0;
-    while (!reply_batch_take(batch, by_post, &len)) /* two threads deliver only during a flush */
+    while (!reply_batch_take(batch, by_post, &len)) /* waits only if a flush is delivering at the same time */
         sched_yield();
     const uint8_t *from = batch->out;
     for (size_t at = 0; at < len;) {
@@ -59,7 +59,7 @@ static void reply_batch_on_post(struct worker *w, struct deferred *p)
     reply_batch_deliver(container_of(p, struct reply_batch, deferred), w, true);
 }
 
-/* Notifies the calling worker of its batch. Runs on the reading worker, once that has handled all its input. */
+/* Asks the worker that made the calls to deliver its batch. Runs on the link's worker, after all input is handled. */
 static void reply_batch_on_read(struct worker *w, struct deferred *p)
 {
     p->deliver = reply_batch_on_post;
@@ -86,7 +86,7 @@ void reply_batches_fini(struct reply_batches *replies)
     free(replies->batch);
 }
 
-/* Returns false if the batch is full. Requires the lock. */
+/* Appends a reply to the batch. Returns false if the batch is full. Requires the lock. */
 static bool reply_batch_put(struct reply_batch *batch, const struct reply_batch_header *header, const void *bytes)
 {
     if (batch->len + sizeof *header + header->len > REPLY_BATCH_BYTES)

@@ -41,7 +41,7 @@ void reply_batches_fini(struct reply_batches *replies);
  * itself: the call came from w or a plain thread, or the batch is full. */
 bool reply_batches_add(struct node_link *link, struct worker *w, uint64_t number, mesh_bytes reply);
 
-/* Delivers all batched replies before it returns. Call on a link's worker, so that the link adds none meanwhile. */
+/* Delivers all batched replies before it returns. Call it on the link's worker, so the link cannot add more. */
 void reply_batches_flush(struct reply_batches *replies, struct worker *w);
 
 #endif

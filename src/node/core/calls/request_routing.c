@@ -19,13 +19,13 @@
 #include "node/core/node.h"
 #include "node/services/rights.h"
 
-/* A retry reroutes all parked requests of a shard, so its delay grows by this much for each waiting request. */
+/* What each waiting request adds to the delay before a retry, because a retry reroutes all of a shard's requests. */
 #define REQUEST_RETRY_NS UINT64_C(2000)
 
 /* ---- deciding; with the lock ---- */
 
-/* Builds the cluster's routing query. A request that was parked gets at least one more hop. A request that its origin
- * can recall may always be redirected, to any node. */
+/* Builds the query for cluster_route. A request that has waited here is allowed at least one more hop. A `recallable`
+ * request, which its origin can take back, may always be redirected to any node. */
 static struct cluster_request request_build_query(struct request *q, bool recallable)
 {
     struct cluster_request r = {
@@ -67,7 +67,7 @@ static enum cluster_decision request_query_cluster(struct membership *m, struct 
     return where;
 }
 
-/* Asks a process to reopen its closed mailbox, if the requests that wait for it approach a limit. */
+/* Asks q's process to reopen its closed mailbox once the waiting requests reach half of a limit. */
 static void request_relieve(struct membership *m, const struct request *q, uint32_t places)
 {
     struct action_names names;
@@ -88,8 +88,8 @@ static uint32_t request_places(const struct membership *m, const struct request 
     return q->class != NULL && !q->class->absent && q->class->max_mailbox < places ? q->class->max_mailbox : places;
 }
 
-/* Parks a request whose order must be kept. With behind_release it waits as it would in a mailbox: a cast loses its
- * deadline, and a new request gets MESH_EBUSY if too many wait for its id. */
+/* Makes a request wait, in order. `behind_release` means that it waits for its process, as if in the mailbox: a cast
+ * then has no deadline, and a new request gets MESH_EBUSY if too many already wait for its id. */
 static int request_park(struct membership *m, struct request *q, bool behind_release)
 {
     const uint32_t places = request_places(m, q);
@@ -104,7 +104,7 @@ static int request_park(struct membership *m, struct request *q, bool behind_rel
     return MESH_OK;
 }
 
-/* Parks a request behind an earlier parked one for its id, and sets *d. Returns false if there is no such request. */
+/* If an earlier request for q's id is waiting, makes q wait behind it and sets *d. Otherwise returns false. */
 static bool request_decide_behind(struct membership *m, struct request *q, struct request_decision *d)
 {
     const struct request *before = request_parked_before(m, q);
@@ -136,7 +136,7 @@ static void request_decide_send(struct membership *m, struct request *q, uint16_
         return;
     }
     int rc = pending_reserve(pending_tables_find(&m->pending, peer), NULL, !q->cast, m->max_requests, &d->res);
-    if (rc == MESH_EMOVED) { /* the link is down, and its event is queued */
+    if (rc == MESH_EMOVED) { /* the link is down, but the runner has not handled that event yet */
         request_requeue(m, q);
     } else {
         d->kind = rc == MESH_OK ? DECISION_SEND : DECISION_REFUSED;
@@ -209,8 +209,8 @@ void request_submit(struct membership *m, struct request *q, struct request_deci
     }
 }
 
-/* Checks the limits before a new request is queued, since a queued cast is later sent even if the link is full. A cast
- * to a BEAM node will also need an entry in the pending table. Errors: MESH_EBUSY, and those of cluster_route. */
+/* Checks the limits before a new request is queued, because a queued cast is later sent even if the link is full. A
+ * cast to a BEAM node also needs room in the pending-call table. Errors: MESH_EBUSY, and those of cluster_route. */
 static int request_check_room(struct membership *m, struct request *q)
 {
     uint16_t peer = 0;
@@ -225,7 +225,8 @@ static int request_check_room(struct membership *m, struct request *q)
         return limit_refuse(m->runtime->limits, LIMIT_MAILBOX, MESH_EBUSY);
     const struct node_link *link = where == CLUSTER_TO || where == CLUSTER_FOLLOW ? m->links[peer] : NULL;
     if (link == NULL)
-        return where == CLUSTER_REFUSED && m->runner.events == 0 ? error : MESH_OK; /* fail while the sender waits */
+        /* If the cluster refuses the cast, fail it now, while its sender can still be told. */
+        return where == CLUSTER_REFUSED && m->runner.events == 0 ? error : MESH_OK;
     if (link->kind == CLUSTER_BEAM && pending_count(link_pending(link)) + m->requests.count >= m->max_requests)
         return limit_refuse(m->runtime->limits, LIMIT_PEER_CALLS, MESH_EBUSY);
     return relay_check_room(link, q);
@@ -272,17 +273,17 @@ static int request_serve(struct membership *m, struct worker *w, struct request 
     return rc;
 }
 
-/* Whether a cast that a limit has refused may wait for room. It may wait for a full mailbox, which empties as its
- * process works. The wait for a limit on processes ends after CAST_WAIT_MS, since no process need ever end. */
+/* Whether a refused cast may wait for room, which requires that it has waited before. A full mailbox empties, so that
+ * wait is unlimited. A limit on processes may never clear, so that wait ends after CAST_WAIT_MS. */
 static bool request_awaits_room(const struct request *q, int error)
 {
     const bool is_late = q->parked_ns != 0 && clock_now_ns() > q->parked_ns + CAST_WAIT_MS * NS_PER_MS;
     return q->cast && request_has_waited(q) && (error == MESH_EBUSY || (error == MESH_ELIMIT && !is_late));
 }
 
-/* Parks a request that its process has refused, ahead of later ones, until the shard changes or the mailbox reopens. If
- * a mailbox has reopened since the decision, the request is woken at once. `retries` is set if a limit has refused it:
- * no event reports room, so a timer retries. */
+/* Makes a request that its process refused wait, ahead of later ones, until the shard changes or the mailbox reopens.
+ * If a mailbox has reopened since the decision, the request is woken at once. `retries` means that a limit refused the
+ * request. No event announces free room, so a timer then retries it. */
 static int request_keep_place(struct membership *m, struct request *q, const struct request_decision *d, bool retries)
 {
     int rc = MESH_OK;
@@ -327,7 +328,7 @@ int request_execute(struct membership *m, struct worker *w, struct request *q, c
         rc = relay_forward(m, NULL, q, &d->res, d->follow);
         break;
     }
-    if (rc == MESH_EMOVED) /* the decision is stale */
+    if (rc == MESH_EMOVED) /* the shard has moved or the link has ended since the decision */
         return request_reroute(m, q) ? MESH_OK : MESH_ESTOPPING;
     return rc;
 }
@@ -367,7 +368,7 @@ ON_PATH bool request_needs_cluster(struct membership *m, uint64_t now_ns)
     return !routes_serve(&m->routes) || now_ns >= atomic_load_explicit(&m->fresh_until_ns, memory_order_relaxed);
 }
 
-/* Answers a peer's call with an error, or reports its cast as dropped. Only a mailbox gives MESH_EBUSY here. */
+/* Answers a peer's call with an error, or reports its cast as dropped. Here MESH_EBUSY means a full mailbox. */
 static void request_reject_envelope(struct node_link *from, const struct envelope *e, int error)
 {
     if (e->op == ENVELOPE_CALL)
@@ -376,8 +377,8 @@ static void request_reject_envelope(struct node_link *from, const struct envelop
         request_report_dropped(from->m, e->capability, e->module, error, discard_cause_of_refusal(error));
 }
 
-/* The fast path: delivers a peer's request without consulting the cluster. It needs an open route cache, which shows
- * that all earlier messages of the link have taken effect. Returns false if the request must be routed. */
+/* The fast path: delivers a peer's request without consulting the cluster. It works only while the route cache is open,
+ * since all earlier messages of the link have then taken effect. Returns false if the request must be routed. */
 static ON_PATH bool request_serve_at_once(struct node_link *from, struct worker *w, const struct envelope *e)
 {
     struct membership *m = from->m;
@@ -399,8 +400,8 @@ static ON_PATH bool request_serve_at_once(struct node_link *from, struct worker 
     return true;
 }
 
-/* Takes back a local cast that a peer has returned. Returns false if no recall is open for it, or if the peer returns
- * more casts than it can have parked. The cast is then routed like any other from that peer. */
+/* Takes back one of this node's casts, which a peer has returned. Returns false if no recall is open for it, or if the
+ * peer returns implausibly many. The caller then routes it like any other cast from that peer. */
 static OFF_PATH bool request_take_returned(struct node_link *from, mesh_bytes bytes, const struct envelope *e)
 {
     struct membership *m = from->m;

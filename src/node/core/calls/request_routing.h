@@ -25,7 +25,7 @@ struct worker;
 
 enum decision_kind {
     DECISION_QUEUED,  /* the request was queued or parked, and may have ended since */
-    DECISION_SERVE,   /* deliver to the local process, under `permit` */
+    DECISION_SERVE,   /* deliver to the local process; `permit` is the epoch in which it may start */
     DECISION_SEND,    /* send to a peer, with the reservation `res` */
     DECISION_MOVED,   /* redirect the calling peer to the node `name` */
     DECISION_REFUSED, /* fail with `error` */
@@ -61,8 +61,8 @@ int request_route_message(void *context, struct worker *w, const struct route *r
 /* Routes a peer's request. *e was decoded from `bytes`. Call without the lock. */
 void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes, const struct envelope *e);
 
-/* Whether a peer's request needs the cluster's consent even for an active local process, because the runner is active
- * or the node may have been paused. now_ns is from clock_now_ns. Any thread. */
+/* Whether a peer's request must be checked with the cluster even if its process runs here. That is so while the runner
+ * is active, or if the node may have been paused. now_ns is from clock_now_ns. Any thread. */
 bool request_needs_cluster(struct membership *m, uint64_t now_ns);
 
 #endif

@@ -24,7 +24,7 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 
-/* How often in a row a request is rerouted, because its route had changed, before it is parked. */
+/* The most consecutive reroutes of a request. After that, it waits until its shard changes. */
 enum { REQUEST_TRIES_MAX = 4 };
 
 void requests_init(struct requests *requests)
@@ -123,7 +123,7 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     q->hops = (uint8_t)e->hops;
     q->followed = e->followed;
     q->direct = e->hops == 1 && e->way == ENVELOPE_DEFAULT;
-    q->woken = e->way == ENVELOPE_RETURNED; /* a cast whose recall has expired may go on, even back to the peer */
+    q->woken = e->way == ENVELOPE_RETURNED; /* a returned cast gets another hop, even back to the peer */
     q->deadline_ns = request_deadline_ns(e, clock_now_ns());
     q->parked_ns = request_waited_at_peer(e) ? clock_now_ns() : 0;
     q->capability = request_in_copy(e->capability, bytes, copy);
@@ -197,8 +197,8 @@ void request_end_all(struct membership *m, struct list *requests, int error)
 
 /* ---- requests that must not be overtaken ---- */
 
-/* Release: pairs with the acquire in request_count_ahead and routing_has_waiting. A sender that reads 0 finds its
- * earlier requests in the mailbox. */
+/* Release: pairs with the acquire in request_count_ahead and routing_has_waiting. A sender that reads a count of 0 can
+ * therefore rely on its earlier requests being in the mailbox. */
 void request_count_waiting(struct membership *m, uint32_t key, bool waits)
 {
     const uint32_t change = waits ? 1 : UINT32_MAX;
@@ -211,7 +211,7 @@ uint32_t request_count_ahead(struct membership *m, uint32_t key)
     return atomic_load_explicit(&m->requests.waiting[key % REQUEST_CELLS], memory_order_acquire);
 }
 
-/* The shard's counter is read first, because returned requests are counted by hash before their shard resumes. */
+/* Read the shard's counter first: a recalled request enters its id's counter before the shard's counter drops. */
 bool request_has_waiting(void *context, const struct class *class, mesh_bytes id)
 {
     const uint32_t hash = phash2_binary(id);
@@ -232,7 +232,7 @@ void request_on_reopened(void *context, const struct class *class, uint32_t shar
 
 uint32_t request_find_shard(struct membership *m, struct request *q)
 {
-    struct cluster_view sight; /* the view has the count even if this node cannot build the ring */
+    struct cluster_view sight; /* gives the shard count even if this node cannot build the ring */
     const bool known = cluster_get_view(m->cluster, q->capability, &sight);
     uint32_t shards = known ? sight.shards : 1;
     if (!known && q->message != NULL && q->class->capability->shards != 0)
@@ -270,7 +270,8 @@ void request_enlist(struct membership *m, struct request *q, enum request_state 
     m->requests.count++;
     m->requests.parked_count += state == REQUEST_PARKED;
     m->requests.parked_by_hash[q->hash % REQUEST_CELLS] += state == REQUEST_PARKED;
-    q->counted = q->from == NULL || state == REQUEST_PARKED; /* a peer's requests cannot overtake the queue */
+    /* A peer's queued request needs no count: the fast path for peers is off while the runner has a queue. */
+    q->counted = q->from == NULL || state == REQUEST_PARKED;
     if (q->counted)
         request_count_waiting(m, q->hash, true);
     if (q->deadline_ns != 0) {
@@ -339,7 +340,8 @@ uint64_t request_count_unsettled(struct membership *m)
     uint64_t count = m->recalls.suspended + beam_count_casts(m) + (m->recalls.leaving && m->runner.running);
     for (const struct list *bucket = m->requests.parked; bucket < m->requests.parked + REQUEST_BUCKETS; bucket++)
         LIST_FOR_EACH (struct request, q, bucket, item.in)
-            count += q->cast || (q->redirected && recalls_is_recallable(m, q)); /* its origin may have left since */
+            /* A redirected request counts only while its origin is still linked, and so can recall it. */
+            count += q->cast || (q->redirected && recalls_is_recallable(m, q));
     return count;
 }
 

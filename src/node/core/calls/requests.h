@@ -47,8 +47,8 @@ struct request {
     enum request_state state;
     struct timer timer; /* the deadline while the request is queued or parked, or else the time of its next retry */
 
-    /* A local request has `message` and `class`, and a peer's request has the three fields after them. A cast that came
-     * back from a peer or outlived its link (recalls.h) counts as local, but has only `block`. */
+    /* A local request sets `message` and `class`. A peer's request sets `from`, `block` and `from_number`. A cast that
+     * a peer has returned, or whose link has ended, counts as local but sets only `block`. */
     struct message *message;
     struct class *class;
     struct node_link *from; /* the link on which the request arrived; holds a reference */
@@ -59,30 +59,30 @@ struct request {
     mesh_term payload, init_arg;
     const mesh_trace *traceparent; /* the trace context, or NULL */
     uint64_t deadline_ns;          /* the request's deadline, or 0 for none */
-    uint64_t parked_ns;            /* when the request began to wait, here or for a cast at a peer; 0 if it has not */
+    uint64_t parked_ns;            /* when the request first had to wait (for a cast, also at a peer), or 0 */
     uint64_t number;               /* the call's number in the pending-call table */
     uint32_t hash;                 /* phash2 of the id */
     uint32_t shard;
-    uint16_t hint; /* the peer to try next, as a `moved` reply has named it or will name it; 0 if none */
+    uint16_t hint; /* the peer to try next, from a `moved` reply or to be named in one; 0 if none */
     uint8_t hops;
     uint8_t tries; /* the number of reroutes in a row; request_requeue parks the request after too many */
     bool cast;
-    uint8_t once;            /* an enum message_once; only calls set it */
+    uint8_t once;            /* enum message_once: a post, a call with a key, or a client's call; 0 for a cast */
     bool followed;           /* a peer has sent the request here because its process is still busy on this node */
-    bool woken;              /* the request has been parked, so it gets one more hop */
-    bool accepted;           /* the request was queued or parked, so a local cast's sender has returned */
-    bool found_full_mailbox; /* a full mailbox has refused the request, which may not wait for room */
+    bool woken;              /* the request has waited here, and is therefore allowed one more hop */
+    bool accepted;           /* the request was queued or parked; a local cast's sender has then returned */
+    bool found_full_mailbox; /* the request was refused by a full mailbox, and may not wait for room */
 
     /* These keep requests in order while their route changes (recalls.h). */
     bool direct;         /* the request came straight from its origin, which may recall it */
     bool redirected;     /* the request's origin has been sent `redirect` */
     bool relayed;        /* the request is local, and the next node is to forward it to the holder */
-    bool ordered;        /* while the request is parked, later ones from its node for its id wait behind it */
+    bool ordered;        /* the request keeps its order: later ones from its node to its id wait behind it */
     bool behind_release; /* the request is parked until its process ends, reopens its mailbox or has room */
     bool counted;        /* the request is counted in requests->waiting */
 
     /* These are used only if the receiver is an actor on a BEAM node (beam_state.h). */
-    uint8_t stage;            /* enum beam_stage */
+    uint8_t stage;            /* an enum beam_stage: how far the delivery has got */
     uint8_t pauses;           /* the number of back-offs because the shard's owner was absent */
     struct beam_actor *actor; /* the receiver, or NULL; holds a reference */
     struct list of_actor;
@@ -103,14 +103,14 @@ struct requests {
     uint32_t parked_by_hash[REQUEST_CELLS];
     uint64_t reopenings; /* how often a process has reopened its mailbox (request_on_reopened) */
 
-    /* Counts, by id hash or by shard, the requests that the lock-free paths must not overtake. A collision only sends a
-     * request down the slow path. runtime->routing.waiting is the sum. */
+    /* Counts of the waiting requests that the lock-free paths must not overtake, indexed by id hash or by shard. A
+     * collision only sends a request down the slow path. runtime->routing.waiting is the sum. */
     _Atomic uint32_t waiting[REQUEST_CELLS];
 };
 
 void requests_init(struct requests *requests);
 
-/* Whether a request has waited before, and so may also wait for room. The runner's queue counts only for local ones. */
+/* Whether q has waited before, which allows it to wait for room too. Being queued counts only for a local request. */
 static inline bool request_has_waited(const struct request *q)
 {
     return q->parked_ns != 0 || (q->accepted && q->from == NULL);
@@ -123,11 +123,11 @@ static inline bool request_waited_at_peer(const struct envelope *e)
 
 /* ---- without the lock ---- */
 
-/* Wraps a local message in a request; `hash` is the id's phash2. request_free leaves the message with the caller, and
- * every other end of the request consumes it. Returns NULL if out of memory. */
+/* Wraps a local message in a request; `hash` is the id's phash2. request_free leaves the message with the caller, but
+ * all other functions that end a request consume the message. Returns NULL if out of memory. */
 struct request *request_from_message(const struct route *r, uint32_t hash);
 
-/* Wraps a call that was already sent in a request. It can no longer be refused, so this aborts if out of memory. */
+/* Builds a request for a call that was already sent. The call can no longer be refused, so lack of memory aborts. */
 struct request *request_from_call(const struct route *r, uint32_t hash);
 
 /* Builds a request from *e and a copy of the `bytes` that it was decoded from. Returns NULL if out of memory. */
@@ -136,7 +136,7 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
 /* Returns the deadline of a peer's request, or 0 for none. */
 uint64_t request_deadline_ns(const struct envelope *e, uint64_t now_ns);
 
-/* Frees an owned request without notifying its caller. It must not be a cast that has been queued or parked. */
+/* Frees a request that the caller owns, and sends no reply. Never use it on a cast that was queued or parked. */
 void request_free(struct request *q);
 
 /* Frees an owned cast that was forwarded or discarded, with its message. */
@@ -155,13 +155,13 @@ void request_report_dropped(struct membership *m, mesh_bytes capability, mesh_by
 /* Queues an owned request for rerouting. Returns false, and leaves q with the caller, if the membership is closed. */
 bool request_reroute(struct membership *m, struct request *q);
 
-/* Whether a call's caller is on another node: it came from a peer, directly or through a migrated process's mailbox. */
+/* Whether a call came from another node, either directly or by way of the mailbox of a process that has moved. */
 bool request_has_remote_caller(const struct request *q);
 
-/* Whether a local message is a call that a peer has sent, other than a post. */
+/* Whether a local message is a call from a peer. Posts (exactly-once casts) do not count. */
 bool request_is_remote_call(const struct message *call);
 
-/* Change and read the number of waiting requests for an id's hash or for a shard. The lock is not needed. */
+/* These update and read the number of waiting requests. `key` is an id's hash or a shard. The lock is not needed. */
 void request_count_waiting(struct membership *m, uint32_t key, bool waits);
 
 uint32_t request_count_ahead(struct membership *m, uint32_t key);
@@ -179,14 +179,14 @@ uint32_t request_find_shard(struct membership *m, struct request *q);
 struct list *request_bucket(struct membership *m, mesh_bytes capability, uint32_t shard);
 bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shard);
 
-/* Returns the newest parked request that q must not overtake: an ordered one from its node to its id. Or NULL. */
+/* Returns the newest waiting request that q must not overtake (same origin and id, and `ordered`), or NULL. */
 const struct request *request_parked_before(struct membership *m, const struct request *q);
 
 /* Makes this node the origin of a peer's cast. The caller must hold a reference to that link. */
 void request_make_local(struct request *q);
 
-/* Estimates how many casts, and requests that a peer is about to recall, a stop would lose now. The runner's queue
- * counts only once the node refuses new requests, since it may never be empty before. */
+/* Estimates how many requests a stop would lose now: casts, and requests that a peer is about to recall. The runner's
+ * queue is counted only once the node refuses new requests, because until then it may never be empty. */
 uint64_t request_count_unsettled(struct membership *m);
 
 /* request_enlist queues or parks an owned request, and request_delist takes ownership back. */
@@ -200,8 +200,8 @@ void request_requeue(struct membership *m, struct request *q);
  * data is NULL stands for all. */
 void request_wake(struct membership *m, mesh_bytes capability, uint32_t shard);
 
-/* Returns what remains of wait_ms, counted from the last progress of a handover. A cast or a recall may be waiting
- * behind the handover's states, which can take arbitrarily long on a slow link. */
+/* Returns how much of wait_ms remains since a shard handover last made progress. It extends the timeouts of casts and
+ * recalls, which may be queued behind the handover's snapshots for any length of time on a slow link. */
 uint32_t request_extension_ms(const struct membership *m, uint32_t wait_ms);
 
 /* Extends a cast's deadline by request_extension_ms. Its timer must not be running. Has no effect on a call. */

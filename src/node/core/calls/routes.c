@@ -24,7 +24,7 @@ void routes_store(struct routes *routes, const struct class *class, uint32_t sha
 {
     const uint32_t index = class_index_of(class);
     uint64_t state = routes_state(routes);
-    if (state == 0 || index == CLASS_UNLISTED) /* CLASS_UNLISTED stands for many capabilities */
+    if (state == 0 || index == CLASS_UNLISTED) /* many classes share CLASS_UNLISTED, so it cannot be a key */
         return;
     assert(shard < shards && slot < 1u << ROUTES_SLOT_BITS);
     atomic_store_explicit(&routes->shards[index], (state >> 1) << ROUTES_SHARD_BITS | (shards - 1),

@@ -6,8 +6,8 @@
  * nothing is ever deleted. Shards with a process still busy on another node are not cached, since their route depends
  * on the id.
  *
- * The cache may close while a thread is encoding a request, so the thread checks again once it has its reservation
- * (pending_calls.h). After that, messages that must follow the request wait in link_await_reservations.
+ * The cache may close while a thread is encoding a request, so the thread checks again after pending_reserve. From then
+ * on, link_await_reservations holds back the messages that must follow the request.
  *
  * The table is direct-mapped, and an entry is one atomic word. */
 #ifndef NODE_CORE_CALLS_ROUTES_H
@@ -21,12 +21,12 @@
 #include "actor/runtime/classes.h"
 
 enum {
-    /* An entry consists of, from the lowest bit: peer slot, a tag that with the cell's index identifies class and
-     * shard, and the generation. */
+    /* An entry's fields, from the lowest bit: peer slot, tag, generation. The tag and the cell's index together
+     * identify the class and the shard. */
     ROUTES_SLOT_BITS = 10,
     ROUTES_TAG_BITS = 15,
     ROUTES_CELL_BITS = 14,
-    ROUTES_SHARD_BITS = 16,   /* the bits for a shard count minus 1 */
+    ROUTES_SHARD_BITS = 16,   /* the width of the field that stores a shard count minus 1 */
     ROUTES_CLASS_STEP = 4133, /* offset between the cells of consecutive classes */
 };
 
@@ -37,7 +37,7 @@ struct routes {
     _Atomic uint64_t shards[CLASS_INDEXES]; /* by class index: the generation, and the shard count minus 1 */
 };
 
-/* Closes the cache. Relaxed: a request that still sees it open is ordered before the close. Requires the lock. */
+/* Closes the cache. Relaxed: a request that still sees it open just counts as earlier. Requires the lock. */
 static inline void routes_close(struct routes *routes)
 {
     atomic_store_explicit(&routes->state, 0, memory_order_relaxed);

@@ -21,8 +21,8 @@
 static const uint8_t envelope_head[] = {
     TAG_SMALL_TUPLE, 4, TAG_SMALL_ATOM_UTF8, 4, 'm', 'e', 's', 'h', TAG_SMALL_INTEGER, ENVELOPE_VERSION};
 
-/* The most bytes of a message without its names, id, terms and chain, and of one chain element. They include slack for
- * atoms, which are always copied as 16 bytes and partly overwritten by the next value. */
+/* Upper bounds on the size of an envelope's fixed parts, and of one call chain element. They include slack, because an
+ * atom is always copied as 16 bytes, and the next value overwrites the excess. */
 enum { ENVELOPE_FRAME_BYTES = 256, ENVELOPE_CHAIN_BYTES = 2 + 2 * WIRE_INT_MAX };
 
 /* ---- encoding ---- */
@@ -181,7 +181,7 @@ static size_t envelope_max_size(const struct envelope *e)
     return room <= MESH_BUF_MAX_BYTES ? room : 0;
 }
 
-/* Whether a term, inside its envelope, would exceed the limit on nesting, so that the peer would close the link. */
+/* Whether a term would exceed the nesting limit once it is in an envelope. The peer would then close the link. */
 static OFF_PATH bool envelope_is_too_deep(mesh_term term)
 {
     enum { ENVELOPE_LEVELS = 2, ENVELOPE_LEVEL_MIN_BYTES = 2 };
@@ -197,7 +197,7 @@ int envelope_write(const struct envelope *e, struct encoded_message *encoded)
     uint8_t *start = encoded->space;
     if (room == 0)
         return MESH_ETOOBIG;
-    /* Refuse a term that is too deep: posts and calls with a key are resent, so it would close the link repeatedly. */
+    /* Posts and calls with an idempotency key are resent, so a term that is too deep would close the link each time. */
     if (message_needs_durable(e->once) && (envelope_is_too_deep(e->payload) || envelope_is_too_deep(e->init_arg)))
         return MESH_ETOOBIG;
     encoded->block = NULL;

@@ -28,7 +28,7 @@ enum envelope_op {
     ENVELOPE_MOVED,
     ENVELOPE_SYNC, /* requests a SYNCED once all earlier messages on this link have taken effect */
     ENVELOPE_SYNCED,
-    ENVELOPE_POST,     /* a post; it has its own op so that older nodes ignore it, and decodes as ENVELOPE_CALL */
+    ENVELOPE_POST,     /* an exactly-once cast; decodes as ENVELOPE_CALL; older nodes ignore this op */
     ENVELOPE_ONCE,     /* a call with an idempotency key; it too decodes as ENVELOPE_CALL, with `once` set */
     ENVELOPE_REDIRECT, /* this op and the next two are the messages of a recall (recalls.h) */
     ENVELOPE_RECALL,
@@ -42,7 +42,7 @@ enum envelope_op {
 enum envelope_way {
     ENVELOPE_DEFAULT,
     ENVELOPE_RELAYED,  /* the origin will not recall the request, so the receiver forwards it or replies `moved` */
-    ENVELOPE_RETURNED, /* the receiver's own cast, returned after a recall; `node` is its new target */
+    ENVELOPE_RETURNED, /* a recalled cast on its way back to its origin; `node` is where to send it next */
 };
 
 struct envelope {
@@ -54,13 +54,13 @@ struct envelope {
     uint64_t left_ms; /* remaining time; 0 for no deadline */
     uint32_t hops;
     bool followed;
-    uint8_t once; /* an enum message_once; only calls set it */
+    uint8_t once; /* enum message_once: a post, a call with a key, or a client's call; 0 for a cast */
     uint8_t way;  /* enum envelope_way */
     mesh_bytes capability, module, id;
     mesh_term payload, init_arg;   /* encoded terms; data NULL stands for nil */
     const mesh_trace *traceparent; /* the trace context, or NULL */
     uint32_t chain_count;
-    /* The calls that led to this one. Each `call` is XORed with its node's hash. */
+    /* The calls that led to this one. Each call number is XORed with the hash of the node that issued it. */
     struct chain_entry chain[MESSAGE_CHAIN_MAX];
 
     /* Set for replies. */

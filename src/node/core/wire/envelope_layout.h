@@ -18,7 +18,7 @@ struct envelope_name {
         TAG_SMALL_ATOM_UTF8, sizeof(name) - 1, name                                                                    \
     }
 
-/* Indexed by enum envelope_op. */
+/* The atom of each operation, indexed by enum envelope_op. */
 static const struct envelope_name envelope_ops[ENVELOPE_OTHER] = {
     ENVELOPE_NAME("call"),        ENVELOPE_NAME("cast"),   ENVELOPE_NAME("reply"),    ENVELOPE_NAME("moved"),
     ENVELOPE_NAME("sync"),        ENVELOPE_NAME("synced"), ENVELOPE_NAME("post"),     ENVELOPE_NAME("once"),
@@ -26,7 +26,7 @@ static const struct envelope_name envelope_ops[ENVELOPE_OTHER] = {
     ENVELOPE_NAME("client_once"),
 };
 
-/* Posts, calls with a key and calls of live clients have their own ops on the wire, but are ENVELOPE_CALL in memory. */
+/* The `once` value for each op. These special calls have their own ops on the wire, but are ENVELOPE_CALL in memory. */
 static const uint8_t envelope_once_of_op[ENVELOPE_OTHER + 1] = {
     [ENVELOPE_POST] = MESSAGE_ONCE_POST,
     [ENVELOPE_ONCE] = MESSAGE_ONCE_KEY,

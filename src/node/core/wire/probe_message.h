@@ -12,9 +12,9 @@ enum { PROBE_MESSAGE_MAX = 16384 }; /* the most bytes of an encoded probe */
 /* A probe, addressed to the next callee in a chain of waiting calls. */
 struct probe_message {
     mesh_bytes capability, module, id; /* the callee's address, if it was called by id */
-    uint64_t server;                   /* the callee's pid number, if called by pid */
+    uint64_t server;                   /* the number in the callee's pid, if it was called by pid */
     mesh_term call_id;                 /* if `server` is set, the {Pid, Tag} that identifies the call */
-    struct deadlock_probe probe;       /* the probe, of which only the fields that are sent are set */
+    struct deadlock_probe probe;       /* the probe; only the fields that go on the wire are set */
 };
 
 /* Replaces the content of `out` with the encoded message. Errors: MESH_ENOMEM. */
