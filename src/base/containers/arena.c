@@ -1,4 +1,4 @@
-/* An arena, as a list of chunks from malloc: see arena.h. */
+/* Arena allocator: hands out memory from a list of malloc'ed chunks, which are all freed at once. */
 #include "base/containers/arena.h"
 
 #include <stdlib.h>

@@ -13,7 +13,7 @@ struct arena {
     _Alignas(max_align_t) uint8_t bytes[];
 };
 
-/* These return uninitialized memory, aligned for any type. Out of memory, the first returns NULL; the second aborts. */
+/* Both return uninitialized memory, aligned for any type. If memory runs out, they return NULL or (_must_) abort. */
 void *arena_allocate(struct arena **arena, size_t size);
 void *arena_must_allocate(struct arena **arena, size_t size);
 

@@ -1,4 +1,4 @@
-/* Restart back-off for crashing processes: see backoff.h. */
+/* Restart back-off: counts the crashes of each process id, and delays the next start of one that keeps crashing. */
 #include "base/containers/backoff.h"
 
 #include <stdlib.h>
@@ -86,8 +86,8 @@ static void backoff_count(struct backoff *b, uint32_t class_index, mesh_bytes id
     }
     if (e->hash != hash)
         *e = (struct backoff_entry){.hash = hash, .class_index = class_index};
-    /* A crash long after the last delay has ended restarts the count. Workers' clocks can differ by one handler's
-     * duration, so the time is clamped to be monotonic. */
+    /* If the previous crash was more than `window` ago, the count starts again at 1. One worker's clock can lag behind
+     * another's by the duration of a handler, so now_ns is raised to at least the time of the previous crash. */
     uint64_t window = BACKOFF_WINDOW_NS + (e->crashes > BACKOFF_FREE ? BACKOFF_MAX_NS : 0);
     if (now_ns < e->last_ns)
         now_ns = e->last_ns;
@@ -121,7 +121,8 @@ bool backoff_refuses(struct backoff *b, uint32_t class_index, mesh_bytes id, uin
     spin_lock(&b->lock);
     struct backoff_entry *set = backoff_set_of(b, hash);
     for (int i = 0; i < BACKOFF_WAYS; i++)
-        if (set[i].hash == hash && set[i].crashes > BACKOFF_FREE) /* now_ns may be older than a crash with no delay */
+        /* The first BACKOFF_FREE crashes must never refuse a start, even if now_ns lags behind last_ns. */
+        if (set[i].hash == hash && set[i].crashes > BACKOFF_FREE)
             refuses = now_ns < set[i].last_ns + backoff_delay_of(&set[i]);
     spin_unlock(&b->lock);
     return refuses;

@@ -22,7 +22,7 @@ enum { BACKOFF_ENTRIES = 1 << 14, BACKOFF_WAYS = 4, BACKOFF_FREE = 3, BACKOFF_CU
 #define BACKOFF_WINDOW_NS UINT64_C(5000000000)
 
 struct backoff_entry {
-    uint64_t hash;    /* hash of the class and the id; 0 if the entry is unused */
+    uint64_t hash;    /* hash of the id and its class (module and capability); 0 if the entry is unused */
     uint64_t last_ns; /* time of the last crash */
     uint32_t crashes; /* the number of consecutive crashes */
     uint32_t class_index;
@@ -40,7 +40,7 @@ struct backoff_culprit {
 struct backoff {
     struct siphash_key key;    /* the SipHash key for hashing ids; constant */
     _Atomic uint64_t noted;    /* the total number of recorded crashes */
-    _Atomic uint64_t until_ns; /* when the last delay ends, so later lookups skip the lock; written under the lock */
+    _Atomic uint64_t until_ns; /* when all delays have ended, so lookups can skip the lock; written under the lock */
     struct spin lock;
     struct backoff_entry *entries;
     struct backoff_culprit culprits[BACKOFF_CULPRITS];
@@ -52,7 +52,7 @@ void backoff_fini(struct backoff *b);
 
 void backoff_note(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns);
 
-/* Records that a process could not load its state. Its delay stays short, so it restarts soon after a store outage. */
+/* Counts a failure to load a process's state as a crash. The delay stays short, for a quick restart after an outage. */
 void backoff_note_unloaded(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns);
 
 /* Whether the id may not start yet, because its delay is still running. */
@@ -61,7 +61,7 @@ bool backoff_refuses(struct backoff *b, uint32_t class_index, mesh_bytes id, uin
 /* Clears the id's delay and crash count. */
 void backoff_forget(struct backoff *b, uint32_t class_index, mesh_bytes id);
 
-/* Forgets all crashes of a class, whose index may then be reused. */
+/* Forgets all crashes of a class (a module and a capability), so that its index can be reused. */
 void backoff_forget_class(struct backoff *b, uint32_t class_index);
 
 /* Copies an entry of the unordered list of recent crashes, and its id. Returns false if index is past the end. */

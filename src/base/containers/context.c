@@ -62,8 +62,8 @@ void context_init_thread(struct context *ctx)
 }
 
 #if !defined(CONTEXT_TSAN)
-/* Frees ASan's fake stack (its copy of local variables) of a coroutine that stays suspended. ASan frees it only at a
- * coroutine's last switch, so this announces a switch to the coroutine and a last one back, without making them. */
+/* Frees the fake stack (where ASan keeps local variables) of a coroutine that will never be resumed. ASan frees it only
+ * when a coroutine exits, so this tells ASan that the coroutine was resumed and has exited. No switch happens. */
 static void context_free_fake_stack(struct context *ctx)
 {
     void *own;
@@ -85,8 +85,8 @@ void context_fini(struct context *ctx)
 #if defined(CONTEXT_TSAN)
     __tsan_destroy_fiber(ctx->fiber);
 #else
-    /* Frames that never returned leave ASan red zones, which would cause false reports for the stack's next user. Only
-     * those frames are unpoisoned, since unpoisoning the whole stack would make its shadow memory resident. */
+    /* Frames that never returned leave memory poisoned, so ASan would report false errors when the stack is reused.
+     * Only those frames are unpoisoned: doing it for the whole stack would make all its ASan shadow memory resident. */
     if (CONTEXT_CHECKED)
         __asan_unpoison_memory_region(ctx->point.sp, (size_t)(ctx->stack->top - (char *)ctx->point.sp));
     if (ctx->fake_stack != NULL)

@@ -121,15 +121,15 @@ static ON_PATH void *context_arrive(struct context *self)
     struct context *peer = self->peer;
     switch_arrive(&self->point, &peer->point);
 #if !defined(CONTEXT_TSAN)
-    /* ASan also returns the bounds of the previous stack. Only this way are those of a thread's own stack known. */
+    /* ASan reports the bounds of the stack just left. That is how the context of a thread learns its bounds. */
     if (CONTEXT_CHECKED)
         __sanitizer_finish_switch_fiber(self->fake_stack, &peer->low, &peer->size_bytes);
 #endif
     return self->data;
 }
 
-/* Suspends the running context `from` and resumes `to`, which must be suspended or new. Returns the data of the switch
- * that resumes `from`. It may return on another thread, which the top of this file warns about. */
+/* Suspends the running context `from` and resumes `to`, which must be suspended or new, passing it `data`. Returns the
+ * data passed by whoever resumes `from`. It may return on another thread: see Hazards at the top of this file. */
 __attribute__((always_inline)) static inline void *context_switch(struct context *from, struct context *to, void *data)
 {
     void *pc = to->point.pc;

@@ -1,11 +1,11 @@
-/* A queue that serves its tenants in turns: see fair_queue.h. */
+/* A queue that serves its tenants (users or clients) in turn, so that a busy one cannot hold up the others. */
 #include "base/containers/fair_queue.h"
 
 #include <assert.h>
 
 #include "base/util/container_of.h"
 
-/* Returns the hash chain's pointer to a tenant's first item, or the NULL pointer at the end of that chain. */
+/* Finds a tenant's first item in the hash table, and returns the link to it. *link is NULL if the tenant has none. */
 static struct fair_item **fair_queue_find(struct fair_queue *q, uint64_t tenant)
 {
     struct fair_item **link = &q->chains[tenant % FAIR_QUEUE_CHAINS];

@@ -15,7 +15,7 @@ enum { FAIR_QUEUE_CHAINS = 128 };
 /* Embedded in each element. The caller sets `tenant` to a keyed hash of the tenant; the other fields are private. */
 struct fair_item {
     uint64_t tenant;
-    struct list by_age, line; /* its links in the list of all items, and in the ring of its tenant's items */
+    struct list by_age, line; /* list links: by_age among all items, and line among the items of the same tenant */
 
     /* The fields below are valid only in a tenant's first item. */
     uint32_t length;
@@ -26,7 +26,7 @@ struct fair_item {
 /* A zeroed queue is empty. */
 struct fair_queue {
     uint32_t count; /* the number of items; callers may read it */
-    bool rotates;   /* the next pop serves the tenant whose turn it is, and not the oldest item */
+    bool rotates;   /* if true, the next pop serves the tenant whose turn it is; if false, the oldest item */
     struct list by_age, turns;
     struct fair_item *chains[FAIR_QUEUE_CHAINS]; /* a hash table that finds each tenant's first item */
 };

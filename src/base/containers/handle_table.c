@@ -1,4 +1,4 @@
-/* Table of handles: see handle_table.h. */
+/* Maps 64-bit handles to pointers, through an array of slots with a free list. */
 #include "base/containers/handle_table.h"
 
 #include <assert.h>
@@ -35,7 +35,7 @@ static bool handle_table_grow(struct handle_table *table)
     return true;
 }
 
-/* Tries to shrink the table. An item in a high slot can prevent that, so attempts are rare, to keep removals cheap. */
+/* Tries to shrink the table; one item in a high slot can prevent it. Attempts are rare, as each scans the table. */
 static void handle_table_shrink(struct handle_table *table)
 {
     uint32_t end = table->capacity, capacity = table->capacity;

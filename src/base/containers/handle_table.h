@@ -1,5 +1,6 @@
-/* Table that maps handles to pointers. A handle is an index (the low 31 bits, from 1) and a serial (the high 32) that
- * detects the reuse of its slot, also after the table has shrunk. A zeroed struct is empty. Not thread-safe. */
+/* Table that maps handles to pointers. A handle's low 31 bits are a slot's index, from 1. Its high 32 bits are a serial
+ * number, which changes when the slot is reused, so a stale handle is detected even after the table has shrunk. A
+ * zeroed struct is empty. Not thread-safe. */
 #ifndef BASE_CONTAINERS_HANDLE_TABLE_H
 #define BASE_CONTAINERS_HANDLE_TABLE_H
 

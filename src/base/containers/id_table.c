@@ -84,7 +84,7 @@ static uint32_t id_table_next_capacity(uint32_t capacity)
     return id_table_is_power_of_two(capacity) ? capacity / 2 * 3 : capacity / 3 * 4;
 }
 
-/* Stores a slot's value at the first free position from its home, where probing starts. The array must not be full. */
+/* Stores `slot` at the first free position of its linear probe sequence. The array must not be full. */
 static void id_table_place(uint64_t *slots, uint32_t capacity, uint64_t slot)
 {
     uint32_t i = id_table_home_of(slot, capacity);

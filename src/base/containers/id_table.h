@@ -31,7 +31,7 @@
 enum {
     ID_TABLE_DEFAULT_STRIPES = 4096,
     ID_TABLE_MAX_STRIPES = 1 << 16,
-    ID_TABLE_MAX_SLOTS = 1 << 16, /* per stripe; equals the number of tags */
+    ID_TABLE_MAX_SLOTS = 1 << 16, /* the most slots in one stripe: one for each value of the 16-bit tag */
     ID_TABLE_TAG_BITS = 16,
     ID_TABLE_POINTER_BITS = 48,
 };
@@ -45,7 +45,7 @@ struct id_table_entry {
 struct id_table_stripe {
     _Alignas(32) struct spin lock;
     _Atomic uint32_t count; /* the number of entries; relaxed, since it orders nothing */
-    uint32_t capacity;      /* the number of slots, at first 0; stored atomically, for id_table_prefetch */
+    uint32_t capacity;      /* the number of slots, at first 0; stored atomically, as id_table_prefetch takes no lock */
     /* The slots, of which at least one is always free. Each is tag << 48 | address, or 0 if free. The pointer is stored
      * atomically, because id_table_prefetch reads it without the lock. */
     uint64_t *slots;

@@ -102,7 +102,7 @@ int pids_acquire_slot(struct pids *pids, struct pids_cache *cache, uint32_t *slo
         own->count--;
     } else {
         *slot = own->next++;
-        /* Writes to the new slot first, since a page that is read first faults twice and causes a TLB shootdown. */
+        /* A fresh page that is read before it is written faults twice and causes a TLB shootdown, so write first. */
         atomic_store_explicit(&pids_slot(pids, *slot)->actor, NULL, memory_order_relaxed);
     }
     return MESH_OK;

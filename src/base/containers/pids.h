@@ -1,4 +1,5 @@
-/* Pid table, which maps pid numbers to actors. A number is a slot (low 32 bits) and a serial (high 32 bits).
+/* Pid table, which maps a *pid number*, the 64-bit number inside an Erlang pid, to its actor. The low 32 bits are the
+ * index of a slot, and the high 32 bits are a serial.
  *
  * The serial changes with each activation that uses the slot, so a stale pid matches no actor. A slot is written under
  * the lock of its actor's stripe in the id table (id_table.h); the free list has its own lock. Slots are never freed,
@@ -22,17 +23,17 @@ enum { PIDS_SEGMENT = 1 << 14, PIDS_SEGMENTS = 1 << 16 };
 /* The reserved slots of pseudo-processes, which have a pid but no actor. The serial (the high half) of such a pid is 0,
  * unless a comment gives it a meaning. */
 enum pids_reserved {
-    PIDS_CALLS = 8,       /* runs the function calls that peers start on this node; the serial numbers the calls */
-    PIDS_CALLERS = 9,     /* calls functions on peers; the serial numbers the calls */
+    PIDS_CALLS = 8,       /* the pid that runs a peer's remote function call here; each call has its own serial */
+    PIDS_CALLERS = 9,     /* the pid from which this node calls a function on a peer; each call has its own serial */
     PIDS_ANONYMOUS = 10,  /* a placeholder for the sender, where the protocol requires one */
     PIDS_MESH = 11,       /* the process that is registered under the name `mesh` */
-    PIDS_ELIXIR = 12,     /* sends requests to Elixir Mesh 0.1.4 nodes; the serial numbers the requests */
-    PIDS_FAST_CALLS = 13, /* runs the erpc calls of node/transport/incoming_calls.h; each link has its serials */
-    PIDS_REQUESTS = 14,   /* sends requests to processes on BEAM nodes */
-    PIDS_CLIENT = 15,     /* sends the calls to servers that are made outside any process */
-    PIDS_SERVICES = 16,   /* slots 16 to 31 are the OTP services of a visible node, such as rex */
-    PIDS_GROUPS = 32,     /* the scopes of process groups; the serial identifies the scope */
-    PIDS_TOPICS = 33,     /* receives what peers publish to topics */
+    PIDS_ELIXIR = 12,     /* the sender of requests to Elixir Mesh 0.1.4 nodes; each request has its own serial */
+    PIDS_FAST_CALLS = 13, /* like PIDS_CALLS, for the erpc fast path; serials are unique only per connection */
+    PIDS_REQUESTS = 14,   /* the sender of requests to processes on BEAM nodes */
+    PIDS_CLIENT = 15,     /* the sender of a call to a remote server, if the caller is not a process */
+    PIDS_SERVICES = 16,   /* the first of 16 slots for a visible node's OTP services, such as the rpc server `rex` */
+    PIDS_GROUPS = 32,     /* the pids of process group scopes (as in Erlang's pg); each scope has its own serial */
+    PIDS_TOPICS = 33,     /* the receiver of the messages that peers publish to topics */
     PIDS_RESERVED = 64,   /* the first slot for actors */
 };
 
@@ -52,7 +53,7 @@ struct pid_slot {
 };
 
 struct pids {
-    _Atomic(struct pid_slot *) *segments; /* the arrays of slots; every lookup reads this, so the lock is kept apart */
+    _Atomic(struct pid_slot *) *segments; /* the arrays of slots; every lookup reads it, so it is away from the lock */
 
     _Alignas(64) struct spin lock; /* protects free, used and segment allocation */
     uint32_t free;                 /* index + 1 of the first free slot, or 0 */
@@ -70,11 +71,12 @@ struct pids_cache {
     uint32_t free, count; /* a list of freed slots: its first index + 1, and its length (< 2 * PIDS_BATCH) */
 };
 
-/* Allocates a slot whose current serial no actor has used. cache is the calling worker's cache, or NULL. Returns
- * MESH_ENOMEM or MESH_ELIMIT on failure. */
+/* Allocates a slot. No earlier actor had this slot with its current serial, so the resulting pid is new. cache is the
+ * calling worker's cache, or NULL. Returns MESH_ENOMEM or MESH_ELIMIT on failure. */
 int pids_acquire_slot(struct pids *pids, struct pids_cache *cache, uint32_t *slot);
 
-/* Frees a slot that has no actor. If it had one, the caller has raised its serial. cache is the worker's, or NULL. */
+/* Frees a slot that has no actor. If an actor has used the slot, the caller must first increment the slot's serial.
+ * cache is the calling worker's cache, or NULL. */
 void pids_release_slot(struct pids *pids, struct pids_cache *cache, uint32_t slot);
 
 /* Returns the slot with this index, or NULL if its segment was never allocated. */

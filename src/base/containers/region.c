@@ -1,4 +1,4 @@
-/* Aligned mappings: see region.h. */
+/* Maps and unmaps regions: large blocks of memory that are aligned to their size. */
 #include "base/containers/region.h"
 
 #include <stddef.h>

@@ -35,7 +35,7 @@ struct runq {
     struct spin lock;       /* protects all fields */
     _Atomic uint32_t count; /* the number of entries in both rings; may be read without the lock */
     struct runq_ring fifo, children;
-    uint32_t turns; /* counts the dequeues while `children` is not empty, to decide whose turn it is */
+    uint32_t turns; /* counts dequeues while `children` has entries; decides which ring is served next */
 };
 
 void runq_push(struct runq *q, struct work work);
@@ -47,8 +47,8 @@ bool runq_take_locked(struct runq *q, struct work *work);
 /* Dequeues up to max of the oldest entries into work, and returns their number. */
 uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max);
 
-/* Returns the actor at position `at` of a ring buffer, or NULL for a task or beyond the end. The caller holds the
- * queue's lock, which keeps the actor from running, and so from ending. */
+/* Returns the actor at position `at` of a ring buffer, or NULL if that entry is a task or does not exist. The caller
+ * holds the queue's lock, so the actor cannot be dequeued and freed meanwhile. */
 static inline struct actor *runq_actor_at(const struct runq_ring *ring, uint32_t at)
 {
     return at < ring->tail - ring->head ? ring->entries[(ring->head + at) & (ring->capacity - 1)].actor : NULL;
@@ -71,8 +71,8 @@ static inline uint32_t runq_count(const struct runq *q)
     return atomic_load_explicit(&q->count, memory_order_relaxed);
 }
 
-/* Acts as a barrier against all pushes: either runq_count now includes a push, or the pushing thread sees the caller's
- * earlier writes. This way only a worker that goes to sleep pays for a barrier, and not each push. */
+/* Orders the caller with every concurrent push: either a later runq_count includes the push, or the pushing thread sees
+ * the caller's earlier writes. A worker calls it before it sleeps, so that pushes need no barrier of their own. */
 static inline void runq_synchronize(struct runq *q)
 {
     spin_lock(&q->lock);

@@ -277,7 +277,7 @@ static void slab_return_cached(struct slab_pool *pool, struct slab_cache *cache,
 void slab_put(struct slab_pool *pool, struct slab_cache *cache, void *cell, size_t bytes)
 {
     uint32_t index = slab_size_index(bytes);
-    /* Relaxed: a worker with a stale pointer to the cell sees 0 or the previous value, and rejects it either way. */
+    /* Relaxed suffices: a worker with a stale pointer to the cell rejects it, whether it reads 0 or the old value. */
     atomic_store_explicit((_Atomic uintptr_t *)(void *)((char *)cell + pool->word), 0, memory_order_relaxed);
     slab_poison(pool, cell, slab_cell_bytes(bytes));
     if (cache == NULL) {

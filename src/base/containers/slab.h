@@ -29,11 +29,11 @@ struct slab_region;
 
 /* A pool of cells, which serves one type of object. */
 struct slab_pool {
-    size_t word;                         /* the offset of a cell's state word, which is 0 while the cell is free */
+    size_t word;                         /* the offset in each cell of a word that must be 0 while the cell is free */
     size_t link;                         /* offset of the pointer that links a free cell to the next */
     uint32_t chunk_bytes;                /* the size of a chunk, a power of two; constant */
     struct slab_chunk *open[SLAB_SIZES]; /* for each size class, the list of chunks that have free cells */
-    struct spin lock; /* protects the pool and its chunks; placed away from `link`, which every slab_get reads */
+    struct spin lock; /* protects the pool and its chunks; not in the cache line of `link`, which is read often */
     struct slab_region *regions;
     uint32_t carved; /* the number of chunks in use in the newest region */
     uint32_t empty;  /* the number of empty chunks that keep their pages */
@@ -45,7 +45,8 @@ struct slab_cache {
     uint32_t count[SLAB_SIZES];
 };
 
-/* Initializes an empty pool. word and link are the offsets of two distinct pointer-sized fields in every cell. */
+/* Initializes an empty pool. word and link are the offsets of two distinct pointer-sized fields in every cell. While a
+ * cell is free, the pool keeps the first at 0, and uses the second for its free list. */
 void slab_init(struct slab_pool *pool, size_t word, size_t link);
 /* Unmaps all memory. No cell may be in use. */
 void slab_fini(struct slab_pool *pool);

@@ -140,8 +140,8 @@ static void *stack_reserve(void *at, size_t len)
     return base;
 }
 
-/* Maps the chunk that starts with stack number `first`. A stack costs only the pages it touches. Strict overcommit and
- * mlockall charge for all writable pages, so a stack is inaccessible until its first use. */
+/* Maps a chunk of stacks, numbered from `first`. The chunk starts out inaccessible, and stack_open enables each stack
+ * on first use. Otherwise strict overcommit and mlockall would charge for all its pages, even untouched ones. */
 static struct stack_chunk *stack_map_chunk(const struct stack_pool *pool, size_t first)
 {
     struct stack_chunk *chunk = malloc(sizeof *chunk);
@@ -166,7 +166,7 @@ static struct stack_chunk *stack_map_chunk(const struct stack_pool *pool, size_t
 static bool stack_open(const struct stack_pool *pool, const struct stack *stack)
 {
     char *guard = stack->low - pool->guard_bytes;
-    /* madvise fails if the program has locked its memory since stack_has_guard_advice ran. */
+    /* madvise can still fail, if the program has locked its memory. The guard then just stays PROT_NONE. */
     bool marked = pool->guard_by_advice && madvise(guard, pool->guard_bytes, ADVICE_GUARD_INSTALL) == 0;
     char *from = marked ? guard : stack->low;
     return mprotect(from, (size_t)(stack->low - from) + pool->size_bytes, PROT_READ | PROT_WRITE) == 0;
@@ -240,7 +240,8 @@ void stack_pool_put(struct stack_pool *pool, struct stack *stack)
     if (keep)
         return;
 
-    /* No other thread has the stack, so no lock is needed. It is remapped, since mprotect would leave it committed. */
+    /* Releases the stack's pages; no other thread has it, so no lock is needed. Under a memory limit, the stack is
+     * mapped anew as inaccessible, because after a mere mprotect it would still count against the limit. */
     if (!pool->closes_clean || stack_reserve(stack->low - pool->guard_bytes, stack_stride(pool)) == MAP_FAILED)
         (void)madvise(stack->low, pool->size_bytes, MADV_DONTNEED);
     pthread_mutex_lock(&pool->lock);
@@ -258,7 +259,7 @@ void stack_trim(const struct stack_pool *pool, const struct stack *stack)
 void stack_pool_trim(struct stack_pool *pool)
 {
     pthread_mutex_lock(&pool->lock);
-    for (struct stack *s = pool->cached; s != NULL && !s->trimmed; s = s->next) { /* the newest stacks are first */
+    for (struct stack *s = pool->cached; s != NULL && !s->trimmed; s = s->next) { /* newer, untrimmed ones are first */
         stack_trim(pool, s);
         s->trimmed = true;
     }

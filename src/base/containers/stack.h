@@ -56,7 +56,7 @@ struct stack_pool {
     size_t max;
     size_t max_cached;
     bool guard_by_advice;
-    bool closes_clean; /* free stacks without pages are also made inaccessible, as writable memory is limited */
+    bool closes_clean; /* if writable memory is limited: a free stack that releases its pages becomes inaccessible */
 
     /* The mappings that hold the stacks. Each is stored under the lock with release order, because stack_guard_owner
      * reads them without the lock. */
@@ -84,7 +84,7 @@ MUST_CHECK struct stack *stack_pool_get(struct stack_pool *pool);
 /* Returns an unused stack to the pool. Any thread may call it. */
 void stack_pool_put(struct stack_pool *pool, struct stack *stack);
 
-/* Releases the pages of a stack that the caller owns, except its top STACK_WARM_BYTES. They must hold no frame. */
+/* Releases the pages of a stack that the caller owns, except the top STACK_WARM_BYTES. No frame may lie below that. */
 void stack_trim(const struct stack_pool *pool, const struct stack *stack);
 
 /* Releases the lower pages of each stack that was cached since the last call (stack_trim). Thread-safe. */

@@ -35,7 +35,7 @@ __attribute__((always_inline)) static inline void switch_stack(struct switch_poi
                      "mov x30, xzr\n\t"
                      "br x16\n"
                      "1:\n\t"
-                     "hint #36" /* bti j */
+                     "hint #36" /* `bti j`, which marks a valid target for an indirect jump */
                      : "+r"(from), "+r"(to), "+r"(pc)
                      :
                      : "x2", "x3", "x4", "x5", "x6", "x7", "x8", "x9", "x10", "x11", "x12", "x13", "x14", "x15", "x17",

@@ -78,7 +78,7 @@ bool wheel_remove(struct wheel *wheel, struct timer *timer)
         return false;
     list_unlink(&timer->link);
     wheel->count--;
-    /* Clears the slot's bit if the slot is now empty. That is harmless for a due timer, which has left its slot. */
+    /* Marks the timer's slot as empty if it now is. This is also correct for a due timer, which left it earlier. */
     unsigned slot = wheel_slot_of(timer->tick);
     if (list_is_empty(&wheel->slots[slot]))
         wheel_mark(wheel, slot, false);
@@ -95,7 +95,7 @@ void wheel_remove_if(struct wheel *wheel, unsigned slot, bool (*matches)(void *c
         }
 }
 
-/* Moves a slot's timers up to `tick` to the end of expired, and recomputes the slot's lowest tick. */
+/* Moves the timers of a slot that are due by `tick` to the end of `expired`, and recomputes the slot's lowest tick. */
 static void wheel_expire(struct wheel *wheel, unsigned slot, uint64_t tick, struct list *expired)
 {
     struct list *head = &wheel->slots[slot];
@@ -173,7 +173,7 @@ static uint64_t wheel_search(const struct wheel *wheel)
         if (first < next)
             next = first;
         if (next <= base + i)
-            break; /* that tick is in this revolution, so later slots cannot be earlier */
+            break; /* this timer expires within one revolution, so no later slot has an earlier one */
     }
     return next;
 }
@@ -206,7 +206,7 @@ void wheel_advance(struct wheel *wheel, uint64_t now_ns)
 void wheel_advance_exactly(struct wheel *wheel, uint64_t now_ns)
 {
     wheel_advance(wheel, now_ns);
-    /* A timer whose deadline has passed, but which is not due yet, can only be in the next tick's slot. */
+    /* Deadlines are rounded up to ticks, so any timer that has expired but is not yet due is in the next slot. */
     unsigned slot = wheel_slot_of(wheel->tick + 1);
     LIST_FOR_EACH (struct timer, timer, &wheel->slots[slot], link)
         if (timer->deadline_ns <= now_ns)

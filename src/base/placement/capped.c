@@ -64,7 +64,7 @@ uint64_t capped_length(uint64_t score)
     const uint64_t two = (uint64_t)1 << 32;
     const uint64_t x = score | 1;
     const unsigned zeros = (unsigned)__builtin_clzll(x);
-    uint64_t y = x << zeros >> 32; /* x = 2^(63 - zeros) * y / 2^31, and y / 2^31 is from 1 to below 2 */
+    uint64_t y = x << zeros >> 32; /* x scaled into [1, 2), as a fixed-point number with 31 fraction bits */
     uint64_t digits = 0;
     for (int i = 0; i < 32; i++) {
         y = y * y >> 31;
@@ -121,7 +121,7 @@ static size_t capped_nearest(const struct capped_candidate *open, size_t count, 
     return best;
 }
 
-/* Fills `open` with all nodes, by descending weight and then by name. Returns their number. total sums the weights. */
+/* Fills `open` with all nodes, by descending weight, then by name. Returns the count. total is the sum of weights. */
 static size_t capped_open_all(const struct placement_input *p, uint32_t total, struct capped_candidate *open)
 {
     size_t count = 0;

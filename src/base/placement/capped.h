@@ -8,7 +8,7 @@
 
 #include <mesh/bytes.h>
 
-/* Returns the hash of a node's full name, which the protocol calls h. It also hashes the names of capabilities. */
+/* Returns the hash of a node's full name (`h` in protocol.md). Capability names are hashed with it too. */
 uint64_t capped_hash(mesh_bytes name);
 
 /* Returns a node's pseudo-random score for a shard, uniform over 64 bits. hash is the capped_hash of its name. */

@@ -1,5 +1,5 @@
-/* Jenkins' hash, as erlang:phash2 applies it to binaries: each round mixes twelve bytes into three words. The last
- * round is zero-padded and adds the length to c, so its ninth to eleventh bytes are shifted up by one byte. */
+/* Bob Jenkins' hash, as erlang:phash2 applies it to binaries. Each round mixes twelve bytes into the words a, b and c.
+ * The last round is padded with zeros. It adds the length to c, so the input bytes for c are shifted up by one byte. */
 #include "base/placement/phash2.h"
 
 #include "base/util/load.h"

@@ -15,7 +15,7 @@
 #define RING_NODES_MAX 1024
 #define RING_SHARDS_MAX 65536
 #define RING_WEIGHT_MAX 100
-#define RING_NAME_MAX_BYTES 1020 /* an atom: 255 characters of UTF-8 */
+#define RING_NAME_MAX_BYTES 1020 /* a node name is an atom: up to 255 characters of 4 bytes each */
 
 struct ring;
 
@@ -30,7 +30,7 @@ struct ring;
 int ring_create(enum mesh_strategy which, const mesh_bytes *nodes, const uint32_t *weights, size_t count,
                 uint32_t shards, mesh_place_fn place, void *context, struct ring **out);
 
-/* Adds a reference and returns ring. The caller must ensure that an existing reference lasts meanwhile. */
+/* Adds a reference and returns ring. Some other reference must keep the ring alive during the call. */
 struct ring *ring_hold(struct ring *ring);
 
 /* Drops a reference; the last one frees the ring. NULL is allowed. */

@@ -23,7 +23,7 @@ struct block *block_copy(const void *bytes, size_t len);
 /* Resizes an unshared block like realloc. Returns NULL if out of memory, and leaves block unchanged. */
 struct block *block_resize(struct block *block, size_t len);
 
-/* Whether the caller has the only reference. True stays true until it shares the block; false may be out of date. */
+/* Whether the caller has the only reference. If so, that holds until it shares the block; `false` may be stale. */
 bool block_is_unique(struct block *block);
 
 /* Adds a reference; the caller must already have one. Thread-safe. Returns block. */

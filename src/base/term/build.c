@@ -14,7 +14,7 @@
 
 #define BUILD_SLACK 16
 
-/* The type of a ~m argument after its struct has been encoded as a map, which is then in as.bytes. */
+/* An internal argument type: a struct argument (~m) that has already been encoded. as.bytes holds the resulting map. */
 #define BUILD_ARG_ENCODED ((enum mesh_arg_type)(MESH_ARG_MESSAGE + 1))
 
 static inline uint8_t *build_copy(uint8_t *to, const uint8_t *from, size_t len)
@@ -39,7 +39,7 @@ static inline bool build_text_of(uint8_t hole, const mesh_arg *arg, mesh_bytes *
     return false;
 }
 
-/* Maximum encoded size of a pid or reference: tag, atom, five words and creation. */
+/* An upper bound on the encoded size of a pid or reference: its header, the node's name, and six 32-bit words. */
 #define IDENTIFIER_MAX (3 + 3 + 255 + 24)
 
 static bool build_is_node_name(const char *node, size_t size)
@@ -171,7 +171,7 @@ static OFF_PATH int build_term(const struct mesh_pattern *p, const uint8_t *code
         size_t size = build_size_of(hole, &args[i]);
         if (size == 0)
             return pattern_reject_argument(p, column, i);
-        sound = sound && hole != HOLE_TERM && hole != HOLE_STRUCT; /* arguments for ~t and ~m are not validated here */
+        sound = sound && hole != HOLE_TERM && hole != HOLE_STRUCT; /* ~t and ~m arguments are copied unvalidated */
         need += size;
     }
     if (need > buf->cap) {
@@ -193,7 +193,7 @@ static OFF_PATH int build_term(const struct mesh_pattern *p, const uint8_t *code
     return MESH_OK;
 }
 
-/* Encodes the arguments for ~m, whose sizes are not known in advance, and then builds the term with their maps. */
+/* Builds a term that has struct arguments (~m). Their sizes are not known in advance, so they are encoded first. */
 __attribute__((noinline)) static int build_with_structs(const struct mesh_pattern *p, const uint8_t *code, size_t len,
                                                         size_t *column, mesh_buf *buf, const mesh_arg *args)
 {
@@ -225,7 +225,7 @@ __attribute__((noinline)) static int build_with_structs(const struct mesh_patter
     return error;
 }
 
-/* Rejects duplicate map keys, which an argument in a key can create. */
+/* Rejects a built term that has duplicate map keys, which is possible if a key contains a placeholder. */
 static int build_check_keys(const struct mesh_pattern *p, size_t *column, mesh_buf *buf)
 {
     const mesh_limits none = {MESH_BUF_MAX_BYTES, 0, UINT32_MAX};
@@ -276,7 +276,7 @@ static inline bool build_is_usual_int(uint8_t hole, const mesh_arg *arg)
     return hole <= HOLE_UINT && (arg->type == MESH_ARG_INT || arg->type == MESH_ARG_UINT) && arg->as.u <= INT32_MAX;
 }
 
-/* Builds a term in one pass, from a pattern whose placeholders all come last. buf has room for the constant part. */
+/* One-pass build, for a pattern that is constant bytes followed only by placeholders. buf has room for those bytes. */
 static OFF_PATH int build_flat(const struct mesh_pattern *site, size_t *column, mesh_buf *buf, const mesh_arg *args)
 {
     const uint8_t *hole = site->code + site->holes_at, *last = site->code + site->len, *end = buf->data + buf->cap;

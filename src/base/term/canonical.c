@@ -1,4 +1,4 @@
-/* The canonical encoding: see canonical.h. A pure function, without recursion.
+/* Rewrites terms into their canonical encoding, in which equal terms have equal bytes. Pure, and without recursion.
  *
  * One pass rewrites all terms in their given order. Sorting a map by moving its entries would copy an inner map once
  * for each level around it. So the output is divided into linked spans, which begin at each map entry and at each map's
@@ -21,7 +21,8 @@ struct canonical_open {
     uint32_t first_entry; /* for a map: the index of its first entry in canonical.entries */
 };
 
-/* A piece of the output, from `at` to the start of the next span in the array. `next` gives the sorted order. */
+/* A piece of the output, from the offset `at` to the start of the following span in the array. `next` is the index of
+ * the span that follows it once maps are sorted. */
 struct canonical_span {
     uint32_t at;
     uint32_t next;
@@ -50,12 +51,12 @@ static int canonical_begin_entry(struct canonical *c)
 {
     if (c->entry_count == c->entry_cap && !ARRAY_GROW(c->entries, c->entry_cap, 16))
         return MESH_ENOMEM;
-    const int rc = c->span_count == 0 ? canonical_begin_span(c, 0) : MESH_OK; /* span 0 precedes the first entry */
+    const int rc = c->span_count == 0 ? canonical_begin_span(c, 0) : MESH_OK; /* span 0 is the output before any map */
     c->entries[c->entry_count++] = (struct entry){(uint32_t)(c->at - c->data), c->span_count};
     return rc ? rc : canonical_begin_span(c, c->out->len);
 }
 
-/* Links the entries of the map that has just ended in the order of their keys. */
+/* Sorts the map that has just ended by key. No bytes move: only the spans (pieces of output) are relinked. */
 static int canonical_close_map(struct canonical *c, uint32_t first_entry)
 {
     struct entry *entries = c->entries + first_entry;
@@ -136,7 +137,7 @@ static int canonical_put_scalar(mesh_buf *out, const uint8_t *start, const struc
 
 /* ---- Containers ---- */
 
-/* Opens a container whose header is about to be written, unless it has no children. */
+/* Pushes a container onto the stack of open ones, unless it is empty. Call it before writing the container's header. */
 static int canonical_push(struct canonical *c, uint8_t tag, uint64_t children)
 {
     if (children == 0)

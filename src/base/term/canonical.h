@@ -1,5 +1,5 @@
-/* The canonical encoding of terms: two terms have the same one exactly if they are equal (mesh_term_equal). Stores hold
- * hashes of it (actor/durable/keys/keys.h), so it never changes.
+/* The canonical encoding of terms: two terms get the same bytes if and only if they are equal (mesh_term_equal). It
+ * must never change, because stores hold hashes of it (actor/durable/keys/keys.h).
  *
  * It is what the mesh_put functions write, with each list under a single header and each map sorted by key. */
 #ifndef BASE_TERM_CANONICAL_H

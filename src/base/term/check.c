@@ -14,7 +14,7 @@
 
 struct term_check_open {
     uint64_t left;   /* the number of children that have not been read yet */
-    uint64_t values; /* for a record: how many of its last children need not be atoms; otherwise UINT64_MAX */
+    uint64_t values; /* a record's number of values (the children before them must be atoms); otherwise UINT64_MAX */
     const uint8_t *start;
     const uint8_t *fun_end; /* for a fun: where it must end, according to its size field */
     uint32_t first_key;     /* for a map: the index of its first key in term_checker.keys */
@@ -82,7 +82,7 @@ static int term_check_fail(struct term_checker *c, const uint8_t *where, int err
     return error;
 }
 
-/* Doubles an array of size bytes, moving it to the heap if it is `local`. Returns NULL if out of memory. */
+/* Doubles an array of `size` bytes. If it is still the inline array `local`, copies it to the heap. NULL: no memory. */
 static void *term_check_grow(void *array, const void *local, size_t size)
 {
     if (array != local)
@@ -106,7 +106,7 @@ static int term_check_push_key(struct term_checker *c)
     return MESH_OK;
 }
 
-/* Pushes a frame for the container or fun at c->at. */
+/* Pushes the container or fun at c->at onto the stack of open containers, and checks the limits on nesting. */
 static int term_check_open_container(struct term_checker *c, const struct head *h, uint64_t children, bool is_key)
 {
     if (c->depth == c->limits.depth)

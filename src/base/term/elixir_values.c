@@ -1,4 +1,4 @@
-/* Readers for Elixir's values: see elixir_values.h. A struct's keys may be in any order, and extra keys are ignored. */
+/* Reads Elixir's keyword lists, sets, dates and times. A struct's keys may be in any order; extra keys are ignored. */
 #include "base/term/elixir_values.h"
 
 #include <string.h>
@@ -124,8 +124,8 @@ static void elixir_values_add(struct elixir_values_time *t, const char *name, in
                               !__builtin_add_overflow(t->sum_us, part_us, &t->sum_us));
 }
 
-/* Adds the struct's date to the sum, as the time since 1970 in the proleptic Gregorian calendar. The year is shifted by
- * whole cycles of 400 years, so that it is positive. */
+/* Adds the struct's date to t->sum_us, as the time since 1970 in the proleptic Gregorian calendar. The calculation
+ * needs a positive year, so it adds whole 400-year cycles and subtracts their days afterwards. */
 static void elixir_values_add_date(struct elixir_values_time *t)
 {
     enum { CYCLES = ELIXIR_VALUES_YEAR_MAX / 400 + 1, CYCLE_DAYS = 146097 };
@@ -137,7 +137,8 @@ static void elixir_values_add_date(struct elixir_values_time *t)
     t->sum_us += (day - (int64_t)CYCLES * CYCLE_DAYS) * ELIXIR_VALUES_DAY_S * ELIXIR_VALUES_SECOND_US;
 }
 
-/* Adds the members hour to microsecond to the sum. With is_free, as for a Duration, they may have any size and sign. */
+/* Adds the struct's hour, minute, second and microsecond to t->sum_us. They must form a valid time of day, unless
+ * is_free is set, as it is for a Duration. */
 static void elixir_values_add_clock(struct elixir_values_time *t, bool is_free)
 {
     const int64_t min = is_free ? INT64_MIN : 0, second_us = ELIXIR_VALUES_SECOND_US;

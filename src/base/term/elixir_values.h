@@ -1,7 +1,7 @@
 /* Readers for Elixir's own kinds of values: keyword lists, sets, dates and times.
  *
- * These pure functions accept any bytes, and advance the reader only on success. They return MESH_ENOMATCH for a term
- * of another kind, and for a malformed value of their own kind, in which case they also set `why` (may be NULL). */
+ * These pure functions accept any bytes, and advance the reader only on success. They return MESH_ENOMATCH if the term
+ * is of another kind, or is malformed. For a malformed one they also set `why`, which may be NULL. */
 #ifndef BASE_TERM_ELIXIR_VALUES_H
 #define BASE_TERM_ELIXIR_VALUES_H
 

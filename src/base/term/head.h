@@ -13,7 +13,7 @@ struct head {
     uint8_t tag;
     uint8_t bits; /* for a bitstring or a binary: the number of bits used in its last byte; 0 if it is empty */
     uint32_t
-        count; /* the number of elements (without a list's tail), pairs or fields; for a scalar, its bytes of data */
+        count; /* a container's number of elements (without a list's tail), pairs or fields; a scalar's data size */
     const uint8_t *data; /* a scalar's bytes after its tag and length; for a pid, reference or port, the node name */
     const uint8_t *next; /* the end of a scalar, or the first element of a container */
 };
@@ -46,14 +46,15 @@ static inline bool head_is_string(const struct head *h)
     return h->type == MESH_TYPE_LIST && h->next != h->data;
 }
 
-/* Returns the static two-byte encoding of a small integer, as the term for one element of a STRING_EXT. */
+/* Returns the two-byte term for the integer c, in static memory. The elements of a compact list (STRING_EXT) are bare
+ * bytes, so they need this to be seen as terms. */
 const uint8_t *head_character_term(uint8_t c);
 
 /* Advances *at past one term. On MESH_EBADTERM, *at is unchanged. */
 int head_skip(const uint8_t **at, const uint8_t *end);
 
-/* head_is_shallow tells whether a valid term is far within the default limits on depth and elements, and so stays valid
- * inside a message. It is several times faster than mesh_term_check, which decides the other cases. */
+/* head_is_shallow tells whether a valid term is so far below the default limits on depth and elements that it can be
+ * nested in a message. If not, mesh_term_check must decide, which is several times slower. */
 #define HEAD_SHALLOW_DEPTH 64
 bool head_is_shallow(mesh_term term);
 

@@ -1,4 +1,4 @@
-/* The list builder and cursor of items.h. Elements are buffered and then appended to a header with their count. */
+/* Builds and reads lists one element at a time. The builder buffers the elements until their count is known. */
 #include "base/term/items.h"
 
 void items_init(struct item_list *items)

@@ -38,8 +38,8 @@ struct item_cursor {
 /* Returns a cursor at the first element. For a term that is not a list, the cursor has no elements, and rc is set. */
 struct item_cursor items_of(mesh_term list);
 
-/* Sets *item to a view of the next element. Returns false at the end, or after an error, which at->rc then has. A BEAM
- * sends a list of integers from 0 to 255 as a string, whose elements need mesh_read_element instead. */
+/* Sets *item to a view of the next element. Returns false at the end of the list, or on an error, which is stored in
+ * at->rc. A BEAM encodes a list of integers from 0 to 255 as a string; read such a list with mesh_read_element. */
 bool items_next(struct item_cursor *at, mesh_term *item);
 
 /* Whether the cursor has read all elements of a proper list. */

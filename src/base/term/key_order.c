@@ -1,4 +1,4 @@
-/* The order of keys by value: see key_order.h. No floating-point arithmetic is used, so nothing is rounded. */
+/* Compares encoded table keys by value rather than by bytes. All arithmetic is on integers, so nothing is rounded. */
 #include "base/term/key_order.h"
 
 #include <stdlib.h>
@@ -91,7 +91,7 @@ static bool key_same_encoding(const struct key_token *a, const struct key_token 
 
 /* ---- Exact arithmetic ---- */
 
-/* The exact number digits * 2^exponent. The digits are little-endian bytes, with room to multiply by 64 bits twice. */
+/* A number held exactly, as digits * 2^exponent. digits is little-endian, with spare room for two 64-bit factors. */
 struct key_magnitude {
     uint8_t digits[KEY_INT_BYTES_MAX + 16];
     int len, exponent;
@@ -113,7 +113,8 @@ static void key_multiply(struct key_magnitude *m, uint64_t factor)
     }
 }
 
-/* Returns the absolute value of a number or time, in units of 1 / (t->den * other_den) seconds. */
+/* Returns the absolute value of a number or time, multiplied by t->num and other_den. This is one side of the
+ * cross-multiplication that compares two fractions without dividing. */
 static struct key_magnitude key_magnitude_of(const struct key_token *t, uint64_t other_den)
 {
     const bool is_float = key_byte_at(t->count, 0) == KEY_FLOAT;
@@ -170,8 +171,9 @@ static mesh_bytes key_write_count(uint8_t *out, bool is_float, bool negative, co
     return (mesh_bytes){out, head + len};
 }
 
-/* Appends a number or time to `bound`, in the type and unit of `like`. If those cannot express it, appends a position
- * between the two nearest values and returns false. A binary search finds the count, which avoids overflow. */
+/* Converts the number or time t to the type and unit of `like`, and appends it to `bound`. If it has no exact value
+ * there, appends bytes that sort between the two nearest values, and returns false. The converted value is found by
+ * binary search, which cannot overflow. */
 static bool key_convert_quantity(const struct key_token *t, struct key_token like, struct key_bound *bound)
 {
     const bool is_float = key_byte_at(like.count, 0) == KEY_FLOAT, negative = key_is_negative(t->count);
@@ -249,7 +251,8 @@ bool key_convert(mesh_bytes key, mesh_bytes sample, struct key_bound *bound)
     for (size_t i = 0, j = 0; goes_on && i < key.len;) {
         const struct key_token t = key_token_at(key, i), like = key_token_at(sample, j);
         goes_on = t.kind == like.kind;
-        if (t.kind == KEY_INT && !goes_on) /* a time sorts before atoms and tuples, although its bytes do not */
+        /* A time must sort before atoms and tuples, but is encoded as a tuple, so only its number is appended. */
+        if (t.kind == KEY_INT && !goes_on)
             key_bound_append(bound, t.count.data, t.count.len);
         else if (like.unit.len > 0 && (t.kind == KEY_ATOM || t.kind == KEY_TUPLE))
             key_bound_append(bound, (uint8_t[]){KEY_TUPLE, KEY_ATOM}, 2);

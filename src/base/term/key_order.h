@@ -15,7 +15,7 @@ enum { KEY_INT_ZERO = 128, KEY_INT_BYTES_MAX = 32 };
 
 #define KEY_TOO_MANY_FORMS "the tag has too many types and units: set it in restore, and run `mesh activate`"
 
-/* A bound in the bytewise order of keys. Bytes beyond the longest possible key would not move it, and are dropped. */
+/* One end of a range of keys, in bytewise order. Bytes that do not fit are dropped, as no key is that long. */
 struct key_bound {
     size_t len;
     uint8_t bytes[MESH_TABLE_KEY_MAX + 1];
@@ -37,9 +37,9 @@ static inline int key_byte_at(mesh_bytes key, size_t at)
 
 /* One token of an encoded key: a number or time (a quantity), an atom, a string, or a tuple's beginning or end. */
 struct key_token {
-    unsigned kind; /* KEY_INT for any number or time; KEY_ESCAPE for remaining bytes that are no valid encoding */
+    unsigned kind; /* a KEY_ constant: KEY_INT for any number or time, and KEY_ESCAPE for malformed bytes */
     mesh_bytes bytes;
-    mesh_bytes count, unit; /* the encoded count and unit of a time; a plain number has no unit, and counts as ms */
+    mesh_bytes count, unit; /* the encoded number, and its time unit; without a unit, it counts as milliseconds */
     uint64_t num, den;      /* the unit is num / den seconds */
 };
 
@@ -55,8 +55,9 @@ bool key_same_form(mesh_bytes a, mesh_bytes b);
 /* Whether the elements of two keys have the same kinds, as far as both keys have elements. */
 bool key_same_kinds(mesh_bytes a, mesh_bytes b);
 
-/* Converts `key` to the types and units of `sample`, so that such keys can be compared with `bound` by their bytes.
- * Returns false if it had to round, or the kinds differ; `bound` then only marks the place before all greater keys. */
+/* Converts `key` to the types and units of `sample`, into `bound`, which can then be compared bytewise with keys like
+ * `sample`. Returns false if there is no exact conversion, because of rounding or different kinds of elements. `bound`
+ * then only separates the smaller keys from the greater ones. */
 bool key_convert(mesh_bytes key, mesh_bytes sample, struct key_bound *bound);
 
 #endif

@@ -1,8 +1,9 @@
 /* mesh_match: matches a term against a compiled pattern, and extracts the values at its placeholders ("holes").
  *
- * The first difference from the pattern rules out most terms (mesh/pattern.h). Most others equal it outside the holes,
- * and are compared linearly. structure.c matches the rest: extra or reordered map keys, list tails, `_` and legacy
- * encodings. Captures are buffered, and written to the arguments only if the whole pattern matches. */
+ * There are three tiers. Inline code in mesh/pattern.h rejects most terms by the first byte that differs from the
+ * pattern. This file matches terms whose bytes equal the pattern's, apart from the holes. structure.c handles the rest:
+ * extra or reordered map keys, list tails, `_` and legacy encodings. Extracted values (captures) are written to the
+ * arguments only if the whole pattern matches. */
 #include "base/term/match.h"
 #include "base/term/block.h"
 #include "base/term/fields/fields.h"
@@ -145,7 +146,7 @@ static ON_PATH size_t match_capture_usual(struct capture *f, uint8_t hole, enum 
     return (hole == HOLE_BINARY ? 5 : 2) + f->as.bytes.len;
 }
 
-/* Captures the term at t for a placeholder, and returns the term's end or NULL. It is match_capture's inline body. */
+/* The inline body of match_capture: stores the term at t in *f, and returns its end, or NULL if it does not match. */
 static ON_PATH const uint8_t *match_capture_here(struct capture *f, uint8_t hole, enum mesh_arg_type type,
                                                  const uint8_t *t, const uint8_t *end)
 {
@@ -233,7 +234,7 @@ static ON_PATH void match_write_capture(const mesh_arg *arg, const struct captur
     }
 }
 
-/* The memory that a capture needs before it can be written: a copy of a list's tail, or of a struct. */
+/* Memory that is allocated for a matched value before any argument is written: a list's tail, or a decoded struct. */
 struct match_staged {
     mesh_term rest;
     void *copy;
@@ -255,8 +256,9 @@ static int match_stage(const struct match *m, uint32_t i, size_t *column, struct
     return fields_stage(&m->args[i], (mesh_term){f->as.bytes.data, f->as.bytes.len, NULL}, &staged->copy, &fault);
 }
 
-/* Writes all captures to the arguments. List tails and structs are allocated first, so that a failure changes no
- * argument. Structs are written before the other arguments, which may point to their unlisted members. */
+/* Writes all matched values to the arguments. List tails and structs are allocated first, so that a failure changes no
+ * argument. Structs are overwritten whole, so they go first: another argument may point to a member that the struct's
+ * field table does not list. */
 static int match_write_staged(const struct match *m, size_t *column)
 {
     struct match_staged staged[MESH_PATTERN_MAX_HOLES];
@@ -357,7 +359,7 @@ static OFF_PATH int match_cached(const struct mesh_pattern *site, size_t *column
                             : match_checked(site, site->code, site->len, column, term, args, site->count, from);
 }
 
-/* Runs the inline fast path of mesh/pattern.h, for callers that lack it: unoptimized ones and those of old releases. */
+/* Runs the fast path of mesh/pattern.h, for programs that did not inline it: unoptimized ones, or of old releases. */
 static ON_PATH int match_short(struct mesh_pattern *site, size_t *column, const mesh_term *term, const char *pattern,
                                const mesh_arg *args, size_t count)
 {

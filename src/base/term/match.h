@@ -13,7 +13,7 @@ struct capture {
         const uint8_t *at; /* the start of a pid, of a reference, or of the rest of a list */
     } as;
     const uint8_t *end; /* the end of the term at as.at */
-    bool rest;          /* the value is the rest of a list: `left` elements at as.at, single bytes if `string` is set */
+    bool rest;          /* if true, the value is a list's last `left` elements, at as.at (bare bytes if `string`) */
     bool string;
     uint32_t left;
 };

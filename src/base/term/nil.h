@@ -12,7 +12,7 @@ static inline mesh_term term_nil(void)
     return (mesh_term){.data = nil, .len = sizeof nil, .owner = MESH_TERM_SOUND};
 }
 
-/* Returns a validated term marked as MESH_TERM_SOUND, so that it is not checked again, or nil for an absent term. */
+/* Returns nil if the term is absent. Otherwise returns the term, which must be valid, flagged to skip validation. */
 static inline mesh_term term_or_nil(mesh_term term)
 {
     return term.data != NULL ? (mesh_term){.data = term.data, .len = term.len, .owner = MESH_TERM_SOUND} : term_nil();

@@ -108,7 +108,8 @@ static int order_compare_nodes(const char *a, uint32_t a_creation, const char *b
     return c ? order_sign(c > 0, c < 0) : order_sign(a_creation > b_creation, a_creation < b_creation);
 }
 
-/* Compares pids by number, then node, then creation. If a node name is too long for mesh_pid, it compares bytes. */
+/* Compares pids by number, then node name, then creation (the node's incarnation). If a node name is too long for
+ * mesh_pid, it compares the encoded bytes instead. */
 static int order_compare_pids(struct order *o, const struct head *a, const struct head *b)
 {
     mesh_pid x, y;
@@ -119,7 +120,7 @@ static int order_compare_pids(struct order *o, const struct head *a, const struc
     return order_compare_nodes(x.node, x.creation, y.node, y.creation);
 }
 
-/* Compares ports by node, then creation, then number. */
+/* Compares ports by node name, then creation (the node's incarnation), then number. */
 static int order_compare_ports(struct order *o, const struct head *a, const struct head *b)
 {
     mesh_pid x, y; /* a port has the same fields as a pid */
@@ -129,7 +130,7 @@ static int order_compare_ports(struct order *o, const struct head *a, const stru
     return c ? c : order_sign(x.number > y.number, x.number < y.number);
 }
 
-/* Compares references by node, then creation, then their words from last to first. Missing words count as 0. */
+/* Compares references by node name, creation (the node's incarnation), and words from last to first, padded with 0. */
 static int order_compare_refs(struct order *o, const struct head *a, const struct head *b)
 {
     mesh_ref x, y;
@@ -248,7 +249,7 @@ static int order_open_maps(struct order_walk *w, const struct head *a, const str
     return c;
 }
 
-/* Local funs sort before exports. They compare by their fixed header, then by the terms inside. */
+/* Compares two funs. A local fun sorts before an exported one (&M.f/1). Local funs compare by header, then contents. */
 static int order_open_funs(struct order_walk *w, const struct head *a, const struct head *b)
 {
     const size_t fixed = 1 + 16 + 4 + 4;
@@ -264,7 +265,7 @@ static int order_open_funs(struct order_walk *w, const struct head *a, const str
     return c;
 }
 
-/* Records compare like tuples of their children. With equal module and name, fewer fields sort first. */
+/* Compares two native records by module, name and number of fields. If those are equal, it continues as for a tuple. */
 static int order_open_records(struct order_walk *w, const struct head *a, const struct head *b)
 {
     const uint8_t *x = a->next, *y = b->next;

@@ -70,8 +70,8 @@ void list_start(struct list_iterator *l, const struct head *h, const uint8_t *en
  * character (stored in *c) and the final [] are consumed. Malformed bytes yield LIST_END. */
 enum list_step list_next(struct list_iterator *l, uint8_t *c);
 
-/* Rewrites the term in buf so that [1 | [2]] becomes [1, 2]. That is needed because mesh_read_list sees only a list's
- * first segment, and each further one counts as a level of depth. Malformed bytes are left unchanged, and so are lists
+/* list_join flattens list tails in the term in buf, so that [1 | [2]] becomes [1, 2]. Otherwise mesh_read_list would
+ * see only the [1], and each tail would count as a level of depth. Malformed bytes are left unchanged, and so are lists
  * nested in more than LIST_JOIN_DEPTH lists. Errors: those of mesh_buf_reserve. */
 enum { LIST_JOIN_DEPTH = 64 };
 int list_join(mesh_buf *buf);

@@ -30,12 +30,13 @@ void pattern_set_error_callback(pattern_error_fn fn)
 
 void pattern_report_error(const struct mesh_pattern *site, const char *literal, size_t column)
 {
-    /* The key combines both addresses, because compilers merge equal literals, and inlining can give a site several. */
+    /* A call is identified by its site and its literal together. Neither suffices: compilers merge equal literals, and
+     * after inlining one site can see several literals. */
     const uintptr_t key = (uintptr_t)site + (uintptr_t)literal;
     /* Acquire: pairs with the release in pattern_set_error_callback. */
     const pattern_error_fn callback = atomic_load_explicit(&pattern_callback, memory_order_acquire);
     const struct simulation *test = simulation_here();
-    if (callback != NULL && test != NULL && test->is_strict) { /* an earlier test may have reported this site */
+    if (callback != NULL && test != NULL && test->is_strict) { /* a strict test also gets repeated reports */
         callback(literal, column);
         return;
     }
@@ -91,8 +92,9 @@ static uint32_t pattern_bits_before(const struct mesh_pattern *site, const uint8
     return at - site->code < MESH_SHORT_BYTES_ ? (UINT32_C(1) << (at - site->code)) - 1 : UINT32_MAX;
 }
 
-/* Marks the bytes of the pattern's term at *at in which a first difference rules out a match, and advances *at. It does
- * not mark a map's size and keys, or numbers with several encodings. Returns false at a placeholder or a list. */
+/* Finds the bytes of a pattern that let mesh_match reject a term early: if the term first differs at such a byte, it
+ * cannot match. Sets their bits in site->decisive and site->tags, for the subterm at *at, and advances *at. A map's
+ * size and keys, and numbers with several encodings, never qualify. Returns false to stop at a placeholder or list. */
 static bool pattern_mark(struct mesh_pattern *site, const uint8_t **at)
 {
     const uint8_t *end = site->code + site->len;
@@ -111,7 +113,8 @@ static bool pattern_mark(struct mesh_pattern *site, const uint8_t **at)
     return goes_on;
 }
 
-/* Fills the fields of a call site's cache that the fast paths read. Returns the signature, which is stored last. */
+/* Fills the fields of a call site's cache that the fast paths read. Returns the signature (the expected argument
+ * types), which the caller stores last, because it enables the inline fast path. */
 static uint32_t pattern_prepare(struct mesh_pattern *site)
 {
     mesh_arg targets[MESH_PATTERN_MAX_HOLES] = {0};
@@ -185,7 +188,7 @@ void pattern_close(struct program *program)
     mesh_buf_fini(&program->long_code);
 }
 
-/* The term of a mesh_constant. It is never freed. */
+/* The encoded term that one mesh_constant("...") call site returns. It is never freed. */
 struct pattern_constant {
     const struct pattern_constant *older;
     size_t len;

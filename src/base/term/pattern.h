@@ -22,7 +22,7 @@ enum { PATTERN_EMPTY, PATTERN_FILLING, PATTERN_READY, PATTERN_TOO_LONG };
 /* A compiled pattern for one call: the call site's cached one, or a private copy. */
 struct program {
     const struct mesh_pattern *pattern;
-    const uint8_t *code; /* the pattern's encoded bytes, which 16 more readable bytes follow */
+    const uint8_t *code; /* the encoded pattern; the 16 bytes after its end may be read too */
     size_t len;
     struct mesh_pattern local; /* the private copy, used if the call site has no cache or the code is too long for it */
     mesh_buf long_code;
@@ -47,8 +47,9 @@ static inline enum mesh_arg_type pattern_target_of(uint8_t hole)
     return (enum mesh_arg_type)targets[hole];
 }
 
-/* Gets a compiled pattern from the call site's cache `site` (may be NULL), or compiles text and fills an empty cache.
- * Call pattern_close even after a failure. Returns the errors of parse_text; MESH_EINVAL sets *column unless NULL. */
+/* Gets the compiled pattern from the call site's cache `site`, which may be NULL. Otherwise compiles text, and caches
+ * it if the cache is empty. Call pattern_close even after a failure. Returns the errors of parse_text. On MESH_EINVAL,
+ * *column is the position of the error; column may be NULL. */
 int pattern_open(struct program *program, struct mesh_pattern *site, const char *text, size_t *column);
 void pattern_close(struct program *program);
 
@@ -73,7 +74,7 @@ void pattern_set_error_callback(pattern_error_fn fn);
 /* Reports a malformed pattern or a wrong argument count at column `at`. site and column may be NULL. */
 static inline void pattern_reject_call(const struct mesh_pattern *site, const char *text, size_t *column, size_t at)
 {
-    if (site != NULL) /* a pattern without a call site's cache is run-time input, so it is not reported as a bug */
+    if (site != NULL) /* only literal patterns have a site; an error in run-time input is not a bug to report */
         pattern_report_error(site, text, at);
     if (column != NULL)
         *column = at;

@@ -1,5 +1,5 @@
-/* Fast validation of small, simple terms, in a single pass. One counter of outstanding elements replaces a stack. Only
- * flat maps are accepted: at most KEYS_MAX pairs of distinct ASCII atoms or binaries, and scalar values. */
+/* Fast validation of small, simple terms, in a single pass. It needs no stack, only a count of the unread elements. A
+ * map is accepted only if it is flat: at most KEYS_MAX distinct keys (ASCII atoms or binaries), with scalar values. */
 #include "base/term/quick.h"
 
 #include <string.h>
@@ -10,7 +10,8 @@
 
 enum { KEYS_MAX = 8 };
 
-/* Returns the encoded size of the small atom at p if it is ASCII, or else 0. It ignores the tag. left is at least 2. */
+/* Returns the encoded size of the small atom at p, or 0 if it is truncated or not ASCII. The tag at p[0] is not
+ * checked. `left`, the number of readable bytes, is at least 2. */
 static ON_PATH size_t quick_ascii_name(const uint8_t *p, size_t left)
 {
     if (left - 2 < p[1])
@@ -54,7 +55,7 @@ static ON_PATH size_t quick_scalar(const uint8_t *p, size_t left)
     }
 }
 
-/* Returns the encoded size of a flat map's pairs, or 0. */
+/* Validates the pairs of a small map with scalar values. Returns their encoded size, or 0 if they need a full check. */
 static ON_PATH size_t quick_flat_pairs(const uint8_t *p, size_t left, uint32_t pairs)
 {
     const uint8_t *key[KEYS_MAX];
@@ -78,7 +79,7 @@ static ON_PATH size_t quick_flat_pairs(const uint8_t *p, size_t left, uint32_t p
     return at;
 }
 
-/* Returns the encoded size of a flat map, or 0. */
+/* Validates a small map with scalar values. Returns its encoded size, or 0 if it needs a full check. */
 static ON_PATH size_t quick_flat_map(const uint8_t *p, size_t left)
 {
     if (p[0] != TAG_MAP || left < 5 || load_be32(p + 1) > KEYS_MAX)
@@ -115,7 +116,7 @@ size_t quick_length(const uint8_t *data, size_t len)
         } else if (p[0] == TAG_LIST && left >= 5 && load_be32(p + 1) - 1 < QUICK_ELEMENTS_MAX) {
             step = 5;
             remaining += load_be32(p + 1) + 1;
-        } else if (p[0] == TAG_ATOM_UTF8 && left >= 3 && p[1] == 0) { /* an annotated atom: base/json/annotation.h */
+        } else if (p[0] == TAG_ATOM_UTF8 && left >= 3 && p[1] == 0) { /* a short atom in long form: see annotation.h */
             step = quick_ascii_name(p + 1, left - 1) != 0 ? 3u + p[2] : 0;
         } else {
             step = quick_scalar(p, left);

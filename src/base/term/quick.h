@@ -12,7 +12,8 @@
 /* Returns the size of the valid term at the start of data, or 0 if it needs a full check. Other bytes may follow. */
 size_t quick_length(const uint8_t *data, size_t len);
 
-/* Returns the size of the valid scalar or flat map at data, or 0 if it needs a full check. *elements counts terms. */
+/* Returns the size of the valid scalar, or small map of scalars, at data, or 0 if it needs a full check. Sets *elements
+ * to the number of terms in it. */
 size_t quick_step(const uint8_t *data, size_t left, uint32_t *elements);
 
 /* Returns true if data is exactly one valid term, and false if mesh_term_check must decide. */

@@ -1,5 +1,5 @@
-/* mesh_reader: a forward cursor over an encoded term. The elements of a STRING_EXT have no tags, so inside one, `chars`
- * counts the remaining bytes, plus 1 for the [] that ends a list. */
+/* mesh_reader: a forward cursor over an encoded term. The elements of a compact list (STRING_EXT) are bare bytes. While
+ * the reader is inside one, its field `chars` is the number of unread bytes, plus 1 for the list's final []. */
 #include "base/term/head.h"
 #include "base/term/wire.h"
 

@@ -104,7 +104,7 @@ static bool term_sort_merge_all(const struct term_sort *s, struct entry *list, s
     return true;
 }
 
-/* Skips the sort if the keys are already in order, and allocates nothing for few keys, as in most maps from a BEAM. */
+/* Most maps from a BEAM are small or already sorted, so a small one needs no allocation, and a sorted one no sort. */
 bool order_unique(struct order *o, const uint8_t *data, const uint8_t *end, struct entry *list, uint32_t n)
 {
     const struct term_sort s = {o, data, end};

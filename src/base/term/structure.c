@@ -111,7 +111,7 @@ static bool structure_is_term(struct match *m, const uint8_t *a, size_t len, con
            structure_is_same(m, a, a + len, b, end);
 }
 
-/* Cursor of a key search in a map. Each search resumes after the previous hit, and wraps around. */
+/* The position of a key search in a map. Each search starts after the key that was found last, and wraps around. */
 struct structure_search {
     const uint8_t *first;
     const uint8_t *at;

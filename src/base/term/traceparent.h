@@ -1,4 +1,4 @@
-/* Binary form of a trace context (trace id, span id, flags), as sent between nodes and stored with posts. */
+/* Binary form of a trace context (trace id, span id, flags), as sent between nodes and saved with durable messages. */
 #ifndef BASE_TERM_TRACEPARENT_H
 #define BASE_TERM_TRACEPARENT_H
 

@@ -65,7 +65,7 @@ static inline void wire_put_double(uint8_t *p, double value)
     store_be64(p, bits);
 }
 
-/* The bytes that wire_put_int and wire_put_uint need. They may overwrite all of them, even for a shorter result. */
+/* The buffer space that wire_put_int and wire_put_uint need. They may overwrite all of it, even for a short result. */
 #define WIRE_INT_MAX 11
 
 /* Writes a SMALL_BIG_EXT with the fewest bytes, and returns its end. */

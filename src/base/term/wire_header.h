@@ -23,7 +23,7 @@ static inline bool wire_header_read(mesh_bytes bytes, struct wire_header *h)
            mesh_read_uint(r, &h->version) == MESH_OK && mesh_read_atom(r, &h->op) == MESH_OK;
 }
 
-/* Whether a field can be the name of a capability or a module. */
+/* Whether these bytes are valid as the name of a capability or a module. */
 static inline bool wire_is_name(mesh_bytes name)
 {
     return name.len > 0 && name.len < MESH_NAME_SIZE && memchr(name.data, 0, name.len) == NULL;

@@ -1,4 +1,4 @@
-/* Field tables: their validation, the defaults and owned memory of a struct, and the text of a fault. See fields.h. */
+/* A field table describes a struct's members. This file checks tables, sets and frees members, and formats errors. */
 #include "base/term/fields/fields.h"
 
 #include <stdio.h>
@@ -169,7 +169,7 @@ static const char *fields_row_problem(const mesh_field *fields, const mesh_field
     return NULL;
 }
 
-/* Whether an earlier row has this row's name. A conversion and a member may share a name. */
+/* Whether an earlier row of the table has this row's name. A MESH_CONVERT row may share its name with a member. */
 static bool fields_repeats_name(const mesh_field *fields, const mesh_field *row)
 {
     for (const mesh_field *other = fields; other < row && fields_has_key(row); other++)
@@ -179,7 +179,7 @@ static bool fields_repeats_name(const mesh_field *fields, const mesh_field *row)
     return false;
 }
 
-/* Checks a row that refers to another member, as a count or a default does. Returns what is wrong, or NULL. */
+/* Checks a row's reference to another member (an array's count, or a MESH_DEFAULT). Returns an error text, or NULL. */
 static const char *fields_reference_problem(const mesh_field *fields, const mesh_field *row)
 {
     if (row->count_size != 0 && fields_scalar_at(fields, row->count_offset) != NULL)
@@ -266,7 +266,7 @@ static void fields_clear_array(const mesh_field *row, void *object, bool release
 {
     uint64_t count;
     char *first = fields_values(row, object, &count);
-    /* With an invalid count the elements in use are unknown, and a leak is safer than freeing a stale pointer. */
+    /* If the count exceeds the capacity, nothing is freed: a leak is safer than freeing an unused element's pointer. */
     for (size_t i = 0; release && count <= row->capacity && i < count; i++)
         fields_clear_value(row, first + i * row->size, true);
     memset(first, 0, (size_t)row->capacity * row->size);

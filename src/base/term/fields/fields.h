@@ -8,7 +8,7 @@
 
 struct arena;
 
-/* Says why and where reading or writing a value failed. Each nested table prepends to the path as the error returns. */
+/* Says why and where reading or writing a value failed. The path is built from the inside out as the error returns. */
 struct fields_fault {
     char path[256]; /* the place of the value, such as "sensors[2].value"; empty for the outermost value */
     char text[200];
@@ -24,13 +24,13 @@ int fields_fail_at(struct fields_fault *fault, int error, size_t index);
 /* Writes the fault as a sentence to why, which may be NULL, unless error is MESH_OK. Returns error. */
 int fields_explain(const struct fields_fault *fault, int error, mesh_reason *why);
 
-/* Whether the row describes a struct member that is written as a field of the map. */
+/* Whether this row of a field table describes a struct member that is encoded as a key and value of the map. */
 static inline bool fields_is_member(const mesh_field *row)
 {
     return row->kind != MESH_FIELD_END_ && (row->kind <= MESH_FIELD_STRUCT_ || row->kind >= MESH_FIELD_TEXT_);
 }
 
-/* Whether the row describes a MESH_LIST. A list's table begins with that row, so it may be passed too. */
+/* Whether the row describes a MESH_LIST. It also works on a whole table, since a list's table begins with that row. */
 static inline bool fields_is_list(const mesh_field *row)
 {
     return row->count_kind == MESH_FIELD_LIST_;
@@ -46,20 +46,20 @@ static inline bool fields_is_array(const mesh_field *row)
 struct __attribute__((may_alias)) fields_list {
     void *items;
     size_t count;
-    const void *header; /* the header before the items, which has their capacity (struct fields_header in memory.c) */
+    const void *header; /* points to the struct fields_header (memory.c) that records the capacity of `items` */
 };
 
-/* Returns the address of a row's first value in a struct, and sets *count to the number of its values. The count is not
- * checked, and may exceed the array's capacity. */
+/* Returns the address of the member that a row describes, or of its first element, and sets *count to the number of
+ * elements. The count is not checked, and may exceed the array's capacity. */
 char *fields_values(const mesh_field *row, const void *object, uint64_t *count);
 
 /* Returns the type name (tag) of a table that MESH_FIELDS or MESH_LIST has defined, or NULL for another table. */
 const char *fields_tag(const mesh_field *fields);
 
-/* The kinds of pointers that a value may contain, at any depth. */
+/* Flags for the kinds of pointers that a value contains, including those in nested structs. */
 enum {
     FIELDS_COPIED = 1,  /* pointers to data that the library copies, and the program never frees (memory.h) */
-    FIELDS_IN_LIST = 2, /* the pointer of a list, through which even a const struct's elements can be changed */
+    FIELDS_IN_LIST = 2, /* a list's pointer to its elements, which stay writable even in a const struct */
     FIELDS_OWNED = 4,   /* pointers to memory that the struct owns and frees */
     FIELDS_UNSAVED = 8  /* a member whose type the table does not describe, and which is not saved */
 };
@@ -79,13 +79,13 @@ int fields_check_value(const mesh_field *row, struct fields_fault *fault);
 /* Checks the type, table and struct of an argument from mesh_struct. Returns MESH_EINVAL if one is invalid. */
 int fields_check_argument(const mesh_arg *value, bool writable, struct fields_fault *fault);
 
-/* Whether a row has this name, as a member, an old name, a dropped field or a conversion. */
+/* Whether a row matches this map key. The row may be a member, an old name, a dropped field or a conversion. */
 bool fields_is_named(const mesh_field *row, mesh_bytes name);
 
 /* Reads a name, which is an atom or a binary. Otherwise returns false, and leaves the reader where it was. */
 bool fields_read_name(mesh_reader *r, mesh_bytes *name);
 
-/* A hook that gets the key of each unknown field that a read keeps. Only a child process of `mesh check` sets it. */
+/* If set, is called with the key of each unknown field that a read preserves. Set only in a child of `mesh check`. */
 extern void (*fields_on_unknown)(mesh_reader key);
 
 /* These load and store an integer of 1, 2, 4 or 8 bytes. fields_load sign-extends a signed one to 64 bits. */
@@ -102,53 +102,55 @@ void fields_clear(const mesh_field *fields, void *object, bool release);
 int fields_set_defaults(const mesh_field *fields, void *object);
 int fields_set_value_default(const mesh_field *row, void *at); /* sets the defaults of one cleared value */
 
-/* Appends a struct as a map. rest is empty, or a map with further pairs for a table without MESH_REST. Those pairs, and
- * members that are terms, are not validated, so writing one clears the buffer's mark of validity (out->sound). */
+/* Appends a struct to `out` as a map. If the table has no MESH_REST, `rest` may be a map of extra pairs to include.
+ * Extra pairs and mesh_term members are copied unchecked, so `out` then no longer counts as validated (out->sound). */
 int fields_write(const mesh_field *fields, const void *object, mesh_term rest, mesh_buf *out,
                  struct fields_fault *fault);
 
 /* Appends the value at `at` as a term, in the way that its row describes. */
 int fields_write_value(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault);
 
-/* The origin of a term that is read. A number is rounded to fit its member, but saved data is refused instead. */
+/* Where a term that is read into a struct comes from, which decides how strictly it is read. For example, a number in a
+ * message may be rounded to fit its member, but one in saved data is refused. */
 enum fields_source {
-    FIELDS_MESSAGE,  /* a ~m argument of a pattern; it counts as saved data if it is in a durable table's row */
-    FIELDS_SAVED,    /* a saved state that is then passed to the module's restore */
-    FIELDS_FINAL,    /* a saved state after which restore does not run, so it may be saved again unchanged */
+    FIELDS_MESSAGE,  /* a term matched by ~m in a pattern; treated as saved data if it lies in a durable table */
+    FIELDS_SAVED,    /* a saved state, which the module's `restore` callback will get next */
+    FIELDS_FINAL,    /* a saved state that no `restore` callback will adjust, so it may be saved again as read */
     FIELDS_WRITTEN,  /* a struct that was just written, and is read back to test a MESH_CONVERT */
-    FIELDS_ARGUMENT, /* a typed method's argument; from here on, the sources follow the rules of the C++ API */
-    FIELDS_PAYLOAD,  /* a typed method's argument from a live client, for which [] is not read as a struct */
+    FIELDS_ARGUMENT, /* a typed method's argument; this source and those below follow the rules of the C++ API */
+    FIELDS_PAYLOAD,  /* like FIELDS_ARGUMENT, but sent by a live client: [] is not accepted as a struct */
     FIELDS_REPLY     /* a typed method's reply; unknown fields are skipped */
 };
 
-/* The context of a read. */
+/* The settings and the memory that are shared while one term is read into a struct. */
 struct fields_input {
     enum fields_source source;
     struct arena **memory; /* the arena into which strings, terms and lists are copied */
     size_t allocated;      /* bytes copied so far; at most MESH_BUF_MAX_BYTES */
 };
 
-/* Reads one value of a row into `at`, which already has its defaults. An error leaves it valid, but partly read. */
+/* Reads the next term into the value at `at`, whose type `row` describes. The value must already have its defaults.
+ * After an error it is still valid, but partly overwritten. */
 int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, struct fields_input *in,
                       struct fields_fault *fault);
 
-/* Reads a saved state into a struct. is_final says that the module's restore will not run afterwards. If the table has
- * no MESH_REST, the empty term *rest receives the unknown fields, and the caller releases it. */
+/* Reads a saved state into a struct. is_final means that the module's `restore` callback will not run afterwards.
+ * Unless the table has a MESH_REST, unknown fields go to *rest, which must start empty. The caller releases it. */
 int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bool is_final, mesh_term *rest,
                       struct fields_fault *fault);
 
-/* Callbacks into the runtime. Pattern matching gets only bytes, so it learns about the running process through them. */
+/* Callbacks through which this code asks the runtime about the running process, since mesh_match gets only bytes. */
 struct fields_host {
     bool (*is_in_row)(const void *at); /* whether an address is in a durable table's row; may be NULL */
     bool (*warn)(const char *problem);
-    struct arena **(*memory)(const void *owner); /* returns the arena for owner's new values, or NULL if it owns them */
+    struct arena **(*memory)(const void *owner); /* the arena for the struct `owner`; NULL if it owns its values */
 };
 void fields_set_host(const struct fields_host *host);
-bool fields_warn(const char *problem);                /* returns false if no host is set */
-struct arena **fields_host_memory(const void *owner); /* returns NULL if no host is set */
+bool fields_warn(const char *problem);                /* calls the runtime's `warn`; false if none is registered */
+struct arena **fields_host_memory(const void *owner); /* calls the runtime's `memory`; NULL if none is registered */
 
-/* These read into a checked mesh_struct argument, all or nothing. fields_stage reads into an allocated copy of the
- * struct, and sets *copy only on success. fields_settle then replaces the struct with the copy, or discards it. */
+/* Read a term into a validated mesh_struct argument, all or nothing. fields_stage reads into a new copy of the struct,
+ * and sets *copy only on success. fields_settle frees the copy, after moving it into the struct if `commit` is true. */
 int fields_stage(const mesh_arg *value, mesh_term term, void **copy, struct fields_fault *fault);
 void fields_settle(const mesh_arg *value, void *copy, bool commit);
 

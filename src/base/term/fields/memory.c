@@ -15,7 +15,7 @@
 
 enum {
     FIELDS_ALIGN = _Alignof(max_align_t),
-    FIELDS_SHRINK_BYTES = 4096, /* a state's block above this size is checked for unused space periodically */
+    FIELDS_SHRINK_BYTES = 4096, /* only a state whose data block is larger than this is considered for shrinking */
     FIELDS_SHRINK_EVERY = 16,   /* the number of handler calls between two checks for unused space */
 };
 
@@ -26,8 +26,8 @@ static size_t fields_round_up(size_t size, size_t multiple)
 
 /* ---- Values that a struct owns ---- */
 
-/* The set of values that the library has allocated for structs, which tells them apart from literals and views. It
- * holds only what the program has not freed. It stores hashes of addresses, so that a leak checker still sees leaks. */
+/* The live allocations that the library has made for struct members. A member that points elsewhere, such as to a
+ * literal, must not be freed. The set stores hashes instead of addresses, so that a leak checker still finds leaks. */
 static struct hash_table fields_owned_table;
 static struct spin fields_owned_lock; /* leaf lock for fields_owned_table */
 
@@ -83,8 +83,8 @@ struct fields_header {
     size_t capacity;
 };
 
-/* Returns the capacity of a list, or 0 if the library has not allocated its elements for this very list. The program
- * may have assigned it another list, or any array. */
+/* Returns the capacity of a list, or 0 unless the library allocated its elements for this same list. The check is
+ * needed because the program may copy another list into it, or point it at any array. */
 static size_t fields_capacity(const struct fields_list *list)
 {
     const struct fields_header *header = list->header;
@@ -100,7 +100,7 @@ static void fields_adopt(struct fields_list *list, struct fields_header *header,
     list->items = header + 1;
 }
 
-/* In a handler, an emptied list gets new memory, since a copy of the list may still point to the old elements. */
+/* Inside a handler, an emptied list gets new memory instead of reusing the old, which a copy of it may still use. */
 void *mesh_list_append(void *any_list, size_t element_size)
 {
     struct fields_list *list = any_list;
@@ -127,7 +127,7 @@ void fields_visit(const mesh_field *fields, void *object, struct fields_visitor 
         if ((pointers & v->wanted) == 0)
             continue;
         char *at = fields_values(row, object, &count);
-        if (row->count_size != 0 && count > row->capacity) /* skips an invalid count; writing the snapshot reports it */
+        if (row->count_size != 0 && count > row->capacity) /* skipped here; saving the struct reports the bad count */
             continue;
         v->member = fields_is_list(row) ? outer : row->name;
         for (; count > 0; count--, at += row->size)
@@ -147,14 +147,14 @@ void fields_visit_value(const mesh_field *row, void *at, struct fields_visitor *
 
 /* ---- Copying ---- */
 
-/* A visitor that copies values into a free range: lists from its start, and strings from its end. Strings are constant,
- * so members may share one; for that reason no string may stay inside a list's elements. Once the range is used up, the
- * mover only measures, since the elements of a list that was not copied may be read-only. */
+/* A visitor that copies a struct's lists into the start of a free memory range, and its strings into the end. Members
+ * may share a string, so a string that lies inside a list's elements is copied out too. Once the range is full, the
+ * mover writes nothing and only adds up sizes, since a list that was not copied may be read-only. */
 struct fields_mover {
     struct fields_visitor visitor; /* must be the first field */
     uint8_t *low, *high;           /* the bounds of the free range */
     size_t missing;                /* the number of bytes that did not fit into the free range */
-    mesh_bytes lists;              /* lists in this range need no copy */
+    mesh_bytes lists;              /* the memory of the lists that were copied earlier, and need no new copy */
     mesh_bytes dead;
     const char *dangling;
     bool owns; /* each value gets an allocation of its own, instead of a part of the free range */
@@ -165,7 +165,7 @@ static bool fields_may_write(const struct fields_mover *m)
     return m->owns || (m->missing == 0 && m->low != NULL);
 }
 
-/* Takes size bytes for a list or a string. Returns NULL, and counts them as missing, if they do not fit. */
+/* Allocates size bytes for a list or a string. If they do not fit, adds them to m->missing and returns NULL. */
 static void *fields_take(struct fields_mover *m, size_t size, bool is_list)
 {
     if (m->owns)
@@ -201,7 +201,8 @@ static bool fields_move_list(struct fields_mover *m, const mesh_field *row, stru
     return true;
 }
 
-/* Copies the data of one value. A const char *, mesh_bytes and mesh_term all have a pointer first, then any length. */
+/* Copies the data that one member points to. A const char *, a mesh_bytes and a mesh_term are handled alike, since each
+ * begins with the pointer, and the last two continue with the length. */
 static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *at)
 {
     struct fields_mover *m = (struct fields_mover *)v;
@@ -260,7 +261,7 @@ struct fields_block {
     _Alignas(FIELDS_ALIGN) uint8_t bytes[];
 };
 
-/* The size is padded so that the struct with its pointer keeps the alignment that the struct's own size implies. */
+/* If the struct's size is a multiple of FIELDS_ALIGN, the total is too, since the struct may need that alignment. */
 size_t fields_size_with_tail(size_t size)
 {
     return fields_round_up(size, sizeof(void *)) + (size % FIELDS_ALIGN == 0 ? FIELDS_ALIGN : sizeof(void *));
@@ -271,7 +272,7 @@ void *fields_tail(const mesh_field *fields, void *object)
     return (char *)object + fields_round_up(fields_size(fields), sizeof(void *));
 }
 
-/* Copies the values of a state that are not in its block yet. Returns false if they do not fit. */
+/* Copies a state's strings and lists into its block b, unless they are there already. Returns false if b fills up. */
 static bool fields_fill(const mesh_field *fields, void *state, struct fields_block *b, mesh_bytes dead,
                         const char **dangling)
 {

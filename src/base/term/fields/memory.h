@@ -1,10 +1,10 @@
-/* The memory behind the members that a program assigns and never frees: a const char *, mesh_bytes, a list, and a
- * mesh_term of MESH_FIELDS.
+/* Manages the memory of the struct members that a program assigns but never frees: const char *, mesh_bytes, lists, and
+ * a mesh_term declared with MESH_FIELDS.
  *
- * While a handler runs, these members may point anywhere, and new values go to the handler's arena. Afterwards,
- * whatever the state points to is copied into one block, unless it is there already. So a state takes one allocation,
- * and a handler costs a walk over the pointers and a copy of what changed. Outside a handler, a struct owns its new
- * values, until mesh_struct_free. */
+ * While a handler runs, these members may point anywhere, and new values are allocated in the handler's arena. When it
+ * returns, the data that the process's state points to is copied into one block, unless it is there already. So a state
+ * needs one allocation, and each handler costs a walk over the pointers and a copy of what changed. Outside a handler,
+ * a struct owns its new values until mesh_struct_free. */
 #ifndef BASE_TERM_FIELDS_MEMORY_H
 #define BASE_TERM_FIELDS_MEMORY_H
 
@@ -21,11 +21,11 @@ void fields_release_owned(const mesh_field *fields, void *object);
 /* ---- Walking the pointers of a value ---- */
 
 struct fields_visitor {
-    /* Is called for each list, and each other value with a pointer. Returns whether to visit a list's elements. */
+    /* Called for each list, string, bytes or term. For a list, it returns whether to visit the elements too. */
     bool (*visit)(struct fields_visitor *v, const mesh_field *row, void *at);
     unsigned wanted;    /* the kinds of pointers to visit, such as FIELDS_COPIED */
     mesh_bytes skipped; /* strings and terms that begin in this range are not visited */
-    const char *member; /* the name of the member being visited; unchanged outside a struct */
+    const char *member; /* the name of the struct member being visited; set by fields_visit */
 };
 
 void fields_visit_value(const mesh_field *row, void *at, struct fields_visitor *v);
@@ -38,13 +38,14 @@ static inline bool fields_is_within(mesh_bytes range, const void *address)
 
 /* ---- Copying; the field table must have passed fields_check ---- */
 
-/* A struct's *tail* is a pointer that is stored after it. These return the size of both, and the tail's address. */
+/* A struct's *tail* is an extra pointer that is stored right after it. fields_size_with_tail returns the size of the
+ * struct including that pointer, and fields_tail returns the pointer's address. */
 size_t fields_size_with_tail(size_t size);
 void *fields_tail(const mesh_field *fields, void *object);
 
-/* Copies the data that a state points to into the state's own block, which the pointer after the struct refers to. A
- * member that points into the invalid memory `dead` is emptied instead, and *dangling is set to its name. On
- * MESH_ENOMEM, all listed members are cleared. */
+/* Copies the data that a state points to into the state's own block, whose address is stored after the struct. `dead`
+ * is memory that is no longer valid: a member that points into it is emptied, and *dangling is set to that member's
+ * name. On MESH_ENOMEM, all members in the field table are cleared. */
 int fields_keep_state(const mesh_field *fields, void *state, mesh_bytes dead, const char **dangling);
 
 /* Frees the memory that a state owns, including its block of copied data if it has one. */

@@ -1,4 +1,4 @@
-/* The messages of typed methods: see method.h. The error texts match those of C++, in mesh/cpp/dispatch.hpp. */
+/* Encodes and decodes the messages that call typed methods. Error texts match those of mesh/cpp/dispatch.hpp. */
 #include "base/term/fields/method.h"
 
 #include <inttypes.h>

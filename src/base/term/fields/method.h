@@ -1,8 +1,8 @@
-/* The messages of typed methods (mesh/actor.h): {:add, Item}, or :total without arguments. A list or a string is
- * accepted in place of the tuple or the atom, as JSON sends them. The arguments are stored in a struct, the *frame*,
- * and are converted like any members.
+/* Encodes and decodes the messages that call typed methods (mesh/actor.h), such as {:add, Item}, or :total for a method
+ * without arguments. JSON has no tuples or atoms, so a list and a string are accepted too. The arguments are stored in
+ * a struct, the *frame*, and are converted like the members of any struct.
  *
- * Most arguments and results are small integers or short strings, which have inline shortcuts. */
+ * Most arguments and results are small integers or short strings, which have inline fast paths. */
 #ifndef BASE_TERM_FIELDS_METHOD_H
 #define BASE_TERM_FIELDS_METHOD_H
 
@@ -24,7 +24,7 @@ static inline const mesh_typed_method_ *method_type_of(const mesh_method *method
     return method->reserved[0];
 }
 
-/* Whether a parameter is a live client. If the first parameter is one, the method is public. */
+/* Whether a parameter has the type of a live client. Clients may call a method only if its first parameter has it. */
 static inline bool method_is_client(const mesh_field *parameter)
 {
     return parameter->kind >= MESH_FIELD_CLIENT_;
@@ -98,7 +98,7 @@ static ON_PATH bool method_is_binary(const mesh_field *row)
     return row->kind == MESH_FIELD_TEXT_ || row->kind == MESH_FIELD_BYTES_;
 }
 
-/* Whether a value of this row is always a valid term, which need not be checked. */
+/* Whether a value of this type always encodes to a valid term, so that the result needs no validation. */
 static inline bool method_is_sound(const mesh_field *row)
 {
     return row->kind != MESH_FIELD_STRUCT_ && row->kind != MESH_FIELD_VIEW_;

@@ -19,7 +19,7 @@
 #include "base/util/bytes.h"
 #include "base/util/load.h"
 
-enum { FIELDS_SHOWN_BYTES = 80, FIELDS_TYPED_SHOWN_BYTES = 64 }; /* bytes of a term that a fault's text shows */
+enum { FIELDS_SHOWN_BYTES = 80, FIELDS_TYPED_SHOWN_BYTES = 64 }; /* the most text of a term that an error quotes */
 
 void (*fields_on_unknown)(mesh_reader key);
 
@@ -29,7 +29,7 @@ struct fields_map {
     void *object;
     mesh_term *rest; /* receives the unknown fields; if it is NULL, they are refused */
     struct fields_input *in;
-    bool copies_rest; /* *rest gets a view of a copy in the arena, instead of a term that it owns */
+    bool copies_rest; /* if true, *rest points into the arena; if false, *rest owns its bytes */
     bool has_conversions;
     bool needs_second_pass;
     const mesh_field *next; /* the row that the next key probably names */
@@ -81,7 +81,7 @@ static const char *fields_show(mesh_reader r, char *shown, size_t size)
     return mesh_read_element(&r, &term) == MESH_OK ? mesh_inspect_text(term, shown, size) : "a malformed term";
 }
 
-/* Fails with a text that ends in the reader's next term. */
+/* Fails with the error message `text`, followed by the reader's next term in printed form. */
 __attribute__((noinline, cold)) static int fields_refuse(struct fields_fault *fault, const char *text, mesh_reader r)
 {
     char shown[FIELDS_SHOWN_BYTES];
@@ -112,7 +112,8 @@ static int fields_no_memory(struct fields_fault *fault)
     return fields_fail(fault, MESH_ENOMEM, "%s", mesh_strerror(MESH_ENOMEM));
 }
 
-/* Counts size bytes against the limit on copies, since a short list of empty maps can expand to large structs. */
+/* Counts size bytes against the limit on what one read may allocate. The limit is needed because a small term, such as
+ * a list of empty maps, can expand to many large structs. */
 static int fields_charge(struct fields_input *in, uint64_t size, struct fields_fault *fault)
 {
     if (size > MESH_BUF_MAX_BYTES - in->allocated)
@@ -253,7 +254,7 @@ static int fields_read_term(const mesh_field *row, mesh_term *at, mesh_reader *r
     return fields_set_term(in, row->kind == MESH_FIELD_TERM_, view, at, fault);
 }
 
-/* Reads a mesh_client. A client can only be a parameter, so its members may point into the handler's message. */
+/* Reads a mesh_client. Nothing is copied: a client is only ever a parameter, and the message outlasts the handler. */
 static int fields_read_client(void *at, mesh_reader *r, struct fields_input *in, struct fields_fault *fault)
 {
     const mesh_reader start = *r;
@@ -325,8 +326,9 @@ static uint32_t fields_shared_capacity(const mesh_field *fields, const mesh_fiel
     return capacity;
 }
 
-/* Sets an array's count, and then its elements' defaults; in that order, the defaults are freed after an error. The
- * first of several arrays that share a count sets the defaults of all, since the map may lack the others. */
+/* Sets an array's count, and gives its elements their defaults. The count is set first, so that cleanup after an error
+ * finds the defaults and frees them. If several arrays share the count, the first one to be read sets the defaults of
+ * all, since the map may lack the others. */
 static int fields_set_count(const struct fields_map *map, const mesh_field *array, uint32_t count)
 {
     const bool is_first = fields_count(array, map->object) == 0;
@@ -357,7 +359,8 @@ static int fields_open_counted(const struct fields_map *map, const mesh_field *r
     return fields_set_count(map, row, count) == MESH_OK ? MESH_OK : fields_no_memory(fault);
 }
 
-/* Checks the length of the list for a fixed array. A saved list may be shorter, so a build can enlarge the array. */
+/* Checks that a list has as many elements as a fixed-size array. A saved list may have fewer, so that a new version of
+ * the program can enlarge the array. */
 static int fields_open_fixed(const struct fields_map *map, const mesh_field *row, uint32_t count, const void *at,
                              struct fields_fault *fault)
 {
@@ -425,9 +428,9 @@ static const mesh_field *fields_read_key(struct fields_map *map, mesh_reader *r)
     return found;
 }
 
-/* Whether the pair at r must be skipped in favour of a later pair with the member's old name. A build that renamed the
- * member without MESH_RENAMED saves both: the default under the new name, then the real value under the old one.
- * `later` is the number of pairs after this one. */
+/* Whether to skip the pair at r, because it holds only the member's default, and a later pair has the member's old
+ * name. Such a map was saved by a program that renamed the member without MESH_RENAMED: the real value is under the old
+ * name. `later` is the number of pairs after this one. */
 __attribute__((noinline)) static bool fields_is_superseded(struct fields_map *map, const mesh_field *row, mesh_reader r,
                                                            uint32_t later, struct fields_fault *fault)
 {
@@ -485,7 +488,7 @@ static int fields_convert(const mesh_field *row, void *object, mesh_reader *r, s
     return row->name != NULL ? fields_fail_in(fault, error, row->name) : error;
 }
 
-/* Returns the member that is saved under the name that a MESH_CONVERT row converts, or NULL. */
+/* Returns the member whose saved key is the key that a MESH_CONVERT row reads, or NULL if there is none. */
 static const mesh_field *fields_converted_member(const mesh_field *fields, const mesh_field *conversion)
 {
     const mesh_field *member = NULL;
@@ -497,8 +500,9 @@ static const mesh_field *fields_converted_member(const mesh_field *fields, const
     return NULL;
 }
 
-/* Whether a member that was converted from `saved` would change again if its struct were saved and loaded. If this
- * trial write fails, the real save reports that later. If the trial read fails, it logs a warning. */
+/* Whether a MESH_CONVERT would change its own result. `member` has just been converted from the term `saved`; this
+ * writes the struct, reads it back and compares that member. If the write fails, it returns false and leaves the error
+ * to the real save. If the read fails, it logs a warning and returns false. */
 static bool fields_converts_again(const struct fields_map *map, const mesh_field *member, mesh_term saved,
                                   struct fields_fault *fault)
 {
@@ -522,8 +526,9 @@ static bool fields_converts_again(const struct fields_map *map, const mesh_field
     return error == MESH_OK && !mesh_term_equal(mesh_buf_term(&once), mesh_buf_term(&again));
 }
 
-/* Reports conversions that would change a value again at each load. Only a FIELDS_FINAL state is refused; otherwise the
- * module's restore may still raise a version number that stops them. The reader is at the map's first key. */
+/* Looks for conversions that would change a value again at each load. One is an error for a FIELDS_FINAL state. For
+ * other sources it is only a warning, since the module's `restore` callback may still prevent the repeat by raising a
+ * version number. The reader is at the map's first key. */
 __attribute__((noinline)) static int fields_check_conversions(struct fields_map *map, mesh_reader r, uint32_t pairs,
                                                               struct fields_fault *fault)
 {
@@ -571,8 +576,8 @@ __attribute__((noinline)) static int fields_read_others(struct fields_map *map, 
     return error;
 }
 
-/* Reads a struct from a term that is not a map: a message may have a keyword list instead. A pattern does not accept []
- * for a struct, because patterns also serve to tell different messages apart. */
+/* Reads a struct from a keyword list, which a message may have in place of a map. mesh_match does not accept [] as a
+ * struct, because programs rely on patterns to tell different messages apart. */
 __attribute__((noinline)) static int fields_read_keywords(const struct fields_map *map, mesh_reader *r,
                                                           struct fields_fault *fault)
 {

@@ -50,7 +50,7 @@ static int fields_write_float(const mesh_field *row, const void *at, mesh_buf *o
     return fields_wrote(fault, mesh_put_float(out, value));
 }
 
-/* Writes a client's id and subject. Its claims are left out, so that other clients cannot learn them. */
+/* Writes a live client's id and subject. Its authentication claims are left out, to hide them from other clients. */
 static int fields_write_client(const mesh_client *who, mesh_buf *out, struct fields_fault *fault)
 {
     int error = mesh_put_map(out, 2);

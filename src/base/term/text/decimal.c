@@ -1,6 +1,6 @@
-/* Conversion between doubles and decimal digits: see decimal.h. Both directions multiply by the leading 128 bits of a
- * power of ten. That product is exact for the powers from 0 to 27, and otherwise too small by a few units of its last
- * bit. If the error could change the rounding, the conversion gives up. */
+/* Fast conversion between doubles and decimal digits. Both directions multiply by the leading 128 bits of a power of
+ * ten. The product is exact for 10^0 to 10^27, and otherwise too small by a few units in the last place. If that error
+ * could change the rounding, the conversion returns false. */
 #include "base/term/text/decimal.h"
 
 #include <float.h>
@@ -9,7 +9,7 @@
 __extension__ typedef unsigned __int128 decimal_wide;
 
 enum {
-    DECIMAL_STEP = 28,                 /* the spacing of decimal_steps; 5^27 is the last power that fits 64 bits */
+    DECIMAL_STEP = 28,                 /* decimal_steps holds every 28th power of ten, as 5^27 still fits 64 bits */
     DECIMAL_RANGE = 12 * DECIMAL_STEP, /* the largest supported exponent of ten, positive or negative */
     DECIMAL_ERROR = 16,                /* a bound on the error of any product, in units of its last bit */
 };
@@ -66,7 +66,8 @@ static decimal_wide decimal_multiply(decimal_wide a, uint64_t b)
     return (a >> 64) * b + ((decimal_wide)(uint64_t)a * b >> 64);
 }
 
-/* Returns the leading 128 bits of 10^k, which equal those of 5^k. The highest of them stands for 2^(*log2). */
+/* Returns the leading 128 bits of 10^k, and sets *log2 to the binary exponent of the highest one. They are also the
+ * leading bits of 5^k, since the two differ by a power of two. */
 static decimal_wide decimal_power(int k, int *log2)
 {
     const uint64_t *step = decimal_steps[(unsigned)(k + DECIMAL_RANGE) / DECIMAL_STEP];
@@ -89,7 +90,7 @@ bool decimal_to_double(struct decimal d, double *out)
     const decimal_wide product = decimal_multiply(decimal_power((int)d.exponent, &log2), d.digits << zeros);
     const int carry = (int)(product >> 127), biased = 1023 + 63 + log2 - zeros + carry;
     const uint64_t high = (uint64_t)((carry != 0 ? product : product << 1) >> 64), dropped = high & 0x7FF;
-    if (dropped == 0x3FF || dropped == 0x400 || biased < 1 || biased > 2045) /* near a tie, or the ends of the range */
+    if (dropped == 0x3FF || dropped == 0x400 || biased < 1 || biased > 2045) /* nearly a rounding tie, or range limit */
         return false;
     const uint64_t bits = ((uint64_t)(biased - 1) << 52) + (high >> 11) + (dropped >> 10);
     memcpy(out, &bits, sizeof *out);

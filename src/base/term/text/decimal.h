@@ -14,7 +14,7 @@ struct decimal {
 
 bool decimal_to_double(struct decimal d, double *out);
 
-/* Rounds a positive, finite value to the fewest of 15, 16 or 17 digits that round-trip. They may end in zeros. */
+/* Rounds a positive, finite value to 15, 16 or 17 digits: the fewest that parse back to it. They may end in zeros. */
 bool decimal_of_double(double value, struct decimal *out);
 
 /* Writes the decimal digits of n, at most 20, so that they end at `end`. Returns the address of the first digit. */

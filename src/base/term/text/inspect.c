@@ -30,7 +30,7 @@ struct inspect_frame {
     bool first;    /* no element printed yet */
     bool value;    /* for a map: the key has been printed, and its value is next */
     bool tail;     /* for a list: its improper tail has been printed */
-    uint32_t next; /* the index of a sorted map's or set's next entry; for a tuple or plain map, how many are left */
+    uint32_t next; /* for a sorted map or set: the next entry's index; otherwise the number of entries left */
     struct list_iterator list;
     struct entries *map; /* the sorted entries of a map, or of a set, whose elements are the keys */
 };
@@ -228,7 +228,7 @@ static bool inspect_is_set(const struct inspect_printer *p, const struct entries
     return true;
 }
 
-/* If the map is a valid MapSet, converts its frame into a set frame and returns true. */
+/* If the map is a valid MapSet, prints "MapSet.new([", makes f iterate over the set's elements, and returns true. */
 static bool inspect_open_set(struct inspect_printer *p, struct inspect_frame *f, mesh_term map)
 {
     struct head h;
@@ -253,7 +253,8 @@ static bool inspect_open_set(struct inspect_printer *p, struct inspect_frame *f,
     return is;
 }
 
-/* Prints the opening of the struct at start, or its whole literal. Returns false if the map is not a struct. */
+/* Prints the opening `%Name{` of the struct at `start`, or all of it if it has a literal form such as ~D[...]. Returns
+ * false if the map is not a struct. */
 static bool inspect_open_struct(struct inspect_printer *p, struct inspect_frame *f, const uint8_t *start)
 {
     static const char key[] = "w\12__struct__", exception[] = "w\15__exception__w\4true"; /* encoded terms */

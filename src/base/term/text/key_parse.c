@@ -6,14 +6,16 @@
 
 #include "base/term/local_buf.h"
 
-/* Whether the text can only be meant as a term, so that after a syntax error it is not taken as a plain string. */
+/* Whether the text begins like a term, with one of " < { or a colon. If so, a syntax error is reported; other text that
+ * does not parse is taken as a plain string. */
 static bool key_parse_is_term(mesh_bytes text)
 {
     const char *first = text.data;
     return text.len > 0 && *first != '\0' && strchr("\"<{:", *first) != NULL;
 }
 
-/* Whether the text is taken as a string, since few people mean what Elixir would read: an alias, or 007 as 7. */
+/* Whether to take the text as a plain string without parsing it. Elixir would read Alice as a module name and 007 as 7,
+ * which is rarely what the user means. */
 static bool key_parse_is_word(mesh_bytes text)
 {
     const char *c = text.data;

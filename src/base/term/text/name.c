@@ -88,8 +88,8 @@ enum {
     SCRIPT_ANY = 15
 };
 
-/* Returns the scripts that an identifier character belongs to. 0: an unknown script, or a character that Elixir quotes
- * (rare and obsolete letters, symbols, combining accents). */
+/* Returns the writing systems that a character of an identifier belongs to, as flags. Returns 0 for an unknown one, and
+ * for a character that makes Elixir quote the atom (rare and obsolete letters, symbols, combining accents). */
 static unsigned term_name_scripts_of(uint32_t c)
 {
     static const struct {

@@ -1,5 +1,5 @@
-/* Locale-independent conversion between numbers and text. strtod and snprintf use the locale's decimal point, so strtod
- * gets digits and an exponent without a point ("125e-2"), and only those are taken from snprintf. */
+/* Locale-independent conversion between numbers and text. strtod and snprintf use the locale's decimal point, so this
+ * file avoids the point: it passes strtod text like "125e-2", and takes only digits and exponent from snprintf. */
 #include "base/term/text/number.h"
 
 #include <float.h>
@@ -13,8 +13,8 @@
 #include "base/term/text/decimal.h"
 #include "base/util/utf8.h"
 
-/* Finds a double's shortest digits with snprintf and strtod, if decimal_of_double has given up. The search starts at
- * DBL_DIG digits, which a normal double always preserves; a shorter result appears there with trailing zeros. */
+/* Fallback for decimal_of_double: finds the fewest digits that parse back to value, with snprintf and strtod. For a
+ * normal double the search starts at DBL_DIG digits, because any shorter result shows up there, padded with zeros. */
 static struct decimal number_search_digits(double value)
 {
     for (int precision = isnormal(value) ? DBL_DIG - 1 : 0;; precision++) {
@@ -32,7 +32,7 @@ static struct decimal number_search_digits(double value)
     }
 }
 
-/* Returns the fewest digits that round-trip. value is not negative. */
+/* Returns the shortest decimal that parses back to the same double. value must not be negative. */
 static struct decimal number_shortest_digits(double value)
 {
     struct decimal d = {0};

@@ -273,7 +273,7 @@ static int parse_put_any(struct term_parser *p)
     return mesh_buf_append(p->out, &byte, 1);
 }
 
-/* Continues after `MapSet.new([` by opening two nested maps: the struct and its elements. */
+/* Called after `MapSet.new([`. A MapSet is a struct that holds a map of its elements, so this opens both maps. */
 static int parse_open_set(struct term_parser *p)
 {
     int error = parse_open(p, PARSE_FRAME_MAP);

@@ -6,7 +6,7 @@
 
 /* A hole is a placeholder such as ~i. In a compiled pattern it is one of these bytes; none of them is an ETF tag. */
 enum hole {
-    HOLE_INT = 1, /* must equal MESH_HOLE_INT_ of mesh/pattern.h */
+    HOLE_INT = 1, /* the placeholder ~i; must equal MESH_HOLE_INT_ of mesh/pattern.h */
     HOLE_UINT,
     HOLE_FLOAT,
     HOLE_BINARY,
@@ -33,8 +33,8 @@ struct holes {
     uint32_t column[PARSE_MAX_HOLES];
 };
 
-/* Parses text and appends the term, which may nest max_depth deep (at most MESH_TERM_MAX_DEPTH). holes receives a
- * pattern's placeholders; if it is NULL, they are errors. It fails like mesh_parse, but column must not be NULL. */
+/* Parses text and appends the term, which may nest max_depth deep (at most MESH_TERM_MAX_DEPTH). Placeholders are
+ * recorded in `holes`, or rejected if `holes` is NULL. Errors are as for mesh_parse, but column must not be NULL. */
 int parse_text(const char *text, size_t len, uint32_t max_depth, struct holes *holes, mesh_buf *out, size_t *column);
 
 #endif

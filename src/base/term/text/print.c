@@ -207,7 +207,7 @@ static void print_ref(struct print *p, const struct head *h)
     print_identifier(p, "#Reference<", ref.node, numbers);
 }
 
-/* Prints the next scalar inside a fun, and returns its end. Rejects a nested fun, which would recurse. */
+/* Prints one of the scalars inside a fun, and returns its end. A nested fun is an error, to rule out recursion. */
 static const uint8_t *print_next(struct print *p, const uint8_t *at, const uint8_t *end)
 {
     struct head h;

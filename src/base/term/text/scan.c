@@ -81,7 +81,8 @@ int scan_number(struct scan *s, mesh_buf *out)
     return error;
 }
 
-/* Parses the hexadecimal number after \x or \u: 1 to 6 digits in braces, or else `width` digits (1 or 2 if it is 0). */
+/* Parses the hexadecimal number after \x or \u. In braces it has 1 to 6 digits. Otherwise it has exactly `width`
+ * digits, or 1 or 2 digits if width is 0. */
 static bool scan_escape_number(struct scan *s, unsigned width, uint32_t *value)
 {
     bool braces = scan_word(s, "{");
