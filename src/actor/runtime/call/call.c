@@ -38,11 +38,11 @@
 
 /* ---- Publishing that a caller waits ---- */
 
-/* Gives m the chain of suspended calls that lead to the running handler, for cycle detection. */
+/* Stores in m the chain of waiting callers, starting with this process, so that a callee can detect a call cycle. */
 static int call_set_chain(struct coroutine *c, struct message *m, uint64_t number)
 {
     struct message *current = c->current;
-    /* A caller that has its reply does not wait for this handler, even if it has not resumed yet. */
+    /* Extend the current call's chain only while it is unanswered: a caller that has its reply no longer waits. */
     const bool waits = current != NULL && current->kind == MESSAGE_CALL && ticket_is_open(current);
     uint32_t above = waits ? current->chain_count : 0;
     m->first = (struct chain_entry){.pid = actor_number(c->self.actor), .call = number};
@@ -78,7 +78,7 @@ static int call_announce(struct worker *w, struct coroutine *c, struct message *
     return is_ending && !coroutine_grant_grace(c) ? MESH_ESTOPPING : MESH_OK;
 }
 
-/* Numbers the call of a task that a handler may await, so that a deadlock probe can identify it. */
+/* Gives a task's call a unique number, by which deadlock probes identify it. A handler may be awaiting the task. */
 static ON_PATH void call_announce_task(struct worker *w, struct coroutine *c, struct message *m)
 {
     uint64_t number = coroutine_next_number(w);
@@ -103,8 +103,8 @@ static ON_PATH bool call_must_stop(struct runtime *rt, struct coroutine *c)
            !coroutine_grant_grace(c);
 }
 
-/* Reports an overload if the handler's own deadline has passed. The usual sign of an overload, a call that expires in
- * the mailbox, never appears if handlers end on time because their nested calls inherit the deadline. */
+/* Records an overload if the running handler's own deadline has passed. Overload is normally detected when a call
+ * expires in the mailbox. That may never happen if nested calls, which inherit the deadline, end handlers on time. */
 static void call_note_timeout(struct worker *w, struct actor *a)
 {
     const struct coroutine *c = worker_running(w);
@@ -112,11 +112,11 @@ static void call_note_timeout(struct worker *w, struct actor *a)
         overload_note_expired(w, a, c->current);
 }
 
-/* Counts a call's error, and logs a timeout: the only trace of a deadlock through deferred replies or a BEAM node. */
+/* Counts a call's error. It also logs a handler's timeout, which may be the only sign of an undetected deadlock. */
 __attribute__((noinline, cold)) static void call_note_error(struct runtime *rt, struct worker *w, struct actor *a,
                                                             const struct route *r, int error)
 {
-    if (r->permit == 0) /* a request with a permit is a start, a forget or an edit, and does not count as a call */
+    if (r->permit == 0) /* starts, forgets and edits have a permit, and are not counted as calls */
         stats_note_error(rt, w, r->class, error);
     if (a != NULL && error == MESH_ETIMEOUT)
         call_note_timeout(w, a);
@@ -155,8 +155,8 @@ static ON_PATH int call_admit(struct runtime *rt, struct worker *w, struct corou
     return MESH_OK;
 }
 
-/* Checks whether an overrunning handler's call would be admitted, before the handler returns to its worker. A handler
- * that retries a refused call would otherwise block the worker again. */
+/* Checks whether a call would be admitted, for a handler that ran too long and lost its worker. The check comes before
+ * the handler rejoins the worker, so that a handler that keeps retrying cannot block the worker again. */
 static OFF_PATH int call_check_overrunning(struct runtime *rt, struct coroutine *c, const struct dispatch *d)
 {
     struct route r;
@@ -319,7 +319,7 @@ OFF_PATH int call_run(struct runtime *rt, const mesh_request *request, mesh_resu
     return call_wait(rt, &d, result);
 }
 
-/* This is call_wait, specialized for the common case: a handler or task of this node that still has its worker. */
+/* The fast path of call_wait, for the common case: a handler or task of this node whose thread runs a worker. */
 ON_PATH int call_run_inline(struct runtime *rt, const mesh_request *request, mesh_result *result)
 {
     struct thread_slot *thread = thread_slot_current();
@@ -340,7 +340,7 @@ int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit,
     return call_wait(rt, &d, result);
 }
 
-/* Sends a MESSAGE_FORGET or MESSAGE_EDIT. It clears the crash back-off, since the message may remove the cause. */
+/* Sends a MESSAGE_FORGET or MESSAGE_EDIT. It lifts the restart back-off, as the message may fix the crash's cause. */
 static int call_repair(struct runtime *rt, const mesh_request *request, enum message_kind kind, mesh_result *result)
 {
     const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms, .permit = 1, .kind = kind};
@@ -412,8 +412,8 @@ static bool call_is_gated(const struct runtime *rt, const struct coroutine *c)
     return __builtin_expect(c != NULL && c->step != NULL, 0) && c->self.runtime == rt;
 }
 
-/* If a cast's handler failed to cast to its own process, marks the current cast as CAST_FOLLOW_UP. Such a loop would
- * never finish, so its interruption does not count as a loss. */
+/* Handles a refused cast. If a cast's handler was casting to its own process, the current cast is marked as
+ * CAST_FOLLOW_UP. It is probably part of an endless loop, so a stop that interrupts it does not count it as lost. */
 static OFF_PATH void call_note_refused_cast(const struct coroutine *c, const mesh_request *request)
 {
     struct actor *a = c->self.actor;
@@ -425,7 +425,7 @@ static OFF_PATH void call_note_refused_cast(const struct coroutine *c, const mes
 
 int call_cast(struct runtime *rt, const mesh_request *request, struct route_obstacle *obstacle)
 {
-    /* This check is not in call_send_cast, which must still send the accepted casts of durable steps. */
+    /* Refuse new casts here, not in call_send_cast, which must still send the casts that durable steps have queued. */
     const int refusal = runtime_is_leaving(rt) ? closing_refusal(rt, request->capability) : MESH_OK;
     if (refusal != MESH_OK)
         return refusal;

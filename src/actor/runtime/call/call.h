@@ -14,12 +14,12 @@ struct worker;
 
 /* The target of a call or cast to a server: a pid, or a name that is registered on another node. */
 struct call_server {
-    uint64_t number;     /* the pid number of a local process; 0: the server is remote */
+    uint64_t number;     /* the number in a local server's pid; 0 if the server is remote */
     const mesh_pid *pid; /* NULL if the server is addressed by name and node */
     mesh_bytes name, node;
     mesh_term message;
     const mesh_trace *trace;     /* the trace context of a cast, or NULL */
-    struct offer_waiter *waiter; /* makes the call an offer (offer.h); if number is 0, the sender only sleeps */
+    struct offer_waiter *waiter; /* for a cast that waits for room (offer.h); if number is 0, the sender only sleeps */
 };
 
 /* Returns the node of a remote server. */
@@ -35,8 +35,8 @@ int call_run(struct runtime *rt, const mesh_request *request, mesh_result *resul
 /* Like call_run, but inlined for speed. Only mesh_call uses it. */
 int call_run_inline(struct runtime *rt, const mesh_request *request, mesh_result *result);
 
-/* Starts a process without calling it, under a permit (see struct route), and links it to the local process `parent`
- * unless that is 0. The result has the new pid. Threads and errors are as for call_run. */
+/* Starts a process without calling it, and links it to the local process `parent` unless that is 0. permit is the
+ * cluster's permission to start it (see struct route). The result has the new pid. Otherwise like call_run. */
 int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit, uint64_t parent, mesh_result *result);
 
 /* Ends the process of an id and deletes its saved state, even an unreadable one, so that the next message runs init. A
@@ -52,7 +52,8 @@ int call_edit(struct runtime *rt, const mesh_request *request, mesh_result *resu
 /* Like call_run, but calls a server by pid or name. timeout_ms has the same meaning as in a mesh_request. */
 int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t timeout_ms, mesh_result *result);
 
-/* These implement casts by id and to a server, in user code on any thread, and never wait. obstacle may be NULL. */
+/* call_cast casts to an id, and call_server_cast to a pid or name. User code on any thread may call them, and they
+ * never wait. After MESH_EBUSY, *obstacle (may be NULL) tells which mailbox or link was full. */
 int call_cast(struct runtime *rt, const mesh_request *request, struct route_obstacle *obstacle);
 int call_server_cast(struct runtime *rt, const struct call_server *to);
 

@@ -81,7 +81,7 @@ static void call_async_prepare(struct runtime *rt, struct worker *w, struct mess
     ticket_open(m);
 }
 
-/* Sends the call. On success, takes over the reference to pin, which may be NULL. */
+/* Sends the call. On success, the call takes over the caller's reference to `pin` (state_pins.h), which may be NULL. */
 static int call_async_send(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
                            mesh_done_fn done, void *context, struct state_pin *pin)
 {
@@ -185,7 +185,7 @@ void call_async_complete(struct worker *w, struct coroutine *c)
     state_pins_release(rt, m->pin);
     tracing_set(c, NULL);
     if (m->timed_out && !m->answered)
-        m->finished = true; /* the delivery of the reply drops the caller's reference */
+        m->finished = true; /* the late reply will drop the caller's reference when it arrives */
     else
         message_unref(rt, w, m);
     atomic_fetch_sub_explicit(&rt->async, 1, memory_order_release);

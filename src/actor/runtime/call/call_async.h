@@ -1,5 +1,5 @@
-/* Asynchronous calls (mesh_call_async). The callback runs on the call's *home* worker, which is the caller's. For a
- * plain thread, it is the worker that will also run the callee, so that the call wakes only one worker. */
+/* Asynchronous calls (mesh_call_async). The callback runs on the call's *home* worker, which is the caller's worker. If
+ * the caller is a plain thread, the home is the worker chosen for the callee, so that only one worker is woken. */
 #ifndef ACTOR_RUNTIME_CALL_CALL_ASYNC_H
 #define ACTOR_RUNTIME_CALL_CALL_ASYNC_H
 
@@ -23,7 +23,7 @@ int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *requ
 /* Handles the reply to an asynchronous call, on its home worker. */
 void call_async_answered(struct worker *w, struct message *m);
 
-/* Runs the callback of the oldest completion of w on the running coroutine c. */
+/* Runs the callback of w's oldest completed asynchronous call, on the running coroutine c. */
 void call_async_complete(struct worker *w, struct coroutine *c);
 
 #endif

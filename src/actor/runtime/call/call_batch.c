@@ -67,7 +67,7 @@ ON_PATH void call_batch_add(struct worker *w, struct coroutine *c)
 {
     struct call_batch *s = &w->call_batch;
     assert(s->count < CALL_BATCH_MAX);
-    if (s->count > 0 && s->last_unhinted) /* the previous call's first prefetch has completed by now */
+    if (s->count > 0 && s->last_unhinted) /* the previous callee's first prefetch is done, so start its second */
         call_batch_fetch_last(w);
     s->last_unhinted = c->route->hash != 0;
     *call_batch_at(s, s->count++) = c;
@@ -101,7 +101,7 @@ static bool call_batch_target_is_busy(struct call_batch *s)
            atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE;
 }
 
-/* Starts to send a batch of several calls, or returns false if it should grow first. */
+/* Marks the batch as being sent. Returns false instead if the callee is busy and more calls should be collected. */
 static OFF_PATH bool call_batch_begin(struct worker *w)
 {
     struct call_batch *s = &w->call_batch;
@@ -115,10 +115,10 @@ static OFF_PATH bool call_batch_begin(struct worker *w)
     return true;
 }
 
-/* Whether the callee may run at once, ahead of the run queue. Usually it may, because that queue gets its turn before
- * callers resume. There are two exceptions. A long chain of nested calls would starve the queue. And if other callers
- * are ready, a durable process that is probably not in the CPU cache is queued, so that its state is prefetched
- * meanwhile, unless its mailbox is small enough to overflow in that time. */
+/* Whether the callee may run at once, ahead of the run queue. It usually may, because the queue still gets its turn
+ * before callers resume. Two cases are queued instead. One is a long chain of nested calls, which would starve the
+ * queue. The other is a durable process without a hint while other callers are ready: its state is probably not in the
+ * CPU cache, and is prefetched while it waits. That is skipped for a small mailbox, which could overflow meanwhile. */
 static ON_PATH bool call_batch_is_direct(const struct worker *w, const struct route *r)
 {
     if (__builtin_expect(r->known == NULL, 0) && r->class != NULL && r->class->durable && w->ready != NULL &&
@@ -142,7 +142,7 @@ ON_PATH void call_batch_send_next(struct worker *w, struct coroutine *self)
     const int rc = dispatch_send(w->runtime, w, c->self.actor, r);
     w->streak++;
     if (__builtin_expect(rc != MESH_OK, 0)) {
-        /* The caller may retry at once, so make sure that the run queue or, if that is empty, a poll gets a turn. */
+        /* The caller may retry at once, forever. If the run queue is empty, count a turn so that a poll becomes due. */
         w->turns += runq_count(&w->queue) == 0;
         coroutine_resume(w, c, rc);
         return;

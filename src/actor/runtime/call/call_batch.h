@@ -5,8 +5,8 @@
  * handled in one run, so the process moves between cores once for all of them; while another worker runs the process,
  * the batch grows.
  *
- * The clock is read once per batch, and timeouts count from then. A single call is sent at once. If callers turn out to
- * be slow, the next calls each read the clock, and the batch does not wait for more. */
+ * The clock is read once per batch, and timeouts count from then. A single call is sent at once. If the callers prove
+ * slow, each of the next calls reads the clock itself, so that a late batch is sent at once. */
 #ifndef ACTOR_RUNTIME_CALL_CALL_BATCH_H
 #define ACTOR_RUNTIME_CALL_CALL_BATCH_H
 
@@ -24,7 +24,7 @@ enum {
     CALL_BATCH_NS = 10000, /* the longest time that a batch waits for more calls */
     CALL_BATCH_EAGER = 64, /* after a slow batch, this many calls each read the clock */
 
-    CALL_BATCH_QUEUED_MAILBOX = 1024, /* call_batch_is_direct queues calls only if max_mailbox is at least this */
+    CALL_BATCH_QUEUED_MAILBOX = 1024, /* the smallest max_mailbox for which an idle durable callee may be queued */
 };
 
 struct call_batch {
@@ -32,7 +32,7 @@ struct call_batch {
     uint32_t threshold;    /* the calls are sent when `count` reaches this; 0 while they are being sent */
     uint32_t usual;        /* CALL_BATCH_USUAL, but less in a simulation, which runs one handler at a time */
     uint32_t untimed;      /* how many of the newest calls have no timestamp yet */
-    uint32_t eager;        /* how many more calls must each read the clock */
+    uint32_t eager;        /* how many of the next calls each read the clock, after a slow batch */
     bool last_unhinted;    /* no hint (route_hints.h) was found for the callee of the newest call */
     uint64_t until_ns;     /* the batch is sent once the clock is seen to have passed this time */
     struct coroutine *ring[CALL_BATCH_MAX];
@@ -56,7 +56,8 @@ void call_batch_stamp(struct worker *w);
 /* Removes the unsent call of c, which was refused, timed out or was interrupted. */
 void call_batch_cancel(struct worker *w, struct coroutine *c);
 
-/* Sends the oldest call of a non-empty batch, and runs an idle callee on `self`. It may let the batch grow instead. */
+/* Sends the oldest call of a non-empty batch. An idle callee then runs on the coroutine `self`. If the callee is busy,
+ * it may instead send nothing and let the batch grow. */
 void call_batch_send_next(struct worker *w, struct coroutine *self);
 
 /* Removes and returns the oldest call if its callee is a; otherwise NULL. The caller owns a, whose mailbox is empty. */

@@ -71,7 +71,7 @@ static bool call_thread_wait(struct runtime *rt, const struct route *r)
         const bool is_late = clock_now_ns() >= until_ns;
         if (is_late && dispatch_is_offer(r)) {
             ticket_fail(rt, NULL, m, MESH_ETIMEOUT, (mesh_term){0});
-            until_ns = UINT64_MAX; /* the thread that has closed the ticket is about to answer */
+            until_ns = UINT64_MAX; /* too late to give up: another thread is already writing the reply */
             continue;
         }
         if (is_late) {

@@ -185,7 +185,7 @@ static void deadlock_end(struct deadlock_probe *q)
     free(q);
 }
 
-/* Sends the probe to the worker that `where` encodes (see waiting_at). Drops it if `where` is 0, or at the limit. */
+/* Sends the probe to the worker in `where` (see waiting_at). Drops it if `where` is 0 or too many are queued. */
 static void deadlock_send(struct runtime *rt, uint32_t where, struct deadlock_probe *q)
 {
     if (where == 0 || atomic_load_explicit(&rt->probes, memory_order_relaxed) >= DEADLOCK_PROBES_MAX) {
@@ -244,7 +244,7 @@ static void deadlock_forward(struct worker *w, const struct coroutine *c, struct
     }
 }
 
-/* Shows the probe the wait of c, a coroutine of this worker, and then forwards or ends it, or breaks the cycle. */
+/* Advances the probe with the wait of c, a coroutine of this worker. Then forwards it, ends it or breaks the cycle. */
 static void deadlock_step(struct worker *w, const struct coroutine *c, struct deadlock_probe *q)
 {
     struct message *queued = NULL;
@@ -272,7 +272,7 @@ static void deadlock_arrive(struct worker *w, struct deferred *p)
     const uint32_t where = q->task != NULL ? task_where(q->task) : deadlock_where(rt, q->number);
     atomic_fetch_sub_explicit(&rt->probes, 1, memory_order_relaxed);
     coroutine_arm_waits(w); /* this sets each wait's since_ns, which the probe reads */
-    /* If `where` names this worker, which runs nothing else now, the coroutine cannot change. */
+    /* Continue only if the process waits on this worker. Its coroutine then cannot resume during this function. */
     if (where != 0 && where >> WAITING_BITS == w->index)
         deadlock_step(w, rt->coroutines[waiting_coroutine(where)], q);
     else

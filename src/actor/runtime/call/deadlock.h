@@ -25,7 +25,7 @@ struct worker;
 
 enum {
     DEADLOCK_PROBE_MS = 100,
-    DEADLOCK_BUSY_MS = 10,       /* the retry interval while DEADLOCK_PROBES_MAX is reached */
+    DEADLOCK_BUSY_MS = 10,       /* the delay before a retry, if DEADLOCK_PROBES_MAX probes are queued */
     DEADLOCK_PROBES_MAX = 4096,  /* the most probes that may be queued at this node's workers */
     DEADLOCK_NAMES_BYTES = 1024, /* room for the names in a cycle; further processes are only counted */
     DEADLOCK_ID_MAX = 64,        /* the ids in those names are truncated to this many bytes */
@@ -37,7 +37,7 @@ struct deadlock_probe {
     struct deferred item;   /* must be first. This and the next four fields are not sent to other nodes */
     uint64_t number;        /* the process to observe next, unless `task` is set */
     struct mesh_task *task; /* the task to observe next (a counted reference), or NULL */
-    uint64_t from, ref;     /* the monitor of the followed call, if that call is remote; otherwise ref is 0 */
+    uint64_t from, ref;     /* the monitor that identifies a followed remote call by pid; else ref is 0 */
 
     struct probe probe;
     uint32_t hops;  /* hops between nodes since the probe last found a process */
@@ -52,12 +52,12 @@ uint64_t deadlock_first_ns(const struct coroutine *c);
 /* Starts a probe for c, and returns the time of the next one. Runs on c's worker, between handlers. */
 uint64_t deadlock_start_probe(struct worker *w, struct coroutine *c);
 
-/* Forwards a probe to the process of an id, on this node or through routing.send_probe. Consumes q, which comes from
- * malloc. w is the running worker (after worker_enter), or NULL. */
+/* Forwards a probe to the process with this id, here or on another node (through routing.send_probe). It takes
+ * ownership of q, which must come from malloc. w is the running worker (after worker_enter), or NULL. */
 void deadlock_follow(struct runtime *rt, struct worker *w, const struct class *class, mesh_bytes id,
                      struct deadlock_probe *q);
 
-/* Like deadlock_follow, but forwards the probe to the local process with this pid number. */
+/* Like deadlock_follow, but forwards the probe to the local process whose pid has this number. */
 void deadlock_follow_to(struct runtime *rt, uint64_t number, struct deadlock_probe *q);
 
 #endif

@@ -1,7 +1,7 @@
 /* A process's list of deferred replies: see deferred_reply.h.
  *
- * The thread that closes a listed call's ticket unlinks the call. If the reply races with the handler's return, the
- * handler's thread finds the ticket closed after listing the call, and unlinks it itself.
+ * The thread that answers a call removes it from the list. If the reply races with the handler's return, the handler's
+ * thread adds the call, finds that it is already answered, and removes it again.
  *
  * Expired calls are removed DEFERRED_CHECK_NS after their deadline, so that the caller's own timeout fires first. */
 #include "actor/runtime/call/deferred_reply.h"
@@ -29,11 +29,11 @@
 #include "base/util/minmax.h"
 
 #define DEFERRED_CHECK_NS UINT64_C(100000000)       /* the minimum time between two checks for expired calls */
-#define DEFERRED_KEY_NS UINT64_C(10000000000)       /* a call with an idempotency key gets at least this much longer */
-#define DEFERRED_CHECK_MAX_NS UINT64_C(10000000000) /* the longest gap between checks: new calls may expire sooner */
-#define DEFERRED_OPEN_NS UINT64_C(1000000000)       /* how long the mailbox stays open after a release has arrived */
+#define DEFERRED_KEY_NS UINT64_C(10000000000)       /* the least extra time for a call with an idempotency key */
+#define DEFERRED_CHECK_MAX_NS UINT64_C(10000000000) /* the most time between checks, as a new call may expire first */
+#define DEFERRED_OPEN_NS UINT64_C(1000000000)       /* how long a process that must move still accepts requests */
 
-enum { DEFERRED_SCAN_MAX = 64 }; /* a longer list is not searched for each removed monitor */
+enum { DEFERRED_SCAN_MAX = 64 }; /* a removed monitor triggers an immediate search only of lists up to this length */
 
 uint32_t deferred_reply_key_ms = 15 * 60 * 1000;
 
@@ -42,8 +42,8 @@ static struct spin *deferred_reply_lock(struct runtime *rt, const struct actor *
     return &rt->deferred_replies[(uintptr_t)a / 64 % DEFERRED_REPLY_LOCKS];
 }
 
-/* Unlinks m; the caller holds the lock. If m was the last, returns the delayed release requests, which the caller
- * passes to deferred_resend_releases after unlocking. */
+/* Removes m from the list, under the caller's lock. If the list is now empty, returns the move and reload requests that
+ * were waiting for that. The caller passes them to deferred_resend_releases after unlocking. */
 static struct message *deferred_reply_unlink(struct actor *a, struct message *m)
 {
     assert(m->replier == a && (m->reply_prev != NULL || a->relations->deferred_replies == m));
@@ -63,7 +63,7 @@ static struct message *deferred_reply_unlink(struct actor *a, struct message *m)
     return releases;
 }
 
-/* Sends delayed release requests (may be NULL) to their process again, or refuses them if it has ended. */
+/* Sends the waiting move and reload requests (may be NULL) to their process again, or refuses them if it has ended. */
 static void deferred_resend_releases(struct runtime *rt, struct worker *w, const struct class *class, uint64_t number,
                                      struct message *releases)
 {
@@ -75,7 +75,7 @@ static void deferred_resend_releases(struct runtime *rt, struct worker *w, const
     }
 }
 
-/* Returns when a deferred call expires. A call must expire before its idempotency key, or a retry runs it again. */
+/* Returns when a deferred call expires. This must be before its idempotency key does, or a retry would run it twice. */
 static uint64_t deferred_expiry_ns(const struct message *m)
 {
     if (m->once != MESSAGE_ONCE_DEFERRED)
@@ -100,7 +100,7 @@ static void deferred_reply_add(struct runtime *rt, struct worker *w, struct acto
     struct relations *relations = relations_of(a);
     struct spin *lock = deferred_reply_lock(rt, a);
     m->reply_lock = (uint8_t)(lock - rt->deferred_replies);
-    if (m->local) /* any thread may reply from now on */
+    if (m->local) /* any thread may reply from now on, so the reference count must be atomic */
         m->local = false;
     relations->replies_overlap = true;
     m->replier = a;
@@ -210,7 +210,7 @@ void deferred_reply_count_given_up(struct runtime *rt, struct actor *a)
 struct deferred_filter {
     uint64_t now_ns;  /* select the calls that have expired by this time */
     uint64_t next_ns; /* output: the earliest expiry among the remaining calls */
-    bool unmonitored; /* select the calls by pid whose monitor was removed */
+    bool unmonitored; /* select calls by pid whose caller has removed its monitor */
     bool all;         /* select every call, because the process cannot wait for them */
 };
 
@@ -287,7 +287,7 @@ void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct ac
 
 /* ---- Releases and reloads that wait: their since_ns is the start of the wait, and deadline_ns the next retry ---- */
 
-enum { DEFERRED_RETRY_CROWDED = 1 }; /* the code of a MESSAGE_RETRY_RELEASE from deferred_reply_reopen */
+enum { DEFERRED_RETRY_CROWDED = 1 }; /* marks a MESSAGE_RETRY_RELEASE that asks to reopen the mailbox */
 
 struct deferred_phase {
     uint64_t until_ns;
@@ -318,7 +318,7 @@ static bool deferred_keep_release(struct runtime *rt, struct actor *a, struct me
     spin_lock(lock);
     const bool has_deferred = a->relations->deferred_replies != NULL;
     assert(has_deferred || a->relations->releases == NULL);
-    if (has_deferred) { /* several releases can wait, if the shard returned and was released again */
+    if (has_deferred) { /* several may wait, if the shard left this node, came back and left again */
         m->reply_next = a->relations->releases;
         a->relations->releases = m;
     }
@@ -343,7 +343,7 @@ bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct a
     m->deadline_ns = phase.until_ns;
     if (phase.overdue) {
         overdue_log(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m->kind == MESSAGE_RELEASE ? "move" : "reload");
-        actor_confirm(a); /* the handler has not refused these calls, so their failure must not erase its state */
+        actor_confirm(a); /* keep the state: these calls fail by a deadline, not by the handler's refusal */
         if (m->kind == MESSAGE_RELEASE && a->relations->links.count > 0)
             return false; /* process_end fails the calls, after it has signalled the linked processes */
         deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.all = true});

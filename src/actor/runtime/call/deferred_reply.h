@@ -1,11 +1,12 @@
 /* Deferred replies: calls whose handler has returned without replying.
  *
  * A handler may keep a call's mesh_from and reply later. Until then the call is on its process's list. A process with
- * such calls is not passivated, and if it ends they fail with MESH_ENOREPLY. A move or a reload waits for them until
- * the process is overdue (overdue.h).
+ * such calls is not passivated, and if it ends they fail with MESH_ENOREPLY. A move or a reload waits for them up to a
+ * deadline (overdue.h).
  *
  * A reply may depend on a later request, so the mailbox is open while a move waits. But then new calls could keep the
- * list from ever emptying. So if a call is deferred in the wait's first second, the mailbox then closes for two.
+ * list from ever emptying. So if one is deferred in the wait's first second, the mailbox closes for the next two
+ * seconds.
  *
  * A caller that times out does not notify the process, so the process checks shortly after each deadline. Callers on
  * BEAM nodes have no deadline here; they remove the monitor under which they called.
@@ -31,18 +32,19 @@ enum { DEFERRED_REPLY_LOCKS = 64 };
 /* How long a deferred call with an idempotency key stays open past its deadline, for retries. Tests lower it. */
 extern uint32_t deferred_reply_key_ms;
 
-/* Call it after m's handler returns. Consumes the handler's reference, and lists m if it is unanswered. Owner only. */
+/* Drops the message m after its handler returns or, if it is an unanswered call, adds it to the list. Owner only. */
 void deferred_reply_on_return(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
 
 /* Removes the call m from its process's list when its deferred reply is sent. w is the running worker or NULL. */
 void deferred_reply_on_sent(struct runtime *rt, struct worker *w, struct message *m);
 
-/* Keeps the MESSAGE_RELEASE or MESSAGE_RELOAD m until all deferred replies are sent or the wait enters its next phase,
- * then resends it. Returns false, leaving m with the caller, if there is nothing to wait for. Owner only. */
+/* Delays a move or a reload (m is a MESSAGE_RELEASE or MESSAGE_RELOAD). m is kept, and resent when all deferred replies
+ * are sent or the mailbox must open or close. Returns false, leaving m with the caller, if there is nothing to wait
+ * for. Owner only. */
 bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
 
-/* Resets the wait of the release or reload m, which must now wait for something else and later starts afresh. Returns
- * the time until which the current phase of the wait keeps the mailbox closed, or 0. Owner only. */
+/* Stops the move or reload request m from waiting for deferred replies, because it must wait for something else first.
+ * Its next wait starts afresh. Returns until when the mailbox should stay closed, or 0. Owner only. */
 uint64_t deferred_reply_end_wait(const struct runtime *rt, const struct actor *a, struct message *m);
 
 /* Resends the messages that deferred_reply_delay_release kept. m is a MESSAGE_RETRY_RELEASE or NULL. Owner only. */
@@ -59,8 +61,8 @@ void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor 
 void deferred_reply_count_given_up(struct runtime *rt, struct actor *a);
 
 /* These fail the deferred calls whose callers have given up, with MESH_ETIMEOUT. deferred_reply_expire checks deadlines
- * and monitors, and fails all calls (with MESH_ENOREPLY) if the process is superseded. deferred_reply_on_demonitor
- * checks only monitors, and leaves a long list to the next timed check. Owner only. */
+ * and monitors. If the process may run no more handlers (ACTOR_SUPERSEDED), it fails all calls with MESH_ENOREPLY.
+ * deferred_reply_on_demonitor checks only monitors, and leaves a long list to the next timed check. Owner only. */
 void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a);
 void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct actor *a);
 

@@ -22,7 +22,7 @@ struct dispatch {
     const mesh_request *request; /* the target by id, or NULL to call `server` */
     const struct call_server *server;
     uint32_t timeout_ms;
-    uint64_t permit;        /* if not 0, a message of `kind` replaces the call, under this permit (struct route) */
+    uint64_t permit;        /* if not 0, the cluster's permission to start; `kind` is sent instead of a call */
     enum message_kind kind; /* with a permit: MESSAGE_START, MESSAGE_FORGET or MESSAGE_EDIT */
     uint64_t parent;        /* for MESSAGE_START: the process to link to; 0: none */
 };
@@ -32,8 +32,8 @@ struct dispatch {
 int dispatch_make(struct runtime *rt, struct worker *w, const struct dispatch *d, bool direct, struct route *r);
 
 /* Like dispatch_make, for a request by id. kind is MESSAGE_CALL, MESSAGE_CAST, or one that struct dispatch lists.
- * request->reserved holds an enum message_once. If that needs a durable module and the target has none, it fails with
- * MESH_ENOTDURABLE (MESH_EINVAL for a post). */
+ * request->reserved holds the delivery guarantee (enum message_once). If that needs a durable module and the target is
+ * not durable, it fails with MESH_ENOTDURABLE (MESH_EINVAL for a post). */
 int dispatch_make_request(struct runtime *rt, struct worker *w, const mesh_request *request, enum message_kind kind,
                           bool direct, struct route *r);
 
@@ -41,7 +41,7 @@ int dispatch_make_request(struct runtime *rt, struct worker *w, const mesh_reque
  * Fails like route_to_id, route_to_pid and remote.call, or with MESH_ELOST if the node has no distribution. */
 int dispatch_send(struct runtime *rt, struct worker *w, const struct actor *from, struct route *r);
 
-/* Whether the route's message is an offer (offer.h). On a timeout, its sender must withdraw it, and not just leave. */
+/* Whether the message is an offer: a cast that waits for room (offer.h). Its sender must withdraw it on a timeout. */
 bool dispatch_is_offer(const struct route *r);
 
 /* Abandons a call to a remote server after its caller has given up. */

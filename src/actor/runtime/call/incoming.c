@@ -1,7 +1,8 @@
 /* Delivery of incoming requests, and of their replies: see incoming.h.
  *
- * WAITER_PEER is a call to an id, and is counted like a local one. WAITER_PID_CALL is a BEAM node's call to a pid,
- * whose reply must not be overtaken by the notice that the process has ended. WAITER_OPEN involves no process. */
+ * There are three kinds of call. WAITER_PEER goes to an id, and is counted like a local call. WAITER_PID_CALL goes from
+ * a BEAM node to a pid; its reply must be sent before any notice that the process has ended. WAITER_OPEN is handled by
+ * an upper layer, without a process. */
 #include "actor/runtime/call/incoming.h"
 
 #include <stdlib.h>
@@ -36,7 +37,7 @@ static ON_PATH void incoming_reply_to_peer(struct runtime *rt, struct worker *w,
     message_unref(rt, w, m);
 }
 
-/* Runs the callback of a call by pid. The value's `owner` is the reply's block, so it can be forwarded uncopied. */
+/* Runs the callback of a call by pid. Setting the value's `owner` lets the callback keep the reply without a copy. */
 static OFF_PATH void incoming_reply_to_pid_call(struct runtime *rt, struct worker *w, struct message *m)
 {
     mesh_result result = {0};
@@ -122,7 +123,7 @@ ON_PATH int incoming_send_inline(struct runtime *rt, struct worker *w, const str
         rc = s->via_routing ? route_to_cluster(rt, w, &r) : route_to_id(rt, w, &r);
     if (rc == MESH_OK)
         return MESH_OK;
-    /* Count a refusal, except for moved processes, posts and due work, which are retried and so are not lost. */
+    /* Count the refusal, unless the message will be retried: after a move, or if it is a post or MESSAGE_DUE. */
     if (rc != MESH_EMOVED && s->once != MESSAGE_ONCE_POST && s->signal != MESSAGE_DUE)
         stats_note_refused(rt, w, s->class, rc);
     message_put(&rt->messages, worker_messages(w), m);

@@ -1,5 +1,5 @@
-/* Incoming requests: calls and casts that upper layers inject, mostly from other nodes, to local processes or to their
- * own functions.
+/* Incoming requests: calls and casts that upper layers pass to the runtime, mostly from other nodes. A local process
+ * handles them, or else the upper layer itself.
  *
  * A callback reports each call's outcome exactly once. The replying thread runs it directly, possibly in a handler. */
 #ifndef ACTOR_RUNTIME_CALL_INCOMING_H
@@ -26,14 +26,14 @@ struct incoming_request {
     uint64_t permit;             /* if not 0, the cluster has already allowed a start: see struct route */
     const mesh_trace *trace;     /* the caller's trace context, or NULL */
     const struct chain_entry *chain;
-    uint64_t chain_hash;  /* is XORed into the `call` number of each entry of `chain` */
+    uint64_t chain_hash;  /* a node's hash, which is XORed into each call number in `chain` on delivery */
     uint32_t chain_count; /* at most MESSAGE_CHAIN_MAX */
     peer_done_fn done;    /* gets the outcome of a call; NULL for a cast */
-    bool conflict;        /* the cast carries a conflicting state, for state_ops.merge */
-    bool has_waited;      /* the cast was accepted while its shard had no holder */
+    bool conflict;        /* the cast carries another copy of the process's state, to be merged */
+    bool has_waited;      /* the cast was accepted, and then waited until a node held its shard */
     uint8_t signal;       /* if not 0, the MESSAGE_WAKE or MESSAGE_DUE to send instead of a cast */
-    uint8_t once;         /* a call's enum message_once */
-    bool via_routing;     /* pass it to routing.take even if the process runs here; permit must be 0 */
+    uint8_t once;         /* the call's delivery guarantee: an enum message_once */
+    bool via_routing;     /* route it through the cluster even if the process runs here; permit must be 0 */
     void *context;
     uint64_t tags[2];
 };

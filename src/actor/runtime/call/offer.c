@@ -1,4 +1,4 @@
-/* Waiting for room: see offer.h. */
+/* Casts that wait for room in a full mailbox or on a full link to a peer (mesh_cast_wait): see offer.h. */
 #include "actor/runtime/call/offer.h"
 
 #include "actor/runtime/actor.h"
@@ -38,8 +38,8 @@ static void offer_leave_queue(struct offer_queue *q, struct offer_waiter *waiter
         (void)ticket_drop(sleeper); /* fails harmlessly if that sender has already woken */
 }
 
-/* Queues a sender for the link that refused its last attempt, and returns whether another sender is ahead of it. The
- * sender keeps its place if that attempt reported no obstacle. */
+/* Queues a sender for the link to a peer that refused its last attempt, and returns whether another sender is ahead of
+ * it. If that attempt did not report what was full, the sender keeps its place. */
 static bool offer_join_queue(struct offer_queue *q, struct offer_waiter *waiter)
 {
     const uint16_t peer =
@@ -83,7 +83,7 @@ int offer_make(const struct offer_waiter *waiter, struct message *m)
     return init_arg.data != NULL && waiter->obstacle.pid != 0 ? payload_set_slow(&m->init_arg, init_arg) : MESH_OK;
 }
 
-/* Offers the cast to the process whose mailbox was full, or only sleeps if the obstacle is not a process. */
+/* Offers the cast to the process whose mailbox was full. If something else was full, it only sleeps. */
 static int offer_send(struct runtime *rt, struct offer_waiter *waiter, uint32_t timeout_ms)
 {
     const uint64_t pid = waiter->obstacle.pid;
@@ -115,7 +115,7 @@ static int offer_try(struct runtime *rt, struct offer_waiter *waiter)
     return call_cast(rt, waiter->request, &waiter->obstacle);
 }
 
-/* Casts, waiting for room until the timeout or latest_ns (unless 0). Only the last attempt counts as a refusal. */
+/* Casts, and waits for room until the timeout or latest_ns (unless 0). The statistics count at most one refusal. */
 static int offer_cast_by(struct runtime *rt, const mesh_request *request, uint64_t latest_ns)
 {
     struct offer_waiter waiter = {.request = request};
@@ -150,7 +150,7 @@ int offer_cast_wait(struct runtime *rt, const mesh_request *request)
 
 /* ---- The mailbox ---- */
 
-/* Withdrawn offers stay in the mailbox until the process takes messages again, so their number needs a limit. */
+/* An offer that has timed out stays in the mailbox until the process reaches it, so offers need their own limit. */
 int offer_admit(struct runtime *rt, struct actor *a, struct message *offer)
 {
     const uint32_t queued = actor_queued(a), max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
@@ -176,12 +176,13 @@ static void offer_move_cast(struct message *cast, struct message *offer)
     if (offer->body.block != NULL)
         cast->body = offer->body;
     else
-        (void)payload_set(&cast->body, cast->inline_body, payload_term(&offer->body)); /* it fits inline: no failure */
+        (void)payload_set(&cast->body, cast->inline_body, payload_term(&offer->body)); /* a short body cannot fail */
     offer->body = offer->init_arg = (struct payload){0};
     offer->charged_bytes = 0;
 }
 
-/* Consumes and answers an offer. Returns its cast, or NULL if it is withdrawn or there is no memory. */
+/* Tells an offer's sender that its cast is accepted, and consumes the offer. Returns the cast, or NULL if the sender
+ * has given up or there is no memory. */
 static struct message *offer_accept(struct worker *w, struct message *offer)
 {
     struct runtime *rt = w->runtime;
@@ -216,8 +217,8 @@ static void offer_accept_at(struct worker *w, struct actor *a, struct message **
     *at = cast != NULL ? cast : message_of_item(next);
 }
 
-/* The walk stops at a signal that may end the process, since the casts behind it would be dropped. If this clears
- * ACTOR_HAS_OFFERS just after a sender has set it, that sender's offer is accepted when it leaves the mailbox. */
+/* The walk stops at a signal that may end the process, since the casts behind it would be dropped. Clearing
+ * ACTOR_HAS_OFFERS may race with a sender that sets it. That sender's offer is then accepted when it is dequeued. */
 OFF_PATH void offer_accept_due(struct worker *w, struct actor *a)
 {
     const uint32_t max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
@@ -233,7 +234,7 @@ OFF_PATH void offer_accept_due(struct worker *w, struct actor *a)
             continue;
         }
         at = (struct message **)&m->item.next;
-        /* Stop at the newest message: if it is a pack, a sender may still be adding to it. */
+        /* Do not read the newest message's count: if it is a pack of casts, a sender may still be adding to it. */
         if (*at == NULL && (*at = actor_take(a)) == NULL)
             break;
         ahead += m->kind == MESSAGE_PACK ? m->pack.count : 1;

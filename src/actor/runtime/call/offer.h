@@ -1,4 +1,4 @@
-/* Waiting for room: the casts of mesh_cast_wait that a full mailbox or a full link to a peer has refused.
+/* Waiting for room: how mesh_cast_wait retries a cast after a full mailbox or a full link to a peer has refused it.
  *
  * The sender waits in a call whose message is an *offer* (MESSAGE_OFFER), so stops, deadlines, limits and deadlock
  * probes treat it like any caller. On a timeout it fails the offer's ticket instead of just leaving, so it always
@@ -7,8 +7,8 @@
  * Mailboxes. The offer carries the cast, and joins the mailbox beyond max_mailbox. Each time the process has taken a
  * quarter of that many messages, it turns the offers that are now within the limit into casts, and answers them.
  *
- * Links, and other limits. Nothing reports room there, so the sender sleeps in an offer without a receiver, and tries
- * again. The senders for one link form a queue, in which only the first retries. It wakes the next when it leaves. */
+ * Links, and other limits. Nothing signals when these have room. So the sender sleeps, by waiting on an offer that has
+ * no receiver, and then retries. Of the senders for one link, only the first retries; it wakes the next. */
 #ifndef ACTOR_RUNTIME_CALL_OFFER_H
 #define ACTOR_RUNTIME_CALL_OFFER_H
 
@@ -32,10 +32,10 @@ struct offer_waiter {
     const mesh_request *request;
     struct route_obstacle obstacle; /* why the last attempt was refused */
     bool sleeps_long;               /* the sender sleeps until the waiter ahead of it leaves, instead of polling */
-    uint16_t peer;                  /* the slot of the peer for whose link the sender is queued, or 0 */
+    uint16_t peer;                  /* the index of the peer whose link the sender waits for, or 0 */
     struct list link;
     bool is_behind;  /* another waiter for the same peer is ahead of it */
-    mesh_from sleep; /* the offer in which the sender sleeps; ticket_drop on it wakes the sender */
+    mesh_from sleep; /* the call in which the sender sleeps; ticket_drop on it wakes the sender */
 };
 
 /* Implements mesh_cast_wait for validated arguments, in user code on any thread. */
@@ -46,8 +46,8 @@ int offer_cast_wait(struct runtime *rt, const mesh_request *request);
 /* Turns a new message, which already has the cast's term, into an offer. Fails with MESH_ENOMEM. */
 int offer_make(const struct offer_waiter *waiter, struct message *m);
 
-/* Consumes an offer without a receiver, in which its sender sleeps. If the sender's turn has already come, returns
- * MESH_EBUSY and leaves the offer with the caller. */
+/* Starts a sender's sleep, and consumes its offer, which has no receiver. If the waiter ahead has already left, it
+ * returns MESH_EBUSY instead, and the caller keeps the offer. */
 int offer_begin_sleep(struct runtime *rt, struct worker *w, struct offer_waiter *waiter, struct message *offer);
 
 /* Checks whether an offer may be pushed to a, as route_admit does for other messages. */
@@ -58,7 +58,7 @@ int offer_admit(struct runtime *rt, struct actor *a, struct message *offer);
 /* Turns the offers that now fit into casts. Call it after taking an ordinary message, if ACTOR_HAS_OFFERS is set. */
 void offer_accept_due(struct worker *w, struct actor *a);
 
-/* Consumes an offer that has left the mailbox. Unless it is withdrawn, its cast becomes the next message. */
+/* Consumes a dequeued offer. Unless its sender has given up, its cast becomes the process's next message. */
 void offer_accept_next(struct worker *w, struct actor *a, struct message *offer);
 
 #endif

@@ -1,11 +1,11 @@
 /* The state machine of a deadlock probe: see probe.h.
  *
  * A probe ends when it meets a younger wait, because the youngest wait closes the cycle and its own probe will find it.
- * So about one probe per node goes all the way round. Waits of one node are compared by their start times. Clocks of
- * different nodes may differ, so there the other wait's age is compared with the initiator's age when the probe began.
+ * So about one probe per node goes all the way round. Waits of one node are compared by their start times. Between
+ * nodes, whose clocks may differ, ages are compared: the other wait's now, and the initiator's when the probe began.
  *
- * A probe that starts outside a cycle never returns to its initiator. So the tortoise moves to the current wait after
- * 64 steps, and then after twice as many each time (Brent's cycle detection). */
+ * A probe that starts outside a cycle never returns to its initiator. So its reference point, `tortoise`, moves to the
+ * current wait after 64 steps, and then after twice as many each time (Brent's cycle detection). */
 #include "actor/runtime/call/probe.h"
 
 #include "base/util/siphash.h"
@@ -22,7 +22,7 @@ static bool probe_younger(const struct probe_wait *a, const struct probe_wait *b
     return a->call != b->call ? a->call > b->call : a->pid > b->pid;
 }
 
-/* The key is fixed, because every node must compute the same checksum. */
+/* Hashes a wait for the checksum. The hash key is constant, because every node must compute the same checksum. */
 static uint64_t probe_hash(const struct probe_wait *wait)
 {
     const uint64_t both[2] = {wait->pid, wait->call};

@@ -22,14 +22,14 @@
 
 enum {
     PROBE_CYCLE_MAX = 16384, /* the longest cycle that is detected */
-    PROBE_SPAN = 64,         /* the steps until the search first moves its reference point, `tortoise` */
+    PROBE_SPAN = 64,         /* the steps after which the search first moves its reference point, `tortoise` */
 };
 
 /* A handler that is suspended in a call. */
 struct probe_wait {
     uint64_t pid;      /* number of the waiting process */
-    uint64_t call;     /* the call's number XORed with its node's hash, which tells nodes apart */
-    uint64_t since_us; /* when the call began, in Unix time, by the wall clock that its node read at start */
+    uint64_t call;     /* the call's number, XORed with a hash of its node to make it unique in the cluster */
+    uint64_t since_us; /* when the call began, in Unix time, based on the node's wall clock at its start */
 };
 
 enum probe_stage { PROBE_SEARCH, PROBE_COUNT, PROBE_CONFIRM };
@@ -44,7 +44,7 @@ struct probe {
     uint64_t age_us;             /* how long the initiator had waited when the probe began */
     struct probe_wait at;        /* the wait being followed: its callee is observed next */
     struct probe_wait tortoise;  /* the wait at which this round began; meeting it again completes the round */
-    struct probe_wait victim;    /* from COUNT on, the youngest call that is in a mailbox; pid is 0 if none is */
+    struct probe_wait victim;    /* set in COUNT: the youngest call in a mailbox, to be failed; pid 0 if none is */
     uint64_t sum, counted_sum;   /* checksums of this round and of the COUNT round */
 };
 

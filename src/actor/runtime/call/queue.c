@@ -194,7 +194,7 @@ static int queue_start_call(struct runtime *rt, const mesh_request *request, str
         return MESH_ENOMEM;
     }
     *arrival = (struct queue_arrival){.queue = q, .completion_message = m};
-    m->waiter = WAITER_THREAD; /* so that its result is released like that of a plain thread's call */
+    m->waiter = WAITER_THREAD; /* makes mesh_result_release treat the result as a plain thread's */
     m->done_context = tag;
     const int rc = call_async(rt, request, queue_arrived, arrival);
     if (rc != MESH_OK) {

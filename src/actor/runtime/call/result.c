@@ -15,7 +15,7 @@
 
 /* ---- Remote processes ---- */
 
-/* The encoding is the node's 32-bit creation number, followed by its name and a NUL. */
+/* The encoding is the node's 32-bit `creation`, which tells its restarts apart, followed by its name and a NUL. */
 struct block *result_encode_node(mesh_bytes node, uint32_t creation)
 {
     mesh_pid pid;
@@ -155,9 +155,9 @@ static void result_release_at_home(struct worker *w, struct deferred *p)
     message_unref(w->runtime, w, container_of(p, struct message, arm));
 }
 
-/* Releases a result. c is NULL outside a handler or task, and w is also NULL if c has overrun and lost its worker. Such
- * a handler may hold a lock, so it stays on its thread. It passes the message to its worker, because only that may
- * change the non-atomic reference count. */
+/* Releases a result. c is NULL outside a handler or task. w is also NULL if the handler ran too long and lost its
+ * worker. That handler may hold a lock, so it must not change threads. Instead it sends the message to its worker, the
+ * only one that may change the non-atomic reference count. */
 static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, struct message *m)
 {
     if (c != NULL && m->waiter == WAITER_COROUTINE && pointers_retire(c, payload_bytes(&m->reply)))
@@ -167,7 +167,7 @@ static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, 
         atomic_fetch_sub_explicit((_Atomic uint64_t *)m->done_context, 1, memory_order_relaxed);
         result_spoil_extension(&m->reply);
     }
-    if (m->waiter == WAITER_COROUTINE && !is_own) /* the handler that made the call releases it on return */
+    if (m->waiter == WAITER_COROUTINE && !is_own) /* another handler's result: released when that handler returns */
         return;
     if (m->waiter == WAITER_COROUTINE && w == NULL && !is_row) {
         m->arm.deliver = result_release_at_home;

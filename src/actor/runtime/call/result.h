@@ -19,13 +19,13 @@ struct message;
 struct runtime;
 struct worker;
 
-/* Fills a result from an answered message, except for its fault fields. */
+/* Fills a result from an answered message. It leaves fault_at and fault_in_init_arg unchanged. */
 void result_read(struct runtime *rt, struct message *m, mesh_result *result);
 
 /* Sets a result to nil, with no pid. */
 void result_clear(mesh_result *result);
 
-/* Allocates `size` aligned bytes that live as long as an answered call's result, or NULL. Moves result->value. */
+/* Allocates `size` aligned bytes that are freed with the result, or returns NULL. result->value gets a new address. */
 uint8_t *result_extend(mesh_result *result, size_t size);
 
 /* Records the result m, to release it when c's handler returns. Call it on c's worker, inside the runtime. */
@@ -34,15 +34,15 @@ void result_track(struct coroutine *c, struct message *m);
 /* Releases the results that the handler on c has not released itself, and frees its scratch memory. */
 void result_release_tracked(struct worker *w, struct coroutine *c);
 
-/* result_hold notes that a plain thread gets the result in m; `class` is the callee's, or NULL. A node that checks its
- * handlers counts such results until their release, and result_check_released reports the leaks after a stop. */
+/* result_hold records that a plain thread now holds the result in m; `class` is the callee's, or NULL. With the option
+ * guard_states, such results are counted until released, and result_check_released reports leaks after a stop. */
 void result_hold(struct runtime *rt, struct message *m, const struct class *class);
 void result_check_released(struct runtime *rt);
 
 /* Implements mesh_result_release, in user code on any thread. */
 void result_release(mesh_result *result);
 
-/* Encodes a node's name and creation into a new block, for ticket_end. Returns NULL if there is no memory. */
+/* Encodes a node's name and `creation` (its incarnation) into a new block for ticket_end; NULL if out of memory. */
 struct block *result_encode_node(mesh_bytes node, uint32_t creation);
 
 /* Stores `place`, the encoded node of the process that replied, in m->init_arg. Consumes the caller's reference. */

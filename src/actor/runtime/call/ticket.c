@@ -23,7 +23,7 @@
 
 /* ---- Delivering ---- */
 
-/* Runs on the caller's worker. */
+/* Hands a reply to its coroutine or asynchronous callback. Runs on the caller's worker. */
 static ON_PATH void ticket_deliver_home(struct worker *w, struct message *m)
 {
     if (m->waiter == WAITER_DONE)
@@ -62,7 +62,8 @@ static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct me
                                  const struct payload *value, bool deferred)
 {
     perturb();
-    /* Unlist a call with an idempotency key last: its reply must reach the process before a delayed release does. */
+    /* Removing the call from the deferred list may resend a waiting move request. With an idempotency key, the reply
+     * must reach the process before that request, so the call is removed last. */
     const bool unlists_late = deferred && __builtin_expect(m->once == MESSAGE_ONCE_DEFERRED, 0);
     if (deferred && !unlists_late)
         deferred_reply_on_sent(rt, w, m);
@@ -84,7 +85,7 @@ static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct me
         message_unref(rt, w, m);
 }
 
-/* Notes a side effect if a durable step answers another process's call, since that reply does not wait for the save. */
+/* Marks the running durable step as having a side effect if it answers a call that its own save does not hold back. */
 static void ticket_note_deferred_reply(const struct message *m)
 {
     const struct coroutine *c = coroutine_here();
@@ -162,7 +163,7 @@ bool ticket_wants_status(const struct message *m)
     return annotation_is_set(payload_term(&m->body)) || annotation_is_set(payload_term(&m->init_arg));
 }
 
-/* Like ticket_write, but removes the HTTP status from a refusal unless the caller is a typed route (annotation.h). */
+/* Like ticket_write, but strips the HTTP status from an error reply unless the caller asked for one (annotation.h). */
 static void ticket_write_for_caller(struct runtime *rt, struct worker *w, struct message *m, mesh_term term,
                                     bool deferred)
 {
@@ -262,7 +263,7 @@ ON_PATH bool ticket_end_fast(struct runtime *rt, struct worker *w, struct messag
     if (m->waiter != WAITER_COROUTINE || m->home != w || m->gated || m->init_arg.block != NULL || number == 0 ||
         value.len > MESSAGE_INLINE || place->len > MESSAGE_INLINE || !ticket_close(m, ticket_value(m), &deferred))
         return false;
-    copy_few(m->inline_body, place->bytes, place->len); /* the body is not needed any more */
+    copy_few(m->inline_body, place->bytes, place->len); /* the request's body is no longer needed, so reuse its space */
     m->init_arg = (struct payload){.data = m->inline_body, .len = place->len};
     m->kind = MESSAGE_ANSWERED;
     m->pid = number;

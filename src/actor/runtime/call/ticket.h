@@ -22,8 +22,8 @@ struct block;
 struct runtime;
 struct worker;
 
-/* The low bits of a ticket, and its increment per call. TICKET_RETURNED means that the handler has returned without a
- * reply, and that the list of deferred_reply.h now has its reference. */
+/* The flag bits of a ticket, and its increment per call. TICKET_RETURNED means that the handler has returned without
+ * replying. Its reference to the message then belongs to the list of deferred replies (deferred_reply.h). */
 enum { TICKET_OPEN = 1, TICKET_RETURNED = 2, TICKET_STEP = 4 };
 
 /* Opens the ticket of a message that no other thread can see yet. */
@@ -33,8 +33,8 @@ static inline void ticket_open(struct message *m)
     atomic_store_explicit(&m->ticket, (ticket & ~(uint64_t)3) + TICKET_STEP + TICKET_OPEN, memory_order_relaxed);
 }
 
-/* Returns the number for a mesh_from, which is even unless the call is open. Acquire: pairs with ticket_close and
- * ticket_return. */
+/* Returns the ticket's number, as stored in a mesh_from. It is odd while the call is open. The acquire pairs with
+ * ticket_close and ticket_return. */
 static inline uint64_t ticket_value(struct message *m)
 {
     return atomic_load_explicit(&m->ticket, memory_order_acquire) & ~(uint64_t)TICKET_RETURNED;
@@ -72,7 +72,7 @@ static inline bool ticket_return(struct message *m, uint64_t ticket)
  * on any thread, and return MESH_EREPLIED if the call was already answered. After MESH_ENOMEM, it is still open. */
 int ticket_answer(mesh_from from, mesh_term term);
 
-/* Like ticket_answer, for a refusal with an HTTP status (base/json/annotation.h). An answered call is ignored. */
+/* Like ticket_answer, for an error reply with an HTTP status (base/json/annotation.h). Ignores an answered call. */
 void ticket_answer_with_status(mesh_from from, mesh_term refusal);
 bool ticket_wants_status(const struct message *m);
 int ticket_drop(mesh_from from);
@@ -91,14 +91,14 @@ void ticket_fail(struct runtime *rt, struct worker *w, struct message *m, int er
 /* Delivers `error` without a value. The ticket must already be closed, and m in no list of deferred replies. */
 void ticket_refuse(struct runtime *rt, struct worker *w, struct message *m, int error);
 
-/* Completes a message that routing.take or remote.call has taken, and drops the reference that they took. `value` is
- * the reply or the reason, and is borrowed. `number` and `place` (from result_encode_node; consumed, or NULL) identify
- * the process that replied. w is the running worker (after worker_enter), or NULL. */
+/* Completes a message that was handed to the cluster (routing.take) or to another node (remote.call), and drops that
+ * layer's reference. `value` is the reply or the reason, and is borrowed. `number` and `place` (from
+ * result_encode_node; consumed, or NULL) form the replier's pid. w: the running worker (after worker_enter) or NULL. */
 void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int error, mesh_term value, uint64_t number,
                 struct block *place);
 
-/* The fast path of ticket_end, for a short reply to a coroutine on w. It copies place, because all workers would
- * contend for its reference count. Returns false, without effect, if it does not apply. */
+/* The fast path of ticket_end, for a short reply to a coroutine on w. It copies `place` instead of taking a reference,
+ * because all workers would contend for the count. Returns false, without effect, if it does not apply. */
 bool ticket_end_fast(struct runtime *rt, struct worker *w, struct message *m, mesh_term value, uint64_t number,
                      const struct block *place);
 

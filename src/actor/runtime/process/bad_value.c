@@ -17,8 +17,8 @@ static bool bad_value_is_certain(int rc)
     return rc == MESH_ETOOBIG || rc == MESH_EBADID || rc == MESH_EBADNAME || rc == MESH_EBADJSON;
 }
 
-/* Returns the HTTP status with which the error rc refuses a message, or 0 if it crashes the process. A typed method
- * returns every error that it does not catch, but a plain C handler returns most errors in order to crash. */
+/* Returns the HTTP status for refusing a message whose handler returned rc, or 0 if the process should crash. A plain C
+ * handler returns most errors in order to crash, but a typed method returns every error that it does not catch. */
 static unsigned bad_value_status_of(struct actor *a, int rc)
 {
     static const uint16_t statuses[] = {
@@ -32,7 +32,7 @@ static unsigned bad_value_status_of(struct actor *a, int rc)
     return is_listed && (bad_value_is_certain(rc) || actor_is_typed(a)) ? statuses[rc] : 0;
 }
 
-/* Builds the error reply for a client. It contains only a name, because another process's reason may be private. */
+/* Builds the error reply for a client. It names only the error, since the full reason may hold private data. */
 static bool bad_value_build_refusal(struct coroutine *c, int rc, mesh_buf *refusal)
 {
     const mesh_term reason = payload_term(&c->self.reason);
@@ -47,7 +47,7 @@ static bool bad_value_build_refusal(struct coroutine *c, int rc, mesh_buf *refus
     return status != 0 && mesh_build(refusal, "{:error, ~u, %{reason: ~s}}", status, name) == MESH_OK;
 }
 
-/* Builds the error reply for mesh_roll_back. It includes the HTTP status only for a live client or a typed route. */
+/* Builds the error reply for mesh_roll_back. It has an HTTP status only if the caller is a gateway client or route. */
 static bool bad_value_build_roll_back(const struct coroutine *c, const struct message *m, mesh_buf *refusal)
 {
     const unsigned status = c->self.requests.status;
@@ -60,9 +60,9 @@ static bool bad_value_build_roll_back(const struct coroutine *c, const struct me
            (m->client || annotation_set(refusal) == MESH_OK);
 }
 
-/* Whether to blame a client's value although m is not from a client: any message may relay such a value. A process
- * without clients usually crashes instead, which resets its state and timers. Invalid arguments of a fetch count as bad
- * values too, because a crash would abort the process's open streams. */
+/* Whether to treat rc as caused by a client's invalid value, although m is not from a client: any message may relay
+ * such a value. A process without clients usually crashes instead, which resets its state and timers. A fetch with
+ * invalid arguments also only fails the message, because a crash would abort the process's open streams. */
 static bool bad_value_is_passed_on(const struct coroutine *c, const struct message *m, int rc)
 {
     struct actor *a = c->self.actor;
@@ -70,7 +70,7 @@ static bool bad_value_is_passed_on(const struct coroutine *c, const struct messa
     if ((m != NULL && m->conflict) || !actor_is_typed(a))
         return false;
     if (actor_has_clients(a))
-        return status != 0 && status < 429; /* excludes limits, and failures of other processes */
+        return status != 0 && status < 429; /* a status of 429 or above means a limit, or another process's failure */
     const bool has_fetches = actor_has_transfers(a) || (c->step != NULL && c->step->undo != NULL);
     const bool is_of_fetch = has_fetches && (rc == MESH_EEXISTS || rc == MESH_EBADURL || rc == MESH_EBADHEADER);
     return (bad_value_is_certain(rc) || is_of_fetch) && m != NULL && message_has_trait(m, IS_REQUEST) &&
@@ -102,11 +102,11 @@ bool bad_value_fail_message(struct coroutine *c, struct message *m, int rc)
 {
     uint8_t space[MESSAGE_INLINE];
     LOCAL_BUF(refusal);
-    /* A failed handler may not have set the next timer of its chain. Let it crash, so that the restart sets one. */
+    /* A timer's handler often sets the next timer, and may have failed first. So crash: the restart sets one. */
     const bool ends_chain = m->kind == MESSAGE_INFO && m->from_timer && m->is_chained;
     if (ends_chain || !bad_value_explains(c, m, rc, &refusal))
         return false;
-    /* Cancel the handler's stop, but not the one with which a tentative process ends after refusing its last client. */
+    /* Cancel a requested stop, unless the process was started only for a client that it has now refused. */
     if (!actor_is_tentative(c->self.actor) || actor_has_deferred(c->self.actor))
         c->self.requests.stop = false;
     c->self.requests.checkpoint = false;

@@ -13,12 +13,13 @@
 struct coroutine;
 struct message;
 
-/* Whether a client's value may have caused the error rc of m's handler (or, if m is NULL, of a step's save). If so,
- * logs the failure, and builds the error reply in *refusal if m came from a client or is rolled back. The caller must
- * then free c->self.reason. */
+/* Whether the error rc may be due to a client's invalid value. rc comes from m's handler or, if m is NULL, from a
+ * step's save. If so, it logs the failure, and the caller must free c->self.reason. If m came from a client or was
+ * rolled back, it also builds the error reply in *refusal. */
 bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal);
 
-/* If bad_value_explains the error, fails m, cancels its handler's requests and returns true. Non-durable only. */
+/* If bad_value_explains accepts rc, fails only the message m, cancels any requested stop or checkpoint, and returns
+ * true. For non-durable processes only. */
 bool bad_value_fail_message(struct coroutine *c, struct message *m, int rc);
 
 #endif

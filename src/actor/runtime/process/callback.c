@@ -10,7 +10,7 @@
 #include "actor/runtime/process/process_activation.h"
 #include "base/util/log/log.h"
 
-/* The rules by callback and operation; the default is ALLOW. A test compares them with the manual and the API. */
+/* What each callback may do; the default is ALLOW. A test compares this table with the manual and the API. */
 static const uint8_t callback_table[CALLBACK_COUNT][OPERATION_COUNT] = {
     /* clang-format off */
     /*                         request relate  event   message fetch   table */
@@ -58,7 +58,8 @@ int callback_start(struct coroutine *c, enum callback callback, const mesh_term 
     return rc;
 }
 
-/* Discards the message and reports a hazard, unless a module may ignore it: a conflict, exit, :left or :fetched. */
+/* Discards a message that has no handler, and reports that as a hazard (a likely mistake). Conflicts, exits, :left and
+ * :fetched are not reported, since a module may ignore them. */
 OFF_PATH int callback_drop_message(mesh_process *self, mesh_term message)
 {
     const struct message *m = self->coroutine->current;
@@ -78,7 +79,7 @@ OFF_PATH int callback_drop_call(const struct coroutine *c, mesh_from from)
     return MESH_OK;
 }
 
-/* A step that suspends may be saved in mid-handler. So this skips process_after_user, which frees call results. */
+/* This may run while a handler is suspended, so it must not call process_after_user, which frees its call results. */
 int callback_snapshot(struct coroutine *c, mesh_buf *out)
 {
     const struct module *module = c->self.actor->class->module;

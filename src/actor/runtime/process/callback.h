@@ -11,22 +11,23 @@
  * terminate. A failed restore also sets the process's reason. */
 int callback_start(struct coroutine *c, enum callback callback, const mesh_term *snapshot);
 
-/* These run `snapshot` and `terminate`, but skip one that keeps getting fatal signals (snapshot: MESH_ECRASHED). */
+/* These run `snapshot` and `terminate`. A callback that has repeatedly caused fatal signals is skipped, and
+ * callback_snapshot then returns MESH_ECRASHED. */
 int callback_snapshot(struct coroutine *c, mesh_buf *out);
 void callback_terminate(struct coroutine *c, enum callback callback, mesh_term reason);
 
-/* Substitutes for a handler or a conflict callback that the module does not define. They run as user code. */
+/* These run, as user code, in place of a handler or conflict callback that the module does not define. */
 int callback_drop_message(mesh_process *self, mesh_term message);
 int callback_drop_call(const struct coroutine *c, mesh_from from);
 
-/* Notes that user code runs, so that the durable step saves the state. Not for `snapshot`, which inspections run. */
+/* Tells the durable step that user code may change the state, so that it is saved. Not called for `snapshot`. */
 static ON_PATH void callback_mark_step(struct coroutine *c)
 {
     if (c->step != NULL)
         c->step->ran_user_code = true;
 }
 
-/* Records which callback begins, and switches to user code. For speed, process.c then calls the handlers directly. */
+/* Records which callback begins, and switches to user code. It is inline so that process.c can call handlers itself. */
 static ON_PATH void callback_enter(struct worker *w, struct coroutine *c, enum callback callback)
 {
     c->self.callback = (uint8_t)callback;

@@ -25,7 +25,7 @@ static bool discard_is_loss(enum discard_kind kind, enum discard_cause cause)
 
 void discards_init(struct discards *discards)
 {
-    discards->log_states = (struct log_limit)LOG_LIMIT(1000); /* generous, since each line names a lost id */
+    discards->log_states = (struct log_limit)LOG_LIMIT(1000); /* a high limit, as each line names a lost state's id */
     for (enum discard_cause cause = 0; cause < DISCARD_CAUSES; cause++)
         discards->log_casts[cause] = (struct log_limit)LOG_LIMIT(1);
 }
@@ -116,7 +116,7 @@ void discard_open_account(struct runtime *rt, struct discard_account *account)
         atomic_store_explicit(&account->before[kind], discard_count_losses(rt, kind), memory_order_release);
 }
 
-/* The acquire pairs with discard_open_account, so the current counts are never below the recorded one. */
+/* The acquire pairs with the release in discard_open_account, so that the subtraction below cannot underflow. */
 uint64_t discard_losses(const struct runtime *rt, const struct discard_account *account, enum discard_kind kind)
 {
     const uint64_t before = atomic_load_explicit(&account->before[kind], memory_order_acquire);

@@ -1,7 +1,7 @@
-/* Counts discarded states and accepted but discarded messages, so that a drain or a stop can tell if it lost any.
+/* Counts the states and accepted messages that are discarded, so that a drain or a stop can tell if it lost any.
  *
- * Every discard is counted by its kind and its cause. It is a *loss*, which fails any drain or stop in progress, unless
- * it is an info or its cause is exempt in discard.def. All functions are thread-safe, and w is the running worker or
+ * Every discard is counted by its kind and its cause. A discard is a *loss* unless it is an info or discard.def exempts
+ * its cause. A loss fails any drain or stop in progress. All functions are thread-safe, and w is the running worker or
  * NULL. Those that log must be called without a lock. */
 #ifndef ACTOR_RUNTIME_PROCESS_DISCARD_H
 #define ACTOR_RUNTIME_PROCESS_DISCARD_H
@@ -30,7 +30,7 @@ struct discard_account {
 
 enum { DISCARD_STRIPES = 8 }; /* copies of each counter, so that workers rarely write the same one */
 
-/* The counters use relaxed order: a drain or stop reads them only after waiting for all that could add to them. */
+/* The counters are relaxed, because a drain or stop reads them only after all work that could add to them has ended. */
 struct discards {
     _Alignas(64) _Atomic uint64_t count[DISCARD_STRIPES][DISCARD_KINDS][DISCARD_CAUSES];
     struct discard_account drain, stop;
@@ -43,7 +43,7 @@ void discards_init(struct discards *discards);
 /* Returns the discard cause for a message that was accepted, and then fails with this error. */
 enum discard_cause discard_cause_of(int error);
 
-/* Like discard_cause_of, for a message that has not waited on this node: its MESH_EBUSY means a full mailbox. */
+/* Like discard_cause_of, for a message that is refused on arrival. There, MESH_EBUSY means a full mailbox. */
 static inline enum discard_cause discard_cause_of_refusal(int error)
 {
     return error == MESH_EBUSY ? DISCARD_FULL_MAILBOX : discard_cause_of(error);

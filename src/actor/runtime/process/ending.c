@@ -1,4 +1,4 @@
-/* What each cause of an ending leads to, and which errors do not count as crashes during one: see ending.h. */
+/* The outcome of each way in which a process ends, and the errors that are no crashes while it ends: see ending.h. */
 #include "actor/runtime/process/ending.h"
 
 #include "actor/runtime/actor_module.h"
@@ -7,7 +7,7 @@
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/scheduler/coroutine.h"
 
-/* A test compares this table with the manual. */
+/* The outcome of each cause for which a process ends. A test compares this table with the manual. */
 const struct ending_rule ending_rules[ENDING_CAUSES] = {
     /* clang-format off */
     [ENDING_STOP]             = {MESH_OK,        COUNT_STOPS,        ENDING_DROPS,      RESTART_NEVER, NULL},
@@ -32,8 +32,8 @@ bool ending_has_begun(const struct runtime *rt, const struct actor *a)
     return atomic_load_explicit(&rt->stopping, memory_order_relaxed) || !atomic_load(&actor_shard(a)->held);
 }
 
-/* Whether the process is about to end, so that a crash now counts as a loss: its ending has begun, its capability is
- * closing, or a linked process has ended in an orderly way. */
+/* Whether the process is about to end, so that a crash now loses a state that should have been saved. That is so if its
+ * shard has left, its node or capability is shutting down, or a linked process has ended in an orderly way. */
 static bool ending_is_near(const struct runtime *rt, struct actor *a)
 {
     const bool leaves = capability_is_closing(a->class->capability) || ending_has_begun(rt, a);
@@ -47,7 +47,8 @@ void ending_note_cast(const struct runtime *rt, const struct actor *a, struct me
         m->code = CAST_TOO_LATE;
 }
 
-/* Whether C handlers typically return rc in order to crash. A wrong entry is noticed, as it causes a reported loss. */
+/* Whether rc is an error that C handlers typically return in order to crash. Listing too many errors is safe: the
+ * resulting loss is reported. */
 static bool ending_blames_program(int rc)
 {
 #define ENDING_ERROR(name, text) MESH_##name,
@@ -70,7 +71,7 @@ bool ending_excuses(const struct coroutine *c, int rc)
                              c->self.is_terminated || (rc == MESH_ECRASHED && c->self.reason.data != NULL);
     if (wants_crash || rc == MESH_EREPLIED || ending_blames_program(rc))
         return false;
-    if (rc == MESH_ETIMEOUT) /* a move causes no timeout, but a closing capability delays the timers for replies */
+    if (rc == MESH_ETIMEOUT) /* only a closing capability explains a timeout: it delays the timers that send replies */
         return capability_is_closing(a->class->capability);
     if (ending_is_near(rt, a) || (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0)
         return true;

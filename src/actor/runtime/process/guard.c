@@ -54,7 +54,7 @@ static uint32_t guard_size_of(const struct actor *a)
     return a->class->reloadable ? GUARD_BYTES : a->class->guard_bytes;
 }
 
-/* The pattern avoids ASCII, 0 and 0xff, and varies by byte, so that text, small numbers and memset all change it. */
+/* Returns the guard byte at an offset. It varies, and is never ASCII or 0xff, so typical stray writes change it. */
 static uint8_t guard_pattern(uint32_t at)
 {
     return (uint8_t)(0xa5 + at);
@@ -72,7 +72,7 @@ void guard_arm(struct actor *a)
 
 /* ---- Checking ---- */
 
-/* One run of a callback. It keeps a copy of the id, which follows the guard bytes and may be overwritten too. */
+/* One run of a callback. The id is copied, because it lies after the guard bytes and an overrun may destroy it too. */
 struct guard_run {
     struct actor *actor;
     const char *callback;
@@ -162,7 +162,8 @@ static const mesh_module *guard_begin_handler(struct guard_run *run, mesh_proces
 {
     struct coroutine *c = self->coroutine;
     const mesh_module *module = guard_begin(run, self, callback);
-    if (self->runtime->simulation != NULL && self->runtime->simulation->is_strict) /* enables losses_provoke */
+    /* In a strict test, take the process off the fast path, so that losses_provoke can passivate it. */
+    if (self->runtime->simulation != NULL && self->runtime->simulation->is_strict)
         atomic_fetch_or_explicit(&self->actor->flags, ACTOR_SLOW, memory_order_relaxed);
     if (c->step != NULL)
         run->before = coroutine_step_ops(c)->digest(c->step);
@@ -189,7 +190,7 @@ static int guard_end_handler(const struct guard_run *run, const mesh_process *se
         hazard_report(c, HAZARD_COMMITTED_REFUSAL, NULL);
     if ((requests->notes & NOTED_CAST) != 0)
         hazard_report(c, HAZARD_UNSAVED_CAST, NULL);
-    /* A handler that defers its reply may use an unsaved timer to end the wait, so that is no hazard. */
+    /* Do not report an unsaved timer if the handler defers its reply: the timer may serve to end that wait. */
     const bool defers = c->current->kind == MESSAGE_CALL && ticket_is_open(c->current);
     if ((requests->notes & NOTED_TIMER) != 0 && !defers)
         hazard_report(c, HAZARD_UNSAVED_TIMER, NULL);

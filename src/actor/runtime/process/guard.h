@@ -3,7 +3,7 @@
  * Without them an overrun usually faults later, in a neighbour. The bytes exist only on a node with the option
  * guard_states, which checks them around each callback, and in builds with AddressSanitizer, which poisons them. Other
  * nodes pay nothing for each message: the checks are wrappers that replace a module's callbacks when it is registered.
- * The same wrappers look for the hazards that are costly to detect (hazards/hazards.h). */
+ * The same wrappers detect the programming mistakes that are costly to check for (hazards/hazards.h). */
 #ifndef ACTOR_RUNTIME_PROCESS_GUARD_H
 #define ACTOR_RUNTIME_PROCESS_GUARD_H
 

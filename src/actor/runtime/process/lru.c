@@ -108,7 +108,7 @@ int lru_init(struct lru *lru, uint64_t max_processes, uint64_t now_ns)
     *lru = (struct lru){0};
     if (max_processes == 0)
         return MESH_OK;
-    const uint64_t slots = max_processes + max_processes / 8 + LRU_SPARE; /* extra, since workers cache free slots */
+    const uint64_t slots = max_processes + max_processes / 8 + LRU_SPARE; /* extra pid slots: workers cache free ones */
     lru->slots = slots < PIDS_REMOTE / 2 ? (uint32_t)slots : (uint32_t)(PIDS_REMOTE / 2);
     lru->scan_tick = lru->first_tick = (uint32_t)(now_ns >> TICK_SHIFT) - LRU_TICKS + 1;
     lru->links = calloc((size_t)lru->slots + LRU_TICKS + 1, sizeof *lru->links); /* unused pages cost no memory */
@@ -165,7 +165,7 @@ static bool lru_is_idle(struct actor *a)
            !actor_has_deferred(a) && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_EVICTING) == 0;
 }
 
-/* Marks a process as unlisted unless it is idle, and returns whether it did. */
+/* If a process is busy, sets its `unlisted` flag, so that it rejoins the lists once idle, and returns true. */
 static bool lru_mark_if_busy(struct lru *lru, struct actor *a)
 {
     if (lru_is_idle(a))
@@ -216,7 +216,7 @@ bool lru_evict(struct runtime *rt, struct worker *w)
         lru->evicting < max / 8 + LRU_EVICTING_MIN ? lru_choose(rt, (uint32_t)(now_ns >> TICK_SHIFT)) : NULL;
     if (a != NULL) {
         lru->evicting++;
-        /* Acquire-release: either route_remove's exchange sees this flag, or this thread sees the new pid number. */
+        /* If the process restarts now, either route_remove sees this flag, or this thread reads its new pid. */
         atomic_fetch_or_explicit(&a->flags, ACTOR_EVICTING, memory_order_acq_rel);
         number = actor_number(a);
         signal.last_use = atomic_load_explicit(&a->last_use, memory_order_relaxed);

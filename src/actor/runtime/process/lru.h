@@ -21,7 +21,7 @@ struct worker;
 
 enum {
     LRU_TICKS = 4096,    /* one list per tick, nine minutes in all; older processes share one sorted list */
-    LRU_SCAN_MAX = 4096, /* after examining this many entries, an eviction takes the oldest idle one so far */
+    LRU_SCAN_MAX = 4096, /* the entries that an eviction examines before it takes the oldest idle one seen */
 };
 
 struct lru_link {
@@ -46,15 +46,15 @@ struct lru {
 int lru_init(struct lru *lru, uint64_t max_processes, uint64_t now_ns);
 void lru_fini(struct lru *lru);
 
-/* Add and remove a process, under its stripe lock. lru_remove returns whether it was being evicted. */
+/* These add and remove a process, under its id table lock. lru_remove returns whether it was being evicted. */
 void lru_add(struct lru *lru, const struct actor *a, uint64_t now_ns);
 bool lru_remove(struct lru *lru, struct actor *a);
 
-/* Returns an unlisted process to the lists, as the most recently used. This is the slow path of lru_note_rest. */
+/* Puts a process that was removed as busy back into the lists, as the most recently used. See lru_note_rest. */
 void lru_relist(struct lru *lru, uint32_t slot);
 
-/* Makes a process that may have become idle evictable again. Call it after actor_rest, and after a non-owner sends a
- * deferred reply. The process in the pid slot may have ended since. The caller holds no leaf lock. */
+/* Makes a process evictable again, as it may have become idle. Call it after actor_rest, and after a thread other than
+ * its owner sends a deferred reply. The process may have ended meanwhile. The caller must hold no leaf lock. */
 static inline void lru_note_rest(struct lru *lru, uint32_t slot)
 {
     if (slot < lru->slots && atomic_load_explicit(&lru->unlisted[slot], memory_order_seq_cst))

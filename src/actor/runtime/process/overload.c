@@ -1,4 +1,4 @@
-/* Load shedding: see overload.h. */
+/* Load shedding, which refuses the calls that an overloaded process would answer too late: see overload.h. */
 #include "actor/runtime/process/overload.h"
 
 #include <stdlib.h>
@@ -13,20 +13,20 @@
 enum {
     OVERLOAD_SAMPLES = 8,
     OVERLOAD_LOOK_AHEAD = 32,    /* messages examined at each end of a mailbox */
-    OVERLOAD_STEP_NS = 10000000, /* caps the time counted between two misses, unless handlers take longer */
+    OVERLOAD_STEP_NS = 10000000, /* the longest gap between late calls that counts, unless handlers take longer */
 };
 
-/* The margin is reset at this interval, because callers that retry at once could keep it high after the overload. */
+/* The safety margin is reset this often. Callers that retry at once could otherwise keep it high after an overload. */
 #define OVERLOAD_RESET_NS UINT64_C(30000000000)
 
 struct overload_process {
     struct overload overload;
-    uint64_t began_ns; /* when the running call began; 0 if it is spared, or there is none */
+    uint64_t began_ns; /* when the running call began; 0 if none runs, or it is exempt from shedding */
     uint64_t count;    /* the number of handler durations recorded so far */
     uint64_t took_ns[OVERLOAD_SAMPLES];
 };
 
-/* How likely a call is to be answered in time. OVERLOAD_TIGHT means in time, but without the margin. */
+/* How likely a call is to be answered in time. OVERLOAD_TIGHT means in time, but with less than the safety margin. */
 enum overload_chance { OVERLOAD_LATE, OVERLOAD_TIGHT, OVERLOAD_SAFE };
 
 static uint64_t overload_timeout_ns(const struct message *m)
@@ -34,7 +34,8 @@ static uint64_t overload_timeout_ns(const struct message *m)
     return m->deadline_ns - min_u64(m->since_ns, m->deadline_ns);
 }
 
-/* Records a miss. The margin grows by a quarter of the time since the last one, up to half of the call's timeout. */
+/* Records a call that expired or was refused. The safety margin grows by a quarter of the time since the previous such
+ * call, up to half of this call's timeout. */
 static void overload_note_miss(struct overload *o, const struct message *m, uint64_t handler_ns, uint64_t now_ns)
 {
     if (now_ns >= min_u64(o->until_ns, o->reset_ns))
@@ -47,7 +48,7 @@ static void overload_note_miss(struct overload *o, const struct message *m, uint
     o->until_ns = max_u64(o->until_ns, now_ns + overload_timeout_ns(m) + OVERLOAD_SAMPLES * handler_ns);
 }
 
-/* Whether m is exempt because its timeout is over 25 % longer than the expired calls'. That allows for transit time. */
+/* Whether m is exempt from shedding: its timeout exceeds the expired calls' by over 25 % (slack for transit time). */
 static bool overload_spares(const struct overload *o, const struct message *m)
 {
     return m->deadline_ns == 0 || overload_timeout_ns(m) > o->timeout_ns + o->timeout_ns / 4;
@@ -61,7 +62,7 @@ static enum overload_chance overload_chance_of(const struct overload *o, const s
     return m->deadline_ns >= earliest_ns ? OVERLOAD_TIGHT : OVERLOAD_LATE;
 }
 
-/* Whether m may be shed. Exempt are saved posts, retried calls (which have run), and an endpoint's own calls. */
+/* Whether m may be refused. Posts, retried calls (which have already run) and the gateway's own calls may not. */
 static bool overload_may_refuse(const struct runtime *rt, const struct actor *a, const struct message *m)
 {
     return (m->once == MESSAGE_ONCE_NONE || m->once == MESSAGE_ONCE_KEY) &&
@@ -75,7 +76,8 @@ static struct overload_starts *overload_starts_of(struct worker *w, const struct
     return &worker_stats(w, class_index_of(a->class))->starts;
 }
 
-/* Records a missed start. The first miss resets the measured load rate, which a past stall may have distorted. */
+/* Records a call that was too late to start its process. The first such call resets the measured rate of loads, which
+ * an earlier stall may have distorted. */
 static void overload_note_missed_start(struct overload_starts *s, const struct message *m, uint64_t now_ns)
 {
     if (now_ns >= s->overload.until_ns) {
@@ -85,7 +87,7 @@ static void overload_note_missed_start(struct overload_starts *s, const struct m
     overload_note_miss(&s->overload, m, 0, now_ns);
 }
 
-/* Loads for live clients are not counted: they are scheduled fairly by subject, outside the common queue. */
+/* Loads for live clients are not counted, because they wait in a separate queue that is fair among clients. */
 void overload_begin_load(struct worker *w, const struct actor *a, const struct message *m)
 {
     struct overload_starts *s = overload_starts_of(w, a);
@@ -110,8 +112,8 @@ void overload_end_load(struct worker *w, const struct actor *a, const struct mes
         overload_note_missed_start(s, m, w->now_ns);
 }
 
-/* Estimates how long a new load would wait. While the store keeps up, loads end as fast as they begin, so their rate
- * says nothing about its capacity. The estimate is therefore capped at four times the latest measured wait. */
+/* Estimates how long a new load would wait, from the rate at which loads finish. That rate understates the capacity of
+ * a store that keeps up, so the estimate is capped at four times the latest measured wait. */
 static uint64_t overload_load_wait_ns(const struct overload_starts *s, uint64_t now_ns)
 {
     return s->loaded > 0 ? min_u64((now_ns - s->since_ns) / s->loaded * s->loading, 4 * s->took_ns) : 0;
@@ -143,7 +145,7 @@ static uint64_t overload_handler_ns(const struct overload_process *p)
     return second_ns;
 }
 
-/* Whether the list that begins at m has, near its start, a call whose chance is better than `chance`. */
+/* Whether one of the first OVERLOAD_LOOK_AHEAD messages from m on is a call with a better chance than `chance`. */
 static bool overload_has_better(const struct overload *o, const struct message *m, uint64_t earliest_ns,
                                 enum overload_chance chance)
 {

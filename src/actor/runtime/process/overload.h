@@ -34,16 +34,16 @@ struct overload {
 struct overload_starts {
     struct overload overload;
     uint32_t loading; /* loads that have not ended */
-    uint32_t loaded;  /* loads that have ended since since_ns, while some were always waiting */
+    uint32_t loaded;  /* loads that have ended since since_ns; reset after a time without loads */
     uint64_t since_ns;
-    uint64_t took_ns; /* the time from the latest call to the end of its load */
+    uint64_t took_ns; /* for the latest load, the time from its call's start to the load's end */
 };
 
 /* Records that the call m has expired in a's mailbox or handler. If the process has started and has more messages, it
  * begins to shed load: it leaves the fast path, and relations->overload is allocated. */
 void overload_note_expired(struct worker *w, struct actor *a, const struct message *m);
 
-/* Whether to refuse the call m, which a is about to handle. Only if a has not started or has relations->overload. */
+/* Whether a should refuse the call m instead of handling it. a must be unstarted, or have relations->overload. */
 bool overload_refuses(struct worker *w, struct actor *a, const struct message *m);
 
 /* Call it after each message of a process with relations->overload. It frees that record once shedding has ended. */

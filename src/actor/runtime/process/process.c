@@ -33,8 +33,8 @@
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 
-/* Returns the time to record for a long handler's change of the state: its end, or its start if the lease lapsed
- * meanwhile. After a pause of this node, the state must not look newer than the changes that other nodes have made. */
+/* Returns the time to record as the state's last change after a long handler: normally its end. But if this node was
+ * paused meanwhile (lease.h), it is its start, so that the state does not look newer than other nodes' copies. */
 static OFF_PATH uint64_t process_changed_ns(struct runtime *rt, uint64_t began_ns, uint64_t now_ns)
 {
     return lease_has_lapsed(&rt->lease, began_ns, now_ns) ? began_ns : now_ns;
@@ -49,7 +49,7 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
     c->current = NULL;
     const uint64_t now_ns = worker_clock(w), took_ns = now_ns - began_ns;
     w->turns += 1 + (uint32_t)min_u64(took_ns / TURNS_EACH_NS, TURNS_MAX - 1);
-    const size_t bucket = histogram_add(&stats->handler_ns, took_ns); /* safe to write: c has its worker again */
+    const size_t bucket = histogram_add(&stats->handler_ns, took_ns); /* c is back on its worker, which owns stats */
     const bool is_long = __builtin_expect(bucket >= histogram_bucket((uint64_t)1 << TICK_SHIFT), 0);
     const uint64_t used_ns = is_long ? process_changed_ns(w->runtime, began_ns, now_ns) : now_ns;
     atomic_store_explicit(&a->last_use, (uint32_t)(used_ns >> TICK_SHIFT), memory_order_relaxed);
@@ -57,7 +57,7 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
     return rc;
 }
 
-/* Runs handle_call. It updates the counters first, because another thread may take the worker during user code. */
+/* Runs handle_call. Statistics are updated first, as a slow handler may lose the worker that owns them. */
 static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
                                     mesh_term term, bool inherits_deadline)
 {
@@ -122,13 +122,13 @@ static OFF_PATH int process_note_failure(struct coroutine *c, const struct messa
         return rc;
     if (c->self.requests.stop && (c->self.requests.notes & NOTED_CRASH) == 0 &&
         process_reason_is_normal(payload_term(&c->self.reason)))
-        payload_drop(&c->self.reason); /* mesh_stop set this reason, which would hide the crash */
+        payload_drop(&c->self.reason); /* drop mesh_stop's normal reason, which would hide the crash */
     if ((c->self.requests.notes & NOTED_FAILURE) == 0)
         diagnosis_note_failure(c, m->conflict ? "conflict" : handler, m->conflict ? (mesh_term){0} : *term, rc);
     return rc;
 }
 
-/* Returns a handler's result, or an error if its step is void or rolled back, so that the step is discarded. */
+/* Returns a handler's result. If its durable step has already failed or was rolled back, returns an error instead. */
 static ON_PATH int process_result_of(struct coroutine *c, const struct message *m, const mesh_term *term, int rc)
 {
     if (__builtin_expect(c->step != NULL, 0) && (c->step->void_error != MESH_OK || c->self.requests.roll_back))
@@ -136,8 +136,8 @@ static ON_PATH int process_result_of(struct coroutine *c, const struct message *
     return __builtin_expect(rc == MESH_OK, 1) ? rc : process_note_failure(c, m, term, rc);
 }
 
-/* Whether state_ops.baseline is due: the cluster is partitioned, and the process has not run in the current interval. A
- * lost node may never return, so the intervals grow from a second to an eighth of the partition's age. */
+/* Whether to hash the state before this handler, so that a merge after the current partition can detect changes. This
+ * is done once per interval. A partition may last forever, so intervals grow from a second to an eighth of its age. */
 static ON_PATH bool process_needs_baseline(const struct worker *w, struct actor *a)
 {
     enum { PROCESS_BASELINE_MIN_TICKS = 8, PROCESS_BASELINE_FRACTION = 8 };
@@ -168,9 +168,9 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     return process_result_of(c, m, &term, process_run_one_way(w, c, a, m, term));
 }
 
-/* Returns true if a handler's error does not crash the process. That holds for MESH_EREPLIED (the caller gave up) and,
- * in a non-durable process, for a client's bad value or an interruption by an ending. Then only the message fails, and
- * the state is kept. A durable process discards its step instead. */
+/* Returns true if a handler's error does not crash the process. MESH_EREPLIED (the caller gave up) never does. A
+ * non-durable process also survives a client's invalid value, and an interruption because it is ending: only the
+ * message fails, and the state is kept. A durable process discards its step instead. */
 static OFF_PATH bool process_excuse(struct coroutine *c, struct actor *a, struct message *m, int rc)
 {
     const mesh_term term = payload_term(&m->body);
@@ -184,7 +184,7 @@ static OFF_PATH bool process_excuse(struct coroutine *c, struct actor *a, struct
     process_log(c->self.runtime, MESH_LOG_WARN, "handler interrupted; its state is kept", a,
                 process_reason_of(c, rc, space));
     process_discard(c->worker, a->class, m, is_lost ? DISCARD_INTERRUPTED : DISCARD_EXCUSED, is_lost ? rc : MESH_OK);
-    /* Cancel a requested stop, unless the process is tentative: a failed handler must not delete a state. */
+    /* Cancel a requested stop, which would delete the state, unless the process has yet to accept any client. */
     c->self.requests.stop = c->self.requests.stop && actor_is_tentative(a);
     if (m->kind == MESSAGE_CALL)
         ticket_fail(c->self.runtime, c->worker, m, MESH_ENOREPLY, (mesh_term){0});
@@ -209,7 +209,7 @@ __attribute__((noinline)) static enum fate process_checkpoint_or_stop(struct cor
     return process_end(c, &e);
 }
 
-/* Whether the handler wants a stop or a checkpoint, in one comparison. `forget` implies `stop`, so it needs no test. */
+/* Whether the handler requested a stop or a checkpoint; one memcmp tests both. `forget` always comes with `stop`. */
 static ON_PATH bool process_has_requests(const struct coroutine *c)
 {
     static const struct process_requests none;
@@ -310,7 +310,7 @@ static OFF_PATH bool process_delay_start(struct worker *w, struct coroutine *c, 
     return true;
 }
 
-/* Gives a request back to the cluster, which routes it again. */
+/* Hands a request back to the cluster layer, which routes it again. */
 static void process_reroute(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
     const struct route r = {.class = a->class, .id = {actor_id(a), a->id_len}, .message = m, .permit = 1};
@@ -349,8 +349,8 @@ void process_put_back(struct coroutine *c, struct actor *a, struct message *m)
     actor_put_first(a, m);
 }
 
-/* Whether m needs the node's lease (lease.h), because it would run a handler of a process that the cluster places. A
- * process that has not started, in a shard that this node does not hold, only forwards its messages. */
+/* Whether m must wait for the lease, the cluster's permission to run handlers (lease.h). It must if it would run a
+ * handler of an unsupervised process. An unstarted process in another node's shard is exempt: it only forwards. */
 static OFF_PATH bool process_needs_lease(struct actor *a, const struct message *m)
 {
     const bool is_superseded = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0;
@@ -360,7 +360,7 @@ static OFF_PATH bool process_needs_lease(struct actor *a, const struct message *
     return !actor_is_fresh(a) || shard_is_held(a->class->capability, a->shard);
 }
 
-/* Makes the process wait for the lease with m queued. A superseded process reroutes or rejects m instead. */
+/* Requeues m and stalls the process until the lease is renewed. If its shard has left, reroutes or rejects m. */
 static OFF_PATH enum fate process_handle_unleased(struct worker *w, struct coroutine *c, struct actor *a,
                                                   struct message *m)
 {
@@ -371,10 +371,10 @@ static OFF_PATH enum fate process_handle_unleased(struct worker *w, struct corou
     }
     if (!process_is_routable(m))
         return process_reject_stale_pid(rt, w, a, m);
-    /* The cluster routes m back here until a release closes the mailbox, so the release must not wait for replies. */
+    /* The cluster routes m back here until the move closes the mailbox, so end its wait for deferred replies. */
     if (actor_has_deferred(a))
         deferred_reply_retry_releases(rt, w, a, NULL);
-    if (actor_is_overdue(a) && actor_has_transfers(a)) /* a release that waits for fetches has reopened the mailbox */
+    if (actor_is_overdue(a) && actor_has_transfers(a)) /* a move that waits for fetches has reopened the mailbox */
         atomic_fetch_or_explicit(&a->flags, ACTOR_CLOSED, memory_order_relaxed);
     process_reroute(rt, w, a, m);
     return process_keep_or_remove(rt, w, a);
@@ -386,7 +386,7 @@ enum {
         ACTOR_PHASE | ACTOR_PAUSED | ACTOR_SLOW | ACTOR_COMPARES | ACTOR_SUPERSEDED | ACTOR_ENDING | ACTOR_CLOSED
 };
 
-/* Whether a call is past its deadline. A post never expires: behind slow handlers, a resent copy would be as late. */
+/* Whether a call has expired. Posts never do, since a resent copy would wait behind the same slow handlers. */
 static ON_PATH bool process_call_has_expired(const struct worker *w, const struct message *call)
 {
     return w->now_ns > call->deadline_ns && call->deadline_ns != 0 && call->once != MESSAGE_ONCE_POST;
@@ -395,7 +395,7 @@ static ON_PATH bool process_call_has_expired(const struct worker *w, const struc
 static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struct message *m)
 {
     m->pid = actor_number(a);
-    if (m->waiter == WAITER_COROUTINE) /* for other waiters, another thread may be reading m->local */
+    if (m->waiter == WAITER_COROUTINE) /* with any other kind of caller, another thread may be reading m->local */
         m->local = m->home == w;
 }
 
@@ -426,7 +426,7 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
     return process_after_handler(rt, c, a, m, rc);
 }
 
-/* Copies the caller's init_arg into a call that bypassed the mailbox, since the call may yet start an activation. */
+/* Copies the caller's init_arg into a call that bypassed the mailbox, in case the call has to restart the process. */
 static int process_copy_init_arg(const struct worker *w, struct message *m)
 {
     if (m->home != w || m->coroutine == NULL || m->init_arg.data != NULL)
@@ -507,7 +507,7 @@ static ON_PATH bool process_is_plain(struct worker *w, struct actor *a, const st
            (__builtin_expect(!m->by_pid, 1) || (m->pid == actor_number(a) && !m->from_timer));
 }
 
-/* Handles one message, then clears the requests, reason and trace, because c goes on to run other processes. */
+/* Handles one message. Afterwards it clears c's per-message fields, because c goes on to run other processes. */
 static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     enum fate fate;
@@ -536,8 +536,8 @@ static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, str
     return fate;
 }
 
-/* Moves a busy process to the worker of its latest caller, if that is another one. Calls and replies then stay in one
- * core's cache, while the callers on other workers prepare their next calls. Owner only; `pending` is empty. */
+/* Moves a busy process to the worker of its latest caller, and returns whether it did. Calls and replies then stay in
+ * one core's cache, while other workers prepare their next calls. Owner only, and a->pending must be empty. */
 static OFF_PATH bool process_follow_callers(struct worker *w, struct actor *a)
 {
     /* Acquire: pairs with the release in actor_push. */

@@ -15,8 +15,8 @@
  * actor, and has lost ownership on return. */
 void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct message *first);
 
-/* Returns the cause with which the MESSAGE_EXIT m ends a. The end of a linked process is *orderly*, and does not
- * interrupt a, if that process has only moved, been passivated or rolled back, or if its node stops. */
+/* Returns the cause for which the MESSAGE_EXIT m ends the process a. A linked process's end is *orderly* if it only
+ * moved, was passivated or rolled back, or if its node stopped. An orderly end does not interrupt a's handler. */
 enum ending_cause process_exit_cause(const struct actor *a, const struct message *m);
 
 /* Returns the first queued exit signal that will end the process, or NULL. Owner only. */
@@ -40,7 +40,7 @@ enum fate process_dispatch(struct coroutine *c, struct actor *a, struct message 
 /* Returns m to the front of the mailbox. */
 void process_put_back(struct coroutine *c, struct actor *a, struct message *m);
 
-/* Call it after dropping a message. It removes the actor if that has not started and has no other messages. */
+/* Removes the actor if it has not started and has no more messages. Call it after dropping a message. */
 enum fate process_keep_or_remove(struct runtime *rt, struct worker *w, struct actor *a);
 
 /* Runs the handler for m (a call, cast, info or conflict), passing `term` as the message, and returns its result. */
@@ -56,8 +56,8 @@ enum fate process_after_handler(struct runtime *rt, struct coroutine *c, struct 
 enum fate process_handle_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                 struct message *m);
 
-/* Applies an ending process's queued changes of links and monitors, so that exactly the current ones are notified.
- * Other messages stay queued, in order. fails_calls says that the queued calls will fail too. Owner only. */
+/* Applies the link and monitor changes that are queued at an ending process, so that the right processes are notified
+ * of its end. Other messages stay queued, in order. fails_calls is set if the queued calls are about to fail. */
 void process_take_relations(struct runtime *rt, struct worker *w, struct actor *a, bool fails_calls);
 
 /* Answers a system message of OTP's sys module, such as get_state. Defined in sys.c. */
@@ -77,7 +77,7 @@ static inline struct worker *process_after_user(struct coroutine *c)
     return w;
 }
 
-/* Whether a process may be passivated. has_timed_out says that the only reason is its idle timeout. Owner only. */
+/* Whether a process may be passivated. Set has_timed_out if the only reason is its idle timeout. Owner only. */
 bool process_is_idle(struct runtime *rt, struct actor *a, bool has_timed_out);
 
 #endif

@@ -59,13 +59,13 @@ void process_log(struct runtime *rt, mesh_log_level level, const char *text, str
 
 /* ---- Starting ---- */
 
-/* Checks whether the process may start now. A restarting actor repeats the checks that were made at its creation. The
- * quarantine is always checked, because the actor may have been created only for housekeeping. */
+/* Checks whether the process may start now. A new actor was checked when it was created, but a restarting one is
+ * checked again. The quarantine is always checked, as an internal message may have created the actor despite it. */
 static int process_may_start(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m)
 {
     if (quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m) != NULL)
         return MESH_EBACKOFF;
-    if (actor_phase_of(a) == PHASE_NEW && !m->by_pid) /* a message by pid has no init_arg, so it is checked below */
+    if (actor_phase_of(a) == PHASE_NEW && !m->by_pid) /* new, so already checked, unless m was sent to a pid */
         return MESH_OK;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
@@ -109,7 +109,7 @@ __attribute__((noinline)) int process_start(struct coroutine *c, struct actor *a
     int rc = process_may_start(rt, c->worker, a, m);
     if (rc != MESH_OK)
         return rc;
-    const uint16_t closed_before = ACTOR_CLOSED | (uint16_t)PHASE_RESTARTING; /* closed by an earlier release */
+    const uint16_t closed_before = ACTOR_CLOSED | (uint16_t)PHASE_RESTARTING; /* closed by the last activation's move */
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_PHASE)) == closed_before)
         route_reopen(rt, a);
     c->refused = MESH_EINIT;
@@ -127,7 +127,7 @@ __attribute__((noinline)) int process_start(struct coroutine *c, struct actor *a
     if (rc == MESH_ENOPROCESS)
         rc = process_run_init(c, a, m);
     shard_note_start(a);
-    ending_note_cast(rt, a, m); /* an ending may have begun during the start */
+    ending_note_cast(rt, a, m); /* a move or a stop may have begun during init or restore */
     c->current = NULL;
     c->refused = rc;
     return rc == MESH_OK && coroutine_void_error(c) == MESH_OK ? MESH_OK : MESH_EINIT;
@@ -192,8 +192,8 @@ OFF_PATH void process_refuse_for(enum discard_cause cause, struct worker *w, con
     message_finish(rt, w, m);
 }
 
-/* Returns the error for a message that was queued when its process failed. A queued post did not cause the crash, and
- * is retried. */
+/* Returns the error for a message that was queued when its process failed. A post gets MESH_ELOST instead of
+ * MESH_ECRASHED, so that it is retried: it did not cause the crash. */
 static int process_error_behind(const struct message *m, int error)
 {
     return m->once == MESSAGE_ONCE_POST && error == MESH_ECRASHED ? MESH_ELOST : error;
@@ -209,7 +209,7 @@ struct process_refusal {
     bool moves;
 };
 
-/* Refuses m. But a request is forwarded if its process has moved, and a conflicting state goes back to the cluster. */
+/* Refuses m, with two exceptions: a moved process's request is forwarded, and a state to merge is queued again. */
 static OFF_PATH void process_refuse_or_pass_on(struct worker *w, struct message *m, struct process_refusal how)
 {
     struct runtime *rt = w->runtime;
@@ -221,7 +221,7 @@ static OFF_PATH void process_refuse_or_pass_on(struct worker *w, struct message 
     }
     if (how.id.data != NULL && how.moves && wanted && !m->by_pid) {
         const struct route r = {.class = (struct class *)how.class, .id = how.id, .message = m, .permit = 1};
-        if (m->gated) /* release the gate of the durable step whose start was refused */
+        if (m->gated) /* m still references the output queue of the durable step that could not start */
             how.class->state_ops->release_gate(m->gate);
         m->gated = false;
         how.error = rt->routing.take(rt->routing.context, w, &r);
@@ -309,14 +309,14 @@ static OFF_PATH enum fate process_remove_and_refuse(struct coroutine *c, const s
                                   e->reason, error != MESH_OK ? error : MESH_ECRASHED,
                                   cause,     .moves = error == MESH_EMOVED};
     const bool is_overdue = actor_is_overdue(a);
-    /* Count this thread in rt->callers, so that a stop which sees the removal waits until the losses are counted. */
+    /* Increment rt->callers, so that a node's stop keeps waiting after the removal, until the losses are counted. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_relaxed);
     if (rt->routing.take != NULL)
         how.id.data = must_copy(actor_id(a), a->id_len);
     const enum fate fate = route_remove(rt, c->worker, a) ? ACTOR_GONE : ACTOR_KEPT;
     if (e->failed != NULL)
         process_refuse_or_pass_on(c->worker, e->failed, how);
-    how.moves = how.moves || (error == MESH_ECRASHED && is_overdue); /* forward an overdue process's requests */
+    how.moves = how.moves || (error == MESH_ECRASHED && is_overdue); /* a drain has interrupted it: forward the rest */
     for (struct message *m; (m = refused) != NULL;) {
         refused = (struct message *)m->item.next;
         how.error = process_error_behind(m, error);
@@ -335,7 +335,7 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     const struct state_ops *kind = class->state_ops;
     const struct ending_rule *rule = &ending_rules[e->cause];
     const int error = e->cause == ENDING_REFUSED_START ? e->refusal : rule->error;
-    const bool dormant = actor_is_dormant(a); /* its start was not counted, and it has nothing to terminate */
+    const bool dormant = actor_is_dormant(a); /* its module never started, so skip terminate and the counts */
     c->ending = e;
     actor_set_fact(a, ACTOR_HAS_STOPPED, e->cause == ENDING_STOP);
     if (e->started && !dormant) {
@@ -359,7 +359,7 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     if (kind->on_dropped != NULL)
         kind->on_dropped(rt, a, e->failed, refused);
     if (rule->error != MESH_ECRASHED && actor_has_deferred(a))
-        process_notify_links(rt, w, a, e->reason); /* first, so a linked caller is interrupted before its call fails */
+        process_notify_links(rt, w, a, e->reason); /* first, so that a linked caller sees the exit before the error */
     deferred_reply_fail_all(rt, w, a);
     process_notify_exit(rt, w, a, e->reason);
     if (!dormant)
@@ -485,7 +485,8 @@ struct process_ending process_note_crash(struct coroutine *c, struct message *m,
         e.failed = m;
         return e;
     }
-    /* A cast that has crashed counts as discarded only if the process saves no state whose loss would count. */
+    /* Count an interrupted message as discarded. Count a crashed cast only if the process saves no state; otherwise the
+     * loss of its state is counted instead. */
     if ((e.cause == ENDING_INTERRUPTED_STEP || e.cause == ENDING_LINK_ENDED) && message_has_trait(m, IS_ORDINARY))
         process_discard(c->worker, class, m, DISCARD_INTERRUPTED, MESH_ESTOPPING);
     else if (m->conflict || (class->state_ops->put == NULL && m->kind == MESSAGE_CAST))
@@ -525,7 +526,7 @@ struct process_ending process_note_failed_start(struct coroutine *c, struct mess
     }
     const bool was_interrupted =
         rc == MESH_EINIT && (c->self.requests.notes & NOTED_FAILURE) != 0 && ending_excuses(c, c->refused);
-    if (was_interrupted) /* the processes that init or restore has linked to must see an orderly end */
+    if (was_interrupted) /* use a reason that does not crash the processes that init or restore has linked to */
         e.reason = process_atom_term("shutdown", space);
     return e;
 }

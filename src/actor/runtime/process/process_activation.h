@@ -34,12 +34,12 @@ struct process_ending {
     enum ending_cause cause;
     mesh_term reason; /* the exit reason, which terminate, monitors and links get */
     bool started;     /* init or restore has succeeded, so terminate must run */
-    int refusal;      /* for ENDING_REFUSED_START: the queued messages' error, overriding ending_rules */
+    int refusal;      /* for ENDING_REFUSED_START: the error with which the queued messages fail */
     /* Called after monitors and links are notified, and before the actor leaves the id table. May be NULL. */
     void (*before_removal)(const struct process_ending *e);
-    struct wait_group *group;    /* the wait group of a release, which counts the process as pending; or NULL */
+    struct wait_group *group;    /* if a move ends the process: the group that waits for this end; or NULL */
     struct message *failed;      /* the message that failed, which is refused too; or NULL */
-    struct process_alarm *alarm; /* fires if the ending is still suspended at its time; or NULL */
+    struct process_alarm *alarm; /* fires if process_end is still suspended at alarm->at_ns; or NULL */
 };
 
 /* Runs init or restore for the activation's first message m, unless m is a MESSAGE_FORGET. snapshot, if not NULL,
@@ -75,12 +75,12 @@ enum fate process_crash(struct coroutine *c, struct message *m, int rc);
 /* Ends the process after process_start has returned the error rc, and fails or forwards m and the queued messages. */
 enum fate process_fail_start(struct coroutine *c, struct message *m, int rc);
 
-/* These report a crash or a failed start, and return the ending for the caller to pass to process_end. They take m. */
+/* These report a crash or a failed start, and take ownership of m. The caller passes the result to process_end. */
 struct process_ending process_note_crash(struct coroutine *c, struct message *m, int rc, uint8_t space[MESSAGE_INLINE]);
 struct process_ending process_note_failed_start(struct coroutine *c, struct message *m, int rc,
                                                 uint8_t space[MESSAGE_INLINE]);
 
-/* Logs that an ending has interrupted a durable step (ending_excuses accepts rc), and returns how the process ends. */
+/* Logs that a move, stop or exit has interrupted a durable step with the error rc. Returns how the process ends. */
 struct process_ending process_note_interruption(struct coroutine *c, int rc, uint8_t space[MESSAGE_INLINE]);
 
 /* Logs and traces a crash. A crash that fails the queued calls also counts towards the restart back-off. */
@@ -94,7 +94,7 @@ bool process_wake_next(struct coroutine *c, enum message_kind kind, mesh_term bo
 void process_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m, int error,
                     mesh_term reason);
 
-/* Like process_refuse, with an explicit cause for when the error does not tell why a cast or an info is discarded. */
+/* Like process_refuse, but the caller gives the cause under which a discarded cast or info is counted. */
 void process_refuse_for(enum discard_cause cause, struct worker *w, const struct class *class, struct message *m,
                         int error, mesh_term reason);
 

@@ -43,8 +43,8 @@ static int process_replace_beside(struct coroutine *c, mesh_term snapshot, struc
     return MESH_OK;
 }
 
-/* Terminates the old state, and then restores the new one. A module cannot tell a merge from an end and a start, so its
- * terminate may release what its restore acquires again. */
+/* Terminates the old state, and then restores the new one. A merge needs this order: to the module it looks like an end
+ * and a start, so terminate may release a resource that restore acquires again. */
 static int process_replace_in_place(struct coroutine *c, mesh_term snapshot, enum replacement why, mesh_term reason)
 {
     struct runtime *rt = c->self.runtime;

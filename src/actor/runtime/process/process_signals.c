@@ -106,7 +106,7 @@ static enum fate process_passivate(struct runtime *rt, struct worker *w, struct 
     return fate;
 }
 
-/* Postpones the release m until the deferred replies and queued requests are done. Returns true if it was postponed. */
+/* Postpones the move request m until the deferred replies and queued requests are done. Returns whether it did. */
 static bool process_postpones_release(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0)
@@ -144,7 +144,7 @@ __attribute__((noinline)) static enum fate process_release(struct runtime *rt, s
     return fate;
 }
 
-/* Whether an exit signal is from the remote supervisor. As in a GenServer, trapping exits does not stop it. */
+/* Whether an exit signal is from the remote supervisor. As in a GenServer, it ends even a process that traps exits. */
 static bool process_is_of_parent(const struct actor *a, const struct message *m)
 {
     const struct block *parent = a->relations != NULL && !actor_has_clients(a) ? a->relations->parent : NULL;
@@ -193,7 +193,7 @@ static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struc
     bool traps = linked && (flags & ACTOR_TRAPS) != 0, obeys = traps && process_is_of_parent(a, m);
     bool is_info = traps && !obeys && m->code != EXIT_KILL && m->code != EXIT_PARENT;
     bool ends = linked && !is_info && (obeys || m->code != EXIT_NORMAL);
-    if (m->interrupts && m->code != EXIT_KILL) /* allow the process to make calls again, in handlers or terminate */
+    if (m->interrupts && m->code != EXIT_KILL) /* clear the interruption, so that the process can make calls again */
         route_end_interruption(rt, a);
     if (is_info)
         return process_after_handler(rt, c, a, m, process_run_info(w, c, a, m));
@@ -231,8 +231,8 @@ static void process_update_relation(struct actor *a, const struct message *m)
     }
 }
 
-/* Applies m if it changes a link or monitor of this activation, and returns whether it did. Unless fails_calls is set,
- * the monitor of a remote call by pid is answered with :noproc, so that the caller may repeat the call. */
+/* Applies m if it changes a link or monitor of this activation, and returns whether it did. If m is a remote call by
+ * pid and fails_calls is false, it sends :noproc to the caller's monitor, so that the caller may repeat the call. */
 static bool process_apply_queued(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m,
                                  bool fails_calls)
 {
@@ -254,7 +254,7 @@ static bool process_apply_queued(struct runtime *rt, struct worker *w, struct ac
 
 void process_take_relations(struct runtime *rt, struct worker *w, struct actor *a, bool fails_calls)
 {
-    /* Skip the scan if no such message was queued, or stopping after each message would take quadratic time. */
+    /* Scan only if a link or monitor change may be queued. Otherwise frequent stops would take quadratic time. */
     if (!actor_has_fact(a, ACTOR_MAY_RELATE))
         return;
     actor_set_fact(a, ACTOR_MAY_RELATE, false);

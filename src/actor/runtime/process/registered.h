@@ -25,11 +25,11 @@ struct registered_watcher {
 };
 
 struct registered {
-    struct registered_watcher watcher; /* set before any process has ACTOR_MEMBER */
+    struct registered_watcher watcher; /* set before any process joins a group or topic */
     pthread_mutex_t lock;              /* guards the fields below; taken before a stripe lock */
     struct hash_table table;
     uint32_t purged_count;   /* the table's size after the last purge */
-    struct log_limit purges; /* limits the rate of purges of a full table, so that a refusal is cheap */
+    struct log_limit purges; /* limits how often a full table is purged, so that refusals stay cheap */
 };
 
 void registered_init(struct registered *names);
@@ -39,7 +39,7 @@ void registered_fini(struct registered *names);
 int registered_add(struct runtime *rt, mesh_bytes name, uint64_t number);
 /* Unregisters a name. MESH_ENOPROCESS: no live process has it. Any thread. */
 int registered_remove(struct runtime *rt, mesh_bytes name);
-/* Returns the pid number of the live process with this name, or 0. Any thread; takes `lock` and a stripe lock. */
+/* Returns the number of the live process with this name, or 0. Any thread; takes `lock` and an id table lock. */
 uint64_t registered_find(struct runtime *rt, mesh_bytes name);
 
 /* Calls visit, under the lock, for each name, including those of processes that have ended. Any thread. */

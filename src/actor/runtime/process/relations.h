@@ -25,7 +25,7 @@ struct reload_timers;
 enum { RELATIONS_MAX = 1 << 20 };
 
 struct relation {
-    uint64_t pid; /* the pid number of the other process; 0 if that does not exist */
+    uint64_t pid; /* the number in the other process's pid; 0 if that process does not exist */
     uint64_t ref; /* identifies a monitor; 0 for a link */
 };
 
@@ -43,22 +43,22 @@ struct relations {
         struct audience *audience; /* the live clients, if actor_has_clients: actor/live/audience.h */
     };
     struct message *deferred_replies; /* the list of calls whose replies are deferred: deferred_reply.h */
-    struct message *releases;         /* releases that wait for those replies; under their lock, linked by reply_next */
+    struct message *releases;         /* move and reload requests that wait for those replies; under their lock */
     bool check_pending;               /* a MESSAGE_EXPIRE_REPLIES is scheduled */
-    bool replies_overlap;             /* a call was deferred since a release began to wait */
-    uint8_t awake_start;              /* the process's enum awake_beacon_start (actor/state/stored/awake_beacon.c) */
-    bool is_large;                    /* it has been logged that the snapshot exceeds half of max_state */
+    bool replies_overlap;             /* a reply was deferred since a move or reload began to wait */
+    uint8_t awake_start;              /* for an `.awake` process: an enum awake_beacon_start (awake_beacon.c) */
+    bool is_large;                    /* a snapshot above half of max_state has already been logged */
     uint32_t unsaved_tick;            /* when a save for passivation last failed, or 0 */
     union {
-        struct merge_baseline *baseline; /* non-durable: owned; NULL unless the process has run in a partition */
+        struct merge_baseline *baseline; /* if not durable: the state's hash in a partition; owned, or NULL */
         uint64_t since_ms;               /* if durable: the Unix time at which the process started */
     };
     struct gate *gate;                  /* where a durable process's output waits for its save, or NULL */
     mesh_term *unknown_fields;          /* a map of the restored fields that the module does not know, or NULL */
-    struct owned_transfers *transfers;  /* the HTTP attempts of its fetches, or NULL: fetch_hooks.h */
+    struct owned_transfers *transfers;  /* its HTTP requests in progress (fetch_hooks.h), or NULL */
     struct overload_process *overload;  /* the state of load shedding (overload.h); owned, or NULL */
     struct reload_timers *timers;       /* timers that have replaced earlier ones (reload.h); owned, or NULL */
-    struct losses_timers *own_timers[]; /* one owned list for hazards/losses.h; exists only if class->is_checked */
+    struct losses_timers *own_timers[]; /* its timers, for hazards/losses.h; one owned entry, if class->is_checked */
 };
 
 /* Returns the actor's relations, and allocates them on first use. */

@@ -1,4 +1,4 @@
-/* The table of pinned states: see state_pins.h. */
+/* The table of pins, which keep a process's state allocated while its tasks may use it: see state_pins.h. */
 #include "actor/runtime/process/state_pins.h"
 
 #include <assert.h>
@@ -20,11 +20,11 @@ struct state_pin {
     struct hash_node hashed; /* must be first */
     void *state;
     uint64_t refs;
-    uint64_t retired; /* how many of `refs` are held by retired pins of earlier states at this address */
+    uint64_t retired; /* how many of `refs` belong to older pins, of earlier states at this address */
 
-    /* The memory that the last reference frees. */
+    /* The remaining fields say what to free when the last reference is dropped. */
     const mesh_field *fields; /* describes the values to free, or NULL */
-    void *copy;          /* a copy of the old state if its address was reused; this *retired* pin is not in the table */
+    void *copy;          /* the state's copy, if its address was reused; the pin is then *retired*: not in the table */
     struct actor *actor; /* the removed actor that contains the state, or NULL */
     bool owns_state;
 };
@@ -39,7 +39,7 @@ struct state_pins {
     struct state_pins_stripe stripes[STATE_PINS_STRIPES];
 };
 
-/* The coroutine whose blocking function this thread runs. Only plain threads set it, and their code never migrates. */
+/* The coroutine whose blocking function this thread runs. A thread-local is safe: such code never changes threads. */
 static _Thread_local const struct coroutine *state_pins_blocked;
 
 struct state_pins *state_pins_create(void)
@@ -109,7 +109,7 @@ struct state_pin *state_pins_hold(struct runtime *rt)
     return pin;
 }
 
-/* Frees the pinned state's strings and terms. The caller holds the stripe's lock, as the state may be reused next. */
+/* Frees the pinned state's strings and terms. The caller holds the lock, so that the state is not reused meanwhile. */
 static void state_pins_clear_fields(struct state_pin *pin)
 {
     if (pin->fields != NULL)
@@ -150,7 +150,8 @@ void state_pins_release(struct runtime *rt, struct state_pin *pin)
 
 /* ---- The process ---- */
 
-/* Lets the state's pin free the given parts later. Returns false if there is no pin; no other thread can add one. */
+/* If the state is pinned, makes its pin free the given parts later, and returns true. A result of false stays valid,
+ * because no other thread can pin the state. */
 static bool state_pins_defer(struct runtime *rt, const void *state, const mesh_field *fields, struct actor *actor,
                              bool owns_state)
 {

@@ -1,11 +1,11 @@
 /* Pins keep a process's state allocated while tasks and asynchronous calls may point into it.
  *
- * Each task and completion holds a reference to the pin of the state whose callback started it, directly or through
- * other tasks, completions and blocking functions. A process reloads, ends or moves without waiting for them, and its
- * terminate may stop them. But only the last reference frees the state, so a late write cannot hit another process.
+ * Each task and asynchronous call references the pin of the process that started it, directly or through other tasks,
+ * callbacks and blocking functions. A process reloads, ends or moves without waiting for them, and its terminate may
+ * stop them. But only the last reference frees the state, so a late write cannot hit another process.
  *
  * A pin exists only while it has references, in a table keyed by the state's address, so an idle process pays nothing.
- * There are at most as many pins as tasks and asynchronous calls, which have limits, and which a stop waits for. */
+ * The limits on tasks and asynchronous calls bound the number of pins, and a node's stop waits for all of them. */
 #ifndef ACTOR_RUNTIME_PROCESS_STATE_PINS_H
 #define ACTOR_RUNTIME_PROCESS_STATE_PINS_H
 
@@ -22,7 +22,7 @@ struct state_pins;
 struct state_pins *state_pins_create(void);
 void state_pins_destroy(struct state_pins *pins);
 
-/* Pins the state for which the calling code works, and returns a reference; NULL if there is none in rt. Any thread. */
+/* Pins the state of the process on whose behalf the caller runs. Returns a reference, or NULL if none. Any thread. */
 struct state_pin *state_pins_hold(struct runtime *rt);
 
 /* Drops a reference; NULL is ignored. Any thread that holds no runtime lock. */
@@ -46,7 +46,7 @@ void state_pins_free_state(struct runtime *rt, void *state);
 /* Lets the state's pin free a removed actor later. Returns false if there is no pin, so the caller must free it. */
 bool state_pins_keep_actor(struct runtime *rt, struct actor *a);
 
-/* Zeroes the state in an actor for the id's next activation. Tasks may still use its address and its old values. */
+/* Zeroes an actor's state for its next activation. Old tasks may still use the state's memory, strings and terms. */
 void state_pins_reset(struct runtime *rt, struct actor *a);
 
 #endif

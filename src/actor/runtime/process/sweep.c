@@ -1,7 +1,7 @@
 /* Incremental jobs over many processes, and the passivation scan: see sweep.h.
  *
  * A cursor moves over the shards of all capabilities, and sends MESSAGE_PASSIVATE to idle processes. The message
- * carries the last use that the scan saw, so a process that has been used since stays. */
+ * carries the time of last use that the scan saw. A process that has been used since then ignores it. */
 #include "actor/runtime/process/sweep.h"
 
 #include <assert.h>
@@ -25,7 +25,7 @@ enum {
 #define TURN_NS UINT64_C(10000000)        /* the pause between two turns of a scan */
 #define ROUND_NS UINT64_C(1000000000)     /* the pause between scans while none is needed */
 #define SWEEP_PAUSE_NS UINT64_C(50000)    /* the pause while the run queues are full */
-#define SWEEP_FORCED_NS UINT64_C(1000000) /* how often a job advances while calls fill the queues */
+#define SWEEP_FORCED_NS UINT64_C(1000000) /* a job takes a step this often even if the run queues stay full */
 
 /* ---- Jobs ---- */
 
@@ -46,7 +46,7 @@ static bool sweep_chunk_has_run(struct runtime *rt)
     return true;
 }
 
-/* Whether worker 0 may enqueue more: its queue is short, or the previous chunk has run. */
+/* Whether worker 0 may queue more processes: its run queue is short, or it has dequeued the previous ones. */
 static bool sweep_has_room_here(struct worker *w)
 {
     return runq_count(&w->queue) < SWEEP_AHEAD * w->runtime->worker_count ||
@@ -156,7 +156,7 @@ static uint64_t sweep_jobs(struct worker *w)
         steps++;
     if (!sweep_has_jobs(&w->sweep))
         return UINT64_MAX;
-    /* Poll again at once even if this worker's queue is full, because a sleep in the libuv loop takes a millisecond. */
+    /* Poll again at once, even if the run queue is full: a timed sleep in libuv would last at least a millisecond. */
     if (steps > 0 || runq_count(&w->queue) > 0)
         sweep_wake(w);
     return w->now_ns + SWEEP_PAUSE_NS;

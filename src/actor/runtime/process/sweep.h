@@ -17,8 +17,8 @@ struct worker;
 struct sweep_job {
     struct sweep_job *next;
     bool urgent;        /* runs before other jobs, because calls wait for it */
-    bool here;          /* its steps enqueue on worker 0; if false, they start processes on all workers */
-    bool runs_handlers; /* it runs handlers, so full queues get a chunk only after the previous one has run */
+    bool here;          /* if true, its steps queue work on worker 0; otherwise they start processes on all workers */
+    bool runs_handlers; /* it runs handlers, so while the queues are full, each step waits for the last one's work */
     /* Runs one step. The last step frees the job and returns true. w is worker 0, on its thread's own stack, or NULL if
      * sweep_start runs the step. */
     bool (*step)(struct runtime *rt, struct worker *w, struct sweep_job *job);

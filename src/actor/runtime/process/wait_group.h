@@ -42,7 +42,7 @@ void wait_group_done(struct wait_group *g, bool ended);
 /* Waits until nothing is pending. Returns false if timeout_ms pass in which no item finishes. */
 bool wait_group_wait(struct wait_group *g, uint32_t timeout_ms);
 
-/* After a failed wait: whether a scan or an ending process is stuck, rather than a handler that was already running. */
+/* After wait_group_wait has timed out: whether a scan or an ending process caused that, and not a slow handler. */
 bool wait_group_is_stuck(struct wait_group *g);
 
 #endif

@@ -1,7 +1,7 @@
 /* Alarms: see alarm.h. Only worker 0 may change its timer wheel, so other threads defer a callback to it.
  *
- * The atomics are sequentially consistent, and worker 0 clears at_ns before it rings, and is_arming before it arms. So
- * a thread that finds either one set knows that the action is still to come. */
+ * The atomics are sequentially consistent. Worker 0 clears at_ns before it calls `ring`, and clears is_arming before it
+ * sets the timer. So a thread that finds either one set knows that the action is still to come. */
 #include "actor/runtime/scheduler/alarm.h"
 
 #include "actor/runtime/runtime.h"

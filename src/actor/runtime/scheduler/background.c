@@ -47,7 +47,7 @@ static void background_end_run(struct background *job, int rc)
         job->wanted_ns = min_u64(job->wanted_ns, job->ended_ns + delay_ms * NS_PER_MS);
     }
     pthread_mutex_unlock(&job->runtime->backgrounds.lock);
-    background_advance(job); /* safe even if a stop now continues: it joins this thread before freeing the job */
+    background_advance(job); /* the job is still valid: a stop joins this thread before freeing it */
 }
 
 static void background_run(void *arg)
@@ -115,7 +115,7 @@ void background_stop(struct background *job)
     struct backgrounds *all = &job->runtime->backgrounds;
     pthread_mutex_lock(&all->lock);
     job->is_stopped = true;
-    while (job->is_running) /* this ends: the store limits a run, and helpers.c the wait for a thread */
+    while (job->is_running) /* this wait is bounded: the store's calls and the wait for a thread both time out */
         wait_for_change(&all->changed, &all->lock, UINT64_MAX);
     pthread_mutex_unlock(&all->lock);
     background_advance(job);

@@ -1,4 +1,4 @@
-/* Background jobs: the node's own blocking work, for which there is no caller that could retry it.
+/* Background jobs: the node's own blocking work. No caller waits for it, so a job retries by itself.
  *
  * A job runs on a helper thread, one run at a time. It runs again if it was requested meanwhile, or later after a
  * failure, but never after a stop. A run that is due at once needs no worker. The functions are thread-safe. */
@@ -29,10 +29,10 @@ struct background {
     bool is_running, is_stopped; /* is_running includes a run that waits for a thread */
     uint32_t failures;           /* consecutive failed runs */
     uint64_t wanted_ns;          /* when the next run is due; UINT64_MAX if none is planned */
-    /* Count the requests for an immediate run: in total, before the last run, and before the last successful run. */
+    /* Counts of requests for an immediate run: all so far, those that the latest run covers, and those served. */
     uint64_t requested, begun, served;
     _Atomic uint64_t began_ns, ended_ns; /* when the last run began and ended; 0 if there was none */
-    _Atomic uint64_t behind_ns;          /* when the first run since the last success began, or UINT64_MAX */
+    _Atomic uint64_t behind_ns;          /* when the first run after the last success began; UINT64_MAX if none has */
 };
 
 /* The jobs of a runtime. */
@@ -48,8 +48,8 @@ void background_init(struct background *job, struct runtime *rt, const struct ba
 /* Requests a run at at_ns, a time of clock_now_ns; 0: now. Of several requests, the earliest counts. Never blocks. */
 void background_request(struct background *job, uint64_t at_ns);
 
-/* For a job that refreshes a cached result on demand. Requests a run and returns true, unless one is in progress or
- * ended recently: within 2 s or, if it succeeded, 20 times its duration, but at most max_rest_ms. */
+/* background_refresh is for a job that refreshes a cached result. It requests a run and returns true, unless the job is
+ * running or resting. A rest lasts 2 s, or 20 times a successful run's duration if longer, up to max_rest_ms. */
 enum { BACKGROUND_REST_MS = 2000, BACKGROUND_REST_FACTOR = 20 };
 bool background_refresh(struct background *job, uint32_t max_rest_ms);
 
@@ -60,7 +60,7 @@ bool background_await(struct background *job, uint64_t until_ns);
 /* Refuses further runs, and waits for the current one. runtime_end_threads stops all jobs. */
 void background_stop(struct background *job);
 
-/* Whether a job without serves_stop is running. Once the runtime is stopping, no such job starts. */
+/* Whether a node's stop must wait for a running job, one without serves_stop. No such job starts during a stop. */
 bool background_delays_stop(struct runtime *rt);
 
 #endif

@@ -56,7 +56,7 @@ static struct coroutine *coroutine_acquire_struct(struct runtime *rt, uint32_t m
         assert(index < rt->coroutine_capacity);
         c = must_align(_Alignof(struct coroutine), sizeof *c);
         c->index = index;
-        rt->coroutines[index] = c; /* other threads see this through the later store to actor->waiting */
+        rt->coroutines[index] = c; /* other threads read this only after a later store to actor->waiting */
     }
     return c;
 }
@@ -108,7 +108,8 @@ ON_PATH struct coroutine *coroutine_get(struct worker *w)
     return c;
 }
 
-/* Service tasks may use the reserve. So may a supervised start, whose failures count as restarts and end the tree. */
+/* Whether c may use the reserved coroutines. Service tasks may. So may a supervised process's start, because a failure
+ * would count as a restart, and could end the supervision tree. */
 static bool coroutine_may_use_reserve(const struct coroutine *c)
 {
     return c->helper == HELPER_SERVICE ||
@@ -125,7 +126,7 @@ static OFF_PATH bool coroutine_reserve_new(struct worker *w)
     return true;
 }
 
-/* Whether an overrunning handler may suspend. It counts suspended coroutines, as live ones include cached ones. */
+/* Whether a handler that has lost its worker may suspend. Cached coroutines are not counted against the limit. */
 static OFF_PATH bool coroutine_may_wait(const struct coroutine *c)
 {
     const struct runtime *rt = c->self.runtime;
@@ -208,7 +209,7 @@ ON_PATH struct coroutine *coroutine_take_ready(struct worker *w)
     return c;
 }
 
-/* Whether the run queue must get a turn, because STREAK_MAX resumptions and direct calls have run ahead of it. */
+/* Whether the run queue must go next, because STREAK_MAX resumed coroutines and direct calls have bypassed it. */
 static bool coroutine_others_wait(struct worker *w)
 {
     return w->streak >= STREAK_MAX && runq_count(&w->queue) > 0;
@@ -223,7 +224,7 @@ static void coroutine_run_work(struct worker *w, struct coroutine *self, struct 
         task_run(w, self, work.task);
 }
 
-/* Batched calls are sent when the batch is full, no caller is ready, or a poll is due. */
+/* Whether to send the batched calls now: the batch is full, no caller is ready, or a poll is due. */
 static bool coroutine_must_send(struct worker *w)
 {
     return call_batch_is_full(&w->call_batch) ||
@@ -251,8 +252,8 @@ static void coroutine_main(void *arg, void *data)
             coroutine_put(w, self);
             coroutine_switch(w, self, next);
         } else if (!coroutine_others_wait(w) && atomic_load_explicit(&w->inbound, memory_order_relaxed) != NULL) {
-            w->streak++; /* the code that a delivery resumes may cause the next one, which would starve the queue */
-            if (w->runtime->simulation == NULL) /* a simulated turn has a budget of one handler */
+            w->streak++; /* count this, or callbacks that keep causing more callbacks would starve the run queue */
+            if (w->runtime->simulation == NULL) /* in a simulation, this would use up the one handler's budget */
                 w->turns += TURNS_MAX;
             worker_deliver(w);
         } else if (__builtin_expect(worker_take(w, &work), 1)) {
@@ -329,7 +330,7 @@ ON_PATH struct coroutine *coroutine_suspend(struct worker *w, struct coroutine *
     if (!call_batch_is_full(&w->call_batch) && w->turns < POLL_TURNS && !coroutine_others_wait(w) &&
         (next = coroutine_take_ready(w)) != NULL)
         w->streak++;
-    /* If coroutine_get fails, which only an unreserved wait allows, the worker continues on the thread's own stack. */
+    /* coroutine_get can fail only if none was reserved. The worker then continues on the thread's own stack. */
     if (next == NULL && (w->call_batch.count > 0 || w->turns < POLL_TURNS))
         next = coroutine_get(w);
     coroutine_switch(w, c, next);
@@ -440,7 +441,7 @@ void coroutine_arm_waits(struct worker *w)
     w->arm_ns = w->now_ns + ARM_NS;
 }
 
-/* Ends a wait with an error. If an offer was accepted just before, its answer ends the wait instead. */
+/* Ends a wait with an error. A waiting cast (offer.h) that has just been accepted ends with its answer instead. */
 static void coroutine_give_up(struct worker *w, struct coroutine *c, int error)
 {
     if (c->call != NULL && c->route == NULL && dispatch_is_offer(c->on_route)) {
@@ -504,7 +505,7 @@ static void coroutine_interrupt_delivered(struct worker *w, struct deferred *p)
     struct message *m = message_of_item(p);
     coroutine_arm_waits(w);
     struct coroutine *c = m->coroutine;
-    /* Another worker may have reused the coroutine. Relaxed: only w itself changes c->worker to or from w. */
+    /* Another worker may have reused c. A relaxed load suffices, as only w sets c->worker to w or changes it from w. */
     struct actor *a = __atomic_load_n(&c->worker, __ATOMIC_RELAXED) == w && c->armed ? c->self.actor : NULL;
     /* Check again: the coroutine may be in another wait by now, or the process may trap exits. */
     if (a != NULL && actor_number(a) == m->pid &&

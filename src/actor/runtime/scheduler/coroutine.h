@@ -2,9 +2,9 @@
  *
  * A coroutine always resumes on its own worker, but that worker may have moved to another thread (thread_slot.h).
  *
- * A suspending coroutine needs another for its worker to continue on. Beyond the limit for user code, the node has a
- * reserve for this. It is used while a service task waits, a supervisor starts a child, a process waits for the store
- * or a task, or a handler overruns. */
+ * When a coroutine suspends, its worker needs another one to continue on. User code may occupy only a limited number,
+ * and the node keeps a *reserve* beyond that. The reserve is used while a service task waits, a supervisor starts a
+ * child, a process waits for the store or a task, or a handler overruns. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_COROUTINE_H
 #define ACTOR_RUNTIME_SCHEDULER_COROUTINE_H
 
@@ -38,16 +38,16 @@ enum { COROUTINES_RESERVED = 1024 };
 /* Whether the handlers that ran for one message have declared that they only read the state. */
 enum state_access {
     ACCESS_NONE,       /* no handler has begun */
-    ACCESS_UNDECLARED, /* all handlers but the latest have called mesh_read_only */
+    ACCESS_UNDECLARED, /* the latest handler has not called mesh_read_only, but all earlier ones have */
     ACCESS_READS,      /* all handlers have called mesh_read_only */
     ACCESS_WRITES,     /* the step needs a snapshot, whatever its handlers declare from now on */
 };
 
 /* Flags for what the callbacks of one message have done. diagnosis.h and the hazard checks read them. */
 enum process_note {
-    NOTED_METHOD = 1,  /* the diagnosis names a method */
-    NOTED_CAUSE = 2,   /* the diagnosis has the error of a library function */
-    NOTED_FAILURE = 4, /* a callback has failed with that error */
+    NOTED_METHOD = 1,  /* struct diagnosis holds the name of the running method */
+    NOTED_CAUSE = 2,   /* struct diagnosis holds the error of a library function */
+    NOTED_FAILURE = 4, /* a callback has failed, and struct diagnosis describes the failure */
     NOTED_REFUSAL = 8, /* a handler has refused its message */
     NOTED_CRASH = 16,  /* a handler has called mesh_crash */
     NOTED_FETCH = 32,  /* a handler has started a fetch */
@@ -61,7 +61,7 @@ struct diagnosis {
     const char *function;
     int error;
     uint8_t method_len;
-    bool is_reported; /* a hazard has already been reported for this error */
+    bool is_reported; /* this error has already been reported as a hazard (a likely mistake) */
     char method[DIAGNOSIS_METHOD_BYTES], why[192];
 };
 
@@ -93,7 +93,7 @@ struct mesh_process {
     struct process_requests requests;
     uint8_t callback;   /* enum callback */
     bool is_reloading;  /* the result of mesh_is_reloading */
-    bool is_terminated; /* terminate has run, but the state's replacement has failed, so process_end follows */
+    bool is_terminated; /* terminate has run, but restoring the new state failed, so the process must end */
     bool is_settled;    /* the state was saved, sent or discarded during this message. Only for an assertion */
     struct runtime *runtime;
     struct coroutine *coroutine;
@@ -127,12 +127,12 @@ struct coroutine {
     struct message *call;         /* for WAIT_CALL: the call's message */
     const struct route *on_route; /* for WAIT_CALL: the call's route, on this coroutine's stack */
     struct route *route;          /* equals on_route until the call is sent, and is then NULL */
-    uint64_t since_ns;            /* when the wait began. A call sets this and the next field only once `armed` */
+    uint64_t since_ns;            /* when the wait began. For a call, valid only once `armed`, like the next field */
     uint64_t wait_deadline_ns;    /* when the wait times out; 0 for never */
     uint8_t wait;                 /* enum wait_kind */
     bool ready;                   /* the coroutine is in the worker's ready list */
     bool queued;                  /* it was appended to the ready list, rather than put first */
-    bool noted;                   /* it is in the list worker->noted */
+    bool noted;                   /* it has suspended since coroutine_arm_waits last ran (list worker->noted) */
     bool armed;                   /* it is in worker->waiting, and its timer is set: coroutine_arm_waits */
     uint8_t probes_sent;          /* the deadlock probes started during this wait; valid once `armed` */
     bool must_not_suspend;        /* the snapshot callback or an asynchronous call's callback is running */
@@ -142,7 +142,7 @@ struct coroutine {
 
     uint8_t helper;         /* the enum helper_kind that mesh_blocking uses here; HELPER_USER while idle */
     bool load_failed;       /* the last start failed because the store could not be read */
-    int refused;            /* the result of the last start: of the load, init or restore */
+    int refused;            /* the error code of the last start's load, init or restore */
     struct mesh_task *task; /* the running task, if a handler may await it (deadlock.h), or NULL */
     uint64_t saved_message; /* identifies, on every node, the post or reminder being delivered; 0: none */
     struct mesh_process self;
@@ -150,11 +150,11 @@ struct coroutine {
     struct coroutine *wait_prev, *wait_next; /* link the list worker->waiting */
     struct mesh_task *on_task;               /* for WAIT_TASK: the awaited task */
     struct stack *stack;
-    const struct process_ending *ending;    /* describes the ending while process_end runs; otherwise NULL */
+    const struct process_ending *ending;    /* how the process ends, while process_end runs; otherwise NULL */
     struct reload_speculation *speculation; /* set while effects may be undone, in a restore or a step: reload.h */
     struct state_pin *pin;                  /* keeps the state alive for the running task or completion, or NULL */
     struct deadline deadline;
-    struct deferred back;         /* returns an overrunning coroutine to its worker */
+    struct deferred back;         /* the callback that returns it to its worker after a handler ran too long */
     _Atomic uint64_t call_number; /* identifies the current wait for a call or task, or 0. Any thread may read it */
 
     /* The state of distributed tracing (tracing.h). */
@@ -170,7 +170,7 @@ static inline const struct state_ops *coroutine_step_ops(const struct coroutine 
     return c->self.actor->class->state_ops;
 }
 
-/* Returns the error that has made the running durable step void, or MESH_OK. */
+/* Returns the error that dooms the running durable step whatever its handler returns, or MESH_OK. */
 static inline int coroutine_void_error(const struct coroutine *c)
 {
     return __builtin_expect(c->step != NULL, 0) ? c->step->void_error : MESH_OK;
@@ -201,10 +201,10 @@ static inline void coroutine_note_send(const struct coroutine *c)
 MUST_CHECK struct coroutine *coroutine_get(struct worker *w);
 
 /* Ensures that the next coroutine_get succeeds, or returns false if too many are suspended. Only service tasks and
- * supervised starts may use the reserve. In an overrunning handler, w is NULL and it only checks the limit. */
+ * supervised starts may exceed that limit. If w is NULL (the handler lost its worker), it only checks the limit. */
 MUST_CHECK bool coroutine_reserve(struct worker *w);
 
-/* Frees cached coroutines that came from the reserve, so that user code cannot take them. Call it on a coroutine. */
+/* Frees cached coroutines while the total exceeds user code's limit, to restore the reserve. Call it on a coroutine. */
 void coroutine_refill_reserve(struct worker *w);
 
 /* Returns an idle coroutine to the worker's cache. */
@@ -213,8 +213,8 @@ void coroutine_put(struct worker *w, struct coroutine *c);
 /* Calls coroutine_arm_waits, and destroys cached coroutines until `keep` remain. None of them may be running. */
 void coroutine_cache_trim(struct worker *w, uint32_t keep);
 
-/* Returns the pages that deep handlers have touched in idle stacks, both the worker's and the pool's, to the system.
- * Call it only on the thread's own stack. */
+/* Returns the unused pages of idle stacks, in the worker's cache and in the pool, to the system. Call it only on the
+ * thread's own stack. */
 void coroutine_trim_stacks(struct worker *w);
 
 /* Suspends the running coroutine c until coroutine_resume, and sets c->outcome. The worker continues on a coroutine
@@ -222,17 +222,18 @@ void coroutine_trim_stacks(struct worker *w);
  * callers need not keep c across the switch, which would force it into memory for their whole function. */
 struct coroutine *coroutine_suspend(struct worker *w, struct coroutine *c, enum wait_kind wait);
 
-/* Suspends c with no deadline and no coroutine_reserve. The wait must end even if the worker can run nothing else. */
+/* Suspends c without a deadline or a prior coroutine_reserve. The wait must be able to end even if the worker has no
+ * coroutine left to run anything else. */
 void coroutine_suspend_unreserved(struct worker *w, struct coroutine *c);
 
-/* Makes the next poll call coroutine_arm_waits if deadline_ns (0: none) precedes the next regular call. */
+/* Makes coroutine_arm_waits run at the next poll if its regular run would be too late for deadline_ns (0: none). */
 static ON_PATH void coroutine_arm_by(struct worker *w, uint64_t deadline_ns)
 {
     if (__builtin_expect(deadline_ns - 1 < w->arm_ns, 0))
         w->arm_ns = 0;
 }
 
-/* Makes c's next wait end with MESH_ETIMEOUT at deadline_ns (0: never). A call has its deadline in its message. */
+/* Makes c's next wait end with MESH_ETIMEOUT at deadline_ns (0: never). Calls use their message's deadline instead. */
 void coroutine_set_deadline(struct worker *w, struct coroutine *c, uint64_t deadline_ns);
 
 /* Dequeues the next ready coroutine, or returns NULL. */
@@ -276,8 +277,8 @@ static inline uint64_t coroutine_next_number(struct worker *w)
  * `waiting` says (see waiting_at). Thread-safe, and may be called with locks held. */
 void coroutine_interrupt(struct runtime *rt, uint32_t waiting, uint64_t number);
 
-/* Whether c may keep waiting although its process or node must end. Only a store's callback may, since a state depends
- * on it. It gets half of drain_ms from the first call of this function, which becomes the deadline of its calls. */
+/* Whether c may keep waiting although its process or node must end. Only a store's callback may, because a state could
+ * otherwise be lost. Its calls then get a deadline of half of drain_ms after the first call of this function. */
 bool coroutine_grant_grace(struct coroutine *c);
 
 /* Ends c's wait for a call or task with MESH_ESTOPPING, unless coroutine_grant_grace allows it. Other waits go on. */

@@ -9,7 +9,7 @@ struct worker;
 
 enum { DEFER_CHAIN_MAX = 32 }; /* flush at this length, so that the worker can begin meanwhile */
 
-/* A chain is initially zeroed, and belongs to one thread. It may be moved by assignment. */
+/* A list of callbacks for one worker. It starts zeroed, belongs to one thread, and may be moved by assignment. */
 struct defer_chain {
     struct worker *worker;
     struct deferred *newest, *oldest;

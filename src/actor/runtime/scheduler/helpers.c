@@ -1,4 +1,4 @@
-/* Shares and queues of helper threads: see helpers.h.
+/* Helper threads, with a limit and a queue for each kind of blocking work: see helpers.h.
  *
  * Every job passes through its queue, and a thread serves that queue until it is empty. While jobs wait, a tick on
  * worker 0 asks the system for threads again, and refuses the jobs that have waited too long. */
@@ -57,7 +57,7 @@ static void helpers_serve(void *arg)
     spin_unlock(&share->lock);
 }
 
-/* Starts another thread for a share. Returns false if the share is at its maximum, or the system refuses. */
+/* Starts another thread for one kind of work. Returns false if that kind has its maximum, or the system refuses. */
 static bool helpers_add_thread(struct helper_share *share)
 {
     spin_lock(&share->lock);
@@ -141,7 +141,7 @@ void helpers_submit(struct runtime *rt, enum helper_kind kind, struct helper_job
     helpers_request_tick(rt);
 }
 
-/* Once jobs have waited for HELPERS_STALE_MS, a tenant may hold at most as many stacks as remain free. */
+/* Once jobs have waited for HELPERS_STALE_MS, one client may occupy at most as many coroutines as remain free. */
 bool helpers_is_crowded_by(struct runtime *rt, enum helper_kind kind, uint64_t tenant)
 {
     struct helper_share *share = &rt->helpers.shares[kind];

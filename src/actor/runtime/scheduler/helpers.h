@@ -29,7 +29,7 @@ enum helper_kind {
  * waits longer than half of drain_ms. */
 enum {
     HELPERS_WAIT_MS = 30000,
-    HELPERS_WAIT_THREADLESS_MS = 1000, /* applies if the job's share has no thread that could become free */
+    HELPERS_WAIT_THREADLESS_MS = 1000, /* the limit if no thread runs this kind of job, so none can become free */
 };
 
 /* A job for a helper thread. Exactly one of `run` and `refuse` is called, and the job must stay valid until then. */
@@ -37,7 +37,7 @@ struct helper_job {
     void (*run)(void *arg);
     void (*refuse)(void *arg); /* called if the job gets no thread in time; must not block */
     void *arg;
-    struct fair_item item; /* the queue entry; its tenant is from task_tenant, or 0 */
+    struct fair_item item; /* the queue entry; its `tenant` identifies the client (task_tenant), or is 0 */
     uint64_t since_ns;     /* when the job was submitted; set by helpers_submit */
 };
 
@@ -50,20 +50,20 @@ struct helper_share {
 };
 
 struct helpers {
-    struct threads user_threads; /* apart from runtime->threads, so that user code cannot take its idle threads */
+    struct threads user_threads; /* the pool for user code, separate so that it cannot take the node's idle threads */
     struct helper_share shares[HELPER_KINDS];
-    struct alarm tick; /* is set while jobs wait, to retry or refuse them */
+    struct alarm tick; /* an alarm that is set while jobs wait, to retry or refuse them */
 };
 
 /* These create and end the helpers and runtime->threads. helpers_fini waits for running jobs; end the workers first. */
 void helpers_init(struct runtime *rt);
 void helpers_fini(struct runtime *rt);
 
-/* Runs a job as soon as its share has a thread. Neither `run` nor `refuse` is called from within this function. */
+/* Runs a job as soon as a thread for its kind is free. Neither `run` nor `refuse` is called inside this function. */
 void helpers_submit(struct runtime *rt, enum helper_kind kind, struct helper_job *job);
 
-/* Whether a tenant has so many waiting jobs that it must not add another. When a call times out, the gateway lets its
- * tenant send more, but the job keeps its stack. So one tenant could otherwise take all stacks. */
+/* Whether a tenant (a gateway client) has so many waiting jobs that it must not add another. After a call times out,
+ * the client may send more, but the old job keeps its coroutine. So one client could otherwise take them all. */
 bool helpers_is_crowded_by(struct runtime *rt, enum helper_kind kind, uint64_t tenant);
 
 /* Returns how long the oldest job of a kind has been waiting; 0 if none waits. */

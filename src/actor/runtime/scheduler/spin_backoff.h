@@ -21,7 +21,7 @@ enum {
 /* A thread's record of its recent waits. It is initially zeroed. */
 struct spin_backoff {
     uint8_t debt;
-    uint8_t skips; /* the thread spins only while this is 0 */
+    uint8_t skips; /* the sleeps that remain until the thread tries to spin again; 0: it spins */
 };
 
 static inline struct spin_backoff spin_backoff_after_spin(struct spin_backoff b, bool has_found)
@@ -32,7 +32,8 @@ static inline struct spin_backoff spin_backoff_after_spin(struct spin_backoff b,
     return (struct spin_backoff){.debt = debt, .skips = debt >= SPIN_BACKOFF_LIMIT ? SPIN_BACKOFF_SKIPS : 0};
 }
 
-/* Updates the state after a sleep without a spin. It is short up to 1.25 * spin_us, and fairly short up to 8 times. */
+/* Updates the state after the thread has slept without spinning. A sleep counts as short up to 1.25 * spin_us, and as
+ * fairly short up to 8 * spin_us. */
 static inline struct spin_backoff spin_backoff_after_skip(struct spin_backoff b, uint64_t slept_ns, uint32_t spin_us)
 {
     b.debt = spin_backoff_after_spin(b, slept_ns <= UINT64_C(1250) * spin_us).debt;

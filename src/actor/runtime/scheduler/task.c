@@ -92,8 +92,8 @@ static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, v
     return MESH_OK;
 }
 
-/* Reserves a coroutine so that the calling handler or task can wait, or returns false at the limit. An overrunning
- * handler stays on its thread for this, so that its retries do not block the worker. */
+/* Reserves a coroutine so that the calling handler or task can wait, or returns false at the limit. A handler that has
+ * lost its worker does not rejoin it for this check, so that its retries cannot block the worker. */
 static bool task_reserve_wait(struct runtime *rt)
 {
     const struct coroutine *c = coroutine_here();
@@ -143,8 +143,8 @@ void task_start_on(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *
     task_start_as(rt, w, HELPER_SERVICE, fn, arg);
 }
 
-/* This counts the task before it reads `stopping`, and shutdown uses the opposite order, so no task starts after
- * shutdown has waited for the tasks. */
+/* The task is counted before `stopping` is read. Shutdown sets `stopping` before it reads the count. So no task can
+ * start after shutdown has finished waiting for tasks. */
 bool task_start_unless_stopping(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg)
 {
     atomic_fetch_add_explicit(&rt->tasks, 1, memory_order_seq_cst);
@@ -268,7 +268,7 @@ static int task_await_in_thread(struct mesh_task *task, uint64_t deadline_ns)
     }
 }
 
-/* Sets the task's waiter to c (may be NULL) and returns false. If the task is already done, only returns true. */
+/* Sets the task's waiter to c (may be NULL), unless the task is done. Returns whether it is done. */
 static bool task_set_waiter(struct mesh_task *task, struct coroutine *c)
 {
     spin_lock(&task->lock);
@@ -368,7 +368,7 @@ struct task_freeze {
     _Atomic uint32_t done;
 };
 
-/* Marks the waiter as ready without queuing it, after which neither a timeout nor an interruption resumes it. */
+/* Keeps the task's waiter from ever resuming. It is marked ready but not queued, so timeouts and interrupts skip it. */
 static void task_freeze_on_worker(struct worker *w, struct deferred *p)
 {
     struct task_freeze *f = (struct task_freeze *)p;
@@ -421,7 +421,7 @@ void task_end(struct task_job *job)
 static void task_job_run(void *arg)
 {
     struct task_job *job = arg;
-    const struct tracing_copy before = tracing_keep(tracing_here()); /* in a simulation, the thread may have a trace */
+    const struct tracing_copy before = tracing_keep(tracing_here()); /* a simulated thread may have its own trace */
     const struct coroutine *outer = state_pins_work_for(job->coroutine);
     tracing_set_here(tracing_of(job->coroutine));
     if (job->worker->runtime->options.crash_reports)

@@ -37,7 +37,7 @@ void task_start(struct runtime *rt, mesh_task_fn fn, void *arg);
 /* Like task_start, but queues the task on w, the running worker (after worker_enter). w may be NULL. */
 void task_start_on(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg);
 
-/* Like task_start_on, but selects the task's share of helper threads. Pass HELPER_USER if it runs user code. */
+/* Like task_start_on, but `helper` selects the threads for its blocking functions: HELPER_USER for user code. */
 void task_start_as(struct runtime *rt, struct worker *w, enum helper_kind helper, mesh_task_fn fn, void *arg);
 
 /* Like task_start_on, unless the node is stopping or a test injects a shortage. Returns whether the task started. */
@@ -56,14 +56,14 @@ MUST_CHECK int task_sleep(uint32_t ms);
 void task_hold(struct mesh_task *task);
 void task_drop(struct mesh_task *task);
 
-/* Returns where the task runs, encoded as by waiting_at, or 0 before its start and after its end. Thread-safe. On the
- * worker that it names, the value stays valid until the next handler runs. */
+/* Returns the task's worker and coroutine, encoded as by waiting_at, or 0 before its start and after its end.
+ * Thread-safe. If the caller is that worker, the value stays valid until it runs the next handler. */
 uint32_t task_where(struct mesh_task *task);
 
 /* Whether the task is running, and awaited by the coroutine whose call_number is `number`. Thread-safe. */
 bool task_is_awaited(struct mesh_task *task, uint64_t number);
 
-/* Whether an overdue process (overdue.h) awaits this running task, directly or through other tasks. Thread-safe. */
+/* Whether a process that a drain has interrupted awaits this task, directly or through other tasks. Thread-safe. */
 bool task_is_overdue(struct mesh_task *task);
 
 /* Prevents the coroutine that awaits a crashed task from ever resuming, and returns that coroutine, or NULL if none
@@ -88,14 +88,14 @@ MUST_CHECK int task_blocking_as(enum helper_kind kind, void (*fn)(void *arg), vo
 /* Like task_blocking_as, for a library function that waits on behalf of its caller. */
 MUST_CHECK int task_blocking(struct runtime *rt, void (*fn)(void *arg), void *arg);
 
-/* Returns the share of helper threads (enum helper_kind) that mesh_blocking uses in the calling code. */
+/* Returns the kind of helper threads that mesh_blocking uses in the calling code. */
 enum helper_kind task_helper_kind(void);
 
-/* Sets the share that mesh_blocking uses, and returns the previous one, which the caller must restore. HELPER_STORE
- * begins a store's callback, whose calls inherit a deadline only from the message that starts the process. */
+/* Sets the kind of helper threads that mesh_blocking uses, and returns the previous kind for the caller to restore.
+ * HELPER_STORE marks a store's callback, whose calls inherit only the deadline of the process's first message. */
 enum helper_kind task_set_helper_kind(enum helper_kind kind);
 
-/* Returns the tenant (client_hooks.h) of the client whose call the running coroutine serves, or 0. c may be NULL. */
+/* Returns a hash that identifies the gateway client whose call c is handling, or 0 if none. c may be NULL. */
 uint64_t task_tenant(const struct coroutine *c);
 
 #endif

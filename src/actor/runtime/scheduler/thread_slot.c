@@ -36,7 +36,7 @@ bool thread_slot_enter_slow(struct thread_slot *thread)
             atomic_store_explicit(&thread->has_entered, true, memory_order_relaxed);
         if (taken != SLOT_CONTENDED)
             return taken != SLOT_TAKEN; /* a SLOT_SAMPLING request is answered when the handler ends */
-        sched_yield();                  /* the watchdog decides shortly */
+        sched_yield();                  /* the watchdog is about to decide whether to take the worker */
     }
 }
 
@@ -53,7 +53,7 @@ static struct thread_slot *thread_slot_find(struct runtime *rt)
         thread->next = rt->thread_slots;
         rt->thread_slots = thread;
     }
-    atomic_store_explicit(&thread->occupied, true, memory_order_release); /* release: the watchdog sees those writes */
+    atomic_store_explicit(&thread->occupied, true, memory_order_release); /* publishes a new slot to the watchdog */
     spin_unlock(&rt->thread_slots_lock);
     return thread;
 }

@@ -28,7 +28,8 @@ struct worker;
 /* Values of thread_slot->inside. */
 enum { SLOT_IN_RUNTIME, SLOT_IN_HANDLER };
 
-/* Values of thread_slot->taken. The watchdog writes it, but the thread resets SLOT_SAMPLING (samples.h). */
+/* Values of thread_slot->taken, which says whether the thread still has its worker. The watchdog sets it, and the
+ * thread resets SLOT_SAMPLING (samples.h). */
 enum { SLOT_OWNED, SLOT_CONTENDED, SLOT_TAKEN, SLOT_SAMPLING };
 
 /* Values of thread_slot->priority. The watchdog sets it while a handler overruns, and the thread resets it later. */
@@ -41,14 +42,14 @@ struct thread_slot {
     int *errno_at;         /* the address of the thread's errno; a cached &errno is stale after a thread change */
     _Atomic uint32_t inside;
     _Atomic uint32_t taken;
-    _Atomic uint32_t turn;      /* counts polls that find work; the watchdog times the work since the last */
+    _Atomic uint32_t turn;      /* counts the polls that found work; if it stands still, a handler is running long */
     bool has_run_user_code;     /* user code has run since worker_turn cleared this */
     struct coroutine *running;  /* NULL on the thread's own stack. Stored atomically, as samples_take reads it */
     struct coroutine *returned; /* an overrunning coroutine, to be handed back to the worker */
     _Atomic long tid;
     _Atomic clockid_t cpu_clock; /* the thread's CPU-time clock */
-    _Atomic uint64_t found;      /* answers SLOT_SAMPLING with the running process's number + 1; 0 until then */
-    _Atomic uint32_t priority;   /* accessed relaxed, like has_entered, as neither publishes other data */
+    _Atomic uint64_t found;      /* the reply to SLOT_SAMPLING: the running process's number + 1; 0 until then */
+    _Atomic uint32_t priority;   /* SLOT_NORMAL etc. Relaxed, like has_entered: neither publishes other data */
     _Atomic bool has_entered;    /* the thread has entered the runtime without its worker; the watchdog clears it */
 
     /* Only the watchdog accesses the next six fields. */
@@ -60,7 +61,7 @@ struct thread_slot {
     uint64_t entered_cpu_ns; /* cpu_clock when has_entered was last cleared */
 
     /* These describe the overrunning handler. The watchdog writes them before it stores SLOT_TAKEN. */
-    _Atomic uint64_t late_number, late_since_ns; /* its pid number (0 for a task), and when it began */
+    _Atomic uint64_t late_number, late_since_ns; /* its process's number (0 for a task), and when it began */
     const char *stuck_module;                    /* the name of its module; NULL for a task */
     uint32_t stuck_class;
     char stuck_id[64];

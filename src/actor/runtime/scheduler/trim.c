@@ -1,4 +1,4 @@
-/* Returning memory after a burst: see trim.h. */
+/* Returns unused memory to the system after a burst of load: see trim.h. */
 #include "actor/runtime/scheduler/trim.h"
 
 #include <stdlib.h>
@@ -17,12 +17,12 @@ enum { TRIM_BYTES_MIN = 2 << 20, TRIM_OBJECTS_MIN = 4096 };
 
 #define TRIM_TURN_NS UINT64_C(1000000000)
 #define TRIM_RETRY_NS UINT64_C(10000000000) /* the retry interval if messages in use keep pages from being freed */
-#define TRIM_NS_PER_TIMER UINT64_C(10000)   /* the pause between passes, per timer; keeps them under 1 % of a core */
+#define TRIM_NS_PER_TIMER UINT64_C(10000)   /* the pause between scans of the timers, per timer: under 1 % of a core */
 
 /* A poll callback that makes one worker empty its caches. */
 struct trim_callback {
     struct poll_callback callback; /* must be first */
-    _Atomic bool pending;          /* it is queued. The worker's release store pairs with trim_start's acquire */
+    _Atomic bool pending;          /* the callback is queued. The worker's release pairs with trim_start's acquire */
 };
 
 struct trim {
@@ -37,7 +37,7 @@ struct trim {
     uint64_t ended; /* the number of processes that had ended by the last turn */
     uint64_t peak_bytes, peak_processes;
     uint64_t resident, retry_ns;                  /* the message pool's size before its last trim, and when to retry */
-    uint64_t timers, timers_ended, timers_due_ns; /* the two counts at the last timer pass, and when the next may run */
+    uint64_t timers, timers_ended, timers_due_ns; /* the timers and ended processes at the last scan; when to rescan */
     struct trim_callback callbacks[];
 };
 
@@ -106,7 +106,7 @@ static bool trim_has_fallen(uint64_t *peak, uint64_t now, uint64_t min)
     return fallen;
 }
 
-/* Whether the message pool needs a trim. A successful one is repeated, as busy workers may empty their caches late. */
+/* Whether the message pool needs a trim. A trim that freed pages is repeated: busy workers may empty caches late. */
 static bool trim_has_unused_messages(struct trim *trim, uint64_t now_ns)
 {
     const struct message_pool_usage usage = message_pool_read_usage(&trim->rt->messages);
@@ -125,7 +125,7 @@ static bool trim_has_fewer_bytes(struct trim *trim)
     return trim_has_fallen(&trim->peak_bytes, peak, TRIM_BYTES_MIN);
 }
 
-/* Whether the number of processes has fallen far below its peak. It counts all that have lived since the last turn. */
+/* Whether the process count has fallen far below its peak. Processes that ended since the last check still count. */
 static bool trim_has_fewer_processes(struct trim *trim)
 {
     const uint64_t before = trim->ended;
@@ -162,7 +162,7 @@ uint64_t trim_turn(struct worker *w)
     struct trim *trim = w->runtime->trim;
     if (w->runtime->simulation != NULL)
         return UINT64_MAX;
-    if (w->now_ns + TRIM_TURN_NS / 8 < trim->turn_ns) /* running a little early shares the sweep's wake-up */
+    if (w->now_ns + TRIM_TURN_NS / 8 < trim->turn_ns) /* run slightly early rather than wake the worker again */
         return trim->turn_ns;
     trim->turn_ns = w->now_ns + TRIM_TURN_NS;
     if (atomic_load_explicit(&trim->running, memory_order_acquire))

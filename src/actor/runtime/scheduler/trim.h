@@ -25,7 +25,7 @@ void trim_destroy(struct trim *trim);
 /* Makes the next check of worker 0 return free memory to the system. Thread-safe. */
 void trim_request(struct runtime *rt);
 
-/* Reports freed small objects that no gauge covers, such as subscriptions. A large count causes a trim. Thread-safe. */
+/* Reports freed objects that worker 0 does not track, such as subscriptions. Many cause a trim. Thread-safe. */
 void trim_note_freed(struct runtime *rt, uint64_t objects);
 
 /* Starts a trim if one is due, and returns when to be called again. Worker 0 only. */

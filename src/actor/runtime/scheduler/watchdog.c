@@ -55,14 +55,14 @@ uint64_t watchdog_note_takeover(struct watchdog *dog, const struct worker *w)
     return min_u64(WATCHDOG_PACE_NS * dog->runtime->worker_count / dog->cpus, WATCHDOG_PACE_MAX_NS);
 }
 
-/* Whether overrunning threads exceed the CPUs and starve a worker. Counts only those that this turn has seen so far. */
+/* Whether the overrunning threads seen so far in this check outnumber the CPUs, while a worker has recently starved. */
 static bool watchdog_has_surplus(const struct watchdog *dog)
 {
     return dog->overrunning > dog->cpus &&
            dog->turn_ns < atomic_load_explicit(&dog->starved_until_ns, memory_order_relaxed);
 }
 
-/* Lowers the priority of a surplus thread once it has computed without calling the runtime. */
+/* Lowers an overrunning thread's priority once it has used WATCHDOG_COMPUTED_NS of CPU without calling the runtime. */
 static void watchdog_lower_if_due(struct thread_slot *thread)
 {
     uint32_t normal = SLOT_LOWERABLE;
@@ -90,7 +90,7 @@ static void watchdog_take(struct runtime *rt, struct thread_slot *thread)
     if (sure)
         watchdog_note_handler(thread);
     const bool taken = sure && threads_run(&rt->worker_threads, worker_run, w) == MESH_OK;
-    if (taken && thread->stuck_module != NULL) { /* never lower a task: it may hold one of the node's locks */
+    if (taken && thread->stuck_module != NULL) { /* only handlers get a lower priority: a task may hold a node's lock */
         atomic_store_explicit(&thread->has_entered, true, memory_order_relaxed);
         atomic_store_explicit(&thread->priority, SLOT_LOWERABLE, memory_order_relaxed);
     }
@@ -105,7 +105,7 @@ static void watchdog_report(struct runtime *rt, struct thread_slot *thread, uint
         stats_note(rt, NULL, thread->stuck_class, COUNT_STUCK);
     const char *nameless = rt->watchdog.only_reports ? "(unknown)" : "(task)";
     char stack[CRASH_TEXT_BYTES];
-    /* With surplus threads, omit the stack trace: waiting for threads that get no CPU would delay the next takeover. */
+    /* Omit the stack trace if the CPUs are oversubscribed: waiting for the thread would delay the next takeover. */
     const bool is_crowded = watchdog_has_surplus(&rt->watchdog);
     size_t len = rt->options.crash_reports && !is_crowded ? crash_trace_text(thread, thread->watched_turn, stack) : 0;
     const mesh_log_field fields[] = {
@@ -133,7 +133,7 @@ static bool watchdog_is_takeover_due(const struct watchdog *dog, const struct th
            (atomic_load_explicit(&dog->has_surplus, memory_order_relaxed) && now_ns >= polled_ns + WATCHDOG_PACE_NS);
 }
 
-/* Checks one slot, and returns whether a handler runs there. Raises *blocked_ns to how long it blocks its worker. */
+/* Checks one thread, and returns whether it runs a handler. Raises *blocked_ns to how long its worker was blocked. */
 static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns, uint64_t *blocked_ns)
 {
     if (!atomic_load_explicit(&thread->occupied, memory_order_acquire))
@@ -163,7 +163,7 @@ static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint6
     return true;
 }
 
-/* Does not count a pause of the whole program (throttled or stopped), seen as a very late turn, against the handler. */
+/* A very late check means that the whole program was paused. Subtracts that pause from the handler's running time. */
 static void watchdog_discount_pause(struct thread_slot *thread, uint64_t passed_ns)
 {
     if (passed_ns >= WATCHDOG_PAUSED_NS && thread->watched_since_ns != 0)
@@ -196,7 +196,8 @@ static bool watchdog_watch_all(struct runtime *rt)
     return busy;
 }
 
-/* Whether the watchdog may sleep. Sequentially consistent: a worker leaves `sleepers` before it reads `parked`. */
+/* Whether the watchdog may sleep. The atomics are sequentially consistent, and a worker decrements `sleepers` before it
+ * reads `parked`, so no wake-up is lost. */
 static bool watchdog_may_park(const struct runtime *rt)
 {
     return atomic_load(&rt->sleepers) == rt->worker_count && !limits_are_unreported(rt->limits) &&
@@ -256,7 +257,7 @@ void watchdog_wake(struct watchdog *dog)
 void watchdog_on_limit(void *arg)
 {
     struct watchdog *dog = arg;
-    /* Sequentially consistent: watchdog_run sets `parked`, and then looks for unreported counts. */
+    /* Sequentially consistent: either this thread sees `parked`, or watchdog_run sees the unreported count. */
     if (atomic_load_explicit(&dog->parked, memory_order_seq_cst))
         watchdog_wake(dog);
 }

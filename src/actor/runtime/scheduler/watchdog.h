@@ -31,8 +31,8 @@ struct worker;
 #define WATCHDOG_TAKE_NS UINT64_C(5000000)
 #define WATCHDOG_PAUSED_NS UINT64_C(50000000) /* a longer gap between turns means that the program was paused */
 #define WATCHDOG_STARVED_NS UINT64_C(500000000)
-#define WATCHDOG_STARVED_FOR_NS UINT64_C(10000000000) /* for how long threads can be surplus after a worker starved */
-#define WATCHDOG_PACE_NS UINT64_C(200000000)          /* the time between takeovers, per CPU, during a surplus */
+#define WATCHDOG_STARVED_FOR_NS UINT64_C(10000000000) /* how long a worker counts as recently starved */
+#define WATCHDOG_PACE_NS UINT64_C(200000000)          /* the time between takeovers, per CPU, on overloaded CPUs */
 #define WATCHDOG_PACE_MAX_NS UINT64_C(800000000)
 #define WATCHDOG_COMPUTED_NS UINT64_C(3000000) /* CPU time outside the runtime before a priority is lowered */
 #define WATCHDOG_IDLE_TURNS 5                  /* the idle turns after which the watchdog sleeps until woken */
@@ -48,10 +48,10 @@ struct watchdog {
     _Atomic bool parked;
     uint64_t turn_ns;                  /* the time of the last turn; only the watchdog uses it */
     uint32_t cpus, overrunning;        /* usable CPUs, and overrunning threads in this turn; watchdog only */
-    _Atomic bool has_surplus;          /* some threads were surplus at the last turn; relaxed */
+    _Atomic bool has_surplus;          /* at the last check, overrunning threads were starving the workers; relaxed */
     _Atomic uint64_t starved_until_ns; /* until this time, a worker counts as recently starved; relaxed */
     _Atomic uint64_t blocked_ns;       /* the longest that a running handler has blocked its worker; relaxed */
-    _Atomic uint32_t stuck;            /* handlers that were reported, and still ran at the last turn; relaxed */
+    _Atomic uint32_t stuck;            /* handlers logged as stuck that still ran at the last check; relaxed */
 };
 
 /* watchdog_start starts the thread, or fails with MESH_ESYSTEM. watchdog_stop stops it if it was started. */

@@ -55,15 +55,15 @@ static bool worker_has_runnable(struct worker *w)
 
 /* ---- Cached coroutines: they count against the limit of the whole node ---- */
 
-/* Returns how many coroutines a worker may cache. All caches together fit into the margin above max_suspended. */
+/* Returns how many coroutines a worker may cache. The node's limit leaves room for these on top of max_suspended. */
 static uint32_t worker_cache_share(const struct runtime *rt)
 {
     const uint32_t share = 1 + rt->options.max_threads / rt->worker_count;
     return share < CACHE_RETAINED_MAX ? share : CACHE_RETAINED_MAX;
 }
 
-/* Frees the spare coroutines that a burst has left in the cache, once three quarters of the node's limit are in use.
- * This is for workers that never sleep, since the others free them before they do. */
+/* Shrinks the worker's cache of coroutines once three quarters of the node's limit are in use. Only a worker that never
+ * sleeps needs this, since every worker shrinks its cache before it sleeps. */
 static OFF_PATH void worker_return_surplus(struct worker *w)
 {
     struct runtime *rt = w->runtime;
@@ -107,7 +107,7 @@ static void worker_fire_deadlines(struct worker *w)
     }
 }
 
-/* Renews the budget until the next poll, and protects this worker's queue from stealing for STEAL_NS. */
+/* Resets the budget of work until the next poll, and protects this worker's queue from stealing for STEAL_NS. */
 static void worker_begin_turns(struct worker *w)
 {
     atomic_store_explicit(&w->busy_ns, worker_clock(w) + STEAL_NS, memory_order_relaxed);
@@ -115,8 +115,8 @@ static void worker_begin_turns(struct worker *w)
     w->turns = 0;
 }
 
-/* Runs the callbacks that are due. The worker's own handles are unreferenced, so the loop is alive only while a layer
- * above has an active or closing handle or a request on it. */
+/* Runs the libuv callbacks that are due. The worker's own handles are unreferenced, so the loop is skipped unless an
+ * upper layer has a request, or an active or closing handle, on it. */
 static void worker_poll_loop(struct worker *w)
 {
     if (uv_loop_alive(&w->loop))
@@ -248,8 +248,8 @@ static void worker_on_alarm(uv_timer_t *alarm)
     (void)alarm;
 }
 
-/* Sets how long the loop blocks, just before it does. libuv before 1.45 runs due timers and then blocks. If the alarm
- * were set earlier, it could already have fired, and work from those timers' callbacks would wait. */
+/* Sets how long the loop blocks, just before it does. It cannot be set earlier, because libuv before 1.45 runs due
+ * timers and then blocks: the alarm could already have fired, and work queued by those timers would have to wait. */
 static void worker_set_alarm(uv_prepare_t *prepare)
 {
     struct worker *w = prepare->data;
@@ -350,8 +350,8 @@ static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
     return false;
 }
 
-/* Keeps resumed handlers, which normally run first, from starving the run queue when they compute for long between
- * short waits. After handlers have run for TURNS_NS without a poll, the queue goes first for as long. */
+/* Keeps resumed handlers, which normally run first, from starving the run queue with long computations. After handlers
+ * have run for TURNS_NS without a poll, the run queue gets priority for the next TURNS_NS. */
 static void worker_share_time(struct worker *w)
 {
     if (w->min_streak == 0 && w->now_ns >= w->poll_ns)
@@ -361,7 +361,7 @@ static void worker_share_time(struct worker *w)
         w->streak = w->min_streak;
 }
 
-/* Only polls for duration_ns, so that links and timers are served but no handler starts. watchdog.h says why. */
+/* Polls for duration_ns without starting handlers, to keep links and timers going on overloaded CPUs (watchdog.h). */
 static void worker_poll_for(struct worker *w, uint64_t duration_ns)
 {
     for (const uint64_t until_ns = clock_now_ns() + duration_ns; clock_now_ns() < until_ns;) {
@@ -420,7 +420,7 @@ enum worker_turn_result worker_turn(struct worker *w, uint64_t any)
         busy = true;
     }
     if (w->runtime->simulation->bounds_pools)
-        coroutine_cache_trim(w, 1); /* so that every wait requests a stack, which can fail */
+        coroutine_cache_trim(w, 1); /* empty the cache, so that each wait needs a new stack and can fail */
     limits_report(w->runtime->limits, &w->runtime->log, w->now_ns); /* a simulation has no watchdog */
     log_report(&w->runtime->log, w->now_ns);
     const bool user = thread->has_run_user_code;

@@ -40,19 +40,19 @@ struct runtime;
 
 enum {
     POLL_TURNS = 256,        /* the *turns* (units of work) allowed between two polls; a short handler costs one */
-    TURNS_EACH_NS = 256,     /* a handler costs one more turn for each such period that it runs */
-    TURNS_MAX = 4,           /* the most turns per handler: a poll's socket writes cost as much as 50 short handlers */
+    TURNS_EACH_NS = 256,     /* a handler costs one extra turn for every this many ns that it runs */
+    TURNS_MAX = 4,           /* the most turns per handler; polls must be rare, as one can cost 50 short handlers */
     TURNS_NS = 1000000,      /* a poll is due after this time, however few turns have been spent */
     POLL_NS = 1000000,       /* after a poll has taken this long, others may steal the worker's work */
     STEAL_NS = 100000,       /* for how long after a poll a worker's work cannot be stolen */
     NAP_NS = 250000,         /* how long a worker sleeps if it has found only work that it may not steal yet */
-    ARM_NS = 20000000,       /* the interval at which waits get their timers: coroutine_arm_waits */
+    ARM_NS = 20000000,       /* how often suspended coroutines get their timeout timers (coroutine_arm_waits) */
     STREAMS_TRIED = 2,       /* a spinning worker reads its connections directly if it has at most this many */
     STREAK_MAX = 32,         /* the most direct switches between callers and callees while the run queue waits */
     ACTOR_BATCH = 64,        /* a process yields after this many messages, if ACTOR_BATCH_NS have passed too */
     ACTOR_BATCH_NS = 100000, /* the least time for which a process may keep handling messages */
     FOLLOW_MIN = 8,          /* a process with this many queued messages moves to its callers' worker */
-    HINT_SETS = 1024,        /* the sets in a worker's cache of actors (route_hints.h); a power of two */
+    HINT_SETS = 1024,        /* the number of sets in a worker's set-associative cache of actors; a power of two */
     HINT_WAYS = 4,
     TICK_SHIFT = 27, /* a process's last use is kept in ticks of 2^27 ns, 134 ms */
 };
@@ -62,7 +62,7 @@ static inline uint32_t tick_now(void)
     return (uint32_t)(clock_now_ns() >> TICK_SHIFT);
 }
 
-/* Returns now - then, or 0 if `then` is later: another thread may have set it after `now`, or by a faster clock. */
+/* Returns now - then in ticks, or 0 if `then` is later. Another thread may have set it later, or by a faster clock. */
 static inline uint32_t ticks_between(uint32_t then, uint32_t now)
 {
     return now > then ? now - then : 0;
@@ -76,16 +76,16 @@ struct poll_callback {
     struct poll_callback *next;
 };
 
-/* The state of the sweeps (sweep.h). Only worker 0 uses it, but it keeps a queue_position in every worker. */
+/* The state of the sweeps (sweep.h). Only worker 0's is used, except for queue_position, which every worker has. */
 struct sweep {
     struct spin lock; /* guards the job list and wake_pending */
     struct sweep_job *first, **last;
-    struct sweep_job **last_urgent; /* the `next` pointer that follows the urgent jobs, which come first */
+    struct sweep_job **last_urgent; /* where the next urgent job is inserted; urgent jobs come first */
     bool wake_pending;              /* the poll callback `begin` is queued */
     struct poll_callback begin;
     /* Only the thread of worker 0 accesses the remaining fields. */
     uint64_t forced_ns;            /* when a job advances even if the queues are full */
-    uint32_t queue_position;       /* the run queue's runq_position after the last chunk was added */
+    uint32_t queue_position;       /* the run queue's position after the sweep's last step, to tell when that has run */
     struct capability *capability; /* with `shard` and `place`, the position of the passivation scan */
     uint32_t shard, place;
     uint64_t cursor_ns; /* when the cursor moves next */
@@ -115,15 +115,15 @@ struct worker {
     uint32_t cached;
     struct coroutine *ready, **ready_tail;           /* coroutines that can resume */
     struct message *completions, **completions_tail; /* asynchronous calls whose callback is due: call_async.c */
-    uint32_t streak;                                 /* switches since the run queue's last turn: STREAK_MAX */
-    uint32_t min_streak; /* STREAK_MAX until queue_first_ns, which gives the run queue priority; otherwise 0 */
+    uint32_t streak;                                 /* coroutine switches that have bypassed the run queue in a row */
+    uint32_t min_streak; /* what `streak` is reset to: 0, or STREAK_MAX while the run queue has priority */
     uint64_t queue_first_ns;
-    uint32_t burst;   /* callers put first in the ready list since one was last put at its end */
+    uint32_t burst;   /* how many resumed callers in a row were put first in the ready list */
     uint32_t turns;   /* the turns spent since the last poll; at POLL_TURNS, a poll is due */
     uint64_t poll_ns; /* when the next poll is due, TURNS_NS after the last */
     struct call_batch call_batch;
     const struct actor *fetched; /* the actor that route_prepare prefetched last */
-    bool starts;                 /* the last lookup started a process, so the next may too */
+    bool starts;                 /* the last lookup started a process, so the next one probably will too */
     struct cycles clock;
     uint64_t now_ns;           /* the last clock reading */
     struct wheel deadlines;    /* the timeouts of suspended coroutines and asynchronous calls */
@@ -147,7 +147,7 @@ struct worker {
     uint64_t batch_ns;
     bool ready_to_fini; /* worker_init has opened the loop, so worker_fini must close it */
     struct handler_sampler sampler;
-    struct timers_signal *unscheduled; /* signals of timers_signal_at that got no timer, for lack of memory */
+    struct timers_signal *unscheduled; /* internal signals whose timers could not be allocated, to be retried */
     _Atomic uint64_t stackless_ns; /* since when work has waited for a free coroutine, or 0. Others read it; relaxed */
 
     /* Also written by other threads, so on separate cache lines from the hot fields above. */
@@ -197,7 +197,7 @@ static inline struct coroutine *worker_running(struct worker *w)
 int worker_init(struct worker *w, struct runtime *rt, uint32_t index);
 void worker_fini(struct worker *w);
 
-/* Returns a worker's cached messages, actor cells and spare coroutines. Call it only on its thread's own stack. */
+/* Returns a worker's cached messages, actors and spare coroutines to the pools. Only on the thread's own stack. */
 void worker_trim(struct worker *w);
 
 /* Runs a worker on the calling thread until the runtime ends or the worker is taken. arg is a struct worker. */
@@ -223,8 +223,8 @@ void worker_defer(struct worker *w, struct deferred *p);
  * runtime ends, worker_fini runs it at the latest. Thread-safe. */
 void worker_defer_to_poll(struct worker *w, struct poll_callback *e);
 
-/* Registers a connection on which replies arrive. The worker spins on it before sleeping, even if another worker spins
- * too. Only in poll callbacks and callbacks of the loop. */
+/* Registers a connection on which replies arrive. The worker polls it while spinning, and spins even if another worker
+ * does. Call it only from a poll callback or a libuv callback. */
 void worker_add_stream(struct worker *w, struct reply_stream *s);
 void worker_remove_stream(struct worker *w, struct reply_stream *s);
 
@@ -245,7 +245,7 @@ void worker_queue(struct runtime *rt, struct worker *from, struct work work);
 /* Like worker_queue, for a process, and inlined on hot paths. */
 void worker_queue_inline(struct runtime *rt, struct worker *from, struct actor *a);
 
-/* Enqueues a process that a cast from the calling worker has started. The newest such child runs first (runq.h). */
+/* Enqueues a *child*: a process that a cast from the calling worker has started. The newest runs first (runq.h). */
 void worker_queue_child(struct worker *w, struct actor *child);
 
 /* Picks a worker for a plain thread's message. It prefers the spinning worker, then the first sleeping one, so that a
@@ -264,7 +264,7 @@ bool worker_take(struct worker *w, struct work *work);
 /* Runs all queued deferred callbacks, oldest first. Worker's thread only. */
 void worker_deliver(struct worker *w);
 
-/* Runs the delivered poll callbacks. Worker's thread only, on its own stack. */
+/* Runs the poll callbacks that worker_deliver has collected. Worker's thread only, on its own stack. */
 void worker_run_poll_callbacks(struct worker *w);
 
 /* Whether another worker has queued work. If `late` is set, only work that may already be stolen counts. */

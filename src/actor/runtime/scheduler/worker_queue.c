@@ -84,7 +84,7 @@ void defer_chain_add(struct defer_chain *chain, struct worker *w, struct deferre
     chain->worker = w;
 }
 
-/* Adds a delivered poll callback to the list for the next poll. It cannot run now, as this may be on a coroutine. */
+/* Adds a poll callback to the list for the next poll. It cannot run now, because the worker may be on a coroutine. */
 static void worker_queue_poll_callback(struct worker *w, struct deferred *p)
 {
     struct poll_callback *e = (struct poll_callback *)p;
@@ -131,8 +131,8 @@ void worker_deliver(struct worker *w)
 
 /* ---- Enqueueing ---- */
 
-/* On an otherwise idle node, returns a worker that reads peers' replies, so that a task's remote calls do not pass
- * through two threads. Otherwise returns NULL. */
+/* If the node is idle, returns a worker that reads the connections to peers; otherwise NULL. A task on that worker gets
+ * the replies to its remote calls without a second thread. */
 static struct worker *worker_choose_for_lone_task(struct runtime *rt)
 {
     struct worker *reader = NULL;
@@ -183,10 +183,10 @@ static ON_PATH void worker_queue_own(struct worker *w, struct work work)
 {
     runq_push(&w->queue, work);
     if (!w->polls || runq_count(&w->queue) > 1)
-        worker_wake_one(w->runtime, w); /* not needed for a single item during a poll, which runs next */
+        worker_wake_one(w->runtime, w); /* skipped if this worker is polling and will run its only item next */
 }
 
-/* During a poll no handler is running, and the test kit promises arrival order, so both use the ordinary queue. */
+/* Use the FIFO queue during a poll, when no handler runs, and in a simulation, which promises arrival order. */
 void worker_queue_child(struct worker *w, struct actor *child)
 {
     if (w->polls || w->runtime->simulation != NULL) {
