@@ -30,7 +30,7 @@ mesh_define_unit(path -O3
     "node/core/(links|calls/(pending_calls|relay|reply_batch|request_routing|routes)|wire/(compact|envelope$))"
     "node/api/(actor|call|check|messages|process)$")
 
-# What runs for each message of some programs: typed values, JSON, timers, a durable step, a client's push, a link's I/O.
+# What some programs run for each message: typed values, JSON, timers, a durable step, a client's push, a link's I/O.
 mesh_define_unit(values -O2
     "base/util/(array|tree)" "base/placement/" "base/containers/" "base/json/"
     "base/term/(canonical|fields/|items|key|order|sort|text/decimal|text/number)"
@@ -54,7 +54,8 @@ mesh_define_unit(node -O1 "node/")
 # mesh_unit_of(OUT FILE): the unit of a source file, which is named by its absolute path or from the current folder.
 function(mesh_unit_of out file)
     get_filename_component(file ${file} ABSOLUTE)
-    if(file MATCHES "^${PROJECT_BINARY_DIR}/") # generated
+    cmake_path(IS_PREFIX CMAKE_CURRENT_BINARY_DIR "${file}" is_generated)
+    if(is_generated)
         file(RELATIVE_PATH file ${PROJECT_BINARY_DIR}/src ${file})
     else()
         file(RELATIVE_PATH file ${PROJECT_SOURCE_DIR}/src ${file})
