@@ -73,13 +73,11 @@ function(mesh_unit_of out file)
 endfunction()
 
 # mesh_level(OUT LEVEL): the option for code that release builds compile at LEVEL; empty where that of
-# cmake/flags.cmake applies. Under a sanitizer, to optimise code that is rarely run takes longer than its tests.
+# cmake/flags.cmake applies. Under ThreadSanitizer, only the busy units repay the time to optimise them.
 function(mesh_level out level)
     if(NOT PROJECT_IS_TOP_LEVEL OR NOT CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" OR MESH_FUZZ)
         set(level "")
-    elseif(MESH_SANITIZE AND level STREQUAL "-O1")
-        set(level -O0)
-    elseif(MESH_SANITIZE STREQUAL "thread")
+    elseif(MESH_SANITIZE STREQUAL "thread" AND NOT level STREQUAL "-O1")
         set(level -O1)
     elseif(MESH_SANITIZE)
         set(level "")

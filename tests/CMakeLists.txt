@@ -88,9 +88,9 @@ function(mesh_compile_test target)
     # Tests run for less time than optimising them would take. gcc's estimates for snprintf need the optimiser, and so do
     # glibc's fortified functions, whose headers warn without it.
     target_compile_options(${target} PRIVATE -O0 -Wno-cpp $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>)
-    if(MESH_SANITIZE STREQUAL "address") # the same checks as calls, which compile a sixth faster
+    if(MESH_SANITIZE STREQUAL "address") # the same checks as calls: C++ compiles a sixth faster
         target_compile_options(${target} PRIVATE
-            $<$<C_COMPILER_ID:GNU>:--param=asan-instrumentation-with-call-threshold=0>)
+            $<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=asan-instrumentation-with-call-threshold=0>)
     endif()
 endfunction()
 
