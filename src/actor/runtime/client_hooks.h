@@ -24,8 +24,8 @@ enum client_signal {
     CLIENTS_TICK,     /* a timer, or a batch of presence changes, may be due */
     CLIENTS_COMMANDS, /* tells an endpoint that its queue of commands is not empty */
     CLIENTS_GAP,      /* tells an endpoint that a message of the stream `from` (0: any stream) was dropped */
-    CLIENTS_ACCEPTED, /* a `watched` call (message.h) was accepted outside a handler; the body is the reply's value */
-    CLIENTS_REFUSED,  /* like CLIENTS_ACCEPTED, but the call was refused */
+    CLIENTS_ACCEPTED, /* a reply sent outside a handler accepted a `watched` call (message.h); body: a join's value */
+    CLIENTS_REFUSED,  /* a reply sent outside a handler refused a `watched` call */
     CLIENTS_EXPIRED,  /* a client's call with the flag `watched` has timed out */
     CLIENTS_FAILED,   /* a `watched` call has ended without a reply, other than by a timeout */
     CLIENTS_DEPARTED, /* a client has left, so the process must handle the next {:left, Client} */

@@ -39,8 +39,8 @@ static bool state_delays_stop(struct runtime *rt)
 static const struct state_ops state_none_ops = {
     .release = release_process, .refuse = release_refuse, .merge = merge_handle, .requeue = merge_requeue};
 
-/* Probes the database when a stop begins. If the database hangs or fails, its timeout thus runs during the handover,
- * instead of starting with the first save after it. */
+/* Queries the database as soon as the node begins to stop. If the database hangs or fails, the store's time limit
+ * (drain_ms) then runs while the shards are handed over, instead of starting only at the first save afterwards. */
 static int state_probe_store(struct background *job)
 {
     struct runtime *rt = job->runtime;

@@ -26,13 +26,15 @@ struct store_health;
 /* The state layer of one node. */
 struct state {
     mesh_store store;           /* the program's store; all zero if it has none */
-    struct snapshots snapshots; /* the snapshots in memory; with a store, only `awake` flags are kept here */
+    struct snapshots snapshots; /* the snapshots in memory; with a store, only which processes to restart (`awake`) */
     struct spares spares;
     struct unsaved unsaved;
     struct arrivals arrivals;
     struct load_slots loads;
-    atomic_bool has_earlier_peer; /* a peer is too old for `awake` flags. Relaxed: set before a release starts */
-    uint16_t retry_group;         /* the built-in store's group in which `unsaved` retries its saves; constant */
+    /* A peer runs a Mesh version that cannot tell a request to restart a moved process (awake.h) from a snapshot.
+     * Relaxed: it is set before this node starts to hand over a shard. */
+    atomic_bool has_earlier_peer;
+    uint16_t retry_group; /* the built-in store's group in which `unsaved` retries its saves; constant */
     struct background stop_probe;
     _Atomic uint64_t stop_ns; /* the beginning of the node's stop, or 0. Relaxed: it orders nothing */
     struct log_limit log_conflicts, log_failures, log_large, log_awake;

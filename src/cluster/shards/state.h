@@ -196,7 +196,7 @@ enum record_state {
 
 enum record_flags {
     SHARD_ORPHANS = 1,   /* orphaned snapshots are stored here */
-    SHARD_DEFERRED = 2,  /* the orphans go to the holder in `promise` once our abandoned claim has ended */
+    SHARD_DEFERRED = 2,  /* send the orphans to the holder in `promise` only after this node's own claim has ended */
     SHARD_CONTESTED = 4, /* a peer has announced that it holds the shard too */
     SHARD_YIELDED = 8,   /* the shard was left to a BEAM node, and must not be claimed for now (yield.c) */
     SHARD_GIVEN = 16,    /* the shard was handed to the node in `promise`, which has not sent `hold` yet */
@@ -685,7 +685,8 @@ void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct que
 int grants_receive_hurry(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void grants_notify(struct cluster *c, struct cluster_cap *cap);
 void grants_link_down(struct cluster *c, uint16_t slot);
-/* Hands a SHARD_DEFERRED shard's snapshots to its holder, now that this node's abandoned claim for it has ended. */
+/* Call when this node's claim for a shard has ended without getting it. If sending the shard's snapshots to its holder
+ * was postponed (SHARD_DEFERRED) because that claim could still bring in more snapshots, sends them now. */
 void grants_resume_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
 void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
 /* Records the peer as the holder as of `clock`, unless a later promise is known. Returns whether it was recorded. */

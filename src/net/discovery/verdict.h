@@ -21,7 +21,7 @@ enum dial_verdict {
     DIAL_SILENT,     /* the host does not answer, or there is no route to it */
     DIAL_UNASKED,    /* this node could not ask: its resolver fails, or it lacks a resource */
     DIAL_HUNG,       /* the node is registered or accepts the connection, and does not answer */
-    DIAL_REFUSED,    /* the node runs, but rejects this one, or its name has another host part */
+    DIAL_REFUSED,    /* the node rejects this one, or its name differs from the dialled name after the @ */
     DIAL_SELF,       /* the name leads to this node */
 };
 

@@ -25,7 +25,7 @@ uint32_t net_worker_silence_ms(const struct net_link *link)
 
 static uint32_t net_worker_interval_ms(const struct net_worker *part)
 {
-    const uint32_t ms = part->net->options.probe_ms / 4; /* probe_ms is the shorter of the two limits on silence */
+    const uint32_t ms = part->net->options.probe_ms / 4; /* probe_ms <= ticktime_ms, so this suits BEAM links too */
     return ms > 0 ? ms : 1;
 }
 

@@ -49,8 +49,8 @@ static inline bool admission_is_pending(const struct admission *a)
     return a->state == CLUSTER_BOOTING || a->state == CLUSTER_BARRED;
 }
 
-/* Notes the status that a new peer reported in its handshake. If that peer is itself refused by others, this node must
- * not boot before it has dialled its own peers. Call on the link's worker, before node_link_up. */
+/* Notes the status that a new peer reported in its handshake. If other nodes refuse that peer, the local node must not
+ * boot until it has dialled every node listed by its own discovery. Call on the link's worker, before node_link_up. */
 void admission_on_link_up(struct junction *j, const struct net_link *link);
 
 /* Passes the current refusals to the cluster. Call at every tick of the transport, and after a refusal. */

@@ -1,6 +1,7 @@
 /* The state machine of a deadlock probe: see probe.h.
  *
- * A probe ends when it meets a younger wait, because the youngest wait closes the cycle and its own probe will find it.
+ * A *wait* is a handler suspended in a call, and the *initiator* is the wait that started the probe. A probe ends at a
+ * wait that began later than its initiator, because the latest wait closes the cycle and its own probe will find it.
  * So about one probe per node goes all the way round. Waits of one node are compared by their start times. Between
  * nodes, whose clocks may differ, ages are compared: the other wait's now, and the initiator's when the probe began.
  *
@@ -50,7 +51,7 @@ static void probe_enter(struct probe *q, enum probe_stage stage, uint32_t left)
     q->sum = 0;
 }
 
-/* Whether the observed wait is younger than the initiator's. */
+/* Whether the handler that the probe has reached began waiting later than the handler that started the probe. */
 static bool probe_yields_to(const struct probe *q, const struct probe_observation *seen)
 {
     return seen->node == q->node ? probe_younger(&seen->wait, &q->initiator) : seen->age_us < q->age_us;

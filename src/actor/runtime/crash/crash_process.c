@@ -63,7 +63,8 @@ static struct coroutine *crash_end_task(struct crash_victim *v)
     struct coroutine *waiter = NULL;
     atomic_fetch_sub_explicit(c->must_not_suspend ? &v->runtime->async : &v->runtime->tasks, 1, memory_order_release);
     while (c->task != NULL && (waiter = task_freeze_waiter(c->task)) == NULL) {
-        crash_set_flag(&v->crash->settled); /* the drain must not wait: perhaps no handler awaits the task */
+        /* No coroutine awaits the crashed task yet, and perhaps none ever will, so let the node's shutdown begin. */
+        crash_set_flag(&v->crash->settled);
         wait_ns(CRASH_POLL_NS);
     }
     return waiter;

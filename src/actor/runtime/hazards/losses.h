@@ -1,5 +1,6 @@
-/* The hazards of a process's life cycle: states, timers and subscriptions that do not outlive an activation. A strict
- * test provokes their loss, by passivating processes between messages. Runs on the process's coroutine. */
+/* Reports likely bugs (*hazards*) in which a process loses its state, timers or subscriptions at the end of an
+ * *activation*: one period in memory, from start to stop. To expose such bugs, a test in strict mode stops
+ * (*passivates*) idle processes between messages. These functions run on the process's coroutine. */
 #ifndef ACTOR_RUNTIME_HAZARDS_LOSSES_H
 #define ACTOR_RUNTIME_HAZARDS_LOSSES_H
 

@@ -1,4 +1,4 @@
-/* Reading and reporting the file descriptor limit, and creating libuv loops close to it: see descriptors.h. */
+/* Reports the open-file limit, and creates a libuv loop only if enough descriptors are free: see descriptors.h. */
 #include "base/util/threads/descriptors.h"
 
 #include <assert.h>
