@@ -55,7 +55,8 @@ void socket_tune(int fd, uint32_t timeout_ms);
 /* Counts the written bytes that the peer's host has not acknowledged, even after a reset. A FIN counts as one. */
 size_t socket_unacknowledged(int fd);
 
-/* Whether the kernel has had to resend the oldest unacknowledged byte. Also works after a reset. */
+/* Whether the kernel has had to resend the oldest unacknowledged byte, or its probe of the peer's closed window. One
+ * unanswered probe does not count, since Linux limits the rate of its answers. Also works after a reset. */
 bool socket_is_retransmitting(int fd);
 
 /* Whether the kernel has resent data three times without an acknowledgement. That takes about 1.5 s, and longer on a

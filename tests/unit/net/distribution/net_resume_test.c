@@ -1,5 +1,6 @@
 /* Tests of resuming links between C nodes: repeated connection breaks, breaks under load, and a peer that is down. */
 #include <errno.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sched.h>
 #include <sys/socket.h>
@@ -400,6 +401,40 @@ TEST(a_slow_peer_is_not_dialled)
     assert_int_equal(party_stats(&b).dialled, 1);
     close(listener);
     link_close(&raw);
+    party_stop(&b);
+}
+
+static int probes_a_closed_window(int fd)
+{
+    struct tcp_info info;
+    socklen_t len = sizeof info;
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 && info.tcpi_unacked == 0 && info.tcpi_backoff > 1;
+}
+
+/* Behind a closed window TCP retransmits nothing, so only its unanswered window probes show the outage. */
+TEST(an_outage_is_noticed_while_the_window_is_closed)
+{
+    static struct link raw;
+    struct link_request opening;
+    silence_ms = 12000;
+    const int listener = be_dialled(&raw, &opening);
+    silence_ms = 1000;
+    state_port(&raw, false);
+    struct net_link *link = party_link(&b, "raw@127.0.0.1");
+    struct block *large = party_binary(300000);
+    for (const uint64_t until_ms = party_now_ms() + WAIT_MS; cut_each(probes_a_closed_window, 0) == 0; usleep(10000)) {
+        (void)party_send_bytes(&b, link, 0, large, 0); /* refused once the link is full */
+        assert_true(party_now_ms() < until_ms);
+    }
+    block_release(large);
+    net_link_release(link);
+    assert_true(cut_drop_input(raw.fd));
+    const int before_tcp_gives_up_ms = 10000;
+    assert_int_equal(poll(&(struct pollfd){.fd = listener, .events = POLLIN}, 1, before_tcp_gives_up_ms), 1);
+    assert_int_equal(party_count(&b, &b.downs), 0);
+    close(listener);
+    link_close(&raw);
+    party_await(&b, &b.downs, 1);
     party_stop(&b);
 }
 
