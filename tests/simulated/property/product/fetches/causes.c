@@ -323,6 +323,8 @@ static void begin_attempt(struct attempt *a, const struct node *node)
                           .began_ms = mesh_test_now_ms(),
                           .leaving_ms = causes.nodes[node->number].leaving_ms[fetch_of(a)->process],
                           .may_run_twice = nodes.is_cut || mesh_test_now_ms() < causes.split_until_ms};
+    if (causes_lost_shard_in_lapse(fetch_of(a)->process, node)) /* a start that was waiting for the store goes on */
+        lose(a, "lease");
 }
 
 void causes_on_row(struct fetch *f, const struct node *node, const struct fetch_record *record)
