@@ -1,5 +1,6 @@
 /* The module and the model of the team: see team.h. A message {Use, DelayMs, Cast} adds one after that use. */
 #include "simulated/property/product/applications/team.h"
+#include "base/util/minmax.h"
 
 #include <mesh_test.h>
 
@@ -33,6 +34,8 @@ static struct team {
     uint32_t tick_ms, idle_ms;
     uint32_t sweep_ms; /* the idle time of the last mesh_passivate on sweeper, or 0 */
     const struct node *sweeper;
+    uint64_t
+        swept_ms[STARTS_MAX]; /* a mesh_passivate that has timed out still ends the members last used before this */
     bool is_durable, is_awake;
     bool refuses_calls[STARTS_MAX]; /* a stop has interrupted a member there */
 } team;
@@ -186,6 +189,7 @@ static bool was_idle(const mesh_process *self)
 {
     const int who = identity_of_member(member_of(self));
     return custody_was_idle(who, self, team.idle_ms) ||
+           custody_used_ms(who, self) < team.swept_ms[nodes_find(mesh_process_node(self))->number] ||
            (team.sweeper == nodes_find(mesh_process_node(self)) && custody_was_idle(who, self, team.sweep_ms));
 }
 
@@ -357,6 +361,8 @@ void team_passivate(const struct node *node)
     run_trace("n%d passivates the members that are idle for %u ms", node->number, team.sweep_ms);
     if (mesh_passivate(node->handle, TEAM, team.sweep_ms, &count) == MESH_OK)
         team.sweeper = NULL;
+    else if (mesh_test_now_ms() > team.sweep_ms)
+        team.swept_ms[node->number] = max_u64(team.swept_ms[node->number], mesh_test_now_ms() - team.sweep_ms);
     if (count > 0)
         run_note(USES_SWEEPS);
 }
