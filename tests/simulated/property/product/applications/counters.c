@@ -100,8 +100,10 @@ static int call_counter(mesh_node *node, uint32_t id, uint32_t hops)
     return rc;
 }
 
-static int cast_to_counter(mesh_node *node, uint32_t id, uint32_t hops, bool may_wait)
+/* self: the counter that casts, or NULL. */
+static int cast_to_counter(mesh_node *node, uint32_t id, uint32_t hops, const mesh_process *self)
 {
+    const bool is_from_step = self != NULL && build_of(self)->is_durable, may_wait = self != NULL && !is_from_step;
     const mesh_request to = request_to_counter(id);
     const uint32_t cast = casts_add(nodes_find(node), FIRST_COUNTER + (int)id, NULL);
     const mesh_term ballast = run_draw_ballast();
@@ -111,6 +113,8 @@ static int cast_to_counter(mesh_node *node, uint32_t id, uint32_t hops, bool may
     run_trace("[#%u] n%d casts", id, nodes_find(node)->number);
     check_outcome(nodes_find(node), id, rc);
     casts_on_result(cast, rc);
+    if (is_from_step)
+        casts_hold_until_saved(cast);
     if (run.has[USES_UPGRADES]) /* the next build may be absent */
         casts_allow_discard(cast);
     return rc;
@@ -137,7 +141,7 @@ static void stream_to_counters(void *arg)
         const struct node *node = nodes_pick(NODE_DRAINING);
         const uint32_t id = TICKERS + run_below(ACTIVE - TICKERS - HOPS_MAX);
         if (node != NULL && run_one_in(2))
-            (void)cast_to_counter(node->handle, id, run_below(HOPS_MAX + 1), false);
+            (void)cast_to_counter(node->handle, id, run_below(HOPS_MAX + 1), NULL);
         else if (node != NULL)
             (void)mesh_spawn(node->handle, call_from_task, &counters.models[id], NULL);
     }
@@ -251,10 +255,8 @@ static int on_counter_cast(mesh_process *self, void *state, mesh_term message)
     run_trace("[#%u] gets a cast", id_of(self));
     casts_on_handled(cast, true);
     custody_on_message(identity_of_counter(self), self);
-    const bool may_wait = !build_of(self)->is_durable;
-    const int rc = hops > 0
-                       ? pass_on(self, cast_to_counter(mesh_process_node(self), id_of(self) + 1, hops - 1, may_wait))
-                       : MESH_OK;
+    const int rc =
+        hops > 0 ? pass_on(self, cast_to_counter(mesh_process_node(self), id_of(self) + 1, hops - 1, self)) : MESH_OK;
     if (rc == MESH_OK)
         add(self, state, 1);
     return rc;

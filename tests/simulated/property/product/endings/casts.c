@@ -17,7 +17,7 @@ static struct cast {
     int who;
     uint64_t sent_ms;
     uint64_t counted_before; /* discarded casts */
-    bool is_accepted, has_run, has_effect, may_be_discarded, is_excused;
+    bool is_accepted, has_run, has_effect, may_be_discarded, is_excused, awaits_save;
 } casts[CASTS_MAX];
 
 static struct ledger {
@@ -64,6 +64,11 @@ void casts_allow_discard(uint32_t cast)
     casts[cast].may_be_discarded = true;
 }
 
+void casts_hold_until_saved(uint32_t cast)
+{
+    casts[cast].awaits_save = true;
+}
+
 static bool may_be_under_way(const struct cast *c)
 {
     static const enum trait delays[] = {FAULT_STORE_STALL, FAULT_STORE_ERROR, FAULT_SLOW_PROVIDER, FAULT_SHORTAGE};
@@ -98,9 +103,11 @@ static bool is_open(const struct cast *c)
     return c->op != NULL ? op_is_open_cast(c->op) : c->is_accepted && !c->has_effect;
 }
 
-/* The step of a durable process that a stop gives up counts as a state, with the casts that it has handled. */
+/* The step of a durable process that a stop gives up counts as a state, with the casts that it has handled or made. */
 static bool is_in_lost_state(const struct cast *c)
 {
+    if (c->awaits_save)
+        return discards_of(c->from).lost_states > 0;
     return c->op != NULL && c->op->runs > 0 && discards_of(&nodes.all[c->op->ran_on]).lost_states > 0;
 }
 

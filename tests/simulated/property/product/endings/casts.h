@@ -26,6 +26,9 @@ void casts_on_handled(uint32_t cast, bool has_effect);
 /* Even a smooth plan may discard it, for example because its module is absent. */
 void casts_allow_discard(uint32_t cast);
 
+/* The cast is made by a durable step, and leaves only if that is saved. */
+void casts_hold_until_saved(uint32_t cast);
+
 /* The same for the casts that are on their way to the team when its last node removes it. */
 void casts_on_last_removal(void);
 
