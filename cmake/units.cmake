@@ -37,8 +37,8 @@ mesh_define_unit(values -O2
     "actor/runtime/(message/|typed/|process/(lru|sweep))" "node/api/(clients|cpp_|durable|table)")
 mesh_define_unit(steps -O2
     "actor/state/(release|snapshots|spares|state|stored/load_slots|stored/unsaved)"
-    "actor/durable/(durable|gate|load|pending_output|rejections|rows|savepoint|start|step$|tables/overlay|tables/tables$)"
-    "actor/live/")
+    "actor/durable/(durable|gate|load|pending_output|rejections|rows|savepoint|start|step$)"
+    "actor/durable/tables/(overlay|tables$)" "actor/live/")
 mesh_define_unit(io -O2
     "store/(edit|store$|store_reads|file/(file_commit|file_order|journal$|record|unmerged|version_cache|sqlite/vfs))"
     "store/file/(database/database_(load|merge|write)|sqlite/query)" "store/postgres/(params|postgres_commit)"
