@@ -174,7 +174,8 @@ bool socket_is_retransmitting(int fd)
 {
     struct tcp_info info;
     socklen_t len = sizeof info;
-    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 && (info.tcpi_retransmits > 0 || info.tcpi_probes > 1);
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
+           (info.tcpi_retransmits > 0 || info.tcpi_probes > 1);
 }
 
 bool socket_is_stalled(int fd)
