@@ -48,7 +48,7 @@ struct step {
     int void_error;    /* the error that makes the step fail whatever its handler returns, or MESH_OK */
     uint64_t woken_ms; /* for a MESSAGE_DUE, the Unix time at which the step looked for due work; otherwise 0 */
     struct savepoint *begun; /* the savepoint to which a failure rolls back */
-    struct undo *undo; /* what is needed to undo the step without ending the activation; NULL if that is impossible */
+    struct undo *undo; /* the data that undoes the step without ending the activation; NULL if that is impossible */
     struct reload_timers *timers; /* the timers that a roll-back must cancel if `undo` is NULL; owned, or NULL */
     struct delivery *delivery;    /* the delivery of the saved message that the step handles, or NULL */
     struct schemas_check *checks; /* the schema checks that must pass before the step is saved */

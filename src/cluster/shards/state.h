@@ -198,7 +198,7 @@ enum record_flags {
     SHARD_ORPHANS = 1,   /* orphaned snapshots are stored here */
     SHARD_DEFERRED = 2,  /* send the orphans to the holder in `promise` only after this node's own claim has ended */
     SHARD_CONTESTED = 4, /* a peer has announced that it holds the shard too */
-    SHARD_YIELDED = 8,   /* the shard was left to a BEAM node, and must not be claimed for now (yield.c) */
+    SHARD_YIELDED = 8,   /* the shard was left to a BEAM node; no claim while this is set (yield.c) */
     SHARD_GIVEN = 16,    /* the shard was handed to the node in `promise`, which has not sent `hold` yet */
     SHARD_PAUSED = 32,   /* the shard is not served, and its release cannot end, until a peer's snapshots arrive */
     SHARD_MIXED = 64,    /* snapshots of other nodes have arrived since an older cluster was found */

@@ -126,6 +126,6 @@ void admission_on_link_up(struct junction *j, const struct net_link *link)
     if (j->admission.ignores_refusals || net_link_origin_of(link).standing != HANDSHAKE_OUTCAST)
         return;
     atomic_store_explicit(&j->admission.met_outcast, true, memory_order_relaxed);
-    /* Keep the node from booting for now. The next admission_tick recomputes the refusal. */
+    /* Keep the node from booting until the next admission_tick recomputes the refusal. */
     (void)membership_set_refusal(j->node->membership, CLUSTER_REFUSED_BY_CLUSTER, NULL);
 }

@@ -10,7 +10,7 @@
 #include "actor/runtime/process/process_activation.h"
 #include "base/util/log/log.h"
 
-/* What each callback may do; the default is ALLOW. A test compares this table with the manual and the API. */
+/* The permissions of each callback; the default is ALLOW. A test compares them with the manual and the API. */
 static const uint8_t callback_table[CALLBACK_COUNT][OPERATION_COUNT] = {
     /* clang-format off */
     /*                         request relate  event   message fetch   table */

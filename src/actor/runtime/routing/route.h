@@ -36,7 +36,7 @@ struct route {
     uint64_t permit;
     uint32_t timeout_ms;             /* the call's timeout, from which call_batch.c computes the deadline */
     struct actor *actor;             /* out: the actor, if `direct` has acquired it; the message was then not pushed */
-    struct route_obstacle *obstacle; /* out: what was full, after MESH_EBUSY; may be NULL */
+    struct route_obstacle *obstacle; /* out: the full queue or limit, after MESH_EBUSY; may be NULL */
 
     /* Set by route_prepare. */
     uint64_t hash, hint;       /* the id's hashes for the id table (0 until needed) and for the worker's hints */

@@ -65,7 +65,7 @@ struct diagnosis {
     char method[DIAGNOSIS_METHOD_BYTES], why[192];
 };
 
-/* What the callbacks have requested while handling one message. It is reset before the next message. */
+/* The requests that the callbacks have made while handling one message. They are reset before the next message. */
 struct process_requests {
     bool stop, checkpoint, forget;
     uint8_t access;  /* enum state_access */

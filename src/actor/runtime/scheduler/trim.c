@@ -31,7 +31,7 @@ struct trim {
     _Atomic bool requested; /* trim_request has been called; accessed relaxed */
     /* While a trim runs, the fields below are constant. trim_run's release store pairs with trim_turn's acquire. */
     _Atomic bool running;
-    bool frees_memory, frees_timers; /* what the current run of the thread has to free */
+    bool frees_memory, frees_timers; /* the resources that the thread's current run must free */
 
     uint64_t turn_ns;
     uint64_t ended; /* the number of processes that had ended by the last turn */

@@ -116,7 +116,7 @@ struct worker {
     struct coroutine *ready, **ready_tail;           /* coroutines that can resume */
     struct message *completions, **completions_tail; /* asynchronous calls whose callback is due: call_async.c */
     uint32_t streak;                                 /* coroutine switches that have bypassed the run queue in a row */
-    uint32_t min_streak; /* what `streak` is reset to: 0, or STREAK_MAX while the run queue has priority */
+    uint32_t min_streak; /* the initial value of `streak`: 0, or STREAK_MAX while the run queue has priority */
     uint64_t queue_first_ns;
     uint32_t burst;   /* how many resumed callers in a row were put first in the ready list */
     uint32_t turns;   /* the turns spent since the last poll; at POLL_TURNS, a poll is due */
