@@ -405,6 +405,7 @@ void topics_deliver(struct topics *t, struct worker *w, mesh_bytes topic, mesh_t
             free(to);
     } else if (!topics_enqueue(t, w, topic, message)) {
         limit_reached(t->rt->limits, LIMIT_PUBLISH_QUEUE);
+        discard_message(t->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
         log_limited(&t->rt->log, &t->log, clock_now_ns(), MESH_LOG_WARN, "published message dropped: queue is full",
                     log_number("subscribers", count));
     }

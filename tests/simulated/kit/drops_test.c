@@ -14,7 +14,6 @@
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
-#include "support/limits.h"
 #include "support/refuse.h"
 
 enum { LINKED_MS = 6000 };
@@ -93,7 +92,7 @@ static uint64_t count_drops(mesh_node *node)
     struct membership_stats cluster;
     const mesh_stats stats = stats_of(node);
     membership_read_stats(node->membership, &cluster);
-    return stats.dropped + cluster.dropped + times_reached(node, "publish_queue");
+    return stats.dropped + cluster.dropped;
 }
 
 static void fail_each_allocation(void (*send_one)(void), int listeners)

@@ -199,6 +199,7 @@ TEST(publications_from_other_nodes_have_a_bounded_queue)
         assert_int_equal(topics_add(node->groups->topics, mesh_str("news"), number << 32), MESH_OK);
     perform("a", receive_too_many_publications);
     assert_int_equal(times_reached(node, "publish_queue"), 2);
+    assert_int_equal(stats_of(node).dropped, 2);
     assert_logged("WARN published message dropped: queue is full subscribers=%d", TOPICS_INLINE_MAX + 1);
     mesh_test_settle();
     perform("a", subscribe);
