@@ -134,7 +134,7 @@ defmodule Live do
 
   @spec drain(String.t()) :: term
   defp drain(program) do
-    id = Enum.find(Stream.map(1..1000, &to_string/1), &(plaza_node(&1) == @f))
+    id = plaza_on(@f, 1, System.monotonic_time(:millisecond) + @patience_ms)
     {before, {:ok, _}} = join(@c, Plaza, id, [])
     {_, 0} = System.cmd(program, ["drain", to_string(@f)])
     {:lost, _} = ended(before)
@@ -159,6 +159,18 @@ defmodule Live do
 
     {:lost, :busy} = ended(ref)
     {_, {:ok, _}} = join(@d, Plaza, "full", [])
+  end
+
+  # On a busy machine, the node can count as down for a while. It has no shards until it is back.
+  @spec plaza_on(node, pos_integer, integer) :: String.t()
+  defp plaza_on(node, n, until_ms) do
+    id = to_string(rem(n, 100))
+
+    cond do
+      plaza_node(id) == node -> id
+      System.monotonic_time(:millisecond) < until_ms -> plaza_on(node, n + 1, until_ms)
+      true -> raise "no plaza runs on #{node}"
+    end
   end
 
   @spec plaza_node(String.t()) :: node
