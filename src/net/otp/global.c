@@ -76,7 +76,7 @@ static uint64_t global_hash_name(const struct global *g, mesh_bytes name)
 struct peer_state *peer_find(const struct global *g, mesh_bytes name)
 {
     for (struct hash_node *n = hash_table_find(&g->by_name, global_hash_name(g, name)); n; n = hash_table_find_next(n))
-        if (name_equals(container_of(n, struct peer_state, by_name)->name, name))
+        if (bytes_equal_text(name, container_of(n, struct peer_state, by_name)->name))
             return container_of(n, struct peer_state, by_name);
     return NULL;
 }
@@ -138,7 +138,7 @@ static void global_sync_with(struct global *g, mesh_bytes node)
 }
 
 /* Parses an element of a known-nodes list: Node or {Node, Version}. */
-static bool global_read_known(mesh_term element, mesh_bytes *node, uint32_t *version)
+bool global_read_known(mesh_term element, mesh_bytes *node, uint32_t *version)
 {
     *version = 0;
     return mesh_match(element, "{~a, ~u}", node, version) == MESH_OK || mesh_match(element, "~a", node) == MESH_OK;
@@ -163,14 +163,13 @@ void global_add_known(struct global *g, mesh_term nodes)
     }
 }
 
-/* Appends the known nodes as [{Node, Version}, ...] or [Node, ...]. */
-int global_put_known(const struct global *g, mesh_buf *out, bool versions)
+int global_put_nodes(const struct global *g, mesh_buf *out, enum global_nodes which)
 {
     LOCAL_ITEMS(list);
     for (const struct peer_state *p = g->peers; p; p = p->next) {
-        if (p->known && versions)
+        if (which == NODES_KNOWN_VERSIONS && p->known)
             ITEMS_ADD(&list, "{~a, ~u}", p->name, p->version);
-        else if (p->known)
+        else if (which == NODES_SYNCED ? p->synced : p->known)
             ITEMS_ADD(&list, "~a", p->name);
     }
     return items_finish(&list, out);
@@ -221,15 +220,6 @@ void global_peer_down(struct global *g, mesh_bytes peer, uint64_t now_ms)
     global_peer_remove(g, p);
 }
 
-static int global_put_synced(const struct global *g, mesh_buf *out)
-{
-    LOCAL_ITEMS(list);
-    for (const struct peer_state *p = g->peers; p; p = p->next)
-        if (p->synced)
-            ITEMS_ADD(&list, "~a", p->name);
-    return items_finish(&list, out);
-}
-
 /* Handles a register or unregister request from the process that holds the lock. Returns false for any other. */
 static bool global_change_names(struct global *g, const struct service_call *call, mesh_buf *value, int *built)
 {
@@ -260,9 +250,9 @@ static bool global_on_request(struct global *g, const struct service_call *call,
         lock_del(g, id, call->from);
         *built = mesh_put_bool(value, true);
     } else if (mesh_match(call->request, ":get_known") == MESH_OK) {
-        *built = global_put_known(g, value, false);
+        *built = global_put_nodes(g, value, NODES_KNOWN);
     } else if (mesh_match(call->request, ":get_synced") == MESH_OK) {
-        *built = global_put_synced(g, value);
+        *built = global_put_nodes(g, value, NODES_SYNCED);
     } else if (mesh_match(call->request, ":get_protocol_version") == MESH_OK) {
         *built = mesh_put_int(value, GLOBAL_VERSION);
     } else if (mesh_match(call->request, ":get_names_ext") == MESH_OK) {
@@ -282,17 +272,22 @@ static void global_on_call(struct global *g, mesh_bytes peer, const struct servi
         service_reply(g->service, peer, g->config.server, call, built, &value);
 }
 
+/* Returns the number of a reference from global_put_ref, or 0 for any other term. */
+static uint64_t global_read_ref(const struct global *g, mesh_term term)
+{
+    mesh_ref ref;
+    if (mesh_match(term, "~r", &ref) != MESH_OK || ref.count != 3 || ref.words[2] != g->config.ref_word ||
+        strcmp(ref.node, g->service->self) != 0)
+        return 0;
+    return (uint64_t)ref.words[1] << 32 | ref.words[0];
+}
+
 /* Handles {Ref, Value}, the reply to a global_send_call. */
 static void global_on_reply(struct global *g, struct peer_state *p, mesh_term message)
 {
-    mesh_ref ref;
-    mesh_term value;
-    if (mesh_match(message, "{~r, ~t}", &ref, &value) != MESH_OK)
-        return;
-    if (ref.count != 3 || ref.words[2] != g->config.ref_word || strcmp(ref.node, g->service->self) != 0)
-        return;
-    const uint64_t number = (uint64_t)ref.words[1] << 32 | ref.words[0];
-    if (!session_on_reply(g, p, number, value))
+    mesh_term ref, value;
+    const uint64_t number = mesh_match(message, "{~t, ~t}", &ref, &value) == MESH_OK ? global_read_ref(g, ref) : 0;
+    if (number != 0 && !session_on_reply(g, p, number, value))
         request_on_reply(g, mesh_str(p->name), number, value); /* ignores del_lock replies and late replies */
 }
 
@@ -300,7 +295,7 @@ void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64
 {
     struct peer_state *p = peer_find(g, peer);
     struct service_call call;
-    mesh_term request, name, from, tag;
+    mesh_term request, from;
     mesh_bytes node;
     global_begin(g, now_ms);
     if (g->closing)
@@ -311,9 +306,8 @@ void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64
         return;
     else if (mesh_match(message, "{:\"$gen_cast\", ~t}", &request) == MESH_OK)
         session_cast(g, p, request);
-    else if (mesh_match(message, "{:whereis, ~t, {~t, ~t}}", &name, &from, &tag) == MESH_OK &&
-             service_type(from) == MESH_TYPE_PID)
-        lock_whereis(g, peer, name, from, tag);
+    else if (mesh_match(message, "{:whereis, _, {~t, _}}", &from) == MESH_OK && service_type(from) == MESH_TYPE_PID)
+        lock_whereis(g, peer, message);
     else if (mesh_match(message, "{:remove_connection, ~a}", &node) == MESH_OK)
         lost_remove(g, node);
     else if (mesh_match(message, "{:lost_connection, _, _, _, _}") == MESH_OK)
@@ -324,13 +318,9 @@ void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64
 
 void global_monitor_down(struct global *g, const struct control *down, uint64_t now_ms)
 {
-    mesh_reader r = mesh_reader_of(down->ref);
-    mesh_ref ref;
+    const uint64_t number = global_read_ref(g, down->ref);
     global_begin(g, now_ms);
-    if (mesh_read_ref(&r, &ref) != MESH_OK || ref.count != 3 || ref.words[2] != g->config.ref_word)
-        return;
-    const uint64_t number = (uint64_t)ref.words[1] << 32 | ref.words[0];
-    if (!lock_monitor_down(g, number))
+    if (number != 0 && !lock_monitor_down(g, number))
         name_monitor_down(g, number);
 }
 

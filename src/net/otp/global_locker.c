@@ -55,7 +55,7 @@ static void locker_send_lock_set(struct global *g, const struct peer_state *p, b
     const mesh_pid pid = service_pid(g->service, g->config.locker);
     LOCAL_BUF(known);
     LOCAL_BUF(message);
-    int built = global_put_known(g, &known, false);
+    int built = global_put_nodes(g, &known, NODES_KNOWN);
     if (!built)
         built = mesh_build(&message, "{:lock_set, ~p, ~o, ~t, ~i}", &pid, set, mesh_buf_term(&known), p->peer_tag);
     global_cast(g, p, built, &message);

@@ -26,7 +26,7 @@ struct global_lock {
 struct lock_whereis_query {
     struct lock_whereis_query *next;
     char peer[NAME_MAX_BYTES + 1];
-    mesh_term name, from, tag; /* owned copies of the queried name and of the reply address */
+    mesh_term query; /* {whereis, Name, {From, Tag}}; owned */
 };
 
 /* ---- monitors ---------------------------------------------------------------------------------------------------- */
@@ -61,11 +61,6 @@ void monitor_drop(struct global *g, mesh_term pid, uint64_t ref)
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
 
-static bool global_locks_read_id(mesh_term id, mesh_term *resource, mesh_term *requester)
-{
-    return mesh_match(id, "{~t, ~t}", resource, requester) == MESH_OK;
-}
-
 static struct global_lock **global_locks_find(const struct global *g, mesh_term resource)
 {
     struct global_lock **at = (struct global_lock **)&g->locks;
@@ -82,7 +77,7 @@ static bool global_locks_is_global(mesh_term resource)
 bool lock_can_set(const struct global *g, mesh_term id)
 {
     mesh_term resource, requester;
-    if (!global_locks_read_id(id, &resource, &requester))
+    if (mesh_match(id, "{~t, ~t}", &resource, &requester) != MESH_OK)
         return false;
     const struct global_lock *lock = *global_locks_find(g, resource);
     return !lock || mesh_term_equal(lock->requester, requester);
@@ -125,7 +120,30 @@ static struct lock_acquirer **global_locks_find_acquirer(struct global_lock *loc
     return at;
 }
 
-static void global_locks_flush_whereis(struct global *g);
+static void global_locks_whereis_reply(struct global *g, mesh_bytes peer, mesh_term query)
+{
+    struct service_call call = {.request = query};
+    mesh_term name = {0}, pid;
+    LOCAL_BUF(value);
+    (void)mesh_match(query, "{_, ~t, {~t, ~t}}", &name, &call.from, &call.tag);
+    int built = global_whereis(g, name, &pid) ? mesh_put_term(&value, pid) : mesh_build(&value, ":undefined");
+    service_reply(g->service, peer, g->config.server, &call, built, &value);
+}
+
+/* Frees the deferred whereis queries, and answers them if `reply` is set. */
+static void global_locks_end_whereis(struct global *g, bool reply)
+{
+    while (g->whereis) {
+        struct lock_whereis_query *w = g->whereis;
+        g->whereis = w->next;
+        assert(g->whereis_count > 0);
+        g->whereis_count--;
+        if (reply)
+            global_locks_whereis_reply(g, mesh_str(w->peer), w->query);
+        mesh_term_release(&w->query);
+        free(w);
+    }
+}
 
 /* Removes an acquirer. Returns false if it was the last one and the lock was freed. */
 static bool global_locks_remove_acquirer(struct global *g, struct global_lock **lock_at, struct lock_acquirer **at,
@@ -142,7 +160,7 @@ static bool global_locks_remove_acquirer(struct global *g, struct global_lock **
     global_lock_remove(g, lock_at);
     if (global) {
         g->lock_down = down;
-        global_locks_flush_whereis(g);
+        global_locks_end_whereis(g, true);
     }
     return false;
 }
@@ -169,7 +187,7 @@ static bool global_locks_acquirer_add(struct global *g, struct global_lock *lock
 bool lock_set(struct global *g, mesh_term id, mesh_term pid)
 {
     mesh_term resource, requester;
-    if (!global_locks_read_id(id, &resource, &requester))
+    if (mesh_match(id, "{~t, ~t}", &resource, &requester) != MESH_OK)
         return false;
     struct global_lock *lock = *global_locks_find(g, resource);
     if (lock)
@@ -189,7 +207,7 @@ bool lock_set(struct global *g, mesh_term id, mesh_term pid)
 void lock_del(struct global *g, mesh_term id, mesh_term pid)
 {
     mesh_term resource, requester;
-    if (!global_locks_read_id(id, &resource, &requester))
+    if (mesh_match(id, "{~t, ~t}", &resource, &requester) != MESH_OK)
         return;
     struct global_lock **at = global_locks_find(g, resource);
     if (!*at || !mesh_term_equal((*at)->requester, requester))
@@ -235,7 +253,7 @@ static bool global_locks_is_of_node(const struct lock_acquirer *acquirer, const 
 
 bool lock_monitor_down(struct global *g, uint64_t ref)
 {
-    return ref != 0 && global_locks_remove_if(g, global_locks_has_monitor, &ref) > 0;
+    return global_locks_remove_if(g, global_locks_has_monitor, &ref) > 0;
 }
 
 void lock_node_down(struct global *g, mesh_bytes node)
@@ -268,51 +286,16 @@ bool lock_is_still_set(const struct global *g, mesh_term acquirer, mesh_term req
     return mesh_term_equal(lock->requester, requester);
 }
 
-/* ---- whereis ----------------------------------------------------------------------------------------------------- */
-
-static void global_locks_whereis_reply(struct global *g, mesh_bytes peer, mesh_term name, mesh_term from, mesh_term tag)
+void lock_whereis(struct global *g, mesh_bytes peer, mesh_term query)
 {
-    const struct service_call call = {.from = from, .tag = tag};
-    mesh_term pid;
-    LOCAL_BUF(value);
-    int built = global_whereis(g, name, &pid) ? mesh_put_term(&value, pid) : mesh_build(&value, ":undefined");
-    service_reply(g->service, peer, g->config.server, &call, built, &value);
-}
-
-static void global_locks_whereis_free(struct lock_whereis_query *w)
-{
-    mesh_term_release(&w->name);
-    mesh_term_release(&w->from);
-    mesh_term_release(&w->tag);
-    free(w);
-}
-
-static void global_locks_flush_whereis(struct global *g)
-{
-    while (g->whereis) {
-        struct lock_whereis_query *w = g->whereis;
-        g->whereis = w->next;
-        assert(g->whereis_count > 0);
-        g->whereis_count--;
-        global_locks_whereis_reply(g, mesh_str(w->peer), w->name, w->from, w->tag);
-        global_locks_whereis_free(w);
-    }
-}
-
-void lock_whereis(struct global *g, mesh_bytes peer, mesh_term name, mesh_term from, mesh_term tag)
-{
-    if (!lock_global_is_set(g) || g->whereis_count >= GLOBAL_WHEREIS_MAX) {
-        global_locks_whereis_reply(g, peer, name, from, tag);
+    mesh_term copy;
+    if (!lock_global_is_set(g) || g->whereis_count >= GLOBAL_WHEREIS_MAX || mesh_term_keep(query, &copy) != MESH_OK) {
+        global_locks_whereis_reply(g, peer, query);
         return;
     }
     struct lock_whereis_query *w = must_calloc(1, sizeof *w);
     memcpy(w->peer, peer.data, peer.len);
-    if (mesh_term_keep(name, &w->name) != MESH_OK || mesh_term_keep(from, &w->from) != MESH_OK ||
-        mesh_term_keep(tag, &w->tag) != MESH_OK) {
-        global_locks_whereis_free(w);
-        global_locks_whereis_reply(g, peer, name, from, tag);
-        return;
-    }
+    w->query = copy;
     w->next = g->whereis;
     g->whereis = w;
     g->whereis_count++;
@@ -320,11 +303,7 @@ void lock_whereis(struct global *g, mesh_bytes peer, mesh_term name, mesh_term f
 
 void locks_fini(struct global *g)
 {
-    while (g->whereis) {
-        struct lock_whereis_query *w = g->whereis;
-        g->whereis = w->next;
-        global_locks_whereis_free(w);
-    }
+    global_locks_end_whereis(g, false);
     while (g->locks)
         global_locks_remove_acquirer(g, &g->locks, &g->locks->acquirers, false);
 }

@@ -28,7 +28,7 @@ bool lost_prevents_overlap(const struct global *g)
 static void lost_multicast(struct global *g, mesh_bytes except, mesh_term message)
 {
     for (struct peer_state *p = g->peers; p; p = p->next) {
-        if (!p->up || !(p->known || p->pending) || name_equals(p->name, except))
+        if (!p->up || !(p->known || p->pending) || bytes_equal_text(except, p->name))
             continue;
         LOCAL_BUF(copy);
         global_info(g, p, mesh_put_term(&copy, message), &copy);
@@ -61,7 +61,7 @@ void lost_expire(struct global *g)
 static bool lost_is_new(struct global *g, mesh_bytes a, mesh_bytes b, int64_t incarnation, int64_t op)
 {
     struct lost *l = g->lost;
-    while (l && !(name_equals(l->a, a) && name_equals(l->b, b)))
+    while (l && !(bytes_equal_text(a, l->a) && bytes_equal_text(b, l->b)))
         l = l->next;
     if (l && l->incarnation == incarnation && op <= l->op)
         return false;

@@ -16,9 +16,19 @@ static mesh_term multilock_own_pid(const struct global *g, const struct multiloc
                                                                        : (mesh_term){NULL, 0, NULL};
 }
 
+struct multilock_node *multilock_find(const struct multilock *multilock, mesh_bytes node)
+{
+    for (size_t i = 0; i < multilock->count; i++) {
+        struct multilock_node *n = &multilock->nodes[i];
+        if (bytes_equal_text(node, n->name))
+            return n;
+    }
+    return NULL;
+}
+
 static void multilock_add(struct multilock *multilock, mesh_bytes node, enum multilock_step step)
 {
-    if (multilock_has(multilock, node))
+    if (multilock_find(multilock, node))
         return;
     assert(multilock->count <= GLOBAL_PEERS_MAX);
     if (multilock->count == multilock->cap)
@@ -52,21 +62,6 @@ int multilock_start(struct global *g, struct multilock *multilock, mesh_term req
 
     const int error = mesh_build(&id, "{:global, ~t}", requester);
     return error ? error : mesh_term_keep(mesh_buf_term(&id), &multilock->id);
-}
-
-static struct multilock_node *multilock_find(const struct multilock *multilock, mesh_bytes node)
-{
-    for (size_t i = 0; i < multilock->count; i++) {
-        struct multilock_node *n = &multilock->nodes[i];
-        if (name_equals(n->name, node))
-            return n;
-    }
-    return NULL;
-}
-
-bool multilock_has(const struct multilock *multilock, mesh_bytes node)
-{
-    return multilock_find(multilock, node) != NULL;
 }
 
 static void multilock_unlock(struct global *g, struct multilock *multilock, struct multilock_node *n, mesh_term pid)

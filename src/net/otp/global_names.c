@@ -127,14 +127,13 @@ bool name_of_pid(const struct global *g, mesh_term pid)
     return false;
 }
 
-bool name_monitor_down(struct global *g, uint64_t ref)
+void name_monitor_down(struct global *g, uint64_t ref)
 {
     for (size_t i = 0; i < g->name_count; i++)
-        if (ref != 0 && g->names[i]->monitor == ref) {
+        if (g->names[i]->monitor == ref) {
             global_names_remove(g, i, false);
-            return true;
+            return;
         }
-    return false;
 }
 
 static bool global_names_is_of_node(const struct global_name *n, mesh_bytes node)
@@ -270,15 +269,15 @@ static void global_names_send_signal(struct global *g, enum control_kind kind, m
 {
     const struct service *s = g->service;
     const mesh_bytes node = service_node(pid);
-    const struct peer_state *p = peer_find(g, node);
-    if (!global_is_self(g, node) && !(p && p->up)) {
+    const bool is_local = global_is_self(g, node);
+    if (!is_local && !global_is_member(g, node)) {
         global_names_queue_signal(g, kind, pid, message);
         return;
     }
     LOCAL_BUF(from);
     const int built = service_put_pid(s, &from, g->config.server);
     const struct control c = {.kind = kind, .from = mesh_buf_term(&from), .to = pid, .message = message};
-    if (built == MESH_OK && p)
+    if (built == MESH_OK && !is_local)
         s->actions->send(s->context, node, &c);
     else if (built == MESH_OK)
         (void)g->config.deliver(g->config.context, service_self(s), &c);
@@ -356,8 +355,7 @@ static bool global_names_request_resolution(struct global *g, struct peer_state 
                                             const struct global_name *ours)
 {
     const mesh_bytes node = service_node(ours->pid);
-    const struct peer_state *owner = peer_find(g, node);
-    if (!owner || !owner->up)
+    if (!global_is_member(g, node))
         return false;
     LOCAL_BUF(request);
     if (mesh_build(&request, "{:call, :global, :resolve_it, [~t, ~t, ~t, ~t], :user}", ours->method, name, pid,
@@ -366,7 +364,7 @@ static bool global_names_request_resolution(struct global *g, struct peer_state 
     assert(p == g->locking);
     p->clash_ref = ++g->last_ref;
     p->clash_ms = g->now_ms;
-    memcpy(p->clash_node, owner->name, sizeof owner->name);
+    bytes_to_text(p->clash_node, node);
     global_send_call(g, node, "rex", g->config.server, p->clash_ref, mesh_buf_term(&request));
     return true;
 }

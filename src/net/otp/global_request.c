@@ -49,7 +49,7 @@ static bool global_request_knows_all_names(const struct global *g)
 static bool global_request_covers(const struct global *g, const struct multilock *multilock)
 {
     for (const struct peer_state *p = g->peers; p; p = p->next)
-        if (p->known && !multilock_has(multilock, mesh_str(p->name)))
+        if (p->known && !multilock_find(multilock, mesh_str(p->name)))
             return false;
     return true;
 }

@@ -64,6 +64,17 @@ static void session_restart(struct global *g, struct peer_state *p)
         session_start(g, p);
 }
 
+/* Keeps a term from the peer in *where. Returns false if *where is already set, or if out of memory. */
+static bool session_save_once(struct global *g, struct peer_state *p, mesh_term term, mesh_term *where)
+{
+    if (where->len > 0)
+        return false;
+    if (mesh_term_keep(term, where) == MESH_OK)
+        return true;
+    g->service->actions->disconnect(g->service->context, mesh_str(p->name));
+    return false;
+}
+
 static void session_init_connect(struct global *g, struct peer_state *p, uint32_t version, int64_t tag,
                                  mesh_term locker)
 {
@@ -80,10 +91,8 @@ static void session_init_connect(struct global *g, struct peer_state *p, uint32_
     p->peer_tag = tag;
     p->version = version;
     mesh_term_release(&p->peer_locker);
-    if (mesh_term_keep(locker, &p->peer_locker) != MESH_OK) {
-        g->service->actions->disconnect(g->service->context, mesh_str(p->name));
+    if (!session_save_once(g, p, locker, &p->peer_locker))
         return;
-    }
     p->pending = true;
     LOCAL_BUF(message);
     global_info(g, p, mesh_build(&message, "{:init_connect_ack, ~a, ~i, ~i}", service_self(g->service), tag, p->my_tag),
@@ -107,10 +116,9 @@ static void session_end_for_nodes(struct global *g, mesh_term known)
 {
     mesh_term element;
     mesh_bytes node;
+    uint32_t version;
     for (struct item_cursor at = items_of(known); items_next(&at, &element);) {
-        const bool named =
-            mesh_match(element, "{~a, _}", &node) == MESH_OK || mesh_match(element, "~a", &node) == MESH_OK;
-        struct peer_state *q = named ? peer_find(g, node) : NULL;
+        struct peer_state *q = global_read_known(element, &node, &version) ? peer_find(g, node) : NULL;
         if (!q || q->my_tag == 0 || q == g->locking)
             continue;
         q->pending = false;
@@ -162,7 +170,7 @@ static void session_compared(struct global *g, struct peer_state *p)
     LOCAL_BUF(message);
     int built = p->ops.rc ? p->ops.rc : items_list(&p->res, &res);
     if (!built)
-        built = global_put_known(g, &known, true);
+        built = global_put_nodes(g, &known, NODES_KNOWN_VERSIONS);
     if (!built)
         built = mesh_build(&message, "{:resolved, ~a, ~t, ~t, :unused, [], ~i}", service_self(g->service), res,
                            mesh_buf_term(&known), p->peer_tag);
@@ -188,17 +196,6 @@ void session_locked(struct global *g, struct peer_state *p)
     g->locker_since_ms = g->now_ms;
     if (p->names.len > 0 && names_compare(g, p))
         session_compared(g, p);
-}
-
-/* Keeps a term from the peer in *where. Returns false if *where is already set, or if out of memory. */
-static bool session_save_once(struct global *g, struct peer_state *p, mesh_term term, mesh_term *where)
-{
-    if (where->len > 0)
-        return false;
-    if (mesh_term_keep(term, where) == MESH_OK)
-        return true;
-    g->service->actions->disconnect(g->service->context, mesh_str(p->name));
-    return false;
 }
 
 static void session_exchange(struct global *g, struct peer_state *p, mesh_term names)
@@ -283,12 +280,10 @@ static struct peer_state *session_find_clash(const struct global *g)
 bool session_on_reply(struct global *g, struct peer_state *p, uint64_t ref, mesh_term value)
 {
     const mesh_bytes node = mesh_str(p->name);
-    if (ref == 0)
-        return false;
     if (locker_on_reply(g, node, ref, value))
         return true;
     struct peer_state *q = session_find_clash(g);
-    if (!q || q->clash_ref != ref || !name_equals(q->clash_node, node))
+    if (!q || q->clash_ref != ref || !bytes_equal_text(node, q->clash_node))
         return false;
     if (names_on_clash_reply(g, q, value))
         session_compared(g, q);
@@ -308,7 +303,7 @@ static void session_on_clash_timeout(struct global *g, struct peer_state *p)
 void session_node_down(struct global *g, mesh_bytes node)
 {
     struct peer_state *p = session_find_clash(g);
-    if (p && name_equals(p->clash_node, node))
+    if (p && bytes_equal_text(node, p->clash_node))
         session_on_clash_timeout(g, p);
     locker_node_down(g, node);
 }

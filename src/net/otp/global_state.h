@@ -136,15 +136,9 @@ struct global {
     uint64_t locker_due_ms; /* when the locker next picks a peer */
 
     struct global_request *requests; /* the local requests, oldest first */
-    struct lost *lost;               /* the notices of lost connections, newest first */
-
-    uint32_t request_count; /* the length of `requests` */
+    uint32_t request_count;
+    struct lost *lost; /* the notices of lost connections, newest first */
 };
-
-static inline bool name_equals(const char *name, mesh_bytes bytes)
-{
-    return bytes_equal(mesh_str(name), bytes);
-}
 
 /* Peers, and the messages that the server sends to them (global.c). */
 struct peer_state *peer_find(const struct global *g, mesh_bytes name);
@@ -157,10 +151,13 @@ void global_cast(struct global *g, const struct peer_state *p, int built, const 
 void global_info(struct global *g, const struct peer_state *p, int built, const mesh_buf *message);
 void global_send_call(struct global *g, mesh_bytes node, const char *name, uint64_t from, uint64_t ref,
                       mesh_term request);
+bool global_read_known(mesh_term element, mesh_bytes *node, uint32_t *version);
 void global_add_known(struct global *g, mesh_term nodes);
-int global_put_known(const struct global *g, mesh_buf *out, bool versions);
-
 void global_node_down(struct global *g, struct peer_state *p);
+
+/* Appends the known or the synced nodes as [Node, ...], or the known ones as [{Node, Version}, ...]. */
+enum global_nodes { NODES_KNOWN, NODES_SYNCED, NODES_KNOWN_VERSIONS };
+int global_put_nodes(const struct global *g, mesh_buf *out, enum global_nodes which);
 
 /* Updates the server's time, and makes global_tick look for work again. Call it on every event or request. */
 static inline void global_begin(struct global *g, uint64_t now_ms)
@@ -185,7 +182,7 @@ bool lock_monitor_down(struct global *g, uint64_t ref);
 void lock_node_down(struct global *g, mesh_bytes node);
 bool lock_global_is_set(const struct global *g);
 bool lock_is_still_set(const struct global *g, mesh_term acquirer, mesh_term requester);
-void lock_whereis(struct global *g, mesh_bytes peer, mesh_term name, mesh_term from, mesh_term tag);
+void lock_whereis(struct global *g, mesh_bytes peer, mesh_term query);
 void locks_fini(struct global *g);
 uint64_t monitor_put(struct global *g, mesh_term pid);
 void monitor_drop(struct global *g, mesh_term pid, uint64_t ref);
@@ -197,7 +194,7 @@ enum multilock_result multilock_run(struct global *g, struct multilock *multiloc
 enum multilock_result multilock_broadcast(struct global *g, struct multilock *multilock, mesh_term request);
 enum multilock_result multilock_on_reply(struct global *g, struct multilock *multilock, mesh_bytes node, bool yes);
 enum multilock_result multilock_node_down(struct global *g, struct multilock *multilock, mesh_bytes node);
-bool multilock_has(const struct multilock *multilock, mesh_bytes node);
+struct multilock_node *multilock_find(const struct multilock *multilock, mesh_bytes node);
 void multilock_release(struct global *g, struct multilock *multilock);
 void multilock_fini(struct multilock *multilock);
 
@@ -205,7 +202,7 @@ void multilock_fini(struct multilock *multilock);
 void name_insert(struct global *g, mesh_term name, mesh_term pid, mesh_term method);
 void name_delete(struct global *g, mesh_term name);
 bool name_of_pid(const struct global *g, mesh_term pid);
-bool name_monitor_down(struct global *g, uint64_t ref);
+void name_monitor_down(struct global *g, uint64_t ref);
 void name_node_up(struct global *g, struct peer_state *p);
 void name_node_down(struct global *g, mesh_bytes node);
 void names_apply(struct global *g, mesh_term ops, mesh_term requester);

@@ -126,17 +126,11 @@ static uint64_t pg_monitor(struct pg *pg, const struct pg_peer *p)
 static void pg_send_down(const struct pg *pg, const struct pg_peer *p)
 {
     assert(!p->is_mesh && p->process.number != 0);
-    const struct service *s = pg->config.service;
-    LOCAL_BUF(own);
-    LOCAL_BUF(watcher);
-    if (service_put_pid(s, &own, pg->config.number) == MESH_OK && mesh_put_pid(&watcher, &p->process) == MESH_OK)
-        service_noproc(s, mesh_str(p->name),
-                       &(struct control){.kind = CONTROL_MONITOR,
-                                         .from = mesh_buf_term(&watcher),
-                                         .to = mesh_buf_term(&own),
-                                         .ref = mesh_buf_term(&p->watcher)});
-    else
-        s->actions->disconnect(s->context, mesh_str(p->name));
+    LOCAL_BUF(reason);
+    const int built = mesh_put_atom(&reason, mesh_str("noproc"));
+    const struct control c = {
+        .kind = CONTROL_DOWN, .ref = mesh_buf_term(&p->watcher), .message = mesh_buf_term(&reason)};
+    pg_emit(pg, p, true, built, c);
 }
 
 void pg_exit(struct pg *pg)
@@ -232,10 +226,7 @@ void pg_peer_up(struct pg *pg, mesh_bytes peer, bool is_mesh)
     list_init(&p->sets);
     mesh_buf_init(&p->watcher);
     memcpy(p->name, peer.data, peer.len);
-    if (!hash_table_add(&pg->by_name, &p->hashed)) {
-        free(p);
-        return;
-    }
+    hash_table_must_add(&pg->by_name, &p->hashed);
     list_append(&pg->peers, &p->in);
     p->name_monitor = pg_monitor(pg, p);
     pg_discover(pg, p);
@@ -252,14 +243,24 @@ void pg_peer_down(struct pg *pg, mesh_bytes peer)
     pg_drop_peer(&p->hashed);
 }
 
-/* Resets the peer's state for a new scope process. */
-static void pg_reset_peer(struct pg *pg, struct pg_peer *p, const mesh_pid *process)
+/* Forgets the peer's scope process and its members. */
+static void pg_forget_process(struct pg *pg, struct pg_peer *p)
 {
     pg_clear(pg, p);
     mesh_buf_clear(&p->watcher);
-    p->process = *process;
+    p->process.number = p->pid_monitor = 0;
     p->sync_sent = false;
+}
+
+/* Records and monitors the peer's scope process. Returns false if it is known already. */
+static bool pg_learn_process(struct pg *pg, struct pg_peer *p, const mesh_pid *process)
+{
+    if (mesh_pid_equal(&p->process, process))
+        return false;
+    pg_forget_process(pg, p);
+    p->process = *process;
     p->pid_monitor = p->is_mesh ? 0 : pg_monitor(pg, p);
+    return true;
 }
 
 void pg_down(struct pg *pg, mesh_bytes peer, const struct control *down)
@@ -274,12 +275,8 @@ void pg_down(struct pg *pg, mesh_bytes peer, const struct control *down)
         p->settled = true;
         p->name_monitor = 0;
     }
-    if (number != p->pid_monitor || number == 0)
-        return;
-    pg_clear(pg, p);
-    mesh_buf_clear(&p->watcher);
-    p->process.number = p->pid_monitor = 0;
-    p->sync_sent = false;
+    if (number == p->pid_monitor && number != 0)
+        pg_forget_process(pg, p);
 }
 
 void pg_monitored(struct pg *pg, mesh_bytes peer, const struct control *monitor)
@@ -332,8 +329,7 @@ static void pg_on_leave(struct pg *pg, struct pg_peer *p, mesh_term pids, mesh_t
 static void pg_on_sync(struct pg *pg, struct pg_peer *p, const mesh_pid *process, mesh_term groups)
 {
     mesh_term entry, group, pids;
-    if (!mesh_pid_equal(&p->process, process))
-        pg_reset_peer(pg, p, process);
+    (void)pg_learn_process(pg, p, process);
     pg_clear(pg, p);
     p->settled = true;
     for (struct item_cursor at = items_of(groups); items_next(&at, &entry);)
@@ -343,11 +339,9 @@ static void pg_on_sync(struct pg *pg, struct pg_peer *p, const mesh_pid *process
 
 static void pg_on_discover(struct pg *pg, struct pg_peer *p, const mesh_pid *process)
 {
-    const bool known = mesh_pid_equal(&p->process, process);
-    if (!known)
-        pg_reset_peer(pg, p, process);
+    const bool is_new = pg_learn_process(pg, p, process);
     pg_send_sync(pg, p);
-    if (!known)
+    if (is_new)
         pg_discover(pg, p);
 }
 

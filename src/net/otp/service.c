@@ -145,10 +145,7 @@ static mesh_term service_reply_to(const struct service_call *call)
 
 mesh_term service_monitor_ref(const struct service_call *call)
 {
-    const mesh_term alias = service_alias_of(call);
-    if (alias.len > 0 || service_type(call->tag) == MESH_TYPE_REF)
-        return alias.len > 0 ? alias : call->tag;
-    return (mesh_term){NULL, 0, NULL};
+    return service_type(call->tag) == MESH_TYPE_REF ? call->tag : service_alias_of(call);
 }
 
 void service_reply(const struct service *s, mesh_bytes peer, uint64_t from, const struct service_call *call, int built,

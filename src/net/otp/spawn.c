@@ -10,13 +10,6 @@
 #include "net/otp/erpc.h"
 #include "net/otp/spawn_job.h"
 
-void spawn_init(struct spawn *spawn, const struct service *service, struct spawn_table *unlocked_table,
-                uint64_t (*next_pid)(void *context), void *context)
-{
-    *spawn =
-        (struct spawn){.service = service, .unlocked_table = unlocked_table, .next_pid = next_pid, .context = context};
-}
-
 /* ---- encoding the outcome ---------------------------------------------------------------------------------------- */
 
 /* Appends a BEAM-style stack trace: [{M, F, Args or Arity, []}]. */
@@ -120,9 +113,8 @@ bool spawn_answer(struct spawn *spawn, uint64_t token, enum spawn_outcome outcom
     struct spawn_job *job = job_find(spawn, token);
     if (!job)
         return false;
-    job_remove(spawn, job);
     spawn_job_end(spawn, job, outcome, result);
-    job_free(job);
+    job_remove(spawn, job);
     return true;
 }
 
@@ -217,16 +209,15 @@ static bool spawn_is_function(const struct control *request, const char *module,
 static bool spawn_read_target(const struct control *request, struct spawn_job *job)
 {
     bool good;
+    job->form = job->flags ? FORM_PROCESS : FORM_CAST;
     if (spawn_is_function(request, "erpc", "execute_call", 4)) {
         job->form = FORM_ERPC;
         good = mesh_match(request->message, "[~t, ~a, ~a, ~t]", &job->res, &job->module, &job->function, &job->args) ==
                MESH_OK;
     } else if (spawn_is_function(request, "erpc", "execute_cast", 3)) {
-        job->form = job->flags ? FORM_PROCESS : FORM_CAST;
         good = mesh_match(request->message, "[~a, ~a, ~t]", &job->module, &job->function, &job->args) == MESH_OK;
     } else {
         uint32_t count;
-        job->form = job->flags ? FORM_PROCESS : FORM_CAST;
         job->module = request->module;
         job->function = request->function;
         job->args = request->message;

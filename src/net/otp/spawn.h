@@ -97,9 +97,7 @@ struct spawn {
     uint32_t last; /* the generation number in the high 32 bits of the last token */
 };
 
-/* Starts with an empty table; fill it with spawn_table_add. The arguments are borrowed and must outlive spawn. */
-void spawn_init(struct spawn *spawn, const struct service *service, struct spawn_table *unlocked_table,
-                uint64_t (*next_pid)(void *context), void *context);
+/* Frees the table and the deferred calls. There is no init: set the fields up to `context`, and zero the others. */
 void spawn_fini(struct spawn *spawn);
 
 /* Handles a CONTROL_SPAWN. */

@@ -10,7 +10,7 @@
 
 struct spawn_peer {
     struct spawn_peer *next;
-    struct spawn_job *jobs; /* newest first */
+    struct list jobs; /* newest first */
     uint32_t count;
     char name[NAME_MAX_BYTES + 1];
 };
@@ -58,31 +58,30 @@ static struct spawn_peer *spawn_job_peer_make(struct spawn *spawn, mesh_bytes na
         return p;
     p = must_calloc(1, sizeof *p);
     memcpy(p->name, name.data, name.len);
+    list_init(&p->jobs);
     p->next = spawn->peers;
     spawn->peers = p;
     return p;
 }
 
-void job_free(struct spawn_job *job)
+static void job_free(struct spawn_job *job)
 {
     mesh_term_release(&job->from);
     mesh_term_release(&job->tag);
     mesh_term_release(&job->res);
-    free(job->names);
     free(job);
 }
 
 void job_remove(struct spawn *spawn, struct spawn_job *job)
 {
     const uint32_t place = (uint32_t)job->token;
-    assert(spawn->jobs[place] == job && *job->back == job);
-    *job->back = job->next;
-    if (job->next)
-        job->next->back = job->back;
+    assert(spawn->jobs[place] == job);
+    list_unlink(&job->in);
     job->owner->count--;
     spawn->jobs[place] = NULL;
     if (place < spawn->free)
         spawn->free = place;
+    job_free(job);
 }
 
 /* Replaces a view with a copy. Returns false if out of memory. */
@@ -94,20 +93,15 @@ static bool spawn_job_copy_term(mesh_term *term)
     return error == MESH_OK;
 }
 
-static void spawn_job_copy_names(struct spawn_job *job)
-{
-    uint8_t *to = must_calloc(1, job->module.len + job->function.len + 1); /* an atom has at most 1020 bytes */
-    job->names = to;
-    job->module = bytes_pack(&to, job->module);
-    job->function = bytes_pack(&to, job->function);
-}
-
 bool job_save(struct spawn *spawn, const struct spawn_job *job)
 {
-    struct spawn_job *copy = must_calloc(1, sizeof *copy);
+    /* The names follow the struct. An atom has at most 1020 bytes. */
+    struct spawn_job *copy = must_calloc(1, sizeof *copy + job->module.len + job->function.len);
+    uint8_t *names = (uint8_t *)(copy + 1);
     *copy = *job;
     copy->args = (mesh_term){NULL, 0, NULL};
-    spawn_job_copy_names(copy);
+    copy->module = bytes_pack(&names, job->module);
+    copy->function = bytes_pack(&names, job->function);
     bool from = spawn_job_copy_term(&copy->from), tag = spawn_job_copy_term(&copy->tag),
          res = spawn_job_copy_term(&copy->res);
     if (!from || !tag || !res) {
@@ -118,26 +112,10 @@ bool job_save(struct spawn *spawn, const struct spawn_job *job)
     assert(owner->count < SPAWN_PER_PEER_MAX && spawn->jobs[(uint32_t)copy->token] == NULL);
     copy->owner = owner;
     copy->peer = mesh_str(owner->name);
-    copy->next = owner->jobs;
-    copy->back = &owner->jobs;
-    if (copy->next)
-        copy->next->back = &copy->next;
-    owner->jobs = copy;
+    list_append(owner->jobs.next, &copy->in);
     owner->count++;
     spawn->jobs[(uint32_t)copy->token] = copy;
     return true;
-}
-
-static void spawn_job_drop_all(struct spawn *spawn, struct spawn_peer *peer)
-{
-    for (struct spawn_job *job = peer->jobs, *next; job; job = next) {
-        assert(job->owner == peer);
-        next = job->next;
-        spawn->jobs[(uint32_t)job->token] = NULL;
-        job_free(job);
-    }
-    spawn->free = 0;
-    free(peer);
 }
 
 void spawn_peer_down(struct spawn *spawn, mesh_bytes peer)
@@ -146,7 +124,9 @@ void spawn_peer_down(struct spawn *spawn, mesh_bytes peer)
         struct spawn_peer *p = *at;
         if (bytes_equal(mesh_str(p->name), peer)) {
             *at = p->next;
-            spawn_job_drop_all(spawn, p);
+            LIST_FOR_EACH_SAFE (struct spawn_job, job, &p->jobs, in)
+                job_remove(spawn, job);
+            free(p);
             return;
         }
     }
@@ -158,17 +138,16 @@ void spawn_fini(struct spawn *spawn)
         spawn_peer_down(spawn, mesh_str(spawn->peers->name));
     spawn_table_fini(&spawn->table);
     free(spawn->jobs);
-    spawn->jobs = NULL;
-    spawn->cap = 0;
 }
 
 bool spawn_abandon(struct spawn *spawn, mesh_bytes peer, uint64_t pid, mesh_term ref)
 {
     const struct spawn_peer *p = spawn_job_peer_find(spawn, peer);
-    for (struct spawn_job *job = p ? p->jobs : NULL; job; job = job->next)
+    if (!p)
+        return false;
+    LIST_FOR_EACH (struct spawn_job, job, &p->jobs, in)
         if (job->flags & CONTROL_SPAWN_MONITORED && job->pid == pid && mesh_term_equal(job->tag, ref)) {
             job_remove(spawn, job);
-            job_free(job);
             return true;
         }
     return false;

@@ -2,6 +2,7 @@
 #ifndef NET_OTP_SPAWN_JOB_H
 #define NET_OTP_SPAWN_JOB_H
 
+#include "base/util/list.h"
 #include "net/otp/spawn.h"
 
 enum form {
@@ -15,8 +16,8 @@ enum form {
 /* A call from another node. While its function runs, the terms point into the request. A job whose outcome is deferred
  * is saved, and then owns its terms. */
 struct spawn_job {
-    struct spawn_job *next, **back; /* links the job into its peer's list; *back points to this job */
-    struct spawn_peer *owner;       /* the calling peer; set only in a saved job */
+    struct list in;           /* the entry in the list owner->jobs */
+    struct spawn_peer *owner; /* the calling peer; set only in a saved job */
     uint64_t token;
     enum form form;
     uint32_t flags; /* CONTROL_SPAWN_LINKED and CONTROL_SPAWN_MONITORED, as the caller requested */
@@ -29,7 +30,6 @@ struct spawn_job {
     mesh_term from; /* the caller */
     mesh_term tag;  /* the ReqId of a spawn, or the tag of a gen_call */
     mesh_term res;  /* for FORM_ERPC, the term that the caller expects as the first element of the outcome */
-    void *names;    /* in a saved job, the allocation that holds `module` and `function` */
 };
 
 /* Returns a token that identifies the next call. It combines an unused index of spawn->jobs and a generation number. */
@@ -44,8 +44,7 @@ bool job_at_limit(const struct spawn *spawn, mesh_bytes peer);
 /* Saves a deep copy of job. Returns false if out of memory. */
 bool job_save(struct spawn *spawn, const struct spawn_job *job);
 
-/* Removes a job from the table. The caller frees it. */
+/* Removes a saved job from the table, and frees it. */
 void job_remove(struct spawn *spawn, struct spawn_job *job);
-void job_free(struct spawn_job *job);
 
 #endif

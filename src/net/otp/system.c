@@ -40,8 +40,11 @@ void system_init(struct system *sys, const struct system_config *config)
     *sys = (struct system){.config = *config};
     sys->service = (struct service){config->actions, config->context, config->creation, "", config->limits};
     memcpy(sys->service.self, config->self.data, config->self.len);
-    spawn_init(&sys->spawn, &sys->service, config->unlocked_table, config->next_pid, config->context);
-    sys->spawn.defer = config->defer;
+    sys->spawn = (struct spawn){.service = &sys->service,
+                                .unlocked_table = config->unlocked_table,
+                                .next_pid = config->next_pid,
+                                .defer = config->defer,
+                                .context = config->context};
     int rc = spawn_table_add(&sys->spawn.table, config->functions, config->function_count);
     rc = rc ? rc : spawn_table_add(&sys->spawn.table, &resolve, 1);
     assert(rc == MESH_OK);
