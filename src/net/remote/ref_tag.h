@@ -18,7 +18,20 @@ enum ref_tag_kind {
     REF_TAG_CALL,    /* an outgoing gen_server call (remote_client.c) */
 };
 
-enum { REF_TAG_BITS = 58 };
+enum { REF_TAG_BITS = 58, REF_TAG_INDEX_BITS = 24 };
+
+_Static_assert(32 + REF_TAG_INDEX_BITS <= REF_TAG_BITS, "a handle must fit a tagged reference");
+
+/* Convert between a handle of a handle_table and a number. The handle's index must be below 2^REF_TAG_INDEX_BITS. */
+static inline uint64_t ref_tag_from_handle(uint64_t handle)
+{
+    return (handle >> 32) << REF_TAG_INDEX_BITS | (handle & ((1U << REF_TAG_INDEX_BITS) - 1));
+}
+
+static inline uint64_t ref_tag_to_handle(uint64_t number)
+{
+    return (number >> REF_TAG_INDEX_BITS) << 32 | (number & ((1U << REF_TAG_INDEX_BITS) - 1));
+}
 
 /* Appends a tagged reference. number must be below 2^REF_TAG_BITS. Returns the errors of mesh_put_ref. */
 int ref_tag_put(mesh_buf *out, const struct runtime *rt, enum ref_tag_kind kind, uint64_t number);

@@ -6,7 +6,6 @@
  *
  * A call enters the handle table before it is sent. The reply, the DOWN, the end of the link and the caller's timeout
  * race to remove it, on any thread, and the winner completes it. */
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,19 +31,6 @@ struct outgoing_call {
     uint8_t bytes[]; /* the name of the server's node, followed by the server's encoded pid or name */
 };
 
-enum { OUTGOING_INDEX_BITS = 24 }; /* a tag holds a handle's index in this many low bits, and its serial above */
-
-/* Packs a call's handle into the fewer bits of a tagged reference, by dropping the unused high bits of its index. */
-static uint64_t remote_handle_to_tag(uint64_t number)
-{
-    return (number >> 32) << OUTGOING_INDEX_BITS | (number & ((1U << OUTGOING_INDEX_BITS) - 1));
-}
-
-static uint64_t remote_tag_to_handle(uint64_t tag)
-{
-    return (tag >> OUTGOING_INDEX_BITS) << 32 | (tag & ((1U << OUTGOING_INDEX_BITS) - 1));
-}
-
 static mesh_bytes remote_call_peer(const struct outgoing_call *a)
 {
     return (mesh_bytes){a->bytes, a->peer_len};
@@ -62,13 +48,12 @@ static int remote_client_add(struct remote *f, struct outgoing_call *a, uint64_t
     spin_lock(&f->outgoing.lock);
     if (f->outgoing.closed)
         rc = MESH_ESTOPPING;
-    else if (f->outgoing.count >= f->limits.calls)
+    else if (f->outgoing.numbers.used >= f->limits.calls)
         rc = limit_refuse(f->runtime->limits, LIMIT_PEER_CALLS, MESH_EBUSY);
     if (rc == MESH_OK) {
         *number = a->number = handle_table_add(&f->outgoing.numbers, a);
         rc = a->number != 0 ? MESH_OK : MESH_ENOMEM;
     }
-    f->outgoing.count += rc == MESH_OK;
     spin_unlock(&f->outgoing.lock);
     return rc;
 }
@@ -80,10 +65,8 @@ static struct outgoing_call *remote_client_remove(struct remote *f, uint64_t num
     struct outgoing_call *a = handle_table_at(&f->outgoing.numbers, number);
     if (a != NULL && peer.len > 0 && !bytes_equal(peer, remote_call_peer(a)))
         a = NULL;
-    if (a != NULL) {
+    if (a != NULL)
         handle_table_remove(&f->outgoing.numbers, number);
-        f->outgoing.count--;
-    }
     spin_unlock(&f->outgoing.lock);
     return a;
 }
@@ -114,10 +97,8 @@ static void remote_client_complete(struct remote *f, struct worker *w, struct ou
 /* Encodes the caller's pid and the call's tagged reference. */
 static int remote_encode_caller(struct remote *f, const struct outgoing_call *a, mesh_buf *from, mesh_buf *tag)
 {
-    mesh_pid pid;
-    runtime_pid(f->runtime, a->from != 0 ? a->from : PIDS_CLIENT, &pid);
-    int rc = mesh_put_pid(from, &pid);
-    return rc == MESH_OK ? ref_tag_put(tag, f->runtime, REF_TAG_CALL, remote_handle_to_tag(a->number)) : rc;
+    int rc = remote_put_local_pid(f, from, a->from != 0 ? a->from : PIDS_CLIENT);
+    return rc == MESH_OK ? ref_tag_put(tag, f->runtime, REF_TAG_CALL, ref_tag_from_handle(a->number)) : rc;
 }
 
 static void remote_client_demonitor(struct remote *f, const struct outgoing_call *a)
@@ -142,7 +123,7 @@ bool remote_client_on_reply(struct remote *f, struct worker *w, mesh_bytes peer,
     if (mesh_read_tuple(&r, &arity) != MESH_OK || arity != 2 || ref_tag_read(&r, f->runtime, &tag) != REF_TAG_CALL ||
         mesh_read_term(&r, &value) != MESH_OK)
         return false;
-    struct outgoing_call *a = remote_client_remove(f, remote_tag_to_handle(tag), peer);
+    struct outgoing_call *a = remote_client_remove(f, ref_tag_to_handle(tag), peer);
     if (a == NULL)
         return true; /* the call has already ended, so the reply is dropped */
     remote_client_demonitor(f, a);
@@ -156,7 +137,7 @@ bool remote_client_on_down(struct remote *f, struct worker *w, mesh_bytes peer, 
     uint64_t tag;
     if (ref_tag_read(&r, f->runtime, &tag) != REF_TAG_CALL)
         return false;
-    struct outgoing_call *a = remote_client_remove(f, remote_tag_to_handle(tag), peer);
+    struct outgoing_call *a = remote_client_remove(f, ref_tag_to_handle(tag), peer);
     if (a == NULL)
         return true;
     mesh_term ring;
@@ -185,12 +166,10 @@ struct outgoing_call *remote_client_take(struct remote *f, mesh_bytes peer)
         if (a == NULL || (peer.len > 0 && !bytes_equal(peer, remote_call_peer(a))))
             continue;
         handle_table_remove(&f->outgoing.numbers, a->number);
-        f->outgoing.count--;
         *tail = a;
         tail = &a->next;
     }
     *tail = NULL;
-    assert(f->outgoing.count == f->outgoing.numbers.used);
     spin_unlock(&f->outgoing.lock);
     return taken;
 }
@@ -246,11 +225,9 @@ static int remote_client_send_call(struct remote *f, const struct outgoing_call 
 
 static int remote_client_send_cast(struct remote *f, const struct call_server *to, uint64_t from, mesh_term name)
 {
-    mesh_pid pid;
     LOCAL_BUF(self);
     LOCAL_BUF(message);
-    runtime_pid(f->runtime, from != 0 ? from : PIDS_CLIENT, &pid);
-    int rc = mesh_put_pid(&self, &pid);
+    int rc = remote_put_local_pid(f, &self, from != 0 ? from : PIDS_CLIENT);
     const mesh_term payload = term_or_nil(to->message);
     rc = rc == MESH_OK ? mesh_build(&message, "{:\"$gen_cast\", ~t}", payload) : rc;
     const struct control c = {.kind = to->pid == NULL ? CONTROL_SEND_NAME : CONTROL_SEND,
@@ -350,7 +327,7 @@ void remote_client_init(struct remote *f)
 
 void remote_client_fini(struct remote *f)
 {
-    remote_client_fail(f, NULL, remote_client_take(f, (mesh_bytes){NULL, 0}), MESH_ESTOPPING);
+    remote_close(f);
     handle_table_fini(&f->outgoing.numbers);
 }
 

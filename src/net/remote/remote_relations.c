@@ -48,22 +48,17 @@ static bool remote_same_term(mesh_term a, mesh_term b)
 
 /* ---- peers ---- */
 
-static struct remote_peer **remote_peer_bucket(struct remote *f, mesh_bytes name)
-{
-    return &f->peers[siphash13(f->runtime->key, name.data, name.len) % PEER_BUCKETS];
-}
-
 struct remote_peer *remote_peer_find(struct remote *f, mesh_bytes name)
 {
-    struct remote_peer *peer = *remote_peer_bucket(f, name);
-    while (peer != NULL && !bytes_equal(remote_peer_name(peer), name))
-        peer = peer->next;
-    return peer;
+    struct hash_node *n = hash_table_find(&f->peers, siphash13(f->runtime->key, name.data, name.len));
+    while (n != NULL && !bytes_equal(remote_peer_name((struct remote_peer *)n), name))
+        n = hash_table_find_next(n);
+    return (struct remote_peer *)n;
 }
 
 struct remote_peer *remote_peer_get(struct remote *f, mesh_bytes name)
 {
-    struct remote_peer *peer = remote_peer_find(f, name), **bucket = remote_peer_bucket(f, name);
+    struct remote_peer *peer = remote_peer_find(f, name);
     if (peer != NULL)
         return peer;
     peer = calloc(1, sizeof *peer + name.len);
@@ -73,19 +68,18 @@ struct remote_peer *remote_peer_get(struct remote *f, mesh_bytes name)
     peer->tail = &peer->waiting;
     peer->name_len = name.len;
     memcpy(peer->name, name.data, name.len);
-    peer->next = *bucket;
-    *bucket = peer;
-    return peer;
+    peer->hashed.hash = siphash13(f->runtime->key, name.data, name.len);
+    if (hash_table_add(&f->peers, &peer->hashed))
+        return peer;
+    free(peer);
+    return NULL;
 }
 
 void remote_peer_free_if_unused(struct remote *f, struct remote_peer *peer)
 {
     if (peer->connecting || !list_is_empty(&peer->proxies))
         return;
-    struct remote_peer **at = remote_peer_bucket(f, remote_peer_name(peer));
-    while (*at != peer)
-        at = &(*at)->next;
-    *at = peer->next;
+    hash_table_remove(&f->peers, &peer->hashed);
     free(peer);
 }
 
@@ -132,7 +126,7 @@ static void remote_proxy_free(struct remote *f, struct proxy *s)
 static int remote_proxy_create(struct remote *f, mesh_term pid, const char *node, uint64_t hash, struct proxy **proxy)
 {
     /* Twice as many proxies as monitors and links are allowed, since a proxy stays until its last signal is handled. */
-    if (f->proxy_count / 2 >= f->limits.relations)
+    if (f->proxy_handles.used / 2 >= f->limits.relations)
         return limit_refuse(f->runtime->limits, LIMIT_REMOTE_RELATIONS, MESH_ELIMIT);
     struct proxy *s = calloc(1, sizeof *s);
     if (s == NULL)
@@ -147,7 +141,6 @@ static int remote_proxy_create(struct remote *f, mesh_term pid, const char *node
     }
     s->number |= PIDS_REMOTE;
     list_append(&s->peer->proxies, &s->in);
-    f->proxy_count++;
     *proxy = s;
     return MESH_OK;
 }
@@ -179,7 +172,6 @@ void remote_proxy_release(struct remote *f, struct proxy *s)
         return;
     assert(list_is_empty(&s->relations));
     remote_table_remove(&f->proxies, s->hash, &s->entry);
-    f->proxy_count--;
     remote_proxy_free(f, s);
 }
 
@@ -246,14 +238,9 @@ int remote_relation_add(struct remote *f, const struct remote_relation *key, str
     if (t == NULL)
         return MESH_ENOMEM;
     *t = *key;
-    if (key->remote_ref.len > 0) {
-        memcpy(t->bytes, key->remote_ref.data, key->remote_ref.len);
-        t->remote_ref.data = t->bytes;
-    }
-    if (key->name.len > 0) {
-        memcpy(t->bytes + key->remote_ref.len, key->name.data, key->name.len);
-        t->name.data = t->bytes + key->remote_ref.len;
-    }
+    uint8_t *at = t->bytes;
+    t->remote_ref.data = bytes_pack(&at, (mesh_bytes){key->remote_ref.data, key->remote_ref.len}).data;
+    t->name.data = bytes_pack(&at, (mesh_bytes){key->name.data, key->name.len}).data;
     t->hash = remote_relation_hash(f, t);
     if (remote_has_handle(t))
         t->ref = handle_table_add(&f->relation_handles, t);
@@ -314,13 +301,12 @@ void remote_relations_fini(struct remote *f)
             remote_proxy_release(f, s);
         }
     }
-    for (size_t i = 0; i < PEER_BUCKETS; i++)
-        while (f->peers[i] != NULL) {
-            struct remote_peer *peer = f->peers[i];
-            remote_empty_queue(f, peer, false);
-            remote_peer_free_if_unused(f, peer);
-        }
-    assert(f->relation_count == 0 && f->proxy_count == 0 && f->waiting_bytes == 0);
+    for (struct hash_node *n; (n = hash_table_iterate(&f->peers, NULL)) != NULL;) {
+        remote_empty_queue(f, (struct remote_peer *)n, false);
+        remote_peer_free_if_unused(f, (struct remote_peer *)n);
+    }
+    hash_table_fini(&f->peers, NULL);
+    assert(f->relation_count == 0 && f->proxy_handles.used == 0 && f->waiting_bytes == 0);
     id_table_fini(&f->relations);
     id_table_fini(&f->proxies);
     handle_table_fini(&f->proxy_handles);

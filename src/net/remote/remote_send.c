@@ -7,15 +7,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/term/nil.h"
-#include "net/remote/remote_state.h"
-
 #include "actor/runtime/message/signals.h"
 #include "base/term/local_buf.h"
+#include "base/term/nil.h"
 #include "base/util/bytes.h"
 #include "base/util/log/limits.h"
+#include "net/remote/remote_state.h"
 
-static int remote_put_local_pid(const struct remote *f, mesh_buf *out, uint64_t number)
+int remote_put_local_pid(const struct remote *f, mesh_buf *out, uint64_t number)
 {
     mesh_pid pid;
     runtime_pid(f->runtime, number, &pid);
@@ -119,10 +118,9 @@ size_t remote_count_queued(struct remote *f, mesh_bytes peer)
 {
     size_t bytes = 0;
     pthread_mutex_lock(&f->lock);
-    for (size_t i = 0; i < PEER_BUCKETS; i++)
-        for (const struct remote_peer *p = f->peers[i]; p != NULL; p = p->next)
-            if (peer.data == NULL || bytes_equal(remote_peer_name(p), peer))
-                bytes += remote_count_queue(p);
+    for (struct hash_node *n = NULL; (n = hash_table_iterate(&f->peers, n)) != NULL;)
+        if (peer.data == NULL || bytes_equal(remote_peer_name((struct remote_peer *)n), peer))
+            bytes += remote_count_queue((struct remote_peer *)n);
     pthread_mutex_unlock(&f->lock);
     return bytes;
 }

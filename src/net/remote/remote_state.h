@@ -10,7 +10,7 @@
 #include "net/remote/live/remote_joins.h"
 #include "net/remote/remote.h"
 
-enum { PEER_BUCKETS = 256, RELATION_STRIPES = 64 };
+enum { RELATION_STRIPES = 64 };
 
 /* A message queued until its peer connects. Its terms point into `bytes`. */
 struct queued_control {
@@ -23,7 +23,7 @@ struct queued_control {
 
 /* A node that has proxies or a connection attempt in progress. */
 struct remote_peer {
-    struct remote_peer *next; /* the next peer in the same hash bucket */
+    struct hash_node hashed; /* the entry in the table remote->peers; must be first */
     struct list proxies;
     bool connecting;                        /* a connection is requested, and messages queue until it is up */
     struct queued_control *waiting, **tail; /* the queued messages, oldest first; empty unless `connecting` */
@@ -68,7 +68,6 @@ struct remote_relation {
 struct outgoing_calls {
     struct spin lock; /* guards this struct; no other lock is taken while it is held */
     struct handle_table numbers;
-    uint32_t count;
     bool closed;
 };
 
@@ -85,8 +84,8 @@ struct remote {
     struct id_table relations;
     struct handle_table proxy_handles;
     struct handle_table relation_handles; /* finds a RELATION_MONITOR_IN or RELATION_WATCH by its `ref` */
-    struct remote_peer *peers[PEER_BUCKETS];
-    uint32_t relation_count, proxy_count;
+    struct hash_table peers;
+    uint32_t relation_count;
     uint32_t relation_peak; /* the highest relation_count since trim_note_freed was last called */
     uint64_t unlink_id;
     size_t waiting_bytes;
@@ -142,6 +141,9 @@ static inline mesh_term block_term(const struct block *block)
 /* ---- remote_send.c ---- */
 
 void remote_send_init(struct remote *f);
+
+/* Appends the local pid with this number. It needs no lock. */
+int remote_put_local_pid(const struct remote *f, mesh_buf *out, uint64_t number);
 
 /* Both send a control message behind any that are queued; call them without the lock. If there is no link,
  * remote_send_or_connect requests one and queues the message (errors: MESH_EBUSY, MESH_ENOMEM), whereas

@@ -3,11 +3,9 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
-#include "base/util/array.h"
 #include "base/util/bytes.h"
 #include "net/otp/system.h"
 #include "node/beam/beam_state.h"
@@ -45,7 +43,7 @@ void beams_destroy(struct beams *b)
     id_table_fini(&b->actors);
     mesh_buf_fini(&b->self);
     mesh_buf_fini(&b->leader);
-    free(b->slots);
+    handle_table_fini(&b->slots);
     free(b);
 }
 
@@ -65,9 +63,8 @@ static bool beam_has_key(const struct id_table_entry *entry, const void *key)
 {
     const struct beam_actor *a = (const struct beam_actor *)entry;
     const struct beam_key *k = key;
-    return a->link == k->link && bytes_equal((mesh_bytes){a->key, a->capability_len}, k->capability) &&
-           bytes_equal((mesh_bytes){a->key + a->capability_len, a->module_len}, k->module) &&
-           bytes_equal((mesh_bytes){a->key + a->capability_len + a->module_len, a->id_len}, k->id);
+    return a->link == k->link && bytes_equal(a->capability, k->capability) && bytes_equal(a->module, k->module) &&
+           bytes_equal(a->id, k->id);
 }
 
 struct beam_key beam_key_of(const struct beams *b, const struct request *q, const struct node_link *link)
@@ -90,12 +87,10 @@ static struct beam_actor *beam_create_actor(struct beams *b, const struct beam_k
     a->hash = k->hash;
     a->order = order;
     a->link = link_hold((struct node_link *)k->link);
-    a->capability_len = k->capability.len;
-    a->module_len = k->module.len;
-    a->id_len = k->id.len;
-    memcpy(a->key, k->capability.data, k->capability.len);
-    memcpy(a->key + a->capability_len, k->module.data, k->module.len);
-    memcpy(a->key + a->capability_len + a->module_len, k->id.data, k->id.len);
+    uint8_t *names = a->names;
+    a->capability = bytes_pack(&names, k->capability);
+    a->module = bytes_pack(&names, k->module);
+    a->id = bytes_pack(&names, k->id);
     list_init(&a->waiting);
     list_init(&a->direct);
     atomic_init(&a->refs, 1); /* the table's reference */
@@ -134,19 +129,37 @@ static struct beam_monitor beam_take_monitor(struct beam_actor *a)
     return monitor;
 }
 
-struct beam_monitor beam_cleanup(struct beam_actor *a)
+void beam_unlock_changed(struct beam_actor *a)
 {
     const bool monitored = a->known || a->checking;
     if (!monitored && a->at_owner == NULL && !a->sending && !a->pausing && list_is_empty(&a->waiting))
         beam_unlist(a);
-    return !monitored && list_is_empty(&a->direct) ? beam_take_monitor(a) : (struct beam_monitor){0};
+    const struct beam_monitor unused =
+        !monitored && list_is_empty(&a->direct) ? beam_take_monitor(a) : (struct beam_monitor){0};
+    beam_unlock(a);
+    beam_end_monitor(a, unused);
 }
 
-/* Frees a monitor without sending a demonitor. Call without a lock. */
-static void beam_free_monitor(const struct beam_actor *a, struct beam_monitor monitor)
+/* Frees a monitor and its slot, if that is in use, without sending a demonitor. Call without a lock. */
+static void beam_free_monitor(struct beams *b, struct beam_monitor monitor)
 {
-    beam_slot_free(a->beams, monitor.number);
+    const uint64_t handle = ref_tag_to_handle(monitor.number);
+    spin_lock(&b->lock);
+    struct beam_actor *a = handle_table_at(&b->slots, handle);
+    if (a != NULL)
+        handle_table_remove(&b->slots, handle);
+    spin_unlock(&b->lock);
+    if (a != NULL)
+        beam_drop(a);
     block_release(monitor.pid);
+}
+
+void beam_unlock_gone(struct beam_actor *a)
+{
+    const struct beam_monitor monitor = beam_take_monitor(a);
+    a->known = a->checking = false;
+    beam_unlock_changed(a);
+    beam_free_monitor(a->beams, monitor);
 }
 
 void beam_end_monitor(const struct beam_actor *a, struct beam_monitor monitor)
@@ -155,7 +168,7 @@ void beam_end_monitor(const struct beam_actor *a, struct beam_monitor monitor)
         return;
     if (monitor.pid != NULL)
         beam_send_monitor(a, (mesh_term){monitor.pid->bytes, monitor.pid->len, MESH_TERM_SOUND}, monitor.number, true);
-    beam_free_monitor(a, monitor);
+    beam_free_monitor(a->beams, monitor);
 }
 
 /* ---- eviction ---- */
@@ -165,9 +178,7 @@ static void beam_evict(struct beam_actor *a)
 {
     beam_lock(a);
     a->known = a->checking = false;
-    const struct beam_monitor unused = beam_cleanup(a);
-    beam_unlock(a);
-    beam_end_monitor(a, unused);
+    beam_unlock_changed(a);
     beam_advance_or_reroute(a);
 }
 
@@ -176,8 +187,8 @@ static struct beam_actor *beam_slot_next(struct beams *b, uint32_t *index)
 {
     struct beam_actor *a = NULL;
     spin_lock(&b->lock);
-    while (a == NULL && *index < b->slot_count)
-        a = b->slots[(*index)++].actor;
+    while (a == NULL && *index < b->slots.capacity)
+        a = b->slots.slots[(*index)++].item;
     if (a != NULL)
         beam_hold(a);
     spin_unlock(&b->lock);
@@ -188,28 +199,19 @@ void beam_forget(struct membership *m, mesh_bytes capability)
 {
     uint32_t at = 0;
     for (struct beam_actor *a; (a = beam_slot_next(m->beams, &at)) != NULL; beam_drop(a))
-        if (bytes_equal((mesh_bytes){a->key, a->capability_len}, capability))
+        if (bytes_equal(a->capability, capability))
             beam_evict(a);
 }
 
 /* Sends nothing, since the link is gone. Closing the pending-call table ends the requests. */
-static void beam_evict_lost(struct beam_actor *a)
-{
-    beam_lock(a);
-    a->known = a->checking = false;
-    const struct beam_monitor lost = beam_take_monitor(a);
-    (void)beam_cleanup(a); /* no monitor is left to return */
-    beam_unlock(a);
-    if (lost.number != 0)
-        beam_free_monitor(a, lost);
-}
-
 void beam_link_down(struct membership *m, const struct node_link *link)
 {
     uint32_t at = 0;
     for (struct beam_actor *a; (a = beam_slot_next(m->beams, &at)) != NULL; beam_drop(a))
-        if (a->link == link)
-            beam_evict_lost(a);
+        if (a->link == link) {
+            beam_lock(a);
+            beam_unlock_gone(a);
+        }
 }
 
 /* ---- back-off ---- */
@@ -261,44 +263,18 @@ uint64_t beam_resume(struct membership *m, uint64_t now_ns)
 
 /* ---- monitor slots ----
  *
- * A monitor's number has a serial, so that a stale number finds nothing. A full cache evicts by the CLOCK algorithm. */
+ * A monitor's number is a handle, so a stale number finds nothing. A full cache evicts by the CLOCK algorithm. */
 
-enum { BEAM_INDEX_BITS = 24, BEAM_SLOTS_FIRST = 64, BEAM_SCAN_STEPS = 64 };
-
-_Static_assert(32 + BEAM_INDEX_BITS <= REF_TAG_BITS, "a monitor number must fit a tagged reference");
-
-/* This and the next two require beams->lock. Slot 0 is unused, because number 0 means no monitor. */
-static bool beam_slot_grow(struct beams *b)
-{
-    const uint32_t first = b->slot_count == 0 ? 1 : b->slot_count;
-    if (2 * b->slot_count > 1U << BEAM_INDEX_BITS || !ARRAY_GROW(b->slots, b->slot_count, BEAM_SLOTS_FIRST))
-        return false;
-    for (uint32_t i = first; i + 1 < b->slot_count; i++)
-        b->slots[i].next_free = i + 1;
-    b->slot_free = first;
-    return true;
-}
-
-static uint64_t beam_slot_fill(struct beams *b, struct beam_actor *a)
-{
-    if (b->slot_free == 0 && !beam_slot_grow(b))
-        return 0;
-    uint32_t index = b->slot_free;
-    struct beam_slot *slot = &b->slots[index];
-    b->slot_free = slot->next_free;
-    slot->actor = beam_hold(a);
-    b->used_slots++;
-    return (uint64_t)++slot->serial << BEAM_INDEX_BITS | index;
-}
+enum { BEAM_SLOTS_MAX = 1 << (REF_TAG_INDEX_BITS - 1), BEAM_SCAN_STEPS = 64 };
 
 /* Returns a new reference to the first actor not used recently, or else to the last of BEAM_SCAN_STEPS slots, or
- * NULL. */
+ * NULL. Requires beams->lock. */
 static struct beam_actor *beam_slot_find_victim(struct beams *b)
 {
     struct beam_actor *victim = NULL;
     for (uint32_t i = 0; i < BEAM_SCAN_STEPS; i++) {
-        b->cursor = b->cursor + 1 < b->slot_count ? b->cursor + 1 : 1;
-        struct beam_actor *a = b->slots[b->cursor].actor;
+        b->cursor = b->cursor + 1 < b->slots.capacity ? b->cursor + 1 : 1;
+        struct beam_actor *a = b->slots.slots[b->cursor].item;
         if (a == NULL)
             continue;
         victim = a;
@@ -312,49 +288,27 @@ uint64_t beam_slot_take(struct beams *b, struct beam_actor *a)
 {
     struct beam_actor *old = NULL;
     spin_lock(&b->lock);
-    if (b->used_slots >= b->known_max)
+    if (b->slots.used >= b->known_max)
         old = beam_slot_find_victim(b);
     /* An evicted actor keeps its slot until its requests end, so only the pending-call tables bound the slots in
      * use. */
-    uint64_t number = beam_slot_fill(b, a);
+    const uint64_t handle = b->slots.used < BEAM_SLOTS_MAX ? handle_table_add(&b->slots, a) : 0;
+    if (handle != 0)
+        beam_hold(a);
     spin_unlock(&b->lock);
     if (old != NULL) {
         beam_evict(old);
         beam_drop(old);
     }
-    return number;
-}
-
-/* Returns NULL if the number is not in use. Requires beams->lock. */
-static struct beam_slot *beam_slot_at(struct beams *b, uint64_t number)
-{
-    const uint32_t index = (uint32_t)(number & ((1U << BEAM_INDEX_BITS) - 1));
-    struct beam_slot *slot = index < b->slot_count ? &b->slots[index] : NULL;
-    return slot != NULL && slot->serial == number >> BEAM_INDEX_BITS && slot->actor != NULL ? slot : NULL;
+    return ref_tag_from_handle(handle);
 }
 
 struct beam_actor *beam_slot_find(struct beams *b, uint64_t number)
 {
     spin_lock(&b->lock);
-    const struct beam_slot *slot = beam_slot_at(b, number);
-    struct beam_actor *a = slot != NULL ? beam_hold(slot->actor) : NULL;
+    struct beam_actor *a = handle_table_at(&b->slots, ref_tag_to_handle(number));
+    if (a != NULL)
+        beam_hold(a);
     spin_unlock(&b->lock);
     return a;
-}
-
-void beam_slot_free(struct beams *b, uint64_t number)
-{
-    struct beam_actor *a = NULL;
-    spin_lock(&b->lock);
-    struct beam_slot *slot = beam_slot_at(b, number);
-    if (slot != NULL) {
-        a = slot->actor;
-        slot->actor = NULL;
-        slot->next_free = b->slot_free;
-        b->slot_free = (uint32_t)(slot - b->slots);
-        b->used_slots--;
-    }
-    spin_unlock(&b->lock);
-    if (a != NULL)
-        beam_drop(a);
 }

@@ -7,11 +7,8 @@
 static bool beam_outcome_is_call_exit(mesh_term reason, mesh_term *inner, mesh_term *callee)
 {
     mesh_bytes module;
-    mesh_term rest = {0};
-    bool matches = mesh_match(reason, "{~t, {~a, :call, [~t | ~t]}}", inner, &module, callee, &rest) == MESH_OK &&
-                   (bytes_equal(module, mesh_str("Elixir.GenServer")) || bytes_equal(module, mesh_str("gen_server")));
-    mesh_term_release(&rest);
-    return matches;
+    return mesh_match(reason, "{~t, {~a, :call, [~t | _]}}", inner, &module, callee) == MESH_OK &&
+           (bytes_equal(module, mesh_str("Elixir.GenServer")) || bytes_equal(module, mesh_str("gen_server")));
 }
 
 /* Decodes the exit of the erpc process that called the shard owner. */
@@ -34,15 +31,13 @@ static void beam_outcome_read_exit(mesh_term reason, struct beam_outcome *o)
 /* Decodes {error, Reason}. */
 static void beam_outcome_read_refusal(mesh_term reason, struct beam_outcome *o)
 {
-    mesh_term stack = {0};
     o->value = reason;
     o->error = MESH_EINIT;
     if (mesh_match(reason, "{:rebalancing, _}") == MESH_OK)
         o->retry = true;
-    else if (mesh_match(reason, "{:undef, [{_, :start_link, _, _} | ~t]}", &stack) == MESH_OK ||
-             mesh_match(reason, "{:EXIT, {:undef, [{_, :start_link, _, _} | ~t]}}", &stack) == MESH_OK)
+    else if (mesh_match(reason, "{:undef, [{_, :start_link, _, _} | _]}") == MESH_OK ||
+             mesh_match(reason, "{:EXIT, {:undef, [{_, :start_link, _, _} | _]}}") == MESH_OK)
         o->error = MESH_ENOMODULE;
-    mesh_term_release(&stack);
 }
 
 static void beam_outcome_read_value(mesh_term value, struct beam_outcome *o)
@@ -61,13 +56,11 @@ static void beam_outcome_read_value(mesh_term value, struct beam_outcome *o)
 
 static void beam_outcome_read_error(mesh_term reason, mesh_term stack, struct beam_outcome *o, mesh_buf *space)
 {
-    mesh_term rest = {0};
     if (mesh_match(reason, ":undef") == MESH_OK &&
-        mesh_match(stack, "[{:\"Elixir.Mesh.Actors.ActorOwner\", _, _, _} | ~t]", &rest) == MESH_OK)
+        mesh_match(stack, "[{:\"Elixir.Mesh.Actors.ActorOwner\", _, _, _} | _]") == MESH_OK)
         o->error = MESH_ENOCAPABILITY; /* the node announced the capability but does not run Mesh */
     else if (mesh_build(space, "{~t, ~t}", reason, stack) == MESH_OK)
         o->value = mesh_buf_term(space);
-    mesh_term_release(&rest);
 }
 
 void beam_outcome_read(mesh_term down, struct beam_outcome *o, mesh_buf *space)

@@ -56,9 +56,7 @@ static int beam_wait_for_owner(struct membership *m, struct request *q, const st
         due_ns = resume_ns < due_ns ? resume_ns : due_ns;
         beam_pause(a, resume_ns);
     }
-    const struct beam_monitor unused = beam_cleanup(a);
-    beam_unlock(a);
-    beam_end_monitor(a, unused);
+    beam_unlock_changed(a);
     runner_wake_at(m, due_ns);
     if (in_window)
         beam_window_leave(a->beams, a->window);
@@ -76,10 +74,8 @@ static void beam_await_check(struct beam_actor *a, struct beam_monitor monitor, 
     a->checking = sent && a->listed;
     a->monitor = monitor;
     a->number = pid_number;
-    const struct beam_monitor unused = beam_cleanup(a);
-    beam_unlock(a);
+    beam_unlock_changed(a);
     beam_end_monitor(a, lookup);
-    beam_end_monitor(a, unused);
 }
 
 /* Monitors an actor, and sends a liveness check. Returns false if term is no pid of that peer, or memory is short. */
@@ -220,9 +216,7 @@ static void beam_on_check(struct node_link *link, struct worker *w, uint64_t num
         beam_lock(a);
         a->known = lives && a->checking && a->monitor.pid != NULL;
         a->checking = false;
-        const struct beam_monitor unused = beam_cleanup(a);
-        beam_unlock(a);
-        beam_end_monitor(a, unused);
+        beam_unlock_changed(a);
     }
     beam_advance(a, w);
     beam_drop(a);
@@ -237,16 +231,10 @@ static void beam_on_exit(struct node_link *link, struct worker *w, uint64_t numb
     if (a == NULL)
         return;
     reply_batches_flush(&link->m->replies, w); /* deliver its last replies first */
-    beam_slot_free(link->m->beams, number);
     list_init(&sent);
     beam_lock(a);
-    struct block *pid = a->monitor.pid;
-    a->known = a->checking = false;
-    a->monitor = (struct beam_monitor){0};
     beam_take_all(a, &a->direct, &sent);
-    (void)beam_cleanup(a); /* no monitor is left to return */
-    beam_unlock(a);
-    block_release(pid);
+    beam_unlock_gone(a);
     LIST_FOR_EACH_SAFE (struct request, q, &sent, item.in) {
         list_remove(&q->item.in);
         beam_finish(link->m, w, q, &o, 0, NULL);

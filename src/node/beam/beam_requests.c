@@ -79,9 +79,7 @@ void beam_detach(struct request *q)
     q->actor = NULL;
     q->stage = BEAM_STAGE_NONE;
     const bool more = beam_may_advance(a);
-    const struct beam_monitor unused = beam_cleanup(a);
-    beam_unlock(a);
-    beam_end_monitor(a, unused);
+    beam_unlock_changed(a);
     if (more)
         beam_advance(a, NULL);
     if (in_window)
@@ -237,19 +235,17 @@ static struct beam_actor *beam_submit(struct beams *b, struct worker *w, struct 
 {
     const struct beam_key key = beam_key_of(b, q, res->link);
     struct id_table_stripe *stripe = id_table_stripe_of(&b->actors, key.hash);
-    struct beam_monitor unused = {0};
     id_table_lock(stripe);
     struct beam_actor *a = beam_find(b, &key, relay_order(q->hash));
-    if (a != NULL) {
-        if (!atomic_load_explicit(&a->used, memory_order_relaxed))
-            atomic_store_explicit(&a->used, true, memory_order_relaxed);
-        q->actor = a;
-        beam_decide(a, w, q, res, false, d);
-        unused = beam_cleanup(a);
+    if (a == NULL) {
+        id_table_unlock(stripe);
+        return NULL;
     }
-    id_table_unlock(stripe);
-    if (a != NULL)
-        beam_end_monitor(a, unused);
+    if (!atomic_load_explicit(&a->used, memory_order_relaxed))
+        atomic_store_explicit(&a->used, true, memory_order_relaxed);
+    q->actor = a;
+    beam_decide(a, w, q, res, false, d);
+    beam_unlock_changed(a);
     return a;
 }
 
@@ -297,9 +293,7 @@ static struct request *beam_next_waiting(struct beam_actor *a, bool sent, struct
     while (q == NULL && beam_may_advance(a))
         q = pending_reclaim(link_pending(a->link), beam_pop(&a->waiting), res);
     a->sending |= q != NULL;
-    const struct beam_monitor unused = beam_cleanup(a);
-    beam_unlock(a);
-    beam_end_monitor(a, unused);
+    beam_unlock_changed(a);
     return q;
 }
 
@@ -328,12 +322,11 @@ void beam_advance(struct beam_actor *a, struct worker *w)
 static bool beam_has_moved(const struct beam_actor *a)
 {
     struct membership *m = a->beams->m;
-    const mesh_bytes id = {a->key + a->capability_len + a->module_len, a->id_len};
     pthread_mutex_lock(&m->lock);
-    const struct ring *ring = cluster_ring(m->cluster, (mesh_bytes){a->key, a->capability_len});
+    const struct ring *ring = cluster_ring(m->cluster, a->capability);
     const bool stays =
-        ring != NULL &&
-        bytes_equal_text(ring_name(ring, ring_owner(ring, phash2_binary(id) % ring_shards(ring))), a->link->self.node);
+        ring != NULL && bytes_equal_text(ring_name(ring, ring_owner(ring, phash2_binary(a->id) % ring_shards(ring))),
+                                         a->link->self.node);
     pthread_mutex_unlock(&m->lock);
     return !stays;
 }

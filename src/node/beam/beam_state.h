@@ -8,6 +8,7 @@
 
 #include <mesh/term.h>
 
+#include "base/containers/handle_table.h"
 #include "base/containers/id_table.h"
 #include "base/util/list.h"
 #include "base/util/threads/lock.h"
@@ -69,15 +70,8 @@ struct beam_actor {
     uint64_t resume_ns;
     struct list in_window;
 
-    size_t capability_len, module_len, id_len;
-    char key[]; /* capability, module, id */
-};
-
-/* A monitor, whose number consists of the slot's index and serial. */
-struct beam_slot {
-    struct beam_actor *actor; /* holds a reference; NULL if the slot is free */
-    uint32_t serial;          /* incremented on each reuse */
-    uint32_t next_free;
+    mesh_bytes capability, module, id; /* immutable; they point into `names` */
+    uint8_t names[];
 };
 
 struct beams {
@@ -90,10 +84,9 @@ struct beams {
 
     struct spin lock;                                /* leaf lock; guards the fields up to `pausing` */
     struct beam_window windows[CLUSTER_MEMBERS_MAX]; /* by peer slot */
-    struct beam_slot *slots;
-    uint32_t slot_count, slot_free, used_slots; /* slot_free: head of the free list, or 0 */
-    uint32_t cursor;                            /* the slot that eviction examined last */
-    struct beam_actor *pausing;                 /* actors in back-off, by next_pausing */
+    struct handle_table slots;                       /* the monitors' actors, each with a reference */
+    uint32_t cursor;                                 /* the slot that eviction examined last */
+    struct beam_actor *pausing;                      /* actors in back-off, by next_pausing */
 
     _Atomic uint32_t casts; /* whose stage is not BEAM_STAGE_NONE */
 };
@@ -129,12 +122,16 @@ static inline void beam_unlock(const struct beam_actor *a)
     id_table_unlock(id_table_stripe_of(&a->beams->actors, a->hash));
 }
 
-/* Call before unlocking an entry whose state has changed, while holding a reference. Removes an unused entry from the
- * table, and detaches and returns an unused monitor, for beam_end_monitor. */
-struct beam_monitor beam_cleanup(struct beam_actor *a);
+/* Unlocks an entry whose state has changed, to which the caller holds a reference. Removes it from the table if it is
+ * unused, and ends its monitor if that is. */
+void beam_unlock_changed(struct beam_actor *a);
 
-/* Demonitors and frees a monitor from beam_cleanup, unless its number is 0. Call without a lock. */
+/* Demonitors and frees a detached monitor, unless its number is 0. Call without a lock. */
 void beam_end_monitor(const struct beam_actor *a, struct beam_monitor monitor);
+
+/* Detaches the monitor of an actor that has exited or is unreachable, unlocks the entry like beam_unlock_changed, and
+ * frees the monitor without a demonitor. */
+void beam_unlock_gone(struct beam_actor *a);
 
 /* Starts a back-off until resume_ns, which beam_resume ends. The entry must be locked and not in back-off. */
 void beam_pause(struct beam_actor *a, uint64_t resume_ns);
@@ -170,8 +167,6 @@ void beam_window_leave(struct beams *b, struct beam_window *window);
 /* Allocates a slot, which takes a reference to `a`, and evicts another actor if the cache is full. Returns the
  * monitor's number, or 0 if out of memory. */
 uint64_t beam_slot_take(struct beams *b, struct beam_actor *a);
-/* Frees a slot and drops its reference. Does nothing if the number is not in use. */
-void beam_slot_free(struct beams *b, uint64_t number);
 /* Returns a new reference to the actor with this monitor, or NULL. */
 struct beam_actor *beam_slot_find(struct beams *b, uint64_t number);
 

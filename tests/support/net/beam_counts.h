@@ -15,7 +15,7 @@ static inline void beam_count(struct membership *m, struct beam_counts *counts)
 {
     struct beams *b = m->beams;
     spin_lock(&b->lock);
-    uint32_t known = b->used_slots;
+    uint32_t known = b->slots.used;
     spin_unlock(&b->lock);
     *counts = (struct beam_counts){.actors = (uint32_t)count_ids(&b->actors), .known = known};
 }

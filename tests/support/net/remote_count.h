@@ -11,11 +11,11 @@ struct remote_counts {
 static inline void remote_count(struct remote *f, struct remote_counts *counts)
 {
     spin_lock(&f->outgoing.lock);
-    uint32_t outgoing = f->outgoing.count;
+    uint32_t outgoing = f->outgoing.numbers.used;
     spin_unlock(&f->outgoing.lock);
     pthread_mutex_lock(&f->lock);
     *counts = (struct remote_counts){.relations = f->relation_count,
-                                     .proxies = f->proxy_count,
+                                     .proxies = f->proxy_handles.used,
                                      .calls = atomic_load_explicit(&f->calls, memory_order_relaxed),
                                      .outgoing = outgoing,
                                      .waiting = atomic_load_explicit(&f->waiting, memory_order_relaxed)};
