@@ -16,6 +16,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/defs/defaults.h"
 #include "base/util/log/limits.h"
 #include "base/util/threads/wait.h"
 
@@ -63,9 +64,9 @@ struct groups *groups_create(struct runtime *rt)
     struct groups *g = must_calloc(1, sizeof *g);
     g->rt = rt;
     g->topics = topics_create(rt);
-    g->key = rt->key;
     groups_init_service(g);
-    publish_init(g);
+    mesh_buf_init(&g->adapter);
+    publish_set_adapter(g, DEFAULT_PUBSUB);
     pthread_mutex_init(&g->lock, NULL);
     wait_init_cond(&g->changed);
     rt->registered.watcher = (struct registered_watcher){groups_on_exit, g};
@@ -96,7 +97,9 @@ void groups_connect(struct groups *g, const struct groups_transport *transport, 
 {
     groups_init_service(g);
     g->transport = *transport;
-    publish_connect(g, pubsub);
+    publish_set_adapter(g, pubsub != NULL ? pubsub : DEFAULT_PUBSUB);
+    if (pubsub != NULL)
+        publish_start(g);
 }
 
 /* ---- scopes; with the lock ---- */
@@ -124,7 +127,7 @@ static struct scope *groups_create_scope(struct groups *g, const char *name)
                                      .shared = &g->shared,
                                      .max_own_groups = g->rt->max_relations,
                                      .max_message = g->rt->options.max_message,
-                                     .key = g->key};
+                                     .key = g->rt->key};
     s->pg = pg_create(&config);
     s->next = g->scopes;
     g->scopes = s;

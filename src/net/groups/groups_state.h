@@ -12,18 +12,15 @@
 struct groups_peer {
     struct groups_peer *next;
     bool is_c_node;
-    bool no_pubsub; /* a BEAM node that does not run this PubSub */
-    mesh_pid topics;
+    bool no_pubsub;  /* a BEAM node that does not run this PubSub */
+    mesh_pid topics; /* for a BEAM node, only the node name is used */
 };
 
 /* The peers that receive published messages. Immutable and reference-counted; replaced on every change. */
 struct subscriber_nodes {
     _Atomic uint32_t refs;
     uint32_t count;
-    struct {
-        bool is_c_node;
-        mesh_pid topics; /* for a BEAM node, only the node name is used */
-    } peers[];
+    struct groups_peer peers[]; /* copies, whose `next` is unused */
 };
 
 struct scope {
@@ -39,7 +36,6 @@ struct groups {
     /* Immutable. */
     struct runtime *rt;
     struct topics *topics;
-    struct siphash_key key;
 
     /* Immutable after groups_connect. */
     struct service service;
@@ -66,11 +62,10 @@ struct groups {
  */
 struct scope *scope_get(struct groups *g, const char *name);
 
-void publish_init(struct groups *g);
 void publish_fini(struct groups *g);
 
 /* Sets the adapter name from a PubSub's name. */
-void publish_connect(struct groups *g, const char *pubsub);
+void publish_set_adapter(struct groups *g, const char *pubsub);
 
 /* Joins the topics pid to its adapter group. Idempotent. Call without the lock. */
 void publish_start(struct groups *g);

@@ -12,7 +12,6 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
-#include "base/util/defs/defaults.h"
 #include "net/groups/groups_state.h"
 
 #define PUBLISH_PREFIX "Elixir."
@@ -27,7 +26,7 @@ bool groups_is_pubsub(const char *name)
 }
 
 /* Builds the same name as Module.concat(PubSub, "Adapter"). */
-static void publish_set_adapter(struct groups *g, const char *pubsub)
+void publish_set_adapter(struct groups *g, const char *pubsub)
 {
     char name[2 * PUBLISH_NAME_MAX];
     pubsub += pubsub[0] == ':';
@@ -92,10 +91,8 @@ static void publish_rebuild_nodes(struct groups *g)
     struct subscriber_nodes *a = must_calloc(1, sizeof *a + count * sizeof *a->peers);
     atomic_init(&a->refs, 1);
     for (const struct groups_peer *p = g->peers; p != NULL; p = p->next)
-        if (!p->no_pubsub) {
-            a->peers[a->count].is_c_node = p->is_c_node;
-            a->peers[a->count++].topics = p->topics;
-        }
+        if (!p->no_pubsub)
+            a->peers[a->count++] = *p;
     spin_lock(&g->nodes_lock);
     struct subscriber_nodes *old = g->subscriber_nodes;
     g->subscriber_nodes = a;
@@ -125,23 +122,10 @@ void publish_refresh(struct groups *g)
     publish_rebuild_nodes(g);
 }
 
-void publish_init(struct groups *g)
-{
-    mesh_buf_init(&g->adapter);
-    publish_set_adapter(g, DEFAULT_PUBSUB);
-}
-
 void publish_fini(struct groups *g)
 {
     publish_release(g->subscriber_nodes);
     mesh_buf_fini(&g->adapter);
-}
-
-void publish_connect(struct groups *g, const char *pubsub)
-{
-    publish_set_adapter(g, pubsub != NULL ? pubsub : DEFAULT_PUBSUB);
-    if (pubsub != NULL)
-        publish_start(g);
 }
 
 void publish_start(struct groups *g)
@@ -161,17 +145,14 @@ void publish_start(struct groups *g)
 
 /* ---- publishing ---- */
 
-static int publish_to_peer(const struct groups *g, const mesh_pid *topics, bool is_c_node, struct control *c,
-                           uint64_t sender)
+static int publish_to_peer(const struct groups *g, const struct groups_peer *p, struct control *c, uint64_t sender)
 {
-    int rc = MESH_OK;
     LOCAL_BUF(to);
-    if (is_c_node)
-        rc = mesh_put_pid(&to, topics);
-    c->kind = is_c_node ? CONTROL_SEND : CONTROL_SEND_NAME;
-    c->to = is_c_node ? mesh_buf_term(&to) : mesh_buf_term(&g->adapter);
+    const int rc = p->is_c_node ? mesh_put_pid(&to, &p->topics) : MESH_OK;
+    c->kind = p->is_c_node ? CONTROL_SEND : CONTROL_SEND_NAME;
+    c->to = p->is_c_node ? mesh_buf_term(&to) : mesh_buf_term(&g->adapter);
     if (rc == MESH_OK) /* a peer whose link has just ended is skipped */
-        (void)g->transport.send(g->transport.context, mesh_str(topics->node), c, sender);
+        (void)g->transport.send(g->transport.context, mesh_str(p->topics.node), c, sender);
     return rc;
 }
 
@@ -204,7 +185,7 @@ static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic,
     struct control c = {.from = mesh_buf_term(&from), .message = mesh_buf_term(&body)};
     for (uint32_t i = 0; rc == MESH_OK && i < a->count; i++)
         if (signal_admit(g->rt, mesh_str(a->peers[i].topics.node), body.len, rank) == MESH_OK)
-            rc = publish_to_peer(g, &a->peers[i].topics, a->peers[i].is_c_node, &c, sender != 0 ? sender : PIDS_TOPICS);
+            rc = publish_to_peer(g, &a->peers[i], &c, sender != 0 ? sender : PIDS_TOPICS);
         else if (rank == SEND_ACCEPTED)
             discard_message(g->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
     publish_release(a);
@@ -248,8 +229,7 @@ static int publish_defer(struct groups *g, struct coroutine *c, mesh_bytes topic
 
 int groups_publish(struct groups *g, mesh_bytes topic, mesh_term message)
 {
-    const struct thread_slot *thread = thread_slot_current();
-    struct coroutine *c = thread != NULL ? thread->running : NULL;
+    struct coroutine *c = coroutine_here();
     coroutine_note_send(c);
     publish_start(g);
     int rc = publish_admit(g, topic, message);

@@ -101,13 +101,17 @@ static struct topics_stripe *topics_stripe_of(struct topics_stripe stripes[TOPIC
     return &stripes[hash >> 58];
 }
 
-/* Requires the stripe's lock. */
-static struct topic *topics_find(const struct topics_stripe *stripe, uint64_t hash, mesh_bytes name)
+/* Locks and returns a topic's stripe, and sets *found to the topic or NULL. */
+static struct topics_stripe *topics_lock_topic(struct topics *t, mesh_bytes name, struct topic **found)
 {
+    const uint64_t hash = siphash13(t->rt->key, name.data, name.len);
+    struct topics_stripe *stripe = topics_stripe_of(t->topics, hash);
+    pthread_mutex_lock(&stripe->lock);
     struct hash_node *b = hash_table_find(&stripe->table, hash);
     while (b != NULL && !bytes_equal((mesh_bytes){((struct topic *)b)->name, ((struct topic *)b)->len}, name))
         b = hash_table_find_next(b);
-    return (struct topic *)b;
+    *found = (struct topic *)b;
+    return stripe;
 }
 
 static struct topic *topics_insert(struct topics_stripe *stripe, uint64_t hash, mesh_bytes name)
@@ -135,13 +139,11 @@ static void topics_trim(struct topics_stripe *stripe, struct topic *topic)
 /* Adds a process to a topic. Returns MESH_EEXISTS if it is already subscribed. */
 static int topics_enter(struct topics *t, mesh_bytes name, uint64_t number, struct topic **entered)
 {
-    const uint64_t hash = siphash13(t->rt->key, name.data, name.len);
-    struct topics_stripe *stripe = topics_stripe_of(t->topics, hash);
+    struct topic *topic;
     int rc = MESH_ENOMEM;
-    pthread_mutex_lock(&stripe->lock);
-    struct topic *topic = topics_find(stripe, hash, name);
+    struct topics_stripe *stripe = topics_lock_topic(t, name, &topic);
     if (topic == NULL)
-        topic = topics_insert(stripe, hash, name);
+        topic = topics_insert(stripe, siphash13(t->rt->key, name.data, name.len), name);
     if (topic != NULL) {
         if (index_set_contains(&topic->subscribers, number))
             rc = MESH_EEXISTS;
@@ -226,11 +228,9 @@ int topics_add(struct topics *t, mesh_bytes topic, uint64_t number)
 
 void topics_remove(struct topics *t, mesh_bytes topic, uint64_t number)
 {
-    const uint64_t hash = siphash13(t->rt->key, topic.data, topic.len);
-    struct topics_stripe *stripe = topics_stripe_of(t->topics, hash);
+    struct topic *found;
     struct subscriber *s;
-    pthread_mutex_lock(&stripe->lock);
-    struct topic *found = topics_find(stripe, hash, topic);
+    struct topics_stripe *stripe = topics_lock_topic(t, topic, &found);
     const bool subscribed = found != NULL && index_set_contains(&found->subscribers, number);
     pthread_mutex_unlock(&stripe->lock);
     if (!subscribed)
@@ -271,12 +271,10 @@ bool topics_has_subscriber(struct topics *t, uint64_t number)
 /* Copies a topic's subscribers into `few`, or into a new array that the caller frees. NULL if out of memory. */
 static uint64_t *topics_copy(struct topics *t, mesh_bytes name, uint64_t few[TOPICS_STACK_ARRAY_MAX], uint32_t *count)
 {
-    const uint64_t hash = siphash13(t->rt->key, name.data, name.len);
-    struct topics_stripe *stripe = topics_stripe_of(t->topics, hash);
+    struct topic *topic;
     uint64_t *to = few;
     *count = 0;
-    pthread_mutex_lock(&stripe->lock);
-    const struct topic *topic = topics_find(stripe, hash, name);
+    struct topics_stripe *stripe = topics_lock_topic(t, name, &topic);
     if (topic != NULL) {
         *count = topic->subscribers.count;
         if (*count > TOPICS_STACK_ARRAY_MAX)
@@ -291,10 +289,8 @@ static uint64_t *topics_copy(struct topics *t, mesh_bytes name, uint64_t few[TOP
 /* Returns the number of a topic's subscribers. Copies up to max of them, evenly spaced, and sets *copied. */
 static uint32_t topics_sample(struct topics *t, mesh_bytes name, uint64_t *samples, uint32_t max, uint32_t *copied)
 {
-    const uint64_t hash = siphash13(t->rt->key, name.data, name.len);
-    struct topics_stripe *stripe = topics_stripe_of(t->topics, hash);
-    pthread_mutex_lock(&stripe->lock);
-    const struct topic *topic = topics_find(stripe, hash, name);
+    struct topic *topic;
+    struct topics_stripe *stripe = topics_lock_topic(t, name, &topic);
     const uint32_t count = topic != NULL ? topic->subscribers.count : 0;
     *copied = count < max ? count : max;
     for (uint32_t i = 0; i < *copied; i++)
