@@ -67,8 +67,7 @@ static int elixir_call_put_fun(mesh_buf *out, const char *module, const char *fu
 /* NULL stands for no names. */
 static int elixir_call_put_names(const struct elixir_names *names, mesh_buf *out)
 {
-    struct item_list atoms;
-    items_init(&atoms);
+    LOCAL_ITEMS(atoms);
     for (size_t i = 0; names != NULL && i < names->count; i++)
         ITEMS_ADD(&atoms, "~a", names->at[i]);
     return items_finish(&atoms, out);

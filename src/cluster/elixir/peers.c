@@ -19,8 +19,12 @@ struct elixir *elixir_create(const char *self, const struct elixir_ops *ops, voi
     return e;
 }
 
-static void elixir_peer_free(struct elixir *e, struct elixir_peer *p)
+static void elixir_peer_remove(struct elixir *e, struct elixir_peer *p)
 {
+    struct elixir_peer **at = &e->peers;
+    while (*at != p)
+        at = &(*at)->next;
+    *at = p->next;
     checkup_reset(e, p);
     free(p->has);
     free(p);
@@ -47,11 +51,8 @@ void elixir_destroy(struct elixir *e)
 {
     if (e == NULL)
         return;
-    while (e->peers != NULL) {
-        struct elixir_peer *p = e->peers;
-        e->peers = p->next;
-        elixir_peer_free(e, p);
-    }
+    while (e->peers != NULL)
+        elixir_peer_remove(e, e->peers);
     while (e->own != NULL)
         elixir_own_remove(&e->own);
     free(e);
@@ -105,28 +106,21 @@ bool elixir_names_contain(const struct elixir_names *names, mesh_bytes name)
 
 /* ---- notes ---- */
 
-/* Returns NULL if the queue is full. */
-static struct elixir_note *elixir_peer_add_note(struct elixir *e, const struct elixir_peer *p,
-                                                enum elixir_note_kind kind)
+struct elixir_note *elixir_queue_note(struct elixir *e, const struct elixir_peer *p, enum elixir_note_kind kind,
+                                      mesh_bytes text)
 {
     if (e->note_count == NOTES_MAX)
         return NULL;
     struct elixir_note *note = &e->notes[e->note_count++];
     *note = (struct elixir_note){.kind = kind};
     memcpy(note->peer, p->name, sizeof note->peer);
+    bytes_to_text(note->text, text);
     return note;
-}
-
-void elixir_queue_note(struct elixir *e, const struct elixir_peer *p, enum elixir_note_kind kind, mesh_bytes text)
-{
-    struct elixir_note *note = elixir_peer_add_note(e, p, kind);
-    if (note != NULL)
-        bytes_to_text(note->text, text);
 }
 
 void elixir_queue_failure(struct elixir *e, const struct elixir_peer *p, enum call_kind kind, mesh_term value)
 {
-    struct elixir_note *note = elixir_peer_add_note(e, p, ELIXIR_NOTE_FAILED);
+    struct elixir_note *note = elixir_queue_note(e, p, ELIXIR_NOTE_FAILED, mesh_str(""));
     e->counts.failed++;
     if (note == NULL)
         return;
@@ -400,13 +394,10 @@ void elixir_peer_up(struct elixir *e, mesh_bytes peer, uint64_t now_ms)
 
 void elixir_peer_down(struct elixir *e, mesh_bytes peer, uint64_t now_ms)
 {
-    struct elixir_peer **at = &e->peers, *p = elixir_peer_find(e, peer);
+    struct elixir_peer *p = elixir_peer_find(e, peer);
     if (p == NULL)
         return;
-    while (*at != p)
-        at = &(*at)->next;
-    *at = p->next;
-    elixir_peer_free(e, p);
+    elixir_peer_remove(e, p);
     checkup_plan(e, now_ms);
     elixir_tick(e, now_ms);
 }

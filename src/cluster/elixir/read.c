@@ -28,19 +28,11 @@ bool elixir_read_names(mesh_term list, struct elixir_names *names)
 
 bool elixir_read_listed(mesh_term list, const char *name, bool *listed)
 {
-    mesh_reader r = mesh_reader_of(list);
-    const mesh_bytes wanted = mesh_str(name);
-    uint32_t count;
+    struct item_cursor at = items_of(list);
     bool any = false;
-    if (mesh_read_list(&r, &count) != MESH_OK)
-        return false;
-    for (uint32_t i = 0; i < count; i++) {
-        mesh_bytes at;
-        if (mesh_read_atom(&r, &at) != MESH_OK)
-            return false;
-        any |= bytes_equal(at, wanted);
-    }
-    if (mesh_read_empty(&r) != MESH_OK)
+    for (mesh_bytes each; elixir_read_next(&at, &each);)
+        any |= bytes_equal_text(each, name);
+    if (!items_ended(at))
         return false;
     *listed = any;
     return true;
@@ -119,13 +111,12 @@ static struct elixir_shards *elixir_read_set_of(struct elixir_stopping *s, mesh_
     return &s->sets[s->count++];
 }
 
-static bool elixir_read_entry(mesh_reader *r, struct elixir_stopping *s)
+static bool elixir_read_entry(mesh_term entry, struct elixir_stopping *s)
 {
-    uint32_t arity;
     uint64_t shard;
     mesh_bytes name;
-    if (mesh_read_tuple(r, &arity) != MESH_OK || arity != 2 || mesh_read_uint(r, &shard) != MESH_OK ||
-        shard >= ELIXIR_SHARDS_MAX || mesh_read_atom(r, &name) != MESH_OK || !elixir_read_is_name(name))
+    if (mesh_match(entry, "{~u, ~a}", &shard, &name) != MESH_OK || shard >= ELIXIR_SHARDS_MAX ||
+        !elixir_read_is_name(name))
         return false;
     struct elixir_shards *set = elixir_read_set_of(s, name);
     if (set != NULL)
@@ -135,21 +126,18 @@ static bool elixir_read_entry(mesh_reader *r, struct elixir_stopping *s)
 
 static bool elixir_read_list(mesh_term list, struct elixir_stopping *s)
 {
-    mesh_reader r = mesh_reader_of(list);
-    uint32_t count;
-    if (mesh_read_list(&r, &count) != MESH_OK)
-        return false;
-    for (uint32_t i = 0; i < count; i++)
-        if (!elixir_read_entry(&r, s))
+    struct item_cursor at = items_of(list);
+    for (mesh_term entry; items_next(&at, &entry);)
+        if (!elixir_read_entry(entry, s))
             return false;
-    return mesh_read_empty(&r) == MESH_OK;
+    return items_ended(at);
 }
 
 bool elixir_read_stop(mesh_term args, struct elixir_shards **sets, size_t *count)
 {
     struct elixir_stopping s = {.count = 0};
-    mesh_term list, epoch;
-    if (mesh_match(args, "[~t]", &list) != MESH_OK && mesh_match(args, "[~t, ~t]", &list, &epoch) != MESH_OK)
+    mesh_term list;
+    if (mesh_match(args, "[~t]", &list) != MESH_OK && mesh_match(args, "[~t, _]", &list) != MESH_OK)
         return false;
     if (!elixir_read_list(list, &s)) {
         free(s.sets);

@@ -32,7 +32,7 @@ struct elixir_shards {
 /* Reads a proper list of atoms of 1 to 255 bytes without NUL. Names beyond ELIXIR_CAPABILITIES_MAX are ignored. */
 bool elixir_read_names(mesh_term list, struct elixir_names *names);
 
-/* Sets *listed to whether name is in a proper list of atoms. */
+/* Sets *listed to whether name is in a proper list of such atoms. */
 bool elixir_read_listed(mesh_term list, const char *name, bool *listed);
 
 /* Reads the next element of a list of names. Returns false at the end, or with at->rc set for another element. */

@@ -130,7 +130,9 @@ size_t elixir_own_index(const struct elixir_own *own, const char *node);
 struct elixir_names *elixir_names_copy(const struct elixir_names *names);
 bool elixir_names_contain(const struct elixir_names *names, mesh_bytes name); /* NULL contains nothing */
 
-void elixir_queue_note(struct elixir *e, const struct elixir_peer *p, enum elixir_note_kind kind, mesh_bytes text);
+/* Returns NULL if the queue is full. */
+struct elixir_note *elixir_queue_note(struct elixir *e, const struct elixir_peer *p, enum elixir_note_kind kind,
+                                      mesh_bytes text);
 void elixir_queue_failure(struct elixir *e, const struct elixir_peer *p, enum call_kind kind, mesh_term value);
 
 /* calls.c */
