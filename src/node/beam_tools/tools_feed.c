@@ -1,27 +1,16 @@
-/* The list of running feeds: long-lived calls that stream data to a monitoring tool. */
+/* The table of running feeds: long-lived calls that stream data to a monitoring tool. */
 #include "node/beam_tools/tools_feed.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "actor/runtime/runtime.h"
-#include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
 
 enum { FEED_POLL_MS = 100 /* interval of the check for shutdown */ };
 
-struct feed {
-    struct feed *next;
-    uint64_t number;
-    bool ended;
-    size_t peer_len;
-    char peer[];
-};
-
 void feeds_init(struct feeds *feeds)
 {
-    *feeds = (struct feeds){.first = NULL};
+    *feeds = (struct feeds){.slots = {{0}}};
     wait_init_cond(&feeds->ended);
     pthread_mutex_init(&feeds->lock, NULL);
 }
@@ -32,32 +21,25 @@ void feeds_fini(struct feeds *feeds)
     pthread_mutex_destroy(&feeds->lock);
 }
 
-/* Returns the link that points to the feed, or the end of the list. Requires the lock. */
-static struct feed **feed_find(struct feeds *feeds, uint64_t number)
+/* Returns the slot with this number, which is a free one for 0, or NULL. Requires the lock. */
+static struct feed *feed_find(struct feeds *feeds, uint64_t number)
 {
-    struct feed **at = &feeds->first;
-    while (*at != NULL && (*at)->number != number)
-        at = &(*at)->next;
-    return at;
+    for (size_t i = 0; i < FEEDS_MAX; i++)
+        if (feeds->slots[i].number == number)
+            return &feeds->slots[i];
+    return NULL;
 }
 
 bool feed_open(struct feeds *feeds, uint64_t number, mesh_bytes peer)
 {
-    struct feed *f = must_calloc(1, sizeof *f + peer.len);
-    f->number = number;
-    f->peer_len = peer.len;
-    memcpy(f->peer, peer.data, peer.len);
     pthread_mutex_lock(&feeds->lock);
-    const bool room = feeds->count < FEEDS_MAX;
-    if (room) {
-        f->next = feeds->first;
-        feeds->first = f;
-        feeds->count++;
+    struct feed *f = feed_find(feeds, 0);
+    if (f != NULL) {
+        *f = (struct feed){.number = number};
+        bytes_to_text(f->peer, peer);
     }
     pthread_mutex_unlock(&feeds->lock);
-    if (!room)
-        free(f);
-    return room;
+    return f != NULL;
 }
 
 bool feed_wait(struct feeds *feeds, struct runtime *rt, uint64_t number, uint32_t ms)
@@ -66,7 +48,7 @@ bool feed_wait(struct feeds *feeds, struct runtime *rt, uint64_t number, uint32_
     bool running;
     pthread_mutex_lock(&feeds->lock);
     for (;;) {
-        const struct feed *f = *feed_find(feeds, number);
+        const struct feed *f = feed_find(feeds, number);
         const uint64_t now = clock_now_ns(), next = now + (uint64_t)FEED_POLL_MS * 1000000;
         running = f != NULL && !f->ended && !atomic_load_explicit(&rt->stopping, memory_order_relaxed);
         if (!running || now >= until)
@@ -80,20 +62,17 @@ bool feed_wait(struct feeds *feeds, struct runtime *rt, uint64_t number, uint32_
 void feed_close(struct feeds *feeds, uint64_t number)
 {
     pthread_mutex_lock(&feeds->lock);
-    struct feed **at = feed_find(feeds, number), *f = *at;
-    if (f != NULL) {
-        *at = f->next;
-        feeds->count--;
-    }
+    struct feed *f = feed_find(feeds, number);
+    if (f != NULL)
+        f->number = 0;
     pthread_mutex_unlock(&feeds->lock);
-    free(f);
 }
 
 void feeds_end(struct feeds *feeds, uint64_t number, mesh_bytes peer)
 {
     pthread_mutex_lock(&feeds->lock);
-    for (struct feed *f = feeds->first; f != NULL; f = f->next)
-        if (number != 0 ? f->number == number : f->peer_len == peer.len && memcmp(f->peer, peer.data, peer.len) == 0)
+    for (struct feed *f = feeds->slots; f < feeds->slots + FEEDS_MAX; f++)
+        if (number != 0 ? f->number == number : bytes_equal_text(peer, f->peer))
             f->ended = true;
     pthread_cond_broadcast(&feeds->ended);
     pthread_mutex_unlock(&feeds->lock);

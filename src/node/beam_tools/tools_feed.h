@@ -11,16 +11,22 @@
 
 #include <mesh/bytes.h>
 
-struct feed;
+#include "net/distribution/codec/names.h"
+
 struct runtime;
 
 enum { FEEDS_MAX = 16 };
 
+struct feed {
+    uint64_t number; /* 0 if the slot is free */
+    bool ended;
+    char peer[NAME_MAX_BYTES + 1];
+};
+
 struct feeds {
     pthread_mutex_t lock; /* protects the fields below */
     pthread_cond_t ended;
-    struct feed *first;
-    uint32_t count;
+    struct feed slots[FEEDS_MAX];
 };
 
 void feeds_init(struct feeds *feeds);

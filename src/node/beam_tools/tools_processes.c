@@ -179,17 +179,21 @@ static int tool_put_own_item(const struct tool_call *q, const struct process_sca
         return mesh_put_atom(out, mesh_str("undefined"));
     if (mesh_match(item, ":group_leader") == MESH_OK)
         return mesh_put_pid(out, &leader);
-    return MESH_ENOMATCH;
-}
-
-static int tool_put_item(const struct tool_call *q, const struct process_scan_entry *p, mesh_term item,
-                         mesh_buf *relations, mesh_buf *out)
-{
     for (size_t i = 0; i < sizeof tool_process_items / sizeof *tool_process_items; i++)
         if (mesh_match_args(item, tool_process_items[i].item, NULL, 0, NULL) == MESH_OK)
             return mesh_parse(tool_process_items[i].constant, strlen(tool_process_items[i].constant), out, NULL);
-    const int rc = tool_put_relations(q, p, item, relations, out);
-    return rc == MESH_ENOMATCH ? tool_put_own_item(q, p, item, out) : rc;
+    return MESH_ENOMATCH;
+}
+
+/* Builds {Item, Value}. */
+static int tool_put_item(const struct tool_call *q, const struct process_scan_entry *p, mesh_term item,
+                         mesh_buf *relations, mesh_buf *out)
+{
+    LOCAL_BUF(value);
+    int rc = tool_put_relations(q, p, item, relations, &value);
+    if (rc == MESH_ENOMATCH)
+        rc = tool_put_own_item(q, p, item, &value);
+    return rc ? rc : mesh_build(out, "{~t, ~t}", item, mesh_buf_term(&value));
 }
 
 void tool_add_process_infos(const struct tool_call *q, const struct process_scan_entry *p, mesh_term items,
@@ -198,11 +202,8 @@ void tool_add_process_infos(const struct tool_call *q, const struct process_scan
     struct item_cursor at = items_of(items);
     mesh_term item;
     LOCAL_BUF(relations);
-    while (list->rc == MESH_OK && items_next(&at, &item)) {
-        LOCAL_BUF(value);
-        const int rc = tool_put_item(q, p, item, &relations, &value);
-        items_add_built(list, rc ? rc : mesh_build(&list->one, "{~t, ~t}", item, mesh_buf_term(&value)));
-    }
+    while (list->rc == MESH_OK && items_next(&at, &item))
+        items_add_built(list, tool_put_item(q, p, item, &relations, &list->one));
     list->rc = list->rc ? list->rc : at.rc;
 }
 
@@ -251,17 +252,6 @@ static enum spawn_outcome tool_list_processes(const struct tool_call *q, mesh_bu
 
 enum { TOOL_ITEMS_MAX = 100 }; /* OTP has fewer */
 
-/* Returns a single item as a pair. */
-static enum spawn_outcome tool_put_info(const struct tool_call *q, const struct process_scan_entry *p, mesh_term item,
-                                        mesh_buf *result)
-{
-    LOCAL_BUF(relations);
-    LOCAL_BUF(value);
-    int rc = tool_put_item(q, p, item, &relations, &value);
-    rc = rc ? rc : mesh_build(result, "{~t, ~t}", item, mesh_buf_term(&value));
-    return tool_outcome(rc, result);
-}
-
 /* [Pid], [Pid, Item] or [Pid, [Item]]. The atom `missing` is the result for a dead process. */
 static enum spawn_outcome tool_info(const struct tool_call *q, const char *missing, mesh_buf *result)
 {
@@ -273,8 +263,9 @@ static enum spawn_outcome tool_info(const struct tool_call *q, const char *missi
         return outcome_badarg(result);
     if (!tool_find_process(q, q->first, &p))
         return OUTCOME_BUILD(result, "~a", missing);
+    LOCAL_BUF(relations);
     if (service_type(items) == MESH_TYPE_ATOM || service_type(items) == MESH_TYPE_TUPLE)
-        return tool_put_info(q, &p, items, result);
+        return tool_outcome(tool_put_item(q, &p, items, &relations, result), result);
     if (items_of(items).left > TOOL_ITEMS_MAX)
         return outcome_badarg(result);
     LOCAL_ITEMS(list);
