@@ -5,12 +5,6 @@
 
 #include "base/util/alloc.h"
 
-static int spec_copy_term(mesh_buf *to, mesh_term term)
-{
-    mesh_buf_init(to);
-    return term.data != NULL ? mesh_put_term(to, term) : MESH_OK;
-}
-
 static int spec_copy_child(const mesh_child *child, const struct supervisor_names *names, struct child_spec *entry)
 {
     entry->id = must_strdup(child->id);
@@ -20,10 +14,9 @@ static int spec_copy_child(const mesh_child *child, const struct supervisor_name
     entry->function = must_strdup(child->function);
     entry->restart = child->restart;
     entry->shutdown_ms = child->shutdown_ms != 0 ? child->shutdown_ms : 5000;
-    int rc = spec_copy_term(&entry->init_arg, child->init_arg);
-    int global_rc = spec_copy_term(&entry->global, child->global);
-    if (rc == MESH_OK)
-        rc = global_rc;
+    int rc = child->init_arg.data != NULL ? mesh_term_keep(child->init_arg, &entry->init_arg) : MESH_OK;
+    if (rc == MESH_OK && child->global.data != NULL)
+        rc = mesh_term_keep(child->global, &entry->global);
     if (rc == MESH_OK && child->supervisor != NULL) {
         entry->shutdown_ms = MESH_NEVER;
         entry->nested = spec_create(child->supervisor, names);
@@ -66,8 +59,8 @@ void spec_release(struct spec *spec)
         free(entry->name);
         free(entry->node);
         free(entry->function);
-        mesh_buf_fini(&entry->init_arg);
-        mesh_buf_fini(&entry->global);
+        mesh_term_release(&entry->init_arg);
+        mesh_term_release(&entry->global);
         spec_release(entry->nested);
     }
     free(spec);

@@ -10,9 +10,9 @@
 struct supervisor_names;
 
 struct child_spec {
-    char *id, *module, *name; /* module NULL: a supervisor; name NULL: unregistered */
-    char *node, *function;    /* where and how a remote child starts; NULL for a local one */
-    mesh_buf init_arg, global;
+    char *id, *module, *name;   /* module NULL: a supervisor; name NULL: unregistered */
+    char *node, *function;      /* where and how a remote child starts; NULL for a local one */
+    mesh_term init_arg, global; /* owned; empty if absent */
     mesh_restart restart;
     uint32_t shutdown_ms;
     struct spec *nested;
