@@ -232,7 +232,7 @@ class node_ref
         if (encoded.error() != MESH_OK)
             return encoded.error();
         const mesh_request request = detail::request_of(to, encoded.view(), options);
-        return mesh_cast_wait(node_, &request);
+        return detail::suspending(mesh_cast_wait, node_, &request);
     }
     template <class M> void cast_wait(const address &to, const M &message, const call_options &options = {}) const
     {

@@ -190,6 +190,33 @@ void no_exception_leaks_to_others(mesh::node_ref node)
     CHECK(has.get() == "g");
 }
 
+// Each cast to it suspends its handler, so that the senders fill its mailbox.
+struct slow {
+    void handle_cast(mesh::process &self, mesh::term)
+    {
+        CHECK(std::uncaught_exceptions() == 0 && std::current_exception() == nullptr);
+        self.node().call(entrance, 1);
+    }
+};
+
+void waiting_for_room_keeps_the_exception(mesh::node_ref node)
+{
+    std::vector<mesh::task<void>> senders;
+    for (const std::string own : {"a", "b", "c"})
+        senders.push_back(node.spawn([node, own] {
+            try {
+                throw std::runtime_error(own);
+            } catch (const std::exception &) {
+                const std::exception_ptr current = std::current_exception();
+                for (int i = 0; i < 10; i++)
+                    node.cast_wait({"cpp", "Slow", "s"}, i);
+                CHECK(current == std::current_exception());
+            }
+        }));
+    for (mesh::task<void> &sender : senders)
+        sender.get();
+}
+
 // ---- In another thread ----
 
 std::atomic<bool> other_ran{false};
@@ -238,10 +265,14 @@ int main()
     node.add(mesh::module<sufferer>("Sufferer"));
     node.add(mesh::module<late>("Late"));
     node.add(mesh::module<early>("Early"));
+    mesh::module<slow> narrow("Slow");
+    narrow.max_mailbox = 1;
+    node.add(narrow);
     node.add_capability("cpp");
     crashes(node);
     interleaved(node);
     no_exception_leaks_to_others(node);
+    waiting_for_room_keeps_the_exception(node);
     CHECK(node.call<std::string>({"cpp", "Late", "l"}, mesh::nil) == "late");
     node.stop();
     return failures != 0;
