@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/guard.h"
@@ -140,10 +139,8 @@ static int instance_handle_call(mesh_process *self, void *state, mesh_from from,
 {
     const mesh_module *ops = instance_ops(self);
     (void)state;
-    if (ops->handle_call != NULL)
-        return ops->handle_call(self, instance_of(self->actor)->state, from, message);
-    ticket_drop(from);
-    return MESH_OK;
+    return ops->handle_call != NULL ? ops->handle_call(self, instance_of(self->actor)->state, from, message)
+                                    : callback_drop_call(self->coroutine, from);
 }
 
 static int instance_handle(mesh_process *self, int (*handler)(mesh_process *, void *, mesh_term), mesh_term message)

@@ -327,6 +327,18 @@ TEST(a_message_without_a_handler_is_reported)
     }
 }
 
+TEST(a_call_without_a_handler_is_reported)
+{
+    mesh_module module = till_module(true);
+    module.handle_call = NULL;
+    for (int reloadable = 0; reloadable < 2; reloadable++) {
+        till_begin_with(module, (mesh_node_options){.reloadable = reloadable});
+        assert_string_equal(till_call("{:reply, []}"), "MESH_ENOREPLY");
+        assert_logged("WARN message is dropped, since * method=handle_call * hazard=no_handler id=\"a\"");
+        till_end();
+    }
+}
+
 TEST(each_returned_post_is_logged)
 {
     till_begin(till_module(true));
