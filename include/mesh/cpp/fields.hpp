@@ -135,17 +135,11 @@ struct struct_access {
     static int upgrade_and_get(void (*upgrade)(rest &), mesh_reader *r, const mesh_cpp_layout &of, void *object,
                                rest *unknown, reading *how)
     {
-        term given;
-        buffer converted;
-        if (const int error = read_as_map(r, converted, given, how))
-            return error;
+        const std::uint8_t *const start = r->at;
         rest fields;
-        fields.map_ = kept_term(given);
-        try {
-            upgrade(fields);
-        } catch (const unreadable &e) {
-            return mesh_cpp_describe(why_of(how), MESH_ENOMATCH, ".%s", e.problem());
-        }
+        if (const int error = read_upgraded(upgrade, r, fields, how))
+            return error;
+        const term given = mesh_term{start, static_cast<std::size_t>(r->at - start), nullptr}; // a map, if it is saved
         mesh_reader upgraded = mesh_reader_of(fields.view());
         const int error = get(&upgraded, of, object, unknown, how);
         const term once = fields.view();
@@ -184,6 +178,22 @@ struct struct_access {
             begin_keywords(&ahead, pairs, how) ? mesh_cpp_read_keywords(r, &converted, why_of(how)) : MESH_ENOMATCH;
         map = converted.view();
         return error;
+    }
+
+    // Sets `fields` to those of the next term, after the hook. Not inlined, so that the recursion omits its frame.
+    [[gnu::noinline]] static int read_upgraded(void (*upgrade)(rest &), mesh_reader *r, rest &fields, reading *how)
+    {
+        term given;
+        buffer converted;
+        if (const int error = read_as_map(r, converted, given, how))
+            return error;
+        fields.map_ = kept_term(given);
+        try {
+            upgrade(fields);
+        } catch (const unreadable &e) {
+            return mesh_cpp_describe(why_of(how), MESH_ENOMATCH, ".%s", e.problem());
+        }
+        return MESH_OK;
     }
 
     // Replaces `unknown` with the unknown fields of the term at r, which has been read into the object.
