@@ -12,27 +12,24 @@ mesh_sources(
     epmd_daemon.c
     find.c
     groups.c
-    health.c
     http/fetch.c
     http/hmac.c
     http/http.c
     http/json.c
     http/services.c
-    letters.c
     log.c
     messages.c
     node.c
+    offline.c
     plugin.c
     plugin_reload.c
     plugin_table.c
     process.c
     quarantine.c
-    reclaim.c
     reload.c
     reload_check.c
     stats.c
     store.c
-    store_errors.c
     supervisor.c
     table.c
     test/test.c
@@ -40,6 +37,5 @@ mesh_sources(
     test/test_fetches.c
     tls.c
     trace.c
-    transfer.c
     type_check/trial.c
     type_check/type_check.c)

@@ -1,4 +1,7 @@
-/* The functions of mesh/stats.h. They validate their arguments and forward to the runtime and src/actor/inspect. */
+/* The functions of mesh/stats.h, mesh/health.h and mesh/admin.h that report on a node. They validate their arguments
+ * and forward to the runtime, src/actor/inspect and src/node. */
+#include <mesh/admin.h>
+#include <mesh/health.h>
 #include <mesh/stats.h>
 
 #include <stdlib.h>
@@ -10,8 +13,11 @@
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/scheduler/task.h"
 #include "base/util/log/limits.h"
+#include "node/admin/letters.h"
+#include "node/admin/saved_tables.h"
 #include "node/api/check.h"
 #include "node/assembly/node.h"
+#include "node/assembly/vitals.h"
 
 /* Accepts the struct's sizes in two early releases, and its end at any field from lost_joins on. */
 static bool api_stats_is_size(size_t size)
@@ -64,6 +70,47 @@ int mesh_module_stats_read(mesh_node *node, mesh_module_stats_list **list)
 void mesh_module_stats_free(mesh_module_stats_list *list)
 {
     free(list);
+}
+
+int mesh_letter_stats_read(mesh_node *node, mesh_letter_stats *stats)
+{
+    if (!is_live(node) || stats == NULL || stats->size != sizeof *stats)
+        return check_error(node);
+    if (node->durable.store == NULL)
+        return MESH_ENOSTORE;
+    letters_read_stats(node, stats);
+    return MESH_OK;
+}
+
+int mesh_table_stats_read(mesh_node *node, mesh_table_stats *stats)
+{
+    if (!is_live(node) || stats == NULL || stats->size != sizeof *stats)
+        return check_error(node);
+    if (node->durable.store == NULL)
+        return MESH_ENOSTORE;
+    saved_tables_read_stats(node, stats);
+    return MESH_OK;
+}
+
+int mesh_report_set(mesh_node *node, const char *name, mesh_term report)
+{
+    int rc = is_live(node) ? check_name(name) : check_error(node);
+    rc = rc ? rc : check_term(report, MESH_REPORT_MAX_BYTES, NULL);
+    return rc ? rc : vitals_set_report(node->vitals, name, report);
+}
+
+int mesh_health_read(mesh_node *node, mesh_health *health)
+{
+    if (!is_live(node) || health == NULL || health->size != sizeof *health)
+        return check_error(node);
+    health->why = (mesh_reason){""};
+    health->state = health_decide(node, &health->why);
+    return MESH_OK;
+}
+
+const char *mesh_health_name(enum mesh_health_state state)
+{
+    return health_name(state);
 }
 
 /* A query of all workers. It blocks, so a handler runs it on a helper thread. */
