@@ -27,7 +27,6 @@ mesh_sources(
     process.c
     quarantine.c
     reload.c
-    reload_check.c
     stats.c
     store.c
     supervisor.c
