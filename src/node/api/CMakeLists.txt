@@ -33,7 +33,6 @@ mesh_sources(
     table.c
     test/test.c
     test/test_clients.c
-    test/test_fetches.c
     tls.c
     trace.c
     type_check/trial.c

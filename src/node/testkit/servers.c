@@ -1,10 +1,12 @@
-/* The simulated HTTP engine of the test kit: see servers.h. */
+/* The simulated HTTP engine of the test kit, and the functions of mesh_test.h that script it: see servers.h. */
 #include "node/testkit/servers.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "actor/fetch/transfer.h"
 #include "actor/runtime/runtime.h"
+#include "base/term/items.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
@@ -224,27 +226,7 @@ uint64_t servers_next_ns(const struct servers *s)
     return next_ns;
 }
 
-/* ---- For the test ---- */
-
-void servers_set_handler(struct servers *s, mesh_test_serve_fn serve, void *context)
-{
-    s->serve = serve;
-    s->context = context;
-}
-
-mesh_test_fetch *servers_take(struct servers *s)
-{
-    struct servers_exchange *e = *s->untaken;
-    if (e == NULL)
-        return NULL;
-    s->untaken = &e->next;
-    return &e->seen;
-}
-
-bool servers_are_serving(const struct servers *s)
-{
-    return s->is_serving;
-}
+/* ---- Responses ---- */
 
 void servers_observe(struct servers *s, const struct servers_observer *observer)
 {
@@ -278,4 +260,82 @@ void servers_send_end(mesh_test_fetch *fetch, enum web_error error)
     struct servers_exchange *e = (struct servers_exchange *)fetch;
     e->error = e->has_end ? e->error : error;
     e->has_end = true;
+}
+
+/* ---- The functions of mesh_test.h ---- */
+
+static void servers_settle(const struct servers *s)
+{
+    if (!s->is_serving)
+        (void)mesh_test_settle();
+}
+
+mesh_test_fetch *mesh_test_next_fetch(void)
+{
+    struct servers *s = world_servers(world_here(__func__));
+    servers_settle(s);
+    struct servers_exchange *e = *s->untaken;
+    if (e == NULL)
+        return NULL;
+    s->untaken = &e->next;
+    return &e->seen;
+}
+
+void mesh_test_serve(mesh_test_serve_fn serve, void *context)
+{
+    struct servers *s = world_servers(world_here(__func__));
+    s->serve = serve;
+    s->context = context;
+}
+
+/* Returns the servers of the calling thread's test. Aborts if the fetch is NULL. */
+static struct servers *servers_of(const mesh_test_fetch *fetch, const char *function)
+{
+    const struct world *world = world_here(function);
+    if (fetch == NULL)
+        world_fail(world, function, "the fetch is NULL: no process has sent a request");
+    return world_servers(world);
+}
+
+static void servers_send(mesh_test_fetch *fetch, unsigned status, const mesh_fetch_header *headers, mesh_bytes body)
+{
+    mesh_term list;
+    LOCAL_ITEMS(items);
+    for (const mesh_fetch_header *h = headers; h != NULL && h->name != NULL; h++) {
+        char *name = must_strdup(h->name);
+        for (char *at = name; *at != '\0'; at++)
+            *at = (char)tolower((unsigned char)*at);
+        ITEMS_ADD(&items, "{~s, ~s}", (const char *)name, h->value);
+        free(name);
+    }
+    if (status < 200 || status > 999 || items_list(&items, &list) != MESH_OK)
+        world_fail(world_here("mesh_test_respond"), "mesh_test_respond", "the status or a header is invalid");
+    servers_send_head(fetch, status, list);
+    servers_send_data(fetch, body);
+}
+
+void mesh_test_respond(mesh_test_fetch *fetch, unsigned status, const mesh_fetch_header *headers, mesh_bytes body)
+{
+    const struct servers *s = servers_of(fetch, __func__);
+    servers_send(fetch, status, headers, body);
+    servers_send_end(fetch, WEB_OK);
+    servers_settle(s);
+}
+
+void mesh_test_stream(mesh_test_fetch *fetch, mesh_bytes part)
+{
+    const struct servers *s = servers_of(fetch, __func__);
+    servers_send(fetch, 200, NULL, part);
+    servers_settle(s);
+}
+
+void mesh_test_end_fetch(mesh_test_fetch *fetch, mesh_test_ending ending)
+{
+    const struct servers *s = servers_of(fetch, __func__);
+    if (ending == MESH_TEST_COMPLETE)
+        servers_send(fetch, 200, NULL, mesh_str(""));
+    servers_send_end(fetch, ending == MESH_TEST_COMPLETE  ? WEB_OK
+                            : ending == MESH_TEST_REFUSED ? WEB_ERROR_CONNECT
+                                                          : WEB_ERROR_BROKEN);
+    servers_settle(s);
 }

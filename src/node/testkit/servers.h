@@ -26,13 +26,6 @@ bool servers_step(struct servers *servers);
 /* Returns the time of the next timeout, or UINT64_MAX. */
 uint64_t servers_next_ns(const struct servers *servers);
 
-/* Implement mesh_test_serve, and mesh_test_next_fetch without its steps. */
-void servers_set_handler(struct servers *servers, mesh_test_serve_fn serve, void *context);
-mesh_test_fetch *servers_take(struct servers *servers);
-
-/* Whether that handler is running. */
-bool servers_are_serving(const struct servers *servers);
-
 /* Hooks for a test that checks why requests end. None may be NULL, wait, or call a node. */
 struct servers_observer {
     void (*on_start)(const mesh_test_fetch *fetch, const struct mesh_node *sender);

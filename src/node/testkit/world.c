@@ -1,10 +1,12 @@
 /* The test kit's scheduler: picks the next event among a test's nodes, jobs and links, and advances the simulated
- * clock. */
+ * clock. It implements the functions of mesh_test.h that begin, run and end a test. */
 #include "node/testkit/world.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#include <mesh_test.h>
 
 #include "actor/durable/delivery/due.h"
 #include "actor/inspect/waiting.h"
@@ -42,7 +44,7 @@ struct world_member {
 struct world_store {
     struct world_store *next;
     mesh_store given;
-    bool is_own; /* from world_add_store; otherwise it is held for a killed node */
+    bool is_own; /* from mesh_test_store; otherwise it is held for a killed node */
 };
 
 struct world_queued_job {
@@ -103,7 +105,7 @@ static void world_report(const struct world *world, const char *function, const 
     world_end_strictness();
     fprintf(stderr, "%s: %s\n", function, message);
     if (world != NULL)
-        fprintf(stderr, "  %llu ms after mesh_test_begin(%llu)\n", (unsigned long long)world_now_ms(world),
+        fprintf(stderr, "  %llu ms after mesh_test_begin(%llu)\n", (unsigned long long)mesh_test_now_ms(),
                 (unsigned long long)world->seed);
 }
 
@@ -259,8 +261,9 @@ static enum worker_turn_result world_next_turn(struct world *world)
     return turn;
 }
 
-bool world_step(struct world *world)
+bool mesh_test_step(void)
 {
+    struct world *world = world_here(__func__);
     enum worker_turn_result turn;
     do
         turn = world_next_turn(world);
@@ -369,9 +372,9 @@ static mesh_store *world_keep_store(struct world *world, struct store *store, bo
     return &kept->given;
 }
 
-mesh_store *world_add_store(struct world *world)
+mesh_store *mesh_test_store(void)
 {
-    return world_keep_store(world, store_open_in_memory(), true);
+    return world_keep_store(world_here(__func__), store_open_in_memory(), true);
 }
 
 static void world_close_stores(struct world *world)
@@ -387,10 +390,10 @@ static void world_close_stores(struct world *world)
 
 /* ---- Life cycle and faults ---- */
 
-void world_create(uint64_t seed)
+void mesh_test_begin(uint64_t seed)
 {
     if (simulation_here() != NULL || thread_slot_current() != NULL)
-        world_fail(NULL, "mesh_test_begin", "called before mesh_test_end, or in a handler");
+        world_fail(NULL, __func__, "called before mesh_test_end, or in a handler");
     struct world *world = must_calloc(1, sizeof *world);
     *world = (struct world){.seed = seed, .stepped_ns = BEGIN_NS, .user_code_ns = BEGIN_NS};
     world->simulation = (struct simulation){.now_ns = BEGIN_NS,
@@ -409,6 +412,14 @@ void world_create(uint64_t seed)
     simulation_set(&world->simulation);
 }
 
+void mesh_test_strict(void)
+{
+    struct simulation *s = &world_here(__func__)->simulation;
+    if (!s->is_strict)
+        crash_install();
+    s->is_strict = true;
+}
+
 void world_set_threads(struct world *world, const struct world_threads *threads)
 {
     assert(world->threads == NULL);
@@ -421,10 +432,12 @@ void world_add_cleanup(struct world *world, struct world_cleanup *cleanup)
     world->cleanups = cleanup;
 }
 
-void world_destroy(struct world *world)
+/* Disconnects the nodes, and stops them, newest first. */
+void mesh_test_end(void)
 {
+    struct world *world = world_here(__func__);
     /* The stop would excuse a mistake in the work that is ready. That work may be endless. */
-    for (int steps = 0; world->simulation.is_strict && steps < WORLD_LAST_STEPS && world_step(world);)
+    for (int steps = 0; world->simulation.is_strict && steps < WORLD_LAST_STEPS && mesh_test_step();)
         steps++;
     world->simulation.is_ending = world->simulation.has_faults = true;
     wires_end(world->wires);
@@ -432,7 +445,7 @@ void world_destroy(struct world *world)
         world->members->frozen = false;
         world->simulation.origin = world->members->number;
         if (node_destroy(world->members->runtime->owner, &(uint64_t){0}) != MESH_OK)
-            world_fail(world, "mesh_test_end", "a node does not stop: the log lists its running handlers");
+            world_fail(world, __func__, "a node does not stop: the log lists its running handlers");
     }
     for (struct world_cleanup *next, *cleanup = world->cleanups; cleanup != NULL; cleanup = next) {
         next = cleanup->next;
@@ -538,24 +551,26 @@ void world_set_skew(struct world *world, const struct mesh_node *node, int64_t s
         }
 }
 
-uint64_t world_now_ms(const struct world *world)
+uint64_t mesh_test_now_ms(void)
 {
-    return (world->simulation.now_ns - BEGIN_NS) / 1000000;
+    return (world_require(__func__)->simulation.now_ns - BEGIN_NS) / 1000000;
 }
 
-uint64_t world_settle(struct world *world)
+uint64_t mesh_test_settle(void)
 {
     uint64_t steps = 0;
-    while (world_step(world))
+    (void)world_here(__func__);
+    while (mesh_test_step())
         steps++;
     return steps;
 }
 
-void world_advance(struct world *world, uint64_t ms)
+void mesh_test_advance(uint64_t ms)
 {
+    struct world *world = world_here(__func__);
     const uint64_t until_ns = world->simulation.now_ns + ms * 1000000;
     for (;;) {
-        world_settle(world);
+        mesh_test_settle();
         const uint64_t next = world_next_ns(world);
         if (world->simulation.now_ns >= until_ns) /* a blocking function may have advanced the clock further */
             return;

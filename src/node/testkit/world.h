@@ -14,7 +14,6 @@
 #include <stdint.h>
 
 #include <mesh/log.h>
-#include <mesh/module.h>
 #include <mesh/term.h>
 
 struct mesh_node;
@@ -29,9 +28,6 @@ struct world *world_here(const char *function);
 
 /* Like world_here, but allowed in a handler. */
 struct world *world_require(const char *function);
-
-/* Creates the calling thread's world. */
-void world_create(uint64_t seed);
 
 /* A function that would run on a helper thread in production. By default a job runs to its end on the test's stack, and
  * its waits run the scheduler recursively. So jobs end in the reverse order of their starts, and a long one holds up
@@ -58,9 +54,6 @@ struct world_threads {
 /* Applies to the jobs that start from now on. Call it once. */
 void world_set_threads(struct world *world, const struct world_threads *threads);
 
-/* Disconnects the world's nodes, stops them (newest first), and frees the world. */
-void world_destroy(struct world *world);
-
 struct wires *world_wires(const struct world *world);
 struct servers *world_servers(const struct world *world);
 
@@ -70,10 +63,7 @@ const struct runtime *world_runtime_at(const struct world *world, uint32_t index
 /* The member check_log of the world's simulation, in strict.c. */
 void strict_check_log(struct simulation *s, const mesh_log_event *event);
 
-/* Returns an empty store in memory, which world_destroy closes. */
-mesh_store *world_add_store(struct world *world);
-
-/* A function that world_destroy runs when the nodes have stopped. */
+/* A function that mesh_test_end runs when the nodes have stopped. */
 struct world_cleanup {
     struct world_cleanup *next;
     void (*run)(struct world_cleanup *cleanup);
@@ -82,7 +72,7 @@ struct world_cleanup {
 void world_add_cleanup(struct world *world, struct world_cleanup *cleanup);
 
 /* Freezes a node for good and detaches its store, which discards its saves. Its processes terminate only in
- * world_destroy, because nothing else can free their resources. False: it is not a running node of the world. */
+ * mesh_test_end, because nothing else can free their resources. False: it is not a running node of the world. */
 bool world_crash(struct world *world, struct mesh_node *node);
 
 /* Whether the calling thread has a world, and that has killed the node. */
@@ -100,18 +90,6 @@ void world_set_skew(struct world *world, const struct mesh_node *node, int64_t s
 
 /* Returns the buffer for the string that mesh_test_call returns. */
 mesh_buf *world_text(struct world *world);
-
-/* Returns the simulated milliseconds since the world was created. */
-uint64_t world_now_ms(const struct world *world);
-
-/* Runs one step. Returns false if nothing is ready at the current time. */
-bool world_step(struct world *world);
-
-/* Runs steps until nothing is ready, and returns their number. */
-uint64_t world_settle(struct world *world);
-
-/* Advances the clock by ms, from event to event, settling at each. */
-void world_advance(struct world *world, uint64_t ms);
 
 /* Reports misuse of the test kit, and aborts. */
 _Noreturn void world_fail(const struct world *world, const char *function, const char *message);

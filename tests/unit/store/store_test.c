@@ -1,9 +1,10 @@
 /* Tests of the store's front end: group commit, retries, completion callbacks and closing. */
 #include <stdatomic.h>
 
+#include <mesh_test.h>
+
 #include "base/util/alloc.h"
 #include "base/util/log/log.h"
-#include "node/testkit/world.h"
 #include "store/subqueues.h"
 #include "support/check.h"
 #include "support/store/fake.h"
@@ -377,21 +378,20 @@ static void a_simulation_commits_without_a_thread(void **state)
     (void)state;
     struct fake f;
     fake_init(&f);
-    world_create(1);
-    struct world *world = world_here("test");
+    mesh_test_begin(1);
     struct store *store = fake_open(&f, false);
     fake_set(&f, &f.fail, 2);
     struct store_step steps[3];
     for (uint64_t i = 0; i < 3; i++) {
         step_begin(store, &steps[i], "x", i, "v");
-        world_advance(world, 1000);
+        mesh_test_advance(1000);
         assert_int_equal(step_await(&steps[i]), MESH_OK);
     }
     fake_set(&f, &f.fail, UINT32_MAX);
     step_begin(store, &steps[0], "x", 3, "w");
     store_close(store, 1000);
     assert_int_equal(step_await(&steps[0]), MESH_ELOST);
-    world_destroy(world);
+    mesh_test_end();
     assert_state(&f, "x", 3, "v");
     fake_fini(&f);
 }

@@ -1,10 +1,9 @@
-/* The functions of mesh_test.h. They abort on misuse, and most of them forward to the test kit in src/node/testkit. */
+/* The functions of mesh_test.h for processes and clusters. They abort on misuse, and use src/node/testkit. */
 #include <mesh_test.h>
 
 #include <string.h>
 
 #include "actor/runtime/actor.h"
-#include "actor/runtime/crash/crash.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"
@@ -13,49 +12,6 @@
 #include "node/core/node.h"
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
-
-void mesh_test_begin(uint64_t seed)
-{
-    world_create(seed);
-}
-
-void mesh_test_strict(void)
-{
-    (void)world_here("mesh_test_strict");
-    if (!simulation_here()->is_strict)
-        crash_install();
-    simulation_here()->is_strict = true;
-}
-
-void mesh_test_end(void)
-{
-    world_destroy(world_here("mesh_test_end"));
-}
-
-mesh_store *mesh_test_store(void)
-{
-    return world_add_store(world_here("mesh_test_store"));
-}
-
-uint64_t mesh_test_now_ms(void)
-{
-    return world_now_ms(world_require("mesh_test_now_ms"));
-}
-
-void mesh_test_advance(uint64_t ms)
-{
-    world_advance(world_here("mesh_test_advance"), ms);
-}
-
-bool mesh_test_step(void)
-{
-    return world_step(world_here("mesh_test_step"));
-}
-
-uint64_t mesh_test_settle(void)
-{
-    return world_settle(world_here("mesh_test_settle"));
-}
 
 /* Aborts unless node is simulated and no part of the process's address is NULL. */
 static void api_test_check_address(const char *function, const mesh_node *node, const char *capability,
@@ -153,7 +109,7 @@ void mesh_test_join(mesh_node *node)
     if (node == NULL || node->runtime.simulation == NULL || !wires_join(world_wires(world), node))
         world_fail(world, "mesh_test_join",
                    "expected a node of this test with a name of its own and no capability yet");
-    world_settle(world); /* bring the links up before the node claims any shard */
+    mesh_test_settle(); /* bring the links up before the node claims any shard */
 }
 
 /* Returns the simulated network. Aborts unless a and b are two different running members. */

@@ -229,7 +229,7 @@ void mesh_test_client_leave(mesh_test_client *client)
     client->join = NULL;
     while (client->is_open)
         wait_ns(TEST_POLL_NS);
-    world_settle(client->world);
+    mesh_test_settle();
 }
 
 const char *mesh_test_client_join(mesh_test_client *client, const char *capability, const char *module, const char *id,
@@ -275,7 +275,7 @@ const char *mesh_test_client_request(mesh_test_client *client, const char *capab
 const char *mesh_test_client_presence(mesh_test_client *client)
 {
     test_check_client(__func__, client);
-    world_settle(client->world);
+    mesh_test_settle();
     mesh_reader r = mesh_reader_of(mesh_buf_term(&client->present));
     mesh_term entry, key, meta;
     uint32_t count = 0;
@@ -296,7 +296,7 @@ const char *mesh_test_client_presence(mesh_test_client *client)
 const char *mesh_test_client_next(mesh_test_client *client)
 {
     test_check_client(__func__, client);
-    world_settle(client->world);
+    mesh_test_settle();
     if (client->read == client->heard.len) {
         mesh_buf_clear(&client->heard);
         client->read = 0;
