@@ -18,6 +18,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "base/util/threads/completion.h"
 
 enum { ON_ID_MAX = 64 };
@@ -118,9 +119,10 @@ static void waiting_on_query(struct worker *w, struct deferred *p)
 
 /* ---- The caller ---- */
 
-static struct waiting_query *waiting_start_query(struct runtime *rt)
+/* Asks all workers, and waits for their parts. Always sets *query, which the caller releases. */
+static int waiting_ask(struct runtime *rt, struct waiting_query **query)
 {
-    struct waiting_query *g = must_calloc(1, sizeof *g + rt->worker_count * sizeof g->part[0]);
+    struct waiting_query *g = *query = must_calloc(1, sizeof *g + rt->worker_count * sizeof g->part[0]);
     g->count = rt->worker_count;
     completion_init(&g->answered, g->count, waiting_destroy_query, g);
     for (uint32_t i = 0; i < rt->worker_count; i++) {
@@ -128,24 +130,12 @@ static struct waiting_query *waiting_start_query(struct runtime *rt)
         g->part[i].deferred.deliver = waiting_on_query;
         worker_defer(&rt->workers[i], &g->part[i].deferred);
     }
-    return g;
-}
-
-static bool waiting_wait_for_all(struct waiting_query *g)
-{
-    return completion_wait(&g->answered, clock_now_ns() + (uint64_t)WAITING_TIMEOUT_MS * 1000000);
-}
-
-static const char *waiting_on_text(const struct waiting_record *n)
-{
-    switch (n->wait) {
-    case WAIT_CALL:
-        return "call";
-    case WAIT_TASK:
-        return "await";
-    default:
-        return "blocking";
-    }
+    if (!completion_wait(&g->answered, clock_now_ns() + WAITING_TIMEOUT_MS * NS_PER_MS))
+        return MESH_ETIMEOUT;
+    for (uint32_t i = 0; i < g->count; i++)
+        if (g->part[i].failed)
+            return MESH_ENOMEM;
+    return MESH_OK;
 }
 
 /* Copies bytes and a NUL to *end and advances it. Returns the copy. */
@@ -178,10 +168,10 @@ static void waiting_write_wait(struct runtime *rt, mesh_wait *wait, const struct
     runtime_pid(rt, n->number, &wait->pid);
     wait->module = waiting_append_name(end, n->class);
     wait->id = (mesh_bytes){waiting_append(end, bytes, n->id_len), n->id_len};
-    wait->on = waiting_on_text(n);
+    wait->on = n->wait == WAIT_CALL ? "call" : n->wait == WAIT_TASK ? "await" : "blocking";
     wait->on_module = waiting_append_name(end, n->on_class);
     wait->on_id = (mesh_bytes){waiting_append(end, bytes + n->id_len, n->on_id_len), n->on_id_len};
-    wait->since_ms = now_ns > n->since_ns ? (now_ns - n->since_ns) / 1000000 : 0;
+    wait->since_ms = duration_ms_between(n->since_ns, now_ns);
 }
 
 static size_t waiting_name_size(const struct class *class)
@@ -208,9 +198,6 @@ static size_t waiting_measure(const struct waiting_query *g, size_t *count)
 static int waiting_join(struct runtime *rt, const struct waiting_query *g, mesh_waits **waits)
 {
     size_t count;
-    for (uint32_t i = 0; i < g->count; i++)
-        if (g->part[i].failed)
-            return MESH_ENOMEM;
     mesh_waits *all = malloc(waiting_measure(g, &count));
     if (all == NULL)
         return MESH_ENOMEM;
@@ -232,8 +219,9 @@ static int waiting_join(struct runtime *rt, const struct waiting_query *g, mesh_
 
 int waiting_list(struct runtime *rt, mesh_waits **waits)
 {
-    struct waiting_query *g = waiting_start_query(rt);
-    int rc = waiting_wait_for_all(g) ? waiting_join(rt, g, waits) : MESH_ETIMEOUT;
+    struct waiting_query *g;
+    int rc = waiting_ask(rt, &g);
+    rc = rc ? rc : waiting_join(rt, g, waits);
     completion_release(&g->answered);
     return rc;
 }
@@ -241,12 +229,11 @@ int waiting_list(struct runtime *rt, mesh_waits **waits)
 int waiting_mailboxes(struct runtime *rt, void (*visit)(void *context, uint64_t number, uint32_t messages),
                       void *context)
 {
-    struct waiting_query *g = waiting_start_query(rt);
-    int rc = waiting_wait_for_all(g) ? MESH_OK : MESH_ETIMEOUT;
+    struct waiting_query *g;
+    const int rc = waiting_ask(rt, &g);
     for (uint32_t i = 0; i < g->count && rc == MESH_OK; i++) {
         const struct waiting_part *p = &g->part[i];
-        rc = p->failed ? MESH_ENOMEM : MESH_OK;
-        for (size_t k = 0; k < p->count && rc == MESH_OK; k++)
+        for (size_t k = 0; k < p->count; k++)
             if (p->records[k].queued > 0)
                 visit(context, p->records[k].number, p->records[k].queued);
     }
