@@ -38,6 +38,18 @@ struct otlp_response otlp_read_protobuf(mesh_bytes body);
 
 /* ---- For the encoders ---- */
 
+/* The first error is sticky, and stops all output. */
+struct otlp_writer {
+    mesh_buf *out;
+    int rc;
+};
+
+static inline void otlp_append(struct otlp_writer *w, const void *data, size_t len)
+{
+    if (w->rc == MESH_OK)
+        w->rc = mesh_buf_append(w->out, data, len);
+}
+
 struct otlp_attribute {
     const char *key;
     enum { OTLP_STRING, OTLP_INT, OTLP_TRUE } type;

@@ -4,26 +4,15 @@
 #include <inttypes.h>
 #include <mesh/version.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "actor/trace/config.h"
 #include "actor/trace/otlp.h"
 #include "base/util/quote.h"
 
-/* The first error is sticky, and stops all output. */
-struct otlp_writer {
-    mesh_buf *out;
-    int rc;
-};
-
-static void otlp_put_bytes(struct otlp_writer *w, mesh_bytes json)
-{
-    if (w->rc == MESH_OK)
-        w->rc = mesh_buf_append(w->out, json.data, json.len);
-}
-
 static void otlp_put(struct otlp_writer *w, const char *json)
 {
-    otlp_put_bytes(w, mesh_str(json));
+    otlp_append(w, json, strlen(json));
 }
 
 /* The next three functions append the raw JSON `before`, then a value. */
@@ -31,7 +20,7 @@ static void otlp_put_text(struct otlp_writer *w, const char *before, mesh_bytes 
 {
     char quoted[QUOTE_JSON_SIZE(TRACE_ATTRIBUTE_BYTES)];
     otlp_put(w, before);
-    otlp_put_bytes(w, (mesh_bytes){quoted, quote_json(text, quoted, sizeof quoted)});
+    otlp_append(w, quoted, quote_json(text, quoted, sizeof quoted));
 }
 
 static void otlp_put_number(struct otlp_writer *w, const char *before, uint64_t number)

@@ -10,18 +10,6 @@
 
 enum { PROTOBUF_VARINT = 0, PROTOBUF_FIXED64 = 1, PROTOBUF_LENGTH = 2, PROTOBUF_VARINT_BYTES = 10 };
 
-/* The first error is sticky, and stops all output. */
-struct protobuf_writer {
-    mesh_buf *out;
-    int rc;
-};
-
-static void protobuf_append(struct protobuf_writer *w, const void *data, size_t len)
-{
-    if (w->rc == MESH_OK)
-        w->rc = mesh_buf_append(w->out, data, len);
-}
-
 static size_t protobuf_encode_varint(uint64_t number, uint8_t bytes[PROTOBUF_VARINT_BYTES])
 {
     size_t len = 0;
@@ -31,54 +19,54 @@ static size_t protobuf_encode_varint(uint64_t number, uint8_t bytes[PROTOBUF_VAR
     return len;
 }
 
-static void protobuf_append_varint(struct protobuf_writer *w, uint64_t number)
+static void protobuf_append_varint(struct otlp_writer *w, uint64_t number)
 {
     uint8_t bytes[PROTOBUF_VARINT_BYTES];
-    protobuf_append(w, bytes, protobuf_encode_varint(number, bytes));
+    otlp_append(w, bytes, protobuf_encode_varint(number, bytes));
 }
 
-static void protobuf_put_number(struct protobuf_writer *w, unsigned field, uint64_t number)
+static void protobuf_put_number(struct otlp_writer *w, unsigned field, uint64_t number)
 {
     protobuf_append_varint(w, field << 3 | PROTOBUF_VARINT);
     protobuf_append_varint(w, number);
 }
 
-static void protobuf_put_fixed64(struct protobuf_writer *w, unsigned field, uint64_t number)
+static void protobuf_put_fixed64(struct otlp_writer *w, unsigned field, uint64_t number)
 {
     uint8_t bytes[8];
     store_le64(bytes, number);
     protobuf_append_varint(w, field << 3 | PROTOBUF_FIXED64);
-    protobuf_append(w, bytes, sizeof bytes);
+    otlp_append(w, bytes, sizeof bytes);
 }
 
 /* Begins a field that has a length. Returns the offset of its content, for protobuf_end. */
-static size_t protobuf_begin(struct protobuf_writer *w, unsigned field)
+static size_t protobuf_begin(struct otlp_writer *w, unsigned field)
 {
     protobuf_append_varint(w, field << 3 | PROTOBUF_LENGTH);
     return w->out->len;
 }
 
 /* Inserts the length before the content. */
-static void protobuf_end(struct protobuf_writer *w, size_t content)
+static void protobuf_end(struct otlp_writer *w, size_t content)
 {
     uint8_t prefix[PROTOBUF_VARINT_BYTES];
     const size_t len = w->out->len - content, prefix_len = protobuf_encode_varint(len, prefix);
-    protobuf_append(w, prefix, prefix_len);
+    otlp_append(w, prefix, prefix_len);
     if (w->rc != MESH_OK)
         return;
     memmove(w->out->data + content + prefix_len, w->out->data + content, len);
     memcpy(w->out->data + content, prefix, prefix_len);
 }
 
-static void protobuf_put_bytes(struct protobuf_writer *w, unsigned field, const uint8_t *bytes, size_t len)
+static void protobuf_put_bytes(struct otlp_writer *w, unsigned field, const uint8_t *bytes, size_t len)
 {
     const size_t content = protobuf_begin(w, field);
-    protobuf_append(w, bytes, len);
+    otlp_append(w, bytes, len);
     protobuf_end(w, content);
 }
 
 /* Receivers refuse a string that is not UTF-8, so an invalid byte becomes \xHH, as in JSON. */
-static void protobuf_put_text(struct protobuf_writer *w, unsigned field, mesh_bytes text)
+static void protobuf_put_text(struct otlp_writer *w, unsigned field, mesh_bytes text)
 {
     const size_t content = protobuf_begin(w, field);
     for (size_t at = 0, len; at<text.len; at += len> 0 ? len : 1) {
@@ -86,14 +74,14 @@ static void protobuf_put_text(struct protobuf_writer *w, unsigned field, mesh_by
         char escape[5];
         len = utf8_read(bytes, text.len - at, &(uint32_t){0});
         if (len > 0)
-            protobuf_append(w, bytes, len);
+            otlp_append(w, bytes, len);
         else
-            protobuf_append(w, escape, (size_t)snprintf(escape, sizeof escape, "\\x%02x", bytes[0]));
+            otlp_append(w, escape, (size_t)snprintf(escape, sizeof escape, "\\x%02x", bytes[0]));
     }
     protobuf_end(w, content);
 }
 
-static void protobuf_put_attribute(struct protobuf_writer *w, unsigned field, const struct otlp_attribute *a)
+static void protobuf_put_attribute(struct otlp_writer *w, unsigned field, const struct otlp_attribute *a)
 {
     const size_t key_value = protobuf_begin(w, field);
     protobuf_put_text(w, 1, mesh_str(a->key));
@@ -108,7 +96,7 @@ static void protobuf_put_attribute(struct protobuf_writer *w, unsigned field, co
     protobuf_end(w, key_value);
 }
 
-static void protobuf_put_span(struct protobuf_writer *w, const struct otlp_source *source, const struct span *s)
+static void protobuf_put_span(struct otlp_writer *w, const struct otlp_source *source, const struct span *s)
 {
     struct otlp_span d;
     otlp_describe(source, s, &d);
@@ -134,7 +122,7 @@ static void protobuf_put_span(struct protobuf_writer *w, const struct otlp_sourc
 
 int otlp_write_protobuf(const struct otlp_source *source, const struct span *spans, uint32_t count, mesh_buf *out)
 {
-    struct protobuf_writer w = {out, MESH_OK};
+    struct otlp_writer w = {out, MESH_OK};
     const size_t resource_spans = protobuf_begin(&w, 1), resource = protobuf_begin(&w, 1);
     for (size_t i = 0; i < source->attribute_count; i++) {
         const struct trace_pair pair = source->attributes[i];
