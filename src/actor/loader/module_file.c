@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/util/os/os_file.h"
 #include "base/util/reason.h"
 #include "base/util/siphash.h"
 
@@ -31,20 +32,17 @@ static int module_file_fill(struct module_file *file, int fd, const struct stat 
     file->bytes = calloc(size + 1, 1);
     if (file->bytes == NULL)
         return ENOMEM;
-    for (ssize_t n = 1; n != 0 && file->len<size; file->len += n> 0 ? (size_t)n : 0) {
-        n = read(fd, file->bytes + file->len, size - file->len);
-        if (n < 0 && errno != EINTR)
-            return errno;
-    }
+    const ssize_t len = os_file_read_fd(fd, (char *)file->bytes, size);
+    if (len < 0)
+        return errno;
+    file->len = (size_t)len;
     return 0;
 }
 
 static int module_file_read_open(struct module_file *file, int fd, struct plugin_fault *fault)
 {
     struct stat before, after;
-    if (fstat(fd, &before) != 0)
-        return plugin_reject(fault, MESH_PLUGIN_NOT_FOUND, "%s", strerror(errno));
-    const int error = module_file_fill(file, fd, &before);
+    const int error = fstat(fd, &before) != 0 ? errno : module_file_fill(file, fd, &before);
     if (error != 0)
         return plugin_reject(fault, MESH_PLUGIN_NOT_FOUND, "%s", strerror(error));
     if (fstat(fd, &after) != 0 || after.st_size != before.st_size || after.st_mtim.tv_sec != before.st_mtim.tv_sec ||

@@ -37,11 +37,6 @@ void plugin_image_unlock(void)
 
 /* ---- Names ---- */
 
-static const char *plugin_image_base_name(const char *path)
-{
-    return strrchr(path, '/') + 1;
-}
-
 static struct link_map *plugin_image_link_map(void *handle)
 {
     struct link_map *map = NULL;
@@ -64,7 +59,7 @@ static bool plugin_image_is_needed_as(const struct plugin_image *image, const ch
     if (image->alias != NULL && strcmp(image->alias, needed) == 0)
         return true;
     if (strchr(needed, '/') == NULL)
-        return strcmp(needed, plugin_image_base_name(image->path)) == 0;
+        return strcmp(needed, basename(image->path)) == 0;
     return stat(needed, &wanted) == 0 && stat(image->path, &own) == 0 && wanted.st_dev == own.st_dev &&
            wanted.st_ino == own.st_ino;
 }
@@ -150,7 +145,7 @@ static bool plugin_image_make_copy(const char *name, const struct module_file *f
     else if (purpose == PLUGIN_IMAGE_LOAD && plugin_image_is_in_place(name))
         *why = (mesh_reason){"the program has already loaded it as a library"};
     else
-        return private_copy_open(copy, (mesh_bytes){file->bytes, file->len}, plugin_image_base_name(name), why);
+        return private_copy_open(copy, (mesh_bytes){file->bytes, file->len}, basename(name), why);
     return false;
 }
 
@@ -248,12 +243,7 @@ int plugin_image_open(const char *path, const char *name, const struct module_fi
     return MESH_OK;
 }
 
-/* ---- Accepting, discarding and retiring ---- */
-
-void plugin_image_accept(struct plugin_image *image)
-{
-    image->accepted = true;
-}
+/* ---- Discarding and retiring ---- */
 
 /* The dynamic linker would otherwise return this object for a corrected file of the same name. */
 static void plugin_image_unload(struct plugin_image *image)

@@ -48,12 +48,11 @@ void plugin_image_return_copy(void);
 void plugin_image_lock(void);
 void plugin_image_unlock(void);
 
-/* Finds or loads the image of a file. The caller then accepts or discards it. MESH_EPLUGIN. */
+/* Finds or loads the image of a file. The caller then sets `accepted`, or discards it. MESH_EPLUGIN. */
 int plugin_image_open(const char *path, const char *name, const struct module_file *file,
                       enum plugin_image_purpose purpose, struct plugin_image **image, struct plugin_fault *fault);
 
 /* Discarding an image that a node has accepted does nothing. */
-void plugin_image_accept(struct plugin_image *image);
 void plugin_image_discard(struct plugin_image *image);
 
 /* Frees the descriptor and the debug information of a replaced image, unless a report is reading symbols. */

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "actor/runtime/call/call.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/state_pins.h"

@@ -19,10 +19,12 @@
 #include "base/json/annotation.h"
 #include "base/term/elixir_values.h"
 #include "base/term/fields/fields.h"
+#include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/load.h"
 #include "base/util/log/limits.h"
 #include "base/util/reason.h"
 #include "node/api/check.h"
@@ -172,8 +174,8 @@ static int cpp_map_put(struct cpp_map *map, const mesh_cpp_field *field, const v
 /* Writes the number of pairs into the header (MAP_EXT). */
 static int cpp_map_end(const struct cpp_map *map)
 {
-    for (size_t i = 0; map->rc == MESH_OK && i < 4; i++)
-        map->buf->data[map->header_at + 1 + i] = (uint8_t)(map->pairs >> (24 - 8 * i));
+    if (map->rc == MESH_OK)
+        store_be32(map->buf->data + map->header_at + 1, map->pairs);
     return map->rc;
 }
 
@@ -223,23 +225,14 @@ int mesh_cpp_keep_fields(const mesh_reader *at, const mesh_cpp_layout *of, bool 
     return rc;
 }
 
-/* Returns the value of a field in a map, or an empty term. The map may be an empty term. */
-static mesh_term cpp_value_in(mesh_term map, const char *name)
-{
-    mesh_reader r = mesh_reader_of(map);
-    uint32_t pairs = 0;
-    struct cpp_pair pair;
-    for ((void)mesh_read_map(&r, &pairs); pairs > 0 && cpp_read_pair(&r, &pair) == MESH_OK; pairs--)
-        if (bytes_equal_text(pair.name, name))
-            return pair.value;
-    return (mesh_term){0};
-}
-
 int mesh_cpp_put_fields(mesh_buf *buf, const mesh_cpp_layout *of, const void *object, const mesh_cpp_rest *rest)
 {
     struct cpp_map map = cpp_map_begin(buf);
-    for (size_t i = 0; map.rc == MESH_OK && i < of->count; i++)
-        map.rc = cpp_map_put(&map, &of->fields[i], object, cpp_value_in(rest->absent, of->fields[i].name));
+    for (size_t i = 0; map.rc == MESH_OK && i < of->count; i++) {
+        mesh_term default_value;
+        const bool was_absent = items_find(rest->absent, of->fields[i].name, &default_value);
+        map.rc = cpp_map_put(&map, &of->fields[i], object, was_absent ? default_value : (mesh_term){0});
+    }
     mesh_reader r = mesh_reader_of(rest->unknown);
     uint32_t pairs = 0;
     struct cpp_pair pair;

@@ -175,21 +175,6 @@ static int api_node_fill_defaults(const mesh_capability_options *given, mesh_cap
     return MESH_OK;
 }
 
-int mesh_register_capability(mesh_node *node, const char *name, const mesh_capability_options *options)
-{
-    mesh_capability_options o;
-    if (!is_live(node))
-        return check_error(node);
-    int rc = check_name(name);
-    if (rc == MESH_OK)
-        rc = check_not_reserved(name);
-    if (rc == MESH_OK && (rc = api_node_fill_defaults(options, &o)) != MESH_OK)
-        api_node_log_refusal(&node->runtime.log, __func__, name,
-                             options->size != sizeof o ? "set .size = sizeof(mesh_capability_options)"
-                                                       : "check the ranges of shards and weight, strategy and place");
-    return rc == MESH_OK ? capabilities_add(&node->capabilities, &name, 1, &o, false) : rc;
-}
-
 static int api_node_check_names(const mesh_node *node, const char *const *names, size_t count)
 {
     if (!is_live(node) || (names == NULL && count > 0))
@@ -207,6 +192,17 @@ static int api_node_check_new_names(const mesh_node *node, const char *const *na
     for (size_t i = 0; i < count && rc == MESH_OK; i++)
         rc = check_not_reserved(names[i]);
     return rc;
+}
+
+int mesh_register_capability(mesh_node *node, const char *name, const mesh_capability_options *options)
+{
+    mesh_capability_options o;
+    int rc = api_node_check_new_names(node, &name, 1);
+    if (rc == MESH_OK && (rc = api_node_fill_defaults(options, &o)) != MESH_OK)
+        api_node_log_refusal(&node->runtime.log, __func__, name,
+                             options->size != sizeof o ? "set .size = sizeof(mesh_capability_options)"
+                                                       : "check the ranges of shards and weight, strategy and place");
+    return rc == MESH_OK ? capabilities_add(&node->capabilities, &name, 1, &o, false) : rc;
 }
 
 int mesh_register_capabilities(mesh_node *node, const char *const *names, size_t count)

@@ -7,7 +7,6 @@
 
 #include "actor/loader/module_file.h"
 #include "base/schema/schema.h"
-#include "store/store.h"
 
 enum { TRIAL_EXAMPLES = 3, TRIAL_TALLIES = 1024, TRIAL_PATH_SIZE = 272, TRIAL_DESCRIPTION_BYTES = 16 << 20 };
 
