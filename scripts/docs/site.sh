@@ -10,7 +10,7 @@ cd "$(dirname "$0")/../.."
 pages() {
     mkdir -p "$1/bench"
     cp README.md "$1/index.md"
-    cp CONTRIBUTING.md CHANGELOG.md docs/site/site.css "$1"
+    cp CONTRIBUTING.md CHANGELOG.md SECURITY.md releases.txt docs/site/site.css "$1"
     cp bench/README.md "$1/bench"
     cp -r docs "$1/docs"
     rm -r "$1/docs/site" "$1/docs/man"
@@ -34,6 +34,7 @@ navigation() {
     sed -nE 's/^## \[([^]]*)\]\(([^)]*)\)/          - \1: reference\/\2/p' "$1/reference/index.md"
     echo "  - Internals:"
     printf '      - %s\n' CONTRIBUTING.md docs/internals/*.md
+    echo "  - Security policy: SECURITY.md"
     echo "  - Changelog: CHANGELOG.md"
 }
 
