@@ -60,7 +60,7 @@ browser_tools="chromium $javascript_tools"
 manual="mandoc"
 
 # The network namespaces of the scenarios.
-# libmicrohttpd-dev: commit 0d41853, which the scenario upgrade builds
+# libmicrohttpd-dev: release 0.2, which the scenario upgrade builds
 chaos="iproute2 nftables python3 postgresql libpq5 pgbouncer libmicrohttpd-dev"
 chaos_tools="ip nft nsenter python3 setpriv ss unshare"
 

@@ -1,4 +1,4 @@
-/* The module of upgrade/tables.sh and schema.sh. Without WITH_TABLES it compiles with the headers of commit 0d41853.
+/* The module of upgrade/tables.sh and schema.sh. Without WITH_TABLES it compiles with the headers of release 0.2.
  *
  *    :visit       counts in the state, and returns {:old | :new, Visits}
  *    :forget

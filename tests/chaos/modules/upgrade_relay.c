@@ -1,4 +1,4 @@
-/* The module of upgrade/posts.sh. It compiles with the headers of commit ac8cc1fb. The processes 1 to RELAYS post
+/* The module of upgrade/posts.sh. It compiles with the headers of release 0.3. The processes 1 to RELAYS post
  * numbered messages to each other, and a receiver always fails on every POISON-th one.
  *
  *    {:burst, N}  posts N messages to each process

@@ -9,7 +9,7 @@ OUT = '"$MESH_TEST_EVIDENCE"'
 OWN = f"{OUT}/files"  # for a scenario that first deletes the logs in its folder
 WORKERS = "tests/support/workers.sh"
 PYTHON = '"$(command -v python3)" -B'
-RELEASES = {"0_2": "0d41853", "0_3": "ac8cc1fb", "0_4": "a35e59fb", "0_5": "f918bad7"}
+RELEASES = {"0_2": "0.2", "0_3": "0.3", "0_4": "0.4", "0_5": "0.5"}  # by their part of a job's name
 
 # A load is about twice what the scenario uses on average, which leaves room for its bursts.
 LIGHT, USUAL, HEAVY, BURSTY = 50, 66, 100, 200
@@ -38,7 +38,7 @@ def banks(brief: bool) -> list[Job]:
 
 def release_builds() -> list[Job]:
     sourced = f"set -- {MESH}; root=$PWD; . tests/support/lib.sh; . tests/support/release.sh"
-    return [Job(f"build.{name}", f"{sourced}; install_release {commit}") for name, commit in RELEASES.items()]
+    return [Job(f"build.{name}", f"{sourced}; install_release {release}") for name, release in RELEASES.items()]
 
 
 def upgrades() -> list[Job]:

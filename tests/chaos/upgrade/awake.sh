@@ -2,12 +2,12 @@
 # shellcheck disable=SC1091,SC2034,SC2154 # the sourced files, which set program, dir, old and postgres_url
 # Awake processes move between this build and release 0.4, with different versions of their module. They must restart
 # and keep their states. Then that release saves nil as their state, and this build must start them.
-#   awake.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/a35e59fb
+#   awake.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/0.4
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
 . "$(dirname "$0")/../../support/release.sh"
 root=$(cd "$(dirname "$0")/../../.." && pwd)
-release=a35e59fb
+release=0.4
 . "$root/tests/chaos/upgrade/nodes.sh"
 source="$root/tests/chaos/modules/upgrade_counter"
 run 0 cc -shared -fPIC -I "$old/include" -D SAVES=0 "$source.c" -o "$dir/stateless.so"

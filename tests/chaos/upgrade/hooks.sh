@@ -1,7 +1,7 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2034,SC2154 # the sourced files, which set program, dir and old
 # Sends a hook to a process on a node of release 0.3. The sender gets 501, no handler runs, and no id is saved.
-#   hooks.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/ac8cc1fb
+#   hooks.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/0.3
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/release.sh"
 root=$(cd "$(dirname "$0")/../../.." && pwd)

@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2154 # the test sets root, capability and store
 # A node `old` of release 0.3 and a node `new` of this build. Source it after lib.sh and release.sh. The test's second
-# argument, if any, is where that release is installed. $release selects the commit of another.
-release=${release:-ac8cc1fb}
+# argument, if any, is where that release is installed. $release selects another.
+release=${release:-0.3}
 if [ $# = 1 ]; then install_release "$release"; else old="$2"; fi
 old_program="$old/bin/mesh"
 

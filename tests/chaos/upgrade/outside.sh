@@ -2,7 +2,7 @@
 # shellcheck disable=SC1091,SC2034,SC2154 # the sourced files, which set program, dir and old
 # Runs processes with due fetches and cron reminders on a node of release 0.3, with a file and with PostgreSQL. The next
 # current node sends and fires them, except those of the processes that the old node has forgotten.
-#   outside.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/ac8cc1fb
+#   outside.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/0.3
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/release.sh"
 . "$(dirname "$0")/../../support/postgres.sh"

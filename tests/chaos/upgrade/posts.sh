@@ -2,8 +2,8 @@
 # shellcheck disable=SC1091,SC2034,SC2154 # the sourced files, which set program, dir, old and postgres_url
 # Bursts of posts between this build and release 0.3, which has no window of posts. Senders and receivers move between
 # the two in the middle of each burst, and every post must be handled or returned once, in order.
-#   posts.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/ac8cc1fb
-# $release selects the commit of a later release.
+#   posts.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/0.3
+# $release selects a later release.
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
 . "$(dirname "$0")/../../support/release.sh"
@@ -55,4 +55,4 @@ for signal in TERM KILL; do
 done
 poisoned=$((4 * posts / 97)) # for each of 64 pairs of processes
 [ "$returned" = $((poisoned * 64)) ] || fail "$returned posts were returned"
-echo "upgrade: of $sent posts to and from commit $release, $handled were handled and $returned returned, each once"
+echo "upgrade: of $sent posts to and from release $release, $handled were handled and $returned returned, each once"

@@ -3,8 +3,8 @@
 # Nodes of an earlier release and of this build relieve each other on one PostgreSQL store, which either has created.
 # They run as its owner, and as a role that has only data rights. Each must read what the other has written, and only
 # an upgrade may replace functions. An upgraded store must have the schema of a new one, apart from whitespace.
-#   schema.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/ac8cc1fb
-# $release selects the commit of another release.
+#   schema.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/0.3
+# $release selects another release.
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
 . "$(dirname "$0")/../../support/release.sh"
@@ -82,4 +82,4 @@ for first in old new; do
     schema_tokens >"$dir/$first.schema"
 done
 run 0 diff -U 8 "$dir/old.schema" "$dir/new.schema"
-echo "upgrade: commit $release and this build share a store's schema, whichever has created it"
+echo "upgrade: release $release and this build share a store's schema, whichever has created it"

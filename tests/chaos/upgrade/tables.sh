@@ -1,13 +1,13 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and postgres_url
-# Runs a node of commit 0d41853 beside one of this build on one PostgreSQL database that has tables, tags and a dead
+# Runs a node of release 0.2 beside one of this build on one PostgreSQL database that has tables, tags and a dead
 # letter. The old node must keep them, remove those of a process that it forgets, and be able to restart.
-#   tables.sh MESH [OLD]    OLD: where that commit is installed; by default it is built in build/chaos/0d41853
+#   tables.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/0.2
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
 . "$(dirname "$0")/../../support/release.sh"
 root=$(cd "$(dirname "$0")/../../.." && pwd)
-if [ $# = 1 ]; then install_release 0d41853; else old="$2"; fi
+if [ $# = 1 ]; then install_release 0.2; else old="$2"; fi
 
 run 0 cc -shared -fPIC -I "$old/include" "$root/tests/chaos/modules/upgrade_module.c" -o "$dir/old.so"
 run 0 cc -shared -fPIC -I "$root/include" -D WITH_TABLES "$root/tests/chaos/modules/upgrade_module.c" -o "$dir/new.so"
@@ -92,4 +92,4 @@ run 0 "$program" letters --cookie mesh --node new@127.0.0.1 --json
 has '"dead"'
 await count_is mesh_table_rows 44
 if grep -E 'ERROR|error' "$dir/old.err"; then fail "the old node has logged an error"; fi
-echo "upgrade: tables, tags and dead letters have survived a node of commit 0d41853"
+echo "upgrade: tables, tags and dead letters have survived a node of release 0.2"

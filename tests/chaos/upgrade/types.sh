@@ -1,8 +1,8 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2034,SC2154 # the sourced files, which set program, dir, old and postgres_url
 # Exchanges typed modules, stores and exports with release 0.3, which knows no records of types, and runs beside it.
-#   types.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/ac8cc1fb
-# $release selects the commit of a later release.
+#   types.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/0.3
+# $release selects a later release.
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
 . "$(dirname "$0")/../../support/release.sh"
@@ -106,4 +106,4 @@ serve old old
 has_records
 refuses_finer_key
 serve new new
-echo "upgrade: modules, stores and exports of commit $release work, and it keeps the records of types"
+echo "upgrade: modules, stores and exports of release $release work, and it keeps the records of types"

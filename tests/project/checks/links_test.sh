@@ -1,12 +1,12 @@
 #!/bin/sh
 # Checks that the documents' links resolve, also those into the last release, that every page is listed in its index,
-# that the pages which sources name exist, that pages for users name no commit, and that scripts/docs/links.awk finds
+# that the pages which sources name exist, that only releases.txt names commits, and that scripts/docs/links.awk finds
 # broken links.
 set -eu
 export LC_ALL=C # links.awk goes through bytes
 cd "$(dirname "$0")/../../.."
 links="scripts/docs/links.awk"
-set -- README.md CONTRIBUTING.md CHANGELOG.md bench/README.md examples/README.md docs/*.md docs/*/*.md
+set -- README.md CONTRIBUTING.md CHANGELOG.md SECURITY.md bench/README.md examples/README.md docs/*.md docs/*/*.md
 awk -f "$links" "$@"
 
 fail() {
@@ -29,22 +29,24 @@ listed CONTRIBUTING.md docs/internals/*.md
 grep -rhoE 'docs/[a-z/-]+\.md' src include deploy examples docs/man | sort -u | while read -r page; do
     [ -f "$page" ] || fail "the sources name $page, which does not exist"
 done
-if grep -rnE '059dc04|0d41853|ac8cc1f|[Cc]ommits? `?[0-9a-f]{7}' README.md docs/*.md docs/reference docs/man include \
-    deploy examples; then
-    fail "pages for users name releases, not commits"
+commits=$(awk '!/^#/ { printf "%s|", substr($2, 1, 7) }' releases.txt)
+if grep -rnIE "$commits"'[Cc]ommits? `?[0-9a-f]{7}\b' ./*.md .ci bench cmake deploy docs examples include scripts \
+    src tests; then
+    fail "only releases.txt names commits; other files name releases"
 fi
 
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-for release in a35e59fb f918bad7; do # 0.4 and 0.5
-    if ! git cat-file -e $release 2>/dev/null; then
-        echo "skipped: the links of commit $release, which the history lacks"
+for release in 0.4 0.5; do
+    commit=$(scripts/release-commit.sh $release)
+    if ! git cat-file -e "$commit" 2>/dev/null; then
+        echo "skipped: the links of release $release, which the history lacks"
         continue
     fi
     mkdir "$dir/$release"
-    git archive $release README.md CONTRIBUTING.md docs | tar -x -C "$dir/$release"
+    git archive "$commit" README.md CONTRIBUTING.md docs | tar -x -C "$dir/$release"
     (cd "$dir/$release" && awk -v anchors=1 -f "$OLDPWD/$links" [A-Z]*.md docs/*.md docs/*/*.md) >"$dir/links"
-    [ -s "$dir/links" ] || fail "commit $release has no headings"
+    [ -s "$dir/links" ] || fail "release $release has no headings"
     awk -f "$links" - "$@" <"$dir/links"
 done
 

@@ -3,7 +3,7 @@
  * older files.
  *
  *    1.db, 2.db       killed, with an unmerged journal
- *    2-killed.db      likewise, by commit 0d41853, and with large values
+ *    2-killed.db      likewise, by release 0.2, and with large values
  *    2-closed.db      the same saves, closed cleanly by that commit
  *    3.db             like 2-killed.db, with tables and tags, and with deleted rows that are not yet swept */
 #include <signal.h>

@@ -1,5 +1,5 @@
 /* Tests of tables and tags that only concern PostgreSQL: gaps and their sweeper, query plans, the pool, roles, and
- * nodes of commit 0d41853. Each test begins with the store that such a node creates, which the role "app" owns. */
+ * nodes of release 0.2. Each test begins with the store that such a node creates, which the role "app" owns. */
 #include "unit/store/postgres/postgres_tables.h"
 
 #include <pthread.h>
@@ -1015,7 +1015,7 @@ static void a_lock_delays_tables_but_not_the_start(void **state)
 
 static bool read_old_schema(void)
 {
-    FILE *file = fopen(MESH_VECTORS "/store/postgres-0d41853.sql", "re");
+    FILE *file = fopen(MESH_VECTORS "/store/postgres-0.2.sql", "re");
     if (file == NULL)
         return false;
     char *end = stpcpy(old_schema, "SET ROLE app; SET client_min_messages=error;");

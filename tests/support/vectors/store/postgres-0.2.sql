@@ -1,4 +1,4 @@
--- The statements with which commit 0d41853 creates a PostgreSQL store. Never change this file.
+-- The statements with which release 0.2 creates a PostgreSQL store. Never change this file.
 BEGIN; SELECT pg_advisory_xact_lock(7810775);
 CREATE TABLE IF NOT EXISTS mesh_store(format int8 NOT NULL, id int8 NOT NULL);
 CREATE TABLE IF NOT EXISTS mesh_states(key bytea PRIMARY KEY, capability bytea NOT NULL, module bytea NOT NULL,
