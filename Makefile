@@ -3,6 +3,7 @@
 .PHONY: help deps build all dev demo demo-cluster demo-beam demo-durable demo-chat demo-agent check test test-aarch64 test-newer-otp chaos benchmark benchmark-cluster benchmark-beam benchmark-durable benchmark-conditions benchmark-gateway benchmark-savina fuzz format lint exports clean
 export JOBS ?= $(shell nproc)
 SECONDS ?= 60
+DURATION ?= 2h
 PREFIX ?= /usr/local
 
 help: ## Show these commands
@@ -77,6 +78,10 @@ test-clients: ## Test the gateway with real clients from npm
 
 chaos: ## Inject faults into real clusters, and run the slow and long tests; about 110 minutes
 	@scripts/test/chaos.sh
+
+.PHONY: soak
+soak: ## Run three nodes under steady load for DURATION=2h, and check that nothing keeps growing
+	@scripts/test/soak.sh $(DURATION)
 
 benchmark: ## Install missing packages, build, and run the local benchmarks
 	@scripts/benchmark.sh

@@ -95,6 +95,11 @@ chaos)
     tools="$build_tools $test_tools $chaos_tools $packages_tools $manual $javascript_tools $scenario_tools"
     libs="$build_libs $test_libs"
     ;;
+soak)
+    wanted="$build $chaos python3-websocket"
+    tools="$build_tools $chaos_tools psql"
+    libs="$build_libs"
+    ;;
 beam)
     wanted="$build $beam"
     tools="$build_tools $beam_tools"
@@ -157,7 +162,7 @@ aarch64)
     libs=""
     ;;
 *)
-    echo "usage: deps.sh [build|test|test-all|lint|chaos|beam|chat|agent|benchmark|packages|docs|browser|clients|fresh|deploy|kubernetes|oldest|aarch64]" >&2
+    echo "usage: deps.sh [build|test|test-all|lint|chaos|soak|beam|chat|agent|benchmark|packages|docs|browser|clients|fresh|deploy|kubernetes|oldest|aarch64]" >&2
     exit 2
     ;;
 esac

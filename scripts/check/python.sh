@@ -16,6 +16,8 @@ types)
     mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/membership/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/restarts/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/servers/*.py
+    mypy --strict --no-error-summary --cache-dir build/mypy --ignore-missing-imports tests/support/net/machines.py \
+        tests/chaos/soak/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/chaos/runner/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/project/deploy/counter.py \
         tests/project/deploy/kubernetes/*.py

@@ -65,6 +65,13 @@ foreach(script demo_beam.exs ../system/beam/elixir/mesh_peer.exs)
     configure_file(${script} ${CMAKE_BINARY_DIR}/chaos/${name} COPYONLY)
 endforeach()
 
+add_custom_target(soak_programs) # what scripts/test/soak.sh runs
+add_dependencies(soak_programs mesh with_database)
+foreach(build 1 2)
+    mesh_module(chaos_shop_${build} modules/shop.c AS chaos/shop_${build} DEFINE SHOP_BUILD=${build})
+    add_dependencies(soak_programs chaos_shop_${build})
+endforeach()
+
 if(MESH_TESTS)
     mesh_test(unit chaos_history history_test.c history.c history_durable.c history_order.c DETERMINISTIC)
     if(MESH_PRESET MATCHES "^(release|coverage)$")

@@ -1,0 +1,86 @@
+"""The peers and reloads of the soak test. They are paced so that a node reaches their bounds in the first half."""
+import itertools
+import random
+import subprocess
+import threading
+import time
+from collections import Counter
+from signal import SIGKILL, SIGTERM
+from typing import Iterator
+
+from load import Violation
+from machines import PATIENCE_S, Node, until
+
+# The bounds of docs/reference/limits.md: a node remembers so many names of each kind, and loads so much code.
+BOUNDS = {"guest left": 1024, "guest died": 64, "reload": 500}
+SHARE_OF_RUN = 0.4  # in which they are to be reached
+SHORTEST_RUN_S = 1800  # a shorter run keeps the pace of this one
+WORKER_S = 20  # a worker serves for this time, and the cluster is without one for as long
+GUEST_DIES_EVERY = 8
+
+
+class Churn:
+    def __init__(self, nodes: list[Node], builds: list[str], duration_s: float, quiet: threading.Event) -> None:
+        self.nodes, self.builds, self.quiet = nodes, builds, quiet
+        self.bounds_reached_s = max(duration_s, SHORTEST_RUN_S) * SHARE_OF_RUN
+        self.counts: Counter[str] = Counter()  # each key has one writer
+
+    def paced(self, interval_s: float) -> Iterator[int]:
+        began = time.monotonic()
+        for number in itertools.count():
+            if self.quiet.wait(max(0, began + number * interval_s - time.monotonic())):
+                return
+            yield number
+
+    def unreached(self) -> list[str]:
+        return [kind for kind, bound in BOUNDS.items() if self.counts[kind] < bound]
+
+    def join(self, peer: Node, name: str) -> None:
+        """The peer is given one address, and has to find the others."""
+        peer.name = f"{name}@{peer.host}"
+        peer.log.write_text("")
+        peer.start([random.choice(self.nodes)])
+
+        def is_ready() -> bool:
+            peer.assert_running()
+            return "is ready" in peer.log.read_text()
+
+        until(f"{peer.name} is ready", is_ready, 0.02)
+
+    def end(self, peer: Node, kind: str, dies: bool) -> None:
+        peer.end(SIGKILL if dies else SIGTERM)
+        self.counts[f"{kind} {'died' if dies else 'left'}"] += 1
+
+    def guests(self, peer: Node) -> None:
+        """A guest is a member of the cluster without capabilities."""
+        visits = BOUNDS["guest left"] * GUEST_DIES_EVERY / (GUEST_DIES_EVERY - 1)
+        for number in self.paced(self.bounds_reached_s / visits):
+            self.join(peer, f"guest{number}")
+            self.end(peer, "guest", dies=number % GUEST_DIES_EVERY == 0)
+
+    def workers(self, peer: Node) -> None:
+        """A worker takes a quarter of the shards, and so leaves or dies with running processes."""
+        for number in self.paced(2 * WORKER_S):
+            peer.install(self.builds)
+            self.join(peer, f"worker{number}")
+            self.await_ring(len(self.nodes) + 1)
+            self.quiet.wait(WORKER_S)
+            self.end(peer, "worker", dies=number % 3 == 2)
+            self.await_ring(len(self.nodes))
+
+    def await_ring(self, size: int) -> None:
+        until(f"{size} nodes share the shards", lambda: all(node.ring_size("shop") == size for node in self.nodes), 0.5)
+
+    def reloads(self) -> None:
+        """Beyond its limit, a node must refuse each reload, and keep nothing of it."""
+        for number in self.paced(self.bounds_reached_s / BOUNDS["reload"]):
+            is_allowed = number < BOUNDS["reload"]
+            for node in self.nodes:
+                if number <= BOUNDS["reload"]:
+                    node.install(self.builds)
+                done = subprocess.run([*node.enter, node.mesh, "reload", "--node", node.name, "--cookie", "mesh"],
+                                      capture_output=True, text=True, timeout=PATIENCE_S)
+                said = done.stdout + done.stderr
+                if done.returncode != (0 if is_allowed else 1) or ("reloaded" if is_allowed else "limit") not in said:
+                    raise Violation(f"reload {number + 1} of {node.name} has exited with {done.returncode}: {said}")
+            self.counts["reload" if is_allowed else "reload refused"] += 1
