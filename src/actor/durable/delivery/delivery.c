@@ -157,9 +157,17 @@ static bool delivery_reads_keys(const struct rows *rows)
     return rows_find(rows, STORE_ATTEMPT, mesh_str("")) != NULL;
 }
 
-static int delivery_note_reads_keys(struct rows *rows)
+/* Whether a later reminder could get the key of the one that the step delivers. */
+static bool delivery_key_may_recur(const struct step *s)
 {
-    return rows_put(rows, &(struct store_row){.part = STORE_ATTEMPT, .name = mesh_str(""), .value = mesh_str("")});
+    return s->delivery->attempt.nonce == 0 && !delivery_reads_keys(s->gate->rows);
+}
+
+/* Makes sure that none does. */
+static int delivery_keep_key_unique(struct step *s)
+{
+    const struct store_row reads_keys = {.part = STORE_ATTEMPT, .name = mesh_str(""), .value = mesh_str("")};
+    return delivery_key_may_recur(s) ? rows_put(gate_rows(s->gate), &reads_keys) : MESH_OK;
 }
 
 /* Whether the running step delivers this message. */
@@ -195,7 +203,8 @@ int delivery_reset_reminder(struct step *s, mesh_bytes name, uint64_t at_ms)
 {
     struct gate *g = s->gate;
     const uint64_t now_ms = clock_wall_ms();
-    const bool has_nonce = delivery_reads_keys(g->rows) && at_ms <= now_ms + DELIVERY_SKEW_MS;
+    const bool has_nonce =
+        g->class->module->ops.short_lived || (delivery_reads_keys(g->rows) && at_ms <= now_ms + DELIVERY_SKEW_MS);
     /* A round ends with its activation, which may be after each turn. So the row saves when the reminder was set. */
     const bool is_dated = at_ms < now_ms && delivery_has_loaded_work(g->rows, now_ms);
     const struct letter_attempt attempt = {.subject = at_ms,
@@ -210,7 +219,7 @@ static int delivery_begin_reading_keys(struct step *s)
 {
     const struct delivery *d = s->delivery;
     const struct store_row *again = d->is_replaced ? rows_find(s->gate->rows, STORE_REMINDER, d->name) : NULL;
-    const int rc = delivery_note_reads_keys(gate_rows(s->gate));
+    const int rc = delivery_keep_key_unique(s);
     return rc == MESH_OK && again != NULL ? delivery_reset_reminder(s, d->name, again->due_ms) : rc;
 }
 
@@ -233,7 +242,7 @@ int delivery_read_key(struct coroutine *c, uint8_t key[LETTER_KEY_BYTES])
     if (d == NULL)
         return MESH_ECONTEXT;
     if (d->kind == LETTER_REMINDER) {
-        const int rc = delivery_reads_keys(c->step->gate->rows) ? MESH_OK : delivery_begin_reading_keys(c->step);
+        const int rc = delivery_key_may_recur(c->step) ? delivery_begin_reading_keys(c->step) : MESH_OK;
         if (rc != MESH_OK)
             return rc;
         d->key_read = true;
@@ -411,8 +420,8 @@ static enum delivery_verdict delivery_begin(struct coroutine *c, const struct de
     const struct attempts_decision decision = delivery_decide(c, d, message->is_first);
     d->wait_ms = decision.wait_ms > 0 ? decision.wait_ms : DELIVERY_NO_MEMORY_MS;
     /* An attempt that ended its node may have read the key. An equal reminder must not inherit that, nor the blame. */
-    if (message->kind == LETTER_REMINDER && d->attempt.history.signals > 0 && !delivery_reads_keys(g->rows) &&
-        delivery_note_reads_keys(gate_rows(g)) != MESH_OK)
+    if (message->kind == LETTER_REMINDER && d->attempt.history.signals > 0 &&
+        delivery_keep_key_unique(c->step) != MESH_OK)
         return DELIVERY_WAIT;
     if (decision.verdict == ATTEMPTS_GIVE_UP)
         return DELIVERY_GIVE_UP;
@@ -511,7 +520,7 @@ void delivery_record_failure(struct step *s, mesh_term reason, bool started)
     }
     d->wait_ms = d->attempt.history.delay_ms;
     mesh_inspect_text(reason, d->attempt.reason, sizeof d->attempt.reason);
-    if (!d->key_read || delivery_note_reads_keys(gate_rows(s->gate)) == MESH_OK)
+    if (!d->key_read || delivery_keep_key_unique(s) == MESH_OK)
         (void)delivery_save_attempt(s); /* without memory, the attempt is not counted */
 }
 

@@ -7,7 +7,8 @@
  *
  * The attempt key is a hash of everything that identifies the message. A reminder can be set again with the same name,
  * time and message after it has fired, as an outbox does with the time 0. It then gets a nonce. That costs a row, so it
- * is done only in processes that have ever read a key.
+ * is done only in processes that have ever read a key without a nonce, which a permanent row records. To avoid that
+ * row, a `.short_lived` module gives a nonce to every reminder that it sets.
  *
  * All functions run in a step, on the process's coroutine. */
 #ifndef ACTOR_DURABLE_DELIVERY_DELIVERY_H

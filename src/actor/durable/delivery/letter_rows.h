@@ -15,7 +15,7 @@
  *
  * The successor of a due reminder (reminders.h) has the value {Subject, At, Every, Message} instead.
  *
- * The row with an empty name and value records that a handler of the process has read an attempt key (delivery.h).
+ * The row with an empty name and value records that a handler has read an attempt key without a nonce (delivery.h).
  *
  * STORE_DEAD_LETTER, due only while an operator has requested a retry. The name is LETTER_REMINDER and the name of a
  * repeating reminder, or else LETTER_DEAD and a number (8 bytes, big-endian) that is unique in the process. The value

@@ -493,6 +493,54 @@ TEST_RUNS(equal_reminders_have_different_keys, BOTH_STORES)
     expect_letters("x", 0, 0, "");
 }
 
+static void set_reminder_and_forget(const char *message)
+{
+    call("x", message);
+    mesh_test_advance(2 * KEY_MS);
+    call("x", ":forget");
+}
+
+/* The id is used again, at last by a build without the flag. */
+TEST_RUNS(a_short_lived_process_needs_no_row_to_keep_its_keys_unique, BOTH_STORES)
+{
+    t.module.short_lived = true;
+    start_node();
+    for (int i = 0; i < 3; i++) {
+        set_reminder_and_forget(i < 2 ? "{:remind, :r, 0, 0, :good}" : "{:remind, :r, 90000, 0, :good}");
+        assert_int_equal(stored("x").version.count, 0);
+    }
+    t.module.short_lived = false;
+    restart_node(false);
+    for (int i = 0; i < 2; i++)
+        set_reminder_and_forget("{:remind, :r, 0, 0, :good}");
+    assert_int_equal(t.run_count, 5);
+    for (int i = 0; i < t.run_count; i++)
+        for (int j = 0; j < i; j++)
+            assert_string_not_equal(t.runs[i].key, t.runs[j].key);
+}
+
+TEST_RUNS(nor_after_failed_attempts_which_share_a_key, BOTH_STORES)
+{
+    t.module.short_lived = true;
+    t.module.reminder_attempts = 3;
+    start_node();
+    set_reminder_and_forget("{:remind, :r, 0, 0, :bad}");
+    expect_attempts(":bad", 3);
+    assert_int_equal(stored("x").version.count, 0);
+}
+
+/* A build without the flag would give the next equal reminder the same key. */
+TEST_RUNS(but_it_does_for_a_reminder_that_was_set_without_the_flag, BOTH_STORES)
+{
+    start_node();
+    call("x", "{:remind, :r, 1000, 0, :good}");
+    t.module.short_lived = true;
+    restart_node(false);
+    set_reminder_and_forget("nil");
+    assert_int_equal(t.run_count, 1);
+    assert_int_not_equal(stored("x").version.count, 0);
+}
+
 /* Stored retries depend on it: after an upgrade, a provider must get the same key. */
 TEST_RUNS(the_key_of_a_message_never_changes, BOTH_STORES)
 {
