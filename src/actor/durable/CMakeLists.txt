@@ -46,7 +46,6 @@ mesh_sources(
     delivery/reminders.c
     delivery/reminders_order.c
     rejections.c
-    retry.c
     rows.c
     savepoint.c
     schemas/schema_cache.c

@@ -14,7 +14,6 @@
 #include "actor/durable/pending_output.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_window.h"
-#include "actor/durable/retry.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/savepoint.h"
 #include "actor/durable/schemas/schemas.h"
@@ -263,7 +262,7 @@ static const struct state_ops durable_ops = {
     .digest = step_take_digest,
     .has_changed = step_has_changed,
     .on_suspend = step_on_suspend,
-    .on_effect = retry_forbid,
+    .on_effect = gate_note_effect,
     .on_send = gate_note_send,
     .on_full_link = delivery_excuse_failure,
     .cast = output_cast,

@@ -10,8 +10,12 @@
  * behind that save share the next one. This makes reads linearizable.
  *
  * If the store has another version, another node has changed the process. The save is refused, this activation is
- * stale, and its unsaved steps are discarded with their output. retry.h decides whether a caller gets a retry,
- * MESH_ENOTSAVED (the call has had no effect) or MESH_ELOST (an effect may remain).
+ * stale, and its unsaved steps are discarded with their output.
+ *
+ * A call has then had no effect if the discarded step both handled it and replied, and no handler has since done
+ * anything that bypasses the gate, such as a call. It is retried once, by the next activation, which starts from the
+ * other node's state. If it cannot be retried, its caller gets MESH_ENOTSAVED. Any other call gets MESH_ELOST: the step
+ * before a deferred reply may be saved, and so may the first part of a handler that casts and then calls (step.h).
  *
  * A permanent error of a save ends the activation in the same way, but a caller that gets no retry gets MESH_ECRASHED
  * with the cause. See also rejections.h. */
@@ -85,7 +89,7 @@ struct gate {
     struct gate_list ready;             /* output that is saved, but not yet emitted */
     struct gate_list failed;            /* output to discard after a refused save */
     uint64_t step;                      /* the handler's number, from 1; partial saves do not advance it */
-    uint64_t effect_step;               /* the last step with an effect that cannot be undone: retry.h */
+    uint64_t effect_step;               /* the last step with an effect that cannot be undone */
     int refused;                        /* the error that made this activation stale, or MESH_OK */
     uint32_t worker;                    /* where the process last ran */
     bool running;                       /* a step is in progress */
@@ -214,6 +218,9 @@ struct message *gate_take_reply(struct gate *g);
 /* Records that the handler on c sends a message, even one that has no receiver. Until the next save, this or a reply
  * makes a suspension split the step (step.h). Does nothing in init and restore. */
 void gate_note_send(const struct coroutine *c);
+
+/* Records that the handler on c causes an effect that a refused save cannot undo. */
+void gate_note_effect(const struct coroutine *c);
 
 /* Whether the running step has output. */
 bool gate_has_output(struct gate *g);

@@ -5,13 +5,14 @@
 
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
-#include "actor/durable/retry.h"
 #include "actor/durable/tables/overlay.h"
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
+#include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "base/util/hot_path.h"
 
@@ -66,10 +67,11 @@ static void gate_set_error(struct message *m, int error)
     m->error = (int16_t)error;
 }
 
-/* The error for a call whose reply is discarded because a save has failed with `refused`. */
+/* The error for a call whose reply is discarded because a save has failed with `refused`. m->gate_step is the step that
+ * handled it, or 0 if the reply was deferred. */
 static int gate_error_for(const struct message *m, int refused, uint64_t effect_step)
 {
-    return refused == MESH_ENOTSAVED && retry_is_safe(m, effect_step) ? MESH_ENOTSAVED : MESH_ELOST;
+    return refused == MESH_ENOTSAVED && m->gate_step > effect_step ? MESH_ENOTSAVED : MESH_ELOST;
 }
 
 /* A caller would repeat its call after MESH_ENOTSAVED. The sender of a post must do that, and count no crash. */
@@ -82,6 +84,32 @@ static void gate_set_save_error(const struct gate *g, struct message *m, int err
         (void)payload_set(&m->reply, m->inline_reply, mesh_buf_term(&reason)); /* nil if out of memory */
 }
 
+/* Sends a call that has had no effect to its process again, at most once and within its deadline. Returns false if it
+ * was not sent; the caller must then deliver m. */
+static bool gate_retry_call(struct gate *g, struct worker *w, struct message *m)
+{
+    struct runtime *rt = g->runtime;
+    const bool is_late = m->deadline_ns != 0 && clock_now_ns() >= m->deadline_ns;
+    if (m->once != MESSAGE_ONCE_NONE || m->by_pid || g->class == NULL || is_late)
+        return false;
+    payload_drop(&m->reply);
+    m->once = MESSAGE_ONCE_RETRIED;
+    m->error = MESH_OK;
+    m->pid = 0;
+    if (m->local) /* otherwise the worker that arms an asynchronous call may be reading it */
+        m->local = false;
+    atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed); /* the handling process's reference */
+    ticket_open(m);
+    struct route r = {.class = g->class, .id = gate_id(g).id, .message = m};
+    route_prepare(rt, w, &r);
+    if (route_to_id(rt, w, &r) == MESH_OK)
+        return true;
+    bool owed;
+    (void)ticket_close(m, ticket_value(m), &owed);
+    message_unref(rt, w, m);
+    return false;
+}
+
 void gate_discard_list(struct gate *g, struct worker *w, struct gate_list *list, int refused, uint64_t effect_step)
 {
     struct deferred *next;
@@ -90,7 +118,7 @@ void gate_discard_list(struct gate *g, struct worker *w, struct gate_list *list,
         if (p->deliver == gate_emit_reply) {
             struct message *m = message_of_item(p);
             const int error = refused != MESH_OK ? gate_error_for(m, refused, effect_step) : MESH_OK;
-            if (error == MESH_ENOTSAVED && w != NULL && retry_call(g, w, m))
+            if (error == MESH_ENOTSAVED && w != NULL && gate_retry_call(g, w, m))
                 continue;
             if (error != MESH_OK)
                 gate_set_save_error(g, m, error);
@@ -232,6 +260,15 @@ void gate_note_send(const struct coroutine *c)
 {
     if (c->self.callback == IN_HANDLER)
         atomic_store_explicit(&c->step->gate->has_sent, true, memory_order_relaxed);
+}
+
+void gate_note_effect(const struct coroutine *c)
+{
+    struct gate *g = c->step->gate;
+    g->has_effect = true;
+    spin_lock(&g->lock);
+    g->effect_step = g->step;
+    spin_unlock(&g->lock);
 }
 
 bool gate_has_output(struct gate *g)

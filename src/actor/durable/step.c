@@ -10,7 +10,6 @@
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/pending_output.h"
 #include "actor/durable/posts/posts.h"
-#include "actor/durable/retry.h"
 #include "actor/durable/savepoint.h"
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/start.h"
@@ -253,7 +252,7 @@ void step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatc
     struct step *s = c->step;
     if (s->phase == STEP_LOADING)
         return;
-    retry_forbid(c);
+    gate_note_effect(c);
     const bool splits = s->phase == STEP_OPEN && s->may_split && s->void_error == MESH_OK &&
                         !c->self.requests.roll_back && atomic_load_explicit(&s->gate->has_sent, memory_order_relaxed);
     if (splits)

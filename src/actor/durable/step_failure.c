@@ -104,7 +104,7 @@ static void step_log_void(const struct gate *g)
 }
 
 /* The user code has seen an error halfway, so its state is suspect. That is no fault of the process or the message. An
- * outdated call is retried like one whose save was refused (retry.h), and so is a cast that has had no effect. */
+ * outdated call is retried like one whose save was refused (gate.h), and so is a cast that has had no effect. */
 static void step_describe_void(struct step *s, struct step_failure *f)
 {
     struct coroutine *c = s->coroutine;

@@ -70,7 +70,7 @@ enum message_once {
     MESSAGE_ONCE_KEY,      /* a call with an idempotency key: keys.h */
     MESSAGE_ONCE_DEFERRED, /* a call with a key whose reply is deferred */
 
-    MESSAGE_ONCE_RETRIED, /* an ordinary call that is handled a second time: actor/durable/retry.h */
+    MESSAGE_ONCE_RETRIED, /* an ordinary call that is handled a second time: actor/durable/gate.h */
 };
 
 /* A flag that requests and envelopes add to their enum message_once if the call is from a live client. */
