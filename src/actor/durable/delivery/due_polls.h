@@ -10,14 +10,22 @@
 #ifndef ACTOR_DURABLE_DELIVERY_DUE_POLLS_H
 #define ACTOR_DURABLE_DELIVERY_DUE_POLLS_H
 
-#include "actor/durable/delivery/due_unserved.h"
 #include "actor/runtime/scheduler/background.h"
+#include "store/store.h"
 
 /* The position of a listing. */
 struct due_cursor {
     struct capability *capability;
     struct store_due last; /* the last result, whose bytes are in `names`; due_ms 0: none */
     mesh_buf names;
+};
+
+/* The due work that no node can do. */
+struct due_unserved {
+    struct due_orphan *orphans; /* one for each pair of capability and module */
+    uint32_t count;
+    uint64_t check_ns; /* the store's capabilities are not listed again before then */
+    uint64_t later_ms; /* Unix time of the next work in one that no node has; UINT64_MAX: none */
 };
 
 /* The atomics are sequentially consistent. Each is set before the request of the job, or the alarm, that clears it. */
