@@ -7,7 +7,6 @@
 #include <mesh/table.h>
 
 #include "actor/durable/tables/overlay_cache.h"
-#include "actor/durable/tables/overlay_runs.h"
 #include "base/util/alloc.h"
 
 /* ---- Tables ---- */

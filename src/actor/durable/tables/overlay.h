@@ -71,7 +71,7 @@ struct overlay_entry {
 struct overlay_table {
     struct tree_node by_name;
     struct tree entries;
-    struct tree runs;                       /* of deleted keys: overlay_runs.h */
+    struct tree runs;                       /* of deleted keys: overlay_runs.c */
     struct overlay_table *next_used;        /* by the running step */
     const struct mesh_cpp_row_types *types; /* of the last admission, or NULL. Owner only */
     uint64_t count;                         /* of rows, if has_count; of the tags that this activation has set */
@@ -263,6 +263,18 @@ struct overlay_pending {
 
 /* Lists them, and discards the table's count. Errors: MESH_ENOMEM. */
 int overlay_list_pending(struct overlay *o, struct overlay_table *t, struct overlay_pending *pending);
+
+/* ---- overlay_runs.c ---- */
+
+/* Returns the last entry of the run that begins at the deleted key e, in the direction of a search of `keys`. It may
+ * lie beyond them. */
+struct overlay_entry *overlay_skip_run(struct overlay_entry *e, struct store_key_range keys, bool reverse);
+
+/* Excludes an entry of the set from its run, if it lies in one: a new row, or an entry that is about to be removed. */
+void overlay_split_run(const struct overlay_entry *e);
+
+/* Returns the text of a violated invariant, or NULL. */
+const char *overlay_check_runs(const struct overlay_table *t);
 
 /* ---- For the gate. These three need its lock instead of the overlay's ---- */
 

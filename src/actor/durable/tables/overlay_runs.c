@@ -1,8 +1,11 @@
-/* Recording and skipping runs of deleted keys: see overlay_runs.h. */
-#include "actor/durable/tables/overlay_runs.h"
-
+/* The runs of a table in an overlay (overlay.h). A run is a sequence of deleted keys with empty gaps between them.
+ *
+ * A deletion keeps its entry until it is saved. A table that is emptied from an end, or from the front of several
+ * ranges, would pass all those entries again for each row. So a search records the runs that it passes, and later ones
+ * skip them. The runs of a table do not overlap. */
 #include <stdlib.h>
 
+#include "actor/durable/tables/overlay.h"
 #include "base/util/alloc.h"
 
 enum { OVERLAY_RUN_MIN = 8 /* the entries that a search must pass to record a run */ };
