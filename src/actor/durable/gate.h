@@ -147,6 +147,10 @@ int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gat
 /* The process's id in the store. The views are valid as long as the gate. */
 struct store_id gate_id(const struct gate *g);
 
+/* The fields with which a log message names the process. */
+#define GATE_LOG_FIELDS(g)                                                                                             \
+    log_name("module", gate_id(g).module), log_name("capability", gate_id(g).capability), log_bytes("id", gate_id(g).id)
+
 /* Records the version and the state (data NULL: none) that were loaded from the store. */
 void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes state);
 

@@ -126,8 +126,7 @@ static int durable_drop_outdated_rows(struct gate *g)
     const int rc = rows_drop_outdated(g->rows, &orphans);
     if (orphans > 0)
         log_write(&g->runtime->log, MESH_LOG_INFO, "dropping the fetches and cron reminders of a forgotten process",
-                  log_name("module", g->class->module_name), log_name("capability", g->class->capability_name),
-                  log_bytes("id", gate_id(g).id), log_number("count", orphans));
+                  GATE_LOG_FIELDS(g), log_number("count", orphans));
     return rc;
 }
 

@@ -4,7 +4,6 @@
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "actor/durable/delivery/letter_rows.h"
 #include "base/util/alloc.h"
@@ -81,15 +80,6 @@ static void rows_release(struct rows_entry *k)
 {
     if (atomic_fetch_sub_explicit(&k->refs, 1, memory_order_acq_rel) == 1)
         free(k);
-}
-
-static int rows_compare_names(const struct rows_entry *a, const struct rows_entry *b)
-{
-    if (a->row.part != b->row.part)
-        return a->row.part < b->row.part ? -1 : 1;
-    if (a->row.name.len != b->row.name.len)
-        return a->row.name.len < b->row.name.len ? -1 : 1;
-    return memcmp(a->row.name.data, b->row.name.data, a->row.name.len);
 }
 
 /* ---- The table ---- */
@@ -564,7 +554,7 @@ void rows_begin_save(struct rows *rows)
 static int rows_compare(const void *a, const void *b)
 {
     const struct rows_entry *x = *(struct rows_entry *const *)a, *y = *(struct rows_entry *const *)b;
-    const int names = rows_compare_names(x, y);
+    const int names = store_compare_rows(&x->row, &y->row);
     return names != 0 ? names : x->order < y->order ? -1 : 1;
 }
 
@@ -582,7 +572,7 @@ const struct store_row *rows_list(struct rows *rows, const struct store_row *sta
     if (state != NULL)
         rows->list[end++] = *state;
     for (uint32_t i = 0; i < changes; i++) /* the last change of a name wins */
-        if (i + 1 == changes || rows_compare_names(sorted[i], sorted[i + 1]) != 0)
+        if (i + 1 == changes || store_compare_rows(&sorted[i]->row, &sorted[i + 1]->row) != 0)
             rows->list[end++] = sorted[i]->row;
     *count = end;
     return rows->list;

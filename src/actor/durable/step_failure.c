@@ -99,8 +99,7 @@ static void step_log_void(const struct gate *g)
     struct runtime *rt = g->runtime;
     const char *lack = store_lacks_tables(rt->durable->store);
     log_limited(&rt->log, &rt->durable->log_void, clock_now_ns(), MESH_LOG_WARN, "cannot use tables; step discarded",
-                log_name("module", g->class->module_name), log_name("capability", g->class->capability_name),
-                log_bytes("id", gate_id(g).id), log_bytes("why", mesh_str(lack != NULL ? lack : "a load has failed")));
+                GATE_LOG_FIELDS(g), log_bytes("why", mesh_str(lack != NULL ? lack : "a load has failed")));
 }
 
 /* The user code has seen an error halfway, so its state is suspect. That is no fault of the process or the message. An

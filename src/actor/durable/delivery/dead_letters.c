@@ -34,9 +34,7 @@ static void dead_letters_report(struct coroutine *c, const struct letter_dead *d
     char printed[256];
     stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_DEAD_LETTERS);
     log_limited(&c->self.runtime->log, &c->self.runtime->log_errors, clock_now_ns(), MESH_LOG_ERROR,
-                "message given up; kept as a dead letter", log_name("module", a->class->module_name),
-                log_name("capability", a->class->capability_name),
-                log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
+                "message given up; kept as a dead letter", GATE_LOG_FIELDS(c->step->gate),
                 log_bytes("letter", mesh_str(mesh_inspect_text(dead->info, printed, sizeof printed))),
                 log_number("attempts", dead->attempts), log_bytes("reason", dead->reason));
 }

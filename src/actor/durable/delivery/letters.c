@@ -391,25 +391,22 @@ static int letters_build_ref(const struct letter_ref *ref, mesh_buf *out)
 
 int letters_build(const struct letter *l, uint64_t now_ms, mesh_buf *out)
 {
-    enum { AGE, TO, REF, AT_RECEIVER, FIELDS };
-    mesh_buf f[FIELDS];
-    for (int i = 0; i < FIELDS; i++)
-        mesh_buf_init(&f[i]);
-    int rc = l->since_ms != 0 ? mesh_put_uint(&f[AGE], letters_age_ms(l, now_ms)) : mesh_put_nil(&f[AGE]);
+    LOCAL_BUF(age);
+    LOCAL_BUF(to);
+    LOCAL_BUF(ref);
+    LOCAL_BUF(at_receiver);
+    int rc = l->since_ms != 0 ? mesh_put_uint(&age, letters_age_ms(l, now_ms)) : mesh_put_nil(&age);
     if (rc == MESH_OK && l->to.capability.data != NULL)
-        rc = mesh_build(&f[TO], "%{capability: ~b, module: ~b, id: ~b}", l->to.capability, l->to.module, l->to.id);
+        rc = mesh_build(&to, "%{capability: ~b, module: ~b, id: ~b}", l->to.capability, l->to.module, l->to.id);
     else if (rc == MESH_OK)
-        rc = mesh_put_nil(&f[TO]);
-    rc = rc ? rc : letters_build_ref(&l->ref, &f[REF]);
-    rc = rc ? rc : letters_build_ref(&l->at_receiver, &f[AT_RECEIVER]);
-    rc = rc ? rc
-            : mesh_build(out,
-                         "%{kind: ~a, capability: ~b, module: ~b, id: ~b, name: ~b, status: ~a, age_ms: ~t, "
-                         "attempts: ~u, reason: ~b, to: ~t, payload: ~t, ref: ~t, receiver_ref: ~t}",
-                         letters_kind_name(l->kind), l->of.capability, l->of.module, l->of.id, l->label, l->status,
-                         mesh_buf_term(&f[AGE]), l->attempts, l->reason, mesh_buf_term(&f[TO]), l->payload,
-                         mesh_buf_term(&f[REF]), mesh_buf_term(&f[AT_RECEIVER]));
-    for (int i = 0; i < FIELDS; i++)
-        mesh_buf_fini(&f[i]);
-    return rc;
+        rc = mesh_put_nil(&to);
+    rc = rc ? rc : letters_build_ref(&l->ref, &ref);
+    rc = rc ? rc : letters_build_ref(&l->at_receiver, &at_receiver);
+    return rc ? rc
+              : mesh_build(out,
+                           "%{kind: ~a, capability: ~b, module: ~b, id: ~b, name: ~b, status: ~a, age_ms: ~t, "
+                           "attempts: ~u, reason: ~b, to: ~t, payload: ~t, ref: ~t, receiver_ref: ~t}",
+                           letters_kind_name(l->kind), l->of.capability, l->of.module, l->of.id, l->label, l->status,
+                           mesh_buf_term(&age), l->attempts, l->reason, mesh_buf_term(&to), l->payload,
+                           mesh_buf_term(&ref), mesh_buf_term(&at_receiver));
 }

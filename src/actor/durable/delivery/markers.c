@@ -224,8 +224,7 @@ static void marker_withdraw(struct coroutine *c, const struct marker *marker)
         marker_pause(c);
     if (rc != MESH_OK)
         log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN,
-                    "cannot clear the marker of a saved message", log_name("module", gate_id(marker->gate).module),
-                    log_name("capability", gate_id(marker->gate).capability), log_bytes("id", gate_id(marker->gate).id),
+                    "cannot clear the marker of a saved message", GATE_LOG_FIELDS(marker->gate),
                     log_name("error", mesh_str(mesh_error_name(rc))));
 }
 

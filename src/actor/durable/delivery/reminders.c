@@ -201,9 +201,7 @@ static int reminders_begin_cron(struct coroutine *c, mesh_bytes name, uint64_t a
     const int rc = reminders_advance(every, 0, after_ms, &at_ms, &(uint64_t){0}, &why);
     if (rc != MESH_OK)
         log_limited(&c->self.runtime->log, &c->self.runtime->durable->log_cron, clock_now_ns(), MESH_LOG_WARN,
-                    "cron reminder refused", log_name("module", c->step->gate->class->module_name),
-                    log_name("capability", c->step->gate->class->capability_name),
-                    log_bytes("id", gate_id(c->step->gate).id), log_bytes("name", name),
+                    "cron reminder refused", GATE_LOG_FIELDS(c->step->gate), log_bytes("name", name),
                     log_bytes("why", mesh_str(why.text)));
     return rc ? rc : reminders_schedule(c, name, at_ms, every, message);
 }
@@ -383,8 +381,7 @@ enum fate reminders_fire(struct step *s, struct message *m, const struct store_r
                                              .is_reminder = true};
     if (message.undeliverable != NULL)
         log_limited(&g->runtime->log, &g->runtime->durable->log_zone, clock_now_ns(), MESH_LOG_ERROR,
-                    "cron reminder waits", log_name("module", g->class->module_name),
-                    log_name("capability", g->class->capability_name), log_bytes("id", gate_id(g).id),
-                    log_bytes("name", row->name), log_bytes("why", mesh_str(o.why.text)));
+                    "cron reminder waits", GATE_LOG_FIELDS(g), log_bytes("name", row->name),
+                    log_bytes("why", mesh_str(o.why.text)));
     return deliver_traced(s, m, &message, &ops, &o);
 }

@@ -138,8 +138,7 @@ static int posts_give_up(struct step *s, void *letter)
 {
     const struct gate *g = s->gate;
     log_limited(&g->runtime->log, &g->runtime->durable->log_posts, clock_now_ns(), MESH_LOG_WARN,
-                "post given up; it returns to its sender", log_name("module", g->class->module_name),
-                log_name("capability", g->class->capability_name), log_bytes("id", gate_id(g).id),
+                "post given up; it returns to its sender", GATE_LOG_FIELDS(g),
                 log_bytes("reason", mesh_str(s->delivery->attempt.reason)));
     return posts_refuse(s, letter);
 }

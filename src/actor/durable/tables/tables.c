@@ -23,8 +23,7 @@ enum { TABLES_FIRST_PAGE_ROWS = 32 /* of a scan without a limit */ };
 
 static int tables_refuse(const struct coroutine *c, enum limit limit)
 {
-    limit_reached(c->self.runtime->limits, limit);
-    return MESH_ELIMIT;
+    return limit_refuse(c->self.runtime->limits, limit, MESH_ELIMIT);
 }
 
 int tables_check_step(struct coroutine *c)
@@ -59,18 +58,12 @@ static mesh_bytes tables_end_of_prefix(mesh_bytes prefix, uint8_t space[TABLES_P
     return (mesh_bytes){space, len};
 }
 
-/* One byte more than a key can have is enough to place a bound among all keys. */
-static mesh_bytes tables_shorten(mesh_bytes bound)
-{
-    return (mesh_bytes){bound.data, bound.len > MESH_TABLE_KEY_MAX ? MESH_TABLE_KEY_MAX + 1 : bound.len};
-}
-
 /* Sets the keys and the direction of a reader. */
 static void tables_set_range(struct tables_reader *r, const mesh_range *range)
 {
     uint8_t after[TABLES_POSITION_BYTES];
-    const mesh_bytes last = tables_shorten(range->to), prefix = tables_shorten(range->prefix);
-    mesh_bytes first = tables_shorten(range->from);
+    const mesh_bytes last = tables_as_bound(range->to), prefix = tables_as_bound(range->prefix);
+    mesh_bytes first = tables_as_bound(range->from);
     if (first.data != NULL && range->after && first.len <= MESH_TABLE_KEY_MAX) {
         *bytes_put(after, first.data, first.len) = 0;
         first = (mesh_bytes){after, first.len + 1};

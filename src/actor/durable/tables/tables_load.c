@@ -86,12 +86,6 @@ static void tables_on_row(void *context, mesh_bytes key, mesh_bytes value)
     page->bytes += value.len;
 }
 
-/* No key lies between a longer position and its beginning. */
-static mesh_bytes tables_as_bound(mesh_bytes position)
-{
-    return (mesh_bytes){position.data, position.len <= STORE_TABLE_KEY_MAX ? position.len : STORE_TABLE_KEY_MAX + 1};
-}
-
 /* A page is at most a small part of the cache, so that it stays there until it is read. */
 static void tables_init_page(struct tables_page *page, const struct gate *g, const struct overlay_table *t,
                              struct store_key_range keys, uint32_t rows)

@@ -13,6 +13,12 @@ struct coroutine;
 /* A bound has one byte more than a key, and its successor another. */
 enum { TABLES_POSITION_BYTES = STORE_TABLE_KEY_MAX + 2 };
 
+/* Shortens a position: one byte more than a key can have is enough to place it among all keys. */
+static inline mesh_bytes tables_as_bound(mesh_bytes position)
+{
+    return (mesh_bytes){position.data, position.len <= STORE_TABLE_KEY_MAX ? position.len : STORE_TABLE_KEY_MAX + 1};
+}
+
 /* The progress of a read through a range. It points into itself. */
 struct tables_reader {
     struct overlay_table *table;

@@ -103,7 +103,7 @@ TEST(the_anchor_exists_while_a_row_needs_it)
     assert_int_equal(rows_drop(rows, STORE_FETCH, mesh_str("a")), MESH_OK);
     expect_save(rows, "-3@ -16a ");
     put(rows, STORE_CRON, "a");
-    expect_save(rows, "-3a +3@ +15a ");
+    expect_save(rows, "+3@ -3a +15a ");
     assert_int_equal(rows_drop(rows, STORE_REMINDER, mesh_str("a")), MESH_OK);
     expect_save(rows, "-3@ -15a ");
     assert_true(rows_are_empty(rows));
