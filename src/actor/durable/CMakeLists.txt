@@ -7,7 +7,6 @@ mesh_sources(
     delivery/delivery.c
     delivery/due.c
     delivery/due_polls.c
-    delivery/due_window.c
     durable.c
     gate.c
     gate_check.c

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "actor/durable/delivery/due_polls.h"
-#include "actor/durable/delivery/due_window.h"
 #include "actor/durable/durable.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/incoming.h"
@@ -17,6 +16,7 @@
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/state/stored/load_slots.h"
 #include "base/containers/fair_queue.h"
 #include "base/containers/wheel.h"
 #include "base/placement/phash2.h"
@@ -39,7 +39,10 @@ enum {
     DUE_STEP_MS = 1000,  /* a smaller step of the wall clock is ignored */
 };
 
+enum { DUE_SAVES_PER_LOAD = 4, DUE_CREDIT_DIVISOR = 4, DUE_REPORT_AFTER_MS = 2000 };
+
 uint32_t due_items_max = 1 << 20;
+uint32_t due_window_max = 2048;
 
 struct due_item {
     union {                     /* first */
@@ -51,6 +54,16 @@ struct due_item {
     uint32_t id_len;
     bool is_ready;
     char id[];
+};
+
+struct due_pass {
+    uint64_t end;    /* the queue's count of served entries at which it ends */
+    uint32_t credit; /* the processes that it still admits */
+};
+
+struct due_window {
+    struct due_pass loads, saves;
+    _Atomic uint64_t closed_ns; /* relaxed: other threads read it only to hasten an alarm */
 };
 
 struct due_scheduler {
@@ -286,6 +299,65 @@ void due_ring(struct runtime *rt)
 {
     if (rt->durable->store != NULL)
         due_set_alarm(rt->durable->scheduler, clock_now_ns());
+}
+
+/* ---- The window: how many processes may be woken now ----
+ *
+ * Loads and saves are served in their order of arrival. If a backlog entered those queues at once, every call would
+ * wait behind it. So processes are woken only while both queues are short, and the rest of the work stays in the store.
+ *
+ * The window reads the lengths of the queues, and keeps no record of the processes. So no end of a process can leak a
+ * place, a handler that hangs takes none, and the loads and saves that a woken process causes elsewhere count too.
+ *
+ * Calls can keep a queue long by themselves. So that they do not starve due work, a long queue still admits a few
+ * processes for each *pass*, in which it serves as many entries as it had when the pass began. */
+
+/* Returns since when the window has admitted nothing, or 0 if it is open. Thread-safe. */
+static uint64_t due_window_closed_ns(const struct due_window *window)
+{
+    return atomic_load_explicit(&window->closed_ns, memory_order_relaxed);
+}
+
+/* Returns the number of processes that a queue admits. */
+static uint64_t due_window_room(struct due_pass *pass, uint64_t waiting, uint64_t served, uint32_t max)
+{
+    if (waiting < max)
+        return max - waiting;
+    if (served >= pass->end)
+        *pass = (struct due_pass){.end = served + waiting, .credit = max / DUE_CREDIT_DIVISOR + 1};
+    return pass->credit;
+}
+
+static void due_window_spend(struct due_pass *pass, uint64_t count)
+{
+    pass->credit -= (uint32_t)min_u64(pass->credit, count);
+}
+
+/* Every herd closes the window now and then, which needs no operator. So only a long closure counts as a limit. */
+static void due_window_count(struct due_window *window, struct runtime *rt, bool is_closed)
+{
+    const uint64_t closed_ns = due_window_closed_ns(window);
+    if (!is_closed || closed_ns == 0)
+        atomic_store_explicit(&window->closed_ns, is_closed ? clock_now_ns() : 0, memory_order_relaxed);
+    else if (clock_now_ns() >= closed_ns + DUE_REPORT_AFTER_MS * NS_PER_MS)
+        limit_reached(rt->limits, LIMIT_DUE_WINDOW);
+}
+
+/* Returns how many of `wanted` processes may be woken now, and counts them as woken. The caller holds no lock. */
+static uint32_t due_window_admit(struct due_window *window, struct runtime *rt, uint32_t wanted)
+{
+    const struct load_slots_progress loads = load_slots_read_progress(rt);
+    struct store_health saves;
+    store_read_health(rt->durable->store, &saves);
+    const uint64_t for_loads =
+        due_window_room(&window->loads, loads.waiting, loads.ended, due_window_max / DUE_SAVES_PER_LOAD + 1);
+    const uint64_t for_saves =
+        due_window_room(&window->saves, saves.waiting, saves.saved + saves.not_saved, due_window_max);
+    const uint64_t admitted = min_u64(wanted, min_u64(for_loads, for_saves));
+    due_window_spend(&window->loads, admitted);
+    due_window_spend(&window->saves, admitted);
+    due_window_count(window, rt, admitted == 0);
+    return (uint32_t)admitted;
 }
 
 /* ---- Waking ---- */

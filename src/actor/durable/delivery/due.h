@@ -8,7 +8,7 @@
  * Stored times are wall-clock times, but the timers are monotonic. While anything is scheduled, the two clocks are
  * compared every second, and a step of the wall clock triggers a poll.
  *
- * Processes are woken in small batches, as fast as the workers (sweep.h) and the store (due_window.h) take them, so
+ * Processes are woken in small batches, as fast as the workers (sweep.h) and the store (the *window*) take them, so
  * that calls are served in between. In a backlog, the oldest work alternates with that of the other classes and
  * moments, so a reminder does not wait for all that were due before it. */
 #ifndef ACTOR_DURABLE_DELIVERY_DUE_H
@@ -30,6 +30,10 @@ enum { DUE_SOON_MS = 20 };      /* collects the shards that arrive together into
 /* The limit on scheduled processes, of which half is kept for work that is due at once. A poll finds the work that does
  * not fit. Tests lower it. */
 extern uint32_t due_items_max;
+
+/* The number of waiting saves that closes the window. A quarter as many loads do, because their handlers then run in a
+ * row. Tests lower it. */
+extern uint32_t due_window_max;
 
 /* Schedules a wake-up of a process. at_ms: Unix time; 0: now. Thread-safe. */
 void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);

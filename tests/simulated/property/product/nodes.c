@@ -7,7 +7,6 @@
 #include <mesh_test.h>
 
 #include "actor/durable/delivery/due.h"
-#include "actor/durable/delivery/due_window.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/keys/keys_waiters.h"
 #include "actor/durable/posts/posts.h"

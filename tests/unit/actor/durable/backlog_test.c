@@ -6,7 +6,6 @@
 #include <mesh_test.h>
 
 #include "actor/durable/delivery/due.h"
-#include "actor/durable/delivery/due_window.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/stored/store_adapter.h"
 #include "base/term/local_buf.h"
