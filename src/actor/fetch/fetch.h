@@ -6,8 +6,6 @@
 #ifndef ACTOR_FETCH_FETCH_H
 #define ACTOR_FETCH_FETCH_H
 
-#include <mesh/process.h>
-
 #include "actor/durable/delivery/fetch_record.h"
 
 struct coroutine;

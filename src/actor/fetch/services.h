@@ -8,7 +8,6 @@
 
 #include <stdint.h>
 
-#include <mesh/node.h>
 #include <mesh/services.h>
 #include <mesh/term.h>
 

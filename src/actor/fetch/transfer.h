@@ -19,7 +19,6 @@
 #include "actor/durable/gate.h"
 #include "actor/fetch/lanes.h"
 #include "actor/runtime/scheduler/alarm.h"
-#include "actor/trace/spans.h"
 #include "base/util/hash_table.h"
 #include "base/util/list.h"
 #include "base/util/log/log.h"

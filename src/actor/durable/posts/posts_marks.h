@@ -8,7 +8,6 @@
 #include <stdint.h>
 
 #include <mesh/bytes.h>
-#include <mesh/module.h>
 
 struct coroutine;
 struct rows;
