@@ -1,7 +1,7 @@
 #!/bin/sh
-# Checks that the documents' links resolve, also those into the last release, that every page is listed in its index,
-# that the pages which sources name exist, that only releases.txt names commits, and that scripts/docs/links.awk finds
-# broken links.
+# Checks that the documents' links resolve, also those into the users' pages of earlier releases, that the contributors'
+# pages have no hidden anchors, that every page is listed in its index, that the pages which sources name exist, that
+# only releases.txt names commits, and that scripts/docs/links.awk finds broken links.
 set -eu
 export LC_ALL=C # links.awk goes through bytes
 cd "$(dirname "$0")/../../.."
@@ -26,6 +26,10 @@ listed README.md docs/*.md docs/reference/README.md
 listed docs/reference/README.md docs/reference/*.md
 listed CONTRIBUTING.md docs/internals/*.md
 
+if grep -n '<a id=' CONTRIBUTING.md docs/internals/*.md; then
+    fail "the contributors' pages keep no old addresses; link to a heading"
+fi
+
 grep -rhoE 'docs/[a-z/-]+\.md' src include deploy examples docs/man | sort -u | while read -r page; do
     [ -f "$page" ] || fail "the sources name $page, which does not exist"
 done
@@ -44,8 +48,8 @@ for release in 0.4 0.5; do
         continue
     fi
     mkdir "$dir/$release"
-    git archive "$commit" README.md CONTRIBUTING.md docs | tar -x -C "$dir/$release"
-    (cd "$dir/$release" && awk -v anchors=1 -f "$OLDPWD/$links" [A-Z]*.md docs/*.md docs/*/*.md) >"$dir/links"
+    git archive "$commit" README.md docs ':!docs/internals' | tar -x -C "$dir/$release"
+    (cd "$dir/$release" && awk -v anchors=1 -f "$OLDPWD/$links" README.md docs/*.md docs/*/*.md) >"$dir/links"
     [ -s "$dir/links" ] || fail "release $release has no headings"
     awk -f "$links" - "$@" <"$dir/links"
 done
