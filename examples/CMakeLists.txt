@@ -50,7 +50,7 @@ mesh_module(billing billing/billing.c AS examples/billing)
 set_target_properties(checkout chat agent PROPERTIES CXX_VISIBILITY_PRESET hidden)
 add_dependencies(programs greeter plugin account registry checkout chat agent billing)
 
-# The examples' tests. Like users' tests, they need only mesh_test.h.
+# The examples' tests. Like users' tests, they need only mesh_test.h, and the macro of support/check.h.
 if(MESH_TESTS AND NOT MESH_FUZZ)
     foreach(name counter game registry billing)
         add_executable(${name}_test ${name}/${name}_test.c)

@@ -9,7 +9,8 @@
 //     ada.call(&cart::add, item{"tea", 2, 3.5});
 //     test.restart(); // kills the node, and starts another
 //     test.advance(30s);
-//     assert(ada.call(&cart::total) == 7.0);
+//     const double total = ada.call(&cart::total);
+//     assert(total == 7.0);
 //
 // Processes run on *servers*, which can be killed. The test object is itself a node that serves nothing and calls them,
 // so its references stay valid. The functions of mesh_test.h can be mixed with it, apart from mesh_test_begin and

@@ -1,9 +1,7 @@
 // Tests the agent on the test kit, which plays the model and the browsers.
-#undef NDEBUG
-#include <cassert>
-
 #include <mesh_test.hpp>
 
+#include "../support/check.h"
 #include "agent.cpp" // NOLINT(bugprone-suspicious-include): the test needs its classes
 
 using namespace std::chrono_literals;
@@ -36,32 +34,32 @@ static void every_tab_hears_the_answer(mesh::test &test)
 {
     const auto chat = test.get<agent>("agents", "tabs");
     mesh::test_client first = test.connect("ada"), second = test.connect("ada");
-    assert(first.join(chat) && first.push("ask", "").status == 422 && first.push("ask", "Hi"));
+    CHECK(first.join(chat) && first.push("ask", "").status == 422 && first.push("ask", "Hi"));
     const mesh::test_fetch model = test.next_fetch();
-    assert(model.url() == "https://model.test/v1/chat/completions" && model.header("authorization") == "Bearer sk-1");
-    assert(model.json<prompt>().messages.at(0).content == "Hi" && first.push("ask", "Again").status == 409);
+    CHECK(model.url() == "https://model.test/v1/chat/completions" && model.header("authorization") == "Bearer sk-1");
+    CHECK(model.json<prompt>().messages.at(0).content == "Hi" && first.push("ask", "Again").status == 409);
     model.event(R"({"choices": [{"delta": {"role": "assistant", "content": null}, "finish_reason": null}]})");
     send_token(model, "Hel");
-    assert(second.join(chat).as<conversation>().current.answer == "Hel");
+    CHECK(second.join(chat).as<conversation>().current.answer == "Hel");
     send_token(model, "lo");
     send_end(model);
-    assert(heard(first) == "started: started: token: token:Hel token:lo token: ended:Hello ");
-    assert(heard(second) == "token:lo token: ended:Hello ");
+    CHECK(heard(first) == "started: started: token: token:Hel token:lo token: ended:Hello ");
+    CHECK(heard(second) == "token:lo token: ended:Hello ");
 }
 
 static void an_answer_finishes_after_a_kill(mesh::test &test)
 {
     const auto chat = test.get<agent>("agents", "kill");
     mesh::test_client tab = test.connect("ada");
-    assert(tab.join(chat) && tab.push("ask", "Hi"));
+    CHECK(tab.join(chat) && tab.push("ask", "Hi"));
     send_token(test.next_fetch(), "Lost");
     test.restart();
     const mesh::test_fetch again = test.next_fetch(5s);
     send_token(again, "Hello");
     send_end(again);
     const conversation seen = tab.join(chat).as<conversation>();
-    assert(seen.history.size() == 1 && seen.history[0].answer == "Hello" && seen.history[0].ending == "stop");
-    assert(seen.current.question.empty());
+    CHECK(seen.history.size() == 1 && seen.history[0].answer == "Hello" && seen.history[0].ending == "stop");
+    CHECK(seen.current.question.empty());
 }
 
 static void the_history_says_how_each_answer_ended(mesh::test &test)
@@ -69,15 +67,15 @@ static void the_history_says_how_each_answer_ended(mesh::test &test)
     const auto chat = test.get<agent>("agents", "endings");
     mesh::test_client tab = test.connect("ada"), later = test.connect("ada");
     const auto ask = [&](const char *question, const std::string &answer) {
-        assert(tab.push("ask", question));
+        CHECK(tab.push("ask", question));
         const mesh::test_fetch model = test.next_fetch();
         if (!answer.empty())
             send_token(model, answer);
         return model;
     };
-    assert(tab.join(chat));
+    CHECK(tab.join(chat));
     const mesh::test_fetch stopped = ask("1", "a");
-    assert(tab.push("stop") && tab.push("stop") && !stopped.is_open());
+    CHECK(tab.push("stop") && tab.push("stop") && !stopped.is_open());
     ask("2", "").respond(401);
     send_end(ask("3", ""));
     ask("4", "b").event(R"({"error": {"message": "overloaded", "type": "server_error", "code": null}})");
@@ -88,24 +86,24 @@ static void the_history_says_how_each_answer_ended(mesh::test &test)
     const conversation seen = later.join(chat).as<conversation>();
     for (const turn &each : seen.history)
         endings += each.ending + ",";
-    assert(endings == "cancelled,status 401,empty,error: overloaded,incomplete,length,");
+    CHECK(endings == "cancelled,status 401,empty,error: overloaded,incomplete,length,");
     const prompt next = ask("7", "").json<prompt>();
     for (const message &each : next.messages)
         sent += each.role.substr(0, 1) + ":" + each.content + " ";
-    assert(sent == "u:1 a:a u:4 a:b u:5 a:c u:6 a:d u:7 "); // many models require that the roles alternate
+    CHECK(sent == "u:1 a:a u:4 a:b u:5 a:c u:6 a:d u:7 "); // many models require that the roles alternate
 }
 
 static void an_answer_with_a_gap_is_not_complete(mesh::test &test)
 {
     const auto chat = test.get<agent>("agents", "gaps");
     mesh::test_client tab = test.connect("ada"), later = test.connect("ada");
-    assert(tab.join(chat) && tab.push("ask", "12 * 12?"));
+    CHECK(tab.join(chat) && tab.push("ask", "12 * 12?"));
     const mesh::test_fetch model = test.next_fetch();
     model.event(R"({"choices": [{"delta": {"content": [{"type": "text", "text": "1"}]}}]})");
     send_token(model, "44");
     send_end(model);
     const turn saved = later.join(chat).as<conversation>().history.at(0);
-    assert(saved.answer == "44" && saved.ending.rfind("error: ", 0) == 0);
+    CHECK(saved.answer == "44" && saved.ending.rfind("error: ", 0) == 0);
 }
 
 int main()

@@ -1,15 +1,14 @@
 /* Tests of the bank's account, on one thread with a simulated clock and a store in memory. */
-#undef NDEBUG
-#include <assert.h>
 #include <string.h>
 
 #include <mesh_test.h>
 
+#include "../support/check.h"
 #include "account.c" // NOLINT(bugprone-suspicious-include)
 
 static void expect(mesh_node *node, const char *id, const char *message, const char *reply)
 {
-    assert(strcmp(mesh_test_call(node, "accounts", "Account", id, message), reply) == 0);
+    CHECK(strcmp(mesh_test_call(node, "accounts", "Account", id, message), reply) == 0);
 }
 
 int main(void)
@@ -20,8 +19,8 @@ int main(void)
     mesh_node *node = NULL;
     mesh_module tested = account;
     tested.on_purpose = "crash"; /* of the full account below */
-    assert(mesh_node_start(&options, &node) == MESH_OK && mesh_register_module(node, &tested) == MESH_OK);
-    assert(mesh_register_capability(node, "accounts", NULL) == MESH_OK);
+    CHECK(mesh_node_start(&options, &node) == MESH_OK && mesh_register_module(node, &tested) == MESH_OK);
+    CHECK(mesh_register_capability(node, "accounts", NULL) == MESH_OK);
     expect(node, "ada", "{:deposit, 100}", "100");
     expect(node, "ada", "{:transfer, \"bob\", 101}", "{:error, :balance, 100}");
     expect(node, "ada", "{:transfer, \"bob\", 30}", "70");

@@ -1,9 +1,7 @@
 // Tests the chat rooms on the test kit, whose clients stand in for browsers.
-#undef NDEBUG
-#include <cassert>
-
 #include <mesh_test.hpp>
 
+#include "../support/check.h"
 #include "chat.cpp" // NOLINT(bugprone-suspicious-include): the test needs its classes
 
 // Takes the client's next event, apart from those of presence.
@@ -19,7 +17,7 @@ static std::optional<mesh::test_event> next_of(mesh::test_client &client)
 template <class T> static T heard(mesh::test_client &client, const char *name)
 {
     const std::optional<mesh::test_event> event = next_of(client);
-    assert(event && event->name == name);
+    CHECK(event && event->name == name);
     return event->as<T>();
 }
 
@@ -27,60 +25,60 @@ static void lobby_shows_who_is_present(mesh::test &test)
 {
     const auto lobby = test.get<room>("chat", "lobby");
     mesh::test_client ada = test.connect("ada"), bob = test.connect("bob");
-    assert(ada.join(lobby) && bob.join(lobby));
+    CHECK(ada.join(lobby) && bob.join(lobby));
     const auto seen = ada.presence();
-    assert(seen.size() == 2 && seen[0].first == "ada" && seen[1].first == "bob");
+    CHECK(seen.size() == 2 && seen[0].first == "ada" && seen[1].first == "bob");
 
-    assert(bob.push("say", "hello") && bob.push("say", "").status == 422 && bob.push("say", 7).status == 400);
-    assert(heard<line>(ada, "said").from == "bob" && heard<line>(bob, "said").text == "hello");
-    assert(ada.push("invite", "eve").status == 403);
+    CHECK(bob.push("say", "hello") && bob.push("say", "").status == 422 && bob.push("say", 7).status == 400);
+    CHECK(heard<line>(ada, "said").from == "bob" && heard<line>(bob, "said").text == "hello");
+    CHECK(ada.push("invite", "eve").status == 403);
     bob.leave();
-    assert(ada.presence().size() == 1 && !next_of(ada));
+    CHECK(ada.presence().size() == 1 && !next_of(ada));
 }
 
 static void only_members_join(mesh::test &test)
 {
     const auto den = test.get<room>("chat", "den");
     mesh::test_client ada = test.connect("ada"), bob = test.connect("bob"), phone = test.connect("bob");
-    assert(bob.request(den, "invite", "bob").status == 403);
-    assert(ada.join(den).as<welcome>().owner == "ada");
-    assert(bob.join(den).status == 403 && bob.request(den, "invite", "bob").status == 403);
-    assert(bob.request(den, "earlier", 100).status == 404 && bob.request(den, "say", "hello").status == 404);
-    assert(!next_of(ada));
+    CHECK(bob.request(den, "invite", "bob").status == 403);
+    CHECK(ada.join(den).as<welcome>().owner == "ada");
+    CHECK(bob.join(den).status == 403 && bob.request(den, "invite", "bob").status == 403);
+    CHECK(bob.request(den, "earlier", 100).status == 404 && bob.request(den, "say", "hello").status == 404);
+    CHECK(!next_of(ada));
 
-    assert(ada.request(den, "invite", "bob") && bob.join(den) && phone.join(den));
-    assert(bob.push("expel", "ada").status == 403 && ada.push("expel", "ada").status == 409);
-    assert(ada.push("expel", "bob") && ada.push("say", "a secret"));
-    assert(heard<object<std::set<std::string>>>(ada, "members").at("members").count("bob") == 1);
-    assert(!next_of(bob) && bob.ejected() && !next_of(phone) && phone.ejected());
-    assert(bob.join(den).status == 403);
+    CHECK(ada.request(den, "invite", "bob") && bob.join(den) && phone.join(den));
+    CHECK(bob.push("expel", "ada").status == 403 && ada.push("expel", "ada").status == 409);
+    CHECK(ada.push("expel", "bob") && ada.push("say", "a secret"));
+    CHECK(heard<object<std::set<std::string>>>(ada, "members").at("members").count("bob") == 1);
+    CHECK(!next_of(bob) && bob.ejected() && !next_of(phone) && phone.ejected());
+    CHECK(bob.join(den).status == 403);
 }
 
 static void a_full_room_admits_nobody(mesh::test &test)
 {
     const auto club = test.get<room>("chat", "club");
     mesh::test_client ada = test.connect("ada"), bob = test.connect("bob");
-    assert(ada.join(club));
+    CHECK(ada.join(club));
     for (std::size_t count = 1; count < max_members; count++)
-        assert(ada.push("invite", std::to_string(count)));
-    assert(ada.push("invite", "bob").status == 409 && bob.join(club).status == 403);
-    assert(ada.push("invite", "1")); // a member already
+        CHECK(ada.push("invite", std::to_string(count)));
+    CHECK(ada.push("invite", "bob").status == 409 && bob.join(club).status == 403);
+    CHECK(ada.push("invite", "1")); // a member already
 }
 
 static void history_survives_a_kill(mesh::test &test)
 {
     const auto diary = test.get<room>("chat", "diary");
     mesh::test_client ada = test.connect("ada"), bob = test.connect("bob");
-    assert(ada.join(diary));
+    CHECK(ada.join(diary));
     for (std::uint64_t number = 1; number <= page_lines + 2; number++)
-        assert(ada.push("say", "line " + std::to_string(number)) && heard<line>(ada, "said").number == number);
+        CHECK(ada.push("say", "line " + std::to_string(number)) && heard<line>(ada, "said").number == number);
 
     test.restart();
-    assert(!next_of(ada) && ada.lost() && bob.join(diary).status == 403);
+    CHECK(!next_of(ada) && ada.lost() && bob.join(diary).status == 403);
     const welcome again = ada.join(diary).as<welcome>();
-    assert(ada.presence().size() == 1 && again.lines.size() == page_lines && again.lines[0].text == "line 3");
+    CHECK(ada.presence().size() == 1 && again.lines.size() == page_lines && again.lines[0].text == "line 3");
     const auto rest = ada.push("earlier", again.lines[0].number).as<object<std::vector<line>>>().at("lines");
-    assert(rest.size() == 2 && rest[0].text == "line 2" && rest[1].text == "line 1");
+    CHECK(rest.size() == 2 && rest[0].text == "line 2" && rest[1].text == "line 1");
 }
 
 int main()

@@ -1,9 +1,7 @@
 // Tests the checkout on the test kit, and kills its node after each step of a purchase.
-#undef NDEBUG
-#include <cassert>
-
 #include <mesh_test.hpp>
 
+#include "../support/check.h"
 #include "checkout.cpp" // NOLINT(bugprone-suspicious-include): the test needs its classes
 
 static std::map<std::string, std::int64_t> charges; // by key
@@ -34,7 +32,7 @@ static bool purchase(mesh::test &test, const char *customer, std::uint16_t teas,
     const auto order = test.get<cart>("shop", id);
     jam.call(&stock::supply, 10, 200u);
     tea.call(&stock::supply, 10, 350u);
-    assert(order.try_call(&cart::buy).reason().inspect() == ":empty");
+    CHECK(order.try_call(&cart::buy).reason().inspect() == ":empty");
     order.call(&cart::add, jam.id(), 2);
     order.call(&cart::add, tea.id(), teas);
 
@@ -46,9 +44,9 @@ static bool purchase(mesh::test &test, const char *customer, std::uint16_t teas,
     test.advance(8s);
 
     const bool paid = expected == stage::paid;
-    assert(order.call(&cart::status) == expected && order.try_call(&cart::add, jam.id(), 1).refused());
-    assert(jam.call(&stock::left) == (paid ? 8 : 10) && tea.call(&stock::left) == (paid ? 10 - teas : 10));
-    assert(paid ? charges.size() == 1 && charges.begin()->second == 400 + 350 * teas : charges.empty());
+    CHECK(order.call(&cart::status) == expected && order.try_call(&cart::add, jam.id(), 1).refused());
+    CHECK(jam.call(&stock::left) == (paid ? 8 : 10) && tea.call(&stock::left) == (paid ? 10 - teas : 10));
+    CHECK(paid ? charges.size() == 1 && charges.begin()->second == 400 + 350 * teas : charges.empty());
     return steps == 0;
 }
 
@@ -72,5 +70,5 @@ int main()
         purchase(test, "broke", 3, at + 2, stage::declined);
     }
     std::printf("a purchase survived a kill at each of %d steps\n", steps);
-    assert(steps > 10);
+    CHECK(steps > 10);
 }

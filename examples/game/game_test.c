@@ -1,8 +1,7 @@
 /* Tests of the game example. Its timers fire only when the test advances the simulated clock. */
-#undef NDEBUG
-#include <assert.h>
-
 #include <mesh_test.h>
+
+#include "../support/check.h"
 
 /* The example is included as source, with its main function renamed. */
 int game_main(void);
@@ -19,10 +18,10 @@ static void begin(uint64_t seed)
     const mesh_node_options options = {.size = sizeof options, .log_level = MESH_LOG_ERROR};
     mesh_test_begin(seed);
     mesh_test_strict();
-    assert(mesh_node_start(&options, &node) == MESH_OK);
-    assert(mesh_register_module(node, &ROOM) == MESH_OK);
-    assert(mesh_register_module(node, &PLAYER) == MESH_OK);
-    assert(mesh_register_capability(node, "game", NULL) == MESH_OK);
+    CHECK(mesh_node_start(&options, &node) == MESH_OK);
+    CHECK(mesh_register_module(node, &ROOM) == MESH_OK);
+    CHECK(mesh_register_module(node, &PLAYER) == MESH_OK);
+    CHECK(mesh_register_capability(node, "game", NULL) == MESH_OK);
 }
 
 static void a_tick_tells_every_player(void)
@@ -30,18 +29,18 @@ static void a_tick_tells_every_player(void)
     const mesh_request cave = {.capability = "game", .module = "Room", .id = mesh_str("cave")};
     mesh_result result;
     begin(0);
-    assert(tell_players(node, "enter", "cave") == MESH_OK);
-    assert(expect_ok(mesh_callf(node, &cave, &result, ":start"), &result) == MESH_OK);
-    assert(mesh_sendf(node, &result.pid, ":tick") == MESH_OK); /* in place of the timer */
+    CHECK(tell_players(node, "enter", "cave") == MESH_OK);
+    CHECK(expect_ok(mesh_callf(node, &cave, &result, ":start"), &result) == MESH_OK);
+    CHECK(mesh_sendf(node, &result.pid, ":tick") == MESH_OK); /* in place of the timer */
 
-    assert(mesh_test_step()); /* runs only the room's handler */
+    CHECK(mesh_test_step()); /* runs only the room's handler */
     for (size_t i = 0; i < PLAYER_COUNT; i++) {
         char id[NAME_SIZE];
         int round;
         mesh_test_message message;
         snprintf(id, sizeof id, "player-%zu", i + 1);
-        assert(mesh_test_mailbox(node, "game", "Player", id, &message, 1) == 1);
-        assert(mesh_match(message.term, "{:round, ~i}", &round) == MESH_OK && round == 1);
+        CHECK(mesh_test_mailbox(node, "game", "Player", id, &message, 1) == 1);
+        CHECK(mesh_match(message.term, "{:round, ~i}", &round) == MESH_OK && round == 1);
     }
     mesh_test_end();
 }
@@ -51,12 +50,12 @@ static void players_flee_when_the_cave_falls_in(void)
 {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         begin(seed);
-        assert(tell_players(node, "enter", "cave") == MESH_OK);
-        assert(tell_room(node, "cave", "start") == MESH_OK);
-        assert(tell_players(node, "left", "cave") == MESH_OK); /* returns when the players have fled */
-        assert(mesh_test_now_ms() == END_MS);
-        assert(tell_room(node, "inn", "close") == MESH_OK);
-        assert(tell_players(node, "left", "inn") == MESH_OK);
+        CHECK(tell_players(node, "enter", "cave") == MESH_OK);
+        CHECK(tell_room(node, "cave", "start") == MESH_OK);
+        CHECK(tell_players(node, "left", "cave") == MESH_OK); /* returns when the players have fled */
+        CHECK(mesh_test_now_ms() == END_MS);
+        CHECK(tell_room(node, "inn", "close") == MESH_OK);
+        CHECK(tell_players(node, "left", "inn") == MESH_OK);
         mesh_test_end();
     }
 }
@@ -67,8 +66,8 @@ int main(void)
     players_flee_when_the_cave_falls_in();
     mesh_test_begin(1);
     mesh_test_strict();
-    assert(game_main() == 0); /* runs the whole program in simulated time */
-    assert(mesh_test_now_ms() >= END_MS);
+    CHECK(game_main() == 0); /* runs the whole program in simulated time */
+    CHECK(mesh_test_now_ms() >= END_MS);
     mesh_test_end();
     return 0;
 }

@@ -1,10 +1,9 @@
 /* Tests of the device registry, on one thread with a simulated clock and a store in memory. */
-#undef NDEBUG
-#include <assert.h>
 #include <string.h>
 
 #include <mesh_test.h>
 
+#include "../support/check.h"
 #include "registry.c" // NOLINT(bugprone-suspicious-include)
 
 static mesh_node *node;
@@ -26,16 +25,16 @@ static int count_alarm(mesh_process *self, void *state, mesh_term message)
 
 static void expect(const char *module, const char *id, const char *message, const char *reply)
 {
-    assert(strcmp(mesh_test_call(node, "iot", module, id, message), reply) == 0);
+    CHECK(strcmp(mesh_test_call(node, "iot", module, id, message), reply) == 0);
 }
 
 static void start(mesh_store *store)
 {
     static const mesh_module pager = {
         .size = sizeof pager, .name = "Pager", .handle_call = subscribe, .handle_info = count_alarm};
-    assert(mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .store = store}, &node) == MESH_OK);
-    assert(mesh_register_module(node, &device_module) == MESH_OK && mesh_register_module(node, &fleet) == MESH_OK);
-    assert(mesh_register_module(node, &pager) == MESH_OK && mesh_register_capability(node, "iot", NULL) == MESH_OK);
+    CHECK(mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .store = store}, &node) == MESH_OK);
+    CHECK(mesh_register_module(node, &device_module) == MESH_OK && mesh_register_module(node, &fleet) == MESH_OK);
+    CHECK(mesh_register_module(node, &pager) == MESH_OK && mesh_register_capability(node, "iot", NULL) == MESH_OK);
     expect("Pager", "p", ":listen", ":listen");
 }
 
@@ -56,7 +55,7 @@ int main(void)
     mesh_test_crash(node); /* the state, the tags and the reminders survive */
     start(store);
     mesh_test_advance(SILENCE_MS / 2);
-    assert(alarms == 1);
+    CHECK(alarms == 1);
     expect("Fleet", "all", "{:offline, \"\"}", "{:ok, [\"d1\"], \"\"}");
     expect("Device", "d1", ":show",
            "%{model: \"T2\", place: %{floor: 2, site: \"\"}, sensors: [%{name: \"\", value: 21.0}]}");

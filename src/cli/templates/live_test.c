@@ -1,7 +1,5 @@
 /* Tests the module. The test kit (mesh_test.h) uses no threads, no network, a store in memory and a simulated clock, so
  * the test never waits. Its clients stand in for browsers. */
-#undef NDEBUG
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +7,10 @@
 #include <mesh_test.h>
 
 #include "@NAME@.c"
+
+/* Unlike assert, CHECK also runs with NDEBUG, so its condition may have effects. */
+#define CHECK(condition)                                                                                               \
+    ((condition) ? (void)0 : (fprintf(stderr, "%s:%d: check failed: %s\n", __FILE__, __LINE__, #condition), abort()))
 
 /* Both terms are in Elixir syntax. */
 static void expect(const char *got, const char *wanted)
@@ -23,9 +25,9 @@ static mesh_node *start_node(mesh_store *store)
 {
     const mesh_node_options options = {.size = sizeof options, .store = store};
     mesh_node *node = NULL;
-    assert(mesh_node_start(&options, &node) == MESH_OK);
-    assert(mesh_register_module(node, &counter_module) == MESH_OK);
-    assert(mesh_register_capability(node, "@NAME@", NULL) == MESH_OK);
+    CHECK(mesh_node_start(&options, &node) == MESH_OK);
+    CHECK(mesh_register_module(node, &counter_module) == MESH_OK);
+    CHECK(mesh_register_capability(node, "@NAME@", NULL) == MESH_OK);
     return node;
 }
 
@@ -47,7 +49,7 @@ int main(void)
     node = start_node(store);
     const mesh_request shared = {.capability = "@NAME@", .id = mesh_str("main")};
     int64_t total;
-    assert(mesh_invoke(node, &shared, NULL, counter_read, &total) == MESH_OK && total == 2);
+    CHECK(mesh_invoke(node, &shared, NULL, counter_read, &total) == MESH_OK && total == 2);
 
     mesh_test_end(); /* stops the node */
     puts("@MODULE@: all tests passed");

@@ -1,12 +1,15 @@
 // Tests the module. The test kit (mesh_test.hpp) uses no threads, no network, a store in memory and a simulated clock,
 // so the test never waits. Its clients stand in for browsers.
-#undef NDEBUG
-#include <cassert>
 #include <cstdio>
+#include <cstdlib>
 
 #include <mesh_test.hpp>
 
 #include "@NAME@.cpp"
+
+// Unlike assert, CHECK also runs with NDEBUG, so its condition may have effects.
+#define CHECK(ok)                                                                                                      \
+    ((ok) ? (void)0 : (std::fprintf(stderr, "%s:%d: check failed: %s\n", __FILE__, __LINE__, #ok), std::abort()))
 
 using object = std::map<std::string, int>;
 
@@ -19,14 +22,14 @@ int main()
 
     const auto shared = test.get<counter>("@NAME@", "main");
     mesh::test_client ada = test.connect("ada"), bob = test.connect("bob");
-    assert(ada.join(shared) && bob.join(shared));
-    assert(ada.push("add", object{{"value", 2}}));
+    CHECK(ada.join(shared) && bob.join(shared));
+    CHECK(ada.push("add", object{{"value", 2}}));
     const counter heard = bob.next().value().as<counter>();
-    assert(heard.total == 2 && heard.last == "ada");
-    assert(bob.push("add", object{{"value", 0}}).status == 422);
+    CHECK(heard.total == 2 && heard.last == "ada");
+    CHECK(bob.push("add", object{{"value", 0}}).status == 422);
 
     test.restart(); // kills the node
-    assert(shared.call(&counter::read) == 2);
+    CHECK(shared.call(&counter::read) == 2);
 
     std::puts("@MODULE@: all tests passed");
 }

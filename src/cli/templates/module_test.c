@@ -1,13 +1,16 @@
 /* Tests the module. The test kit (mesh_test.h) uses no threads, no network, a store in memory and a simulated clock, so
  * the test never waits. */
-#undef NDEBUG
-#include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <mesh_test.h>
 
 #include "@NAME@.c"
+
+/* Unlike assert, CHECK also runs with NDEBUG, so its condition may have effects. */
+#define CHECK(condition)                                                                                               \
+    ((condition) ? (void)0 : (fprintf(stderr, "%s:%d: check failed: %s\n", __FILE__, __LINE__, #condition), abort()))
 
 static mesh_store *store;
 static mesh_node *node;
@@ -15,9 +18,9 @@ static mesh_node *node;
 static void start_node(void)
 {
     const mesh_node_options options = {.size = sizeof options, .store = store};
-    assert(mesh_node_start(&options, &node) == MESH_OK);
-    assert(mesh_register_module(node, &product_module) == MESH_OK);
-    assert(mesh_register_capability(node, "@NAME@", NULL) == MESH_OK);
+    CHECK(mesh_node_start(&options, &node) == MESH_OK);
+    CHECK(mesh_register_module(node, &product_module) == MESH_OK);
+    CHECK(mesh_register_capability(node, "@NAME@", NULL) == MESH_OK);
 }
 
 static void kill_and_restart_node(void)
@@ -31,43 +34,43 @@ static int64_t quote(const char *sku, int qty)
 {
     const mesh_request to = {.capability = "@NAME@", .id = mesh_str(sku)};
     int64_t cents;
-    assert(mesh_invoke(node, &to, NULL, product_quote, qty, &cents) == MESH_OK);
+    CHECK(mesh_invoke(node, &to, NULL, product_quote, qty, &cents) == MESH_OK);
     return cents;
 }
 
 static void packs_are_cheaper(void)
 {
-    assert(quote("sku_1", 3) == 3000);
-    assert(quote("sku_1", 7) == 6700); /* a pack of six plus one piece */
-    assert(quote("sku_1", 100000) == 85004200);
+    CHECK(quote("sku_1", 3) == 3000);
+    CHECK(quote("sku_1", 7) == 6700); /* a pack of six plus one piece */
+    CHECK(quote("sku_1", 100000) == 85004200);
 }
 
 static void each_change_survives_a_kill(void)
 {
     const mesh_request tea = {.capability = "@NAME@", .id = mesh_str("sku_2")};
     struct product saved;
-    assert(mesh_invoke(node, &tea, NULL, product_set_price, 10) == MESH_OK);
+    CHECK(mesh_invoke(node, &tea, NULL, product_set_price, 10) == MESH_OK);
     kill_and_restart_node();
-    assert(quote("sku_2", 3) == 30);
-    assert(quote("sku_3", 3) == 3000); /* each product has its own price */
+    CHECK(quote("sku_2", 3) == 30);
+    CHECK(quote("sku_3", 3) == 3000); /* each product has its own price */
     kill_and_restart_node();
-    assert(mesh_invoke(node, &tea, NULL, product_read, &saved) == MESH_OK && saved.quotes == 1);
+    CHECK(mesh_invoke(node, &tea, NULL, product_read, &saved) == MESH_OK && saved.quotes == 1);
 }
 
 static void invalid_arguments_are_refused(void)
 {
     const mesh_request tea = {.capability = "@NAME@", .id = mesh_str("sku_2")};
-    assert(mesh_invoke(node, &tea, NULL, product_quote, 0, NULL) == MESH_EREFUSED);
-    assert(mesh_invoke(node, &tea, NULL, product_set_price, -1) == MESH_EREFUSED);
-    assert(quote("sku_2", 3) == 30);
+    CHECK(mesh_invoke(node, &tea, NULL, product_quote, 0, NULL) == MESH_EREFUSED);
+    CHECK(mesh_invoke(node, &tea, NULL, product_set_price, -1) == MESH_EREFUSED);
+    CHECK(quote("sku_2", 3) == 30);
 }
 
 static void other_messages_are_served(void)
 {
     const mesh_request jam = {.capability = "@NAME@", .module = "@MODULE@", .id = mesh_str("sku_4")};
-    assert(mesh_castf(node, &jam, "%{price: 250}") == MESH_OK);
-    assert(strcmp(mesh_test_call(node, "@NAME@", "@MODULE@", "sku_4", "%{qty: 3}"), "{:ok, 750}") == 0);
-    assert(strcmp(mesh_test_call(node, "@NAME@", "@MODULE@", "sku_4", "%{qty: 0}"), "{:error, :qty}") == 0);
+    CHECK(mesh_castf(node, &jam, "%{price: 250}") == MESH_OK);
+    CHECK(strcmp(mesh_test_call(node, "@NAME@", "@MODULE@", "sku_4", "%{qty: 3}"), "{:ok, 750}") == 0);
+    CHECK(strcmp(mesh_test_call(node, "@NAME@", "@MODULE@", "sku_4", "%{qty: 0}"), "{:error, :qty}") == 0);
 }
 
 int main(void)

@@ -66,6 +66,7 @@ mesh_add_test(docs README_cpp ${CMAKE_CURRENT_SOURCE_DIR}/readme_cpp_test.sh ${P
     ${CMAKE_BINARY_DIR}/snippets/README_cpp ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR} ${flags})
 mesh_add_test(docs snippets_selftest ${CMAKE_CURRENT_SOURCE_DIR}/snippets_test.sh ${flags})
 mesh_add_test(docs strict ${CMAKE_CURRENT_SOURCE_DIR}/strict_test.sh)
+mesh_add_test(docs asserts ${CMAKE_CURRENT_SOURCE_DIR}/asserts_test.sh)
 mesh_add_test(docs links ${CMAKE_CURRENT_SOURCE_DIR}/links_test.sh)
 mesh_add_test(docs reference ${CMAKE_CURRENT_SOURCE_DIR}/reference_test.sh)
 mesh_add_test(docs consistency ${CMAKE_CURRENT_SOURCE_DIR}/consistency_test.sh)

@@ -126,11 +126,11 @@ found() {
     has_error "$3"
     cp intact.c "$1/$1.c"
 }
-found pricer 's/{6, 570}/{6, 571}/' 'Assertion .*== 6700'
-found pricer '/^int product_quote/,/^}/s/mesh_checkpoint(self)/MESH_OK/' 'Assertion .*quotes == 1'
-found pricer '/^int product_set_price/,/^}/s/mesh_checkpoint(self)/MESH_OK/' 'Assertion .*== 30'
+found pricer 's/{6, 570}/{6, 571}/' 'check failed: .*== 6700'
+found pricer '/^int product_quote/,/^}/s/mesh_checkpoint(self)/MESH_OK/' 'check failed: .*quotes == 1'
+found pricer '/^int product_set_price/,/^}/s/mesh_checkpoint(self)/MESH_OK/' 'check failed: .*== 30'
 found pricer 's/, quotes);/);/' 'hazard=unlisted_member' # only a strict test ends there
-found votes 's/, \.durable = true//' 'Assertion .*total == 2'
+found votes 's/, \.durable = true//' 'check failed: .*total == 2'
 found votes 's/total, last);/total);/' 'hazard=unlisted_member'
 run 0 make -C pricer clean
 [ ! -e pricer/pricer.so ] || fail "clean leaves pricer.so"
