@@ -42,6 +42,7 @@ struct file {
     bool has_path[FILE_PATHS];
     uint64_t verified_ns; /* time of the last file_verify_paths; store thread only */
     uint64_t fits_until;  /* the disk has room until `written` reaches this; store thread only */
+    bool was_appended;    /* the journal may have the current batch, from a failed attempt; store thread only */
 
     pthread_mutex_t order_lock; /* guards the orders of all unmerged changes (file_order.h); taken before `lock` */
 
@@ -158,7 +159,8 @@ bool file_is_ending(const struct file *f);
 /* Back-pressure before a commit: waits while the merge is behind. MESH_ESYSTEM: the commit does not fit in time. */
 int file_throttle(struct file *f, store_reason *why);
 
-/* Before a commit of `len` bytes: MESH_ESYSTEM if it would leave the disk too full to delete anything. */
+/* Before a commit of `len` bytes: MESH_ESYSTEM if it would leave the disk too full to delete anything. The cause is
+ * STORE_CAUSE_CONTENT if it would do that to an empty disk too, and no attempt has appended it. */
 int file_check_space(struct file *f, const struct store_save *batch, size_t len, store_reason *why);
 
 /* Merges all commits, and waits for that. MESH_ESYSTEM: the merge has failed, or is still running. */

@@ -141,8 +141,7 @@ static bool file_is_written(const struct store_save *save)
     return save->outcome == MESH_OK && (save->row_count > 0 || !store_version_same(save->version, save->expected));
 }
 
-/* Encodes the accepted saves into a malloc'ed commit, and compacts f->hashes to match. *len is 0 if there are none,
- * or if they are too large, which is a permanent error. */
+/* Encodes the accepted saves into a malloc'ed commit, and compacts f->hashes to match. *len is 0 if there are none. */
 static int file_encode(struct file *f, struct store_save *batch, uint8_t **commit, size_t *len, store_reason *why)
 {
     size_t size = RECORD_HEAD_BYTES;
@@ -151,12 +150,9 @@ static int file_encode(struct file *f, struct store_save *batch, uint8_t **commi
     *len = 0;
     if (size == RECORD_HEAD_BYTES)
         return MESH_OK;
-    if (size > journal_max_bytes(&f->journal)) {
-        for (struct store_save *save = batch; save != NULL; save = save->next)
-            save->outcome = MESH_ESYSTEM;
-        store_explain_as(why, STORE_CAUSE_CONTENT, "%s: a save of %zu bytes is too large", f->database.path, size);
-        return MESH_OK;
-    }
+    if (size > journal_max_bytes(&f->journal))
+        return store_explain_as(why, STORE_CAUSE_CONTENT, "%s: a save of %zu bytes is too large", f->database.path,
+                                size);
     *commit = malloc(size);
     if (*commit == NULL)
         return store_explain(why, "%s: out of memory for %zu bytes of states", f->database.path, size);
@@ -181,6 +177,7 @@ static int file_append(struct file *f, mesh_bytes commit, store_reason *why)
     pthread_mutex_lock(&f->lock);
     const uint64_t merged = f->merged;
     pthread_mutex_unlock(&f->lock);
+    f->was_appended = true;
     if (front != NULL)
         store_release_batch(front);
     int error = journal_put(&f->journal, f->next, commit, merged, why);
@@ -189,6 +186,14 @@ static int file_append(struct file *f, mesh_bytes commit, store_reason *why)
     if (front != NULL && !store_reclaim_batch(front))
         error = store_explain(why, "%s: the commit was abandoned", f->database.path);
     return error;
+}
+
+/* Ends a commit that is too large. The front end then finds the save that causes it. */
+static int file_refuse(struct store_save *batch)
+{
+    for (struct store_save *save = batch; save != NULL; save = save->next)
+        save->outcome = MESH_ESYSTEM;
+    return MESH_OK;
 }
 
 void file_bind(void *context, struct store *store)
@@ -203,19 +208,21 @@ int file_commit(void *context, struct store_save *batch, bool retry, store_reaso
     struct file *f = context;
     uint8_t *commit = NULL;
     size_t len = 0;
+    f->was_appended = f->was_appended && retry;
     int error = file_check_versions(f, batch, retry, why);
     if (error == MESH_OK)
         error = file_throttle(f, why);
     if (error == MESH_OK)
         error = file_encode(f, batch, &commit, &len, why);
-    if (error || len == 0)
-        return error;
-    error = file_check_space(f, batch, len, why);
+    if (error == MESH_OK && len == 0)
+        return MESH_OK;
+    if (error == MESH_OK)
+        error = file_check_space(f, batch, len, why);
     if (error == MESH_OK)
         error = file_append(f, (mesh_bytes){commit, len}, why);
     if (error) {
         free(commit);
-        return error;
+        return why->cause == STORE_CAUSE_CONTENT ? file_refuse(batch) : error;
     }
     size_t taken = 0;
     for (const struct store_save *save = batch; save != NULL; save = save->next)

@@ -34,19 +34,23 @@ static uint64_t file_merge_space(struct file *f)
     return FILE_COPIES * bytes + min_u64(rows * VFS_PAGE_BYTES, table_bytes);
 }
 
-/* Whether a commit leaves the reserve free. On a disk of unknown size, only the write can tell. */
-static bool file_has_space(struct file *f, size_t len)
+enum file_space { FILE_SPACE_ENOUGH, FILE_SPACE_TAKEN, FILE_SPACE_TOO_SMALL };
+
+/* Whether a commit leaves the reserve free, or would on an empty disk. If its size is unknown, only the write can tell.
+ */
+static enum file_space file_measure_space(struct file *f, size_t len)
 {
     struct statvfs volume;
     if (f->written + len <= f->fits_until || statvfs(f->database.path, &volume) != 0 || volume.f_blocks == 0)
-        return true;
+        return FILE_SPACE_ENOUGH;
+    const uint64_t size = (uint64_t)volume.f_blocks * volume.f_frsize;
     const uint64_t available = (uint64_t)(geteuid() == 0 ? volume.f_bfree : volume.f_bavail) * volume.f_frsize;
-    const uint64_t reserve = min_u64((uint64_t)volume.f_blocks * volume.f_frsize / 4, FILE_RESERVE_BYTES);
-    const uint64_t needed = reserve + file_merge_space(f) + (1 + FILE_COPIES) * (uint64_t)len;
+    const uint64_t least = min_u64(size / 4, FILE_RESERVE_BYTES) + (1 + FILE_COPIES) * (uint64_t)len;
+    const uint64_t needed = least + file_merge_space(f);
     if (available < needed)
-        return false;
+        return size < least ? FILE_SPACE_TOO_SMALL : FILE_SPACE_TAKEN;
     f->fits_until = f->written + len + min_u64((available - needed) / FILE_AMPLIFICATION, FILE_MEASURE_BYTES);
-    return true;
+    return FILE_SPACE_ENOUGH;
 }
 
 /* Whether a save stores data. System rows (system_rows.h) do not count, so that a node can start and then delete. */
@@ -72,10 +76,14 @@ static bool file_may_use_reserve(const struct file *f, const struct store_save *
 
 int file_check_space(struct file *f, const struct store_save *batch, size_t len, store_reason *why)
 {
-    if (file_has_space(f, len) || file_may_use_reserve(f, batch))
+    const enum file_space space = file_measure_space(f, len);
+    if (space == FILE_SPACE_ENOUGH || file_may_use_reserve(f, batch))
         return MESH_OK;
+    if (space == FILE_SPACE_TOO_SMALL && !f->was_appended)
+        return store_explain_as(why, STORE_CAUSE_CONTENT, "%s: a save of %zu bytes is too large for this disk",
+                                f->database.path, len);
     (void)file_settle_within(f, FILE_EARLY_MERGE_MS, &(store_reason){0}); /* the merge logs its own failure */
-    if (file_has_space(f, len))
+    if (file_measure_space(f, len) == FILE_SPACE_ENOUGH)
         return MESH_OK;
     return store_explain_as(why, STORE_CAUSE_SPACE,
                             "%s: the disk is full: free some space, or stop the node and delete processes with `mesh "

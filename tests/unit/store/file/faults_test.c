@@ -274,6 +274,63 @@ TEST(a_stop_saves_into_the_reserve)
     assert_int_equal(step_await(&step), MESH_OK);
 }
 
+static const char huge[1 << 20];
+static const struct store_row huge_state = {.part = STORE_STATE, .value = {huge, sizeof huge}};
+
+static struct store_save huge_save(void)
+{
+    return (struct store_save){.of = step_id("huge"), .version = step_version(1), .rows = &huge_state, .row_count = 1};
+}
+
+TEST(a_save_that_an_empty_disk_cannot_hold_stops_no_others)
+{
+    struct store_step steps[IDS], large = {.save = huge_save()};
+    mesh_reason why;
+    disk.capacity = 2 * sizeof huge;
+    struct store *store = open_at("a.db");
+    for (int n = 0; n < IDS; n++) {
+        if (n == IDS / 2)
+            step_begin_save(store, &large);
+        begin_nth(store, &steps[n], n);
+    }
+    store_flush(store, 5000);
+    assert_int_equal(step_await(&large), MESH_ESYSTEM);
+    for (int n = 0; n < IDS; n++)
+        assert_int_equal(step_await(&steps[n]), MESH_OK);
+    store_read_permanent_error(store, &why);
+    assert_contains(why.text, "too large for this disk");
+    store_close(store, LONG_MS);
+    assert_int_equal(count_saves("a.db"), IDS);
+}
+
+TEST(a_large_save_waits_if_freeing_space_would_help)
+{
+    struct store_step large = {.save = huge_save()};
+    struct file *file = open_engine();
+    disk.capacity = 6 * sizeof huge;
+    for (int n = 0; n < 50; n++)
+        assert_int_equal(commit_large(file, n, false, &(store_reason){0}), MESH_OK);
+    file_engine.close(file);
+    struct store *store = open_at("a.db");
+    step_begin_save(store, &large);
+    assert_contains(await_failures(store, 1), "disk is full");
+    disk.capacity = 0;
+    assert_int_equal(step_await(&large), MESH_OK);
+    store_close(store, LONG_MS);
+}
+
+TEST(a_save_that_the_journal_may_have_is_not_failed_for_its_size)
+{
+    struct store_save save = huge_save();
+    struct file *file = open_engine();
+    disk.sync_fails = 1;
+    assert_int_equal(file_commit(file, &save, false, &(store_reason){0}), MESH_ESYSTEM);
+    disk.capacity = 2 * sizeof huge;
+    assert_int_equal(file_commit(file, &save, true, &(store_reason){0}), MESH_ESYSTEM);
+    disk.capacity = 0;
+    file_engine.close(file);
+}
+
 static int count_scanned(void *context, const struct store_scanned *found)
 {
     *(int *)context += found->row.value.data != NULL;
