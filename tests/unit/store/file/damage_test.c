@@ -470,6 +470,35 @@ TEST(damage_fails_only_the_saves_of_its_page)
     store_close(store, LONG_MS);
 }
 
+/* A save reads no page of a table's rows, so it is acknowledged. The merge cannot omit it. */
+TEST(damage_that_only_a_merge_meets_loses_no_save)
+{
+    const struct store_row rows[] = {{STORE_STATE, mesh_str(""), mesh_str("new"), 0},
+                                     {STORE_TABLE_ROW, {"t\0k", 3}, mesh_str("v"), 0}};
+    const struct store_save save = {.of = step_id("7"),
+                                    .expected = step_version(SAVES / IDS),
+                                    .version = step_version(SAVES / IDS + 1),
+                                    .rows = rows,
+                                    .row_count = 2,
+                                    .generation = 1};
+    struct store *store;
+    struct store_rescued found;
+    mesh_reason why = {""};
+    make_store(SAVES);
+    flip_bit(folder_path("a.db"), (DATABASE_ROOT_ITEMS - 1) * VFS_PAGE_BYTES + 100, 0);
+    assert_int_equal(try_open(&store), MESH_OK);
+    step_save(store, &save, MESH_OK);
+    assert_int_equal(store_settle(store, &why), MESH_ESYSTEM);
+    assert_contains(why.text, "run `mesh rescue`");
+    assert_int_equal(store_close_or_abandon(store, LONG_MS), MESH_ESYSTEM);
+    assert_int_equal(store_rescue(folder_path("a.db"), folder_path("b.db"), &found, &why), MESH_OK);
+    store = step_open_store(folder_path("b.db"));
+    struct found row = {""};
+    assert_int_equal(store_find(store, &save.of, STORE_STATE, mesh_str(""), NULL, keep_value, &row), MESH_OK);
+    assert_string_equal(row.value, "new");
+    store_close(store, LONG_MS);
+}
+
 /* Opens the engine, and makes an attempt to commit the batch that fails in its write. */
 static struct file *fail_first_write(struct store_save *batch)
 {
