@@ -30,12 +30,7 @@ struct vfs_file {
     bool marked_are_synced;
 };
 
-static sqlite3_vfs vfs;
-
-static sqlite3_vfs *vfs_below(sqlite3_vfs *self)
-{
-    return self->pAppData;
-}
+static sqlite3_vfs vfs, *vfs_below;
 
 static sqlite3_file *vfs_real(sqlite3_file *file)
 {
@@ -284,76 +279,33 @@ static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int
         vfs_size,   vfs_lock,    vfs_unlock,   vfs_is_reserved, vfs_control,   vfs_sector,
         vfs_device, vfs_shm_map, vfs_shm_lock, vfs_shm_barrier, vfs_shm_unmap, NULL,
         NULL};
-    sqlite3_vfs *below = vfs_below(self);
+    (void)self;
     const bool is_paced_wal =
         (flags & SQLITE_OPEN_WAL) != 0 && ((struct vfs_file *)sql.database_file_object(name))->is_paced;
     if ((flags & SQLITE_OPEN_MAIN_DB) == 0 && !is_paced_wal)
-        return below->xOpen(below, name, file, flags, out_flags);
+        return vfs_below->xOpen(vfs_below, name, file, flags, out_flags);
     struct vfs_file *own = (struct vfs_file *)file;
     *own = (struct vfs_file){.real = (sqlite3_file *)(own + 1),
                              .name = name,
                              .pace_fd = -1,
                              .is_wal = is_paced_wal,
                              .is_paced = is_paced_wal};
-    const int rc = below->xOpen(below, name, own->real, flags, out_flags);
+    const int rc = vfs_below->xOpen(vfs_below, name, own->real, flags, out_flags);
     if (own->real->pMethods != NULL)
         own->base.pMethods = &methods; /* SQLite then closes it, even after an error */
     return rc;
 }
 
-static int vfs_delete(sqlite3_vfs *self, const char *name, int sync)
-{
-    return vfs_below(self)->xDelete(vfs_below(self), name, sync);
-}
-
-static int vfs_access(sqlite3_vfs *self, const char *name, int flags, int *result)
-{
-    return vfs_below(self)->xAccess(vfs_below(self), name, flags, result);
-}
-
-static int vfs_full_path(sqlite3_vfs *self, const char *name, int size, char *path)
-{
-    return vfs_below(self)->xFullPathname(vfs_below(self), name, size, path);
-}
-
-static int vfs_random(sqlite3_vfs *self, int len, char *to)
-{
-    return vfs_below(self)->xRandomness(vfs_below(self), len, to);
-}
-
-static int vfs_sleep(sqlite3_vfs *self, int us)
-{
-    return vfs_below(self)->xSleep(vfs_below(self), us);
-}
-
-static int vfs_time(sqlite3_vfs *self, double *days)
-{
-    return vfs_below(self)->xCurrentTime(vfs_below(self), days);
-}
-
-static int vfs_last_error(sqlite3_vfs *self, int size, char *text)
-{
-    sqlite3_vfs *below = vfs_below(self);
-    return below->xGetLastError != NULL ? below->xGetLastError(below, size, text) : 0;
-}
-
+/* The other methods are those of the default VFS, and get its pAppData. */
 int vfs_register_checksums(void)
 {
-    sqlite3_vfs *below = sql.vfs_find(NULL);
-    if (below == NULL)
+    vfs_below = sql.vfs_find(NULL);
+    if (vfs_below == NULL)
         return SQLITE_ERROR;
-    vfs = (sqlite3_vfs){.iVersion = 1,
-                        .szOsFile = (int)sizeof(struct vfs_file) + below->szOsFile,
-                        .mxPathname = below->mxPathname,
-                        .zName = VFS_NAME,
-                        .pAppData = below,
-                        .xOpen = vfs_open,
-                        .xDelete = vfs_delete,
-                        .xAccess = vfs_access,
-                        .xFullPathname = vfs_full_path,
-                        .xRandomness = vfs_random,
-                        .xSleep = vfs_sleep,
-                        .xCurrentTime = vfs_time,
-                        .xGetLastError = vfs_last_error};
+    vfs = *vfs_below;
+    vfs.iVersion = 1;
+    vfs.szOsFile += (int)sizeof(struct vfs_file);
+    vfs.zName = VFS_NAME;
+    vfs.xOpen = vfs_open;
     return sql.vfs_register(&vfs, 0);
 }
