@@ -42,28 +42,18 @@ static uint8_t *params_extend(struct params *p, size_t len)
     }
     uint8_t *found = p->bytes[i] + p->used;
     p->used += len;
+    p->values[i] = (const char *)p->bytes[i];
+    p->lengths[i] = (int)p->used;
     return found;
 }
 
 static void params_begin(struct params *p, unsigned type)
 {
-    params_end(p);
     p->types[p->count] = type;
     p->formats[p->count] = 1;
     p->count++;
     p->used = p->capacity = 0;
     p->elements = 0;
-}
-
-void params_end(struct params *p)
-{
-    if (p->count == 0 || p->failed)
-        return;
-    const int i = p->count - 1;
-    if (p->types[i] != PARAMS_INT8)
-        store_be32(p->bytes[i] + PARAMS_COUNT_AT, p->elements);
-    p->values[i] = (const char *)p->bytes[i];
-    p->lengths[i] = (int)p->used;
 }
 
 void params_number(struct params *p, uint64_t number)
@@ -90,7 +80,7 @@ static uint8_t *params_add(struct params *p, size_t len, uint32_t length)
     if (to == NULL)
         return NULL;
     store_be32(to, length);
-    p->elements++;
+    store_be32(p->bytes[p->count - 1] + PARAMS_COUNT_AT, ++p->elements);
     return to + 4;
 }
 

@@ -28,14 +28,14 @@ struct params {
 
 void params_fini(struct params *p);
 
+/* Declares empty parameters, which are freed at the end of their block. */
+#define LOCAL_PARAMS(name) __attribute__((cleanup(params_fini))) struct params name = {0}
+
 /* Add a number parameter, or begin an array parameter to which the params_add functions append. */
 void params_number(struct params *p, uint64_t number);
 void params_array(struct params *p, enum params_type type);
 void params_add_number(struct params *p, uint64_t number);
 void params_add_bytes(struct params *p, mesh_bytes bytes);    /* data NULL: SQL NULL */
 void params_add_not_null(struct params *p, mesh_bytes bytes); /* data NULL: empty */
-
-/* Completes the last parameter. Required before the statement is sent. */
-void params_end(struct params *p);
 
 #endif

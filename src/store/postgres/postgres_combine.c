@@ -57,8 +57,9 @@ static PGresult *postgres_run_batch(struct postgres *p, const struct postgres_re
                                     const struct postgres_reads *batch, store_reason *why)
 {
     char state[6];
-    PGresult *result =
-        postgres_query_with_state(p, is_bounded ? form->bounded : form->statement, form->fill, batch, state, why);
+    LOCAL_PARAMS(params);
+    form->fill(&params, batch);
+    PGresult *result = postgres_query(p, is_bounded ? form->bounded : form->statement, &params, state, why);
     if (result != NULL || form != &postgres_load_call_form || strcmp(state, "42883") != 0)
         return result;
     /* The server has been replaced by a copy from before the function was added. */
@@ -66,7 +67,7 @@ static PGresult *postgres_run_batch(struct postgres *p, const struct postgres_re
     store_log(atomic_load_explicit(&p->store, memory_order_acquire), MESH_LOG_WARN,
               "store lacks a function; loads are slower", log_bytes("why", mesh_str(why->text)));
     form = &postgres_load_query_form;
-    return postgres_query(p, is_bounded ? form->bounded : form->statement, form->fill, batch, why);
+    return postgres_query(p, is_bounded ? form->bounded : form->statement, &params, NULL, why);
 }
 
 int postgres_read(void *context, struct store_read *const *reads, uint32_t *count, store_reason *why)

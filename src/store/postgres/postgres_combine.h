@@ -8,7 +8,7 @@
 #include "store/postgres/postgres_pool.h"
 #include "store/reads.h"
 
-/* The context of a form's `fill`. */
+/* The reads that share a statement. */
 struct postgres_reads {
     struct store_read *const *reads;
     uint32_t count;
@@ -26,7 +26,7 @@ struct postgres_read_form {
     const char *statement;
     const char *bounded; /* its POSTGRES_BOUNDED, or NULL if results are small */
     int columns;         /* of `statement` */
-    postgres_fill_fn fill;
+    void (*fill)(struct params *params, const struct postgres_reads *batch);
     void (*deliver)(struct store_read *read, const struct postgres_slice *slice);
 };
 

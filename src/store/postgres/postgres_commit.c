@@ -216,7 +216,7 @@ static int postgres_refuse(struct postgres *p, struct postgres_writer *w, const 
 static int postgres_send(struct postgres *p, struct postgres_conn *conn, struct postgres_writer *w,
                          struct postgres_batch *batch, store_reason *why)
 {
-    struct params params = {0};
+    LOCAL_PARAMS(params);
     assert(w->fence != 0 && !w->in_doubt); /* a new batch number must not follow an unknown outcome */
     bool has_tables = false;
     batch->writes = p->replicated;
@@ -230,10 +230,8 @@ static int postgres_send(struct postgres *p, struct postgres_conn *conn, struct 
     postgres_put_batch(&params, batch);
     if (has_tables)
         postgres_put_table_changes(&params, batch);
-    if (params.total_bytes > PARAMS_MAX_BYTES) {
-        params_fini(&params);
+    if (params.total_bytes > PARAMS_MAX_BYTES)
         return postgres_refuse(p, w, batch, "the save is too large for PostgreSQL");
-    }
     if (p->was_cancelled)
         postgres_lift_timeout(conn);
     const int error =

@@ -17,6 +17,7 @@
 #include "store/postgres/postgres.h"
 
 enum {
+    POSTGRES_LARGE_BYTES = 20 << 20, /* of parameters, for postgres_send_large: more than a batch of small saves */
     POSTGRES_DOUBLINGS_MAX = 4,
     POSTGRES_DOUBLED_MS = 3600000, /* a doubled deadline stays in force for this long */
 };
@@ -227,27 +228,23 @@ void postgres_lift_timeout(struct postgres_conn *conn)
         conn->lost = true;
 }
 
-int postgres_begin_run(struct postgres *p, struct postgres_conn *conn, const char *statement, struct params *params,
-                       char state[6], store_reason *why)
+int postgres_begin_run(struct postgres *p, struct postgres_conn *conn, const char *statement,
+                       const struct params *params, char state[6], store_reason *why)
 {
-    params_end(params);
     conn->unconfirmed = false;
-    const bool fits = !params->failed;
-    if (fits && !conn->lost && postgres_is_large(params)) {
+    if (params->failed) {
+        conn->lost = conn->lost || conn->is_pipelined;
+        postgres_set_state(state, "54000");
+        return store_explain(why, "%s: out of memory, or the statement is too large", p->name);
+    }
+    if (!conn->lost && params->total_bytes >= POSTGRES_LARGE_BYTES) {
         const int error = postgres_send_large(p, conn, statement, params, why);
-        params_fini(params);
         postgres_set_state(state, error == MESH_ETIMEOUT || error == MESH_ESTOPPING ? POSTGRES_ABANDONED : "");
         return error ? MESH_ESYSTEM : postgres_flush(p, conn, true, state, why);
     }
-    const bool queued = fits && !conn->lost &&
-                        pq.sendQueryParams(conn->pq, statement, params->count, params->types, params->values,
-                                           params->lengths, params->formats, 1) != 0;
-    params_fini(params);
-    if (fits)
-        return postgres_flush(p, conn, queued, state, why);
-    conn->lost = conn->lost || conn->is_pipelined;
-    postgres_set_state(state, "54000");
-    return store_explain(why, "%s: out of memory, or the statement is too large", p->name);
+    const bool queued = !conn->lost && pq.sendQueryParams(conn->pq, statement, params->count, params->types,
+                                                          params->values, params->lengths, params->formats, 1) != 0;
+    return postgres_flush(p, conn, queued, state, why);
 }
 
 PGresult *postgres_end_run(struct postgres *p, struct postgres_conn *conn, char state[6], store_reason *why)
@@ -277,10 +274,10 @@ PGresult *postgres_end_run(struct postgres *p, struct postgres_conn *conn, char 
     return result;
 }
 
-PGresult *postgres_run(struct postgres *p, struct postgres_conn *conn, const char *statement, struct params *params,
-                       char state[6], store_reason *why)
+PGresult *postgres_run(struct postgres *p, struct postgres_conn *conn, const char *statement,
+                       const struct params *params, char state[6], store_reason *why)
 {
-    struct params none = {0};
+    static const struct params none = {0};
     if (postgres_begin_run(p, conn, statement, params != NULL ? params : &none, state, why) != MESH_OK)
         return NULL;
     return postgres_end_run(p, conn, state, why);

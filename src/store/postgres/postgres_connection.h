@@ -77,17 +77,16 @@ bool postgres_has_succeeded(const struct postgres_conn *conn);
  * result is cleared. */
 const char *postgres_failure(const struct postgres_conn *conn, const char **state);
 
-/* Runs a statement, and frees params (may be NULL). Returns a binary result that the caller owns, or NULL on failure.
+/* Runs a statement; params may be NULL. Returns a binary result that the caller owns, or NULL on failure.
  * state (may be NULL) receives the SQLSTATE, POSTGRES_ABANDONED if the wait has ended early, or "" if a new connection
- * may succeed.
- */
-PGresult *postgres_run(struct postgres *p, struct postgres_conn *conn, const char *statement, struct params *params,
-                       char state[6], store_reason *why);
+ * may succeed. */
+PGresult *postgres_run(struct postgres *p, struct postgres_conn *conn, const char *statement,
+                       const struct params *params, char state[6], store_reason *why);
 #define POSTGRES_ABANDONED "57014"
 
 /* The two halves of postgres_run: send, with params, and wait for the result. After an error, skip the second. */
-int postgres_begin_run(struct postgres *p, struct postgres_conn *conn, const char *statement, struct params *params,
-                       char state[6], store_reason *why);
+int postgres_begin_run(struct postgres *p, struct postgres_conn *conn, const char *statement,
+                       const struct params *params, char state[6], store_reason *why);
 PGresult *postgres_end_run(struct postgres *p, struct postgres_conn *conn, char state[6], store_reason *why);
 
 /* Exempts the next statement from statement_timeout. The setting is part of that statement's transaction, so it works

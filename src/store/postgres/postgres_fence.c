@@ -85,7 +85,7 @@ static const char postgres_fence_sql[] =
 static int postgres_raise_fence(struct postgres *p, struct postgres_writer *w, uint64_t *fence, uint64_t *last,
                                 store_reason *why)
 {
-    struct params params = {0};
+    LOCAL_PARAMS(params);
     char state[6];
     params_number(&params, w->number);
     params_number(&params, p->id);
@@ -116,7 +116,7 @@ static int postgres_raise_fence(struct postgres *p, struct postgres_writer *w, u
 static int postgres_fetch_outcomes(struct postgres *p, const struct postgres_writer *w,
                                    const struct postgres_batch *batch, store_reason *why)
 {
-    struct params params = {0};
+    LOCAL_PARAMS(params);
     params_number(&params, w->key);
     params_number(&params, w->batch + 1);
     PGresult *result =
@@ -175,7 +175,7 @@ int postgres_move_writer(struct postgres *p, struct postgres_writer *w, store_re
         return MESH_OK;
     w->uses = 0; /* a move that keeps failing must not stop the commits */
     const uint64_t key = w->number + 1 + (w->key - w->number) % (POSTGRES_WRITER_KEYS - 1);
-    struct params params = {0};
+    LOCAL_PARAMS(params);
     char state[6];
     params_number(&params, w->key);
     params_number(&params, w->fence);
@@ -198,7 +198,7 @@ void postgres_delete_writers(struct postgres *p)
         " SELECT set_config('synchronous_commit', 'off', true), set_config('lock_timeout', '1s', true)";
     if (p->conn == NULL || (p->writers[0].fence == 0 && p->writers[1].fence == 0))
         return;
-    struct params params = {0};
+    LOCAL_PARAMS(params);
     store_reason why;
     params_array(&params, PARAMS_INT8);
     for (int i = 0; i < POSTGRES_WRITERS; i++)
@@ -219,7 +219,7 @@ static const char postgres_expire_sql[] =
 void postgres_expire_writers(struct postgres *p)
 {
     struct postgres_conn *conn = postgres_pool_borrow(p);
-    struct params params = {0};
+    LOCAL_PARAMS(params);
     if (conn == NULL)
         return;
     params_number(&params, ~(uint64_t)(POSTGRES_WRITER_KEYS - 1));

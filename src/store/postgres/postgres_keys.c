@@ -9,9 +9,8 @@
 /* ---- Rows by name ---- */
 
 /* $1 has the key of each process, $2 its first position, and $3 the key of each row. */
-static void postgres_fill_named(struct params *params, const void *context)
+static void postgres_fill_named(struct params *params, const struct postgres_reads *batch)
 {
-    const struct postgres_reads *batch = context;
     uint8_t process[POSTGRES_KEY_BYTES], row[POSTGRES_KEY_BYTES];
     params_array(params, PARAMS_BYTES);
     for (uint32_t i = 0; i < batch->count; i++)
@@ -58,34 +57,30 @@ const struct postgres_read_form postgres_named_form = {
 
 /* ---- The keys of a process ---- */
 
-struct postgres_key_range {
-    const struct store_id *of;
-    uint32_t limit;
-    uint64_t from_ms, until_ms;
-};
-
-static void postgres_fill_key_range(struct params *params, const void *context)
-{
-    const struct postgres_key_range *range = context;
-    params_array(params, PARAMS_BYTES);
-    postgres_add_process(params, range->of);
-    params_number(params, range->limit);
-    params_number(params, range->from_ms > 0 ? range->from_ms : 1);
-    params_number(params, range->until_ms);
-}
-
 /* The order keeps the planner on the index mesh_rows_process, and so does the subquery, which hides the limit's size.
  */
 #define POSTGRES_KEY_RANGE                                                                                             \
     "(SELECT name, value, due FROM mesh_rows WHERE " POSTGRES_OF " AND due BETWEEN $3 AND $4 AND part=4"               \
     " ORDER BY due LIMIT (SELECT $2)) k"
 
+/* Runs a query of POSTGRES_KEY_RANGE. */
+static PGresult *postgres_query_keys(struct postgres *p, const char *query, const struct store_id *of, uint32_t limit,
+                                     uint64_t from_ms, uint64_t until_ms, store_reason *why)
+{
+    LOCAL_PARAMS(params);
+    params_array(&params, PARAMS_BYTES);
+    postgres_add_process(&params, of);
+    params_number(&params, limit);
+    params_number(&params, from_ms > 0 ? from_ms : 1);
+    params_number(&params, until_ms);
+    return postgres_query(p, query, &params, NULL, why);
+}
+
 int postgres_list_expired(void *context, const struct store_expired_query *query, store_row_fn row, void *row_context,
                           store_reason *why)
 {
-    const struct postgres_key_range range = {query->of, query->limit, query->cursor->due_ms, query->until_ms};
-    PGresult *result =
-        postgres_query(context, "SELECT name, due FROM " POSTGRES_KEY_RANGE, postgres_fill_key_range, &range, why);
+    PGresult *result = postgres_query_keys(context, "SELECT name, due FROM " POSTGRES_KEY_RANGE, query->of,
+                                           query->limit, query->cursor->due_ms, query->until_ms, why);
     for (int i = 0; i < pq.ntuples(result); i++)
         row(row_context, &(struct store_row){.part = STORE_KEY,
                                              .name = postgres_bytes(result, i, 0),
@@ -98,13 +93,10 @@ int postgres_measure_keys(void *context, const struct store_id *of, uint32_t lim
 {
     static const char query[] =
         "SELECT count(*), coalesce(sum(length(name)+length(value)), 0) FROM " POSTGRES_KEY_RANGE;
-    const struct postgres_key_range range = {of, limit, 0, INT64_MAX};
-    PGresult *result = postgres_query(context, query, postgres_fill_key_range, &range, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
-    *size = (struct store_size){postgres_number(result, 0, 0), postgres_number(result, 0, 1)};
-    pq.clear(result);
-    return MESH_OK;
+    PGresult *result = postgres_query_keys(context, query, of, limit, 0, INT64_MAX, why);
+    if (result != NULL)
+        *size = (struct store_size){postgres_number(result, 0, 0), postgres_number(result, 0, 1)};
+    return postgres_end_query(result);
 }
 
 /* ---- Digests ---- */
@@ -123,8 +115,7 @@ int postgres_digest_keys(void *context, const struct store_id *of, uint32_t limi
 {
     static const char query[] =
         "SELECT due, string_agg(substr(sha256(name), 1, 8), '') FROM " POSTGRES_KEY_RANGE " GROUP BY due ORDER BY due";
-    const struct postgres_key_range range = {of, limit, 0, INT64_MAX};
-    PGresult *result = postgres_query(context, query, postgres_fill_key_range, &range, why);
+    PGresult *result = postgres_query_keys(context, query, of, limit, 0, INT64_MAX, why);
     for (int i = 0; i < pq.ntuples(result); i++) {
         const mesh_bytes digests = postgres_bytes(result, i, 1);
         for (size_t at = 0; at + sizeof(uint64_t) <= digests.len; at += sizeof(uint64_t))

@@ -10,10 +10,7 @@
 #include "base/util/threads/wait.h"
 #include "store/postgres/postgres.h"
 
-enum {
-    POSTGRES_LARGE_BYTES = 20 << 20, /* more than a full batch of small saves */
-    POSTGRES_BYTES_PER_MS = 4000,    /* a transfer at this rate is not taken for silence */
-};
+enum { POSTGRES_BYTES_PER_MS = 4000 }; /* a transfer at this rate is not taken for silence */
 
 struct postgres_sender {
     PGconn *pq;
@@ -23,11 +20,6 @@ struct postgres_sender {
     pthread_cond_t changed;
     bool ended, sent;
 };
-
-bool postgres_is_large(const struct params *params)
-{
-    return params->total_bytes >= POSTGRES_LARGE_BYTES;
-}
 
 static void *postgres_run_sender(void *arg)
 {

@@ -5,28 +5,11 @@
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/minmax.h"
 #include "store/page.h"
 #include "store/postgres/postgres.h"
 
 /* ---- Due work ---- */
-
-static void postgres_fill_due(struct params *params, const void *context)
-{
-    const struct store_due_query *query = context;
-    uint8_t key[POSTGRES_KEY_BYTES] = {0}, shards[STORE_SHARDS / 8] = {0};
-    if (query->after != NULL)
-        postgres_key(&query->after->of, key);
-    for (uint32_t shard = 0; shard < STORE_SHARDS; shard++)
-        if (store_has_shard(query->shards, (uint16_t)shard))
-            shards[shard / 8] |= (uint8_t)(1 << shard % 8);
-    params_number(params, postgres_home(query->capability));
-    params_number(params, query->after != NULL ? query->after->due_ms : 1);
-    params_number(params, query->until_ms < INT64_MAX ? query->until_ms : INT64_MAX);
-    params_number(params, query->limit);
-    params_array(params, PARAMS_BYTES);
-    params_add_bytes(params, (mesh_bytes){key, sizeof key});
-    params_add_bytes(params, (mesh_bytes){shards, sizeof shards});
-}
 
 /* Adds the names to the result d. */
 #define POSTGRES_NAMED(d)                                                                                              \
@@ -53,8 +36,21 @@ static const char postgres_posts[] = POSTGRES_NAMED(
 int postgres_list_due(void *context, const struct store_due_query *query, store_due_fn due, void *due_context,
                       store_reason *why)
 {
-    PGresult *result =
-        postgres_query(context, query->posts ? postgres_posts : postgres_due, postgres_fill_due, query, why);
+    uint8_t key[POSTGRES_KEY_BYTES] = {0}, shards[STORE_SHARDS / 8] = {0};
+    if (query->after != NULL)
+        postgres_key(&query->after->of, key);
+    for (uint32_t shard = 0; shard < STORE_SHARDS; shard++)
+        if (store_has_shard(query->shards, (uint16_t)shard))
+            shards[shard / 8] |= (uint8_t)(1 << shard % 8);
+    LOCAL_PARAMS(params);
+    params_number(&params, postgres_home(query->capability));
+    params_number(&params, query->after != NULL ? query->after->due_ms : 1);
+    params_number(&params, query->until_ms < INT64_MAX ? query->until_ms : INT64_MAX);
+    params_number(&params, query->limit);
+    params_array(&params, PARAMS_BYTES);
+    params_add_bytes(&params, (mesh_bytes){key, sizeof key});
+    params_add_bytes(&params, (mesh_bytes){shards, sizeof shards});
+    PGresult *result = postgres_query(context, query->posts ? postgres_posts : postgres_due, &params, NULL, why);
     for (int i = 0; i < pq.ntuples(result); i++)
         due(due_context,
             &(struct store_due){{query->capability, postgres_bytes(result, i, 1), postgres_bytes(result, i, 2)},
@@ -63,37 +59,6 @@ int postgres_list_due(void *context, const struct store_due_query *query, store_
 }
 
 /* ---- Ids ---- */
-
-/* Parameters of the query for a capability's next module. With module.data NULL, it finds the first. */
-static void postgres_fill_module(struct params *params, const void *context)
-{
-    const struct store_id *of = context;
-    params_array(params, PARAMS_BYTES);
-    params_add_bytes(params, of->capability);
-    params_add_bytes(params, of->module);
-}
-
-struct postgres_ids {
-    struct store_id from; /* from.id is the inclusive lower bound */
-    mesh_bytes prefix;    /* required prefix of the ids */
-    uint32_t max;
-};
-
-static void postgres_fill_ids(struct params *params, const void *context)
-{
-    const struct postgres_ids *ids = context;
-    uint8_t last[POSTGRES_ID_PREFIX_BYTES];
-    memset(last, 0xff, sizeof last);
-    if (ids->prefix.len > 0)
-        memcpy(last, ids->prefix.data, ids->prefix.len < sizeof last ? ids->prefix.len : sizeof last);
-    params_array(params, PARAMS_BYTES);
-    params_add_bytes(params, ids->from.capability);
-    params_add_bytes(params, ids->from.module);
-    params_add_not_null(params, ids->from.id);
-    params_add_bytes(params, (mesh_bytes){last, sizeof last});
-    params_add_not_null(params, ids->prefix);
-    params_number(params, ids->max);
-}
 
 /* The index suffices, unless the bounds are longer than its prefix of an id. */
 #define POSTGRES_IDS(longer)                                                                                           \
@@ -105,22 +70,40 @@ static const char postgres_all_ids[] = POSTGRES_IDS("");
 static const char postgres_long_ids[] =
     POSTGRES_IDS(" AND id>=($1::bytea[])[3] AND substr(id, 1, length(($1::bytea[])[5]))=($1::bytea[])[5]");
 
+/* Lists up to `max` ids that have a prefix, from from->id on. */
+static PGresult *postgres_query_ids(struct postgres *p, const struct store_id *from, mesh_bytes prefix, uint32_t max,
+                                    store_reason *why)
+{
+    uint8_t last[POSTGRES_ID_PREFIX_BYTES];
+    memset(last, 0xff, sizeof last);
+    bytes_put(last, prefix.data, min_u64(prefix.len, sizeof last));
+    LOCAL_PARAMS(params);
+    params_array(&params, PARAMS_BYTES);
+    params_add_bytes(&params, from->capability);
+    params_add_bytes(&params, from->module);
+    params_add_not_null(&params, from->id);
+    params_add_bytes(&params, (mesh_bytes){last, sizeof last});
+    params_add_not_null(&params, prefix);
+    params_number(&params, max);
+    const bool is_long = from->id.len > sizeof last || prefix.len > sizeof last;
+    return postgres_query(p, is_long ? postgres_long_ids : postgres_all_ids, &params, NULL, why);
+}
+
 /* Lists the ids of one module, at most *max, and subtracts their number from *max. */
 static int postgres_list_module(struct postgres *p, const struct store_ids_query *query, mesh_bytes module,
                                 uint32_t *max, store_id_fn id, void *id_context, store_reason *why)
 {
     const struct store_id *like = query->like, *after = query->after;
-    struct postgres_ids ids = {{like->capability, module, like->id}, like->id, *max};
+    struct store_id from = {like->capability, module, like->id};
     const int order = after != NULL ? bytes_compare(module, after->module) : 1;
     char *next = NULL;
     if (order < 0)
         return MESH_OK;
     if (order == 0 && bytes_compare(after->id, like->id) >= 0) {
         next = must_copy(after->id.data, after->id.len); /* the next possible id has a NUL appended */
-        ids.from.id = (mesh_bytes){next, after->id.len + 1};
+        from.id = (mesh_bytes){next, after->id.len + 1};
     }
-    const bool is_long = ids.from.id.len > POSTGRES_ID_PREFIX_BYTES || ids.prefix.len > POSTGRES_ID_PREFIX_BYTES;
-    PGresult *result = postgres_query(p, is_long ? postgres_long_ids : postgres_all_ids, postgres_fill_ids, &ids, why);
+    PGresult *result = postgres_query_ids(p, &from, like->id, *max, why);
     free(next);
     for (int i = 0; i < pq.ntuples(result); i++)
         id(id_context, &(struct store_id){like->capability, module, postgres_bytes(result, i, 0)});
@@ -131,26 +114,26 @@ static int postgres_list_module(struct postgres *p, const struct store_ids_query
 int postgres_list_ids(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
                       store_reason *why)
 {
-    struct store_id at = {.capability = query->like->capability};
-    PGresult *result = NULL;
+    static const char next_module[] =
+        "SELECT module FROM mesh_states WHERE capability=($1::bytea[])[1]"
+        " AND (($1::bytea[])[2] IS NULL OR module>($1::bytea[])[2]) ORDER BY module LIMIT 1";
+    mesh_bytes module = query->like->module;
+    PGresult *result = NULL; /* has the bytes of `module` */
     uint32_t max = query->limit;
     int error = MESH_OK;
-    if (query->like->module.data != NULL)
-        return postgres_list_module(context, query, query->like->module, &max, id, id_context, why);
-    for (bool more = true; more && max > 0 && error == MESH_OK;) {
-        PGresult *next =
-            postgres_query(context,
-                           "SELECT module FROM mesh_states WHERE capability=($1::bytea[])[1]"
-                           " AND (($1::bytea[])[2] IS NULL OR module>($1::bytea[])[2]) ORDER BY module LIMIT 1",
-                           postgres_fill_module, &at, why);
+    if (module.data != NULL)
+        return postgres_list_module(context, query, module, &max, id, id_context, why);
+    while (max > 0 && error == MESH_OK) {
+        LOCAL_PARAMS(params);
+        params_array(&params, PARAMS_BYTES);
+        params_add_bytes(&params, query->like->capability);
+        params_add_bytes(&params, module);
         pq.clear(result);
-        result = next;
-        more = result != NULL && pq.ntuples(result) > 0;
-        if (more)
-            at.module = postgres_bytes(result, 0, 0);
-        error = result == NULL ? MESH_ESYSTEM
-                : more         ? postgres_list_module(context, query, at.module, &max, id, id_context, why)
-                               : MESH_OK;
+        result = postgres_query(context, next_module, &params, NULL, why);
+        if (pq.ntuples(result) == 0)
+            return postgres_end_query(result);
+        module = postgres_bytes(result, 0, 0);
+        error = postgres_list_module(context, query, module, &max, id, id_context, why);
     }
     pq.clear(result);
     return error;
@@ -174,32 +157,6 @@ int postgres_list_capabilities(void *context, store_name_fn name, void *name_con
 
 /* ---- Rows ---- */
 
-struct postgres_rows_query {
-    const struct store_range *range;
-    const struct store_page *page;
-};
-
-static void postgres_rows_fill(struct params *params, const void *context)
-{
-    const struct postgres_rows_query *query = context;
-    const struct store_range *range = query->range;
-    const struct store_entry *after = range->after;
-    uint8_t key[POSTGRES_KEY_BYTES] = {0};
-    if (after != NULL)
-        postgres_key(&after->of, key);
-    params_number(params, postgres_home(range->like.capability));
-    params_number(params, range->from_ms);
-    params_number(params, range->until_ms);
-    params_number(params, range->part);
-    params_number(params, query->page->limit - query->page->count);
-    params_number(params, STORE_PAGE_BYTES - query->page->bytes);
-    params_array(params, PARAMS_BYTES);
-    params_add_bytes(params, (mesh_bytes){key, after != NULL ? sizeof key : 0});
-    params_add_not_null(params, after != NULL ? after->row.name : mesh_str(""));
-    params_add_bytes(params, range->like.module);
-    params_add_bytes(params, range->like.id);
-}
-
 /* $7 has the key and the name of the last row, and then the required module and id. The subqueries with a LIMIT force
  * a lookup by key. `before` is the size of the earlier values, which `length` knows without reading them. */
 static const char postgres_rows_page[] =
@@ -216,8 +173,23 @@ static const char postgres_rows_page[] =
 
 int postgres_list_rows(void *context, const struct store_range *range, struct store_page *page, store_reason *why)
 {
-    const struct postgres_rows_query query = {range, page};
-    PGresult *result = postgres_query(context, postgres_rows_page, postgres_rows_fill, &query, why);
+    const struct store_entry *after = range->after;
+    uint8_t key[POSTGRES_KEY_BYTES] = {0};
+    if (after != NULL)
+        postgres_key(&after->of, key);
+    LOCAL_PARAMS(params);
+    params_number(&params, postgres_home(range->like.capability));
+    params_number(&params, range->from_ms);
+    params_number(&params, range->until_ms);
+    params_number(&params, range->part);
+    params_number(&params, page->limit - page->count);
+    params_number(&params, STORE_PAGE_BYTES - page->bytes);
+    params_array(&params, PARAMS_BYTES);
+    params_add_bytes(&params, (mesh_bytes){key, after != NULL ? sizeof key : 0});
+    params_add_not_null(&params, after != NULL ? after->row.name : mesh_str(""));
+    params_add_bytes(&params, range->like.module);
+    params_add_bytes(&params, range->like.id);
+    PGresult *result = postgres_query(context, postgres_rows_page, &params, NULL, why);
     for (int i = 0; i < pq.ntuples(result) && !store_page_is_full(page); i++) {
         const struct store_entry entry = {
             {range->like.capability, postgres_bytes(result, i, 0), postgres_bytes(result, i, 1)},

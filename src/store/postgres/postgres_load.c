@@ -36,9 +36,8 @@ static void postgres_fill_keys(struct params *params, const struct postgres_read
 }
 
 /* A load reads one mark and one key more than it admits, and so learns whether there are further ones. */
-static void postgres_fill_loads(struct params *params, const void *context)
+static void postgres_fill_loads(struct params *params, const struct postgres_reads *batch)
 {
-    const struct postgres_reads *batch = context;
     uint64_t marks_max = 0;
     for (uint32_t i = 0; i < batch->count; i++)
         marks_max = max_u64(marks_max, store_marks_max(batch->reads[i]));

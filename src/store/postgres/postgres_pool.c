@@ -189,15 +189,11 @@ static char *postgres_guard_query(const char *query)
     return guarded;
 }
 
-PGresult *postgres_query(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
+PGresult *postgres_query(struct postgres *p, const char *query, const struct params *params, char state[6],
                          store_reason *why)
 {
-    return postgres_query_with_state(p, query, fill, context, (char[6]){0}, why);
-}
-
-PGresult *postgres_query_with_state(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
-                                    char state[6], store_reason *why)
-{
+    char unused[6];
+    state = state != NULL ? state : unused;
     state[0] = '\0';
     char *guarded = postgres_guard_query(query);
     PGresult *result = NULL;
@@ -207,10 +203,7 @@ PGresult *postgres_query_with_state(struct postgres *p, const char *query, postg
         struct postgres_conn *conn = postgres_pool_take(p, why);
         if (conn == NULL)
             break;
-        struct params params = {0};
-        if (fill != NULL)
-            fill(&params, context);
-        result = postgres_run(p, conn, conn->writable ? guarded : query, &params, state, why);
+        result = postgres_run(p, conn, conn->writable ? guarded : query, params, state, why);
         retry = result == NULL && (state[0] == '\0' || postgres_is_read_only(state) || strcmp(state, "40001") == 0);
         conn->lost = conn->lost || result == NULL;
         postgres_pool_return(p, conn);

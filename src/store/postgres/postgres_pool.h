@@ -18,16 +18,11 @@ struct postgres_pool {
     uint64_t limit_until_ms, limit_generation;
 };
 
-/* Runs a query on a pooled connection, calling `fill` (may be NULL) for its parameters on each attempt. The query fails
- * on a server that has become read-only, and is then repeated on the new primary. The caller owns the result; NULL on
- * failure. */
-typedef void (*postgres_fill_fn)(struct params *params, const void *context);
-PGresult *postgres_query(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
+/* Runs a query on a pooled connection. The query fails on a server that has become read-only, and is then repeated on
+ * the new primary. The caller owns the result; NULL on failure. state receives the SQLSTATE of a failure, or "". Both
+ * params and state may be NULL. */
+PGresult *postgres_query(struct postgres *p, const char *query, const struct params *params, char state[6],
                          store_reason *why);
-
-/* The same, and sets the SQLSTATE of a failure, or "". */
-PGresult *postgres_query_with_state(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
-                                    char state[6], store_reason *why);
 
 /* Takes a connection if one is idle or can be opened quickly, or else returns NULL. */
 struct postgres_conn *postgres_pool_borrow(struct postgres *p);

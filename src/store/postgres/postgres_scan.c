@@ -76,13 +76,15 @@ struct postgres_scanner {
     store_reason *why;
 };
 
-/* Runs a statement, and frees params, which may be NULL. The caller owns the result; NULL on failure. */
-static PGresult *postgres_scan_run(const struct postgres_scanner *scan, const char *statement, struct params *params)
+/* Runs a statement; params may be NULL. The caller owns the result; NULL on failure. */
+static PGresult *postgres_scan_run(const struct postgres_scanner *scan, const char *statement,
+                                   const struct params *params)
 {
     return postgres_run(scan->p, scan->conn, statement, params, NULL, scan->why);
 }
 
-static int postgres_scan_execute(const struct postgres_scanner *scan, const char *statement, struct params *params)
+static int postgres_scan_execute(const struct postgres_scanner *scan, const char *statement,
+                                 const struct params *params)
 {
     return postgres_end_query(postgres_scan_run(scan, statement, params));
 }
@@ -103,7 +105,7 @@ static int postgres_scan_begin(const struct postgres_scanner *scan, const struct
         return MESH_ESYSTEM;
     const bool has_tables = postgres_number(result, 0, 0) != 0;
     pq.clear(result);
-    struct params params = {0};
+    LOCAL_PARAMS(params);
     params_array(&params, PARAMS_BYTES);
     if (query->listed == NULL) {
         params_add_bytes(&params, query->like.capability);
@@ -122,7 +124,7 @@ static int postgres_scan_visit_large(const struct postgres_scanner *scan, struct
     const char *query = table != 0 ? "SELECT value FROM mesh_table_rows WHERE id=$2 AND row=($1::bytea[])[1]"
                         : store_is_state(&found->row) ? "SELECT state FROM mesh_states WHERE " POSTGRES_OF
                                                       : "SELECT value FROM mesh_rows WHERE row=($1::bytea[])[1]";
-    struct params params = {0};
+    LOCAL_PARAMS(params);
     params_array(&params, PARAMS_BYTES);
     params_add_bytes(&params, key);
     params_number(&params, table);

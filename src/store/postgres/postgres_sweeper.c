@@ -16,17 +16,13 @@ enum {
     POSTGRES_SWEEP_FAILURES = 3, /* in a row are logged; fewer accompany every failover */
 };
 
-static void postgres_fill_sweep(struct params *params, const void *context)
-{
-    (void)context;
-    params_number(params, POSTGRES_SWEEP_ROWS);
-}
-
 /* Returns whether it has removed anything. *failures counts the failures in a row. */
 static bool postgres_sweep_gaps(struct postgres *p, uint64_t *failures)
 {
     store_reason why = {0};
-    PGresult *result = postgres_query(p, "SELECT * FROM mesh_sweep($1)", postgres_fill_sweep, NULL, &why);
+    LOCAL_PARAMS(params);
+    params_number(&params, POSTGRES_SWEEP_ROWS);
+    PGresult *result = postgres_query(p, "SELECT * FROM mesh_sweep($1)", &params, NULL, &why);
     const bool has_swept = result != NULL && postgres_number(result, 0, 0) != 0;
     *failures = result != NULL ? 0 : *failures + 1;
     pq.clear(result);

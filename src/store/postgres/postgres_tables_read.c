@@ -3,26 +3,19 @@
 #include "store/postgres/postgres_schema.h"
 #include "store/postgres/postgres_tables.h"
 
-static PGresult *postgres_query_tables(struct postgres *p, const char *query, postgres_fill_fn fill,
-                                       const void *context, store_reason *why)
+static PGresult *postgres_query_tables(struct postgres *p, const char *query, const struct params *params,
+                                       store_reason *why)
 {
     if (p->tables.can_read)
-        return postgres_query(p, query, fill, context, why);
+        return postgres_query(p, query, params, NULL, why);
     *why = p->tables.why_not;
     return NULL;
 }
 
-static void postgres_fill_process(struct params *params, const void *context)
-{
-    params_array(params, PARAMS_BYTES);
-    postgres_add_process(params, context);
-}
-
 /* ---- Rows ---- */
 
-static void postgres_fill_reads(struct params *params, const void *context)
+static void postgres_fill_reads(struct params *params, const struct postgres_reads *batch)
 {
-    const struct postgres_reads *batch = context;
     params_array(params, PARAMS_BYTES);
     for (uint32_t n = 0; n < batch->count; n++) {
         const struct store_table_query *query = batch->reads[n]->table;
@@ -64,9 +57,8 @@ const struct postgres_read_form postgres_table_form = {
 
 /* $1 has the process and the table of each count. $2 has its generation, and the positions of its first and last range
  * in $3 and $4. */
-static void postgres_fill_counts(struct params *params, const void *context)
+static void postgres_fill_counts(struct params *params, const struct postgres_reads *batch)
 {
-    const struct postgres_reads *batch = context;
     params_array(params, PARAMS_BYTES);
     for (uint32_t n = 0; n < batch->count; n++) {
         const struct store_count_query *query = batch->reads[n]->counted;
@@ -132,7 +124,10 @@ int postgres_list_tables(void *context, const struct store_id *of, store_summary
     struct postgres *p = context;
     if (!p->tables.can_read)
         return postgres_list_no_tables(p, why);
-    PGresult *result = postgres_query(p, statement, postgres_fill_process, of, why);
+    LOCAL_PARAMS(params);
+    params_array(&params, PARAMS_BYTES);
+    postgres_add_process(&params, of);
+    PGresult *result = postgres_query(p, statement, &params, NULL, why);
     for (int i = 0; i < pq.ntuples(result); i++) {
         const mesh_bytes value = postgres_bytes(result, i, 0);
         const struct store_summary summary = {.part = value.data != NULL ? STORE_TAG : STORE_TABLE_ROW,
@@ -147,18 +142,6 @@ int postgres_list_tables(void *context, const struct store_id *of, store_summary
 }
 
 /* ---- Sizes ---- */
-
-static void postgres_fill_sizes(struct params *params, const void *context)
-{
-    const struct store_sizes_query *query = context;
-    if (query->only != NULL) {
-        postgres_fill_process(params, &query->only->of);
-        params_add_bytes(params, query->only->name);
-    } else {
-        params_number(params, query->cursor);
-        params_number(params, query->min_rows);
-    }
-}
 
 /* The sizes of some rows at one end of the table t. `length` does not read a large value. */
 #define POSTGRES_END_ROWS(order, limit)                                                                                \
@@ -182,7 +165,16 @@ int postgres_size_tables(void *context, struct store_sizes_query *query, store_s
         " (SELECT key, name, count, count*size AS bytes FROM p t, LATERAL " POSTGRES_LAST_ROW " e"
         "  WHERE count>=$2 ORDER BY 4 DESC LIMIT 32) l ON true"
         " LEFT JOIN LATERAL (SELECT capability, module, id FROM mesh_states WHERE key=l.key LIMIT 1) s ON true";
-    PGresult *r = postgres_query_tables(context, query->only != NULL ? one : page, postgres_fill_sizes, query, why);
+    LOCAL_PARAMS(params);
+    if (query->only != NULL) {
+        params_array(&params, PARAMS_BYTES);
+        postgres_add_process(&params, &query->only->of);
+        params_add_bytes(&params, query->only->name);
+    } else {
+        params_number(&params, query->cursor);
+        params_number(&params, query->min_rows);
+    }
+    PGresult *r = postgres_query_tables(context, query->only != NULL ? one : page, &params, why);
     for (int i = 0; i < pq.ntuples(r); i++) {
         struct store_table_size size =
             query->only != NULL
@@ -203,9 +195,9 @@ int postgres_size_tables(void *context, struct store_sizes_query *query, store_s
 /* ---- Processes by tag ---- */
 
 /* $1 has the direction and the limit of each query. $2 has the scope, and then 8 elements for each query. */
-static void postgres_fill_tagged(struct params *params, const void *context)
+static void postgres_fill_tagged(struct params *params, const struct store_tag_query *first)
 {
-    const struct store_tag_query *query = context;
+    const struct store_tag_query *query = first;
     uint8_t key[POSTGRES_KEY_BYTES];
     postgres_tag_scope(query->capability, query->module, query->tag, key);
     params_array(params, PARAMS_INT8);
@@ -215,7 +207,7 @@ static void postgres_fill_tagged(struct params *params, const void *context)
     }
     params_array(params, PARAMS_BYTES);
     params_add_bytes(params, (mesh_bytes){key, sizeof key});
-    for (query = context; query != NULL; query = query->next.query) {
+    for (query = first; query != NULL; query = query->next.query) {
         params_add_not_null(params, query->values.from);
         params_add_bytes(params, query->values.to);
         if (query->after != NULL) {
@@ -262,7 +254,9 @@ int postgres_find_tagged(void *context, const struct store_tag_query *query, sto
             statement = p->findings.indexes[POSTGRES_INDEX_UNITS].is_valid
                             ? POSTGRES_FIND_FROM(POSTGRES_FIRST_UNKNOWN(POSTGRES_PAST_KNOWN))
                             : POSTGRES_FIND_FROM(POSTGRES_FIRST_UNKNOWN("$2[8*n-6]"));
-    PGresult *result = postgres_query_tables(context, statement, postgres_fill_tagged, query, why);
+    LOCAL_PARAMS(params);
+    postgres_fill_tagged(&params, query);
+    PGresult *result = postgres_query_tables(context, statement, &params, why);
     struct store_tag_read read = {query, found, found_context};
     for (int i = 0, n = 1; read.query != NULL; n++, read = read.query->next)
         for (; i < pq.ntuples(result) && postgres_number(result, i, 0) == (uint64_t)n; i++)
