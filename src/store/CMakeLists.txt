@@ -39,6 +39,7 @@ mesh_sources(
     page.c
     postgres/params.c
     postgres/postgres.c
+    postgres/postgres_address.c
     postgres/postgres_combine.c
     postgres/postgres_commit.c
     postgres/postgres_connection.c
@@ -49,7 +50,6 @@ mesh_sources(
     postgres/postgres_large.c
     postgres/postgres_list.c
     postgres/postgres_load.c
-    postgres/postgres_options.c
     postgres/postgres_pool.c
     postgres/postgres_primary.c
     postgres/postgres_probe.c

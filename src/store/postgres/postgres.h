@@ -101,12 +101,12 @@ struct postgres {
 /* Validates the address, and sets p->name without the password. May return MESH_EINVAL or MESH_ESYSTEM. */
 int postgres_read_address(struct postgres *p, store_reason *why);
 
-/* If libpq's complaint about an address is an unknown option, fills why without any secret, and returns true. */
-bool postgres_explain_option(const char *where, const char *complaint, store_reason *why);
-
 /* Formats a server or libpq message on one line, with a remedy if one is known. state is the SQLSTATE or "". An empty
  * message means that the connection broke. Returns MESH_ESYSTEM. */
 int postgres_explain(const struct postgres *p, const char *state, const char *message, store_reason *why);
+
+/* Whether a SQLSTATE is in a list of states and classes that ends with NULL. */
+bool postgres_state_is_among(const char *state, const char *const *states);
 
 /* Whether a failure, given as for postgres_explain, may end without a change to the node's settings or privileges. */
 bool postgres_is_away(const char *state, const char *message);

@@ -1,69 +1,7 @@
 /* Error messages of the PostgreSQL store. They name the server, its message and a remedy, and never a password. */
-#include <stdio.h>
 #include <string.h>
 
-#include "store/address.h"
 #include "store/postgres/postgres.h"
-
-/* Detects a password that libpq would take for part of another option, and print in errors: one that is not escaped in
- * a URL, or follows an empty value as in "user= password=x". */
-static bool postgres_is_well_formed(const PQconninfoOption *options, bool is_url)
-{
-    for (const PQconninfoOption *o = options; o->keyword != NULL; o++)
-        if (o->val != NULL && o->dispchar[0] != '*' && strcmp(o->keyword, "options") != 0 &&
-            address_mentions_secret(o->val))
-            return false;
-    const char *host = pq_value(options, "host"), *database = pq_value(options, "dbname");
-    const char *port = pq_value(options, "port");
-    if (port[strspn(port, "0123456789,")] != '\0')
-        return false;
-    if (is_url)
-        return strchr(host, '@') == NULL && strchr(database, '@') == NULL;
-    return strstr(host, "://") == NULL && strstr(database, "://") == NULL;
-}
-
-/* wrong: libpq's complaint, which may quote a password; or NULL. */
-static void postgres_explain_address(const char *where, bool is_url, const char *wrong, store_reason *why)
-{
-    if (wrong != NULL && strchr(where, '@') == NULL && strstr(where, "pass") == NULL &&
-        !address_mentions_secret(where)) {
-        store_explain(why, "invalid store address: %.*s", (int)strcspn(wrong, "\n"), wrong);
-        return;
-    }
-    if (wrong != NULL && postgres_explain_option(where, wrong, why))
-        return;
-    if (!is_url) {
-        store_explain(why, "invalid store address: expected libpq's keywords, as in host=HOST dbname=DATABASE "
-                           "user=USER, with single quotes around a value that is empty or has a space");
-    } else {
-        store_explain(why, "invalid store URL: expected "
-                           "postgresql://USER:PASSWORD@HOST:PORT/DATABASE?OPTION=VALUE, with @ escaped as %%40, : as "
-                           "%%3A, / as %%2F, ? as %%3F and %% as %%25");
-    }
-}
-
-int postgres_read_address(struct postgres *p, store_reason *why)
-{
-    char *wrong = NULL;
-    PQconninfoOption *options = pq.conninfoParse(p->where, &wrong);
-    if (options == NULL && wrong == NULL)
-        return store_explain(why, "PostgreSQL: out of memory");
-    const bool is_url = strncmp(p->where, "postgres", strlen("postgres")) == 0;
-    const bool ok = options != NULL && postgres_is_well_formed(options, is_url);
-    if (ok) {
-        const char *host = pq_value(options, "host"), *port = pq_value(options, "port");
-        const char *database = pq_value(options, "dbname");
-        snprintf(p->name, sizeof p->name, "PostgreSQL%s%.60s%s%.80s%s%.12s", database[0] != '\0' ? " database " : "",
-                 database, host[0] != '\0' ? " at " : "", host, port[0] != '\0' ? ":" : "", port);
-    } else {
-        postgres_explain_address(p->where, is_url, wrong, why);
-    }
-    if (options != NULL)
-        pq.conninfoFree(options);
-    if (wrong != NULL)
-        pq.freemem(wrong);
-    return ok ? MESH_OK : MESH_EINVAL;
-}
 
 #define POSTGRES_DISK_FULL "53100"
 #define POSTGRES_NO_SPACE "No space left"
@@ -102,6 +40,13 @@ static bool postgres_lacks_state(const char *state)
     return state[0] == '\0' || strcmp(state, "08P01") == 0;
 }
 
+bool postgres_state_is_among(const char *state, const char *const *states)
+{
+    while (*states != NULL && strncmp(state, *states, strlen(*states)) != 0)
+        states++;
+    return *states != NULL;
+}
+
 static bool postgres_mentions_any(const char *message, const char *const *phrases)
 {
     while (*phrases != NULL && strstr(message, *phrases) == NULL)
@@ -132,14 +77,13 @@ bool postgres_is_away(const char *state, const char *message)
                                            "does not exist", "SSL required",      "unsupported",
                                            "login rejected", "statement pooling", NULL};
     /* Connection, rollback, resources, operator intervention; read-only, lock timeout. */
-    static const char *const states[] = {"08", "40", "53", "57", "25006", "55P03"};
+    static const char *const states[] = {"08", "40", "53", "57", "25006", "55P03", NULL};
     if (state[0] == '\0')
         return message[0] == '\0' || postgres_mentions_any(message, of_libpq);
     if (postgres_lacks_state(state))
         return !postgres_mentions_any(message, refusals);
-    for (size_t i = 0; i < sizeof states / sizeof *states; i++)
-        if (strncmp(state, states[i], strlen(states[i])) == 0)
-            return true;
+    if (postgres_state_is_among(state, states))
+        return true;
     return strstr(message, "not currently accepting connections") != NULL; /* its SQLSTATE is generic */
 }
 
@@ -151,11 +95,10 @@ static bool postgres_is_of_content(const char *state, const char *message)
     /* Unsupported feature, cardinality, data, constraint, triggered change, external routines, check option,
      * temp_file_limit, program limit, PL/pgSQL; a corrupt row or index. */
     static const char *const states[] = {"0A", "21", "22",    "23", "27", "2F", "38",
-                                         "39", "44", "53400", "54", "P0", "XX"};
+                                         "39", "44", "53400", "54", "P0", "XX", NULL};
     static const char function[] = "PL/pgSQL function ";
-    for (size_t i = 0; i < sizeof states / sizeof *states; i++)
-        if (strncmp(state, states[i], strlen(states[i])) == 0)
-            return true;
+    if (postgres_state_is_among(state, states))
+        return true;
     if (postgres_lacks_state(state) || postgres_is_away(state, message))
         return false;
     const char *innermost = strstr(message, function);

@@ -21,8 +21,8 @@ enum { POSTGRES_CLOSE_MS = 1000 };
  * XX000 (internal error), which poolers also report, and 40003 leave the outcome unknown. */
 static bool postgres_is_rolled_back(const struct postgres_conn *conn, const char state[6])
 {
-    return !conn->lost && state[0] != '\0' && strncmp(state, "08", 2) != 0 && strncmp(state, "57", 2) != 0 &&
-           strcmp(state, "XX000") != 0 && strcmp(state, "40003") != 0;
+    static const char *const unknown[] = {"08", "57", "XX000", "40003", NULL};
+    return !conn->lost && state[0] != '\0' && !postgres_state_is_among(state, unknown);
 }
 
 PGresult *postgres_end_commit(struct postgres *p, struct postgres_conn *conn, char state[6], store_reason *why)

@@ -32,11 +32,8 @@ static const char postgres_additions[] = POSTGRES_PATIENT
 /* Whether a failure is the server's or the connection's, so that the next start may succeed. */
 static bool postgres_is_transient(const struct postgres *p, const char state[6])
 {
-    static const char *const classes[] = {"08", "40", "53", "57", "58"};
-    bool is_transient = p->conn->lost || state[0] == '\0';
-    for (size_t i = 0; i < sizeof classes / sizeof *classes; i++)
-        is_transient = is_transient || strncmp(state, classes[i], 2) == 0;
-    return is_transient;
+    static const char *const classes[] = {"08", "40", "53", "57", "58", NULL};
+    return p->conn->lost || state[0] == '\0' || postgres_state_is_among(state, classes);
 }
 
 /* Sets p->tables.can_read and can_write, and *exist. */

@@ -1,6 +1,6 @@
-/* Names the option of an address that libpq does not know. Thread-safe.
+/* Validates the address of a PostgreSQL store, and explains what is wrong with it. Thread-safe.
  *
- * libpq's message cannot simply be passed on: if a password is not escaped, as in "password=a&b=c", the unknown option
+ * libpq's message cannot simply be passed on: if a password is not escaped, as in "password=a&b=c", an unknown option
  * is a piece of it. So a name is shown only if its position rules that out, or if it is recognizably an option's. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -77,7 +77,8 @@ static bool postgres_may_be_secret(const char *where, const char *name)
     return !found || strcasestr(name, "pass") != NULL; /* its "=" may be missing */
 }
 
-bool postgres_explain_option(const char *where, const char *complaint, store_reason *why)
+/* If libpq's complaint is an unknown option, fills why without any secret, and returns true. */
+static bool postgres_explain_option(const char *where, const char *complaint, store_reason *why)
 {
     char name[64], quote[2];
     if (sscanf(complaint, "invalid URI query parameter: \"%63[A-Za-z0-9_.-]%1[\"]", name, quote) != 2 &&
@@ -90,4 +91,64 @@ bool postgres_explain_option(const char *where, const char *complaint, store_rea
                            "shown because it may be a part of it: remove the option, or escape the password (in a URL, "
                            "& as %%26, @ as %%40 and / as %%2F; otherwise with single quotes)");
     return true;
+}
+
+/* Detects a password that libpq would take for part of another option, and print in errors: one that is not escaped in
+ * a URL, or follows an empty value as in "user= password=x". */
+static bool postgres_is_well_formed(const PQconninfoOption *options, bool is_url)
+{
+    for (const PQconninfoOption *o = options; o->keyword != NULL; o++)
+        if (o->val != NULL && o->dispchar[0] != '*' && strcmp(o->keyword, "options") != 0 &&
+            address_mentions_secret(o->val))
+            return false;
+    const char *host = pq_value(options, "host"), *database = pq_value(options, "dbname");
+    const char *port = pq_value(options, "port");
+    if (port[strspn(port, "0123456789,")] != '\0')
+        return false;
+    if (is_url)
+        return strchr(host, '@') == NULL && strchr(database, '@') == NULL;
+    return strstr(host, "://") == NULL && strstr(database, "://") == NULL;
+}
+
+/* wrong: libpq's complaint, which may quote a password; or NULL. */
+static void postgres_explain_address(const char *where, bool is_url, const char *wrong, store_reason *why)
+{
+    if (wrong != NULL && strchr(where, '@') == NULL && strstr(where, "pass") == NULL &&
+        !address_mentions_secret(where)) {
+        store_explain(why, "invalid store address: %.*s", (int)strcspn(wrong, "\n"), wrong);
+        return;
+    }
+    if (wrong != NULL && postgres_explain_option(where, wrong, why))
+        return;
+    if (!is_url) {
+        store_explain(why, "invalid store address: expected libpq's keywords, as in host=HOST dbname=DATABASE "
+                           "user=USER, with single quotes around a value that is empty or has a space");
+    } else {
+        store_explain(why, "invalid store URL: expected "
+                           "postgresql://USER:PASSWORD@HOST:PORT/DATABASE?OPTION=VALUE, with @ escaped as %%40, : as "
+                           "%%3A, / as %%2F, ? as %%3F and %% as %%25");
+    }
+}
+
+int postgres_read_address(struct postgres *p, store_reason *why)
+{
+    char *wrong = NULL;
+    PQconninfoOption *options = pq.conninfoParse(p->where, &wrong);
+    if (options == NULL && wrong == NULL)
+        return store_explain(why, "PostgreSQL: out of memory");
+    const bool is_url = strncmp(p->where, "postgres", strlen("postgres")) == 0;
+    const bool ok = options != NULL && postgres_is_well_formed(options, is_url);
+    if (ok) {
+        const char *host = pq_value(options, "host"), *port = pq_value(options, "port");
+        const char *database = pq_value(options, "dbname");
+        snprintf(p->name, sizeof p->name, "PostgreSQL%s%.60s%s%.80s%s%.12s", database[0] != '\0' ? " database " : "",
+                 database, host[0] != '\0' ? " at " : "", host, port[0] != '\0' ? ":" : "", port);
+    } else {
+        postgres_explain_address(p->where, is_url, wrong, why);
+    }
+    if (options != NULL)
+        pq.conninfoFree(options);
+    if (wrong != NULL)
+        pq.freemem(wrong);
+    return ok ? MESH_OK : MESH_EINVAL;
 }
