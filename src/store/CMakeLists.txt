@@ -5,7 +5,6 @@ mesh_embed_sql(postgres_tables_statements postgres/sql/lock_schema.sql postgres/
 
 mesh_sources(
     address.c
-    address_files.c
     awaited_save.c
     edit.c
     file/rescue/btree.c
@@ -18,7 +17,6 @@ mesh_sources(
     file/file_list.c
     file/file_load.c
     file/file_merge.c
-    file/file_order.c
     file/file_replica.c
     file/file_rows.c
     file/file_scan.c
@@ -70,7 +68,6 @@ mesh_sources(
     file/unmerged_tree.c
     file/record.c
     file/rescue/rescue.c
-    file/rescue/rescue_rows.c
     scan.c
     file/rescue/salvage.c
     file/sqlite/sqlite.c

@@ -1,27 +1,28 @@
-/* Tells a database's address from a file's path, and hides its secrets. See address.h.
+/* Tells a database's address from a file's path, hides its secrets, and checks its files. See address.h.
  *
  * Almost any text is a valid path, and a missing file is created. So an address that is mistaken for a path starts an
  * empty store, which looks like the loss of all data. Whatever resembles an address is therefore given to libpq or
  * refused, unless such a file or directory exists. */
 #include "store/address.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "base/term/local_buf.h"
 #include "base/util/reason.h"
+#include "store/file/file.h"
+#include "store/file/sqlite/sqlite.h"
 #include "store/postgres/postgres.h"
 
 #define ADDRESS_BLANKS " \t\n\r\f\v"
 #define ADDRESS_WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 #define ADDRESS_HIDDEN "(not shown)"
-
-static bool address_starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
 
 /* Whether the first len bytes of text equal one of the words, in any case. */
 static bool address_is_one_of(const char *text, size_t len, const char *const *words)
@@ -81,7 +82,7 @@ static bool address_resembles_url(const char *where)
     where += strspn(where, ADDRESS_BLANKS "\"'");
     const char *end = where + strspn(where, ADDRESS_WORD), *rest = *end == '+' ? end + 1 : end;
     rest += strspn(rest, ADDRESS_WORD); /* a driver, as in postgresql+psycopg */
-    const bool separated = *rest == ':' || *rest == ';' || address_starts_with(rest, "//");
+    const bool separated = *rest == ':' || *rest == ';' || bytes_have_prefix(mesh_str(rest), "//");
     if (separated && address_is_one_of(where, (size_t)(end - where), schemes))
         return true;
     const char *colon = where + strcspn(where, ":/");
@@ -91,7 +92,7 @@ static bool address_resembles_url(const char *where)
 static enum address_kind address_refuse(const char *where, mesh_reason *why)
 {
     const size_t scheme = strspn(where, ADDRESS_WORD "+.:-"); /* no more is shown, since a password may follow */
-    if (scheme > 1 && address_starts_with(where + scheme - 1, "://"))
+    if (scheme > 1 && bytes_have_prefix(mesh_str(where + scheme - 1), "://"))
         reason_fail(why, "%.*s: unknown kind of store: expected a path or a postgresql:// URL", (int)scheme - 1, where);
     else
         reason_fail(
@@ -104,7 +105,7 @@ static enum address_kind address_refuse(const char *where, mesh_reason *why)
 enum address_kind address_classify(const char *where, mesh_reason *why)
 {
     const bool has_scheme = strstr(where, "://") != NULL;
-    if (address_starts_with(where, "postgresql://") || address_starts_with(where, "postgres://"))
+    if (bytes_have_prefix(mesh_str(where), "postgresql://") || bytes_have_prefix(mesh_str(where), "postgres://"))
         return ADDRESS_URL;
     if (!has_scheme && address_is_on_disk(where))
         return ADDRESS_FILE;
@@ -221,4 +222,64 @@ int address_check(const char *where, mesh_buf *shown, mesh_reason *why)
     if (store_pass_reason(error, &failure, why) != MESH_OK)
         return MESH_EINVAL;
     return kind == ADDRESS_URL ? address_show_url(where, shown) : address_show_keywords(where, shown);
+}
+
+/* ---- Files ---- */
+
+static bool address_may_access(const char *path, int mode)
+{
+    return faccessat(AT_FDCWD, path, mode, AT_EACCESS) == 0;
+}
+
+/* The directory must be writable even if the store exists, because SQLite creates its logs there. */
+static int address_check_file_store(const char *where, store_reason *why)
+{
+    static const char *const suffixes[] = {"", JOURNAL_SUFFIX, "-wal", JOURNAL_SUFFIX "-wal"};
+    char path[PATH_MAX], name[PATH_MAX + sizeof JOURNAL_SUFFIX "-wal"];
+    if (sqlite_load(why) != MESH_OK || file_resolve(where, path, why) != MESH_OK)
+        return MESH_EINVAL;
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        snprintf(name, sizeof name, "%s%s", path, suffixes[i]);
+        if (!address_may_access(name, R_OK | W_OK) && errno != ENOENT)
+            return store_refuse(why, "%s: cannot read and write it: %s", name, strerror(errno));
+    }
+    snprintf(name, sizeof name, "%.*s", (int)(strrchr(path, '/') + 1 - path), path);
+    if (!address_may_access(name, W_OK | X_OK))
+        return store_refuse(why, "%s: cannot write in its directory: %s", where, strerror(errno));
+    if (!address_may_access(path, F_OK))
+        store_explain(why, "%s does not exist; a node would create an empty store", path);
+    return MESH_OK;
+}
+
+/* libpq does without most of these files, depending on the server and sslmode, so a missing one is only a warning. */
+static int address_check_database(const char *where, mesh_reason *why)
+{
+    static const char *const keywords[] = {"sslrootcert", "sslcert", "sslkey", "sslcrl", "passfile"};
+    LOCAL_BUF(shown);
+    store_reason failure = {0};
+    const bool valid =
+        store_pass_reason(pq_load(&failure), &failure, why) == MESH_OK && address_check(where, &shown, why) == MESH_OK;
+    PQconninfoOption *options = valid ? pq.conninfoParse(where, NULL) : NULL;
+    if (options == NULL)
+        return MESH_EINVAL;
+    for (size_t i = 0; i < sizeof keywords / sizeof *keywords; i++) {
+        const char *path = pq_value(options, keywords[i]);
+        const bool is_path = path[0] != '\0' && strcmp(path, "system") != 0 && strchr(path, ':') == NULL;
+        if (is_path && !address_may_access(path, R_OK)) {
+            reason_fail(why, "%s: %s: %s", keywords[i], path, strerror(errno));
+            break;
+        }
+    }
+    pq.conninfoFree(options);
+    return MESH_OK;
+}
+
+int address_check_files(const char *where, mesh_reason *why)
+{
+    const enum address_kind kind = address_classify(where, why);
+    if (kind == ADDRESS_INVALID)
+        return MESH_EINVAL;
+    store_reason failure = {0};
+    return kind == ADDRESS_FILE ? store_pass_reason(address_check_file_store(where, &failure), &failure, why)
+                                : address_check_database(where, why);
 }

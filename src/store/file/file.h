@@ -44,7 +44,7 @@ struct file {
     uint64_t fits_until;  /* the disk has room until `written` reaches this; store thread only */
     bool was_appended;    /* the journal may have the current batch, from a failed attempt; store thread only */
 
-    pthread_mutex_t order_lock; /* guards the orders of all unmerged changes (file_order.h); taken before `lock` */
+    pthread_mutex_t order_lock; /* guards the orders of all unmerged changes (file_list.c); taken before `lock` */
 
     pthread_mutex_t lock;     /* guards the fields below; a leaf lock */
     pthread_cond_t changed;   /* signaled when a merge ends or `closing` is set */

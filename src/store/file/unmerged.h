@@ -72,7 +72,7 @@ struct unmerged_lists {
     struct unmerged_due *dues;
 };
 
-/* The entries of one of these lists in sorted order, which listings build on demand: file_order.h. */
+/* The entries of one of these lists in sorted order, which listings build on demand: file_list.c. */
 struct unmerged_order {
     const void **entries;
     size_t count;
