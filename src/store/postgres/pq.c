@@ -18,7 +18,7 @@ static void pq_find(void)
         store_explain(&pq_missing, "a PostgreSQL store needs libpq.so.5: install Debian's libpq5 or its equivalent");
         return;
     }
-#define PQ_FIND(name) {"PQ" #name, &pq.name, false},
+#define PQ_FIND(name, type) {"PQ" #name, &pq.name, false},
 #define PQ_TRY(name) {"PQ" #name, &pq.name, true},
     const struct {
         const char *name;

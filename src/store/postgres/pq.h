@@ -21,77 +21,45 @@ enum { PQ_TRANSACTION_ACTIVE = 1 };
 enum { PQ_ERRORS_DEFAULT = 1, PQ_ERRORS_VERBOSE = 2 };
 enum { PQ_SQLSTATE = 'C', PQ_SEVERITY = 'V', PQ_SOURCE = 'F' }; /* fields of a message; none is translated */
 
-PQconninfoOption *PQconninfoParse(const char *address, char **wrong);
-void PQconninfoFree(PQconninfoOption *options);
-void PQfreemem(void *text);
-PGconn *PQconnectdbParams(const char *const *keys, const char *const *values, int expand);
-int PQstatus(const PGconn *conn);
-int PQbackendPID(const PGconn *conn);
-void PQfinish(PGconn *conn);
-char *PQerrorMessage(const PGconn *conn);
-void *PQsetNoticeProcessor(PGconn *conn, void (*callback)(void *arg, const char *text), void *arg);
-PGresult *PQexec(PGconn *conn, const char *statements);
-int PQsendQueryParams(PGconn *conn, const char *statement, int count, const unsigned *types, const char *const *values,
-                      const int *lengths, const int *formats, int result_format);
-PGresult *PQgetResult(PGconn *conn);
-int PQresultStatus(const PGresult *result);
-char *PQresultErrorField(const PGresult *result, int field);
-char *PQresultErrorMessage(const PGresult *result);
-int PQntuples(const PGresult *result);
-char *PQgetvalue(const PGresult *result, int row, int column);
-int PQgetlength(const PGresult *result, int row, int column);
-int PQgetisnull(const PGresult *result, int row, int column);
-void PQclear(PGresult *result);
-PGconn *PQconnectStartParams(const char *const *keys, const char *const *values, int expand);
-int PQconnectPoll(PGconn *conn);
-PQconninfoOption *PQconninfo(PGconn *conn);
-void *PQsetNoticeReceiver(PGconn *conn, void (*callback)(void *arg, const PGresult *notice), void *arg);
-int PQsetnonblocking(PGconn *conn, int on);
-int PQsetErrorVerbosity(PGconn *conn, int verbosity);
-int PQsocket(const PGconn *conn);
-int PQsendQuery(PGconn *conn, const char *statements);
-int PQflush(PGconn *conn);
-int PQconsumeInput(PGconn *conn);
-int PQisBusy(PGconn *conn);
-int PQtransactionStatus(const PGconn *conn);
-
+/* Each function, without the prefix PQ, and its type. */
 #define PQ_FUNCTIONS(X)                                                                                                \
-    X(conninfoParse)                                                                                                   \
-    X(conninfoFree)                                                                                                    \
-    X(freemem)                                                                                                         \
-    X(connectdbParams)                                                                                                 \
-    X(status)                                                                                                          \
-    X(backendPID)                                                                                                      \
-    X(finish)                                                                                                          \
-    X(errorMessage)                                                                                                    \
-    X(setNoticeProcessor)                                                                                              \
-    X(exec)                                                                                                            \
-    X(sendQueryParams)                                                                                                 \
-    X(getResult)                                                                                                       \
-    X(resultStatus)                                                                                                    \
-    X(resultErrorField)                                                                                                \
-    X(resultErrorMessage)                                                                                              \
-    X(ntuples)                                                                                                         \
-    X(getvalue)                                                                                                        \
-    X(getlength)                                                                                                       \
-    X(getisnull)                                                                                                       \
-    X(clear)                                                                                                           \
-    X(connectStartParams)                                                                                              \
-    X(connectPoll)                                                                                                     \
-    X(conninfo)                                                                                                        \
-    X(setNoticeReceiver)                                                                                               \
-    X(setnonblocking)                                                                                                  \
-    X(setErrorVerbosity)                                                                                               \
-    X(socket)                                                                                                          \
-    X(sendQuery)                                                                                                       \
-    X(flush)                                                                                                           \
-    X(consumeInput)                                                                                                    \
-    X(isBusy)                                                                                                          \
-    X(transactionStatus)
+    X(conninfoParse, PQconninfoOption *(const char *address, char **wrong))                                            \
+    X(conninfoFree, void(PQconninfoOption * options))                                                                  \
+    X(freemem, void(void *text))                                                                                       \
+    X(connectdbParams, PGconn *(const char *const *keys, const char *const *values, int expand))                       \
+    X(status, int(const PGconn *conn))                                                                                 \
+    X(backendPID, int(const PGconn *conn))                                                                             \
+    X(finish, void(PGconn * conn))                                                                                     \
+    X(errorMessage, char *(const PGconn *conn))                                                                        \
+    X(setNoticeProcessor, void *(PGconn * conn, void (*callback)(void *arg, const char *text), void *arg))             \
+    X(exec, PGresult *(PGconn * conn, const char *statements))                                                         \
+    X(sendQueryParams, int(PGconn * conn, const char *statement, int count, const unsigned *types,                     \
+                           const char *const *values, const int *lengths, const int *formats, int result_format))      \
+    X(getResult, PGresult *(PGconn * conn))                                                                            \
+    X(resultStatus, int(const PGresult *result))                                                                       \
+    X(resultErrorField, char *(const PGresult *result, int field))                                                     \
+    X(resultErrorMessage, char *(const PGresult *result))                                                              \
+    X(ntuples, int(const PGresult *result))                                                                            \
+    X(getvalue, char *(const PGresult *result, int row, int column))                                                   \
+    X(getlength, int(const PGresult *result, int row, int column))                                                     \
+    X(getisnull, int(const PGresult *result, int row, int column))                                                     \
+    X(clear, void(PGresult * result))                                                                                  \
+    X(connectStartParams, PGconn *(const char *const *keys, const char *const *values, int expand))                    \
+    X(connectPoll, int(PGconn * conn))                                                                                 \
+    X(conninfo, PQconninfoOption *(PGconn * conn))                                                                     \
+    X(setNoticeReceiver, void *(PGconn * conn, void (*callback)(void *arg, const PGresult *notice), void *arg))        \
+    X(setnonblocking, int(PGconn * conn, int on))                                                                      \
+    X(setErrorVerbosity, int(PGconn * conn, int verbosity))                                                            \
+    X(socket, int(const PGconn *conn))                                                                                 \
+    X(sendQuery, int(PGconn * conn, const char *statements))                                                           \
+    X(flush, int(PGconn * conn))                                                                                       \
+    X(consumeInput, int(PGconn * conn))                                                                                \
+    X(isBusy, int(PGconn * conn))                                                                                      \
+    X(transactionStatus, int(const PGconn *conn))
 
 /* pq.exec is PQexec, and so on. */
 struct pq_functions {
-#define PQ_MEMBER(name) __typeof__(PQ##name) *(name);
+#define PQ_MEMBER(name, type) __typeof__(type) *(name);
     PQ_FUNCTIONS(PQ_MEMBER)
 #undef PQ_MEMBER
     /* From libpq 14; otherwise NULL. */

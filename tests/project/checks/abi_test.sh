@@ -43,7 +43,7 @@ done >"$dir/generated.inc"
 {
     grep -oE 'FIND\([a-z_]+\)' base/web/web_curl.c | sed -E '/\(name\)/d
         s/FIND\((.*)\)/SAME_CALL(ours::web_curl::\1, curl_\1);/' | grep .
-    sed -nE 's/^ *X\((\w+)\).*/SAME_CALL(\&ours::PQ\1, PQ\1);/p' store/postgres/pq.h | grep .
+    sed -nE 's/^ *X\((\w+),.*/SAME_CALL(ours::pq_functions::\1, PQ\1);/p' store/postgres/pq.h | grep .
 } >>"$dir/generated.inc"
 
 {
@@ -52,7 +52,7 @@ done >"$dir/generated.inc"
     block 'struct web_curl_address {' base/web/web_engine.c
     block 'struct web_inflater {' base/web/web_job.c
     block 'static struct {' actor/trace/gzip.c
-    sed -n '/^typedef struct pg_conn/,/^#define PQ_FUNCTIONS/{/^#/!p}' store/postgres/pq.h
+    sed -n '/^typedef struct pg_conn/,/^};/p' store/postgres/pq.h
 } >"$dir/ours.inc"
 
 # shellcheck disable=SC2046 # a list of words

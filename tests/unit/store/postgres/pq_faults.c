@@ -314,7 +314,7 @@ void pq_faults_begin(const struct pq_plan *given)
     connections = results = 0;
     armed = loses_commit = false;
     real = pq;
-#define PQ_WRAP(name) pq.name = pq_rule_##name;
+#define PQ_WRAP(name, type) pq.name = pq_rule_##name;
     PQ_FUNCTIONS(PQ_WRAP)
 #undef PQ_WRAP
 }
