@@ -201,7 +201,8 @@ static int postgres_reconnect(struct postgres *p, store_reason *why)
     return postgres_review_risk(p, why);
 }
 
-/* Ends a batch that has a permanent error, and that no attempt has committed. */
+/* Ends a batch that has a permanent error, and that no attempt has committed. The fence must be raised before that is
+ * reported, so an error that hits every write, as before a wraparound of transaction ids, only fails the commit. */
 static int postgres_refuse(struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
                            const char *why)
 {
@@ -209,6 +210,7 @@ static int postgres_refuse(struct postgres *p, struct postgres_writer *w, const 
         batch->saves[i]->outcome = MESH_ESYSTEM;
     store_explain_as(&p->refusal, STORE_CAUSE_CONTENT, "%s", why);
     w->done = true;
+    w->fence = 0;
     return MESH_EMOVED;
 }
 

@@ -860,6 +860,27 @@ static void await_why(struct store *store, const char *words)
     while (strstr(health.why.text, words) == NULL);
 }
 
+/* Near a wraparound of its transaction ids, a server refuses every write with the SQLSTATE of a size limit. */
+static void an_error_of_all_writes_is_not_permanent(void **state)
+{
+    (void)state;
+    struct store *store = open_server();
+    struct store_step step;
+    struct store_health health;
+    assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
+    server_ask("CREATE FUNCTION spoil() RETURNS trigger LANGUAGE plpgsql AS"
+               " $$ BEGIN RAISE program_limit_exceeded; END $$;"
+               "CREATE TRIGGER spoil BEFORE UPDATE ON mesh_writers EXECUTE FUNCTION spoil()");
+    step_begin(store, &step, "a", 1, "two");
+    do
+        store_read_health(store, &health);
+    while (health.waiting > 0 && health.failures < 2);
+    server_ask("DROP FUNCTION spoil CASCADE");
+    assert_int_equal(step_await(&step), MESH_OK);
+    step_assert(store, "a", 2, "two");
+    store_close(store, LONG_MS);
+}
+
 /* A demoted primary keeps its connections open. */
 static void a_read_only_server_is_abandoned(void **state)
 {
@@ -955,6 +976,7 @@ int main(void)
         cmocka_unit_test_setup(errors_name_their_cause, clear),
         cmocka_unit_test_setup(missing_privileges_are_reported, clear),
         cmocka_unit_test_setup(errors_never_contain_the_password, clear),
+        cmocka_unit_test_setup(an_error_of_all_writes_is_not_permanent, clear),
         cmocka_unit_test_setup(a_read_only_server_is_abandoned, clear),
         cmocka_unit_test_setup(unsafe_server_settings_cause_a_warning, clear),
     };
