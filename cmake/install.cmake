@@ -71,7 +71,8 @@ mesh_write_units(\"${PROJECT_SOURCE_DIR}/deploy/systemd\" \"${made}\" \"${CMAKE_
 foreach(folder lib/systemd/system ${documents}/deploy/systemd) # the manual links to the second
     install(FILES ${made}/mesh@.service ${made}/mesh-epmd.service DESTINATION ${folder} COMPONENT program)
 endforeach()
-install(FILES ${PROJECT_SOURCE_DIR}/README.md DESTINATION ${documents} COMPONENT program)
+install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/SECURITY.md DESTINATION ${documents}
+    COMPONENT program)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs ${PROJECT_SOURCE_DIR}/examples ${PROJECT_SOURCE_DIR}/deploy
     DESTINATION ${documents} COMPONENT program
     FILES_MATCHING PATTERN *.md PATTERN *.svg PATTERN *.png
