@@ -6,7 +6,7 @@ install_release() {
     tree="$root/build/chaos/$1"
     old="$tree/installed"
     [ ! -e "$old/complete" ] || return 0
-    commit=$("$root/scripts/release-commit.sh" "$1") || fail "release $1 is unknown"
+    commit=$("$root/scripts/test/release-commit.sh" "$1") || fail "release $1 is unknown"
     git -C "$root" cat-file -e "$commit" 2>/dev/null || skip "the history lacks release $1"
     mkdir -p "$tree"
     git -C "$root" archive "$commit" | tar -x -C "$tree"

@@ -42,7 +42,7 @@ fi
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 for release in 0.4 0.5; do
-    commit=$(scripts/release-commit.sh $release)
+    commit=$(scripts/test/release-commit.sh $release)
     if ! git cat-file -e "$commit" 2>/dev/null; then
         echo "skipped: the links of release $release, which the history lacks"
         continue

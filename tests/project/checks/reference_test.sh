@@ -10,8 +10,8 @@ scripts/docs/site.sh pages "$dir/pages"
 # The targets of the site's redirects are checked as the links of one more page.
 sed -nE 's/^    ([a-z-]+\.md): (.*)/[\1](\2)/p' docs/site/mkdocs.yml >"$dir/pages/docs/redirects.md"
 [ -s "$dir/pages/docs/redirects.md" ]
-(cd "$dir/pages" && awk -f "$OLDPWD/scripts/docs/links.awk" index.md CONTRIBUTING.md CHANGELOG.md SECURITY.md bench/README.md \
-    docs/*.md docs/*/*.md reference/*.md)
+(cd "$dir/pages" && awk -f "$OLDPWD/scripts/docs/links.awk" index.md CONTRIBUTING.md CHANGELOG.md SECURITY.md \
+    bench/README.md docs/*.md docs/*/*.md reference/*.md)
 
 sed -nE 's/^    X\((\w+),.*/MESH_\1/p' include/mesh/error.h >"$dir/names"
 [ "$(wc -l <"$dir/names")" -ge 30 ]

@@ -16,7 +16,7 @@ old_packages() {
     step "Building the packages of release 0.3"
     old="$dir/0.3"
     mkdir "$old"
-    quietly git -C "$sources" archive --output "$old.tar" "$("$sources/scripts/release-commit.sh" 0.3)"
+    quietly git -C "$sources" archive --output "$old.tar" "$("$sources/scripts/test/release-commit.sh" 0.3)"
     tar -x -C "$old" -f "$old.tar"
     quietly cmake -S "$old" --preset release -D MESH_TESTS=OFF -D MESH_WERROR=OFF -D CMAKE_C_FLAGS_RELWITHDEBINFO=-DNDEBUG
     quietly cmake --build "$old/build/release" --target mesh mesh_gateway mesh_archive mesh_man
