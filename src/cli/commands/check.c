@@ -93,7 +93,7 @@ static bool cli_types_uses_setting(const struct settings *s, enum setting which)
     return which == SETTING_STORE;
 }
 
-/* Selects the store that a node with the file of --config would open. */
+/* Selects the store that a node with the configuration file would open. */
 static int cli_types_read_config(struct client *c, const char **store)
 {
     c->resolved.uses = cli_types_uses_setting;
@@ -108,6 +108,7 @@ static int cli_types_run(struct invocation *in)
 {
     struct cli_types *o = in->options;
     struct client *c = in->client;
+    resolve_default_file(&c->resolved);
     if (c->resolved.file != NULL && o->transfer.options.store == NULL && in->words[1] == NULL &&
         cli_types_read_config(c, &o->transfer.options.store) != EXIT_DONE)
         return EXIT_USAGE;

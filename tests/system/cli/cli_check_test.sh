@@ -183,6 +183,8 @@ has_error 'names no store'
 echo "store: $dir/absent.db" >>"$dir/node.yml"
 run 1 check "$till_1" --config "$dir/node.yml"
 has_error 'absent\.db'
+(export MESH_CONFIG="$dir/node.yml" && run 1 check "$till_1") || exit 1
+has_error 'absent\.db'
 
 # ---- Differences behind a conversion, and ignored ones ----
 set -- "$till_2" "$till_1" --ignore tables.sales.key --ignore tables.notes.value --ignore 'Till tables.drafts' \
