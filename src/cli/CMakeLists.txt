@@ -42,7 +42,6 @@ add_library(mesh_cli STATIC
     commands/store/ids.c
     commands/store/import.c
     commands/store/letters.c
-    commands/store/letters_edit.c
     commands/invocation.c
     commands/log.c
     commands/new.c
@@ -61,8 +60,6 @@ add_library(mesh_cli STATIC
     commands/store/tables.c
     commands/start.c
     commands/stats.c
-    commands/store_wait.c
-    commands/systemd.c
     commands/token.c
     commands/top.c
     config/certificate.c
@@ -91,7 +88,6 @@ add_library(mesh_cli STATIC
     text/columns.c
     text/editor.c
     text/history.c
-    text/init.c
     text/notice.c
     text/scalar.c
     text/screen.c

@@ -1,14 +1,18 @@
 /* Entry point of the `mesh` program: looks up the subcommand and passes it the remaining arguments. */
 #include <fcntl.h>
-#include <mesh/version.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include <mesh/version.h>
+
 #include "cli/commands/invocation.h"
-#include "cli/text/init.h"
 #include "cli/text/screen.h"
 #include "cli/text/secrets.h"
 #include "cli/text/terminal.h"
@@ -88,6 +92,60 @@ static const struct command *main_find(const char *word)
     return NULL;
 }
 
+/* ---- The duties of PID 1, which the program is in a container ---- */
+
+/* The kernel discards a signal for PID 1 unless it has a handler, so neither SIGTERM nor abort() would end a command.
+ * PID 1 also inherits every orphan, and must collect its status without taking that of a module's own child. The
+ * command therefore runs in a child, where all is as usual. The parent receives all signals synchronously. */
+
+/* Collects all processes that have ended, and exits if the command is among them. */
+static void main_reap(pid_t command)
+{
+    int status;
+    for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;)
+        if (ended == command)
+            _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
+}
+
+/* A terminal signals the whole process group, as for Ctrl-C. Only its hangup goes to the session's leader alone. */
+static bool main_has_reached_command(const siginfo_t *info)
+{
+    return info->si_code == SI_KERNEL && info->si_signo != SIGHUP;
+}
+
+static _Noreturn void main_supervise(pid_t command, const sigset_t *blocked)
+{
+    for (;;) {
+        siginfo_t info;
+        const int number = sigwaitinfo(blocked, &info);
+        if (number == SIGCHLD)
+            main_reap(command);
+        else if (number > 0 && !main_has_reached_command(&info))
+            (void)kill(command, number);
+    }
+}
+
+/* Does nothing unless this is PID 1, and then returns only in a child. The parent forwards signals, collects orphans,
+ * and exits with the child's code, or with 128 plus the signal that ended it. Call it before any thread or output.
+ * Returns false with errno set if there can be no child. */
+static bool main_leave_pid_1(void)
+{
+    if (getpid() != 1)
+        return true;
+    sigset_t all, before;
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, &before);
+    signal(SIGCHLD, SIG_DFL); /* if it were ignored, no status could be collected */
+    signal(SIGTSTP, SIG_IGN); /* no shell would resume the command after Ctrl-Z */
+    const pid_t command = fork();
+    if (command > 0)
+        main_supervise(command, &all);
+    sigprocmask(SIG_SETMASK, &before, NULL);
+    return command == 0;
+}
+
+/* ---- The start ---- */
+
 /* Occupies closed standard descriptors, which sockets and files would otherwise get. Writes to them still fail. */
 static void main_reserve_descriptors(void)
 {
@@ -99,7 +157,7 @@ static void main_reserve_descriptors(void)
 int main(int argc, char **argv)
 {
     main_reserve_descriptors();
-    if (!init_leave_pid_1()) {
+    if (!main_leave_pid_1()) {
         perror("mesh: cannot start the command as a child of PID 1");
         return EXIT_FAILED;
     }

@@ -27,7 +27,6 @@ add_library(mesh_http STATIC
     http/listen_address.c
     http/eviction.c
     routes/exchange.c
-    routes/exchange_respond.c
     routes/find_route.c
     routes/find_text.c
     routes/findings/cluster_rules.c

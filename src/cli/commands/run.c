@@ -4,26 +4,32 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <mesh/gateway.h>
+#include <mesh/store.h>
 
 #include "base/term/local_buf.h"
 #include "base/util/log/log_queue.h"
+#include "base/util/os/os_clock.h"
+#include "base/util/os/os_thread.h"
+#include "base/util/phrases.h"
 #include "cli/commands/start.h"
-#include "cli/commands/store_wait.h"
-#include "cli/commands/systemd.h"
 #include "cli/config/options.h"
+#include "cli/config/settings.h"
 #include "cli/config/shared.h"
 #include "cli/config/shown.h"
 #include "cli/text/notice.h"
 #include "cli/text/secrets.h"
 #include "cli/text/shutdown.h"
+#include "gateway/routes/server.h"
 
 enum { CLI_RUN_POLL_MS = 100, FOREVER_MS = 60000 };
 
@@ -31,6 +37,170 @@ static const char cli_run_description[] =
     "Starts a node with the given modules and capabilities. A node with a name can join a cluster. It prints\n"
     "one line to stdout when it is ready, and logs to stderr. On SIGTERM, SIGINT or SIGHUP it hands its\n"
     "processes over to the other nodes and exits; a later second signal terminates it immediately.\n";
+
+/* Sends a state such as "READY=1" to systemd in the one datagram of sd_notify(3), so that the program needs
+ * no libsystemd. Does nothing without NOTIFY_SOCKET. */
+static void cli_run_notify(const char *state)
+{
+    const char *path = getenv("NOTIFY_SOCKET");
+    struct sockaddr_un to = {.sun_family = AF_UNIX};
+    const size_t len = path != NULL ? strlen(path) : 0;
+    if (len < 2 || len >= sizeof to.sun_path || (path[0] != '/' && path[0] != '@'))
+        return;
+    memcpy(to.sun_path, path, len);
+    if (path[0] == '@')
+        to.sun_path[0] = '\0'; /* abstract socket */
+    const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return;
+    /* Best effort. */
+    (void)!sendto(fd, state, strlen(state), MSG_NOSIGNAL, (const struct sockaddr *)&to,
+                  (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len));
+    close(fd);
+}
+
+/* ---- Opening the store ---- */
+
+/* An attempt can block in the resolver or on a silent server, so it runs on a thread of its own. The main thread ends
+ * the program at a signal. With --wait-for-store, it also tells supervisors that the program is alive. A node cannot
+ * exist without its store, so an HTTP server without a node answers the probes. */
+
+enum {
+    CLI_RUN_WAIT_POLL_MS = 20,
+    CLI_RUN_WAIT_RETRY_MS = 1000,
+    CLI_RUN_WAIT_REPORT_MS = 500,
+    CLI_RUN_WAIT_LOG_MS = 30000,
+    CLI_RUN_WAIT_EXTEND_US = 90000000, /* systemd's default for a whole start, which follows the last report */
+};
+
+struct cli_run_wait {
+    const struct settings *settings;
+    mesh_health health;
+    struct http_server *server; /* NULL until the first report, so that a quick start opens its port only once */
+    struct tokens *tokens;
+    uint64_t report_ms, log_ms; /* when the next ones are due */
+    pthread_t thread;           /* of the attempt, while is_trying */
+    bool is_trying;
+};
+
+/* Its thread owns an attempt until it is joined. */
+struct cli_run_wait_attempt {
+    const char *where;
+    mesh_store *store; /* NULL after a failure */
+    mesh_reason why;
+};
+
+/* exit would run the destructors of libraries under a running attempt. A store survives an interrupted opening. */
+static _Noreturn void cli_run_wait_exit(const struct cli_run_wait *w, int code)
+{
+    if (w->is_trying)
+        pthread_detach(w->thread);
+    cli_run_notify("STOPPING=1");
+    shutdown_log_begin();
+    shutdown_log_end(code);
+    (void)shutdown_flush();
+    _exit(code);
+}
+
+static void cli_run_wait_listen(struct cli_run_wait *w)
+{
+    struct settings_options all;
+    mesh_reason why = {"invalid address"};
+    options_init(&all, w->settings);
+    const mesh_gateway_options *o = &all.gateway;
+    if (o->http == NULL || !o->starting)
+        return;
+    if (o->token_file != NULL && (w->tokens = tokens_open(o->token_file, &why)) == NULL)
+        cli_run_wait_exit(w, start_fail(&command_run, "--http-token-file", why.text));
+    struct http_options options = {
+        .tokens = w->tokens, .hosts = o->hosts, .host_count = o->host_count, .max_threads = 1};
+    if (!listen_address_parse_any_port(o->http, strlen(o->http), &options.endpoint) ||
+        http_start(&options, NULL, &w->server, &why) != MESH_OK)
+        cli_run_wait_exit(w, start_fail(&command_run, o->http, why.text));
+}
+
+static void cli_run_wait_report(struct cli_run_wait *w)
+{
+    char state[sizeof w->health.why.text + 80];
+    snprintf(state, sizeof state, "EXTEND_TIMEOUT_USEC=%d\nSTATUS=waiting for the store: %.*s", CLI_RUN_WAIT_EXTEND_US,
+             (int)strcspn(w->health.why.text, "\n"), w->health.why.text);
+    cli_run_notify(state);
+    if (w->server == NULL)
+        cli_run_wait_listen(w);
+    if (w->server != NULL) {
+        http_set_health(w->server, &w->health);
+        http_sweep(w->server);
+    }
+    w->report_ms = os_now_ms() + CLI_RUN_WAIT_REPORT_MS;
+}
+
+static void cli_run_wait_poll(struct cli_run_wait *w, uint32_t pause_ms)
+{
+    if (shutdown_await(pause_ms))
+        cli_run_wait_exit(w, EXIT_DONE);
+    if (os_now_ms() >= w->report_ms)
+        cli_run_wait_report(w);
+}
+
+/* Reports a failed attempt, and returns when the next one is due. */
+static void cli_run_wait_pause(struct cli_run_wait *w, const mesh_reason *why)
+{
+    const uint64_t now_ms = os_now_ms();
+    w->health.state = MESH_HEALTH_STORE_UNREACHABLE;
+    w->health.why = *why;
+    cli_run_wait_report(w);
+    if (now_ms >= w->log_ms) {
+        notice_print(MESH_LOG_WARN, command_run.name, "waiting for the store: %s", why->text);
+        w->log_ms = now_ms + CLI_RUN_WAIT_LOG_MS;
+    }
+    while (os_now_ms() < now_ms + CLI_RUN_WAIT_RETRY_MS)
+        cli_run_wait_poll(w, CLI_RUN_WAIT_POLL_MS);
+}
+
+static void *cli_run_wait_open(void *attempt)
+{
+    struct cli_run_wait_attempt *a = attempt;
+    (void)mesh_store_open(a->where, &a->store, &a->why);
+    return NULL;
+}
+
+static bool cli_run_wait_try(struct cli_run_wait *w, struct cli_run_wait_attempt *a)
+{
+    *a = (struct cli_run_wait_attempt){.where = settings_text(w->settings, SETTING_STORE)};
+    if (!os_thread_start(&w->thread, NULL, "mesh-open", cli_run_wait_open, a))
+        cli_run_wait_exit(w, start_fail(&command_run, "--store", "cannot start a thread"));
+    for (uint32_t pause_ms = 1; (w->is_trying = pthread_tryjoin_np(w->thread, NULL) != 0);
+         pause_ms += pause_ms < CLI_RUN_WAIT_POLL_MS) /* most stores open at once */
+        cli_run_wait_poll(w, pause_ms);
+    return a->store != NULL;
+}
+
+/* Opens the configured store, and returns an exit code. Requires shutdown_watch_signals. If one arrives first, or
+ * the HTTP port cannot be opened, this function ends the program. */
+static int cli_run_open_store(const struct settings *s, mesh_store **store)
+{
+    const bool waits = settings_on(s, SETTING_WAIT_FOR_STORE);
+    struct cli_run_wait w = {
+        .settings = s,
+        .health = {.size = sizeof w.health, .state = MESH_HEALTH_STARTING, .why = {"the store is being opened"}},
+        .report_ms = waits ? os_now_ms() + CLI_RUN_WAIT_REPORT_MS : UINT64_MAX};
+    struct cli_run_wait_attempt attempt;
+    while (!cli_run_wait_try(&w, &attempt) && waits && phrase_in(attempt.why.text, PHRASE_STORE_AWAY))
+        cli_run_wait_pause(&w, &attempt.why);
+    if (w.server != NULL)
+        (void)http_stop(w.server, CLI_RUN_WAIT_REPORT_MS); /* succeeds: it has no calls */
+    tokens_destroy(w.tokens);
+    if (waits)
+        cli_run_notify("STATUS=");
+    if (attempt.store == NULL)
+        return start_fail(&command_run, "--store", attempt.why.text);
+    if (w.log_ms != 0)
+        notice_print(MESH_LOG_INFO, command_run.name, "the store is available");
+    *store = attempt.store;
+    return EXIT_DONE;
+}
+
+/* ---- The node ---- */
 
 /* Waits for the peers of --wait-for, with a notice because the log stays silent meanwhile. Returns false on a signal.
  */
@@ -205,7 +375,7 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, mesh_gateway
     }
     mesh_gateway_ready(*gateway);
     bool printed = cli_run_print_ready(node);
-    systemd_notify("READY=1");
+    cli_run_notify("READY=1");
     while (!shutdown_await(printed ? FOREVER_MS : CLI_RUN_POLL_MS))
         printed = printed || cli_run_print_ready(node);
     return EXIT_DONE;
@@ -228,7 +398,7 @@ static size_t cli_run_close_gateway(mesh_node *node, const struct resolved *r, m
 
 static int cli_run_stop(mesh_node *node, const struct resolved *r, mesh_gateway *gateway, int code)
 {
-    systemd_notify("STOPPING=1");
+    cli_run_notify("STOPPING=1");
     shutdown_log_begin();
     (void)mesh_node_begin_stop(node);
     const size_t unanswered = gateway != NULL ? cli_run_close_gateway(node, r, gateway, code) : 0;
@@ -262,7 +432,8 @@ static int cli_run_node(struct invocation *in)
         return start_fail(&command_run, "cannot start the node", "cannot start a thread");
     log_write(&notice_log, MESH_LOG_INFO, "node starting", log_name("version", mesh_str(mesh_version())),
               log_number("pid", getpid()));
-    int code = settings_text(&r->settings, SETTING_STORE) != NULL ? store_wait_open(&r->settings, &store) : EXIT_DONE;
+    int code =
+        settings_text(&r->settings, SETTING_STORE) != NULL ? cli_run_open_store(&r->settings, &store) : EXIT_DONE;
     if (code != EXIT_DONE)
         return code;
     mesh_node_options options = start_options(r, store);

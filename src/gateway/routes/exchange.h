@@ -135,8 +135,6 @@ void exchange_resume(struct exchange *x);
  * x->error and resumes the exchange. */
 void exchange_spawn(struct exchange *x, int (*task)(mesh_node *node, void *exchange));
 
-/* ---- Defined in exchange_respond.c ---- */
-
 /* Responds with content that lives as long as the exchange. `headers` has further, complete lines. */
 void exchange_respond(struct exchange *x, unsigned status, const char *type, const char *headers, mesh_bytes content);
 
