@@ -16,7 +16,6 @@ add_library(mesh_cli STATIC
     client/busy.c
     client/client.c
     client/export_file.c
-    client/hot.c
     client/letter_list.c
     client/search.c
     client/stores.c
@@ -75,7 +74,6 @@ add_library(mesh_cli STATIC
     config/outside.c
     config/resolve.c
     config/setting_defs.c
-    config/shared.c
     config/settings.c
     config/shown.c
     dev/build.c

@@ -1,4 +1,4 @@
-/* Table of the busiest processes in a cluster, built from each node's reply to mesh_admin:busy. Does no I/O. */
+/* Tables of the busiest processes and ids of a cluster, from the replies to mesh_admin:busy and hot_ids. No I/O. */
 #ifndef CLI_CLIENT_BUSY_H
 #define CLI_CLIENT_BUSY_H
 
@@ -31,5 +31,12 @@ void busy_stabilize(struct busy_rows *rows, const struct busy_rows *before);
 
 /* `full`: include all columns, for JSON. */
 struct columns *busy_table(const struct busy_rows *rows, bool full);
+
+enum hot_list { HOT_MOST_CALLED, HOT_SLOWEST };
+
+/* Returns a table that the caller destroys, highest first, or NULL if a reply is malformed. Nodes without a reply are
+ * skipped. `full`: include all rows and columns, for JSON. Otherwise it has at most five rows, with at least ten
+ * messages a second or a mean of a millisecond. */
+struct columns *hot_table(const struct view *view, enum hot_list list, bool full);
 
 #endif

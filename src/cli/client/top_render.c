@@ -7,7 +7,7 @@
 
 #include "base/json/print.h"
 #include "base/term/items.h"
-#include "cli/client/hot.h"
+#include "cli/client/busy.h"
 #include "cli/client/reports.h"
 #include "cli/text/text.h"
 #include "gateway/routes/findings/findings.h"

@@ -24,7 +24,6 @@
 #include "cli/commands/start.h"
 #include "cli/config/options.h"
 #include "cli/config/settings.h"
-#include "cli/config/shared.h"
 #include "cli/config/shown.h"
 #include "cli/text/notice.h"
 #include "cli/text/secrets.h"
@@ -343,7 +342,7 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, mesh_gateway
     const struct settings *s = &r->settings;
     const bool listens_late = settings_u32(s, SETTING_HTTP_WHEN_READY) != 0;
     LOCAL_BUF(shared);
-    int rc = shared_settings_build(s, &shared);
+    int rc = shown_report_shared(s, &shared);
     if ((rc = rc ? rc : mesh_report_set(node, "settings", mesh_buf_term(&shared))) != MESH_OK)
         notice_print(MESH_LOG_WARN, command_run.name, "cannot report the settings: %s", mesh_strerror(rc));
     int code = start_services(node, r, &command_run);

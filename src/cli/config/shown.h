@@ -1,6 +1,8 @@
-/* The values of settings as `mesh check-config` prints them and `mesh run` logs them, without their secrets. */
+/* The values of settings as `mesh check-config` prints them and `mesh run` logs and reports them, without secrets. */
 #ifndef CLI_CONFIG_SHOWN_H
 #define CLI_CONFIG_SHOWN_H
+
+#include <mesh/term.h>
 
 #include "cli/config/resolve.h"
 
@@ -13,5 +15,9 @@ struct shown_value {
  * out of memory. */
 struct shown_value shown_value_of(const struct resolved *r, enum setting which);
 void shown_value_fini(struct shown_value *value);
+
+/* Builds the report (mesh_report_set) of the settings that should be equal on the nodes of a cluster, in an empty
+ * buffer. Errors: MESH_ENOMEM. */
+int shown_report_shared(const struct settings *s, mesh_buf *out);
 
 #endif

@@ -4,7 +4,7 @@
 #include "base/term/local_buf.h"
 #include "cli/config/flags.h"
 #include "cli/config/options.h"
-#include "cli/config/shared.h"
+#include "cli/config/shown.h"
 #include "cli/text/text.h"
 
 /* Takes all words as flags. The reason of the first that is refused; NULL when none is. */
@@ -52,7 +52,7 @@ TEST(the_report_of_shared_settings_has_no_secret)
     put_setting(&s, SETTING_SERVICES, "bank,url=https://s3cret.test");
     put_setting(&s, SETTING_STORE, "postgresql://me:s3cret@db/");
     put_setting(&s, SETTING_COOKIE, "s3cret");
-    assert_int_equal(shared_settings_build(&s, &report), MESH_OK);
+    assert_int_equal(shown_report_shared(&s, &report), MESH_OK);
     mesh_inspect_text(mesh_buf_term(&report), text, sizeof text);
     assert_non_null(strstr(text, "\"bank\""));
     assert_non_null(strstr(text, "\"a value with the digest "));
@@ -66,7 +66,7 @@ static bool reports_majority(char *flag)
     LOCAL_BUF(report);
     settings_init(&s);
     assert_null(take(&s, 1, &flag));
-    assert_int_equal(shared_settings_build(&s, &report), MESH_OK);
+    assert_int_equal(shown_report_shared(&s, &report), MESH_OK);
     settings_fini(&s);
     return memmem(report.data, report.len, "majority-of", strlen("majority-of")) != NULL;
 }
