@@ -76,7 +76,6 @@ static bool main_has_help_flag(int count, char **words)
 static const struct command *main_find(const char *word)
 {
     struct suggestion suggestion;
-    char quote[QUOTE_SIZE];
     suggestion_init(&suggestion, word);
     for (size_t i = 0; i < ARRAY_LENGTH(main_groups); i++)
         for (const struct command *const *c = main_groups[i].commands; *c != NULL; c++) {
@@ -84,8 +83,7 @@ static const struct command *main_find(const char *word)
                 return *c;
             suggestion_consider(&suggestion, (*c)->name);
         }
-    fprintf(stderr, "mesh: unknown %s %s", word[0] == '-' ? "flag" : "command",
-            secrets_quote(word, strlen(word), quote, sizeof quote));
+    fprintf(stderr, "mesh: unknown %s %s", word[0] == '-' ? "flag" : "command", secrets_quote(word, strlen(word)).text);
     if (suggestion.best)
         fprintf(stderr, "; did you mean %s?", suggestion.best);
     fputs("\nSee 'mesh --help' for a list of commands.\n", stderr);

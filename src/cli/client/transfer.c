@@ -77,9 +77,10 @@ int transfer_fail(struct transfer_run *t, const char *format, ...)
 int transfer_fail_unmatched(struct transfer_run *t)
 {
     const char *const names[] = {t->options.capability, t->options.module, t->options.id.data};
-    char quotes[3][QUOTE_SIZE] = {"any", "any", "any"};
+    struct quoted quotes[] = {{"any"}, {"any"}, {"any"}};
     for (size_t i = 0; i < 3; i++)
         if (names[i] != NULL)
-            secrets_quote_value(names[i], quotes[i], sizeof quotes[i]);
-    return transfer_fail(t, "no process matches: capability %s, module %s, id %s", quotes[0], quotes[1], quotes[2]);
+            quotes[i] = secrets_quote_value(names[i]);
+    return transfer_fail(t, "no process matches: capability %s, module %s, id %s", quotes[0].text, quotes[1].text,
+                         quotes[2].text);
 }

@@ -43,18 +43,16 @@ static const struct flag cli_call_flags[] = {
 static int cli_call_parse(const struct client *c, const char *text, const char *what, mesh_buf *out)
 {
     size_t column = 0;
-    char quote[QUOTE_SIZE];
     if (text == NULL)
         text = "nil";
     int rc = mesh_parse(text, strlen(text), out, &column);
     if (rc == MESH_OK)
         return EXIT_DONE;
-    secrets_quote_value(text, quote, sizeof quote);
     if (rc == MESH_EINVAL)
         return command_usage_error(c->command,
                                    "%s: expected a term, got %s: syntax error at column %zu\nTerms use Elixir syntax: "
                                    ":look, \"text\", {:bid, 3}, %%{qty: 3}",
-                                   what, quote, column);
+                                   what, secrets_quote_value(text).text, column);
     return command_usage_error(c->command, "%s: %s", what, mesh_strerror(rc));
 }
 

@@ -122,7 +122,6 @@ static size_t invocation_find(const struct invocation_parser *p, const char *nam
 static int invocation_unknown_flag(const struct invocation_parser *p, const struct arg *arg)
 {
     struct suggestion suggestion;
-    char quote[QUOTE_SIZE];
     if (strcmp(arg->flag, "help") == 0 && arg->value != NULL)
         return command_usage_error(p->command, "--help: takes no value");
     suggestion_init(&suggestion, arg->flag);
@@ -131,10 +130,10 @@ static int invocation_unknown_flag(const struct invocation_parser *p, const stru
     suggestion_consider(&suggestion, "help");
     for (enum setting i = 0; (p->command->traits & COMMAND_SETTINGS) && i < SETTING_COUNT; i++)
         suggestion_consider(&suggestion, setting_defs[i].flag);
-    secrets_quote(arg->word, strcspn(arg->word, "="), quote, sizeof quote);
+    const struct quoted flag = secrets_quote(arg->word, strcspn(arg->word, "="));
     if (suggestion.best)
-        return command_usage_error(p->command, "unknown flag %s; did you mean --%s?", quote, suggestion.best);
-    return command_usage_error(p->command, "unknown flag %s", quote);
+        return command_usage_error(p->command, "unknown flag %s; did you mean --%s?", flag.text, suggestion.best);
+    return command_usage_error(p->command, "unknown flag %s", flag.text);
 }
 
 /* Refuses a URL with credentials in the place of a path, since every error about that path would repeat it. */
@@ -207,13 +206,12 @@ static int invocation_refuse_word(const struct command *command, const char *wor
 {
     const char *text = command->words.surplus != NULL ? command->words.surplus : "unexpected argument %s";
     const char *place = strstr(text, "%s");
-    char quote[QUOTE_SIZE];
     if (place == NULL)
         return command_usage_error(command, "%s", text);
     if ((command->traits & COMMAND_SETTINGS) && flags_has_secret(previous))
         return command_usage_error(command, "--%s: expected one value; put quotes around it", previous->flag);
-    return command_usage_error(command, "%.*s%s%s", (int)(place - text), text,
-                               secrets_quote(word, strlen(word), quote, sizeof quote), place + strlen("%s"));
+    return command_usage_error(command, "%.*s%s%s", (int)(place - text), text, secrets_quote(word, strlen(word)).text,
+                               place + strlen("%s"));
 }
 
 static int invocation_check_words(const struct invocation_parser *p)

@@ -31,9 +31,9 @@ int command_usage_error(const struct command *command, const char *format, ...)
 
 int command_bad_value(const struct command *command, const char *value, const char *format, ...)
 {
-    char text[sizeof(mesh_reason)], quote[QUOTE_SIZE];
+    char text[sizeof(mesh_reason)];
     REASON_FORMAT(text, format);
-    return command_usage_error(command, "%s, got %s", text, secrets_quote_value(value, quote, sizeof quote));
+    return command_usage_error(command, "%s, got %s", text, secrets_quote_value(value).text);
 }
 
 int command_finish(const struct command *command, int code)

@@ -48,30 +48,37 @@ static size_t config_line_of(const struct config_reader *r)
     return r->event.start_mark.line + 1;
 }
 
+#define CONFIG_FAIL(r, ...) config_fail_in(r, config_line_of(r), __VA_ARGS__)
+
+/* The current event must be a scalar. */
+static const char *config_text(const struct config_reader *r)
+{
+    return (const char *)r->event.data.scalar.value;
+}
+
 /* Describes the current event for "got ..." in an error message. */
-static const char *config_describe(const struct config_reader *r, char *out, size_t size)
+static struct quoted config_describe(const struct config_reader *r)
 {
     switch (r->event.type) {
     case YAML_SCALAR_EVENT:
-        return secrets_quote((const char *)r->event.data.scalar.value, r->event.data.scalar.length, out, size);
+        return secrets_quote(config_text(r), r->event.data.scalar.length);
     case YAML_MAPPING_START_EVENT:
-        return "a mapping";
+        return (struct quoted){"a mapping"};
     case YAML_SEQUENCE_START_EVENT:
-        return "a list";
+        return (struct quoted){"a list"};
     case YAML_ALIAS_EVENT:
-        return "an alias";
+        return (struct quoted){"an alias"};
     default:
-        return "nothing";
+        return (struct quoted){"nothing"};
     }
 }
 
 static bool config_unexpected(struct config_reader *r, enum setting which, const char *expected)
 {
-    char path[64], got[QUOTE_SIZE];
-    return config_fail_in(
-        r, config_line_of(r), "%s: expected %s, got %s", setting_path(which, path, sizeof path), expected,
-        setting_defs[which].secret && r->event.type == YAML_SCALAR_EVENT ? "an invalid value"
-                                                                         : config_describe(r, got, sizeof got));
+    char path[64];
+    return CONFIG_FAIL(r, "%s: expected %s, got %s", setting_path(which, path, sizeof path), expected,
+                       setting_defs[which].secret && r->event.type == YAML_SCALAR_EVENT ? "an invalid value"
+                                                                                        : config_describe(r).text);
 }
 
 /* ---- Events ---- */
@@ -80,7 +87,6 @@ static bool config_unexpected(struct config_reader *r, enum setting which, const
 static bool config_fail_text(struct config_reader *r, size_t line)
 {
     const char *at = r->text.data, *end = at + r->text.len, *next = at;
-    char got[QUOTE_SIZE];
     for (size_t i = 0; i <= line && next < end; i++) {
         at = next;
         next = memchr(at, '\n', (size_t)(end - at));
@@ -91,7 +97,7 @@ static bool config_fail_text(struct config_reader *r, size_t line)
     while (at < next && *at == ' ')
         at++;
     return config_fail_in(r, line + 1, "expected KEY: VALUE or - VALUE, with a space after the : or -, got %s",
-                          secrets_quote(at, (size_t)(next - at), got, sizeof got));
+                          secrets_quote(at, (size_t)(next - at)).text);
 }
 
 /* libyaml locates reader errors by byte offset and all other errors by line. */
@@ -144,9 +150,8 @@ static bool config_next(struct config_reader *r)
     else if (r->event.type == YAML_MAPPING_START_EVENT)
         tag = r->event.data.mapping_start.tag, anchor = r->event.data.mapping_start.anchor;
     if (tag || anchor)
-        return config_fail_in(r, config_line_of(r), "expected a plain value, got %s", tag ? "a tag" : "an anchor");
-    return !config_has_smart_quotes(r) ||
-           config_fail_in(r, config_line_of(r), "expected \" or ' around a string, got typographic quotes");
+        return CONFIG_FAIL(r, "expected a plain value, got %s", tag ? "a tag" : "an anchor");
+    return !config_has_smart_quotes(r) || CONFIG_FAIL(r, "expected \" or ' around a string, got typographic quotes");
 }
 
 /* Advances by two events. */
@@ -168,8 +173,7 @@ static bool config_is_plain(const struct config_reader *r)
 
 static bool config_is_plain_word(const struct config_reader *r, const char *word)
 {
-    return config_is_plain(r) &&
-           scalar_equals((const char *)r->event.data.scalar.value, r->event.data.scalar.length, word);
+    return config_is_plain(r) && scalar_equals(config_text(r), r->event.data.scalar.length, word);
 }
 
 /* Matches YAML's spellings of null: empty, ~, null, Null and NULL. */
@@ -182,7 +186,7 @@ static bool config_is_null(const struct config_reader *r)
 static bool config_copy_key(const struct config_reader *r, char *out, size_t size)
 {
     if (!config_is_scalar(r) || r->event.data.scalar.length >= size ||
-        strlen((const char *)r->event.data.scalar.value) != r->event.data.scalar.length)
+        strlen(config_text(r)) != r->event.data.scalar.length)
         return false;
     memcpy(out, r->event.data.scalar.value, r->event.data.scalar.length + 1);
     return true;
@@ -192,12 +196,12 @@ static bool config_copy_key(const struct config_reader *r, char *out, size_t siz
 
 static bool config_has_variable(const struct config_reader *r)
 {
-    return strstr((const char *)r->event.data.scalar.value, "${") != NULL;
+    return strstr(config_text(r), "${") != NULL;
 }
 
 static bool config_has_nested_variable(const struct config_reader *r)
 {
-    for (const char *at = (const char *)r->event.data.scalar.value; (at = strstr(at, "${")) != NULL; at += 2)
+    for (const char *at = config_text(r); (at = strstr(at, "${")) != NULL; at += 2)
         if (memmem(at + 2, strcspn(at + 2, "}"), "${", 2) != NULL)
             return true;
     return false;
@@ -222,40 +226,26 @@ static bool config_put_by(struct config_reader *r, enum setting which,
     mesh_reason why;
     char path[64];
     size_t len;
-    char *text = env_expand((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &len, &why);
+    char *text = env_expand(config_text(r), r->event.data.scalar.length, &len, &why);
     const bool ok = (text != NULL && put(r->s, which, text, len, &why)) || config_defer(r, which, &why);
     free(text);
-    return ok || config_fail_in(r, config_line_of(r), "%s: %.300s", setting_path(which, path, sizeof path), why.text);
-}
-
-static bool config_put(struct config_reader *r, enum setting which)
-{
-    return config_put_by(r, which, items_put_one);
-}
-
-static bool config_read_item(struct config_reader *r, enum setting which)
-{
-    if (!config_is_scalar(r) || config_is_null(r))
-        return config_unexpected(r, which, "a list of strings");
-    return config_put(r, which);
+    return ok || CONFIG_FAIL(r, "%s: %.300s", setting_path(which, path, sizeof path), why.text);
 }
 
 /* Stores the current scalar as a capability option. */
 static bool config_put_option(struct config_reader *r, struct capability_setting *c, const char *key)
 {
     mesh_reason why;
-    char got[QUOTE_SIZE];
     size_t len;
     if (!config_is_scalar(r) || config_is_null(r))
-        return config_fail_in(r, config_line_of(r), "capabilities: %.16s: expected a value, got %s", key,
-                              config_describe(r, got, sizeof got));
-    char *text = env_expand((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &len, &why);
+        return CONFIG_FAIL(r, "capabilities: %.16s: expected a value, got %s", key, config_describe(r).text);
+    char *text = env_expand(config_text(r), r->event.data.scalar.length, &len, &why);
     const bool ok =
         (text != NULL && capability_put(c, key, text, len, &why)) || config_defer(r, SETTING_CAPABILITIES, &why);
     free(text);
     if (ok && c->name == NULL && strcmp(key, "name") == 0) /* deferred */
-        c->name = must_strdup((const char *)r->event.data.scalar.value);
-    return ok || config_fail_in(r, config_line_of(r), "capabilities: %.300s", why.text);
+        c->name = must_strdup(config_text(r));
+    return ok || CONFIG_FAIL(r, "capabilities: %.300s", why.text);
 }
 
 enum { CONFIG_OPTIONS = 4 };
@@ -276,16 +266,14 @@ static bool config_read_options(struct config_reader *r, struct capability_setti
 {
     bool given[CONFIG_OPTIONS] = {c->name != NULL};
     for (; r->event.type != YAML_MAPPING_END_EVENT; config_next(r)) {
-        char got[QUOTE_SIZE];
         const size_t i = config_option(r);
         if (r->failed)
             return false;
         if (i == CONFIG_OPTIONS)
-            return config_fail_in(r, config_line_of(r),
-                                  "capabilities: expected name, strategy, shards or weight, got %s",
-                                  config_describe(r, got, sizeof got));
+            return CONFIG_FAIL(r, "capabilities: expected name, strategy, shards or weight, got %s",
+                               config_describe(r).text);
         if (given[i])
-            return config_fail_in(r, config_line_of(r), "capabilities: %s: given twice", config_options[i]);
+            return CONFIG_FAIL(r, "capabilities: %s: given twice", config_options[i]);
         given[i] = true;
         if (!config_next(r) || !config_put_option(r, c, config_options[i]))
             return false;
@@ -308,15 +296,13 @@ static bool config_add_capability(struct config_reader *r, struct capability_set
 static bool config_read_named(struct config_reader *r)
 {
     struct capability_setting c = {.name = NULL};
-    char got[QUOTE_SIZE];
     const size_t line = config_line_of(r);
     bool ok = config_put_option(r, &c, "name") && config_next(r);
     if (ok && r->event.type == YAML_MAPPING_START_EVENT)
         ok = config_next(r) && config_read_options(r, &c);
     else if (ok && !config_is_null(r))
-        ok =
-            config_fail_in(r, config_line_of(r), "capabilities: expected options such as {weight: 2} after %s:, got %s",
-                           c.name, config_describe(r, got, sizeof got));
+        ok = CONFIG_FAIL(r, "capabilities: expected options such as {weight: 2} after %s:, got %s", c.name,
+                         config_describe(r).text);
     return config_add_capability(r, &c, line, ok);
 }
 
@@ -346,7 +332,6 @@ static bool config_read_capability(struct config_reader *r)
 {
     struct capability_setting c = {.name = NULL};
     const size_t line = config_line_of(r);
-    char got[QUOTE_SIZE];
     if (config_is_scalar(r) && !config_is_null(r))
         return config_put_by(r, SETTING_CAPABILITIES, config_put_listed);
     if (r->event.type != YAML_MAPPING_START_EVENT)
@@ -356,9 +341,16 @@ static bool config_read_capability(struct config_reader *r)
     if (config_is_scalar(r) && config_option(r) == CONFIG_OPTIONS)
         return config_read_named(r) && config_next(r) &&
                (r->event.type == YAML_MAPPING_END_EVENT ||
-                config_fail_in(r, config_line_of(r), "capabilities: expected a - before the next capability, got %s",
-                               config_describe(r, got, sizeof got)));
+                CONFIG_FAIL(r, "capabilities: expected a - before the next capability, got %s",
+                            config_describe(r).text));
     return config_add_capability(r, &c, line, config_read_options(r, &c));
+}
+
+static bool config_read_item(struct config_reader *r, enum setting which)
+{
+    if (!config_is_scalar(r) || config_is_null(r))
+        return config_unexpected(r, which, "a list of strings");
+    return config_put_by(r, which, items_put_one);
 }
 
 static bool config_read_list(struct config_reader *r, enum setting which)
@@ -380,7 +372,7 @@ static bool config_append(struct config_reader *r, enum setting which, const cha
     size_t len = 0;
     if (!config_is_scalar(r) || config_is_null(r))
         return config_unexpected(r, which, "a name or a value");
-    char *text = env_expand((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &len, &why);
+    char *text = env_expand(config_text(r), r->event.data.scalar.length, &len, &why);
     bool ok = text != NULL && mesh_buf_append(item, separator, strlen(separator)) == MESH_OK &&
               mesh_buf_reserve(item, 2 * len + 1) == MESH_OK;
     for (size_t i = 0; ok && i < len; i++) {
@@ -393,8 +385,7 @@ static bool config_append(struct config_reader *r, enum setting which, const cha
         item->data[item->len] = '\0';
     if (ok && which == SETTING_SERVICES && separator[0] == '=' && r->s->values[which].problem == NULL)
         ok = outside_check_service((const char *)item->data, &why);
-    return ok || config_defer(r, which, &why) ||
-           config_fail_in(r, config_line_of(r), "%s: %.300s", setting_defs[which].key, why.text);
+    return ok || config_defer(r, which, &why) || CONFIG_FAIL(r, "%s: %.300s", setting_defs[which].key, why.text);
 }
 
 /* Appends a service's options. The current event is the start of their mapping. */
@@ -411,7 +402,7 @@ static bool config_read_service(struct config_reader *r, mesh_buf *item)
         } else if (is_option && (setting_is_key("headers", key) || setting_is_key("secret-headers", key))) {
             prefix = setting_is_key("headers", key) ? ",headers." : ",secret-headers.";
             if (!config_next(r) || r->event.type != YAML_MAPPING_START_EVENT)
-                return !r->failed && config_fail_in(r, config_line_of(r), "services: %s: expected a mapping", key);
+                return !r->failed && CONFIG_FAIL(r, "services: %s: expected a mapping", key);
         } else if (!config_append(r, SETTING_SERVICES, prefix != NULL ? prefix : ",", item) || !config_next(r) ||
                    !config_append(r, SETTING_SERVICES, "=", item)) {
             return false;
@@ -452,8 +443,8 @@ static bool config_read_tuple(struct config_reader *r, enum setting which)
     if (parts == 4 && config_next(r) && r->event.type == YAML_MAPPING_END_EVENT &&
         settings_put(r->s, which, address, len, &why))
         return true;
-    return !r->failed && config_fail_in(r, config_line_of(r), "%s: expected an IPv4 address, or its four numbers",
-                                        setting_path(which, path, sizeof path));
+    return !r->failed &&
+           CONFIG_FAIL(r, "%s: expected an IPv4 address, or its four numbers", setting_path(which, path, sizeof path));
 }
 
 /* A null value selects the default. An empty secret does not, so that it fails instead of using another secret. */
@@ -479,7 +470,7 @@ static bool config_read_value(struct config_reader *r, enum setting which)
         return config_read_list(r, which);
     if (!config_is_scalar(r))
         return config_unexpected(r, which, setting_expected(which, expected, sizeof expected));
-    return config_put(r, which);
+    return config_put_by(r, which, items_put_one);
 }
 
 /* ---- Keys ---- */
@@ -487,7 +478,7 @@ static bool config_read_value(struct config_reader *r, enum setting which)
 static bool config_unknown_key(struct config_reader *r, const char *section, const char *key)
 {
     const char *cause = libcluster_explain_key(section, key);
-    char got[QUOTE_SIZE], hint[128] = "";
+    char hint[128] = "";
     struct suggestion suggestion;
     suggestion_init(&suggestion, key);
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
@@ -499,8 +490,8 @@ static bool config_unknown_key(struct config_reader *r, const char *section, con
         snprintf(hint, sizeof hint, "; %s", cause);
     else if (suggestion.best != NULL)
         snprintf(hint, sizeof hint, "; did you mean %s?", suggestion.best);
-    return config_fail_in(r, config_line_of(r), "%s%sexpected a setting, got %s%s", section ? section : "",
-                          section ? ": " : "", config_describe(r, got, sizeof got), hint);
+    return CONFIG_FAIL(r, "%s%sexpected a setting, got %s%s", section ? section : "", section ? ": " : "",
+                       config_describe(r).text, hint);
 }
 
 /* Looks up the setting for the current key and calls settings_begin. */
@@ -511,7 +502,7 @@ static bool config_begin_key(struct config_reader *r, const char *section, enum 
     if (!config_copy_key(r, key, sizeof key) || (*which = setting_by_key(section, key)) == SETTING_COUNT)
         return config_unknown_key(r, section, key);
     if (!settings_begin(r->s, *which, FROM_FILE, (unsigned)config_line_of(r), &why))
-        return config_fail_in(r, config_line_of(r), "%s: %.300s", setting_path(*which, path, sizeof path), why.text);
+        return CONFIG_FAIL(r, "%s: %.300s", setting_path(*which, path, sizeof path), why.text);
     return true;
 }
 
@@ -537,45 +528,40 @@ static bool config_read_keywords(struct config_reader *r, enum setting section)
     return !r->failed;
 }
 
-static bool config_is_section(const char *key)
+static bool config_is_section(enum setting which)
 {
     bool found = false;
-    for (enum setting i = 0; i < SETTING_COUNT && !found; i++)
-        found = setting_defs[i].section && strcmp(setting_defs[i].section, key) == 0;
+    for (enum setting i = 0; i < SETTING_COUNT && setting_defs[which].section == NULL && !found; i++)
+        found = setting_defs[i].section && strcmp(setting_defs[i].section, setting_defs[which].key) == 0;
     return found;
+}
+
+/* Parses the value of a key that switches a section on or off, or has its options. */
+static bool config_read_switch(struct config_reader *r, enum setting which)
+{
+    bool on;
+    if (r->event.type == YAML_MAPPING_START_EVENT)
+        return settings_put(r->s, which, "true", 4, r->reason) && config_read_section(r, setting_defs[which].key);
+    if (r->event.type == YAML_SEQUENCE_START_EVENT)
+        return settings_put(r->s, which, "true", 4, r->reason) && config_read_keywords(r, which);
+    if (!config_is_scalar(r) ||
+        (!config_has_variable(r) && !scalar_parse_bool(config_text(r), r->event.data.scalar.length, &on)))
+        return config_unexpected(r, which, "true, false, or a mapping with its options");
+    return config_put_by(r, which, items_put_one);
 }
 
 static bool config_read_top(struct config_reader *r)
 {
     enum setting which = SETTING_COUNT;
-    bool on;
-    while (config_next(r) && r->event.type != YAML_MAPPING_END_EVENT) {
-        if (!config_begin_key(r, NULL, &which) || !config_next(r))
+    while (config_next(r) && r->event.type != YAML_MAPPING_END_EVENT)
+        if (!config_begin_key(r, NULL, &which) || !config_next(r) ||
+            !(config_is_section(which) ? config_read_switch(r, which) : config_read_value(r, which)))
             return false;
-        const char *key = setting_defs[which].key;
-        if (setting_defs[which].section != NULL || !config_is_section(key)) {
-            if (!config_read_value(r, which))
-                return false;
-        } else if (r->event.type == YAML_MAPPING_START_EVENT) {
-            if (!settings_put(r->s, which, "true", 4, r->reason) || !config_read_section(r, key))
-                return false;
-        } else if (r->event.type == YAML_SEQUENCE_START_EVENT) {
-            if (!settings_put(r->s, which, "true", 4, r->reason) || !config_read_keywords(r, which))
-                return false;
-        } else if (!config_is_scalar(r) ||
-                   (!config_has_variable(r) &&
-                    !scalar_parse_bool((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &on))) {
-            return config_unexpected(r, which, "true, false, or a mapping with its options");
-        } else if (!config_put(r, which)) {
-            return false;
-        }
-    }
     return !r->failed;
 }
 
 static bool config_read_stream(struct config_reader *r)
 {
-    char got[QUOTE_SIZE];
     if (!config_skip(r)) /* stream start */
         return false;
     if (r->event.type == YAML_STREAM_END_EVENT)
@@ -586,15 +572,14 @@ static bool config_read_stream(struct config_reader *r)
         if (!config_read_top(r))
             return false;
     } else if (!config_is_null(r)) {
-        const char *what = config_describe(r, got, sizeof got);
-        return config_fail_in(r, config_line_of(r), "expected settings, KEY: VALUE, got %s%s", what,
-                              strstr(what, "\u00a0") != NULL ? "; YAML does not treat a no-break space as a space"
-                                                             : "");
+        const struct quoted got = config_describe(r);
+        return CONFIG_FAIL(r, "expected settings, KEY: VALUE, got %s%s", got.text,
+                           strstr(got.text, "\u00a0") != NULL ? "; YAML does not treat a no-break space as a space"
+                                                              : "");
     }
     if (!config_skip(r)) /* document end */
         return false;
-    return r->event.type == YAML_STREAM_END_EVENT ||
-           config_fail_in(r, config_line_of(r), "expected only one YAML document");
+    return r->event.type == YAML_STREAM_END_EVENT || CONFIG_FAIL(r, "expected only one YAML document");
 }
 
 bool config_parse(struct settings *s, const char *name, mesh_bytes text, mesh_reason *reason)

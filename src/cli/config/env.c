@@ -108,7 +108,7 @@ void env_warn_typos(const char *command, FILE *to)
  * On failure, returns NULL and sets `reason`. */
 static const char *env_value_of(char *inside, bool has_later_brace, mesh_reason *reason)
 {
-    char *fallback = strstr(inside, ":-"), quote[QUOTE_SIZE];
+    char *fallback = strstr(inside, ":-");
     size_t n = 0;
     if (fallback != NULL)
         *fallback = '\0';
@@ -116,7 +116,7 @@ static const char *env_value_of(char *inside, bool has_later_brace, mesh_reason 
         n++;
     if (n == 0 || inside[n] != '\0' || isdigit((unsigned char)inside[0])) {
         reason_fail(reason, "expected a variable name in ${...}, got %s; write $${ for a literal ${",
-                    secrets_quote(inside, strlen(inside), quote, sizeof quote));
+                    secrets_quote(inside, strlen(inside)).text);
         return NULL;
     }
     const char *value = getenv(inside);

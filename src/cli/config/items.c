@@ -97,8 +97,8 @@ void items_warn_names(const struct settings *s, const char *command, FILE *to)
             fprintf(to, "%smesh %s: the colon in %s is part of the capability name; for Elixir's %s, write %s\n",
                     journal_prefix(MESH_LOG_WARN), command, name, name, name + 1);
         if (strchr(name, '=') != NULL)
-            fprintf(
-                to, "%smesh %s: %s is a capability name, not an option; write \"NAME,OPTION=VALUE\" with the quotes\n",
-                journal_prefix(MESH_LOG_WARN), command, secrets_quote_value(name, (char[QUOTE_SIZE]){""}, QUOTE_SIZE));
+            fprintf(to,
+                    "%smesh %s: %s is a capability name, not an option; write \"NAME,OPTION=VALUE\" with the quotes\n",
+                    journal_prefix(MESH_LOG_WARN), command, secrets_quote_value(name).text);
     }
 }

@@ -27,7 +27,7 @@ static bool outside_put_option(struct outside_service *s, char *key, mesh_reason
     static const char *const keys[] = {"url", "bearer", "basic", "max-transfers", "ca", "cert", "key"};
     mesh_service_options *o = &s->options;
     const char **values[] = {&o->url, &o->bearer, &o->basic, &s->max_transfers, s->files, s->files + 1, s->files + 2};
-    char *value = strchr(key, '='), *header = strchr(key, '.'), quote[QUOTE_SIZE];
+    char *value = strchr(key, '='), *header = strchr(key, '.');
     if (value == NULL)
         return reason_fail(reason, "expected OPTION=VALUE after each comma; write \\, for a literal comma");
     *value++ = '\0';
@@ -39,7 +39,7 @@ static bool outside_put_option(struct outside_service *s, char *key, mesh_reason
         return reason_fail(reason,
                            "expected url, bearer, basic, max-transfers, ca, cert, key, headers.NAME or "
                            "secret-headers.NAME, got %s",
-                           secrets_quote(key, strlen(key), quote, sizeof quote));
+                           secrets_quote(key, strlen(key)).text);
     if (o->header_count == OUTSIDE_HEADERS_MAX)
         return reason_fail(reason, "expected at most %d headers", OUTSIDE_HEADERS_MAX);
     s->headers[o->header_count++] = (mesh_service_header){header + 1, is_text ? value : NULL, is_text ? NULL : value};

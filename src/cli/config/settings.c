@@ -122,12 +122,12 @@ static bool settings_may_quote(enum setting which)
 
 static bool settings_unexpected(enum setting which, const char *text, size_t len, mesh_reason *reason)
 {
-    char expected[128], quote[QUOTE_SIZE];
+    char expected[128];
     setting_expected(which, expected, sizeof expected);
     const bool is_address = setting_defs[which].syntax == SYNTAX_URL || which == SETTING_STORE;
     if (!settings_may_quote(which) || (is_address && memchr(text, '@', len) != NULL))
         return reason_fail(reason, "expected %s", expected);
-    return reason_fail(reason, "expected %s, got %s", expected, secrets_quote(text, len, quote, sizeof quote));
+    return reason_fail(reason, "expected %s, got %s", expected, secrets_quote(text, len).text);
 }
 
 static bool settings_put_word(struct setting_value *v, enum setting which, const char *text, size_t len,
@@ -147,7 +147,6 @@ static bool settings_put_word(struct setting_value *v, enum setting which, const
 static bool settings_put_item(struct setting_value *v, enum setting which, const char *text, size_t len,
                               mesh_reason *reason)
 {
-    char quote[QUOTE_SIZE];
     if (!syntax_is_valid(setting_defs[which].syntax, text, len))
         return settings_unexpected(which, text, len, reason);
     if (v->count == SETTING_LIST_MAX)
@@ -155,7 +154,7 @@ static bool settings_put_item(struct setting_value *v, enum setting which, const
     for (size_t i = 0; i < v->count; i++)
         if (strlen(v->list[i]) == len && memcmp(text, v->list[i], len) == 0)
             return reason_fail(reason, "%s is given twice",
-                               settings_may_quote(which) ? secrets_quote(text, len, quote, sizeof quote) : "a value");
+                               settings_may_quote(which) ? secrets_quote(text, len).text : "a value");
     v->list = array_must_resize(v->list, v->count, v->count + 1, sizeof *v->list);
     v->lines = array_must_resize(v->lines, v->count, v->count + 1, sizeof *v->lines);
     v->lines[v->count] = v->line;
@@ -237,18 +236,16 @@ bool settings_put(struct settings *s, enum setting which, const char *text, size
 
 bool settings_put_count(const char *key, uint32_t max, const char *text, size_t len, uint32_t *out, mesh_reason *reason)
 {
-    char quote[QUOTE_SIZE];
     uint64_t number;
     if (!scalar_parse_number(text, len, SCALAR_PLAIN, &number) || number < 1 || number > max)
         return reason_fail(reason, "%s: expected a number from 1 to %u, got %s", key, max,
-                           secrets_quote(text, len, quote, sizeof quote));
+                           secrets_quote(text, len).text);
     *out = (uint32_t)number;
     return true;
 }
 
 bool capability_put(struct capability_setting *c, const char *key, const char *text, size_t len, mesh_reason *reason)
 {
-    char quote[QUOTE_SIZE];
     if (strcmp(key, "shards") == 0)
         return settings_put_count(key, SETTINGS_SHARDS_MAX, text, len, &c->shards, reason);
     if (strcmp(key, "weight") == 0)
@@ -256,15 +253,14 @@ bool capability_put(struct capability_setting *c, const char *key, const char *t
     if (strcmp(key, "strategy") == 0) {
         c->strategy = scalar_equals(text, len, "modulo") ? MESH_MODULO : MESH_CAPPED;
         return c->strategy == MESH_MODULO || scalar_equals(text, len, "capped") ||
-               reason_fail(reason, "strategy: expected capped or modulo, got %s",
-                           secrets_quote(text, len, quote, sizeof quote));
+               reason_fail(reason, "strategy: expected capped or modulo, got %s", secrets_quote(text, len).text);
     }
     if (strcmp(key, "name") != 0)
         return reason_fail(reason, "expected name, strategy, shards or weight, got %s",
-                           secrets_quote(key, strlen(key), quote, sizeof quote));
+                           secrets_quote(key, strlen(key)).text);
     if (!syntax_is_text(text, len) || len > SYNTAX_NAME_MAX_BYTES)
         return reason_fail(reason, "name: expected 1 to 255 bytes without control characters, got %s",
-                           secrets_quote(text, len, quote, sizeof quote));
+                           secrets_quote(text, len).text);
     free(c->name);
     c->name = must_copy(text, len);
     return true;

@@ -6,8 +6,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "cli/text/text.h"
-
 size_t secrets_visible_in_url(const char *text, size_t len)
 {
     const char *scheme = memmem(text, len, "://", 3), *end = text + len;
@@ -61,22 +59,25 @@ size_t secrets_visible(const char *text, size_t len)
     return visible;
 }
 
-const char *secrets_quote(const char *text, size_t len, char *out, size_t size)
+static struct quoted secrets_quote_part(const char *text, size_t len, size_t visible)
 {
-    const size_t visible = secrets_visible(text, len);
-    if (visible == len)
-        return text_quote(text, len, out, size);
-    text_quote(text, visible, out, size - strlen(SECRETS_HIDDEN));
-    const size_t end = strlen(out) - 1; /* the closing quote */
-    snprintf(out + end, size - end, SECRETS_HIDDEN "\"");
-    return out;
+    struct quoted quote;
+    text_quote(text, visible, quote.text, sizeof quote.text - (visible < len ? strlen(SECRETS_HIDDEN) : 0));
+    if (visible < len)
+        (void)stpcpy(strrchr(quote.text, '"'), SECRETS_HIDDEN "\"");
+    return quote;
 }
 
-const char *secrets_quote_value(const char *value, char *out, size_t size)
+struct quoted secrets_quote(const char *text, size_t len)
+{
+    return secrets_quote_part(text, len, secrets_visible(text, len));
+}
+
+struct quoted secrets_quote_value(const char *value)
 {
     const size_t len = strlen(value);
     const bool is_address = secrets_visible_before_path(value, len) < len || strstr(value, "password=") != NULL;
-    return (is_address ? secrets_quote : text_quote)(value, len, out, size);
+    return secrets_quote_part(value, len, is_address ? secrets_visible(value, len) : len);
 }
 
 bool secrets_is_private_url(const char *text)

@@ -3,10 +3,14 @@
 #ifndef CLI_TEXT_SECRETS_H
 #define CLI_TEXT_SECRETS_H
 
-#include <stdbool.h>
-#include <stddef.h>
+#include "cli/text/text.h"
 
 #define SECRETS_HIDDEN "(not shown)"
+
+/* A text in quotes, for an error message. */
+struct quoted {
+    char text[QUOTE_SIZE];
+};
 
 /* Returns the number of leading bytes that may be shown of a URL or a path: it stops before credentials and a query. */
 size_t secrets_visible_in_url(const char *text, size_t len);
@@ -18,10 +22,10 @@ size_t secrets_visible_before_path(const char *text, size_t len);
 size_t secrets_visible(const char *text, size_t len);
 
 /* Like text_quote, for the part that secrets_visible allows. */
-const char *secrets_quote(const char *text, size_t len, char *out, size_t size);
+struct quoted secrets_quote(const char *text, size_t len);
 
 /* Like secrets_quote for what may be a URL or a store. Quotes other values, such as "token-x", in full. */
-const char *secrets_quote_value(const char *value, char *out, size_t size);
+struct quoted secrets_quote_value(const char *value);
 
 /* Whether the text is a URL with credentials or a query. */
 bool secrets_is_private_url(const char *text);
