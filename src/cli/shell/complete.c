@@ -108,7 +108,7 @@ static void complete_finish(struct shell_candidates *out)
 
 /* ---- Cursor context ---- */
 
-static bool complete_is_key(const struct shell_tree *tree, uint32_t index, const char *name)
+static bool complete_is_atom(const struct shell_tree *tree, uint32_t index, const char *name)
 {
     mesh_reader r = mesh_reader_of(shell_literal(tree, &tree->nodes[index]));
     return tree->nodes[index].kind == SHELL_LITERAL && mesh_read_atom_named(&r, name) == MESH_OK;
@@ -149,17 +149,15 @@ static enum complete_context complete_context_in_call(const struct shell_tree *t
 static enum complete_context complete_context_in_map(const struct shell_tree *tree, const struct shell_node *map)
 {
     const struct shell_node *first = &tree->nodes[map->first];
-    mesh_bytes name;
-    mesh_reader r = mesh_reader_of(shell_literal(tree, &tree->nodes[first->next]));
-    if (map->count < 2 || !complete_is_key(tree, map->first, "__struct__") || mesh_read_atom(&r, &name) != MESH_OK ||
-        name.len != strlen("Elixir.Mesh.Request") || memcmp(name.data, "Elixir.Mesh.Request", name.len) != 0)
+    if (map->count < 2 || !complete_is_atom(tree, map->first, "__struct__") ||
+        !complete_is_atom(tree, first->next, "Elixir.Mesh.Request"))
         return COMPLETE_VALUE;
     if (map->count % 2 == 0)
         return COMPLETE_KEY;
     const uint32_t key = complete_last_child(tree, map);
-    return complete_is_key(tree, key, "module")       ? COMPLETE_MODULE
-           : complete_is_key(tree, key, "capability") ? COMPLETE_CAPABILITY
-                                                      : COMPLETE_VALUE;
+    return complete_is_atom(tree, key, "module")       ? COMPLETE_MODULE
+           : complete_is_atom(tree, key, "capability") ? COMPLETE_CAPABILITY
+                                                       : COMPLETE_VALUE;
 }
 
 /* Parses the first len bytes and classifies the position after them. The caller calls shell_tree_fini. */
@@ -190,7 +188,7 @@ static void complete_offer_keys(struct complete_search *s, const struct shell_tr
         char text[16];
         bool given = false;
         for (uint32_t key = map->first; key != 0 && !given; key = tree->nodes[tree->nodes[key].next].next)
-            given = complete_is_key(tree, key, keys[i]);
+            given = complete_is_atom(tree, key, keys[i]);
         snprintf(text, sizeof text, "%s: ", keys[i]);
         if (!given)
             complete_offer(s, text, keys[i]);

@@ -120,24 +120,14 @@ static int eval_no_function(struct evaluation *e, const struct shell_node *node,
                       (const char *)name.data, arity, others ? ": wrong number of arguments" : "");
 }
 
-static int eval_call_with(struct evaluation *e, const struct shell_node *node, const struct shell_function *f,
-                          const mesh_buf *given, mesh_buf *out)
+static int eval_fail_call(struct evaluation *e, const struct shell_node *node, int error,
+                          const struct shell_call_error *why)
 {
-    struct shell_call_error call_error = {0, ""};
-    LOCAL_BUF(result);
-    int error = e->session->run(f, e->session->node, given, &result, &call_error);
-    if (error) {
-        const struct shell_node *at = node;
-        uint32_t index = e->tree->nodes[node->first].next;
-        for (unsigned i = 1; i < call_error.argument && index != 0; i++)
-            index = e->tree->nodes[index].next;
-        if (call_error.argument > 0 && index != 0)
-            at = &e->tree->nodes[index];
-        shell_fail(e->diag, error, at->at, "%s", call_error.why[0] ? call_error.why : mesh_strerror(error));
-    } else {
-        error = eval_check(e, mesh_put_term(out, mesh_buf_term(&result)), node);
-    }
-    return error;
+    uint32_t index = node->first; /* the module precedes the arguments */
+    for (unsigned i = 0; i < why->argument && index != 0; i++)
+        index = e->tree->nodes[index].next;
+    const size_t at = why->argument > 0 && index != 0 ? e->tree->nodes[index].at : node->at;
+    return shell_fail(e->diag, error, at, "%s", why->why[0] ? why->why : mesh_strerror(error));
 }
 
 static int eval_call(struct evaluation *e, const struct shell_node *node, mesh_buf *out)
@@ -151,11 +141,15 @@ static int eval_call(struct evaluation *e, const struct shell_node *node, mesh_b
         f = shell_function_find(atom, name, node->count - 1);
     if (f == NULL)
         return eval_no_function(e, node, module_term, name);
+    struct shell_call_error why = {0, ""};
     LOCAL_BUF(given);
+    LOCAL_BUF(result);
     int error = eval_children(e, module->next, &given);
-    if (!error)
-        error = eval_call_with(e, node, f, &given, out);
-    return error;
+    if (error)
+        return error;
+    error = e->session->run(f, e->session->node, &given, &result, &why);
+    return error ? eval_fail_call(e, node, error, &why)
+                 : eval_check(e, mesh_put_term(out, mesh_buf_term(&result)), node);
 }
 
 static int eval_value(struct evaluation *e, uint32_t index, mesh_buf *out)

@@ -16,6 +16,23 @@
 
 enum { PING_MS = 5000, REGISTER_WAIT_MS = 1000, NAMES_MAX = 256 };
 
+struct shell_request {
+    char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
+    mesh_request request;
+};
+
+/* The arguments of a call, decoded by their kinds. */
+struct shell_call {
+    mesh_node *node;
+    mesh_buf *out;
+    struct shell_call_error *error;
+    mesh_term args[SHELL_MAX_ARITY];
+    char names[SHELL_MAX_ARITY][MESH_NAME_SIZE]; /* of the arguments that are names */
+    struct shell_request request;
+    mesh_bytes id;
+    uint32_t shard;
+};
+
 __attribute__((format(printf, 3, 4))) static int shell_function_reject(struct shell_call_error *r, unsigned argument,
                                                                        const char *format, ...)
 {
@@ -47,16 +64,6 @@ static int shell_function_parse_name(mesh_term term, unsigned argument, const ch
                                  mesh_inspect_text(term, text, sizeof text));
 }
 
-static int shell_function_parse_id(mesh_term term, mesh_bytes *id, struct shell_call_error *r)
-{
-    char text[64];
-    mesh_reader reader = mesh_reader_of(term);
-    if (mesh_read_binary(&reader, id) == MESH_OK && id->len > 0 && id->len <= MESH_ID_MAX)
-        return MESH_OK;
-    return shell_function_reject(r, 1, "expected an id of 1 to %d bytes, got %s", MESH_ID_MAX,
-                                 mesh_inspect_text(term, text, sizeof text));
-}
-
 /* ---- Results ---- */
 
 /* Converts an error to the atom that BEAM nodes see, such as busy or nocapability. */
@@ -81,11 +88,6 @@ static int shell_function_return_names(int error, mesh_names *names, mesh_buf *o
 }
 
 /* ---- Mesh ---- */
-
-struct shell_request {
-    char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
-    mesh_request request;
-};
 
 static int shell_function_parse_field(struct shell_request *q, mesh_bytes key, mesh_term value,
                                       struct shell_call_error *r)
@@ -169,29 +171,21 @@ static int shell_function_put_failure(mesh_buf *out, const struct shell_request 
     }
 }
 
-static int shell_function_call(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
+static int shell_function_call(const struct shell_call *c)
 {
-    struct shell_request q;
     mesh_result result = {.fault_at = 0};
-    int error = shell_function_parse_request(args[0], &q, r);
-    if (error)
-        return error;
-    error = mesh_call(node, &q.request, &result);
-    const int built = error ? shell_function_put_failure(out, &q, error, &result)
-                            : mesh_build(out, "{:ok, ~p, ~t}", &result.pid, result.value);
+    const int error = mesh_call(c->node, &c->request.request, &result);
+    const int built = error ? shell_function_put_failure(c->out, &c->request, error, &result)
+                            : mesh_build(c->out, "{:ok, ~p, ~t}", &result.pid, result.value);
     mesh_result_release(&result);
     return built;
 }
 
-static int shell_function_cast(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
+static int shell_function_cast(const struct shell_call *c)
 {
-    struct shell_request q;
-    int error = shell_function_parse_request(args[0], &q, r);
-    if (error)
-        return error;
-    error = mesh_cast(node, &q.request);
+    const int error = mesh_cast(c->node, &c->request.request);
     const mesh_result none = {0}; /* a cast never returns a crash reason */
-    return error ? shell_function_put_failure(out, &q, error, &none) : mesh_build(out, ":ok");
+    return error ? shell_function_put_failure(c->out, &c->request, error, &none) : mesh_build(c->out, ":ok");
 }
 
 static bool shell_function_has_capability(mesh_node *node, const char *name)
@@ -233,159 +227,112 @@ static void shell_await_removals(mesh_node *node, const char *const *names, size
         (void)nanosleep(&nap, NULL);
 }
 
-static int shell_function_register_capabilities(mesh_node *node, const mesh_term *args, mesh_buf *out,
-                                                struct shell_call_error *r)
+static int shell_function_register_capabilities(const struct shell_call *c)
 {
     char names[NAMES_MAX][MESH_NAME_SIZE];
     const char *given[NAMES_MAX];
-    mesh_reader reader = mesh_reader_of(args[0]);
+    mesh_reader reader = mesh_reader_of(c->args[0]);
     mesh_term name;
     uint32_t count = 0;
     if (mesh_read_list(&reader, &count) != MESH_OK || count > NAMES_MAX)
-        return shell_function_reject(r, 1, "expected a list of at most %d capabilities", NAMES_MAX);
+        return shell_function_reject(c->error, 1, "expected a list of at most %d capabilities", NAMES_MAX);
     for (uint32_t i = 0; i < count; i++) {
         given[i] = names[i];
         if (mesh_read_term(&reader, &name) != MESH_OK || !shell_function_read_name(name, names[i]))
-            return shell_function_reject(r, 1, "expected a list of atoms, such as [:game, :chat]");
+            return shell_function_reject(c->error, 1, "expected a list of atoms, such as [:game, :chat]");
     }
     if (mesh_read_empty(&reader) != MESH_OK)
-        return shell_function_reject(r, 1, "expected a list without a tail");
-    const int error = mesh_set_capabilities(node, given, count);
+        return shell_function_reject(c->error, 1, "expected a list without a tail");
+    const int error = mesh_set_capabilities(c->node, given, count);
     if (error == MESH_OK) {
-        shell_await_capabilities(node, given, count);
-        shell_await_removals(node, given, count);
+        shell_await_capabilities(c->node, given, count);
+        shell_await_removals(c->node, given, count);
     }
-    return error ? error : mesh_build(out, ":ok");
+    return error ? error : mesh_build(c->out, ":ok");
 }
 
-static int shell_function_nodes_for(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
-{
-    char name[MESH_NAME_SIZE];
-    mesh_names *names = NULL;
-    int error = shell_function_parse_name(args[0], 1, "a capability", name, r);
-    if (error)
-        return error;
-    error = mesh_nodes_for(node, name, &names);
-    return shell_function_return_names(error, names, out);
-}
-
-static int shell_function_all_capabilities(mesh_node *node, const mesh_term *args, mesh_buf *out,
-                                           struct shell_call_error *r)
+static int shell_function_nodes_for(const struct shell_call *c)
 {
     mesh_names *names = NULL;
-    (void)args;
-    (void)r;
-    int error = mesh_all_capabilities(node, &names);
-    return shell_function_return_names(error, names, out);
+    const int error = mesh_nodes_for(c->node, c->names[0], &names);
+    return shell_function_return_names(error, names, c->out);
 }
 
-static int shell_function_shard_for(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
+static int shell_function_all_capabilities(const struct shell_call *c)
 {
-    mesh_bytes id;
-    (void)node;
-    int error = shell_function_parse_id(args[0], &id, r);
-    return error ? error : mesh_build(out, "~u", mesh_shard_for(id));
+    mesh_names *names = NULL;
+    const int error = mesh_all_capabilities(c->node, &names);
+    return shell_function_return_names(error, names, c->out);
 }
 
-static int shell_function_shard_for_capability(mesh_node *node, const mesh_term *args, mesh_buf *out,
-                                               struct shell_call_error *r)
+static int shell_function_shard_for(const struct shell_call *c)
 {
-    mesh_bytes id;
-    char name[MESH_NAME_SIZE];
+    return mesh_build(c->out, "~u", mesh_shard_for(c->id));
+}
+
+static int shell_function_shard_for_capability(const struct shell_call *c)
+{
     uint32_t shard = 0;
-    int error = shell_function_parse_id(args[0], &id, r);
-    if (!error)
-        error = shell_function_parse_name(args[1], 2, "a capability", name, r);
-    if (error)
-        return error;
-    error = mesh_shard_for_capability(node, name, id, &shard);
-    return error ? error : mesh_build(out, "~u", shard);
+    const int error = mesh_shard_for_capability(c->node, c->names[1], c->id, &shard);
+    return error ? error : mesh_build(c->out, "~u", shard);
 }
 
-static int shell_function_owner_node(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
+static int shell_function_owner_node(const struct shell_call *c)
 {
-    char capability[MESH_NAME_SIZE], name[MESH_NAME_SIZE], text[64];
-    mesh_reader reader = mesh_reader_of(args[0]);
-    uint64_t shard = 0;
-    if (mesh_read_uint(&reader, &shard) != MESH_OK || shard > UINT32_MAX)
-        return shell_function_reject(r, 1, "expected a shard number, got %s",
-                                     mesh_inspect_text(args[0], text, sizeof text));
-    int error = shell_function_parse_name(args[1], 2, "a capability", capability, r);
-    if (error)
-        return error;
-    error = mesh_owner_node(node, (uint32_t)shard, capability, name, sizeof name);
+    char name[MESH_NAME_SIZE];
+    const int error = mesh_owner_node(c->node, c->shard, c->names[1], name, sizeof name);
     if (error == MESH_EINVAL)
-        return shell_function_reject(r, 1, "%s has no shard %u", capability, (unsigned)shard);
+        return shell_function_reject(c->error, 1, "%s has no shard %u", c->names[1], (unsigned)c->shard);
     if (error == MESH_ENOCAPABILITY)
-        return mesh_build(out, "{:error, :no_nodes}");
-    return error ? error : mesh_build(out, "{:ok, ~a}", (const char *)name);
+        return mesh_build(c->out, "{:error, :no_nodes}");
+    return error ? error : mesh_build(c->out, "{:ok, ~a}", (const char *)name);
 }
 
 /* ---- Node, :rpc ---- */
 
-static int shell_function_self(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
+static int shell_function_self(const struct shell_call *c)
 {
-    (void)args;
-    (void)r;
-    return mesh_build(out, "~a", mesh_node_name(node));
+    return mesh_build(c->out, "~a", mesh_node_name(c->node));
 }
 
-static int shell_function_list(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
+static int shell_function_list(const struct shell_call *c)
 {
     mesh_names *names = NULL;
-    (void)args;
-    (void)r;
-    int error = mesh_nodes(node, false, &names);
-    return shell_function_return_names(error, names, out);
+    const int error = mesh_nodes(c->node, false, &names);
+    return shell_function_return_names(error, names, c->out);
 }
 
-static int shell_function_ping(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
+static bool shell_function_reaches(mesh_node *node, const char *name)
 {
-    char name[MESH_NAME_SIZE];
-    int error = shell_function_parse_name(args[0], 1, "a node name", name, r);
-    if (error)
-        return error;
-    bool reachable = strcmp(name, mesh_node_name(node)) == 0 || mesh_connect(node, name, PING_MS) == MESH_OK;
-    return mesh_build(out, "~a", reachable ? "pong" : "pang");
+    return strcmp(name, mesh_node_name(node)) == 0 || mesh_connect(node, name, PING_MS) == MESH_OK;
 }
 
-static int shell_function_connect_to(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
+static int shell_function_ping(const struct shell_call *c)
 {
-    char name[MESH_NAME_SIZE];
-    int error = shell_function_parse_name(args[0], 1, "a node name", name, r);
-    if (error)
-        return error;
-    bool reachable = strcmp(name, mesh_node_name(node)) == 0 || mesh_connect(node, name, PING_MS) == MESH_OK;
-    return mesh_build(out, "~o", reachable);
+    return mesh_build(c->out, "~a", shell_function_reaches(c->node, c->names[0]) ? "pong" : "pang");
 }
 
-static int shell_function_rpc(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
+static int shell_function_connect_to(const struct shell_call *c)
 {
-    char target[MESH_NAME_SIZE], module[MESH_NAME_SIZE], function[MESH_NAME_SIZE], name[32];
-    int error = shell_function_parse_name(args[0], 1, "a node name", target, r);
-    if (!error)
-        error = shell_function_parse_name(args[1], 2, "a module", module, r);
-    if (!error)
-        error = shell_function_parse_name(args[2], 3, "a function", function, r);
-    if (!error && items_of(args[3]).rc != MESH_OK)
-        error = shell_function_reject(r, 4, "expected the arguments as a list");
-    if (error)
-        return error;
+    return mesh_build(c->out, "~o", shell_function_reaches(c->node, c->names[0]));
+}
+
+static int shell_function_rpc(const struct shell_call *c)
+{
+    const char *target = c->names[0];
+    char name[32];
     LOCAL_BUF(value);
-    error = mesh_rpc(node, target, module, function, args[3], MESH_DEFAULT_TIMEOUT_MS, &value);
-    if (error == MESH_EINVAL && strcmp(target, mesh_node_name(node)) == 0)
-        return shell_function_reject(r, 1, "this node needs a name for RPC: mesh shell --name NAME");
-    int built;
+    if (items_of(c->args[3]).rc != MESH_OK)
+        return shell_function_reject(c->error, 4, "expected the arguments as a list");
+    const int error = mesh_rpc(c->node, target, c->names[1], c->names[2], c->args[3], MESH_DEFAULT_TIMEOUT_MS, &value);
+    if (error == MESH_EINVAL && strcmp(target, mesh_node_name(c->node)) == 0)
+        return shell_function_reject(c->error, 1, "this node needs a name for RPC: mesh shell --name NAME");
     if (error == MESH_OK)
-        built = mesh_put_term(out, mesh_buf_term(&value));
-    else if (error == MESH_ECRASHED)
-        built = mesh_build(out, "{:badrpc, ~t}", mesh_buf_term(&value));
-    else if (error == MESH_EINVAL)
-        built = mesh_build(out, "{:badrpc, :nodedown}"); /* this node has joined no cluster */
-    else
-        built =
-            mesh_build(out, "{:badrpc, ~a}", error == MESH_ELOST ? "nodedown" : shell_function_reason_of(error, name));
-    return built;
+        return mesh_put_term(c->out, mesh_buf_term(&value));
+    if (error == MESH_ECRASHED)
+        return mesh_build(c->out, "{:badrpc, ~t}", mesh_buf_term(&value));
+    const bool is_down = error == MESH_ELOST || error == MESH_EINVAL; /* the second: this node has joined no cluster */
+    return mesh_build(c->out, "{:badrpc, ~a}", is_down ? "nodedown" : shell_function_reason_of(error, name));
 }
 
 /* ---- Function table ---- */
@@ -404,11 +351,11 @@ const struct shell_function shell_functions[] = {
      shell_function_nodes_for},
     {"Mesh", "all_capabilities", 0, "", "Mesh.all_capabilities()", "Lists all capabilities in the cluster.",
      shell_function_all_capabilities},
-    {"Mesh", "shard_for", 1, "-", "Mesh.shard_for(\"player_123\")", "Returns the shard of an id, from 0 to 4095.",
+    {"Mesh", "shard_for", 1, "i", "Mesh.shard_for(\"player_123\")", "Returns the shard of an id, from 0 to 4095.",
      shell_function_shard_for},
-    {"Mesh", "shard_for", 2, "-c", "Mesh.shard_for(\"player_123\", :game)",
+    {"Mesh", "shard_for", 2, "ic", "Mesh.shard_for(\"player_123\", :game)",
      "Returns the shard of an id, using the capability's shard count.", shell_function_shard_for_capability},
-    {"Mesh", "owner_node", 2, "-c", "Mesh.owner_node(Mesh.shard_for(\"player_123\"), :game)",
+    {"Mesh", "owner_node", 2, "sc", "Mesh.owner_node(Mesh.shard_for(\"player_123\"), :game)",
      "Returns the node that owns a shard of a capability: {:ok, node} or {:error, :no_nodes}.",
      shell_function_owner_node},
     {"Node", "self", 0, "", "Node.self()", "Returns the name of this node.", shell_function_self},
@@ -417,7 +364,7 @@ const struct shell_function shell_functions[] = {
      "Connects to a node. Returns :pong, or :pang if it is unreachable.", shell_function_ping},
     {"Node", "connect", 1, "n", "Node.connect(:\"b@host\")", "Connects to a node. Returns true or false.",
      shell_function_connect_to},
-    {":rpc", "call", 4, "n---", ":rpc.call(:\"b@host\", :mesh_admin, :info, [])",
+    {":rpc", "call", 4, "nmf-", ":rpc.call(:\"b@host\", :mesh_admin, :info, [])",
      "Calls a function on a node. Returns its result or {:badrpc, reason}. A C node provides :mesh_admin and the "
      "functions that its program exports.",
      shell_function_rpc},
@@ -442,12 +389,35 @@ const struct shell_function *shell_function_find(mesh_bytes module, mesh_bytes n
     return NULL;
 }
 
+static int shell_function_parse_argument(struct shell_call *c, unsigned i, char kind)
+{
+    const mesh_term term = c->args[i];
+    char text[64];
+    if (kind == 'r')
+        return shell_function_parse_request(term, &c->request, c->error);
+    if (kind == 'i' && (mesh_match(term, "~b", &c->id) != MESH_OK || c->id.len == 0 || c->id.len > MESH_ID_MAX))
+        return shell_function_reject(c->error, i + 1, "expected an id of 1 to %d bytes, got %s", MESH_ID_MAX,
+                                     mesh_inspect_text(term, text, sizeof text));
+    if (kind == 's' && mesh_match(term, "~u", &c->shard) != MESH_OK)
+        return shell_function_reject(c->error, i + 1, "expected a shard number, got %s",
+                                     mesh_inspect_text(term, text, sizeof text));
+    const char *what = kind == 'c'   ? "a capability"
+                       : kind == 'n' ? "a node name"
+                       : kind == 'm' ? "a module"
+                       : kind == 'f' ? "a function"
+                                     : NULL;
+    return what != NULL ? shell_function_parse_name(term, i + 1, what, c->names[i], c->error) : MESH_OK;
+}
+
 int shell_function_run(const struct shell_function *f, mesh_node *node, const mesh_buf *given, mesh_buf *out,
                        struct shell_call_error *call_error)
 {
-    mesh_term args[SHELL_MAX_ARITY] = {{NULL, 0, NULL}};
+    struct shell_call call = {.node = node, .out = out, .error = call_error};
     mesh_reader r = mesh_reader_of(mesh_buf_term(given));
-    for (uint32_t i = 0; i < f->arity; i++)
-        mesh_read_term(&r, &args[i]);
-    return f->run(node, args, out, call_error);
+    int error = MESH_OK;
+    for (uint32_t i = 0; i < f->arity && !error; i++) {
+        mesh_read_term(&r, &call.args[i]);
+        error = shell_function_parse_argument(&call, i, f->arg_kinds[i]);
+    }
+    return error ? error : f->run(&call);
 }

@@ -10,16 +10,16 @@ struct shell_call_error {
     char why[256];     /* empty: the text of the error code */
 };
 
+struct shell_call;
+
 struct shell_function {
     const char *module; /* in shell syntax: "Mesh", ":rpc" */
     const char *name;
     uint32_t arity;
-    const char *arg_kinds; /* one letter per argument: r request, c capability, n node, - other */
+    const char *arg_kinds; /* for each: r request, c capability, n node, m module, f function, i id, s shard, - other */
     const char *usage;     /* "Mesh.shard_for(id)" */
     const char *summary;   /* complete sentences */
-
-    /* Replaces the contents of `out` with the result. An invalid argument sets `call_error`. May block. */
-    int (*run)(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *call_error);
+    int (*run)(const struct shell_call *call);
 };
 
 enum { SHELL_MAX_ARITY = 5, SHELL_ANY_ARITY = INT32_MAX /* for shell_function_find */ };
@@ -30,7 +30,8 @@ extern const size_t shell_function_count;
 /* Looks up a function by module atom (Elixir.Mesh, rpc), name and arity. Returns NULL if there is none. */
 const struct shell_function *shell_function_find(mesh_bytes module, mesh_bytes name, uint32_t arity);
 
-/* Calls f->run with the arguments that are encoded consecutively in `given`. */
+/* Calls the function with the arguments that are encoded consecutively in `given`, and replaces the contents of `out`
+ * with the result. An invalid argument sets `call_error`. May block. */
 int shell_function_run(const struct shell_function *f, mesh_node *node, const mesh_buf *given, mesh_buf *out,
                        struct shell_call_error *call_error);
 

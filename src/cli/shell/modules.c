@@ -112,16 +112,21 @@ struct shell_chat {
     uint8_t last[TEXT_MAX];
 };
 
-static bool shell_module_chat_apply(struct shell_chat *c, mesh_term message)
+static bool shell_module_chat_keep(struct shell_chat *c, mesh_bytes text)
 {
-    mesh_bytes text;
-    if (mesh_match(message, "%{action: :say, text: ~b}", &text) != MESH_OK)
-        return mesh_match(message, "%{action: :last}") == MESH_OK;
     if (text.len > TEXT_MAX)
         return false;
     bytes_put(c->last, text.data, text.len);
     c->len = (uint32_t)text.len;
     return true;
+}
+
+static bool shell_module_chat_apply(struct shell_chat *c, mesh_term message)
+{
+    mesh_bytes text;
+    return mesh_match(message, "%{action: :say, text: ~b}", &text) == MESH_OK
+               ? shell_module_chat_keep(c, text)
+               : mesh_match(message, "%{action: :last}") == MESH_OK;
 }
 
 static int shell_module_chat_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -146,14 +151,10 @@ static int shell_module_chat_snapshot(mesh_process *self, const void *state, mes
 
 static int shell_module_chat_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
-    struct shell_chat *c = state;
     mesh_bytes text;
     (void)self;
-    if (mesh_match(snapshot, "{:ok, ~b}", &text) != MESH_OK || text.len > TEXT_MAX)
-        return MESH_EINVAL;
-    bytes_put(c->last, text.data, text.len);
-    c->len = (uint32_t)text.len;
-    return MESH_OK;
+    return mesh_match(snapshot, "{:ok, ~b}", &text) == MESH_OK && shell_module_chat_keep(state, text) ? MESH_OK
+                                                                                                      : MESH_EINVAL;
 }
 
 const char *const shell_modules[SHELL_MODULES] = {"Counter", "Game", "Chat", "MyApp.Counter"};
