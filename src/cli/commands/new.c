@@ -139,12 +139,12 @@ static const struct cli_new_file *cli_new_next(const struct cli_new_project *p, 
     return NULL;
 }
 
-enum { PATH_SIZE = CLI_NEW_NAME_MAX_BYTES + 16 };
+enum { PATH_SIZE = 2 * CLI_NEW_NAME_MAX_BYTES + 32 };
 
 static const char *cli_new_path_of(const struct cli_new_file *file, const struct cli_new_project *p, char *path)
 {
     const bool is_named = file->path[0] == '*';
-    snprintf(path, PATH_SIZE, "%s%s", is_named ? p->name : "", file->path + is_named);
+    snprintf(path, PATH_SIZE, "%s/%s%s", p->name, is_named ? p->name : "", file->path + is_named);
     return path;
 }
 
@@ -185,79 +185,48 @@ static void cli_new_put(FILE *out, const char *file, const struct cli_new_projec
 }
 
 /* Returns false with errno set on failure, and may leave a partial file. */
-static bool cli_new_write_file(int folder, const struct cli_new_file *file, const struct cli_new_project *p)
+static bool cli_new_write_file(const char *path, const struct cli_new_file *file, const struct cli_new_project *p)
 {
-    char path[PATH_SIZE];
-    int fd = openat(folder, cli_new_path_of(file, p, path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
-    FILE *out = fd >= 0 ? fdopen(fd, "w") : NULL;
-    if (out == NULL) {
-        const int why = errno;
-        if (fd >= 0)
-            close(fd);
-        errno = why;
+    FILE *out = fopen(path, "wxe");
+    if (out == NULL)
         return false;
-    }
     for (const struct cli_new_part *part = file->parts; part->text != NULL; part++)
         if (cli_new_has_part(p, part))
             cli_new_put(out, part->text, p);
-    errno = 0;
-    const bool written = fflush(out) == 0 && !ferror(out);
-    const int why = errno ? errno : EIO;
-    const bool closed = fclose(out) == 0;
-    if (!written)
-        errno = why;
-    return written && closed;
+    const bool is_written = !ferror(out);
+    return fclose(out) == 0 && is_written;
 }
 
-static void cli_new_remove(int folder, const struct cli_new_project *p)
+static int cli_new_fail(const char *path)
 {
-    char path[PATH_SIZE];
-    for (const struct cli_new_file *file = NULL; (file = cli_new_next(p, file)) != NULL;)
-        unlinkat(folder, cli_new_path_of(file, p, path), 0);
-    unlinkat(folder, "page", AT_REMOVEDIR);
-    rmdir(p->name);
-}
-
-static int cli_new_fail(const struct cli_new_project *p, const char *path, int why)
-{
-    return command_fail(&command_new, "%s%s%s: %s; nothing was written", p->name, path[0] != '\0' ? "/" : "", path,
-                        strerror(why));
-}
-
-static int cli_new_write_files(int folder, const struct cli_new_project *p)
-{
-    char path[PATH_SIZE];
-    if (p->live)
-        (void)mkdirat(folder, "page", 0777); /* after a failure, the write of its first file fails */
-    for (const struct cli_new_file *file = NULL; (file = cli_new_next(p, file)) != NULL;) {
-        if (!cli_new_write_file(folder, file, p)) {
-            const int why = errno;
-            cli_new_remove(folder, p);
-            return cli_new_fail(p, cli_new_path_of(file, p, path), why);
-        }
-    }
-    return EXIT_DONE;
+    return command_fail(&command_new, "%s: %s; nothing was written", path, strerror(errno));
 }
 
 static int cli_new_write_project(const struct cli_new_project *p)
 {
-    char path[PATH_SIZE];
+    char path[PATH_SIZE], page[PATH_SIZE];
+    int code = EXIT_DONE;
     if (mkdir(p->name, 0777) != 0)
-        return cli_new_fail(p, "", errno);
-    int folder = open(p->name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (folder < 0) {
-        const int why = errno;
-        rmdir(p->name);
-        return cli_new_fail(p, "", why);
-    }
-    int code = cli_new_write_files(folder, p);
-    close(folder);
+        return cli_new_fail(p->name);
+    snprintf(page, sizeof page, "%s/page", p->name);
+    if (p->live)
+        (void)mkdir(page, 0777); /* after a failure, the write of its first file fails */
     for (const struct cli_new_file *file = NULL; code == EXIT_DONE && (file = cli_new_next(p, file)) != NULL;)
-        printf("%s/%s\n", p->name, cli_new_path_of(file, p, path));
-    if (code == EXIT_DONE && (p->live || p->cmake))
+        if (!cli_new_write_file(cli_new_path_of(file, p, path), file, p))
+            code = cli_new_fail(path);
+    for (const struct cli_new_file *file = NULL; (file = cli_new_next(p, file)) != NULL;)
+        if (code == EXIT_DONE)
+            puts(cli_new_path_of(file, p, path));
+        else
+            unlink(cli_new_path_of(file, p, path));
+    if (code != EXIT_DONE) {
+        rmdir(page);
+        rmdir(p->name);
+    } else if (p->live || p->cmake) {
         printf("The module is %s. Try it: cd %s && mesh dev\n", p->module, p->name);
-    else if (code == EXIT_DONE)
+    } else {
         printf("The module is %s. Try it: make -C %s test\n", p->module, p->name);
+    }
     return code;
 }
 
