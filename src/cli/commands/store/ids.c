@@ -6,6 +6,7 @@
 #include "base/json/print.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
+#include "base/util/bytes.h"
 #include "cli/client/stores.h"
 #include "cli/commands/invocation.h"
 #include "gateway/routes/find_text.h"
@@ -42,20 +43,17 @@ static const struct flag cli_ids_flags[] = {
      .needs = "tag"},
     {0}};
 
-/* ---- All processes ---- */
+/* ---- Output. Both formats imitate columns.h, which cannot be used here because it buffers all rows. ---- */
 
-struct cli_ids {
-    const struct client *client;
-    size_t width; /* width of the module column; 0 until the first row is printed */
+struct ids_listing {
+    const struct ids_tagged *request;
+    struct client *client;
+    const char *capability, *id_prefix;
+    char module[MESH_NAME_SIZE]; /* that a query by tag names */
+    uint64_t printed;
+    bool has_warned;
+    size_t module_width, id_width; /* from the first page that has a row; the second only with --tag */
 };
-
-/* Both formats imitate columns.h, which cannot be used here because it buffers all rows. */
-static void cli_ids_print_json(struct cli_ids *ids, mesh_bytes module, mesh_bytes id)
-{
-    fputs(ids->width == 0 ? "[" : ",\n ", stdout);
-    ids->width = 1;
-    JSON_PRINT_PART(stdout, "%{module: ~b, id: ~b}", module, id);
-}
 
 static void cli_ids_print_cell(mesh_bytes text, size_t width)
 {
@@ -63,26 +61,37 @@ static void cli_ids_print_cell(mesh_bytes text, size_t width)
     printf("%*s", (int)(text.len < width ? width - text.len + 2 : 2), "");
 }
 
-static void cli_ids_print(struct cli_ids *ids, mesh_bytes module, mesh_bytes id)
+/* value: of the tag, as text or JSON; its data is NULL without --tag. */
+static void cli_ids_print(struct ids_listing *l, mesh_bytes module, mesh_bytes id, mesh_bytes value)
 {
-    if (ids->width == 0) {
-        ids->width = module.len > strlen("MODULE") ? module.len : strlen("MODULE");
-        printf("%-*s  ID\n", (int)ids->width, "MODULE");
+    const bool is_first = l->printed++ == 0, has_value = value.data != NULL;
+    if (l->client->json) {
+        fputs(is_first ? "[" : ",\n ", stdout);
+        JSON_PRINT_PART(stdout, "%{module: ~b, id: ~b, value: {:if, ~o, {:json, ~b}}}", module, id, has_value, value);
+        return;
     }
-    cli_ids_print_cell(module, ids->width);
-    client_write_between(stdout, "", id, "\n");
+    if (is_first) {
+        l->module_width = module.len > strlen("MODULE") ? module.len : strlen("MODULE");
+        printf("%-*s  %-*s%s\n", (int)l->module_width, "MODULE", (int)l->id_width, "ID", has_value ? "  VALUE" : "");
+    }
+    cli_ids_print_cell(module, l->module_width);
+    if (has_value)
+        cli_ids_print_cell(id, l->id_width);
+    client_write_between(stdout, "", has_value ? value : id, "\n");
 }
 
-static void cli_ids_end(const struct cli_ids *ids)
+static void cli_ids_end(const struct ids_listing *l)
 {
-    if (ids->client->json)
-        puts(ids->width == 0 ? "[]" : "]");
-    else if (ids->width == 0)
-        puts("MODULE  ID");
+    if (l->client->json)
+        puts(l->printed == 0 ? "[]" : "]");
+    else if (l->printed == 0)
+        puts(l->request->given_tag != NULL ? "MODULE  ID  VALUE" : "MODULE  ID");
 }
+
+/* ---- All processes ---- */
 
 /* Prints one page, and sets *last to its last {Module, Id}, if any. Returns false if the reply is malformed. */
-static bool cli_ids_page(struct cli_ids *ids, mesh_term reply, mesh_term *last)
+static bool cli_ids_page(struct ids_listing *l, mesh_term reply, mesh_term *last)
 {
     mesh_term list;
     mesh_bytes module, id;
@@ -92,27 +101,26 @@ static bool cli_ids_page(struct cli_ids *ids, mesh_term reply, mesh_term *last)
     while (items_next(&at, last)) {
         if (mesh_match(*last, "{~b, ~b}", &module, &id) != MESH_OK)
             return false;
-        (ids->client->json ? cli_ids_print_json : cli_ids_print)(ids, module, id);
+        cli_ids_print(l, module, id, (mesh_bytes){NULL, 0});
     }
     return at.rc == MESH_OK;
 }
 
-static int cli_ids_list(struct client *c, const char *capability, const char *prefix)
+static int cli_ids_list(struct ids_listing *l)
 {
-    struct cli_ids ids = {.client = c};
+    struct client *c = l->client;
     LOCAL_BUF(buf);
-    for (mesh_term args = CLIENT_ARGS(&buf, "[~s, ~s, nil]", capability, prefix); !ferror(stdout);) {
+    for (mesh_term args = CLIENT_ARGS(&buf, "[~s, ~s, nil]", l->capability, l->id_prefix); !ferror(stdout);) {
         mesh_term last = {.len = 0};
         LOCAL_BUF(reply);
         if (stores_call_holder(c, "ids", args, &reply) != EXIT_DONE)
             return EXIT_FAILED;
-        if (!cli_ids_page(&ids, mesh_buf_term(&reply), &last))
+        if (!cli_ids_page(l, mesh_buf_term(&reply), &last))
             return client_bad_reply(c, "ids");
         if (last.len == 0)
             break;
-        args = CLIENT_ARGS(&buf, "[~s, ~s, ~t]", capability, prefix, last);
+        args = CLIENT_ARGS(&buf, "[~s, ~s, ~t]", l->capability, l->id_prefix, last);
     }
-    cli_ids_end(&ids);
     return EXIT_DONE;
 }
 
@@ -147,54 +155,33 @@ static int ids_tagged_check(struct ids_tagged *t, const struct client *c)
 
 /* ---- --tag: output ---- */
 
-struct ids_tagged_listing {
-    const struct ids_tagged *request;
-    struct client *client;
-    const char *capability;
-    mesh_bytes id_prefix;
-    char module[MESH_NAME_SIZE];
-    uint64_t printed;
-    bool has_warned;
-    size_t module_width, id_width; /* from the first page that has a match */
-};
-
-static int ids_tagged_print(struct ids_tagged_listing *l, mesh_bytes id, mesh_term value)
+static int ids_tagged_print(struct ids_listing *l, mesh_bytes id, mesh_term value)
 {
     LOCAL_BUF(text);
     const int rc = l->client->json ? convert_write(value, &text) : mesh_inspect(value, &text);
     if (rc != MESH_OK)
         return client_fail(l->client, mesh_strerror(rc));
-    if (l->client->json) {
-        fputs(l->printed++ == 0 ? "[" : ",\n ", stdout);
-        JSON_PRINT_PART(stdout, "%{module: ~s, id: ~b, value: {:json, ~b}}", l->module, id, mesh_buf_bytes(&text));
-        return EXIT_DONE;
-    }
-    if (l->printed++ == 0)
-        printf("%-*s  %-*s  VALUE\n", (int)l->module_width, "MODULE", (int)l->id_width, "ID");
-    cli_ids_print_cell(mesh_str(l->module), l->module_width);
-    cli_ids_print_cell(id, l->id_width);
-    client_write_between(stdout, "", mesh_buf_bytes(&text), "\n");
+    cli_ids_print(l, mesh_str(l->module), id, mesh_buf_bytes(&text));
     return EXIT_DONE;
 }
 
-static void ids_tagged_measure(struct ids_tagged_listing *l, struct item_cursor at)
+static void ids_tagged_measure(struct ids_listing *l, struct item_cursor at)
 {
     mesh_term item;
     mesh_bytes id;
-    l->module_width = strlen(l->module) > strlen("MODULE") ? strlen(l->module) : strlen("MODULE");
     l->id_width = strlen("ID");
     while (items_next(&at, &item) && mesh_match(item, "{~b, _}", &id) == MESH_OK)
         if (id.len > l->id_width && id.len <= IDS_TAGGED_WIDTH_MAX)
             l->id_width = id.len;
 }
 
-static bool ids_tagged_is_done(const struct ids_tagged_listing *l)
+static bool ids_tagged_is_done(const struct ids_listing *l)
 {
     return ferror(stdout) || (l->request->limit != 0 && l->printed == l->request->limit);
 }
 
 /* Prints a page, and sets *next to its cursor, which is empty at the end. */
-static int ids_tagged_print_page(struct ids_tagged_listing *l, mesh_term reply, mesh_bytes *next)
+static int ids_tagged_print_page(struct ids_listing *l, mesh_term reply, mesh_bytes *next)
 {
     mesh_term list, item, value;
     mesh_bytes id, warning;
@@ -211,7 +198,7 @@ static int ids_tagged_print_page(struct ids_tagged_listing *l, mesh_term reply, 
     while (code == EXIT_DONE && !ids_tagged_is_done(l) && items_next(&at, &item)) {
         if (mesh_match(item, "{~b, ~t}", &id, &value) != MESH_OK)
             code = client_bad_reply(l->client, "tagged");
-        else if (id.len >= l->id_prefix.len && memcmp(id.data, l->id_prefix.data, l->id_prefix.len) == 0)
+        else if (bytes_have_prefix(id, l->id_prefix))
             code = ids_tagged_print(l, id, value);
     }
     if (mesh_match(reply, "{:ok, %{next: ~b}}", next) != MESH_OK)
@@ -227,11 +214,11 @@ static int ids_tagged_put_pair(mesh_buf *args, const char *key, mesh_bytes value
     return rc ? rc : mesh_put_binary(args, value);
 }
 
-static int ids_tagged_build_args(const struct ids_tagged_listing *l, mesh_bytes cursor, mesh_buf *args)
+static int ids_tagged_build_args(const struct ids_listing *l, mesh_bytes cursor, mesh_buf *args)
 {
     const mesh_query *q = &l->request->conditions.query;
     const mesh_bytes values[FIND_TEXT_CONDITIONS] = {q->equal, q->from, q->to, q->prefix};
-    const uint32_t limit = l->id_prefix.len == 0 ? l->request->limit : 0;
+    const uint32_t limit = l->id_prefix[0] == '\0' ? l->request->limit : 0;
     uint32_t pairs = 6;
     for (size_t i = 0; i < FIND_TEXT_CONDITIONS; i++)
         pairs += values[i].data != NULL;
@@ -251,7 +238,7 @@ static int ids_tagged_build_args(const struct ids_tagged_listing *l, mesh_bytes 
     return rc ? rc : mesh_put_empty(args);
 }
 
-static int ids_tagged_list_module(struct ids_tagged_listing *l)
+static int ids_tagged_list_module(struct ids_listing *l)
 {
     mesh_bytes cursor = mesh_str("");
     int code = EXIT_DONE;
@@ -268,7 +255,7 @@ static int ids_tagged_list_module(struct ids_tagged_listing *l)
 }
 
 /* Advances l->module to the next module that has saved state, by listing from its last possible id. "": none. */
-static int ids_tagged_next_module(struct ids_tagged_listing *l)
+static int ids_tagged_next_module(struct ids_listing *l)
 {
     char last[MESH_ID_MAX];
     mesh_bytes module = {"", 0};
@@ -288,22 +275,16 @@ static int ids_tagged_next_module(struct ids_tagged_listing *l)
 }
 
 /* A query names one module, so without --module each module that has saved state is queried in turn. */
-static int ids_tagged_list(const struct ids_tagged *t, struct client *c, const char *capability, const char *id_prefix)
+static int ids_tagged_list(struct ids_listing *l)
 {
-    const char *module = t->module;
-    struct ids_tagged_listing l = {t, c, capability, .id_prefix = mesh_str(id_prefix)};
     int code = EXIT_DONE;
-    if (module != NULL) {
-        snprintf(l.module, sizeof l.module, "%s", module);
-        code = ids_tagged_list_module(&l);
+    if (l->request->module != NULL) {
+        snprintf(l->module, sizeof l->module, "%s", l->request->module);
+        return ids_tagged_list_module(l);
     }
-    while (module == NULL && code == EXIT_DONE && !ids_tagged_is_done(&l) &&
-           (code = ids_tagged_next_module(&l)) == EXIT_DONE && l.module[0] != '\0')
-        code = ids_tagged_list_module(&l);
-    if (code == EXIT_DONE && c->json)
-        puts(l.printed == 0 ? "[]" : "]");
-    else if (code == EXIT_DONE && l.printed == 0)
-        puts("MODULE  ID  VALUE");
+    while (code == EXIT_DONE && !ids_tagged_is_done(l) && (code = ids_tagged_next_module(l)) == EXIT_DONE &&
+           l->module[0] != '\0')
+        code = ids_tagged_list_module(l);
     return code;
 }
 
@@ -313,16 +294,17 @@ static int cli_ids_run(struct invocation *in)
 {
     struct client *c = in->client;
     struct ids_tagged *tagged = in->options;
-    const char *capability = in->words[0], *prefix = in->words[1] != NULL ? in->words[1] : "";
-    if (strlen(prefix) > MESH_ID_MAX)
+    struct ids_listing l = {tagged, c, in->words[0], .id_prefix = in->words[1] != NULL ? in->words[1] : ""};
+    if (strlen(l.id_prefix) > MESH_ID_MAX)
         return command_usage_error(&command_ids, "%s", mesh_strerror(MESH_EBADID));
     find_text_init(&tagged->conditions);
     int code = ids_tagged_check(tagged, c);
     if (code == EXIT_DONE)
         code = client_connect(c);
     if (code == EXIT_DONE)
-        code = tagged->given_tag != NULL ? ids_tagged_list(tagged, c, capability, prefix)
-                                         : cli_ids_list(c, capability, prefix);
+        code = tagged->given_tag != NULL ? ids_tagged_list(&l) : cli_ids_list(&l);
+    if (code == EXIT_DONE)
+        cli_ids_end(&l);
     find_text_fini(&tagged->conditions);
     return code;
 }
