@@ -4,45 +4,26 @@
 #include <string.h>
 #include <strings.h>
 
-/* A unit suffix and its value in microseconds or bytes. */
+/* A unit in microseconds or bytes, and its suffixes. A table ends with the factor 0. */
 struct scalar_factor {
-    const char *name;
     uint64_t factor;
+    const char *names[6]; /* end with NULL */
 };
 
 /* The suffixes of systemd and Go, and full words. Both the micro sign and the Greek mu are accepted. */
-static const struct scalar_factor scalar_times[] = {
-    {"us", 1},
-    {"\xc2\xb5s", 1},
-    {"\xce\xbcs", 1},
-    {"usec", 1},
-    {"ms", 1000},
-    {"msec", 1000},
-    {"s", 1000000},
-    {"sec", 1000000},
-    {"secs", 1000000},
-    {"second", 1000000},
-    {"seconds", 1000000},
-    {"m", 60000000},
-    {"min", 60000000},
-    {"mins", 60000000},
-    {"minute", 60000000},
-    {"minutes", 60000000},
-    {"h", 3600000000},
-    {"hr", 3600000000},
-    {"hour", 3600000000},
-    {"hours", 3600000000},
-    {"d", 86400000000},
-    {"day", 86400000000},
-    {"days", 86400000000},
-    {"w", 604800000000},
-    {"week", 604800000000},
-    {"weeks", 604800000000},
-};
+static const struct scalar_factor scalar_times[] = {{1, {"us", "\xc2\xb5s", "\xce\xbcs", "usec"}},
+                                                    {1000, {"ms", "msec"}},
+                                                    {1000000, {"s", "sec", "secs", "second", "seconds"}},
+                                                    {60000000, {"m", "min", "mins", "minute", "minutes"}},
+                                                    {3600000000, {"h", "hr", "hour", "hours"}},
+                                                    {86400000000, {"d", "day", "days"}},
+                                                    {604800000000, {"w", "week", "weeks"}},
+                                                    {0}};
 
-static const struct scalar_factor scalar_sizes[] = {
-    {"b", 1},          {"bytes", 1},     {"kb", 1000},      {"mb", 1000000},  {"gb", 1000000000}, {"ki", 1u << 10},
-    {"kib", 1u << 10}, {"mi", 1u << 20}, {"mib", 1u << 20}, {"gi", 1u << 30}, {"gib", 1u << 30}};
+static const struct scalar_factor scalar_sizes[] = {{1, {"b", "bytes"}},       {1000, {"kb"}},
+                                                    {1000000, {"mb"}},         {1000000000, {"gb"}},
+                                                    {1u << 10, {"ki", "kib"}}, {1u << 20, {"mi", "mib"}},
+                                                    {1u << 30, {"gi", "gib"}}, {0}};
 
 bool scalar_equals(const char *text, size_t len, const char *word)
 {
@@ -126,20 +107,15 @@ static bool scalar_to_integer(struct scalar_decimal d, uint64_t factor, uint64_t
     return true;
 }
 
-static uint64_t scalar_find(const char *name, size_t len, const struct scalar_factor *factors, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (scalar_equals(name, len, factors[i].name))
-            return factors[i].factor;
-    return 0;
-}
-
 /* Returns the factor for a suffix, or 0 if it does not apply to `unit`. */
 static uint64_t scalar_factor_of(const char *name, size_t len, enum scalar_unit unit)
 {
-    if (unit == SCALAR_BYTES)
-        return scalar_find(name, len, scalar_sizes, sizeof scalar_sizes / sizeof *scalar_sizes);
-    return unit == SCALAR_PLAIN ? 0 : scalar_find(name, len, scalar_times, sizeof scalar_times / sizeof *scalar_times);
+    const struct scalar_factor *f = unit == SCALAR_BYTES ? scalar_sizes : scalar_times;
+    for (; unit != SCALAR_PLAIN && f->factor != 0; f++)
+        for (const char *const *suffix = f->names; *suffix != NULL; suffix++)
+            if (scalar_equals(name, len, *suffix))
+                return f->factor;
+    return 0;
 }
 
 /* Reads one number with its suffix and a trailing space. */
