@@ -31,7 +31,6 @@ void client_init(struct client *c, const struct command *command)
 {
     *c = (struct client){
         .command = command, .timeout_ms = CLIENT_TIMEOUT_MS, .failure = {.lock = PTHREAD_MUTEX_INITIALIZER}};
-    resolved_init(&c->resolved);
 }
 
 void client_fini(struct client *c)

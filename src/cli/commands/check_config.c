@@ -57,7 +57,8 @@ static void check_files_report(struct check_files *c, enum setting which, const 
         return;
     reason_fail(&line, "%s: %.*s%s%s%s", is_error ? "error" : "warning", (int)visible, path != NULL ? path : "",
                 visible < len ? SECRETS_HIDDEN : "", path != NULL ? ": " : "", why);
-    resolve_print_problem(is_error ? MESH_LOG_ERROR : MESH_LOG_WARN, c->resolved, &command_check_config, which, &line);
+    resolve_print_problem(is_error ? MESH_LOG_ERROR : MESH_LOG_WARN, c->resolved, &command_check_config, which, 0,
+                          &line);
 }
 
 /* Returns why the file cannot be read, or "". It is not opened, because it may be a pipe. */
@@ -250,7 +251,7 @@ static int check_config_validate_store(const struct settings *s)
     if (mistake == NULL && mesh_store_check_address(where, &shown, &why) != MESH_OK)
         mistake = why.text;
     if (mistake != NULL)
-        fprintf(stderr, "%smesh check-config: store: %s\n", journal_prefix(MESH_LOG_ERROR), mistake);
+        command_fail(&command_check_config, "store: %s", mistake);
     return mistake == NULL ? EXIT_DONE : EXIT_USAGE;
 }
 
@@ -269,27 +270,25 @@ static bool check_config_validate_traces(const struct settings *s)
                 (const char *)line);
     }
     if (!is_valid)
-        fprintf(stderr, "%smesh check-config: otlp: %s\n", journal_prefix(MESH_LOG_ERROR), why.text);
+        command_fail(&command_check_config, "otlp: %s", why.text);
     return is_valid;
 }
 
-struct check_config_result {
-    struct resolved *resolved;
+struct check_config_options {
     bool json, quiet, strict;
 };
 
 static const struct flag check_config_flags[] = {
-    {"json", NULL, "print JSON", FLAG_FIELD(struct check_config_result, json)},
-    {"quiet", NULL, "print only the problems", FLAG_FIELD(struct check_config_result, quiet)},
+    {"json", NULL, "print JSON", FLAG_FIELD(struct check_config_options, json)},
+    {"quiet", NULL, "print only the problems", FLAG_FIELD(struct check_config_options, quiet)},
     {"strict", NULL, "exit with 2 if a file would keep the node from starting",
-     FLAG_FIELD(struct check_config_result, strict)},
+     FLAG_FIELD(struct check_config_options, strict)},
     {0}};
 
-static void check_config_print(const struct check_config_result *c)
+static void check_config_print(const struct resolved *r, bool json)
 {
     static const char *const headings[] = {"setting", "value", "from"};
     struct columns *table = columns_create(headings, 3);
-    const struct resolved *r = c->resolved;
     if (r->node[0] != '\0')
         check_config_add_row(table, "node", r->node, settings_text(&r->settings, SETTING_NAME) ? "name" : "sname");
     if (r->cookie_file[0] != '\0')
@@ -297,7 +296,7 @@ static void check_config_print(const struct check_config_result *c)
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         if (check_config_is_shown(&r->settings, i))
             check_config_add_setting(table, r, i);
-    if (c->json)
+    if (json)
         columns_print_json(table, stdout);
     else
         columns_print(table, stdout, terminal_colours(stdout));
@@ -306,31 +305,30 @@ static void check_config_print(const struct check_config_result *c)
 
 static int check_config_run(struct invocation *in)
 {
-    struct check_config_result *c = in->options;
-    c->resolved = &in->client->resolved;
-    c->resolved->file = in->words[0];
-    resolve_default_file(c->resolved);
-    if (c->resolved->file == NULL)
+    struct check_config_options *c = in->options;
+    struct resolved *r = &in->client->resolved;
+    r->file = in->words[0];
+    resolve_default_file(r);
+    if (r->file == NULL)
         return command_usage_error(&command_check_config, "expected a file");
-    int code = resolve(c->resolved, &command_check_config);
+    int code = resolve(r, &command_check_config);
     env_warn_typos(command_check_config.name, stderr);
-    items_warn_names(&c->resolved->settings, command_check_config.name, stderr);
+    items_warn_names(&r->settings, command_check_config.name, stderr);
     if (code == EXIT_DONE)
-        code = check_config_validate_store(&c->resolved->settings);
+        code = check_config_validate_store(&r->settings);
     struct outside_problem problem;
-    if (code == EXIT_DONE && !outside_check(c->resolved, false, &problem)) {
-        resolve_print_problem_at(MESH_LOG_ERROR, c->resolved, &command_check_config, problem.which, problem.line,
-                                 &problem.reason);
+    if (code == EXIT_DONE && !outside_check(r, false, &problem)) {
+        resolve_print_problem(MESH_LOG_ERROR, r, &command_check_config, problem.which, problem.line, &problem.reason);
         code = EXIT_USAGE;
     }
     if (code == EXIT_DONE && c->strict)
-        code = resolve_start(c->resolved, &command_check_config);
-    const bool can_start = code == EXIT_DONE && check_config_files(c->resolved, c->strict) &&
-                           check_config_validate_traces(&c->resolved->settings);
+        code = resolve_start(r, &command_check_config);
+    const bool can_start =
+        code == EXIT_DONE && check_config_files(r, c->strict) && check_config_validate_traces(&r->settings);
     if (code == EXIT_DONE && !can_start && c->strict)
         code = EXIT_USAGE;
     if (code == EXIT_DONE && !c->quiet)
-        check_config_print(c);
+        check_config_print(r, c->json);
     return code;
 }
 
@@ -342,5 +340,5 @@ const struct command command_check_config = {"check-config",
                                                        COMMAND_LISTS_GATEWAY | COMMAND_HIDES_URLS,
                                              .words = {.max = 1, .surplus = "expected only one file"},
                                              .flags = check_config_flags,
-                                             .options_size = sizeof(struct check_config_result),
+                                             .options_size = sizeof(struct check_config_options),
                                              .run = check_config_run};

@@ -75,17 +75,6 @@ static void cli_shell_put_line(const char *text, size_t len)
     }
 }
 
-static size_t cli_shell_width_of(const char *text, size_t len)
-{
-    size_t cells = 0;
-    for (size_t i = 0; i < len;) {
-        int width;
-        i += text_next_char(text + i, len - i, &width);
-        cells += width >= 0 ? (size_t)width : 1;
-    }
-    return cells;
-}
-
 static bool cli_shell_is_continuation(char c)
 {
     return (c & 0xC0) == 0x80;
@@ -97,13 +86,12 @@ static void cli_shell_cut_around(const char *line, size_t len, size_t at, size_t
 {
     *from = 0;
     *to = len;
-    if (cli_shell_width_of(line, len) <= columns)
+    if (text_width(line, len) <= columns)
         return;
     while (*from < at &&
-           (cli_shell_is_continuation(line[*from]) || cli_shell_width_of(line + *from, at - *from) > columns * 2 / 3))
+           (cli_shell_is_continuation(line[*from]) || text_width(line + *from, at - *from) > columns * 2 / 3))
         ++*from;
-    while (*to > at &&
-           (cli_shell_is_continuation(line[*to]) || cli_shell_width_of(line + *from, *to - *from) + 2 > columns))
+    while (*to > at && (cli_shell_is_continuation(line[*to]) || text_width(line + *from, *to - *from) + 2 > columns))
         --*to;
 }
 
@@ -120,7 +108,7 @@ static void cli_shell_print_error(struct cli_shell *s, const struct shell_diagno
     const size_t len = strcspn(s->text + begin, "\n");
     screen_size(&screen, &height);
     const bool above =
-        s->interactive && begin + len + 1 >= s->len && s->prompt + cli_shell_width_of(s->text + begin, len) < screen;
+        s->interactive && begin + len + 1 >= s->len && s->prompt + text_width(s->text + begin, len) < screen;
     fflush(stdout);
     if (!s->interactive) {
         fprintf(stderr, "shell:%u:%zu: ", line, text_count_chars(s->text + begin, at - begin) + 1);
@@ -139,7 +127,7 @@ static void cli_shell_print_error(struct cli_shell *s, const struct shell_diagno
         fputs(to < len ? "…\n" : "\n", stderr);
         indent += from > 0;
     }
-    fprintf(stderr, "%*s^\n", (int)(indent + cli_shell_width_of(s->text + begin + from, at - begin - from)), "");
+    fprintf(stderr, "%*s^\n", (int)(indent + text_width(s->text + begin + from, at - begin - from)), "");
     if (s->interactive) {
         cli_shell_put_line(diag->why, strlen(diag->why));
         fputc('\n', stderr);

@@ -10,6 +10,7 @@
 
 #include <mesh.h>
 
+#include "base/util/alloc.h"
 #include "cli/text/signals.h"
 
 struct interrupt_call {
@@ -27,7 +28,8 @@ static void interrupt_destroy(struct interrupt_call *a)
 {
     mesh_buf_fini(&a->given);
     mesh_buf_fini(&a->value);
-    close(a->done);
+    if (a->done >= 0)
+        close(a->done);
     free(a);
 }
 
@@ -58,9 +60,7 @@ static int interrupt_run_task(mesh_node *node, void *arg)
 
 static struct interrupt_call *interrupt_create(const struct shell_function *f, mesh_node *node, const mesh_buf *given)
 {
-    struct interrupt_call *a = calloc(1, sizeof *a);
-    if (a == NULL)
-        return NULL;
+    struct interrupt_call *a = must_calloc(1, sizeof *a);
     a->function = f;
     a->node = node;
     a->done = eventfd(0, EFD_CLOEXEC);
@@ -68,9 +68,7 @@ static struct interrupt_call *interrupt_create(const struct shell_function *f, m
     mesh_buf_init(&a->value);
     if (a->done >= 0 && mesh_buf_append(&a->given, given->data, given->len) == MESH_OK)
         return a;
-    if (a->done >= 0)
-        close(a->done);
-    free(a);
+    interrupt_destroy(a);
     return NULL;
 }
 

@@ -121,7 +121,7 @@ int start_services(mesh_node *node, const struct resolved *r, const struct comma
 {
     struct outside_problem problem;
     if (!outside_add(node, r, true, &problem)) {
-        resolve_print_problem_at(MESH_LOG_ERROR, r, command, problem.which, problem.line, &problem.reason);
+        resolve_print_problem(MESH_LOG_ERROR, r, command, problem.which, problem.line, &problem.reason);
         return EXIT_USAGE;
     }
     return r->settings.values[SETTING_SERVICES].count == 0 || web_client_load()

@@ -47,11 +47,6 @@ static const struct flag cli_token_flags[] = {
      CLIENT_FIELD(resolved.file), .last_wins = true},
     {0}};
 
-static int cli_token_fail(const char *what, const char *why)
-{
-    return command_fail(&command_token, "%s: %s", what, why);
-}
-
 /* ---- Arguments ---- */
 
 static int cli_token_parse_subject(struct cli_token *t, const char *subject)
@@ -116,16 +111,17 @@ static int cli_token_create_key(const char *path)
 {
     char line[2 * JWT_SECRET_MIN_BYTES + 1];
     if (!text_random_hex(line, sizeof line))
-        return cli_token_fail(path, "getrandom failed");
+        return command_fail(&command_token, "%s: getrandom failed", path);
     line[sizeof line - 1] = '\n';
     const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
-        return errno == EEXIST ? EXIT_DONE : cli_token_fail(secret_shown_path(path), strerror(errno));
+        return errno == EEXIST ? EXIT_DONE
+                               : command_fail(&command_token, "%s: %s", secret_shown_path(path), strerror(errno));
     const bool is_written = write(fd, line, sizeof line) == (ssize_t)sizeof line;
     if (close(fd) == 0 && is_written)
         return EXIT_DONE;
     unlink(path);
-    return cli_token_fail(path, "cannot write the file");
+    return command_fail(&command_token, "%s: cannot write the file", path);
 }
 
 /* A claim from --claim takes precedence. Takes ownership of the value; NULL adds nothing. */
@@ -183,7 +179,7 @@ static int cli_token_print(struct cli_token *t, const struct jwt_key *key)
     const int rc = claims != NULL ? jwt_sign(key, mesh_str(claims), &token) : MESH_ENOMEM;
     int code = EXIT_DONE;
     if (rc != MESH_OK)
-        code = cli_token_fail("cannot sign", mesh_strerror(rc));
+        code = command_fail(&command_token, "cannot sign: %s", mesh_strerror(rc));
     else if (token.len > JWT_MAX_BYTES)
         code = command_fail(&command_token, "too many claims: a token has at most %d bytes", JWT_MAX_BYTES);
     else
@@ -201,8 +197,8 @@ static int cli_token_sign(struct cli_token *t)
     if (keys == NULL)
         return EXIT_USAGE;
     const struct jwt_key *key = jwt_keys_signer(keys);
-    const int code =
-        key != NULL ? cli_token_print(t, key) : cli_token_fail(path, "has only public keys, which cannot sign");
+    const int code = key != NULL ? cli_token_print(t, key)
+                                 : command_fail(&command_token, "%s: has only public keys, which cannot sign", path);
     jwt_keys_destroy(keys);
     return code;
 }

@@ -19,12 +19,6 @@
 #include "gateway/ports/jwt_file.h"
 #include "gateway/ports/jwt_options.h"
 
-void resolved_init(struct resolved *r)
-{
-    *r = (struct resolved){.file = NULL};
-    settings_init(&r->settings);
-}
-
 void resolved_fini(struct resolved *r)
 {
     settings_fini(&r->settings);
@@ -33,13 +27,7 @@ void resolved_fini(struct resolved *r)
 }
 
 void resolve_print_problem(mesh_log_level level, const struct resolved *r, const struct command *command,
-                           enum setting which, const mesh_reason *reason)
-{
-    resolve_print_problem_at(level, r, command, which, r->settings.values[which].line, reason);
-}
-
-void resolve_print_problem_at(mesh_log_level level, const struct resolved *r, const struct command *command,
-                              enum setting which, unsigned line, const mesh_reason *reason)
+                           enum setting which, unsigned line, const mesh_reason *reason)
 {
     static const mesh_reason hidden = {"expected a path, got a URL"};
     const struct setting_def *def = &setting_defs[which];
@@ -49,7 +37,8 @@ void resolve_print_problem_at(mesh_log_level level, const struct resolved *r, co
         strstr(reason->text, SECRETS_HIDDEN) == NULL)
         reason = &hidden; /* the reader of the file has repeated its path */
     if (v->origin == FROM_FILE)
-        fprintf(stderr, "%s%s:%u: %s: %s\n", journal_prefix(level), r->file, line, def->key, reason->text);
+        fprintf(stderr, "%s%s:%u: %s: %s\n", journal_prefix(level), r->file, line != 0 ? line : v->line, def->key,
+                reason->text);
     else if (v->origin == FROM_VARIABLE)
         fprintf(stderr, "%smesh %s: %s: %s\n", journal_prefix(level), command->name, env_name(which, name, sizeof name),
                 reason->text);
@@ -60,7 +49,7 @@ void resolve_print_problem_at(mesh_log_level level, const struct resolved *r, co
 static int resolve_report(const struct resolved *r, const struct command *command, enum setting which,
                           const mesh_reason *reason)
 {
-    resolve_print_problem(MESH_LOG_ERROR, r, command, which, reason);
+    resolve_print_problem(MESH_LOG_ERROR, r, command, which, 0, reason);
     return EXIT_USAGE;
 }
 
@@ -78,7 +67,7 @@ static bool resolve_read(struct resolved *r, const struct command *command, cons
     else if (file != NULL)
         fprintf(stderr, "%s%s\n", journal_prefix(MESH_LOG_ERROR), reason.text);
     else
-        fprintf(stderr, "%smesh %s: %s\n", journal_prefix(MESH_LOG_ERROR), command->name, reason.text);
+        command_fail(command, "%s", reason.text);
     settings_fini(&lower);
     return ok;
 }
@@ -151,8 +140,7 @@ int resolve_cookie(struct resolved *r, const struct command *command)
         return resolve_old_cookie(r, command);
     if (r->settings.values[SETTING_COOKIE_FILE].origin != FROM_DEFAULT)
         return resolve_report(r, command, SETTING_COOKIE_FILE, &reason);
-    fprintf(stderr, "%smesh %s: without --cookie or --cookie-file: %s\n", journal_prefix(MESH_LOG_ERROR), command->name,
-            reason.text);
+    command_fail(command, "without --cookie or --cookie-file: %s", reason.text);
     return EXIT_USAGE;
 }
 
@@ -177,7 +165,7 @@ struct jwt_keys *resolve_keys(const struct resolved *r, const struct command *co
     struct jwt_keys *keys = jwt_file_read(settings_text(s, SETTING_JWT_KEY_FILE), &jwt.rules, &reason);
     jwt_options_fini(&jwt);
     if (keys == NULL)
-        resolve_print_problem(MESH_LOG_ERROR, r, command, SETTING_JWT_KEY_FILE, &reason);
+        resolve_print_problem(MESH_LOG_ERROR, r, command, SETTING_JWT_KEY_FILE, 0, &reason);
     return keys;
 }
 
@@ -188,7 +176,7 @@ static bool resolve_has_usable_keys(const struct resolved *r, const struct comma
     options_init(&options, &r->settings);
     const char *flag = options.gateway.public_address != NULL ? jwt_options_check(&options.gateway, &reason) : NULL;
     if (flag != NULL) {
-        resolve_print_problem(MESH_LOG_ERROR, r, command, setting_by_flag(flag), &reason);
+        resolve_print_problem(MESH_LOG_ERROR, r, command, setting_by_flag(flag), 0, &reason);
         return false;
     }
     if (options.gateway.jwt_key_file == NULL)

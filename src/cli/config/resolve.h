@@ -21,8 +21,7 @@ struct resolved {
     bool file_has_cookie;  /* even if a flag or a variable overrides it */
 };
 
-/* resolved_fini frees the settings and wipes the cookie and tokens. */
-void resolved_init(struct resolved *r);
+/* Frees the settings and wipes the cookies. A zeroed struct is empty. */
 void resolved_fini(struct resolved *r);
 
 /* Merges the environment and the file into the settings from flags, validates them, and determines name, cookie and
@@ -45,13 +44,10 @@ int resolve_cookie(struct resolved *r, const struct command *command);
 /* Rejects cluster settings on an unnamed node, which would otherwise silently run alone. */
 int resolve_start(const struct resolved *r, const struct command *command);
 
-/* Prints a problem with the source of the setting: file and line, variable, or flag. */
+/* Prints a problem with the source of the setting: file and line, variable, or flag. `line` is that of an item of a
+ * list, or 0 for the setting's own. */
 void resolve_print_problem(mesh_log_level level, const struct resolved *r, const struct command *command,
-                           enum setting which, const mesh_reason *reason);
-
-/* Likewise, for the item of a list that is on this line. */
-void resolve_print_problem_at(mesh_log_level level, const struct resolved *r, const struct command *command,
-                              enum setting which, unsigned line, const mesh_reason *reason);
+                           enum setting which, unsigned line, const mesh_reason *reason);
 
 /* Expands ~/ in an allocated path. A relative path from the configuration file (`config`, or NULL) is resolved against
  * that file's directory if it exists there, and otherwise against the working directory. */

@@ -24,15 +24,6 @@ void settings_init(struct settings *s)
     *s = (struct settings){.capability_count = 0};
 }
 
-static void settings_clear_capabilities(struct settings *s)
-{
-    for (size_t i = 0; i < s->capability_count; i++)
-        free(s->capabilities[i].name);
-    free(s->capabilities);
-    s->capabilities = NULL;
-    s->capability_count = 0;
-}
-
 void settings_reset(struct settings *s, enum setting which)
 {
     struct setting_value *v = &s->values[which];
@@ -43,8 +34,12 @@ void settings_reset(struct settings *s, enum setting which)
     free(v->text);
     free(v->problem);
     *v = (struct setting_value){.origin = FROM_DEFAULT};
-    if (which == SETTING_CAPABILITIES)
-        settings_clear_capabilities(s);
+    if (which != SETTING_CAPABILITIES)
+        return;
+    while (s->capability_count > 0)
+        free(s->capabilities[--s->capability_count].name);
+    free(s->capabilities);
+    s->capabilities = NULL;
 }
 
 void settings_fini(struct settings *s)

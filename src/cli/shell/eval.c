@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/term/local_buf.h"
+#include "base/util/alloc.h"
 #include "cli/shell/functions.h"
 
 struct evaluation {
@@ -324,9 +325,7 @@ static int eval_bind(struct evaluation *e)
 static int eval_match_all(struct evaluation *e, mesh_term term)
 {
     char text[400];
-    e->matched = calloc(SHELL_MAX_VARIABLES, sizeof *e->matched);
-    if (e->matched == NULL)
-        return eval_check(e, MESH_ENOMEM, &e->tree->nodes[e->tree->pattern]);
+    e->matched = must_calloc(SHELL_MAX_VARIABLES, sizeof *e->matched);
     int error = eval_match(e, e->tree->pattern, term);
     if (error == MESH_ENOMATCH)
         shell_fail(e->diag, error, e->tree->nodes[e->tree->pattern].at, "no match of right hand side value: %s",

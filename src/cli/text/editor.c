@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/util/alloc.h"
 #include "cli/text/screen.h"
 #include "cli/text/shutdown.h"
 #include "cli/text/signals.h"
@@ -49,24 +50,13 @@ static char *editor_prompt_of(EditLine *line)
 
 /* ---- Keys ---- */
 
-static size_t editor_width_of(const char *text, size_t len)
-{
-    size_t cells = 0;
-    for (size_t at = 0; at < len;) {
-        int width;
-        at += text_next_char(text + at, len - at, &width);
-        cells += width > 0 ? (size_t)width : 0;
-    }
-    return cells;
-}
-
 /* Redraws the line from its start after a resize, because the terminal has rewrapped it. */
 static void editor_redraw(EditLine *line)
 {
     const char *prompt = editor_of(line)->prompt;
     const LineInfo *typed = el_line(line);
-    const size_t before = editor_width_of(prompt, strlen(prompt)) +
-                          editor_width_of(typed->buffer, (size_t)(typed->cursor - typed->buffer));
+    const size_t before =
+        text_width(prompt, strlen(prompt)) + text_width(typed->buffer, (size_t)(typed->cursor - typed->buffer));
     size_t width, height;
     screen_size(&width, &height);
     if (before >= width)
@@ -163,7 +153,7 @@ static void editor_list(const struct shell_candidates *found)
     size_t screen, height, widest = 0, shown = found->count < EDITOR_LIST_MAX ? found->count : EDITOR_LIST_MAX;
     screen_size(&screen, &height);
     for (size_t i = 0; i < shown; i++) {
-        const size_t width = editor_width_of(found->list[i].label, strlen(found->list[i].label));
+        const size_t width = text_width(found->list[i].label, strlen(found->list[i].label));
         widest = width > widest ? width : widest;
     }
     const size_t columns = screen > widest + 2 ? screen / (widest + 2) : 1, rows = (shown + columns - 1) / columns;
@@ -173,7 +163,7 @@ static void editor_list(const struct shell_candidates *found)
             const char *text = found->list[i].label;
             fputs(text, stdout);
             if (i + rows < shown)
-                printf("%*s", (int)(widest + 2 - editor_width_of(text, strlen(text))), "");
+                printf("%*s", (int)(widest + 2 - text_width(text, strlen(text))), "");
         }
         putchar('\n');
     }
@@ -246,10 +236,8 @@ struct editor *editor_create(editor_complete_fn complete_fn, void *context)
     const char *terminal = getenv("TERM");
     if (!terminal_is(stdin) || !terminal_is(stdout) || terminal == NULL || strcmp(terminal, "dumb") == 0)
         return NULL;
-    struct editor *e = calloc(1, sizeof *e);
+    struct editor *e = must_calloc(1, sizeof *e);
     HistEvent event;
-    if (e == NULL)
-        return NULL;
     signals_set_interactive(true);
     e->complete = complete_fn;
     e->context = context;

@@ -131,8 +131,7 @@ static bool history_append(int fd, const char *line, size_t len)
     if (history_write_all(fd, line, len, end) && history_write_all(fd, "\n", 1, end + (off_t)len))
         return end + (off_t)len < HISTORY_MAX_BYTES || history_shorten(fd);
     const int why = errno;
-    const int cut = ftruncate(fd, end);
-    (void)cut;
+    (void)!ftruncate(fd, end);
     errno = why;
     return false;
 }

@@ -49,6 +49,17 @@ size_t text_next_char(const char *text, size_t len, int *width)
     return n;
 }
 
+size_t text_width(const char *text, size_t len)
+{
+    size_t cells = 0;
+    for (size_t i = 0; i < len;) {
+        int width;
+        i += text_next_char(text + i, len - i, &width);
+        cells += width >= 0 ? (size_t)width : 1;
+    }
+    return cells;
+}
+
 size_t text_count_chars(const char *text, size_t len)
 {
     size_t count = 0;

@@ -13,6 +13,9 @@ void text_use_utf8(void);
  * a control or invisible character, or an invalid byte (length 1), which must not reach a terminal. */
 size_t text_next_char(const char *text, size_t len, int *width);
 
+/* Returns the display width of a text. A character that must not reach a terminal counts as one cell. */
+size_t text_width(const char *text, size_t len);
+
 /* Counts the bytes that begin a UTF-8 character. */
 size_t text_count_chars(const char *text, size_t len);
 
