@@ -154,7 +154,7 @@ static void gateway_report_shortage(mesh_gateway *g)
     struct rlimit files = {0};
     int error = 0;
     for (size_t side = 0; side < GATEWAY_SIDES && error == 0; side++)
-        error = g->servers[side] != NULL ? http_take_shortage(g->servers[side]) : 0;
+        error = g->servers[side] != NULL ? listener_take_shortage(&g->servers[side]->listener) : 0;
     if (error == 0 || os_now_ms() < g->shortage_next_ms)
         return;
     (void)getrlimit(RLIMIT_NOFILE, &files);

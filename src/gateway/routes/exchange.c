@@ -51,12 +51,12 @@ void exchange_drop_body(struct exchange *x)
     mesh_buf_fini(&x->body);
 }
 
-/* ---- Responses ---- */
-
-static bool exchange_mutates(const struct exchange *x)
+static bool exchange_has_message(const struct exchange *x)
 {
-    return x->route != NULL ? x->route->mutates : x->target.kind == TARGET_CALL || x->target.kind == TARGET_CAST;
+    return x->target.kind == TARGET_CALL || x->target.kind == TARGET_CAST;
 }
+
+/* ---- Responses ---- */
 
 /* A peer chooses its own name, which must not end the header. */
 static bool exchange_is_header_value(const char *text)
@@ -75,7 +75,8 @@ void exchange_respond(struct exchange *x, unsigned status, const char *type, con
     if (status == 401)
         at = stpcpy(at, "WWW-Authenticate: Bearer\r\n");
     if (status == 405)
-        at = stpcpy(at, exchange_mutates(x) ? "Allow: POST\r\n" : "Allow: GET, HEAD\r\n");
+        at = stpcpy(at, (x->route != NULL ? x->route->mutates : exchange_has_message(x)) ? "Allow: POST\r\n"
+                                                                                         : "Allow: GET, HEAD\r\n");
     if (status == 426)
         at = stpcpy(at, "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n");
     if (status == 429 || status == 503)
@@ -127,19 +128,14 @@ static void exchange_reject_early(struct exchange *x)
         exchange_reject(x, 503, "HTTP_STARTING", "the node is starting: calls are served when /health is 200");
 }
 
-/* Reads Idempotency-Key. Only calls accept it, because only they have a reply to repeat. */
-static bool exchange_read_key(struct exchange *x)
-{
-    const char *key = x->request->headers[HEADER_IDEMPOTENCY_KEY];
-    return key == NULL || (x->target.kind == TARGET_CALL && head_key(key, &x->key));
-}
-
-/* Checks what calls, casts and queries by tag have in common. */
+/* Checks what calls, casts and queries by tag have in common. Only a call takes a key, since it has a reply to repeat.
+ */
 static void exchange_check_request(struct exchange *x)
 {
+    const char *key = x->request->headers[HEADER_IDEMPOTENCY_KEY];
     if (!head_timeout(x->request->headers[HEADER_MESH_TIMEOUT_MS], &x->timeout_ms))
         exchange_reject(x, 400, "HTTP_TIMEOUT", "Mesh-Timeout-Ms: expected a number, 1 to 3600000");
-    else if (!exchange_read_key(x))
+    else if (key != NULL && (x->target.kind != TARGET_CALL || !head_key(key, &x->key)))
         exchange_reject(x, 400, "HTTP_KEY", "Idempotency-Key: expected 1 to 255 bytes; only calls accept it");
     else if (x->server->state == HTTP_STARTING)
         exchange_reject_early(x);
@@ -270,11 +266,6 @@ static bool exchange_wants_body(void *exchange)
 {
     const struct exchange *x = exchange;
     return x->refusal.status == 0;
-}
-
-static bool exchange_has_message(const struct exchange *x)
-{
-    return x->target.kind == TARGET_CALL || x->target.kind == TARGET_CAST;
 }
 
 /* Keeps only the bodies of calls and casts, so that a client without a token cannot use up the total. */

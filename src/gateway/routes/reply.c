@@ -5,7 +5,9 @@
 
 #include "base/json/print.h"
 
-unsigned reply_status(int error)
+/* Maps a library error to an HTTP status: 4xx for invalid requests and overload, 500 for a failure in the process, and
+ * 502 to 504 for unavailable nodes and timeouts. */
+static unsigned reply_status(int error)
 {
     switch (error) {
     case MESH_OK:

@@ -12,10 +12,6 @@ struct http_refusal {
     mesh_reason message;
 };
 
-/* Maps a library error to an HTTP status: 4xx for invalid requests and overload, 500 for a failure in the process, and
- * 502 to 504 for unavailable nodes and timeouts. */
-unsigned reply_status(int error);
-
 /* Initializes a refusal. The name is not copied. */
 void refusal_make(struct http_refusal *refusal, unsigned status, const char *name, const char *message);
 

@@ -122,11 +122,6 @@ uint64_t http_evicted_connections(const struct http_server *server)
     return atomic_load_explicit(&server->connections.eviction.evicted, memory_order_relaxed);
 }
 
-int http_take_shortage(struct http_server *server)
-{
-    return listener_take_shortage(&server->listener);
-}
-
 /* ---- Lifecycle ---- */
 
 /* Lowers a number of connections to a fraction of the descriptors, which leaves the rest for links between nodes. */

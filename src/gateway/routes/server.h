@@ -96,9 +96,6 @@ void http_sweep(struct http_server *server);
 uint64_t http_rejected_connections(const struct http_server *server);
 uint64_t http_evicted_connections(const struct http_server *server);
 
-/* Returns and clears the errno, such as EMFILE, that last paused accepting, or 0. Accepting resumes automatically. */
-int http_take_shortage(struct http_server *server);
-
 /* Waits up to timeout_ms for responses in flight, closes all connections and frees the server. Returns false and leaves
  * the server running if calls are still pending, as happens when the node failed to stop. */
 bool http_stop(struct http_server *server, uint32_t timeout_ms);

@@ -216,8 +216,8 @@ struct rules_facts {
 
 static void rules_note(struct rules_facts *facts, struct rules_fact fact)
 {
-    if (facts->count == facts->capacity && !ARRAY_GROW(facts->at, facts->capacity, 64))
-        abort();
+    if (facts->count == facts->capacity)
+        ARRAY_MUST_GROW(facts->at, facts->capacity, 64);
     facts->at[facts->count++] = fact;
 }
 

@@ -186,8 +186,8 @@ static void findings_add_node(struct finding *one, const char *node)
 {
     if (node == NULL || (one->node_count > 0 && strcmp(one->nodes[one->node_count - 1], node) == 0))
         return;
-    if (one->node_count == one->node_capacity && !ARRAY_GROW(one->nodes, one->node_capacity, 4))
-        abort();
+    if (one->node_count == one->node_capacity)
+        ARRAY_MUST_GROW(one->nodes, one->node_capacity, 4);
     one->nodes[one->node_count++] = node;
 }
 
