@@ -43,7 +43,6 @@ add_library(mesh_http STATIC
     routes/method_route.c
     routes/metrics/metrics.c
     routes/metrics/metrics_modules.c
-    routes/metrics/metrics_process.c
     routes/openapi.c
     routes/query_cache.c
     http/quota.c

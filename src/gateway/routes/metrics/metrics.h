@@ -89,9 +89,6 @@ void metrics_write_modules(const mesh_module_stats_list *list, FILE *to);
 void metrics_read_reloads(mesh_node *node, struct metrics_reloads *out);
 void metrics_write_reloads(const struct metrics_reloads *r, FILE *to);
 
-/* Writes the standard process_* metrics: CPU time, memory, descriptors and start time. */
-void metrics_write_process(FILE *to);
-
 /* Writes one JSON object, keyed by the field names of mesh_stats, mesh_cluster_stats and mesh_store_stats.
  * Errors: MESH_ENOMEM. */
 int metrics_write_json(const struct metrics *m, FILE *to);
