@@ -7,7 +7,6 @@
 #include "base/util/os/os_clock.h"
 #include "base/util/reason.h"
 #include "cli/text/secrets.h"
-#include "cli/text/text.h"
 
 enum { TRANSFER_BAR_MS = 100, TRANSFER_LINE_MS = 5000 };
 

@@ -6,7 +6,6 @@
 #include "base/term/local_buf.h"
 #include "cli/commands/invocation.h"
 #include "cli/text/secrets.h"
-#include "cli/text/text.h"
 
 enum { CLI_CALL_CAPABILITY, CLI_CALL_MODULE, CLI_CALL_ID, CLI_CALL_PAYLOAD, INIT_ARG, CLI_CALL_WORDS };
 

@@ -4,7 +4,6 @@
 #include "base/util/bytes.h"
 #include "base/util/minmax.h"
 #include "cli/client/reports.h"
-#include "cli/client/view.h"
 #include "cli/commands/invocation.h"
 
 enum { CLI_CAPABILITIES_COMPARE_MS = 1000 }; /* the wait for the other nodes, which the listing does not need */

@@ -8,7 +8,6 @@
 #include "base/util/os/journal.h"
 #include "base/util/reason.h"
 #include "cli/text/secrets.h"
-#include "cli/text/text.h"
 
 enum { COMMAND_ERROR_SIZE = 2 * PATH_MAX };
 

@@ -8,7 +8,6 @@
 #include "base/util/reason.h"
 #include "base/web/web_text.h"
 #include "cli/text/secrets.h"
-#include "cli/text/text.h"
 
 /* Like strcspn, for a string with a length. */
 static size_t items_span(const char *text, size_t len, const char *ends)

@@ -11,7 +11,6 @@
 #include "base/util/reason.h"
 #include "base/web/web_url.h"
 #include "cli/text/secrets.h"
-#include "cli/text/text.h"
 
 enum { OUTSIDE_HEADERS_MAX = 32, OUTSIDE_FILES = 3, OUTSIDE_TRANSFERS_MAX = 1000000 };
 

@@ -2,7 +2,6 @@
 #include "cli/text/secrets.h"
 
 #include <ctype.h>
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 

@@ -3,7 +3,6 @@
 #include "cli/text/shutdown.h"
 
 #include <semaphore.h>
-#include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <time.h>

@@ -22,7 +22,6 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
-#include "gateway/http/loop.h"
 #include "gateway/ports/public_port.h"
 #include "gateway/routes/exchange.h"
 #include "gateway/websocket/handshake.h"
