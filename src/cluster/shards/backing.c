@@ -44,12 +44,11 @@ void backing_fini(struct cluster_cap *cap)
 
 static void backing_send(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     for (uint32_t s = 0; s < cap->record_count; s++)
         if (cap->records[s].promise == slot)
             shards_push(&set, s);
     action_send_set(c, slot, OP_BACKS, cap, &set);
-    shards_fini(&set);
 }
 
 void backing_report(struct cluster *c, struct cluster_cap *cap, uint16_t grantee)
@@ -75,7 +74,7 @@ void backing_report(struct cluster *c, struct cluster_cap *cap, uint16_t grantee
 int backing_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     if (!backing_applies(c, slot) || cap == NULL || cap->record_count == 0 ||
         cap->record_count != message_number(m, F_SHARDS))
         return MESH_OK;
@@ -89,7 +88,6 @@ int backing_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         b->check_ms = 0;
         c->dirty = true;
     }
-    shards_fini(&set);
     return error;
 }
 
@@ -118,7 +116,7 @@ bool backing_from(const struct cluster *c, const struct cluster_cap *cap, uint32
  * lacks the promise of a voting peer. */
 static bool backing_release_unbacked(struct cluster *c, struct cluster_cap *cap)
 {
-    struct shards lost = {NULL, 0, 0};
+    LOCAL_SHARDS(lost);
     const uint32_t voters = members_count_voters(c);
     bool incomplete = false;
     for (uint32_t s = 0; s < cap->record_count; s++) {
@@ -138,7 +136,6 @@ static bool backing_release_unbacked(struct cluster *c, struct cluster_cap *cap)
     }
     for (uint32_t i = 0; i < lost.count; i++)
         action_shard(c, CLUSTER_SUPERSEDE, cap, lost.at[i], 0);
-    shards_fini(&lost);
     return incomplete;
 }
 
@@ -146,7 +143,7 @@ static bool backing_release_unbacked(struct cluster *c, struct cluster_cap *cap)
  * `hold` in favour of another node's later claim, which then failed. */
 static void backing_repeat_holds(struct cluster *c, struct cluster_cap *cap)
 {
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         shards_clear(&set);
         for (uint32_t s = 0; backing_applies(c, slot) && s < cap->record_count; s++)
@@ -154,7 +151,6 @@ static void backing_repeat_holds(struct cluster *c, struct cluster_cap *cap)
                 shards_push(&set, s);
         action_send_set(c, slot, OP_HOLD, cap, &set);
     }
-    shards_fini(&set);
 }
 
 static void backing_check(struct cluster *c, struct cluster_cap *cap, struct backing *b)

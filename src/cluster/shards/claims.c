@@ -145,7 +145,7 @@ static uint32_t claims_put_releases_of(struct cluster *c, const struct cluster_c
                                        const struct claim_request *request, const struct claim_request *other,
                                        struct writer *w)
 {
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     uint32_t count = 0;
     for (uint32_t i = 0; i < claim->set.count; i++) {
         if (!claims_needs_request(claim, request, i) || !claims_has_renounced(other, i) ||
@@ -155,7 +155,6 @@ static uint32_t claims_put_releases_of(struct cluster *c, const struct cluster_c
         if (w != NULL)
             writer_set_item(w, member_name(c, other->peer), other->last_claim[i], &set, cap->record_count);
     }
-    shards_fini(&set);
     return count;
 }
 
@@ -176,7 +175,7 @@ static void claims_put_releases(struct cluster *c, const struct cluster_cap *cap
 
 static void claims_send(struct cluster *c, struct cluster_cap *cap, struct claim *claim, struct claim_request *request)
 {
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     assert(is_ready(c, request->peer));
     for (uint32_t i = 0; i < claim->set.count; i++)
         if (claims_needs_request(claim, request, i))
@@ -198,7 +197,6 @@ static void claims_send(struct cluster *c, struct cluster_cap *cap, struct claim
         request->sent_ms = request->waited_ms = c->now_ms;
     }
     request->sent = true;
-    shards_fini(&set);
 }
 
 /* ---- answers ---- */
@@ -282,7 +280,7 @@ static int claims_read_promised(struct cluster *c, struct cluster_cap *cap, stru
                                 struct claim_request *request, const struct cluster_message *m)
 {
     struct items it = message_items(m, F_PROMISED);
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     uint32_t arity;
     int error = MESH_OK;
     while (message_items_next(&it, 3, &arity, &error)) {
@@ -298,20 +296,18 @@ static int claims_read_promised(struct cluster *c, struct cluster_cap *cap, stru
         uint16_t other = member_find(c, name);
         claims_promised_to(claim, request, &set, other == NO_MEMBER ? NULL : claims_find_request(claim, other), seq);
     }
-    shards_fini(&set);
     return error;
 }
 
 static int claims_read_answer(struct cluster_cap *cap, struct claim *claim, struct claim_request *request,
                               const struct cluster_message *m, enum cluster_field f, enum claim_answer answer)
 {
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     int error = MESH_OK;
     if (message_has(m, f))
         error = shards_read(message_bytes(m, f), cap->record_count, &set);
     if (!error)
         claims_record_answer(cap, claim, request, &set, answer, (uint32_t)message_number(m, F_MINE));
-    shards_fini(&set);
     return error;
 }
 
@@ -319,7 +315,7 @@ static int claims_read_answer(struct cluster_cap *cap, struct claim *claim, stru
  * holder then releases them at once. Otherwise its states would keep changing, and win the merge as newer (rule 9). */
 static void claims_hurry(struct cluster *c, const struct cluster_cap *cap, struct claim *claim)
 {
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     for (uint32_t j = 0; cap->has_orphans && j < claim->count; j++) {
         struct claim_request *request = &claim->requests[j];
         shards_clear(&set);
@@ -330,7 +326,6 @@ static void claims_hurry(struct cluster *c, const struct cluster_cap *cap, struc
             }
         action_send_set(c, request->peer, OP_HURRY, cap, &set);
     }
-    shards_fini(&set);
 }
 
 int claims_receive_grant(struct cluster *c, uint16_t slot, const struct cluster_message *m)
@@ -536,7 +531,8 @@ static void claims_verify_grants(struct cluster *c, const struct cluster_cap *ca
 
 static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct claim *claim)
 {
-    struct shards held = {NULL, 0, 0}, dropped = {NULL, 0, 0};
+    LOCAL_SHARDS(held);
+    LOCAL_SHARDS(dropped);
     /* Do not hold a shard until the snapshots sent from it are acknowledged. The receiver sends `left` before its
      * `ack`, so this node learns in time that it must get them back. */
     uint64_t *leaving = handoff_queued_shards(c, cap);
@@ -560,8 +556,6 @@ static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct cla
     action_send_set(c, NO_MEMBER, OP_HOLD, cap, &held);
     action_send_set(c, NO_MEMBER, OP_YIELD, cap, &dropped);
     free(leaving);
-    shards_fini(&held);
-    shards_fini(&dropped);
 }
 
 /* Handles a peer that has not answered for claim_ms. Policy `available` assumes a grant; `majority` keeps waiting. */
@@ -569,7 +563,7 @@ static void claims_time_out(struct cluster *c, struct cluster_cap *cap, struct c
                             struct claim_request *request)
 {
     uint32_t forced = 0;
-    struct shards taken = {NULL, 0, 0};
+    LOCAL_SHARDS(taken);
     if (c->config.majority_of != 0) {
         request->stuck = true;
         action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
@@ -584,7 +578,6 @@ static void claims_time_out(struct cluster *c, struct cluster_cap *cap, struct c
             claims_grant(cap, claim, request, i);
         }
     handoff_take_back(c, cap, &taken, request->peer);
-    shards_fini(&taken);
     c->claims_forced += forced;
     partition_note_overdue(c, request->peer);
     action_note(c, CLUSTER_NOTE_FORCED, request->peer, cap, forced, "");

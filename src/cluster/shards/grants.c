@@ -163,7 +163,7 @@ static void grants_decide_all(struct cluster *c, struct cluster_cap *cap, uint16
 {
     uint8_t *verdict_of = must_calloc(requested->count + 1, sizeof *verdict_of);
     uint64_t *leaving = grants_holds_all(cap, requested) ? NULL : handoff_queued_shards(c, cap);
-    struct shards unclaimed = {NULL, 0, 0};
+    LOCAL_SHARDS(unclaimed);
     for (uint32_t i = 0; i < requested->count; i++) {
         const uint32_t shard = requested->at[i];
         const bool leaves = leaving != NULL && bit_get(leaving, shard), unsolicited = cap->records[shard].seq == 0;
@@ -179,7 +179,6 @@ static void grants_decide_all(struct cluster *c, struct cluster_cap *cap, uint16
         }
         shards_push(&verdicts[verdict_of[i]], requested->at[i]);
     }
-    shards_fini(&unclaimed);
     free(leaving);
     free(verdict_of);
 }
@@ -215,7 +214,7 @@ static bool grants_next_group(const struct cluster_cap *cap, const struct shards
 static void grants_put_promised(struct cluster *c, const struct cluster_cap *cap, struct writer *w,
                                 const struct shards *promised)
 {
-    struct shards group = {NULL, 0, 0};
+    LOCAL_SHARDS(group);
     uint32_t count = 0;
     for (uint32_t i = 0; i < promised->count; i++)
         count += grants_next_group(cap, promised, i, &group);
@@ -228,7 +227,6 @@ static void grants_put_promised(struct cluster *c, const struct cluster_cap *cap
             writer_set_item(w, member_name(c, record->promise), record->seq, &group, cap->record_count);
     }
     writer_must(mesh_put_empty(&w->buf));
-    shards_fini(&group);
 }
 
 /* Sends the answer to a claim. cap is NULL if this node does not know the capability with `total` shards. */
@@ -295,7 +293,8 @@ void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct que
 int grants_receive_claim(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     const uint64_t total = message_number(m, F_SHARDS), seq = message_number(m, F_SEQ);
-    struct shards requested = {NULL, 0, 0}, verdicts[VERDICT_COUNT] = {{NULL, 0, 0}};
+    LOCAL_SHARDS(requested);
+    struct shards verdicts[VERDICT_COUNT] = {{NULL, 0, 0}};
     struct grants_released_list releases = {NULL, 0};
     if (total == 0 || total > RING_SHARDS_MAX || seq > UINT32_MAX)
         return MESH_EBADTERM;
@@ -323,7 +322,6 @@ int grants_receive_claim(struct cluster *c, uint16_t slot, const struct cluster_
     grants_free_releases(&releases);
     for (size_t v = 0; v < VERDICT_COUNT; v++)
         shards_fini(&verdicts[v]);
-    shards_fini(&requested);
     return error;
 }
 
@@ -374,7 +372,7 @@ static void grants_end_promise(struct cluster_cap *cap, uint32_t shard, struct s
 
 static void grants_end_promises(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
-    struct shards given = {NULL, 0, 0};
+    LOCAL_SHARDS(given);
     pacing_drop(cap, slot);
     for (uint32_t s = 0; s < cap->record_count; s++) {
         if (cap->records[s].promise != slot)
@@ -383,7 +381,6 @@ static void grants_end_promises(struct cluster *c, struct cluster_cap *cap, uint
         grants_end_promise(cap, s, &given);
     }
     action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given);
-    shards_fini(&given);
     c->dirty = true;
 }
 
@@ -403,7 +400,8 @@ void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct sha
 
 int grants_receive_unclaimed(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m)
 {
-    struct shards set = {NULL, 0, 0}, declined = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
+    LOCAL_SHARDS(declined);
     int error = message_has(m, F_SET) ? shards_read(message_bytes(m, F_SET), cap->record_count, &set) : MESH_OK;
     for (uint32_t i = 0; !error && i < set.count; i++) {
         const struct shard_record *record = &cap->records[set.at[i]];
@@ -413,8 +411,6 @@ int grants_receive_unclaimed(struct cluster *c, struct cluster_cap *cap, uint16_
     if (!error && message_number(m, F_SEQ) == 0)
         heal_granted(c, cap, slot, &set);
     action_send_set(c, slot, OP_YIELD, cap, &declined);
-    shards_fini(&set);
-    shards_fini(&declined);
     return error;
 }
 
@@ -450,30 +446,30 @@ static struct cluster_cap *grants_read_set(struct cluster *c, const struct clust
 
 int grants_receive_hold(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     int error;
     struct cluster_cap *cap = grants_read_set(c, m, &set, &error);
     if (cap != NULL) /* if a claim has timed out, this node may hold the same shards; the merge resolves that */
         capabilities_merge_holds(c, cap, &set, slot, message_number(m, F_CLOCK));
-    shards_fini(&set);
     return error;
 }
 
 int grants_receive_hurry(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     int error;
     struct cluster_cap *cap = grants_read_set(c, m, &set, &error);
     for (struct queued_claim *claim = cap != NULL ? cap->pacing.claims : NULL; claim != NULL; claim = claim->next)
         if (claim->peer == slot)
             grants_answer_queued(c, cap, claim, 0, &set);
-    shards_fini(&set);
     return error;
 }
 
 int grants_receive_yield(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
-    struct shards set = {NULL, 0, 0}, kept = {NULL, 0, 0}, given = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
+    LOCAL_SHARDS(kept);
+    LOCAL_SHARDS(given);
     int error;
     struct cluster_cap *cap = grants_read_set(c, m, &set, &error);
     if (cap != NULL && !views_listed(c, cap, slot))
@@ -493,8 +489,5 @@ int grants_receive_yield(struct cluster *c, uint16_t slot, const struct cluster_
     if (cap != NULL)
         action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     c->dirty = true;
-    shards_fini(&set);
-    shards_fini(&kept);
-    shards_fini(&given);
     return error;
 }

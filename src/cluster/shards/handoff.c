@@ -290,11 +290,10 @@ static void handoff_send_grants(struct cluster *c, uint16_t to, struct handoff *
     if (*at == NULL)
         out->last = before;
     c->dirty = c->dirty || capability_is_withdrawn(first.cap); /* a leaving capability may be finished now */
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     handoff_sort_grants(shards, count, first.cap->record_count, &set);
     handoff_release_again(c, to, &first, &set);
     handoff_send_grant(c, to, &first, &set);
-    shards_fini(&set);
 }
 
 void handoff_run(struct cluster *c, uint16_t slot)
@@ -660,7 +659,7 @@ static void handoff_decline(struct cluster *c, struct cluster_cap *cap, uint16_t
 {
     struct items it = message_items(m, F_ITEMS);
     uint64_t *bits = must_calloc((cap->record_count + 63) / 64, sizeof *bits);
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     uint32_t arity;
     int error = MESH_OK;
     while (message_items_next(&it, 4, &arity, &error)) {
@@ -671,7 +670,6 @@ static void handoff_decline(struct cluster *c, struct cluster_cap *cap, uint16_t
         if (bit_get(bits, s))
             shards_push(&set, s);
     action_send_set(c, slot, OP_YIELD, cap, &set);
-    shards_fini(&set);
     free(bits);
 }
 
@@ -760,7 +758,7 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
  * have passed the shards on already, and the next claimer would miss snapshots that are in flight to it. */
 void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
-    struct shards orphans = {NULL, 0, 0};
+    LOCAL_SHARDS(orphans);
     if (!cap->has_orphans) /* avoids a frequent scan of thousands of records */
         return;
     cap->has_orphans = false;
@@ -776,7 +774,6 @@ void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
             grants_release(c, cap, s, slot, 0);
     }
     action_send_set(c, slot, OP_LEFT, cap, &orphans);
-    shards_fini(&orphans);
 }
 
 /* Returns whether the node that the ring names for a shard accepts snapshots, which an Elixir Mesh node does not. */

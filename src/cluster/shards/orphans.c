@@ -27,7 +27,7 @@ void orphans_collect(const struct cluster *c, const struct cluster_cap *cap, str
 /* Handles a peer's report that it has snapshots of these shards. Shards held or claimed here then wait for them. */
 void orphans_await(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
 {
-    struct shards requested = {NULL, 0, 0};
+    LOCAL_SHARDS(requested);
     for (uint32_t i = 0; i < set->count; i++) {
         const uint8_t state = cap->records[set->at[i]].state;
         if (state == SHARD_HELD && heal_await(c, cap, set->at[i], slot))
@@ -36,19 +36,17 @@ void orphans_await(struct cluster *c, struct cluster_cap *cap, const struct shar
             claims_request_again(c, cap, set->at[i], slot);
     }
     action_send_set(c, slot, OP_KEEP, cap, &requested);
-    shards_fini(&requested);
 }
 
 int orphans_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     if (cap == NULL || cap->record_count == 0 || cap->record_count != message_number(m, F_SHARDS))
         return MESH_OK;
     const int error = shards_read(message_bytes(m, F_SET), cap->record_count, &set);
     if (!error)
         orphans_await(c, cap, &set, slot);
-    shards_fini(&set);
     return error;
 }
 

@@ -59,7 +59,7 @@ static void plan_collect_wanted(struct cluster *c, struct cluster_cap *cap, stru
 /* Releases held shards that no peer will claim: the capability or the quorum is gone, or a BEAM node owns them. */
 static void plan_release_unclaimed(struct cluster *c, struct cluster_cap *cap)
 {
-    struct shards given = {NULL, 0, 0};
+    LOCAL_SHARDS(given);
     const bool is_gone = cap->node_count == 0 && !(capability_rejoins(cap) && c->keeps_unclaimed);
     bool end = is_gone || !c->quorum || boot_is_revoked(c) || views_is_closed(cap);
     for (uint32_t s = 0; (end || cap->beam) && cap->held > 0 && s < cap->record_count; s++) {
@@ -71,7 +71,6 @@ static void plan_release_unclaimed(struct cluster *c, struct cluster_cap *cap)
     }
     if (given.count > 0)
         grants_give_up(c, cap, &given); /* records no promise, because a BEAM node would never end one */
-    shards_fini(&given);
 }
 
 bool plan_has_next_batch(const struct cluster_cap *cap)
@@ -104,10 +103,9 @@ void plan_run(struct cluster *c, struct cluster_cap *cap)
     if (!members_may_claim(c))
         return; /* replan stays set for the next run */
     cap->replan = false;
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     plan_collect_wanted(c, cap, &set);
     if (set.count > 0)
         claims_open(c, cap, &set);
-    shards_fini(&set);
     wake_by(c, cap->move_ms);
 }

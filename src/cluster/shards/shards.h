@@ -32,6 +32,9 @@ static inline void shards_clear(struct shards *s)
 /* Frees the memory and leaves the empty set. */
 void shards_fini(struct shards *s);
 
+/* Declares an empty set that is freed at the end of its block. */
+#define LOCAL_SHARDS(name) __attribute__((cleanup(shards_fini))) struct shards name = {NULL, 0, 0}
+
 /* Returns the shard's index, or -1. */
 int32_t shards_find(const struct shards *s, uint32_t shard);
 

@@ -22,7 +22,7 @@ static bool cluster_yield_applies(const struct cluster *c, const struct cluster_
 void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards, uint64_t until_ms)
 {
     struct cluster_cap *cap = capability_find(c, capability);
-    struct shards given = {NULL, 0, 0};
+    LOCAL_SHARDS(given);
     if (cap != NULL)
         views_refresh(c, cap);
     if (!cluster_yield_applies(c, cap, shards))
@@ -38,7 +38,6 @@ void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bit
         cap->records[s].flags |= SHARD_YIELDED;
     }
     action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given); /* peers must stop regarding this node as the holder */
-    shards_fini(&given);
     cap->yield_ms = until_ms;
     cap->replan = true;
     c->dirty = true;

@@ -111,7 +111,9 @@ static void capabilities_yield(struct cluster *c, struct cluster_cap *cap, const
 void capabilities_merge_holds(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot,
                               uint64_t clock)
 {
-    struct shards lost = {NULL, 0, 0}, kept = {NULL, 0, 0}, given = {NULL, 0, 0};
+    LOCAL_SHARDS(lost);
+    LOCAL_SHARDS(kept);
+    LOCAL_SHARDS(given);
     struct shards *lists[] = {[OUTCOME_KEPT] = &kept, [OUTCOME_LOST] = &lost, [OUTCOME_GIVEN] = &given};
     assert(is_ready(c, slot));
     views_records(cap);
@@ -123,9 +125,6 @@ void capabilities_merge_holds(struct cluster *c, struct cluster_cap *cap, const 
     action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given);
     capabilities_yield(c, cap, &lost, slot);
     action_send_set(c, slot, OP_KEEP, cap, &kept);
-    shards_fini(&lost);
-    shards_fini(&kept);
-    shards_fini(&given);
     busy_offer(c, cap, set, slot);
     handoff_offer(c, cap, slot);
     backing_report(c, cap, slot);
@@ -138,7 +137,9 @@ void capabilities_merge_holds(struct cluster *c, struct cluster_cap *cap, const 
 int capabilities_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
-    struct shards set = {NULL, 0, 0}, lost = {NULL, 0, 0}, kept = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
+    LOCAL_SHARDS(lost);
+    LOCAL_SHARDS(kept);
     if (cap == NULL || cap->record_count == 0 || cap->record_count != message_number(m, F_SHARDS))
         return MESH_OK;
     int error = shards_read(message_bytes(m, F_SET), cap->record_count, &set);
@@ -161,9 +162,6 @@ int capabilities_receive_keep(struct cluster *c, uint16_t slot, const struct clu
     }
     capabilities_yield(c, cap, &lost, slot);
     action_send_set(c, slot, OP_KEEP, cap, &kept);
-    shards_fini(&set);
-    shards_fini(&lost);
-    shards_fini(&kept);
     return error;
 }
 
@@ -171,7 +169,7 @@ static int capabilities_read_sets(struct cluster *c, uint16_t slot, const struct
                                   enum cluster_field f)
 {
     struct items it = message_items(m, f);
-    struct shards set = {NULL, 0, 0};
+    LOCAL_SHARDS(set);
     uint32_t arity;
     int error = MESH_OK;
     while (message_items_next(&it, 3, &arity, &error)) {
@@ -191,7 +189,6 @@ static int capabilities_read_sets(struct cluster *c, uint16_t slot, const struct
         if (cap->shards == total)
             capabilities_merge_holds(c, cap, &set, slot, message_number(m, F_CLOCK));
     }
-    shards_fini(&set);
     return error;
 }
 
