@@ -71,24 +71,17 @@ void backing_report(struct cluster *c, struct cluster_cap *cap, uint16_t grantee
             backing_send(c, cap, slot);
 }
 
-int backing_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+void backing_receive(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
 {
-    struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
-    LOCAL_SHARDS(set);
-    if (!backing_applies(c, slot) || cap == NULL || cap->record_count == 0 ||
-        cap->record_count != message_number(m, F_SHARDS))
-        return MESH_OK;
-    const int error = shards_read(message_bytes(m, F_SET), cap->record_count, &set);
-    if (!error) {
-        struct backing *b = backing_of(cap);
-        free(b->backed[slot]);
-        b->backed[slot] = must_calloc((cap->record_count + 63) / 64, sizeof(uint64_t));
-        for (uint32_t i = 0; i < set.count; i++)
-            bit_set(b->backed[slot], set.at[i]);
-        b->check_ms = 0;
-        c->dirty = true;
-    }
-    return error;
+    if (!backing_applies(c, slot))
+        return;
+    struct backing *b = backing_of(cap);
+    free(b->backed[slot]);
+    b->backed[slot] = must_calloc((cap->record_count + 63) / 64, sizeof(uint64_t));
+    for (uint32_t i = 0; i < set->count; i++)
+        bit_set(b->backed[slot], set->at[i]);
+    b->check_ms = 0;
+    c->dirty = true;
 }
 
 void backing_link_changed(struct cluster *c, uint16_t slot)

@@ -412,7 +412,7 @@ static void busy_handle_fetch(struct cluster *c, struct cluster_cap *cap, const 
 int busy_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
-    if (cap == NULL || cap->record_count == 0 || cap->record_count != message_number(m, F_SHARDS))
+    if (!capability_fits(cap, m))
         return MESH_OK;
     struct items it = message_items(m, F_BUSY);
     uint32_t arity;

@@ -331,7 +331,7 @@ static void claims_hurry(struct cluster *c, const struct cluster_cap *cap, struc
 int claims_receive_grant(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
-    if (cap == NULL || cap->record_count == 0 || cap->record_count != message_number(m, F_SHARDS))
+    if (!capability_fits(cap, m))
         return MESH_OK;
     int error = busy_receive(c, slot, m);
     struct claim *claim = claims_find(cap, message_number(m, F_SEQ));

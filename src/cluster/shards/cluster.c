@@ -135,6 +135,35 @@ bool cluster_is_steady(const struct cluster *c)
     return !c->dirty && c->now_ms < c->wake_ms && c->differing == 0 && c->unlinked_count == 0;
 }
 
+/* Handles a message that carries one set of shards. It is ignored if the sender has another shard count. */
+static int cluster_receive_set(struct cluster *c, uint16_t peer, const struct cluster_message *m)
+{
+    LOCAL_SHARDS(set);
+    const bool needs_records = m->op == OP_HOLD || m->op == OP_HURRY || m->op == OP_YIELD;
+    struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
+    if (cap != NULL && needs_records) {
+        views_refresh(c, cap);
+        views_records(cap);
+    }
+    if (!capability_fits(cap, m))
+        return MESH_OK;
+    if (shards_read(message_bytes(m, F_SET), cap->record_count, &set) != MESH_OK)
+        return MESH_EBADTERM;
+    if (m->op == OP_HOLD) /* if a claim has timed out, this node may hold the same shards; the merge resolves that */
+        capabilities_merge_holds(c, cap, &set, peer, message_number(m, F_CLOCK));
+    else if (m->op == OP_HURRY)
+        grants_receive_hurry(c, cap, &set, peer);
+    else if (m->op == OP_YIELD)
+        grants_receive_yield(c, cap, &set, peer);
+    else if (m->op == OP_BACKS)
+        backing_receive(c, cap, &set, peer);
+    else if (m->op == OP_KEEP)
+        capabilities_receive_keep(c, cap, &set, peer);
+    else
+        orphans_await(c, cap, &set, peer);
+    return MESH_OK;
+}
+
 static int (*const cluster_handlers[OP_COUNT])(struct cluster *c, uint16_t peer, const struct cluster_message *m) = {
     [OP_HELLO] = capabilities_receive_hello,
     [OP_TABLE] = capabilities_receive_table,
@@ -143,11 +172,11 @@ static int (*const cluster_handlers[OP_COUNT])(struct cluster *c, uint16_t peer,
     [OP_CLAIM] = grants_receive_claim,
     [OP_GRANT] = claims_receive_grant,
     [OP_AGAIN] = claims_receive_again,
-    [OP_HOLD] = grants_receive_hold,
-    [OP_YIELD] = grants_receive_yield,
-    [OP_BACKS] = backing_receive,
-    [OP_KEEP] = capabilities_receive_keep,
-    [OP_LEFT] = orphans_receive,
+    [OP_HOLD] = cluster_receive_set,
+    [OP_YIELD] = cluster_receive_set,
+    [OP_BACKS] = cluster_receive_set,
+    [OP_KEEP] = cluster_receive_set,
+    [OP_LEFT] = cluster_receive_set,
     [OP_PARCEL] = handoff_receive,
     [OP_FETCH] = busy_receive,
     [OP_STILL] = busy_receive,
@@ -156,7 +185,7 @@ static int (*const cluster_handlers[OP_COUNT])(struct cluster *c, uint16_t peer,
     [OP_PROVE] = stamps_receive_prove,
     [OP_PROOF] = stamps_receive_proof,
     [OP_PIECE] = handoff_receive_piece,
-    [OP_HURRY] = grants_receive_hurry,
+    [OP_HURRY] = cluster_receive_set,
 };
 
 int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)

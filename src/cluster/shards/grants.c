@@ -429,65 +429,31 @@ bool grants_accept_hold(struct cluster *c, struct cluster_cap *cap, struct shard
     return true;
 }
 
-/* Decodes a `hold`, `hurry` or `yield` into *set. Returns its capability, or NULL if it is ignored or *error is set. */
-static struct cluster_cap *grants_read_set(struct cluster *c, const struct cluster_message *m, struct shards *set,
-                                           int *error)
+void grants_receive_hurry(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
 {
-    struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
-    *error = MESH_OK;
-    if (cap == NULL)
-        return NULL;
-    views_refresh(c, cap);
-    if (views_records(cap) == NULL || cap->record_count != message_number(m, F_SHARDS))
-        return NULL;
-    *error = shards_read(message_bytes(m, F_SET), cap->record_count, set);
-    return *error ? NULL : cap;
-}
-
-int grants_receive_hold(struct cluster *c, uint16_t slot, const struct cluster_message *m)
-{
-    LOCAL_SHARDS(set);
-    int error;
-    struct cluster_cap *cap = grants_read_set(c, m, &set, &error);
-    if (cap != NULL) /* if a claim has timed out, this node may hold the same shards; the merge resolves that */
-        capabilities_merge_holds(c, cap, &set, slot, message_number(m, F_CLOCK));
-    return error;
-}
-
-int grants_receive_hurry(struct cluster *c, uint16_t slot, const struct cluster_message *m)
-{
-    LOCAL_SHARDS(set);
-    int error;
-    struct cluster_cap *cap = grants_read_set(c, m, &set, &error);
-    for (struct queued_claim *claim = cap != NULL ? cap->pacing.claims : NULL; claim != NULL; claim = claim->next)
+    for (struct queued_claim *claim = cap->pacing.claims; claim != NULL; claim = claim->next)
         if (claim->peer == slot)
-            grants_answer_queued(c, cap, claim, 0, &set);
-    return error;
+            grants_answer_queued(c, cap, claim, 0, set);
 }
 
-int grants_receive_yield(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+void grants_receive_yield(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
 {
-    LOCAL_SHARDS(set);
     LOCAL_SHARDS(kept);
     LOCAL_SHARDS(given);
-    int error;
-    struct cluster_cap *cap = grants_read_set(c, m, &set, &error);
-    if (cap != NULL && !views_listed(c, cap, slot))
-        handoff_take_back(c, cap, &set, slot);
-    for (uint32_t i = 0; cap != NULL && i < set.count; i++) {
-        struct shard_record *record = &cap->records[set.at[i]];
+    if (!views_listed(c, cap, slot))
+        handoff_take_back(c, cap, set, slot);
+    for (uint32_t i = 0; i < set->count; i++) {
+        struct shard_record *record = &cap->records[set->at[i]];
         if (record->flags & SHARD_CONTESTED) {
             record->flags &= (uint8_t)~SHARD_CONTESTED;
-            shards_push(&kept, set.at[i]); /* repeat `hold`: other nodes may regard the peer as the holder */
+            shards_push(&kept, set->at[i]); /* repeat `hold`: other nodes may regard the peer as the holder */
         }
         if (record->promise != slot || record->state == SHARD_RELEASING || record->flags & SHARD_DEFERRED)
             continue;
-        grants_end_promise(cap, set.at[i], &given);
+        grants_end_promise(cap, set->at[i], &given);
     }
     action_send_set(c, NO_MEMBER, OP_HOLD, cap, &kept);
     action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given);
-    if (cap != NULL)
-        action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
+    action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     c->dirty = true;
-    return error;
 }

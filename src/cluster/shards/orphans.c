@@ -38,18 +38,6 @@ void orphans_await(struct cluster *c, struct cluster_cap *cap, const struct shar
     action_send_set(c, slot, OP_KEEP, cap, &requested);
 }
 
-int orphans_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
-{
-    struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
-    LOCAL_SHARDS(set);
-    if (cap == NULL || cap->record_count == 0 || cap->record_count != message_number(m, F_SHARDS))
-        return MESH_OK;
-    const int error = shards_read(message_bytes(m, F_SET), cap->record_count, &set);
-    if (!error)
-        orphans_await(c, cap, &set, slot);
-    return error;
-}
-
 void orphans_send(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot)
 {
     struct shard_record *record = &cap->records[shard];

@@ -463,6 +463,12 @@ static inline mesh_bytes capability_name(const struct cluster_cap *cap)
     return (mesh_bytes){cap->name, cap->len};
 }
 
+/* Returns whether cap is not NULL, and has a record for each shard that the message's sender has. */
+static inline bool capability_fits(const struct cluster_cap *cap, const struct cluster_message *m)
+{
+    return cap != NULL && cap->record_count != 0 && cap->record_count == message_number(m, F_SHARDS);
+}
+
 /* Returns whether the capability is in this node's table, even if it is leaving. */
 static inline bool capability_is_registered(const struct cluster_cap *cap)
 {
@@ -583,7 +589,7 @@ void capabilities_send_hello(struct cluster *c, uint16_t slot);
 int capabilities_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void capabilities_merge_holds(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot,
                               uint64_t clock);
-int capabilities_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+void capabilities_receive_keep(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 
 /* views.c: each capability's active nodes, options and ring */
 void views_refresh(struct cluster *c, struct cluster_cap *cap);
@@ -676,13 +682,12 @@ int grants_receive_claim(struct cluster *c, uint16_t slot, const struct cluster_
 /* Handles a `grant` that matches no open claim: a late one, or one that follows snapshots sent without a claim. */
 int grants_receive_unclaimed(struct cluster *c, struct cluster_cap *cap, uint16_t slot,
                              const struct cluster_message *m);
-int grants_receive_hold(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-int grants_receive_yield(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+void grants_receive_yield(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 /* Releases up to `batch` shards of a queued claim, plus those in `urgent`, which may be NULL. Refuses the shards that
  * the claimer can no longer get. The released and the refused shards are removed from the claim. */
 void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct queued_claim *claim, uint32_t batch,
                           const struct shards *urgent);
-int grants_receive_hurry(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+void grants_receive_hurry(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 void grants_notify(struct cluster *c, struct cluster_cap *cap);
 void grants_link_down(struct cluster *c, uint16_t slot);
 /* Call when this node's claim for a shard has ended without getting it. If sending the shard's snapshots to its holder
@@ -698,7 +703,7 @@ void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct sha
 /* backing.c: under the policy `majority`, a holder needs the promises of a majority */
 /* Tells each peer which shards are promised to it, if that has changed. `grantee` (or NO_MEMBER) is always told. */
 void backing_report(struct cluster *c, struct cluster_cap *cap, uint16_t grantee);
-int backing_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+void backing_receive(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 void backing_link_changed(struct cluster *c, uint16_t slot);
 /* Returns whether the peer currently promises the shard to this node. Always true without the policy `majority`. */
 bool backing_from(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard, uint16_t slot);
@@ -821,7 +826,6 @@ void progress_run(struct cluster *c, struct cluster_cap *cap);
 /* Collects, for the hello, the shards not held here that have snapshots here, including unacknowledged ones. */
 void orphans_collect(const struct cluster *c, const struct cluster_cap *cap, struct shards *set);
 void orphans_await(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
-int orphans_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 /* Answers the peer's `keep` for a shard that is not held here: sends it the orphaned snapshots, and then a grant. */
 void orphans_send(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot);
 /* Copies a snapshot of a shard being released to the other peers that have requested the shard's snapshots. */

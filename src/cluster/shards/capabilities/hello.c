@@ -134,35 +134,28 @@ void capabilities_merge_holds(struct cluster *c, struct cluster_cap *cap, const 
 
 /* Handles `keep`: sends the peer the snapshots that it requests. If both nodes have decided to keep a shard, because
  * their views differ, the node with the lower name keeps it. */
-int capabilities_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+void capabilities_receive_keep(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
 {
-    struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
-    LOCAL_SHARDS(set);
     LOCAL_SHARDS(lost);
     LOCAL_SHARDS(kept);
-    if (cap == NULL || cap->record_count == 0 || cap->record_count != message_number(m, F_SHARDS))
-        return MESH_OK;
-    int error = shards_read(message_bytes(m, F_SET), cap->record_count, &set);
-    bool lower = bytes_compare(member_name(c, slot), member_name(c, SELF)) < 0;
-    if (!error)
-        handoff_copy(c, cap, &set, slot);
-    for (uint32_t i = 0; !error && i < set.count; i++) {
-        struct shard_record *record = &cap->records[set.at[i]];
+    const bool lower = bytes_compare(member_name(c, slot), member_name(c, SELF)) < 0;
+    handoff_copy(c, cap, set, slot);
+    for (uint32_t i = 0; i < set->count; i++) {
+        struct shard_record *record = &cap->records[set->at[i]];
         if (record->state != SHARD_HELD) {
-            orphans_send(c, cap, set.at[i], slot);
+            orphans_send(c, cap, set->at[i], slot);
             continue;
         }
         if (lower)
-            shards_push(&lost, set.at[i]);
+            shards_push(&lost, set->at[i]);
         else
-            heal_await(c, cap, set.at[i], slot);
+            heal_await(c, cap, set->at[i], slot);
         if (!lower && !(record->flags & SHARD_CONTESTED))
-            shards_push(&kept, set.at[i]); /* this node has not sent the peer `keep` for the shard yet */
+            shards_push(&kept, set->at[i]); /* this node has not sent the peer `keep` for the shard yet */
         record->flags |= SHARD_CONTESTED;
     }
     capabilities_yield(c, cap, &lost, slot);
     action_send_set(c, slot, OP_KEEP, cap, &kept);
-    return error;
 }
 
 static int capabilities_read_sets(struct cluster *c, uint16_t slot, const struct cluster_message *m,
