@@ -172,41 +172,27 @@ void busy_held(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 static void busy_put_one(struct cluster *c, struct writer *w, const struct cluster_cap *cap, const struct busy *b)
 {
     const struct cluster_key key = busy_key_of(cap, b);
-    writer_must(mesh_put_tuple(&w->buf, 4));
+    writer_item(w, F_BUSY, 4);
     writer_must(mesh_put_uint(&w->buf, key.shard));
     writer_must(mesh_put_binary(&w->buf, key.module));
     writer_must(mesh_put_binary(&w->buf, key.id));
     writer_must(mesh_put_binary(&w->buf, b->node == NO_MEMBER ? (mesh_bytes){NULL, 0} : member_name(c, b->node)));
 }
 
-static bool busy_goes_to(const struct busy *b, const struct shards *set, uint16_t to)
-{
-    return bit_get(b->receivers, to) && shards_find(set, b->shard) >= 0;
-}
-
 void busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap, const struct shards *set, uint16_t to)
 {
-    uint32_t count = 0;
     for (size_t i = 0; i < BUSY_BUCKETS && cap->busy != NULL; i++)
         for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next)
-            count += busy_goes_to(b, set, to);
-    if (count == 0)
-        return;
-    writer_list(w, F_BUSY, count);
-    for (size_t i = 0; i < BUSY_BUCKETS; i++)
-        for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next)
-            if (busy_goes_to(b, set, to))
+            if (bit_get(b->receivers, to) && shards_find(set, b->shard) >= 0)
                 busy_put_one(c, w, cap, b);
-    writer_must(mesh_put_empty(&w->buf));
 }
 
-/* Begins a message that lists `count` processes. The caller appends them, and ends the list with mesh_put_empty. */
-static void busy_begin_list(struct writer *w, const struct cluster_cap *cap, enum op op, uint32_t count)
+/* Begins a message that lists processes. */
+static void busy_begin_list(struct writer *w, const struct cluster_cap *cap, enum op op)
 {
     writer_begin(w, MESSAGE_VERSION, op);
     writer_bytes(w, F_CAP, capability_name(cap));
     writer_number(w, F_SHARDS, cap->record_count);
-    writer_list(w, F_BUSY, count);
 }
 
 /* Returns whether to tell the peer of b: b runs here, its shard is in `set` and not held, and it is not awaited yet. */
@@ -220,23 +206,19 @@ static bool busy_is_unreported(const struct cluster_cap *cap, const struct busy 
 void busy_offer(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
 {
     struct writer w;
-    uint32_t count = 0;
     if (cap->busy_local == 0)
         return;
-    for (size_t i = 0; i < BUSY_BUCKETS; i++)
-        for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next)
-            count += busy_is_unreported(cap, b, set, slot);
-    if (count == 0)
-        return;
-    busy_begin_list(&w, cap, OP_STILL, count);
+    busy_begin_list(&w, cap, OP_STILL);
     for (size_t i = 0; i < BUSY_BUCKETS; i++)
         for (struct busy *b = cap->busy[i]; b != NULL; b = b->next)
             if (busy_is_unreported(cap, b, set, slot)) {
                 busy_put_one(c, &w, cap, b);
                 bit_set(b->receivers, slot);
             }
-    writer_must(mesh_put_empty(&w.buf));
-    action_send(c, slot, &w);
+    if (w.items > 0)
+        action_send(c, slot, &w);
+    else
+        mesh_buf_fini(&w.buf);
 }
 
 void busy_fetch(struct cluster *c, struct cluster_cap *cap, struct busy *b)
@@ -245,9 +227,8 @@ void busy_fetch(struct cluster *c, struct cluster_cap *cap, struct busy *b)
     assert(!b->local && is_ready(c, b->node));
     b->source = b->node;
     bit_set(b->senders, b->node);
-    busy_begin_list(&w, cap, OP_FETCH, 1);
+    busy_begin_list(&w, cap, OP_FETCH);
     busy_put_one(c, &w, cap, b);
-    writer_must(mesh_put_empty(&w.buf));
     action_send(c, b->node, &w);
 }
 

@@ -141,36 +141,19 @@ static bool claims_released_by(const struct claim *claim, const struct claim_req
     return true;
 }
 
-static uint32_t claims_put_releases_of(struct cluster *c, const struct cluster_cap *cap, const struct claim *claim,
-                                       const struct claim_request *request, const struct claim_request *other,
-                                       struct writer *w)
-{
-    LOCAL_SHARDS(set);
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < claim->set.count; i++) {
-        if (!claims_needs_request(claim, request, i) || !claims_has_renounced(other, i) ||
-            !claims_released_by(claim, request, other, i, &set))
-            continue;
-        count++;
-        if (w != NULL)
-            writer_set_item(w, member_name(c, other->peer), other->last_claim[i], &set, cap->record_count);
-    }
-    return count;
-}
-
 static void claims_put_releases(struct cluster *c, const struct cluster_cap *cap, const struct claim *claim,
                                 const struct claim_request *request, struct writer *w)
 {
-    uint32_t count = 0;
-    for (uint32_t j = 0; j < claim->count; j++)
-        if (&claim->requests[j] != request && claim->requests[j].named)
-            count += claims_put_releases_of(c, cap, claim, request, &claim->requests[j], NULL);
-    writer_list(w, F_RELEASES, count);
-    for (uint32_t j = 0; j < claim->count; j++)
-        if (&claim->requests[j] != request && claim->requests[j].named)
-            claims_put_releases_of(c, cap, claim, request, &claim->requests[j], w);
-    if (count > 0)
-        writer_must(mesh_put_empty(&w->buf));
+    LOCAL_SHARDS(set);
+    for (uint32_t j = 0; j < claim->count; j++) {
+        const struct claim_request *other = &claim->requests[j];
+        for (uint32_t i = 0; other != request && other->named && i < claim->set.count; i++)
+            if (claims_needs_request(claim, request, i) && claims_has_renounced(other, i) &&
+                claims_released_by(claim, request, other, i, &set))
+                writer_set_item(w, F_RELEASES, member_name(c, other->peer), other->last_claim[i], &set,
+                                cap->record_count);
+    }
+    writer_end_list(w, F_RELEASES);
 }
 
 static void claims_send(struct cluster *c, struct cluster_cap *cap, struct claim *claim, struct claim_request *request)
@@ -281,20 +264,13 @@ static int claims_read_promised(struct cluster *c, struct cluster_cap *cap, stru
 {
     struct items it = message_items(m, F_PROMISED);
     LOCAL_SHARDS(set);
-    uint32_t arity;
+    struct set_item item;
     int error = MESH_OK;
-    while (message_items_next(&it, 3, &arity, &error)) {
-        mesh_bytes name = items_bytes(&it, &error);
-        uint64_t seq = items_number(&it, UINT32_MAX, &error);
-        mesh_bytes bytes = items_bytes(&it, &error);
-        items_close(&it, arity, 3, &error);
-        if (!error)
-            error = shards_read(bytes, cap->record_count, &set);
-        if (error)
-            break;
+    while (message_next_set_item(&it, UINT32_MAX, &item, &error)) {
+        if (shards_read(item.set, cap->record_count, &set) != MESH_OK)
+            return MESH_EBADTERM;
         claims_record_answer(cap, claim, request, &set, ANSWER_PROMISED, (uint32_t)message_number(m, F_MINE));
-        uint16_t other = member_find(c, name);
-        claims_promised_to(claim, request, &set, other == NO_MEMBER ? NULL : claims_find_request(claim, other), seq);
+        claims_promised_to(claim, request, &set, claims_find_request(claim, member_find(c, item.name)), item.number);
     }
     return error;
 }

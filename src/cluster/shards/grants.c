@@ -45,20 +45,16 @@ static int grants_read_releases(struct cluster *c, const struct cluster_cap *cap
                                 struct grants_released_list *r)
 {
     struct items it = message_items(m, F_RELEASES);
-    uint32_t arity;
+    struct set_item item;
     int error = MESH_OK;
     if (it.remaining > CLUSTER_MEMBERS_MAX)
         return MESH_EBADTERM;
     r->at = must_calloc(it.remaining + 1, sizeof *r->at);
-    while (message_items_next(&it, 3, &arity, &error)) {
+    while (message_next_set_item(&it, UINT32_MAX, &item, &error)) {
         struct grants_released *release = &r->at[r->count++];
-        mesh_bytes name = items_bytes(&it, &error);
-        release->seq = (uint32_t)items_number(&it, UINT32_MAX, &error);
-        mesh_bytes bytes = items_bytes(&it, &error);
-        items_close(&it, arity, 3, &error);
-        release->slot = error ? NO_MEMBER : member_find(c, name);
-        if (!error)
-            error = shards_read(bytes, cap->record_count, &release->set);
+        release->seq = item.number;
+        release->slot = member_find(c, item.name);
+        error = shards_read(item.set, cap->record_count, &release->set);
     }
     return error;
 }
@@ -215,18 +211,11 @@ static void grants_put_promised(struct cluster *c, const struct cluster_cap *cap
                                 const struct shards *promised)
 {
     LOCAL_SHARDS(group);
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < promised->count; i++)
-        count += grants_next_group(cap, promised, i, &group);
-    if (count == 0)
-        return;
-    writer_list(w, F_PROMISED, count);
     for (uint32_t i = 0; i < promised->count; i++) {
         const struct shard_record *record = &cap->records[promised->at[i]];
         if (grants_next_group(cap, promised, i, &group))
-            writer_set_item(w, member_name(c, record->promise), record->seq, &group, cap->record_count);
+            writer_set_item(w, F_PROMISED, member_name(c, record->promise), record->seq, &group, cap->record_count);
     }
-    writer_must(mesh_put_empty(&w->buf));
 }
 
 /* Sends the answer to a claim. cap is NULL if this node does not know the capability with `total` shards. */

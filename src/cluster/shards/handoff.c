@@ -158,7 +158,7 @@ static void handoff_put_item(const struct cluster *c, uint16_t to, struct writer
 {
     const struct cluster_state state = migration_state(c, p);
     const mesh_bytes rest = {(const uint8_t *)state.snapshot.data + sent, state.snapshot.len - sent};
-    writer_must(mesh_put_tuple(&w->buf, p->snapshot_len == 0 ? 4 : p->deleted ? 9 : p->exact ? 8 : p->awake ? 7 : 6));
+    writer_item(w, F_ITEMS, p->snapshot_len == 0 ? 4 : p->deleted ? 9 : p->exact ? 8 : p->awake ? 7 : 6);
     writer_must(mesh_put_uint(&w->buf, p->shard));
     writer_must(mesh_put_binary(&w->buf, (mesh_bytes){p->bytes, p->module_len}));
     writer_must(mesh_put_binary(&w->buf, (mesh_bytes){p->bytes + p->module_len, p->id_len}));
@@ -180,18 +180,9 @@ static void handoff_put_item(const struct cluster *c, uint16_t to, struct writer
 static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *out)
 {
     struct cluster_cap *cap = out->unsent->cap;
-    const struct migration *end = out->unsent;
     const size_t chunk_bytes = min_u64(HANDOFF_CHUNK_BYTES, handoff_room(c, to));
     const size_t sent = handoff_send_pieces(c, to, out->unsent);
-    uint32_t count = 0;
     size_t bytes = 0;
-    for (; end != NULL && !end->is_grant && end->cap == cap && count < CHUNK_ITEMS; end = end->next) {
-        if (count > 0 && bytes + migration_cost(end) > chunk_bytes)
-            break;
-        bytes += migration_cost(end);
-        count++;
-    }
-    assert(sent == 0 || count == 1);
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_PARCEL);
     writer_number(&w, F_CLOCK, cluster_clock(c));
@@ -200,14 +191,16 @@ static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *o
     writer_number(&w, F_SEQ, ++out->last_parcel);
     writer_number(&w, F_NOW, c->now_ms);
     origin_put(c, &w, &c->oldest);
-    writer_list(&w, F_ITEMS, count);
-    for (; out->unsent != end; out->unsent = out->unsent->next) {
-        handoff_put_item(c, to, &w, out->unsent, sent);
-        out->unsent->parcel = out->last_parcel;
-        if (out->priority == out->unsent)
+    for (struct migration *p = out->unsent; p != NULL && !p->is_grant && p->cap == cap; p = out->unsent = p->next) {
+        if (w.items == CHUNK_ITEMS || (w.items > 0 && bytes + migration_cost(p) > chunk_bytes))
+            break;
+        handoff_put_item(c, to, &w, p, sent);
+        bytes += migration_cost(p);
+        p->parcel = out->last_parcel;
+        if (out->priority == p)
             out->priority = NULL;
     }
-    writer_must(mesh_put_empty(&w.buf));
+    assert(sent == 0 || w.items == 1);
     out->in_flight_bytes += bytes;
     action_send(c, to, &w);
 }

@@ -243,21 +243,16 @@ static void members_send_digest(struct cluster *c, uint16_t slot, bool ask)
 static struct block *members_encode_list(const struct cluster *c)
 {
     struct writer w;
-    uint32_t count = 0;
-    for (uint16_t slot = 1; slot < c->member_count; slot++)
-        count += linked(c, slot) && c->members[slot].kind == CLUSTER_C;
     writer_begin(&w, MESSAGE_VERSION, OP_LIST);
     writer_number(&w, F_DIGEST, c->digest);
-    writer_list(&w, F_NODES, count);
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         if (!linked(c, slot) || c->members[slot].kind != CLUSTER_C)
             continue;
-        writer_must(mesh_put_tuple(&w.buf, 2));
+        writer_item(&w, F_NODES, 2);
         writer_must(mesh_put_binary(&w.buf, member_name(c, slot)));
         writer_must(mesh_put_uint(&w.buf, c->members[slot].creation));
     }
-    if (count > 0)
-        writer_must(mesh_put_empty(&w.buf));
+    writer_end_list(&w, F_NODES);
     return action_message(&w);
 }
 

@@ -195,6 +195,18 @@ uint64_t items_number(struct items *it, uint64_t max, int *error)
     return number;
 }
 
+bool message_next_set_item(struct items *it, uint32_t max, struct set_item *item, int *error)
+{
+    uint32_t arity;
+    if (!message_items_next(it, 3, &arity, error))
+        return false;
+    item->name = items_bytes(it, error);
+    item->number = (uint32_t)items_number(it, max, error);
+    item->set = items_bytes(it, error);
+    items_close(it, arity, 3, error);
+    return *error == MESH_OK;
+}
+
 void writer_must(int error)
 {
     if (error == MESH_OK)
@@ -211,12 +223,22 @@ void writer_begin(struct writer *w, uint32_t version, enum op op)
     writer_must(mesh_put_uint(&w->buf, version));
     writer_must(mesh_put_atom(&w->buf, mesh_str(message_op_names[op])));
     w->map_at = w->buf.len;
-    w->pairs = 0;
+    w->pairs = w->items = 0;
     writer_must(mesh_put_map(&w->buf, 0));
+}
+
+static void message_close_list(struct writer *w)
+{
+    if (w->items == 0)
+        return;
+    store_be32(w->buf.data + w->list_at + 1, w->items); /* the list's length follows its tag byte */
+    writer_must(mesh_put_empty(&w->buf));
+    w->items = 0;
 }
 
 static void message_key(struct writer *w, enum cluster_field f)
 {
+    message_close_list(w);
     w->pairs++;
     writer_must(mesh_put_atom(&w->buf, mesh_str(message_fields[f].name)));
 }
@@ -248,12 +270,32 @@ void writer_set(struct writer *w, enum cluster_field f, const struct shards *set
     message_put_set(w, set, total);
 }
 
-void writer_set_item(struct writer *w, mesh_bytes name, uint64_t number, const struct shards *set, uint32_t total)
+void writer_item(struct writer *w, enum cluster_field f, uint32_t arity)
 {
-    writer_must(mesh_put_tuple(&w->buf, 3));
+    assert(message_fields[f].kind == KIND_LIST);
+    if (w->items == 0 || w->list != f) {
+        message_key(w, f);
+        w->list = f;
+        w->list_at = w->buf.len;
+        writer_must(mesh_put_list(&w->buf, 1));
+    }
+    w->items++;
+    writer_must(mesh_put_tuple(&w->buf, arity));
+}
+
+void writer_set_item(struct writer *w, enum cluster_field f, mesh_bytes name, uint64_t number, const struct shards *set,
+                     uint32_t total)
+{
+    writer_item(w, f, 3);
     writer_must(mesh_put_binary(&w->buf, name));
     writer_must(mesh_put_uint(&w->buf, number));
     message_put_set(w, set, total);
+}
+
+void writer_end_list(struct writer *w, enum cluster_field f)
+{
+    if (w->items == 0 || w->list != f)
+        writer_list(w, f, 0);
 }
 
 void writer_list(struct writer *w, enum cluster_field f, uint32_t count)
@@ -265,6 +307,7 @@ void writer_list(struct writer *w, enum cluster_field f, uint32_t count)
 
 mesh_bytes writer_end(struct writer *w)
 {
+    message_close_list(w);
     store_be32(w->buf.data + w->map_at + 1, w->pairs); /* the map's size follows its tag byte */
     return mesh_buf_bytes(&w->buf);
 }

@@ -147,19 +147,39 @@ mesh_bytes items_bytes(struct items *it, int *error);
 uint64_t items_number(struct items *it, uint64_t max, int *error);
 mesh_bytes items_atom(struct items *it, int *error);
 
+/* A tuple {Name, Number, Set}, with the set still encoded. */
+struct set_item {
+    mesh_bytes name, set;
+    uint32_t number;
+};
+
+/* Reads the next such tuple, whose number may be at most max. Returns false as message_items_next does. */
+bool message_next_set_item(struct items *it, uint32_t max, struct set_item *item, int *error);
+
 /* A message being encoded: call writer_begin, add fields in any order, then writer_end. A failed allocation aborts. */
 struct writer {
     mesh_buf buf;
     size_t map_at; /* offset of the map's header */
     uint32_t pairs;
+    enum cluster_field list; /* the list that writer_item has opened */
+    size_t list_at;          /* offset of that list's header */
+    uint32_t items;          /* the tuples in that list; 0: no list is open */
 };
 
 void writer_begin(struct writer *w, uint32_t version, enum op op);
 void writer_number(struct writer *w, enum cluster_field f, uint64_t number);
 void writer_bytes(struct writer *w, enum cluster_field f, mesh_bytes bytes);
 void writer_set(struct writer *w, enum cluster_field f, const struct shards *set, uint32_t total);
-/* Appends the list element {Name, Number, Set}, where Set is a set of shards below total. */
-void writer_set_item(struct writer *w, mesh_bytes name, uint64_t number, const struct shards *set, uint32_t total);
+
+/* Begins a tuple in the list f, for the caller to fill. The first tuple opens the list, and the next field ends it. */
+void writer_item(struct writer *w, enum cluster_field f, uint32_t arity);
+
+/* Appends the tuple {Name, Number, Set} to the list f, where Set is a set of shards below total. */
+void writer_set_item(struct writer *w, enum cluster_field f, mesh_bytes name, uint64_t number, const struct shards *set,
+                     uint32_t total);
+
+/* Writes f as an empty list if writer_item has added no tuple to it. Without this call, the field would be absent. */
+void writer_end_list(struct writer *w, enum cluster_field f);
 
 /* Begins a list. The caller appends `count` elements and, unless count is 0, ends the list with mesh_put_empty. */
 void writer_list(struct writer *w, enum cluster_field f, uint32_t count);

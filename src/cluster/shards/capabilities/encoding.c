@@ -19,7 +19,7 @@ static void capabilities_put_entry(struct writer *w, const struct cluster_entry 
     const struct cluster_cap *cap = e->capability;
     const bool defers = cap->seniority == SENIORITY_NONE && cap->any;
     const char *state = e->leaving ? "leaving" : cap->outside ? "proving" : defers ? "excluded" : "active";
-    writer_must(mesh_put_tuple(&w->buf, ENTRY_WITH_SENIORITY));
+    writer_item(w, F_ENTRIES, ENTRY_WITH_SENIORITY);
     writer_must(mesh_put_binary(&w->buf, capability_name(cap)));
     capabilities_put_placement(w, defers ? cap->strategy : cap->own.strategy, defers ? cap->shards : e->shards);
     writer_must(mesh_put_uint(&w->buf, e->weight));
@@ -41,11 +41,9 @@ void capabilities_put_entries(struct cluster *c, struct writer *w)
     if (self->store != NULL)
         writer_bytes(w, F_STORE, mesh_str(self->store));
     stamps_put_session(c, w);
-    writer_list(w, F_ENTRIES, self->entry_count);
     for (uint32_t i = 0; i < self->entry_count; i++)
         capabilities_put_entry(w, &self->entries[i]);
-    if (self->entry_count > 0)
-        writer_must(mesh_put_empty(&w->buf));
+    writer_end_list(w, F_ENTRIES);
 }
 
 void capabilities_send_table(struct cluster *c)

@@ -16,25 +16,17 @@ static void capabilities_held_shards(const struct cluster_cap *cap, struct shard
 /* Writes the hello's list of held shards (F_HOLDS) or of shards with orphaned snapshots (F_LEFT), by capability. */
 static void capabilities_put_sets(struct cluster *c, struct writer *w, enum cluster_field f)
 {
-    struct shards *sets = must_calloc(c->capability_count + 1, sizeof *sets);
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < c->capability_count; i++) {
-        if (f == F_HOLDS)
-            capabilities_held_shards(c->capabilities[i], &sets[i]);
-        else
-            orphans_collect(c, c->capabilities[i], &sets[i]);
-        count += sets[i].count > 0;
-    }
-    writer_list(w, f, count);
     for (uint32_t i = 0; i < c->capability_count; i++) {
         const struct cluster_cap *cap = c->capabilities[i];
-        if (sets[i].count > 0)
-            writer_set_item(w, capability_name(cap), cap->record_count, &sets[i], cap->record_count);
-        shards_fini(&sets[i]);
+        LOCAL_SHARDS(set);
+        if (f == F_HOLDS)
+            capabilities_held_shards(cap, &set);
+        else
+            orphans_collect(c, cap, &set);
+        if (set.count > 0)
+            writer_set_item(w, f, capability_name(cap), cap->record_count, &set, cap->record_count);
     }
-    if (count > 0)
-        writer_must(mesh_put_empty(&w->buf));
-    free(sets);
+    writer_end_list(w, f);
 }
 
 void capabilities_send_hello(struct cluster *c, uint16_t slot)
@@ -163,17 +155,14 @@ static int capabilities_read_sets(struct cluster *c, uint16_t slot, const struct
 {
     struct items it = message_items(m, f);
     LOCAL_SHARDS(set);
-    uint32_t arity;
+    struct set_item item;
     int error = MESH_OK;
-    while (message_items_next(&it, 3, &arity, &error)) {
-        mesh_bytes name = items_bytes(&it, &error);
-        uint32_t total = (uint32_t)items_number(&it, RING_SHARDS_MAX, &error);
-        mesh_bytes bytes = items_bytes(&it, &error);
-        items_close(&it, arity, 3, &error);
-        if (!error)
-            error = total == 0 ? MESH_EBADTERM : shards_read(bytes, total, &set);
-        c->peer_holds |= !error && f == F_HOLDS && set.count > 0;
-        struct cluster_cap *cap = error ? NULL : capability_find(c, name);
+    while (message_next_set_item(&it, RING_SHARDS_MAX, &item, &error)) {
+        const uint32_t total = item.number;
+        if (total == 0 || shards_read(item.set, total, &set) != MESH_OK)
+            return MESH_EBADTERM;
+        c->peer_holds |= f == F_HOLDS && set.count > 0;
+        struct cluster_cap *cap = capability_find(c, item.name);
         if (cap != NULL && f == F_LEFT && cap->record_count == total)
             orphans_await(c, cap, &set, slot);
         if (cap == NULL || f == F_LEFT)
