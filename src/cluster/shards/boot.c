@@ -24,10 +24,8 @@ enum {
 static const unsigned boot_transitions[] = {
     [BOOT_WAITING] = 1U << BOOT_REFUSED | 1U << BOOT_DONE,
     [BOOT_REFUSED] = 1U << BOOT_WAITING | 1U << BOOT_BARRED | 1U << BOOT_DONE,
-    [BOOT_BARRED] = 1U << BOOT_WAITING | 1U << BOOT_UNBARRING,
-    [BOOT_REVOKED] = 1U << BOOT_WAITING | 1U << BOOT_RESTORING,
-    [BOOT_UNBARRING] = 1U << BOOT_DONE | 1U << BOOT_REVOKED,
-    [BOOT_RESTORING] = 1U << BOOT_DONE | 1U << BOOT_REVOKED,
+    [BOOT_BARRED] = 1U << BOOT_WAITING | 1U << BOOT_DONE,
+    [BOOT_REVOKED] = 1U << BOOT_WAITING | 1U << BOOT_DONE,
     [BOOT_DONE] = 1U << BOOT_REVOKED,
 };
 
@@ -36,13 +34,9 @@ static void boot_set_phase(struct cluster *c, enum boot_phase next)
     assert(boot_transitions[c->boot] & 1U << next);
     assert(next == BOOT_DONE || c->config.discovery);
     assert(next != BOOT_REVOKED || !c->ever_linked);
+    if (boot_is_revoked(c) || next == BOOT_REVOKED)
+        plan_review_all(c);
     c->boot = next;
-}
-
-/* Returns whether the wait before the first claim (rule 8) has ended. */
-static bool boot_has_waited(const struct cluster *c)
-{
-    return c->boot == BOOT_DONE || c->boot == BOOT_UNBARRING || c->boot == BOOT_RESTORING;
 }
 
 static bool boot_is_in_doubt(const struct cluster *c)
@@ -102,35 +96,25 @@ static void boot_bar(struct cluster *c)
 
 void cluster_revoke_boot(struct cluster *c)
 {
-    if (!c->config.discovery || !boot_has_waited(c) || c->ever_linked || boot_has_link(c))
+    if (!c->config.discovery || c->boot != BOOT_DONE || c->ever_linked || boot_has_link(c))
         return;
     c->refusal = CLUSTER_REFUSED_BY_CLUSTER;
     c->dirty = true;
     boot_set_phase(c, BOOT_REVOKED);
-    for (uint32_t i = 0; i < c->capability_count; i++) {
-        c->capabilities[i]->replan = true;
+    for (uint32_t i = 0; i < c->capability_count; i++)
         busy_supersede(c, c->capabilities[i], NO_MEMBER);
-    }
-}
-
-/* Lets requests proceed again, because peers no longer refuse this node's connections. */
-static void boot_unbar(struct cluster *c)
-{
-    for (uint32_t i = 0; boot_is_revoked(c) && i < c->capability_count; i++)
-        c->capabilities[i]->replan = true;
-    boot_set_phase(c, boot_has_waited(c) ? BOOT_DONE : BOOT_WAITING);
 }
 
 void boot_run(struct cluster *c)
 {
     if (!c->config.discovery)
         return;
-    if (!boot_has_waited(c) && boot_is_refused(c)) {
+    if (c->boot != BOOT_DONE && boot_is_refused(c)) {
         boot_bar(c);
         return;
     }
     if (c->boot == BOOT_REFUSED || boot_is_barred(c))
-        boot_unbar(c);
+        boot_set_phase(c, BOOT_WAITING);
     if (c->boot == BOOT_WAITING && c->now_ms >= boot_deadline(c))
         boot_set_phase(c, BOOT_DONE);
     if (c->boot == BOOT_WAITING)
@@ -145,7 +129,7 @@ bool cluster_is_discovering(const struct cluster *c)
 
 bool boot_is_done(const struct cluster *c)
 {
-    return !c->config.discovery || boot_has_waited(c);
+    return !c->config.discovery || c->boot == BOOT_DONE;
 }
 
 bool boot_delays_service(const struct cluster *c)
@@ -156,11 +140,7 @@ bool boot_delays_service(const struct cluster *c)
 void cluster_all_linked(struct cluster *c)
 {
     c->dirty = true;
-    if (boot_has_waited(c) || c->ever_linked || boot_is_refused(c))
-        return;
-    if (boot_is_barred(c))
-        boot_set_phase(c, boot_is_revoked(c) ? BOOT_RESTORING : BOOT_UNBARRING);
-    else
+    if (c->boot != BOOT_DONE && !c->ever_linked && !boot_is_refused(c))
         boot_set_phase(c, BOOT_DONE);
 }
 
@@ -173,7 +153,7 @@ void cluster_discovered(struct cluster *c)
 
 void cluster_met_established(struct cluster *c)
 {
-    c->dirty |= !boot_has_waited(c);
+    c->dirty |= c->boot != BOOT_DONE;
     c->met_established = true;
 }
 
@@ -186,7 +166,7 @@ void cluster_set_doubt(struct cluster *c, bool is_in_doubt)
 
 void boot_receive_doubt(struct cluster *c, uint16_t slot, bool is_in_doubt)
 {
-    c->dirty |= !boot_has_waited(c) && is_in_doubt != c->members[slot].in_doubt;
+    c->dirty |= c->boot != BOOT_DONE && is_in_doubt != c->members[slot].in_doubt;
     c->members[slot].in_doubt = is_in_doubt;
 }
 

@@ -465,8 +465,7 @@ static void members_check_synced(struct cluster *c)
     members_report_unlinked(c);
     synced = synced || rule_off(c, RULE_SYNCED);
     if (synced && !c->synced)
-        for (uint32_t i = 0; i < c->capability_count; i++)
-            c->capabilities[i]->replan = true;
+        plan_review_all(c);
     c->dirty = c->dirty || synced != c->synced;
     c->synced = synced;
     c->check_ms = c->differing > 0 ? c->now_ms + CHECK_MS : UINT64_MAX;
@@ -529,11 +528,9 @@ static void members_check_quorum(struct cluster *c)
         return;
     c->quorum = quorum;
     action_note(c, quorum ? CLUSTER_NOTE_QUORUM : CLUSTER_NOTE_QUORUM_LOST, 0, NULL, c->config.majority_of, "");
-    for (uint32_t i = 0; i < c->capability_count; i++) {
-        c->capabilities[i]->replan = true;
-        if (!quorum)
-            busy_supersede(c, c->capabilities[i], NO_MEMBER);
-    }
+    plan_review_all(c);
+    for (uint32_t i = 0; !quorum && i < c->capability_count; i++)
+        busy_supersede(c, c->capabilities[i], NO_MEMBER);
 }
 
 /* Clears a member's state from its previous link, because another program or release may have taken the name. */
@@ -731,10 +728,9 @@ static void members_check_suspect(struct cluster *c)
         return;
     c->suspect = false;
     action_note(c, CLUSTER_NOTE_SERVING, 0, NULL, 0, "");
-    for (uint32_t i = 0; i < c->capability_count; i++) {
-        c->capabilities[i]->replan = true;
+    plan_review_all(c);
+    for (uint32_t i = 0; i < c->capability_count; i++)
         action_shard(c, CLUSTER_WAKE, c->capabilities[i], CLUSTER_ALL, 0);
-    }
 }
 
 /* ---- the run ---- */

@@ -5,13 +5,9 @@
  *   phase       what holds                                                              next
  *   WAITING     The node looks for its cluster, and claims nothing.                     REFUSED, DONE
  *   REFUSED     A peer refuses the node. Requests wait, since another may accept it.    WAITING, BARRED, DONE
- *   BARRED      The refusal has lasted, and requests fail.                              WAITING, UNBARRING
- *   REVOKED     The node has served alone, and a cluster refuses it. Requests fail,     WAITING, RESTORING
+ *   BARRED      The refusal has lasted, and requests fail.                              WAITING, DONE
+ *   REVOKED     The node has served alone, and a cluster refuses it. Requests fail,     WAITING, DONE
  *               and the node releases its shards.
- *   UNBARRING   cluster_all_linked has ended the wait of a barred node. Requests fail   DONE, REVOKED
- *               until the next run.
- *   RESTORING   cluster_all_linked has ended the wait of a revoked node. Requests fail  DONE, REVOKED
- *               and no process runs until the next run.
  *   DONE        The node may claim. This is final once it has had a link to a C node.   REVOKED
  *
  * The drain of the node is set by capabilities_set_drain.
@@ -32,7 +28,7 @@
 #ifndef CLUSTER_SHARDS_PHASES_H
 #define CLUSTER_SHARDS_PHASES_H
 
-enum boot_phase { BOOT_WAITING, BOOT_REFUSED, BOOT_BARRED, BOOT_REVOKED, BOOT_UNBARRING, BOOT_RESTORING, BOOT_DONE };
+enum boot_phase { BOOT_WAITING, BOOT_REFUSED, BOOT_BARRED, BOOT_REVOKED, BOOT_DONE };
 
 enum drain_phase { DRAIN_NONE, DRAIN_RUNNING, DRAIN_VACATED };
 

@@ -73,6 +73,12 @@ static void plan_release_unclaimed(struct cluster *c, struct cluster_cap *cap)
         grants_give_up(c, cap, &given); /* records no promise, because a BEAM node would never end one */
 }
 
+void plan_review_all(struct cluster *c)
+{
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        c->capabilities[i]->replan = true;
+}
+
 bool plan_has_next_batch(const struct cluster_cap *cap)
 {
     return cap->moves_pending && cap->claiming <= MOVES_LOW_WATER;

@@ -491,13 +491,13 @@ static inline bool capability_rejoins(const struct cluster_cap *cap)
 /* Returns whether the node had served alone, and has had to stop because an existing cluster refuses it. */
 static inline bool boot_is_revoked(const struct cluster *c)
 {
-    return c->boot == BOOT_REVOKED || c->boot == BOOT_RESTORING;
+    return c->boot == BOOT_REVOKED;
 }
 
 /* Returns whether requests fail because peers have refused this node. */
 static inline bool boot_is_barred(const struct cluster *c)
 {
-    return c->boot == BOOT_BARRED || c->boot == BOOT_UNBARRING || boot_is_revoked(c);
+    return c->boot == BOOT_BARRED || boot_is_revoked(c);
 }
 
 static inline void record_promise(struct cluster_cap *cap, struct shard_record *record, uint16_t slot)
@@ -643,6 +643,7 @@ static inline void standings_touch(struct cluster *c)
 
 /* plan.c: which shards to claim, and when */
 void plan_run(struct cluster *c, struct cluster_cap *cap);
+void plan_review_all(struct cluster *c);                 /* makes the next run plan every capability again */
 bool plan_has_next_batch(const struct cluster_cap *cap); /* whether enough moves have ended to start more */
 
 /* pacing.c: the release of claimed shards in batches */

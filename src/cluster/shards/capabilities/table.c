@@ -358,8 +358,7 @@ void cluster_keep_unclaimed(struct cluster *c, bool keep)
 {
     c->keeps_unclaimed = keep;
     c->dirty = true;
-    for (uint32_t i = 0; i < c->capability_count; i++)
-        c->capabilities[i]->replan = true;
+    plan_review_all(c);
 }
 
 void cluster_undrain(struct cluster *c)

@@ -81,7 +81,7 @@ TEST(a_revoked_boot_releases_the_shards_until_the_refusal_ends)
     pair_fini(&p);
 }
 
-TEST(a_link_to_a_beam_node_ends_a_refusal_at_the_next_run)
+TEST(a_link_to_a_beam_node_ends_a_refusal)
 {
     for (int is_revoked = 0; is_revoked < 2; is_revoked++) {
         struct pair p;
@@ -96,8 +96,8 @@ TEST(a_link_to_a_beam_node_ends_a_refusal_at_the_next_run)
         assert_int_equal(cluster_link_up(c, mesh_str("beam@h"), 1, CLUSTER_BEAM, &peer), MESH_OK);
         cluster_all_linked(c);
         assert_int_equal(cluster_admission_of(c), CLUSTER_FOUNDER);
-        assert_int_equal(route(&p, &error), CLUSTER_REFUSED);
-        assert_int_equal(cluster_is_serving(c), !is_revoked);
+        assert_int_not_equal(route(&p, &error), CLUSTER_REFUSED);
+        assert_true(cluster_is_serving(c));
         pair_run(&p);
         assert_int_equal(route(&p, &error), CLUSTER_SERVE);
         pair_fini(&p);
