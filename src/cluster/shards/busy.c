@@ -32,6 +32,11 @@ struct busy **busy_find(const struct cluster_cap *cap, const struct cluster_key 
     return at;
 }
 
+static struct busy *busy_get(const struct cluster_cap *cap, const struct cluster_key *key)
+{
+    return cap->busy != NULL ? *busy_find(cap, key) : NULL;
+}
+
 void busy_add(struct cluster_cap *cap, const struct cluster_key *key, uint16_t source, uint16_t at_node, bool local)
 {
     assert(local == (source == SELF) && key->shard < cap->record_count);
@@ -140,13 +145,6 @@ static void busy_cancel(struct cluster *c, struct cluster_cap *cap, struct busy 
     bit_clear(b->receivers, slot);
 }
 
-static void busy_cancel_all(struct cluster *c, struct cluster_cap *cap, struct busy *b)
-{
-    for (uint16_t slot = busy_next_slot(b->receivers, 0); slot != NO_MEMBER;
-         slot = busy_next_slot(b->receivers, slot + 1U))
-        busy_cancel(c, cap, b, slot);
-}
-
 /* Directs the snapshots of a shard's busy processes to the peer `to`, unless another peer already awaits them. */
 void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to)
 {
@@ -163,10 +161,9 @@ void busy_held(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
     assert(cap->records[shard].state == SHARD_HELD);
     if (cap->busy_local + cap->busy_remote == 0)
         return;
-    for (struct busy *b = cap->busy[shard % BUSY_BUCKETS]; b != NULL; b = b->next) {
+    for (struct busy *b = cap->busy[shard % BUSY_BUCKETS]; b != NULL; b = b->next)
         if (b->shard == shard)
-            busy_cancel_all(c, cap, b);
-    }
+            busy_forward(c, cap, b, &busy_cancelled);
 }
 
 static void busy_put_one(struct cluster *c, struct writer *w, const struct cluster_cap *cap, const struct busy *b)
@@ -271,7 +268,7 @@ void busy_link_down(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
                 at = &b->next;
                 continue;
             }
-            busy_cancel_all(c, cap, b);
+            busy_forward(c, cap, b, &busy_cancelled);
             if (!busy_end(c, cap, at))
                 at = &b->next;
             any = true;
@@ -303,7 +300,7 @@ static void busy_update_known(struct cluster *c, struct cluster_cap *cap, struct
                               uint16_t at)
 {
     if (busy_is_held_or_claimed(cap, known->shard))
-        busy_cancel_all(c, cap, known);
+        busy_forward(c, cap, known, &busy_cancelled);
     else /* the peer is giving the shard back, so it must stop waiting for a snapshot from here */
         busy_cancel(c, cap, known, slot);
     if (known->node == NO_MEMBER) /* the first report named a node that was unknown here */
@@ -346,17 +343,15 @@ static void busy_add_remote(struct cluster *c, struct cluster_cap *cap, const st
 void cluster_report_local(struct cluster *c, const struct cluster_key *key)
 {
     struct cluster_cap *cap = capability_find(c, key->capability);
-    struct busy **at = cap != NULL ? busy_find(cap, key) : NULL;
-    if (at == NULL || *at == NULL || (*at)->local || cap->records[key->shard].state != SHARD_HELD)
-        return;
-    (*at)->has_twin = true;
+    struct busy *b = cap != NULL ? busy_get(cap, key) : NULL;
+    if (b != NULL && !b->local && cap->records[key->shard].state == SHARD_HELD)
+        b->has_twin = true;
 }
 
 static void busy_handle_grant(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key, uint16_t slot,
                               uint16_t at_node)
 {
-    struct busy **at = busy_find(cap, key);
-    struct busy *known = at != NULL ? *at : NULL;
+    struct busy *known = busy_get(cap, key);
     if (known == NULL)
         busy_add_remote(c, cap, key, slot, at_node);
     else if (known->local || known->source != slot)
@@ -366,8 +361,7 @@ static void busy_handle_grant(struct cluster *c, struct cluster_cap *cap, const 
 static void busy_handle_still(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key, uint16_t slot,
                               uint16_t at_node)
 {
-    struct busy **at = busy_find(cap, key);
-    struct busy *known = at != NULL ? *at : NULL;
+    struct busy *known = busy_get(cap, key);
     if (at_node != slot || !busy_is_held_or_claimed(cap, key->shard))
         return;
     if (known != NULL && !known->local && known->node == slot) {
@@ -382,12 +376,11 @@ static void busy_handle_still(struct cluster *c, struct cluster_cap *cap, const 
 
 static void busy_handle_fetch(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key, uint16_t slot)
 {
-    struct busy **at = busy_find(cap, key);
-    if (at == NULL || *at == NULL || !(*at)->local) {
+    struct busy *b = busy_get(cap, key);
+    if (b != NULL && b->local)
+        bit_set(b->receivers, slot);
+    else
         handoff_add(c, cap, key, &busy_cancelled, slot);
-        return;
-    }
-    bit_set((*at)->receivers, slot);
 }
 
 int busy_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)

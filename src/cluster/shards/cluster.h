@@ -185,7 +185,7 @@ void cluster_stamps_failed(struct cluster *c);
 
 /* Registers a capability, or reactivates a leaving one. Returns MESH_EINVAL, MESH_EBADNAME, MESH_ELIMIT, MESH_EEXISTS
  * if it is registered with other options, or MESH_ESTOPPING during a drain. */
-int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_capability *capability);
+int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_capability *own);
 
 /* Records that a capability has turned out to have durable processes. Returns true unless that was already known. */
 bool cluster_mark_durable(struct cluster *c, mesh_bytes name);

@@ -743,8 +743,10 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
     for (uint32_t i = 0; i < c->capability_count; i++) {
         busy_link_down(c, c->capabilities[i], slot);
         duplicates_link_down(c->capabilities[i], slot);
+        struct peer_set **copies = peer_set_find(&c->capabilities[i]->copies, slot);
+        if (*copies != NULL)
+            peer_set_remove(copies);
     }
-    orphans_link_down(c, slot);
 }
 
 /* Offers orphaned snapshots to a peer. If the peer supports `keep`, they are sent only when it requests them. It may

@@ -132,9 +132,3 @@ void heal_run(struct cluster *c, struct cluster_cap *cap)
         at = &(*at)->next;
     }
 }
-
-void heal_fini(struct cluster_cap *cap)
-{
-    while (cap->heals != NULL)
-        peer_set_remove(&cap->heals);
-}

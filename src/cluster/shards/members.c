@@ -278,16 +278,8 @@ int members_receive_links(struct cluster *c, uint16_t slot, const struct cluster
 
 /* ---- unlinked nodes ---- */
 
-static bool members_identity_linked(const struct cluster *c, uint64_t identity)
-{
-    for (uint16_t slot = 0; slot < c->member_count; slot++)
-        if (c->members[slot].identity == identity && (slot == SELF || c->members[slot].link != LINK_DOWN))
-            return true;
-    return false;
-}
-
 /* Returns whether a node is linked. Uses the hash table: scanning all slots for each listed node would be quadratic. */
-static bool members_hash_linked(const struct cluster *c, uint64_t hash, uint64_t identity)
+static bool members_is_linked(const struct cluster *c, uint64_t hash, uint64_t identity)
 {
     for (uint32_t i = (uint32_t)hash % INDEX_SIZE; c->index[i] != NO_MEMBER; i = (i + 1) % INDEX_SIZE) {
         const uint16_t slot = c->index[i];
@@ -305,14 +297,15 @@ const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint6
     return NULL;
 }
 
-static void members_add_unlinked(struct cluster *c, uint64_t identity, mesh_bytes name, uint32_t creation)
+static void members_add_unlinked(struct cluster *c, uint64_t hash, uint64_t identity, mesh_bytes name,
+                                 uint32_t creation)
 {
     if (members_find_unlinked(c, identity) != NULL || c->unlinked_count == CLUSTER_MEMBERS_MAX)
         return;
     if (c->unlinked == NULL)
         c->unlinked = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *c->unlinked);
-    c->unlinked[c->unlinked_count++] = (struct unlinked_node){identity,  must_copy(name.data, name.len), creation,
-                                                              c->now_ms, c->now_ms + DIAL_DELAY_MS,      false};
+    c->unlinked[c->unlinked_count++] = (struct unlinked_node){
+        hash, identity, must_copy(name.data, name.len), creation, c->now_ms, c->now_ms + DIAL_DELAY_MS, false};
 }
 
 /* Removes from c->unlinked the nodes that are linked by now, or that no peer lists any more. An outdated list counts
@@ -327,7 +320,7 @@ static void members_prune_unlinked(struct cluster *c)
             for (uint32_t j = 0; is_ready(c, slot) && m->digest != c->digest && j < m->missing_count; j++)
                 named = named || m->missing[j] == c->unlinked[i].identity;
         }
-        if (named && !members_identity_linked(c, c->unlinked[i].identity))
+        if (named && !members_is_linked(c, c->unlinked[i].name_hash, c->unlinked[i].identity))
             c->unlinked[kept++] = c->unlinked[i];
         else
             free(c->unlinked[i].name);
@@ -354,9 +347,9 @@ int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_
         }
         const uint64_t hash = siphash24(member_no_key, name.data, name.len),
                        identity = members_identity_of(hash, creation);
-        if (!members_hash_linked(c, hash, identity)) {
+        if (!members_is_linked(c, hash, identity)) {
             missing[count++] = identity;
-            members_add_unlinked(c, identity, name, creation);
+            members_add_unlinked(c, hash, identity, name, creation);
         }
     }
     free(m->missing);
@@ -428,7 +421,8 @@ static bool members_is_synced_with(struct cluster *c, uint16_t slot, struct memb
         members_request_list(c, slot, requested);
     for (uint32_t i = 0; i < m->missing_count; i++) {
         const struct unlinked_node *s = members_find_unlinked(c, m->missing[i]);
-        if (s != NULL && c->now_ms < s->since_ms + c->config.join_ms && !members_identity_linked(c, s->identity))
+        if (s != NULL && c->now_ms < s->since_ms + c->config.join_ms &&
+            !members_is_linked(c, s->name_hash, s->identity))
             return false;
     }
     return true;

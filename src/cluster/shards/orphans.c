@@ -84,18 +84,3 @@ void orphans_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard
             at = &l->next;
     }
 }
-
-void orphans_link_down(struct cluster *c, uint16_t slot)
-{
-    for (uint32_t i = 0; i < c->capability_count; i++) {
-        struct peer_set **at = peer_set_find(&c->capabilities[i]->copies, slot);
-        if (*at != NULL)
-            peer_set_remove(at);
-    }
-}
-
-void orphans_fini(struct cluster_cap *cap)
-{
-    while (cap->copies != NULL)
-        peer_set_remove(&cap->copies);
-}

@@ -179,7 +179,7 @@ struct member {
 
 /* A node that peers are linked to and this node is not. */
 struct unlinked_node {
-    uint64_t identity;
+    uint64_t name_hash, identity;
     char *name;
     uint32_t creation;
     uint64_t since_ms;
@@ -606,7 +606,7 @@ struct shard_record *views_records(struct cluster_cap *cap);                    
 /* Returns whether the capability has durable processes, and all C nodes would exclude a BEAM node from it. */
 bool views_excludes_beam(const struct cluster *c, const struct cluster_cap *cap);
 void views_peers_changed(struct cluster *c); /* call when a C peer has become ready, or is down */
-void views_release_ring(struct cluster_cap *cap);
+void views_fini(struct cluster_cap *cap);    /* frees the view, the shard records and everything that tracks shards */
 
 /* Returns whether BEAM nodes use a custom strategy, which excludes all C nodes. */
 static inline bool views_is_closed(const struct cluster_cap *cap)
@@ -806,7 +806,6 @@ bool heal_awaits(const struct cluster_cap *cap, uint32_t shard);
 /* Stops waiting for the peer's snapshots of a shard, because that peer itself waits for the shard's release. */
 void heal_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
 void heal_run(struct cluster *c, struct cluster_cap *cap);
-void heal_fini(struct cluster_cap *cap);
 
 /* conflicts.c: snapshots that wait to be merged with another state of their process */
 void conflicts_run(struct cluster *c, struct cluster_cap *cap); /* delivers the states whose process can now run */
@@ -833,8 +832,6 @@ void orphans_send(struct cluster *c, struct cluster_cap *cap, uint32_t shard, ui
 void orphans_copy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                   const struct cluster_state *state);
 void orphans_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
-void orphans_link_down(struct cluster *c, uint16_t slot);
-void orphans_fini(struct cluster_cap *cap);
 
 /* busy.c: processes that were inside a handler when their shard moved. busy.h has their table. */
 int busy_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m); /* `fetch`, `still`, `grant` */

@@ -47,14 +47,22 @@ struct shard_record *views_records(struct cluster_cap *cap)
     return cap->records;
 }
 
-/* Releases all shards and frees their records, because the capability is gone or its shard count has changed. */
-static void views_reset_records(struct cluster *c, struct cluster_cap *cap)
+/* Drops the claims, and the waits and promises that refer to the shard records. */
+static void views_drop_moves(struct cluster_cap *cap)
 {
     claims_fini(cap);
     pacing_drop(cap, NO_MEMBER);
-    heal_fini(cap);
-    orphans_fini(cap);
+    while (cap->heals != NULL)
+        peer_set_remove(&cap->heals);
+    while (cap->copies != NULL)
+        peer_set_remove(&cap->copies);
     backing_fini(cap);
+}
+
+/* Releases all shards and frees their records, because the capability is gone or its shard count has changed. */
+static void views_reset_records(struct cluster *c, struct cluster_cap *cap)
+{
+    views_drop_moves(cap);
     conflicts_flush(c, cap);
     for (uint16_t slot = 1; slot < c->member_count; slot++)
         handoff_take_back(c, cap, NULL, slot);
@@ -72,11 +80,23 @@ static void views_reset_records(struct cluster *c, struct cluster_cap *cap)
     cap->record_count = cap->held = cap->claiming = cap->releasing = 0;
 }
 
-void views_release_ring(struct cluster_cap *cap)
+static void views_release_ring(struct cluster_cap *cap)
 {
     ring_release(cap->ring);
     cap->ring = NULL;
     cap->my_index = UINT32_MAX;
+}
+
+void views_fini(struct cluster_cap *cap)
+{
+    views_drop_moves(cap);
+    conflicts_fini(cap);
+    busy_clear(cap);
+    duplicates_fini(cap);
+    views_release_ring(cap);
+    free(cap->busy);
+    free(cap->nodes);
+    free(cap->records);
 }
 
 /* ---- agreement ---- */

@@ -28,16 +28,13 @@ void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bit
     if (!cluster_yield_applies(c, cap, shards))
         return;
     views_records(cap);
-    for (uint32_t s = 0; s < cap->record_count; s++) {
-        if (!cluster_yield_is_named(bits, shards, s))
-            continue;
-        if (cap->records[s].state == SHARD_HELD) {
-            grants_release(c, cap, s, NO_MEMBER, 0);
+    for (uint32_t s = 0; s < cap->record_count; s++)
+        if (cluster_yield_is_named(bits, shards, s) && cap->records[s].state == SHARD_HELD)
             shards_push(&given, s);
-        }
-        cap->records[s].flags |= SHARD_YIELDED;
-    }
-    action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given); /* peers must stop regarding this node as the holder */
+    grants_give_up(c, cap, &given);
+    for (uint32_t s = 0; s < cap->record_count; s++)
+        if (cluster_yield_is_named(bits, shards, s))
+            cap->records[s].flags |= SHARD_YIELDED;
     cap->yield_ms = until_ms;
     cap->replan = true;
     c->dirty = true;

@@ -52,18 +52,7 @@ static void capabilities_reindex(struct cluster *c)
 
 static void capabilities_free_capability(struct cluster_cap *cap)
 {
-    claims_fini(cap);
-    pacing_drop(cap, NO_MEMBER);
-    heal_fini(cap);
-    backing_fini(cap);
-    orphans_fini(cap);
-    conflicts_fini(cap);
-    busy_clear(cap);
-    duplicates_fini(cap);
-    views_release_ring(cap);
-    free(cap->busy);
-    free(cap->nodes);
-    free(cap->records);
+    views_fini(cap);
     free(cap->name);
     free(cap);
 }
@@ -279,9 +268,8 @@ void cluster_set_store_name(struct cluster *c, mesh_bytes name)
     capabilities_set_store(&c->members[SELF], name);
 }
 
-int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_capability *capability)
+int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_capability *own)
 {
-    const struct cluster_capability *own = capability;
     assert(!own->in_memory || own->store == 0);
     if (own->shards == 0 || own->shards > RING_SHARDS_MAX || own->weight == 0 || own->weight > RING_WEIGHT_MAX ||
         strategy_of(own->strategy) == NULL || (own->strategy == MESH_CUSTOM && own->place == NULL))
