@@ -17,17 +17,12 @@
 
 enum { DIAL_YIELD_MS = 500 }; /* the delay before a redial, after the peer's simultaneous dial has won */
 
-static struct dial_request **dial_find_entry(struct net *net, const char *name)
-{
-    struct dial_request **at = &net->dials;
-    while (*at != NULL && strcmp((*at)->name, name) != 0)
-        at = &(*at)->next;
-    return at;
-}
-
 struct dial_request *dial_find(struct net *net, const char *name)
 {
-    return *dial_find_entry(net, name);
+    LIST_FOR_EACH (struct dial_request, request, &net->dials, in)
+        if (strcmp(request->name, name) == 0)
+            return request;
+    return NULL;
 }
 
 static void dial_release(struct dial_request *request)
@@ -44,14 +39,11 @@ static void dial_cancel_lookup(struct dial_request *request)
     request->lookup = NULL;
 }
 
-static void dial_remove(struct net *net, struct dial_request **at)
+static void dial_remove(struct dial_request *request)
 {
-    struct dial_request *request = *at;
-    if (request == NULL)
-        return;
-    assert(net->dial_count > 0);
-    *at = request->next;
-    net->dial_count--;
+    assert(request->net->dial_count > 0);
+    list_unlink(&request->in);
+    request->net->dial_count--;
     dial_cancel_lookup(request);
     dial_release(request);
 }
@@ -62,20 +54,15 @@ static void dial_report_failure(struct net *net, const char *name, enum net_end_
     net->ops->dial_failed(net->context, name, &reason);
 }
 
-static void dial_fail_for(struct net *net, struct dial_request **at, struct net_reason reason)
+static void dial_fail(struct dial_request *request, struct net_reason reason)
 {
-    const struct dial_request *request = *at;
+    struct net *net = request->net;
     reason.why = descriptors_exhausted(reason.error) ? NET_DESCRIPTORS : reason.why;
     reason.error = reason.why == NET_TIMEOUT ? -ETIMEDOUT : reason.error;
     reason.registered = request->registered;
     reason.connected = request->connected;
     net->ops->dial_failed(net->context, request->name, &reason);
-    dial_remove(net, at);
-}
-
-static void dial_fail(struct net *net, struct dial_request **at, enum net_end_reason why)
-{
-    dial_fail_for(net, at, (struct net_reason){.why = why});
+    dial_remove(request);
 }
 
 static struct fallback_options dial_options_of(const struct net *net)
@@ -107,49 +94,49 @@ bool dial_fall_back(struct attempt *s, struct net_reason *reason)
     return verdict == FALLBACK_RETRY;
 }
 
-static void dial_try(struct net *net, struct dial_request **at);
+static void dial_try(struct net *net, struct dial_request *request);
 
 void dial_continue(struct net *net, const char *name, bool retry, struct net_reason reason)
 {
-    struct dial_request **at = dial_find_entry(net, name);
-    if (*at == NULL || peers_find(&net->peers, mesh_str(name)) != NULL)
+    struct dial_request *request = dial_find(net, name);
+    if (request == NULL || peers_find(&net->peers, mesh_str(name)) != NULL)
         return; /* another attempt is in progress, and its end calls this again */
     if (net_is_stopping(net)) {
-        dial_fail(net, at, NET_STOPPING);
+        dial_fail(request, (struct net_reason){.why = NET_STOPPING});
     } else if (retry) {
-        dial_try(net, at);
+        dial_try(net, request);
     } else if (reason.refusal == REFUSAL_PEER_NOK) {
         uint64_t until = clock_now_ms() + HANDSHAKE_TIMEOUT_MS; /* the peer's own dial has won, so wait for that */
-        (*at)->deadline_ms = until < (*at)->deadline_ms ? until : (*at)->deadline_ms;
-        (*at)->redial_ms = clock_now_ms() + DIAL_YIELD_MS;
+        request->deadline_ms = until < request->deadline_ms ? until : request->deadline_ms;
+        request->redial_ms = clock_now_ms() + DIAL_YIELD_MS;
     } else {
-        dial_fail_for(net, at, reason);
+        dial_fail(request, reason);
     }
 }
 
 void dial_complete(struct net *net, const char *name)
 {
-    dial_remove(net, dial_find_entry(net, name));
+    struct dial_request *request = dial_find(net, name);
+    if (request != NULL)
+        dial_remove(request);
 }
 
 void dial_check_deadlines(struct net *net, uint64_t now_ms)
 {
-    for (struct dial_request **at = &net->dials; *at != NULL;) {
-        if ((*at)->deadline_ms <= now_ms) {
-            dial_fail(net, at, NET_TIMEOUT);
-        } else if ((*at)->redial_ms != 0 && (*at)->redial_ms <= now_ms) {
-            (*at)->redial_ms = 0;
-            dial_try(net, at);
-        } else {
-            at = &(*at)->next;
+    LIST_FOR_EACH_SAFE (struct dial_request, request, &net->dials, in) {
+        if (request->deadline_ms <= now_ms) {
+            dial_fail(request, (struct net_reason){.why = NET_TIMEOUT});
+        } else if (request->redial_ms != 0 && request->redial_ms <= now_ms) {
+            request->redial_ms = 0;
+            dial_try(net, request);
         }
     }
 }
 
 void dial_stop(struct net *net)
 {
-    while (net->dials != NULL)
-        dial_fail(net, &net->dials, NET_STOPPING);
+    LIST_FOR_EACH_SAFE (struct dial_request, request, &net->dials, in)
+        dial_fail(request, (struct net_reason){.why = NET_STOPPING});
 }
 
 bool dial_accepts_creation(const struct attempt *s)
@@ -243,16 +230,15 @@ static void dial_on_found(void *context, int error, const struct lookup_addresse
 {
     struct dial_request *request = context;
     struct net *net = request->net;
-    struct dial_request **at = dial_find_entry(net, request->name);
-    assert(*at == request && request->lookup != NULL); /* removing a request cancels its lookup */
+    assert(request->in.next != NULL && request->lookup != NULL); /* removing a request cancels its lookup */
     request->lookup = NULL;
     request->addresses = *addresses;
     request->deadline_ms = clock_now_ms() + NET_DIAL_MS;
     /* After a failed lookup, continue only if the peer has connected meanwhile. */
     if (error == 0 || peers_find(&net->peers, mesh_str(request->name)) != NULL)
-        dial_try(net, at);
+        dial_try(net, request);
     else
-        dial_fail_for(net, at, (struct net_reason){.why = NET_UNRESOLVED, .error = error});
+        dial_fail(request, (struct net_reason){.why = NET_UNRESOLVED, .error = error});
 }
 
 static void dial_on_lookup_closed(void *context)
@@ -274,37 +260,37 @@ static void dial_look_up(struct net *net, struct dial_request *request)
                                    &fns, request);
 }
 
-static void dial_try(struct net *net, struct dial_request **at)
+static void dial_try(struct net *net, struct dial_request *request)
 {
-    const char *name = (*at)->name;
+    const char *name = request->name;
     uint32_t challenge;
-    if ((*at)->lookup != NULL)
+    if (request->lookup != NULL)
         return;
-    if ((*at)->addresses.count == 0 && peers_find(&net->peers, mesh_str(name)) == NULL &&
+    if (request->addresses.count == 0 && peers_find(&net->peers, mesh_str(name)) == NULL &&
         strcmp(name, net->options.name) != 0) {
-        dial_look_up(net, *at);
+        dial_look_up(net, request);
         return;
     }
     if (random_bytes(&challenge, sizeof challenge) != MESH_OK) {
-        dial_fail(net, at, NET_BROKEN);
+        dial_fail(request, (struct net_reason){.why = NET_BROKEN});
         return;
     }
     switch (peers_dial(&net->peers, mesh_str(name), ++net->last_conn, challenge)) {
     case PEERS_GO:
-        dial_begin(net, *at, challenge);
+        dial_begin(net, request, challenge);
         return;
     case PEERS_IS_PENDING:
         return;
     case PEERS_IS_UP:
         if (!dial_is_ending(net, name))
-            dial_remove(net, at);
+            dial_remove(request);
         return; /* if the old link is ending, the request stays and dials again after that end */
     case PEERS_FULL:
         limit_reached(net->runtime->limits, LIMIT_CONNECTING);
-        dial_fail(net, at, NET_FULL);
+        dial_fail(request, (struct net_reason){.why = NET_FULL});
         return;
     case PEERS_IS_SELF:
-        dial_fail(net, at, NET_NAME);
+        dial_fail(request, (struct net_reason){.why = NET_NAME});
         return;
     }
 }
@@ -343,9 +329,8 @@ void dial_add(struct net *net, const char *name, struct net_dial_options options
     memcpy(request->name, bytes.data, bytes.len);
     request->deadline_ms = clock_now_ms() + NET_DIAL_MS;
     request->plan = fallback_first(dial_options_of(net));
-    request->next = net->dials;
-    net->dials = request;
+    list_append(&net->dials, &request->in);
     net->dial_count++;
     net_start_deadline_timer(net);
-    dial_try(net, &net->dials);
+    dial_try(net, request);
 }

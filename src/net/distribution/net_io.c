@@ -12,6 +12,7 @@
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/container_of.h"
 #include "base/util/defs/defaults.h"
 #include "base/util/reason.h"
@@ -68,7 +69,7 @@ static void net_on_deadline_timer(uv_timer_t *timer)
     const uint64_t now_ms = clock_now_ms();
     attempt_check_deadlines(net, now_ms);
     dial_check_deadlines(net, now_ms);
-    if (!resume_redial_due(net, now_ms) && net->attempts == NULL && net->dials == NULL)
+    if (!resume_redial_due(net, now_ms) && net->attempts == NULL && list_is_empty(&net->dials))
         uv_timer_stop(timer);
 }
 
@@ -346,6 +347,7 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
                                   .context = net};
     pthread_mutex_init(&net->lock, NULL);
     pthread_cond_init(&net->changed, NULL);
+    list_init(&net->dials);
     peers_init(&net->peers, mesh_str(net->options.name), o->half_open_max);
     net->log_refused = net->log_skipped = net->log_accept = net->log_epmd =
         (struct log_limit)LOG_LIMIT(LOGS_PER_SECOND);
@@ -429,7 +431,7 @@ int net_stop(struct net *net, uint64_t until_ns)
 
 void net_destroy(struct net *net)
 {
-    assert(net->stopped && net->links == NULL && net->attempts == NULL && net->dials == NULL);
+    assert(net->stopped && net->links == NULL && net->attempts == NULL && list_is_empty(&net->dials));
     peers_fini(&net->peers);
     credentials_destroy(net->credentials);
     for (uint32_t i = 0; i < net->part_count; i++)
@@ -511,10 +513,9 @@ struct net_link *net_find(struct net *net, mesh_bytes name)
     const uint32_t hash = net_hash(name);
     pthread_mutex_lock(&net->lock);
     struct net_link *link = net->links;
-    while (link != NULL &&
-           !(link->hash == hash && strlen(link->peer) == name.len && memcmp(link->peer, name.data, name.len) == 0 &&
-             /* Acquire: pairs with the release in link_set_phase, so the link is initialized. */
-             atomic_load_explicit(&link->up, memory_order_acquire)))
+    while (link != NULL && !(link->hash == hash && bytes_equal_text(name, link->peer) &&
+                             /* Acquire: pairs with the release in link_set_phase, so the link is initialized. */
+                             atomic_load_explicit(&link->up, memory_order_acquire)))
         link = link->next;
     if (link != NULL)
         net_link_hold(link);

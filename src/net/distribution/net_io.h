@@ -13,6 +13,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/clock.h"
+#include "base/util/list.h"
 #include "base/util/os/acceptor.h"
 #include "base/util/os/wait_budget.h"
 #include "base/util/threads/lock.h"
@@ -46,7 +47,7 @@ enum {
 struct net_worker {
     struct net *net;
     struct worker *worker;
-    struct net_link *links;
+    struct list links;
     uv_timer_t tick;
     uv_timer_t pause;    /* the timer that resumes reading on all paused links */
     uint64_t checked_ms; /* when the tick timer last ran */
@@ -58,7 +59,7 @@ struct net_worker {
 
 /* A pending request for a link to a node. */
 struct dial_request {
-    struct dial_request *next;
+    struct list in;
     struct net *net;
     struct lookup *lookup;             /* the running DNS lookup, or NULL; no attempt starts while it runs */
     struct lookup_addresses addresses; /* the host's addresses, for all attempts; empty before the lookup */
@@ -166,7 +167,7 @@ struct net {
     uv_timer_t reload_timer; /* checks the credential files for changes */
     struct peers peers;
     struct attempt *attempts;
-    struct dial_request *dials;
+    struct list dials;
     uint32_t dial_count;
     uint64_t last_conn;  /* the last connection number assigned */
     unsigned open_count; /* how many timers, attempts, lookups, acceptors and registrations are still open */
@@ -242,7 +243,7 @@ struct net_link {
 
     /* The link's worker only. */
     void *user;
-    struct net_link *part_prev, *part_next;
+    struct list in_part;
     enum link_phase phase;
     enum link_traffic traffic;
     uv_poll_t *poll; /* the libuv handle that polls the connection; NULL in TRAFFIC_NONE */

@@ -268,7 +268,7 @@ void link_end(struct net_link *link, enum net_end_reason why, enum refusal refus
     net_link_close_channel(link);
     link_close_stalled(link);
     frame_reader_fini(&link->reader);
-    if (link->part->links == NULL)
+    if (list_is_empty(&link->part->links))
         buffer_pool_fini(&link->part->pool);
     atoms_out_destroy(link->atoms);
     link->atoms = NULL;

@@ -174,7 +174,7 @@ void net_note_reply_sent(struct net_link *link, mesh_term alias)
 static void net_link_on_pause_over(uv_timer_t *timer)
 {
     struct net_worker *part = timer->data;
-    for (struct net_link *link = part->links; link != NULL; link = link->part_next) {
+    LIST_FOR_EACH (struct net_link, link, &part->links, in_part) {
         if (!link->paused)
             continue;
         link->paused = false;

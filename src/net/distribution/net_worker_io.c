@@ -93,7 +93,7 @@ static void net_worker_discount_pause(struct net_worker *part, uint64_t now_ms)
     if (!late)
         return;
     part->woken_ms = now_ms;
-    for (struct net_link *link = part->links; link != NULL; link = link->part_next) {
+    LIST_FOR_EACH (struct net_link, link, &part->links, in_part) {
         const uint64_t received_ms = link->received_ms + late_ms - net_worker_interval_ms(part);
         link->received_ms = received_ms < now_ms ? received_ms : now_ms;
     }
@@ -113,13 +113,11 @@ void net_worker_arm_timer(struct net_worker *part)
 static void net_worker_on_tick(uv_timer_t *timer)
 {
     struct net_worker *part = timer->data;
-    struct net_link *next;
     const uint64_t now_ms = uv_now(&part->worker->loop);
     net_worker_arm_timer(part); /* this comes first, because ending the last link stops the timer */
     net_worker_discount_pause(part, now_ms);
     buffer_pool_expire(&part->pool);
-    for (struct net_link *link = part->links; link != NULL; link = next) {
-        next = link->part_next;
+    LIST_FOR_EACH_SAFE (struct net_link, link, &part->links, in_part) {
         net_link_hold(link); /* an ended link may be freed at any moment */
         link_measure_taken(link);
         if (net_worker_link_is_silent(link, now_ms))
@@ -137,25 +135,19 @@ static void net_worker_on_tick(uv_timer_t *timer)
 void net_worker_add_link(struct net_link *link)
 {
     struct net_worker *part = link->part;
-    assert(link->phase == LINK_CREATED && link->part_prev == NULL);
-    link->part_next = part->links;
-    if (part->links != NULL) {
-        part->links->part_prev = link;
-    } else {
+    assert(link->phase == LINK_CREATED && link->in_part.next == NULL);
+    if (list_is_empty(&part->links)) {
         part->checked_ms = uv_now(&part->worker->loop);
         net_worker_arm_timer(part);
     }
-    part->links = link;
+    list_append(&part->links, &link->in_part);
 }
 
 void net_worker_remove_link(struct net_link *link)
 {
     struct net_worker *part = link->part;
-    assert(link->part_prev != NULL ? link->part_prev->part_next == link : part->links == link);
-    *(link->part_prev ? &link->part_prev->part_next : &part->links) = link->part_next;
-    if (link->part_next != NULL)
-        link->part_next->part_prev = link->part_prev;
-    if (part->links == NULL)
+    list_unlink(&link->in_part);
+    if (list_is_empty(&part->links))
         uv_timer_stop(&part->tick);
 }
 
@@ -190,7 +182,7 @@ static void net_worker_close(struct worker *w, struct poll_callback *e)
 {
     struct net_worker *part = container_of(e, struct net_worker, close);
     (void)w;
-    assert(part->links == NULL);
+    assert(list_is_empty(&part->links));
     uv_close((uv_handle_t *)&part->pause, net_worker_on_pause_closed);
 }
 
@@ -198,6 +190,7 @@ void net_worker_init(struct net_worker *part, struct net *net, struct worker *w)
 {
     part->net = net;
     part->worker = w;
+    list_init(&part->links);
     part->buffer = must_calloc(1, NET_BUFFER_BYTES);
     part->open.run = net_worker_open;
     part->close.run = net_worker_close;

@@ -243,6 +243,9 @@ static int junction_begin_prepared(struct mesh_node *node, const mesh_cluster_op
     const bool is_tool = options->hidden && options->unregistered && options->discovery_count == 0;
     j->log_dial = (struct log_limit)LOG_LIMIT(is_tool ? TOOL_DIAL_LOGS_PER_SECOND : DIAL_LOGS_PER_SECOND);
     mesh_buf_init(&j->to_mesh);
+    list_init(&j->waiters);
+    list_init(&j->calls);
+    list_init(&j->name_waiters);
     wait_init_cond(&j->changed);
     pthread_mutex_init(&j->lock, NULL);
     pthread_mutex_init(&j->services_lock, NULL);
@@ -309,7 +312,7 @@ void junction_destroy(void *context)
         services_end(j);
         net_destroy(j->net);
     }
-    assert(j->peers == NULL && j->calls == NULL);
+    assert(j->peers == NULL && list_is_empty(&j->calls));
     mesh_buf_fini(&j->to_mesh);
     pthread_mutex_destroy(&j->lock);
     pthread_mutex_destroy(&j->services_lock);

@@ -54,16 +54,6 @@ struct junction_peer {
     struct incoming_calls incoming; /* the peer's calls to local functions */
 };
 
-/* A thread that is blocked in junction_connect. It is listed in junction->waiters, under junction->lock. */
-struct waiter {
-    struct waiter *next;
-    const char *name;
-    bool up, failed;
-};
-
-struct rpc_call;             /* an outgoing rpc, defined in rpc.c */
-struct junction_name_waiter; /* a pending change of a global name, defined in names.c */
-
 struct junction {
     /* Constant after junction_begin. */
     struct mesh_node *node;
@@ -77,9 +67,9 @@ struct junction {
     pthread_mutex_t lock; /* protects the fields of this group; only the net's locks nest inside */
     pthread_cond_t changed;
     struct junction_peer *peers;
-    struct waiter *waiters;
-    struct rpc_call *calls;
-    struct junction_name_waiter *name_waiters;
+    struct list waiters;
+    struct list calls;        /* the outgoing rpcs (rpc.c) */
+    struct list name_waiters; /* the pending changes of global names (names.c) */
     uint32_t last_call;
     uint64_t last_name_token;
     bool stopping;

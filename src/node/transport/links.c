@@ -17,6 +17,13 @@
 #include "node/services/rights.h"
 #include "node/transport/services/services.h"
 
+/* A thread that is blocked in junction_connect. It is listed in junction->waiters, under junction->lock. */
+struct waiter {
+    struct list in;
+    const char *name;
+    bool up, failed;
+};
+
 /* ---- peers ------------------------------------------------------------------------------------------------------- */
 
 struct junction_peer *peer_hold(struct junction_peer *p)
@@ -56,7 +63,7 @@ bool junction_has_visible_peer(struct junction *j)
 
 static void link_notify_waiters(struct junction *j, const char *name, bool up)
 {
-    for (struct waiter *w = j->waiters; w != NULL; w = w->next) {
+    LIST_FOR_EACH (struct waiter, w, &j->waiters, in) {
         if (strcmp(w->name, name) != 0)
             continue;
         w->up |= up;
@@ -213,12 +220,12 @@ static void link_on_down(void *context, struct net_link *link, const struct net_
 
 static bool link_is_awaited(struct junction *j, const char *name)
 {
+    bool found = false;
     pthread_mutex_lock(&j->lock);
-    const struct waiter *w = j->waiters;
-    while (w != NULL && strcmp(w->name, name) != 0)
-        w = w->next;
+    LIST_FOR_EACH (struct waiter, w, &j->waiters, in)
+        found |= strcmp(w->name, name) == 0;
     pthread_mutex_unlock(&j->lock);
-    return w != NULL;
+    return found;
 }
 
 static void link_on_dial_failed(void *context, const char *name, const struct net_reason *reason)
@@ -472,17 +479,13 @@ int junction_connect(struct junction *j, const char *name, uint32_t timeout_ms)
         pthread_mutex_unlock(&j->lock);
         return MESH_OK;
     }
-    w.next = j->waiters;
-    j->waiters = &w;
+    list_append(&j->waiters, &w.in);
     pthread_mutex_unlock(&j->lock);
     int rc = net_dial(j->net, name) == MESH_OK ? MESH_OK : MESH_ESTOPPING;
     pthread_mutex_lock(&j->lock);
     while (rc == MESH_OK && timeout_ms > 0 && !w.up)
         rc = w.failed && !j->stopping ? MESH_ELOST : junction_wait(j, until_ns);
-    struct waiter **at = &j->waiters;
-    while (*at != &w)
-        at = &(*at)->next;
-    *at = w.next;
+    list_unlink(&w.in);
     pthread_mutex_unlock(&j->lock);
     return rc;
 }

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/util/alloc.h"
+#include "base/util/list.h"
 #include "base/util/os/loopback.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/threads/threads.h"
@@ -31,7 +32,7 @@ enum {
 
 struct lookup_host {
     struct lookup_host *next;
-    struct lookup *waiting;
+    struct list waiting;
     unsigned jobs;
     const struct lookup_job *newest; /* the call of getaddrinfo that started last; NULL once it has ended */
     uint64_t started_ms;             /* when the last call of getaddrinfo started */
@@ -58,7 +59,7 @@ struct lookup {
     unsigned handles;
     uint64_t started_ms;
     bool untrusted;
-    struct lookup *next; /* the next lookup of the host; the table's lock guards this and `answered` */
+    struct list in; /* in the host's `waiting`; the table's lock guards this and `answered` */
     bool answered;
 };
 
@@ -77,7 +78,8 @@ static struct lookup_host *lookup_get_host(const char *name)
     for (struct lookup_host **at = &lookup_table.hosts; (host = *at) != NULL; at = &host->next) {
         if (strcmp(host->name, name) == 0)
             return host;
-        if (host->waiting == NULL && host->jobs == 0 && (oldest == NULL || host->trusted_ms <= (*oldest)->trusted_ms))
+        if (list_is_empty(&host->waiting) && host->jobs == 0 &&
+            (oldest == NULL || host->trusted_ms <= (*oldest)->trusted_ms))
             oldest = at;
     }
     if (lookup_table.count >= LOOKUP_HOSTS_MAX && oldest != NULL) {
@@ -89,6 +91,7 @@ static struct lookup_host *lookup_get_host(const char *name)
     const size_t size = strlen(name) + 1;
     host = must_calloc(1, sizeof *host + size);
     memcpy(host->name, name, size);
+    list_init(&host->waiting);
     host->next = lookup_table.hosts;
     lookup_table.hosts = host;
     lookup_table.count++;
@@ -128,7 +131,7 @@ static void lookup_record(const struct lookup_job *job, int error, const struct 
         host->known = *addresses;
         host->settled_ms = job->started_ms;
     }
-    for (struct lookup *l = host->waiting; l != NULL; l = l->next) {
+    LIST_FOR_EACH (struct lookup, l, &host->waiting, in) {
         l->answered = true;
         uv_async_send(&l->wake);
     }
@@ -209,10 +212,7 @@ static void lookup_on_closed(uv_handle_t *handle)
 void lookup_cancel(struct lookup *l)
 {
     pthread_mutex_lock(&lookup_table.lock);
-    struct lookup **at = &l->host->waiting;
-    while (*at != l)
-        at = &(*at)->next;
-    *at = l->next;
+    list_unlink(&l->in);
     pthread_mutex_unlock(&lookup_table.lock);
     uv_close((uv_handle_t *)&l->timer, lookup_on_closed);
     uv_close((uv_handle_t *)&l->wake, lookup_on_closed);
@@ -290,8 +290,7 @@ struct lookup *lookup_start(uv_loop_t *loop, const char *host, bool untrusted, c
     uv_timer_start(&l->timer, lookup_on_timer, 0, LOOKUP_CHECK_MS);
     pthread_mutex_lock(&lookup_table.lock);
     l->host = lookup_get_host(host);
-    l->next = l->host->waiting;
-    l->host->waiting = l;
+    list_append(&l->host->waiting, &l->in);
     if (!untrusted)
         l->host->trusted_ms = l->started_ms;
     pthread_mutex_unlock(&lookup_table.lock);

@@ -11,29 +11,19 @@
 
 /* A thread that waits for a name change. The struct lives on that thread's stack. */
 struct junction_name_waiter {
-    struct junction_name_waiter *next;
+    struct list in;
     uint64_t token;
     bool ended, yes;
 };
-
-/* Unlinks and returns the waiter with this token, or NULL. Requires the lock. */
-static struct junction_name_waiter *names_remove_waiter(struct junction *j, uint64_t token)
-{
-    struct junction_name_waiter **at = &j->name_waiters;
-    while (*at != NULL && (*at)->token != token)
-        at = &(*at)->next;
-    struct junction_name_waiter *n = *at;
-    if (n != NULL)
-        *at = n->next;
-    return n;
-}
 
 void names_done(void *context, uint64_t token, bool yes)
 {
     struct junction *j = context;
     pthread_mutex_lock(&j->lock);
-    struct junction_name_waiter *n = names_remove_waiter(j, token);
-    if (n != NULL) {
+    LIST_FOR_EACH_SAFE (struct junction_name_waiter, n, &j->name_waiters, in) {
+        if (n->token != token)
+            continue;
+        list_unlink(&n->in);
         n->ended = true;
         n->yes = yes;
         pthread_cond_broadcast(&j->changed);
@@ -45,8 +35,7 @@ static void names_add_waiter(struct junction *j, struct junction_name_waiter *n)
 {
     pthread_mutex_lock(&j->lock);
     n->token = ++j->last_name_token;
-    n->next = j->name_waiters;
-    j->name_waiters = n;
+    list_append(&j->name_waiters, &n->in);
     pthread_mutex_unlock(&j->lock);
 }
 
@@ -56,7 +45,8 @@ static int names_cancel(struct junction *j, struct junction_name_waiter *n, int 
     pthread_mutex_lock(&j->services_lock);
     bool withdrawn = global_cancel(j->system.global, n->token, clock_now_ms());
     pthread_mutex_lock(&j->lock);
-    if (names_remove_waiter(j, n->token) != NULL && !withdrawn)
+    list_remove(&n->in);
+    if (!n->ended && !withdrawn)
         n->ended = n->yes = true; /* applied locally and propagating */
     pthread_mutex_unlock(&j->lock);
     pthread_mutex_unlock(&j->services_lock);

@@ -15,7 +15,7 @@
 
 /* A pending call on the waiting thread's stack. In junction->calls, under junction->lock. */
 struct rpc_call {
-    struct rpc_call *next;
+    struct list in;
     const char *target;
     uint32_t number;
     bool ended;
@@ -23,19 +23,17 @@ struct rpc_call {
     mesh_buf *value;
 };
 
-static struct rpc_call *rpc_remove(struct junction *j, mesh_bytes target, uint32_t number)
+static struct rpc_call *rpc_find(struct junction *j, mesh_bytes target, uint32_t number)
 {
-    struct rpc_call **at = &j->calls;
-    while (*at != NULL && ((*at)->number != number || !bytes_equal_text(target, (*at)->target)))
-        at = &(*at)->next;
-    struct rpc_call *call = *at;
-    if (call != NULL)
-        *at = call->next;
-    return call;
+    LIST_FOR_EACH (struct rpc_call, call, &j->calls, in)
+        if (call->number == number && bytes_equal_text(target, call->target))
+            return call;
+    return NULL;
 }
 
 static void rpc_end(struct junction *j, struct rpc_call *call, int error)
 {
+    list_unlink(&call->in);
     call->ended = true;
     call->error = error;
     pthread_cond_broadcast(&j->changed);
@@ -60,7 +58,7 @@ void rpc_on_reply(struct junction *j, mesh_bytes peer, uint64_t number, mesh_ter
     if (!rpc_read(number, message, &ok, &value))
         return;
     pthread_mutex_lock(&j->lock);
-    struct rpc_call *call = rpc_remove(j, peer, (uint32_t)(number >> 32));
+    struct rpc_call *call = rpc_find(j, peer, (uint32_t)(number >> 32));
     if (call != NULL) {
         int rc = mesh_put_term(call->value, value);
         rpc_end(j, call, rc != MESH_OK ? rc : ok ? MESH_OK : MESH_ECRASHED);
@@ -71,15 +69,9 @@ void rpc_on_reply(struct junction *j, mesh_bytes peer, uint64_t number, mesh_ter
 void rpc_fail(struct junction *j, const char *name, int error)
 {
     pthread_mutex_lock(&j->lock);
-    for (struct rpc_call **at = &j->calls; *at != NULL;) {
-        struct rpc_call *call = *at;
-        if (name != NULL && strcmp(call->target, name) != 0) {
-            at = &call->next;
-            continue;
-        }
-        *at = call->next;
-        rpc_end(j, call, error);
-    }
+    LIST_FOR_EACH_SAFE (struct rpc_call, call, &j->calls, in)
+        if (name == NULL || strcmp(call->target, name) == 0)
+            rpc_end(j, call, error);
     pthread_mutex_unlock(&j->lock);
 }
 
@@ -110,17 +102,14 @@ static int rpc_send_call(struct junction *j, struct net_link *link, uint32_t num
     return rc == MESH_ENOPROCESS ? MESH_ELOST : rc;
 }
 
-/* Waits for the reply, and removes the call if none arrives. */
-static int rpc_await(struct junction *j, struct rpc_call *call, uint64_t until_ns)
+/* Waits for the reply, unless sending has failed with the error rc. The call has left the list on return. */
+static int rpc_await(struct junction *j, struct rpc_call *call, int rc, uint64_t until_ns)
 {
-    int rc = MESH_OK;
     pthread_mutex_lock(&j->lock);
     while (!call->ended && rc == MESH_OK)
         rc = junction_wait(j, until_ns);
-    if (!call->ended) {
-        rpc_remove(j, mesh_str(call->target), call->number);
+    if (!call->ended)
         rpc_end(j, call, rc);
-    }
     pthread_mutex_unlock(&j->lock);
     return call->error;
 }
@@ -154,8 +143,7 @@ int junction_rpc(struct junction *j, const char *target, const char *module, con
         return rc;
     pthread_mutex_lock(&j->lock);
     call.number = ++j->last_call;
-    call.next = j->calls;
-    j->calls = &call;
+    list_append(&j->calls, &call.in);
     bool stopping = j->stopping;
     pthread_mutex_unlock(&j->lock);
     LOCAL_BUF(message);
@@ -165,10 +153,5 @@ int junction_rpc(struct junction *j, const char *target, const char *module, con
         rc = rpc_send_call(j, link, call.number, mesh_buf_term(&message), rpc_left_ms(until_ns));
     if (link != NULL)
         net_link_release(link);
-    if (rc == MESH_OK)
-        return rpc_await(j, &call, until_ns);
-    pthread_mutex_lock(&j->lock);
-    rpc_remove(j, mesh_str(target), call.number);
-    pthread_mutex_unlock(&j->lock);
-    return rc;
+    return rpc_await(j, &call, rc, until_ns);
 }
