@@ -46,14 +46,9 @@ static struct admission_summary admission_summarize(const struct junction *j)
     return s;
 }
 
-static bool admission_has_established_link(struct junction *j)
+static bool admission_is_established(const struct junction_peer *p)
 {
-    bool found = false;
-    pthread_mutex_lock(&j->lock);
-    for (const struct junction_peer *p = j->peers; p != NULL && !found; p = p->next)
-        found = p->visible && net_link_origin_of(p->link).standing == HANDSHAKE_ESTABLISHED;
-    pthread_mutex_unlock(&j->lock);
-    return found;
+    return p->visible && net_link_origin_of(p->link).standing == HANDSHAKE_ESTABLISHED;
 }
 
 static enum cluster_refusal admission_refusal_of(struct junction *j, struct admission_summary s)
@@ -62,7 +57,7 @@ static enum cluster_refusal admission_refusal_of(struct junction *j, struct admi
         return CLUSTER_REFUSED_BY_CLUSTER;
     if (s.worst == NULL)
         return CLUSTER_NOT_REFUSED;
-    return s.worst->refusal.standing == HANDSHAKE_ESTABLISHED && !admission_has_established_link(j)
+    return s.worst->refusal.standing == HANDSHAKE_ESTABLISHED && junction_count_peers(j, admission_is_established) == 0
                ? CLUSTER_REFUSED_BY_CLUSTER
                : CLUSTER_REFUSED_BY_NODE;
 }

@@ -131,11 +131,10 @@ static int incoming_put_pid(const struct junction_peer *p, mesh_buf *out, uint64
 
 /* Sends a reply, unless encoding it failed (`built` is that result). Any failure closes the link, since the caller has
  * no timeout. Each call uses its own sender id, so that a large result does not delay the others. */
-static void incoming_send(const struct junction_peer *p, struct control *c, struct block *block, uint64_t token,
-                          int built)
+static void incoming_send(const struct junction_peer *p, const struct control *c, uint64_t token, int built)
 {
     if (built == MESH_OK)
-        built = link_send_block(p->link, c, block, incoming_pid_of(token));
+        built = link_send_control(p->link, c, incoming_pid_of(token), SEND_FORCED, 0);
     if (built != MESH_OK && built != MESH_ENOPROCESS)
         net_abort(p->link);
 }
@@ -149,7 +148,7 @@ static void incoming_send_spawn_reply(const struct junction_peer *p, const struc
                         .to = request->from,
                         .flags = flags,
                         .result = mesh_buf_term(result)};
-    incoming_send(p, &c, NULL, token, built);
+    incoming_send(p, &c, token, built);
 }
 
 static void incoming_refuse(const struct junction_peer *p, const struct control *request)
@@ -213,8 +212,8 @@ static void incoming_send_outcome(const struct junction_peer *p, const struct in
                         .to = incoming_from_of(a),
                         .ref = incoming_ref_of(a),
                         .message =
-                            block != NULL ? (mesh_term){block->bytes, block->len, NULL} : mesh_buf_term(&reason)};
-    incoming_send(p, &c, block, a->token, rc);
+                            block != NULL ? (mesh_term){block->bytes, block->len, block} : mesh_buf_term(&reason)};
+    incoming_send(p, &c, a->token, rc);
     block_release(block);
 }
 

@@ -7,8 +7,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "base/util/reason.h"
@@ -33,7 +33,6 @@ struct junction_startup {
     const mesh_cluster_options *options;
     const mesh_buf *files; /* the contents of the files that the discovery strategies use */
     mesh_reason *reason;
-    int error; /* the error of starting discovery */
 };
 
 /* ---- waiting ----------------------------------------------------------------------------------------------------- */
@@ -111,32 +110,12 @@ static void junction_close_parts(struct junction *j)
 
 /* ---- startup ----------------------------------------------------------------------------------------------------- */
 
-/* Encodes {6, Pid, '', mesh}, the control tuple that sends to the name `mesh`. name_size includes the NUL. */
-static int junction_put_to_mesh(mesh_buf *out, const char *name, size_t name_size, uint32_t creation)
+/* The tuple is {REG_SEND, Pid, '', mesh}, which sends to the name `mesh`. */
+int junction_put_to_mesh(mesh_buf *out, const char *name, uint32_t creation)
 {
     mesh_pid from = {.number = PIDS_MESH, .creation = creation};
-    mesh_bytes message;
-    memcpy(from.node, name, name_size);
-    LOCAL_BUF(pid);
-    LOCAL_BUF(mesh);
-    int rc = mesh_put_pid(&pid, &from);
-    if (rc == MESH_OK)
-        rc = mesh_put_atom(&mesh, mesh_str("mesh"));
-    /* The message is a placeholder; only the control tuple is used. */
-    const struct control c = {.kind = CONTROL_SEND_NAME,
-                              .from = mesh_buf_term(&pid),
-                              .to = mesh_buf_term(&mesh),
-                              .message = mesh_buf_term(&mesh)};
-    return rc ? rc : control_put(out, &c, DIST_OFFERED, &message);
-}
-
-/* Predicts the control tuple of the peer's membership messages by encoding one with the peer's node identity. */
-int junction_expect(struct net_link *link)
-{
-    const char *name = net_link_peer(link);
-    LOCAL_BUF(control);
-    int rc = junction_put_to_mesh(&control, name, strlen(name) + 1, net_link_creation(link));
-    return rc ? rc : net_link_expect(link, mesh_buf_bytes(&control));
+    bytes_to_text(from.node, mesh_str(name));
+    return mesh_build(out, "{6, ~p, ~a, :mesh}", &from, mesh_str(""));
 }
 
 static void junction_become_member(struct junction *j, const mesh_cluster_options *o)
@@ -150,12 +129,12 @@ static void junction_become_member(struct junction *j, const mesh_cluster_option
                                                   .suspect_ms = o->suspect_ms,
                                                   .quiet_ms = o->quiet_ms,
                                                   .majority_of = o->majority_of};
-    if (j->hidden)
+    if (j->hidden) {
         node_set_transport(j->node, &transport);
-    else
-        node_join_cluster(j->node, &membership, &transport); /* cannot fail: the node was checked to be standalone */
-    if (!j->hidden)
-        processes_become_visible(j, o->pubsub);
+        return;
+    }
+    node_join_cluster(j->node, &membership, &transport); /* cannot fail: the node was checked to be standalone */
+    processes_become_visible(j, o->pubsub);
 }
 
 static bool junction_is_named(const void *net, mesh_bytes name)
@@ -171,12 +150,12 @@ int junction_created(void *context, struct net *net)
     j->net = net;
     rights_set_self(j->node->rights, junction_is_named, net);
     junction_open_parts(j);
-    b->error = junction_discovery_start(j, b->options, b->files, b->reason);
-    if (b->error != MESH_OK)
-        return b->error;
+    const int rc = junction_discovery_start(j, b->options, b->files, b->reason);
+    if (rc != MESH_OK)
+        return rc;
     start_wait_begin(j, b->options);
     admission_begin(j);
-    if (junction_put_to_mesh(&j->to_mesh, rt->name, rt->name_size, rt->creation) != MESH_OK)
+    if (junction_put_to_mesh(&j->to_mesh, rt->name, rt->creation) != MESH_OK)
         abort(); /* only out of memory, which is fatal here as in must_calloc */
     services_begin(j, rt->creation);
     processes_begin(j);
@@ -225,7 +204,6 @@ static struct net_options junction_net_options_of(const mesh_node *node, const m
 static int junction_begin_prepared(struct mesh_node *node, const mesh_cluster_options *options, const mesh_buf files[],
                                    mesh_reason *reason)
 {
-    mesh_reason net_error = {""};
     if (!rights_create(options, &node->rights, reason))
         return MESH_EINVAL;
     struct junction *j = must_calloc(1, sizeof *j);
@@ -249,14 +227,10 @@ static int junction_begin_prepared(struct mesh_node *node, const mesh_cluster_op
     wait_init_cond(&j->changed);
     pthread_mutex_init(&j->lock, NULL);
     pthread_mutex_init(&j->services_lock, NULL);
-    int rc = net_create(&node->runtime, &net, &junction_net_ops, j, &j->net, &net_error);
+    int rc = net_create(&node->runtime, &net, &junction_net_ops, j, &j->net, reason);
     j->startup = NULL;
     if (rc == MESH_OK)
         return MESH_OK;
-    if (b.error == MESH_OK)
-        reason_fail(reason, "%s", net_error.text);
-    else
-        rc = b.error;
     if (j->parts > 0)
         junction_close_parts(j);
     assert(node_can_join(node));

@@ -104,7 +104,8 @@ struct junction {
     struct log_limit log_dial, log_redial, log_elixir, log_old_cookie;
 };
 
-/* Implements mesh_cluster_join. The caller validates all options that net_create and the strategies do not. */
+/* Implements mesh_cluster_join. The caller validates all options that net_create and the strategies do not. reason must
+ * not be NULL. */
 int junction_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason);
 
 /* Returns the node's transport, or NULL if the node is standalone or has another kind of transport. */
@@ -133,15 +134,16 @@ enum { SENDER_MEMBERSHIP, SENDER_SERVICES, SENDER_HOUSEKEEPING };
 int link_send_control(struct net_link *link, const struct control *message, uint64_t sender, enum send_rank rank,
                       uint32_t wait_ms);
 
-/* Sends a control message whose term is in `block`, without copying it. It is sent even if the link is full. */
-int link_send_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender);
-
 /* Sends a message that the receiver awaits without a timeout. It therefore ignores the queue limit, and closes the link
  * on failure. MESH_ENOPROCESS: there is no link. `housekeeping`: do not count it as lost if the link ends first. */
 int link_send_or_close(struct junction *j, mesh_bytes peer, const struct control *message, uint64_t sender,
                        bool housekeeping);
 
-/* Whether any visible peer is linked. Takes junction->lock. */
+/* These count the linked peers that a filter selects, list their names in order (NULL: of all peers), and say whether
+ * any peer is visible. They take junction->lock. */
+typedef bool (*peer_filter)(const struct junction_peer *p);
+size_t junction_count_peers(struct junction *j, peer_filter selects);
+int junction_list_peers(struct junction *j, peer_filter selects, mesh_names **names);
 bool junction_has_visible_peer(struct junction *j);
 
 /* Returns a counted reference to the membership's link to a peer, or NULL. */
@@ -154,9 +156,8 @@ void link_disconnect(void *context, mesh_bytes peer);
 /* The net_ops callback that starts the node's cluster support, once the node is registered. Runs on worker 0. */
 int junction_created(void *context, struct net *net);
 
-/* Lets the link recognize membership messages without parsing their control tuple. Call it from the `up` callback.
- * Errors: MESH_ENOMEM. */
-int junction_expect(struct net_link *link);
+/* Encodes the control tuple that precedes a node's membership messages. Errors: MESH_ENOMEM. */
+int junction_put_to_mesh(mesh_buf *out, const char *name, uint32_t creation);
 
 /* Counts one of junction->parts as closed, and wakes the stopping thread after the last. `context` is the junction. */
 void junction_part_closed(void *context);

@@ -42,6 +42,15 @@ void peer_release(struct junction_peer *p)
     free(p);
 }
 
+/* Returns the peer whose link is up and known to the membership, or NULL. Requires the lock. */
+static struct junction_peer *link_find_peer(const struct junction *j, mesh_bytes name)
+{
+    struct junction_peer *p = j->peers;
+    while (p != NULL && !bytes_equal_text(name, net_link_peer(p->link)))
+        p = p->next;
+    return p;
+}
+
 /* Classifies a peer by the negotiated flags. If either side is hidden, the peer is not a cluster member. */
 static enum cluster_kind link_kind_of(const struct net_link *link)
 {
@@ -51,14 +60,24 @@ static enum cluster_kind link_kind_of(const struct net_link *link)
     return flags & DIST_MESH ? CLUSTER_C : CLUSTER_BEAM;
 }
 
+size_t junction_count_peers(struct junction *j, peer_filter selects)
+{
+    size_t count = 0;
+    pthread_mutex_lock(&j->lock);
+    for (const struct junction_peer *p = j->peers; p != NULL; p = p->next)
+        count += selects(p);
+    pthread_mutex_unlock(&j->lock);
+    return count;
+}
+
+static bool link_is_visible(const struct junction_peer *p)
+{
+    return p->visible;
+}
+
 bool junction_has_visible_peer(struct junction *j)
 {
-    pthread_mutex_lock(&j->lock);
-    const struct junction_peer *p = j->peers;
-    while (p != NULL && !p->visible)
-        p = p->next;
-    pthread_mutex_unlock(&j->lock);
-    return p != NULL;
+    return junction_count_peers(j, link_is_visible) > 0;
 }
 
 static void link_notify_waiters(struct junction *j, const char *name, bool up)
@@ -77,6 +96,14 @@ static void link_notify_waiters(struct junction *j, const char *name, bool up)
 static bool link_is_named(const void *link, mesh_bytes name)
 {
     return net_link_certificate_matches(link, name);
+}
+
+/* Lets the link recognize the peer's membership messages without parsing their control tuple. */
+static int link_expect_membership(struct net_link *link)
+{
+    LOCAL_BUF(control);
+    const int rc = junction_put_to_mesh(&control, net_link_peer(link), net_link_creation(link));
+    return rc ? rc : net_link_expect(link, mesh_buf_bytes(&control));
 }
 
 static void link_on_up(void *context, struct net_link *link)
@@ -98,7 +125,7 @@ static void link_on_up(void *context, struct net_link *link)
         admission_on_link_up(j, link);
         node_link_up(j->node, mesh_str(net_link_peer(link)), net_link_creation(link), p->kind, peer_hold(p),
                      &p->member);
-        if (p->kind == CLUSTER_C && junction_expect(link) != MESH_OK)
+        if (p->kind == CLUSTER_C && link_expect_membership(link) != MESH_OK)
             net_abort(link); /* out of memory: the peer's compact frames could not be read */
     }
     pthread_mutex_lock(&j->lock);
@@ -293,12 +320,6 @@ int link_send_control(struct net_link *link, const struct control *message, uint
     return link_send(link, NULL, message, &m, wait_ms);
 }
 
-int link_send_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender)
-{
-    struct outbox_message m = {.block = block, .sender = sender, .rank = SEND_FORCED};
-    return link_send(link, NULL, message, &m, 0);
-}
-
 int link_send_or_close(struct junction *j, mesh_bytes peer, const struct control *message, uint64_t sender,
                        bool housekeeping)
 {
@@ -318,11 +339,9 @@ int link_send_or_close(struct junction *j, mesh_bytes peer, const struct control
 
 struct node_link *link_member(struct junction *j, mesh_bytes peer)
 {
-    struct node_link *member = NULL;
     pthread_mutex_lock(&j->lock);
-    for (const struct junction_peer *p = j->peers; p != NULL && member == NULL; p = p->next)
-        if (bytes_equal(mesh_str(net_link_peer(p->link)), peer) && p->member != NULL)
-            member = link_hold(p->member);
+    const struct junction_peer *p = link_find_peer(j, peer);
+    struct node_link *member = p != NULL && p->member != NULL ? link_hold(p->member) : NULL;
     pthread_mutex_unlock(&j->lock);
     return member;
 }
@@ -461,21 +480,12 @@ const struct transport_ops junction_transport_ops = {.send = link_transport_send
 
 /* ---- connections ------------------------------------------------------------------------------------------------- */
 
-/* Returns whether the link is up and the membership has been notified. Requires the lock. */
-static bool link_is_up(const struct junction *j, const char *name)
-{
-    for (const struct junction_peer *p = j->peers; p != NULL; p = p->next)
-        if (strcmp(net_link_peer(p->link), name) == 0)
-            return true;
-    return false;
-}
-
 int junction_connect(struct junction *j, const char *name, uint32_t timeout_ms)
 {
     struct waiter w = {.name = name};
     const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     pthread_mutex_lock(&j->lock);
-    if (link_is_up(j, name)) {
+    if (link_find_peer(j, mesh_str(name)) != NULL) {
         pthread_mutex_unlock(&j->lock);
         return MESH_OK;
     }
@@ -500,19 +510,24 @@ int junction_disconnect(struct junction *j, const char *name)
     return MESH_OK;
 }
 
-int junction_nodes(struct junction *j, bool hidden, mesh_names **names)
+int junction_list_peers(struct junction *j, peer_filter selects, mesh_names **names)
 {
     size_t count = 0, room = 0;
     pthread_mutex_lock(&j->lock);
     for (const struct junction_peer *p = j->peers; p != NULL; p = p->next)
-        room += p->visible || hidden;
+        room++;
     const char **list = must_calloc(room + 1, sizeof *list);
     for (const struct junction_peer *p = j->peers; p != NULL; p = p->next)
-        if (p->visible || hidden)
+        if (selects == NULL || selects(p))
             list[count++] = net_link_peer(p->link);
     qsort(list, count, sizeof *list, bytes_compare_texts);
     int rc = name_list_create(list, count, names);
     pthread_mutex_unlock(&j->lock);
     free(list);
     return rc;
+}
+
+int junction_nodes(struct junction *j, bool hidden, mesh_names **names)
+{
+    return junction_list_peers(j, hidden ? NULL : link_is_visible, names);
 }

@@ -89,12 +89,9 @@ static int rpc_send_call(struct junction *j, struct net_link *link, uint32_t num
                          uint32_t wait_ms)
 {
     LOCAL_BUF(from);
-    LOCAL_BUF(rex);
     int rc = service_put_pid(&j->system.service, &from, (uint64_t)number << 32 | PIDS_CALLERS);
-    if (rc == MESH_OK)
-        rc = mesh_put_atom(&rex, mesh_str("rex"));
     const struct control c = {
-        .kind = CONTROL_SEND_NAME, .from = mesh_buf_term(&from), .to = mesh_buf_term(&rex), .message = message};
+        .kind = CONTROL_SEND_NAME, .from = mesh_buf_term(&from), .to = mesh_constant(":rex"), .message = message};
     if (rc == MESH_OK && link != NULL)
         rc = link_send_control(link, &c, SENDER_SERVICES, SEND_CALL, wait_ms);
     else if (rc == MESH_OK)
