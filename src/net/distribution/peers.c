@@ -29,17 +29,12 @@ void peers_fini(struct peers *peers)
     peers->count = peers->cap = 0;
 }
 
-static struct net_peer *peers_look_up(const struct peers *peers, mesh_bytes name)
+struct net_peer *peers_find(const struct peers *peers, mesh_bytes name)
 {
     for (size_t i = 0; i < peers->count; i++)
-        if (strlen(peers->list[i].name) == name.len && memcmp(peers->list[i].name, name.data, name.len) == 0)
+        if (bytes_equal_text(name, peers->list[i].name))
             return &peers->list[i];
     return NULL;
-}
-
-const struct net_peer *peers_find(const struct peers *peers, mesh_bytes name)
-{
-    return peers_look_up(peers, name);
 }
 
 /* Adds an entry for a new name. The number of connections bounds the number of entries. */
@@ -75,7 +70,7 @@ enum peers_answer peers_dial(struct peers *peers, mesh_bytes name, uint64_t conn
     assert(conn != 0);
     if (bytes_equal_text(name, peers->self))
         return PEERS_IS_SELF;
-    struct net_peer *p = peers_look_up(peers, name);
+    struct net_peer *p = peers_find(peers, name);
     if (p)
         return p->up ? PEERS_IS_UP : PEERS_IS_PENDING;
     if (!peers_admit(peers))
@@ -86,7 +81,7 @@ enum peers_answer peers_dial(struct peers *peers, mesh_bytes name, uint64_t conn
 
 enum peers_answer peers_redial(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge)
 {
-    struct net_peer *p = peers_look_up(peers, name);
+    struct net_peer *p = peers_find(peers, name);
     assert(conn != 0 && p != NULL && p->up != 0);
     if (p->out.conn || p->in.conn)
         return PEERS_IS_PENDING;
@@ -110,7 +105,7 @@ enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_
     int order = bytes_compare(mesh_str(peers->self), name); /* bytewise, the order that every Erlang node uses */
     if (order == 0)
         return HANDSHAKE_NOT_ALLOWED;
-    struct net_peer *p = peers_look_up(peers, name);
+    struct net_peer *p = peers_find(peers, name);
     assert(!p || p->out.conn == 0 || p->in.conn == 0);
     enum handshake_status status = HANDSHAKE_OK;
     if (!p) {
@@ -145,13 +140,13 @@ enum peers_verdict peers_judge_claim(const struct peers_claim *claim)
 
 bool peers_is_current(const struct peers *peers, mesh_bytes name, uint64_t conn)
 {
-    const struct net_peer *p = peers_look_up(peers, name);
+    const struct net_peer *p = peers_find(peers, name);
     return p && p->out.conn == conn;
 }
 
 bool peers_authenticated(const struct peers *peers, mesh_bytes name, uint64_t conn, uint64_t *old)
 {
-    const struct net_peer *p = peers_look_up(peers, name);
+    const struct net_peer *p = peers_find(peers, name);
     if (!p || (p->out.conn != conn && p->in.conn != conn))
         return false;
     *old = p->up;
@@ -160,7 +155,7 @@ bool peers_authenticated(const struct peers *peers, mesh_bytes name, uint64_t co
 
 void peers_set_up(struct peers *peers, mesh_bytes name, uint64_t conn)
 {
-    struct net_peer *p = peers_look_up(peers, name);
+    struct net_peer *p = peers_find(peers, name);
     assert(p && p->up == 0 && (p->out.conn == conn || p->in.conn == conn));
     assert(peers->half_open > 0);
     p->out = peers_no_attempt; /* conn is either `out` or `in`, and the other is already empty */
@@ -171,7 +166,7 @@ void peers_set_up(struct peers *peers, mesh_bytes name, uint64_t conn)
 
 bool peers_closed(struct peers *peers, mesh_bytes name, uint64_t conn)
 {
-    struct net_peer *p = peers_look_up(peers, name);
+    struct net_peer *p = peers_find(peers, name);
     bool was_up = p && p->up == conn;
     if (was_up) {
         p->up = 0;

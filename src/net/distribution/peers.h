@@ -61,7 +61,7 @@ void peers_init(struct peers *peers, mesh_bytes self, uint32_t half_open_max);
 void peers_fini(struct peers *peers);
 
 /* Returns the named peer's entry, or NULL. The entry is valid until the table changes. */
-const struct net_peer *peers_find(const struct peers *peers, mesh_bytes name);
+struct net_peer *peers_find(const struct peers *peers, mesh_bytes name);
 
 /* Whether an unfinished handshake has issued this challenge; for handshake_config.outstanding. */
 bool peers_outstanding(const struct peers *peers, uint32_t challenge);

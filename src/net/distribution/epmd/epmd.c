@@ -229,7 +229,7 @@ enum epmd_read epmd_read_lookup(mesh_bytes reply, mesh_bytes name, struct epmd_n
         return reply.len > 1 + EPMD_REQUEST_MAX_BYTES ? epmd_refuse(why, REFUSAL_LENGTH) : EPMD_MORE;
     if (cursor_left(&c) > 0 || found.port == 0)
         return epmd_refuse(why, REFUSAL_MALFORMED);
-    if (found.name.len != name.len || memcmp(found.name.data, name.data, name.len) != 0)
+    if (!bytes_equal(found.name, name))
         return epmd_refuse(why, REFUSAL_OTHER_NAME);
     *node = found;
     return EPMD_COMPLETE;

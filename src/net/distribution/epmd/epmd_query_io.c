@@ -21,7 +21,6 @@ struct epmd_query {
     unsigned handles;
     uint16_t port;
     int fd; /* the connected socket, or -1 */
-    bool done;
 };
 
 static void epmd_query_release(void *query)
@@ -44,15 +43,13 @@ static void epmd_query_on_closed(uv_handle_t *handle)
 }
 
 /* Closes all handles of the query, so that no later event calls `answered`. */
-static void epmd_query_close(struct epmd_query *q)
+void epmd_query_cancel(struct epmd_query *q)
 {
-    assert(!q->done);
-    q->done = true;
+    assert(!uv_is_closing((uv_handle_t *)&q->timer));
     if (q->lookup != NULL)
         lookup_cancel(q->lookup);
     if (q->connector != NULL)
         connect_cancel(q->connector);
-    q->connector = NULL;
     if (q->fd >= 0) {
         uv_close((uv_handle_t *)&q->poll, epmd_query_on_closed);
         socket_close(q->fd);
@@ -62,7 +59,7 @@ static void epmd_query_close(struct epmd_query *q)
 
 static void epmd_query_finish(struct epmd_query *q, int error)
 {
-    epmd_query_close(q);
+    epmd_query_cancel(q);
     q->fns->answered(q->context, error, mesh_buf_bytes(&q->reply));
 }
 
@@ -179,10 +176,4 @@ struct epmd_query *epmd_query_start(uv_loop_t *loop, const char *host, uint16_t 
     q->handles++;
     q->lookup = lookup_start(loop, host, false, &lookup_fns, q);
     return q;
-}
-
-void epmd_query_cancel(struct epmd_query *q)
-{
-    if (!q->done)
-        epmd_query_close(q);
 }

@@ -172,7 +172,7 @@ size_t socket_unacknowledged(int fd)
 
 bool socket_is_retransmitting(int fd)
 {
-    struct tcp_info info;
+    struct tcp_info info = {0};
     socklen_t len = sizeof info;
     return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
            (info.tcpi_retransmits > 0 || info.tcpi_probes > 1);
