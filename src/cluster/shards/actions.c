@@ -11,8 +11,7 @@ enum { SPARE_MAX = 256 };
 
 struct action_queued {
     struct action_queued *next;
-    struct cluster_action is;
-    struct block *block; /* owns the bytes that `is` points to, or NULL */
+    struct cluster_action is; /* holds a reference to is.block, which has all of its bytes */
 };
 
 static struct block *action_block_of(size_t len)
@@ -25,7 +24,7 @@ static struct block *action_block_of(size_t len)
     return block;
 }
 
-static struct action_queued *action_add(struct cluster *c, struct block *block)
+static void action_append(struct cluster *c, const struct cluster_action *is)
 {
     struct action_queued *a = c->spare;
     assert((a != NULL) == (c->spare_count > 0) && (c->first == NULL) == (c->last == NULL));
@@ -36,13 +35,24 @@ static struct action_queued *action_add(struct cluster *c, struct block *block)
         a = must_calloc(1, sizeof *a);
     }
     a->next = NULL;
-    a->block = block;
+    a->is = *is;
     if (c->last == NULL)
         c->first = a;
     else
         c->last->next = a;
     c->last = a;
-    return a;
+}
+
+void action_add(struct cluster *c, struct cluster_action a)
+{
+    a.block = action_block_of(a.capability.len + a.key.module.len + a.key.id.len + a.state.snapshot.len + a.text.len);
+    uint8_t *at = a.block->bytes;
+    a.capability = a.key.capability = bytes_pack(&at, a.capability);
+    a.key.module = bytes_pack(&at, a.key.module);
+    a.key.id = bytes_pack(&at, a.key.id);
+    a.state.snapshot = bytes_pack(&at, a.state.snapshot);
+    a.text = bytes_pack(&at, a.text);
+    action_append(c, &a);
 }
 
 struct block *action_message(struct writer *w)
@@ -57,9 +67,8 @@ struct block *action_message(struct writer *w)
 void action_send_block(struct cluster *c, uint16_t peer, struct block *block)
 {
     assert(linked(c, peer) && c->members[peer].kind == CLUSTER_C);
-    struct action_queued *a = action_add(c, block);
-    a->is = (struct cluster_action){
-        .kind = CLUSTER_SEND, .peer = peer, .message = {block->bytes, block->len}, .block = block};
+    action_append(c, &(struct cluster_action){
+                         .kind = CLUSTER_SEND, .peer = peer, .message = {block->bytes, block->len}, .block = block});
 }
 
 void action_send(struct cluster *c, uint16_t peer, struct writer *w)
@@ -100,27 +109,21 @@ void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct
                   uint64_t epoch)
 {
     assert(shard == CLUSTER_ALL || shard < cap->record_count);
-    struct block *block = action_block_of(cap->len);
-    uint8_t *at = block->bytes;
-    struct action_queued *a = action_add(c, block);
-    a->is = (struct cluster_action){
-        .kind = kind, .capability = bytes_pack(&at, capability_name(cap)), .shard = shard, .epoch = epoch};
-    a->is.number = cap->record_count;
-    a->is.follows_loss = (kind == CLUSTER_HOLD && cap->follows_loss) || (kind == CLUSTER_RENEW && c->replaced);
+    struct cluster_action a = {.kind = kind, .capability = capability_name(cap), .shard = shard, .epoch = epoch};
+    a.number = cap->record_count;
+    a.follows_loss = (kind == CLUSTER_HOLD && cap->follows_loss) || (kind == CLUSTER_RENEW && c->replaced);
+    action_add(c, a);
 }
 
 void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t peer, const struct cluster_key *key,
                      const struct cluster_state *state)
 {
-    struct block *block = action_block_of(key->capability.len + key->module.len + key->id.len + state->snapshot.len);
-    uint8_t *at = block->bytes;
-    struct action_queued *a = action_add(c, block);
-    a->is = (struct cluster_action){.kind = kind, .peer = peer, .block = block, .shard = key->shard, .state = *state};
-    a->is.key.shard = key->shard;
-    a->is.capability = a->is.key.capability = bytes_pack(&at, key->capability);
-    a->is.key.module = bytes_pack(&at, key->module);
-    a->is.key.id = bytes_pack(&at, key->id);
-    a->is.state.snapshot = bytes_pack(&at, state->snapshot);
+    action_add(c, (struct cluster_action){.kind = kind,
+                                          .peer = peer,
+                                          .capability = key->capability,
+                                          .shard = key->shard,
+                                          .key = *key,
+                                          .state = *state});
 }
 
 void action_stranded(struct cluster *c, uint16_t peer, const struct cluster_key *key, const struct cluster_state *state)
@@ -132,33 +135,10 @@ void action_stranded(struct cluster *c, uint16_t peer, const struct cluster_key 
 void action_note(struct cluster *c, enum cluster_note note, uint16_t peer, const struct cluster_cap *cap,
                  uint64_t number, const char *text)
 {
-    size_t name_len = cap != NULL ? cap->len : 0;
-    struct block *block = action_block_of(name_len + strlen(text));
-    uint8_t *at = block->bytes;
-    struct action_queued *a = action_add(c, block);
-    a->is = (struct cluster_action){.kind = CLUSTER_LOG, .peer = peer, .note = note, .number = number};
-    if (cap != NULL)
-        a->is.capability = bytes_pack(&at, capability_name(cap));
-    a->is.text = bytes_pack(&at, mesh_str(text));
-}
-
-void action_dial(struct cluster *c, const struct unlinked_node *node)
-{
-    struct block *block = action_block_of(strlen(node->name));
-    uint8_t *at = block->bytes;
-    action_add(c, block)->is = (struct cluster_action){
-        .kind = CLUSTER_DIAL, .number = node->creation, .text = bytes_pack(&at, mesh_str(node->name))};
-}
-
-void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t peer)
-{
-    struct action_queued *a = action_add(c, NULL);
-    a->is = (struct cluster_action){.kind = kind, .peer = peer};
-}
-
-void action_stamp(struct cluster *c, uint64_t stamp)
-{
-    action_add(c, NULL)->is = (struct cluster_action){.kind = CLUSTER_STAMP, .number = stamp};
+    struct cluster_action a = {.kind = CLUSTER_LOG, .peer = peer, .note = note, .number = number};
+    a.capability = cap != NULL ? capability_name(cap) : (mesh_bytes){NULL, 0};
+    a.text = mesh_str(text);
+    action_add(c, a);
 }
 
 /* Disposes of an action. Up to SPARE_MAX entries are kept for reuse, since a broadcast needs one for each peer. */
@@ -166,7 +146,7 @@ static void action_drop(struct cluster *c, struct action_queued *a)
 {
     if (a == NULL)
         return;
-    block_release(a->block);
+    block_release(a->is.block);
     if (c->spare_count == SPARE_MAX) {
         free(a);
         return;

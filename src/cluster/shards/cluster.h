@@ -323,7 +323,7 @@ struct cluster_action {
     enum cluster_action_kind kind;
     uint16_t peer;         /* set for SEND, CLOSE, LOG, ADOPT, CONFLICT (0: none) */
     mesh_bytes message;    /* SEND: a term without its version byte */
-    struct block *block;   /* SEND, ADOPT, CONFLICT: owns the bytes; take a reference to keep them */
+    struct block *block;   /* owns the action's bytes; take a reference to keep them */
     mesh_bytes capability; /* set for HOLD, RENEW, RELEASE, WAKE, LOG */
     uint32_t shard;        /* set for HOLD, PAUSE, RELEASE, WAKE */
     uint64_t epoch;        /* set for HOLD, RENEW */

@@ -434,7 +434,8 @@ static void members_report_unlinked(struct cluster *c)
         struct unlinked_node *s = &c->unlinked[i];
         if (c->now_ms >= s->dial_ms) {
             s->dial_ms = c->now_ms + DIAL_EVERY_MS;
-            action_dial(c, s);
+            action_add(c,
+                       (struct cluster_action){.kind = CLUSTER_DIAL, .number = s->creation, .text = mesh_str(s->name)});
         }
         if (c->now_ms < s->since_ms + c->config.join_ms)
             continue;

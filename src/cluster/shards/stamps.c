@@ -291,7 +291,7 @@ static void stamps_begin_access(struct cluster *c)
         return;
     own->busy = true;
     own->stall_ms = own->stall_ms != 0 ? own->stall_ms : c->now_ms + STAMPS_STALL_MS;
-    action_stamp(c, own->writes ? ++own->stamp : 0);
+    action_add(c, (struct cluster_action){.kind = CLUSTER_STAMP, .number = own->writes ? ++own->stamp : 0});
 }
 
 void stamps_run(struct cluster *c)

@@ -291,7 +291,7 @@ static void standings_review_all(struct cluster *c)
     standings_end_meetings(c);
     c->proofs.review_ms = c->proofs.doubts ? c->now_ms + STANDINGS_STEP_MS : UINT64_MAX;
     if (changed)
-        action_plain(c, CLUSTER_TRUST, SELF);
+        action_add(c, (struct cluster_action){.kind = CLUSTER_TRUST});
     if (announces)
         capabilities_announce_own(c);
 }

@@ -520,6 +520,7 @@ static inline void wake_by(struct cluster *c, uint64_t ms)
 }
 
 /* actions.c: each function enqueues an action, with a copy of its arguments */
+void action_add(struct cluster *c, struct cluster_action a); /* any kind but CLUSTER_SEND */
 /* Sends the writer's message to a peer, and frees it. NO_MEMBER means all linked C nodes, even before their hello. */
 void action_send(struct cluster *c, uint16_t peer, struct writer *w);
 void action_send_ack(struct cluster *c, uint16_t peer, struct writer *w); /* action_send with `acknowledges` set */
@@ -536,9 +537,6 @@ void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t 
                      const struct cluster_state *state);
 void action_note(struct cluster *c, enum cluster_note note, uint16_t peer, const struct cluster_cap *cap,
                  uint64_t number, const char *text);
-void action_dial(struct cluster *c, const struct unlinked_node *node);
-void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t peer);
-void action_stamp(struct cluster *c, uint64_t stamp);
 void actions_fini(struct cluster *c);
 
 /* boot.c: when a starting node may make its first claim (rule 8) */

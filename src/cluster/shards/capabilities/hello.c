@@ -198,7 +198,7 @@ int capabilities_receive_hello(struct cluster *c, uint16_t slot, const struct cl
         return MESH_EBADTERM;
     if (version == 0) {
         action_note(c, CLUSTER_NOTE_VERSION, slot, NULL, 0, "it speaks no version of the protocol that is known here");
-        action_plain(c, CLUSTER_CLOSE, slot);
+        action_add(c, (struct cluster_action){.kind = CLUSTER_CLOSE, .peer = slot});
         return MESH_OK;
     }
     int error = capabilities_receive_table(c, slot, m);

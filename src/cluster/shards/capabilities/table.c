@@ -424,7 +424,7 @@ static void capabilities_end_leaving(struct cluster *c)
         capabilities_announce_own(c);
     if (c->drain == DRAIN_RUNNING && !remains) {
         capabilities_set_drain(c, DRAIN_VACATED);
-        action_plain(c, CLUSTER_DRAINED, 0);
+        action_add(c, (struct cluster_action){.kind = CLUSTER_DRAINED});
     }
 }
 
