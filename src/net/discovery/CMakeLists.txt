@@ -7,7 +7,6 @@ mesh_sources(
     dns/dns_reply_io.c
     dns/dns_search.c
     driver_io.c
-    epmd_list.c
     epmd_list_io.c
     epmd_poll.c
     epmd_poll_io.c
@@ -17,7 +16,6 @@ mesh_sources(
     gossip_options.c
     hosts_file.c
     node_name.c
-    options.c
     poller.c
     roster.c
     source.c

@@ -10,7 +10,6 @@
 
 #include "base/util/clock.h"
 #include "base/util/log/log.h"
-#include "net/discovery/source.h"
 #include "net/discovery/strategy.h"
 
 struct driver_ops {

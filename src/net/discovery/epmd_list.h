@@ -2,11 +2,7 @@
 #ifndef NET_DISCOVERY_EPMD_LIST_H
 #define NET_DISCOVERY_EPMD_LIST_H
 
-#include "net/discovery/options.h"
-#include "net/discovery/source.h"
-
-/* Validates the options. On MESH_EINVAL, *reason names the option and the expected value. */
-int epmd_list_check(const mesh_epmd_list_options *options, mesh_reason *reason);
+#include "net/discovery/strategy.h"
 
 /* Creates a source from validated options, with all names due immediately. Duplicates and this node's name are ignored.
  * Free it with source_destroy. */

@@ -3,8 +3,7 @@
 #define NET_DISCOVERY_EPMD_POLL_H
 
 #include "net/discovery/hosts_file.h"
-#include "net/discovery/options.h"
-#include "net/discovery/source.h"
+#include "net/discovery/strategy.h"
 
 /* A node stays listed for this many polling intervals while epmd is silent. A reply without it removes it at once. */
 #define EPMD_POLL_GRACE_INTERVALS 3u

@@ -96,30 +96,24 @@ static void epmd_poll_io_close_queries(struct discovery *d)
 static const struct driver_ops epmd_poll_io_ops = {.perform = epmd_poll_io_perform,
                                                    .close = epmd_poll_io_close_queries};
 
-/* The options of both strategies. */
-struct epmd_poll_options {
-    const char *strategy;
-    uint32_t timeout_ms, per_second, epmd_port;
-    bool local;
-};
-
-static int epmd_poll_io_check(const struct epmd_poll_options *a, mesh_reason *reason)
+static int epmd_poll_io_check(const char *strategy, const mesh_local_epmd_options *o, mesh_reason *reason)
 {
-    int error = discovery_check_port(a->strategy, "epmd_port", a->epmd_port, reason);
-    return error == MESH_OK ? discovery_check_timing(a->strategy, "timeout", a->timeout_ms, a->per_second, reason)
-                            : error;
+    int error = discovery_check_port(strategy, "epmd_port", o->epmd_port, reason);
+    return error == MESH_OK ? discovery_check_timing(strategy, "timeout", o->timeout_ms, o->per_second, reason) : error;
 }
 
-static int epmd_poll_io_start(const struct discovery_env *env, const struct epmd_poll_options *a,
-                              const mesh_bytes *hosts, size_t count, struct discovery **out, mesh_reason *reason)
+/* Starts either strategy. Both have the options of LocalEpmd. */
+static int epmd_poll_io_start(const struct discovery_strategy *s, const struct discovery_env *env,
+                              const mesh_local_epmd_options *a, const mesh_bytes *hosts, size_t count,
+                              struct discovery **out, mesh_reason *reason)
 {
     uint16_t port;
     const char *text;
     if (!epmd_port((uint16_t)a->epmd_port, &port, &text))
-        return reason_set(reason, MESH_EINVAL, "%s: ERL_EPMD_PORT: expected 1 to 65535, got \"%s\"", a->strategy, text);
+        return reason_set(reason, MESH_EINVAL, "%s: ERL_EPMD_PORT: expected 1 to 65535, got \"%s\"", s->name, text);
     struct epmd_poll_io *io = must_calloc(1, sizeof *io + count * sizeof io->slots[0]);
     io->port = port;
-    io->local = a->local;
+    io->local = s == &discovery_local_epmd;
     io->count = count;
     for (size_t i = 0; i < count; i++)
         io->slots[i] = (struct epmd_poll_io_slot){.io = io, .host = i};
@@ -131,33 +125,24 @@ static int epmd_poll_io_start(const struct discovery_env *env, const struct epmd
 
 /* ---- LocalEpmd ---- */
 
-static struct epmd_poll_options epmd_poll_io_local_options(const mesh_local_epmd_options *o)
-{
-    return (struct epmd_poll_options){"local_epmd", o->timeout_ms, o->per_second, o->epmd_port, true};
-}
-
 static int epmd_poll_io_local_check(const void *options, mesh_reason *reason)
 {
-    struct epmd_poll_options a = epmd_poll_io_local_options(options);
-    return epmd_poll_io_check(&a, reason);
+    return epmd_poll_io_check("local_epmd", options, reason);
 }
 
 static int epmd_poll_io_local_start(const struct discovery_env *env, const void *options, struct discovery **out,
                                     mesh_reason *reason)
 {
-    struct epmd_poll_options a = epmd_poll_io_local_options(options);
-    const int error = epmd_poll_io_check(&a, reason);
-    if (error != MESH_OK)
-        return error;
     mesh_bytes host = mesh_str(node_name_host(env->roster->options.own));
-    return epmd_poll_io_start(env, &a, &host, 1, out, reason);
+    return epmd_poll_io_start(&discovery_local_epmd, env, options, &host, 1, out, reason);
 }
 
 /* ---- ErlangHosts ---- */
 
-static struct epmd_poll_options epmd_poll_io_hosts_options(const mesh_erlang_hosts_options *o)
+static mesh_local_epmd_options epmd_poll_io_hosts_options(const mesh_erlang_hosts_options *o)
 {
-    return (struct epmd_poll_options){"erlang_hosts", o->timeout_ms, o->per_second, o->epmd_port, false};
+    return (mesh_local_epmd_options){
+        .timeout_ms = o->timeout_ms, .per_second = o->per_second, .epmd_port = o->epmd_port};
 }
 
 /* Reads the given file, or else .hosts.erlang in the working or home directory. Stores the path that it tried last. */
@@ -185,8 +170,8 @@ static int epmd_poll_io_parse_hosts(const char *path, mesh_bytes text, mesh_byte
 
 static int epmd_poll_io_hosts_check(const void *options, mesh_reason *reason)
 {
-    struct epmd_poll_options a = epmd_poll_io_hosts_options(options);
-    return epmd_poll_io_check(&a, reason);
+    const mesh_local_epmd_options a = epmd_poll_io_hosts_options(options);
+    return epmd_poll_io_check("erlang_hosts", &a, reason);
 }
 
 static int epmd_poll_io_hosts_load(const void *options, mesh_buf *file, mesh_reason *reason)
@@ -208,13 +193,11 @@ static int epmd_poll_io_hosts_load(const void *options, mesh_buf *file, mesh_rea
 static int epmd_poll_io_hosts_start(const struct discovery_env *env, const void *options, struct discovery **out,
                                     mesh_reason *reason)
 {
-    struct epmd_poll_options a = epmd_poll_io_hosts_options(options);
+    const mesh_local_epmd_options a = epmd_poll_io_hosts_options(options);
     mesh_bytes hosts[HOSTS_MAX];
     size_t count = 0;
-    int error = epmd_poll_io_check(&a, reason);
-    if (error == MESH_OK)
-        error = epmd_poll_io_parse_hosts("file", env->file, hosts, &count, reason);
-    return error == MESH_OK ? epmd_poll_io_start(env, &a, hosts, count, out, reason) : error;
+    const int error = epmd_poll_io_parse_hosts("file", env->file, hosts, &count, reason);
+    return error == MESH_OK ? epmd_poll_io_start(&discovery_erlang_hosts, env, &a, hosts, count, out, reason) : error;
 }
 
 const struct discovery_strategy discovery_local_epmd = {

@@ -3,8 +3,7 @@
 #define NET_DISCOVERY_GOSSIP_H
 
 #include "net/discovery/gossip_codec.h"
-#include "net/discovery/options.h"
-#include "net/discovery/source.h"
+#include "net/discovery/strategy.h"
 
 /* The delay between heartbeats is random, from 1 ms to a bound. The bound doubles from GOSSIP_FIRST_MS to
  * GOSSIP_EVERY_MS, so that a starting node is heard before it serves, even if some packets are lost. */

@@ -7,8 +7,19 @@
 #ifndef NET_DISCOVERY_SOURCE_H
 #define NET_DISCOVERY_SOURCE_H
 
-#include "net/discovery/env.h"
 #include "net/discovery/roster.h"
+
+/* What a source reports to the owner of its strategy. */
+struct discovery_status {
+    size_t source;        /* the source's index in the roster */
+    const char *dns_name; /* the DNS name that the strategy queries; NULL if it does not use DNS */
+    bool is_pending;      /* the first round of queries has not ended yet */
+    bool is_doubtful;     /* a query's last attempt failed in a way that says nothing about the nodes */
+    bool has_listed_own;  /* the source has listed this node's own name at least once */
+    uint64_t empty_ms;    /* when all queries began to return no names; 0 while some query fails or has a name */
+    uint64_t twin_ms;     /* when another machine last announced this node's name; 0: never */
+    char twin[16];        /* the IPv4 address of the machine that announced this node's name */
+};
 
 /* An action that the strategy's I/O code must perform. Each source uses only one of the fields. */
 struct source_action {

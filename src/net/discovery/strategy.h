@@ -4,7 +4,8 @@
  *
  *    const struct discovery_strategy *gossip = discovery_strategy_of("gossip");
  *    mesh_gossip_options options = {.secret = "s3cret"};
- *    int error = gossip->start(&env, &options, &d, &reason);
+ *    if (gossip->check(&options, &reason) == MESH_OK)
+ *        error = gossip->start(&env, &options, &d, &reason);
  *    ...
  *    discovery_stop(d, stopped, context);
  *
@@ -13,13 +14,29 @@
 #ifndef NET_DISCOVERY_STRATEGY_H
 #define NET_DISCOVERY_STRATEGY_H
 
+#include <mesh/discovery.h>
+#include <mesh/error.h>
 #include <mesh/term.h>
 
-#include "net/discovery/env.h"
-#include "net/discovery/options.h"
-#include "net/discovery/roster.h"
+#include "net/discovery/source.h"
 
 struct discovery;
+struct logger;
+struct uv_loop_s;
+
+/* What a strategy gets from its owner. */
+struct discovery_env {
+    struct uv_loop_s *loop; /* must stay valid until the `stopped` callback of discovery_stop */
+    struct logger *logger;  /* may be NULL, and then nothing is logged */
+    struct roster *roster;  /* receives the discovered names, with times from clock_now_ms, and supplies this node's
+                               name and random numbers; must stay valid until discovery_stop */
+    mesh_bytes file;        /* the contents that the strategy's `load` has read; valid until `start` returns */
+    void *context;
+
+    /* Called when the roster or the status may have changed. It runs from uv_run and never after discovery_stop, which
+     * it may call. */
+    void (*changed)(void *context);
+};
 
 struct discovery_strategy {
     const char *name; /* the strategy's name in the configuration, such as "gossip" or "epmd" */
@@ -32,9 +49,10 @@ struct discovery_strategy {
      * the loop's thread. It has the same errors as `start`. NULL if the strategy has no file. */
     int (*load)(const void *options, mesh_buf *file, mesh_reason *reason);
 
-    /* Validates the options, which are not retained, and starts the strategy. `changed` is first called when the loop
-     * runs. Errors, described in *reason (may be NULL): MESH_EINVAL (an option), MESH_ESYSTEM (a socket or file),
-     * MESH_ENOMEM. After an error, any remaining handles close in the next loop iteration. */
+    /* Starts the strategy with options that have passed `check`, and does not retain them. `changed` is first called
+     * when the loop runs. Errors, described in *reason (may be NULL): MESH_EINVAL (a file or the environment),
+     * MESH_ESYSTEM (a socket or file), MESH_ENOMEM. After an error, any remaining handles close in the next loop
+     * iteration. */
     int (*start)(const struct discovery_env *env, const void *options, struct discovery **out, mesh_reason *reason);
 };
 
@@ -51,5 +69,16 @@ extern const struct discovery_strategy discovery_gossip, discovery_epmd, discove
 
 /* Returns the strategy with this name, or NULL if there is none. */
 const struct discovery_strategy *discovery_strategy_of(const char *name);
+
+/* The ranges of the option per_second, which limits the dials, and of the intervals in options. */
+enum { DISCOVERY_PER_SECOND_MAX = 10000, DISCOVERY_INTERVAL_MIN_MS = 10, DISCOVERY_INTERVAL_MAX_MS = 3600000 };
+
+/* Validates an interval and a rate. On MESH_EINVAL, *reason names the strategy and the option; `interval` is the
+ * strategy's name for its interval option. */
+int discovery_check_timing(const char *strategy, const char *interval, uint32_t interval_ms, uint32_t per_second,
+                           mesh_reason *reason);
+
+/* Validates that a port is at most 65535. On MESH_EINVAL, *reason names the strategy and the option. */
+int discovery_check_port(const char *strategy, const char *option, uint32_t port, mesh_reason *reason);
 
 #endif

@@ -9,7 +9,6 @@
 #include <mesh/error.h>
 
 #include "base/util/log/log.h"
-#include "net/discovery/options.h"
 #include "support/fixtures/files.h"
 #include "support/port.h"
 #include "system/discovery/fake_epmd.h"

@@ -103,12 +103,14 @@ static inline struct discovery_env stage_env(struct stage *s, const char *node)
     return stage_env_of(s, &s->world, node);
 }
 
-/* Loads a strategy's file if it has one, and starts it. */
+/* Checks a strategy's options, loads its file if it has one, and starts it. */
 static inline int stage_start(const struct discovery_strategy *strategy, struct discovery_env env, const void *options,
                               struct discovery **out, mesh_reason *reason)
 {
     LOCAL_BUF(file);
-    const int error = strategy->load != NULL ? strategy->load(options, &file, reason) : MESH_OK;
+    int error = strategy->check(options, reason);
+    if (error == MESH_OK && strategy->load != NULL)
+        error = strategy->load(options, &file, reason);
     env.file = mesh_buf_bytes(&file);
     return error == MESH_OK ? strategy->start(&env, options, out, reason) : error;
 }

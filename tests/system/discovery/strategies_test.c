@@ -7,7 +7,6 @@
 
 #include <mesh/error.h>
 
-#include "net/discovery/options.h"
 #include "support/fixtures/files.h"
 #include "system/discovery/dnsmasq.h"
 #include "system/discovery/fake_epmd.h"

@@ -4,8 +4,7 @@
 #ifndef NET_DISCOVERY_DNS_DNS_H
 #define NET_DISCOVERY_DNS_DNS_H
 
-#include "net/discovery/options.h"
-#include "net/discovery/source.h"
+#include "net/discovery/strategy.h"
 
 /* Record types (RFC 1035, 3596, 2782). */
 enum dns_type { DNS_A = 1, DNS_AAAA = 28, DNS_SRV = 33 };

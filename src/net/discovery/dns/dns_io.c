@@ -2,6 +2,7 @@
  * in flight. A node named by its IP address queries only that address family, so that a dual-stack peer is found once.
  * A node named by a host name queries both. */
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <mesh/error.h>
@@ -103,14 +104,14 @@ static const struct driver_ops dns_io_ops = {.perform = dns_io_perform, .close =
 
 /* ---- Shared by the three strategies ---- */
 
-static int dns_io_check(const struct dns_options *o, mesh_reason *reason)
+static int dns_io_check(struct dns_options o, mesh_reason *reason)
 {
-    int error = dns_options_check(o, reason);
-    if (error != MESH_OK || o->server == NULL || (strlen(o->server) <= SERVER_MAX_BYTES && dns_server_valid(o->server)))
+    int error = dns_options_check(&o, reason);
+    if (error != MESH_OK || o.server == NULL || (strlen(o.server) <= SERVER_MAX_BYTES && dns_server_valid(o.server)))
         return error;
     return reason_set(reason, MESH_EINVAL,
-                      "%s: server: expected ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT, got \"%.100s\"", o->strategy,
-                      o->server);
+                      "%s: server: expected ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT, got \"%.100s\"", o.strategy,
+                      o.server);
 }
 
 /* Chooses the record types to query, and returns their number. */
@@ -129,27 +130,24 @@ static size_t dns_io_types_for(const struct dns_options *o, const char *node, en
     return count;
 }
 
-static int dns_io_start(const struct discovery_env *env, const struct dns_options *o, struct discovery **out,
+static int dns_io_start(const struct discovery_env *env, struct dns_options o, struct discovery **out,
                         mesh_reason *reason)
 {
     enum dns_type types[DNS_TYPES_MAX];
-    const int error = dns_io_check(o, reason);
-    if (error != MESH_OK)
-        return error;
-    const size_t count = dns_io_types_for(o, env->roster->options.own, types);
+    (void)reason;
+    const size_t count = dns_io_types_for(&o, env->roster->options.own, types);
     struct dns_io *io = must_calloc(1, sizeof *io);
-    dns_options_name(o, io->name);
-    if (o->server != NULL)
-        memcpy(io->server, o->server, strlen(o->server) + 1);
+    dns_options_name(&o, io->name);
+    snprintf(io->server, sizeof io->server, "%s", o.server != NULL ? o.server : "");
     io->count = count;
     for (size_t i = 0; i < count; i++)
         io->slots[i] = (struct dns_io_slot){.io = io,
                                             .index = i,
                                             .question = {.name = io->name,
                                                          .type = types[i],
-                                                         .search = o->search,
-                                                         .server = o->server != NULL ? io->server : NULL}};
-    driver_open(&io->base, &dns_io_ops, env, dns_create(env->roster, o, count));
+                                                         .search = o.search,
+                                                         .server = o.server != NULL ? io->server : NULL}};
+    driver_open(&io->base, &dns_io_ops, env, dns_create(env->roster, &o, count));
     io->base.source->status.dns_name = io->name;
     *out = &io->base;
     return MESH_OK;
@@ -173,15 +171,13 @@ static struct dns_options dns_io_kubernetes_dns(const mesh_kubernetes_dns_option
 
 static int dns_io_kubernetes_dns_check(const void *options, mesh_reason *reason)
 {
-    struct dns_options o = dns_io_kubernetes_dns(options);
-    return dns_io_check(&o, reason);
+    return dns_io_check(dns_io_kubernetes_dns(options), reason);
 }
 
 static int dns_io_kubernetes_dns_start(const struct discovery_env *env, const void *options, struct discovery **out,
                                        mesh_reason *reason)
 {
-    struct dns_options o = dns_io_kubernetes_dns(options);
-    return dns_io_start(env, &o, out, reason);
+    return dns_io_start(env, dns_io_kubernetes_dns(options), out, reason);
 }
 
 /* ---- Kubernetes.DNSSRV ---- */
@@ -203,15 +199,13 @@ static struct dns_options dns_io_kubernetes_dns_srv(const mesh_kubernetes_dns_sr
 
 static int dns_io_kubernetes_dns_srv_check(const void *options, mesh_reason *reason)
 {
-    struct dns_options o = dns_io_kubernetes_dns_srv(options);
-    return dns_io_check(&o, reason);
+    return dns_io_check(dns_io_kubernetes_dns_srv(options), reason);
 }
 
 static int dns_io_kubernetes_dns_srv_start(const struct discovery_env *env, const void *options, struct discovery **out,
                                            mesh_reason *reason)
 {
-    struct dns_options o = dns_io_kubernetes_dns_srv(options);
-    return dns_io_start(env, &o, out, reason);
+    return dns_io_start(env, dns_io_kubernetes_dns_srv(options), out, reason);
 }
 
 /* ---- DNSPoll ---- */
@@ -232,15 +226,13 @@ static struct dns_options dns_io_dns_poll(const mesh_dns_poll_options *o)
 
 static int dns_io_dns_poll_check(const void *options, mesh_reason *reason)
 {
-    struct dns_options o = dns_io_dns_poll(options);
-    return dns_io_check(&o, reason);
+    return dns_io_check(dns_io_dns_poll(options), reason);
 }
 
 static int dns_io_dns_poll_start(const struct discovery_env *env, const void *options, struct discovery **out,
                                  mesh_reason *reason)
 {
-    struct dns_options o = dns_io_dns_poll(options);
-    return dns_io_start(env, &o, out, reason);
+    return dns_io_start(env, dns_io_dns_poll(options), out, reason);
 }
 
 const struct discovery_strategy discovery_kubernetes_dns = {
