@@ -1,7 +1,6 @@
 # One file per line. Files that end in _io use sockets or libuv; the others do no I/O.
 mesh_sources(
     dns/dns.c
-    dns/dns_channel_io.c
     dns/dns_io.c
     dns/dns_query_io.c
     dns/dns_reply_io.c

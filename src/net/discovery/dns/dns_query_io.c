@@ -11,20 +11,123 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <ares.h>
 
 #include "base/util/alloc.h"
+#include "base/util/container_of.h"
 #include "base/util/os/offload.h"
+#include "base/util/os/os_file.h"
 #include "base/util/utf8.h"
-#include "net/discovery/dns/dns_channel_io.h"
 #include "net/discovery/dns/dns_reply_io.h"
 #include "net/discovery/dns/dns_search.h"
 
 enum {
     DNS_QUERY_IN_TURN_MS = 500, /* after this, all names are queried at once; allows for two silent servers */
     CLASS_IN = 1,
+    DNS_CHANNEL_TRY_MS = 1500,
+    DNS_CHANNEL_TRIES = 2,
+    DNS_CHANNEL_FILE_MAX_BYTES = 65536,
+    DNS_CHANNEL_ABANDONED_MAX = 16,
 };
+
+/* ---- the set-up of a channel ---- */
+
+static _Atomic unsigned dns_channel_abandoned; /* the number of abandoned set-ups still running; guards no data */
+
+/* The c-ares channel and the names to ask for come from /etc/resolv.conf and other files. Reading those may block, so
+ * another thread does it, and the query polls for the result. */
+struct dns_channel_setup {
+    struct offload call;
+    char *name, *server;
+    enum dns_search_order search;
+    struct ares_options options;
+
+    /* The result of the set-up, which its thread writes. */
+    int status;
+    ares_channel channel; /* NULL unless status is ARES_SUCCESS */
+    struct dns_search_names names;
+};
+
+static void dns_channel_init_library(void)
+{
+    ares_library_init(ARES_LIB_INIT_ALL); /* a no-op on Linux */
+}
+
+static void dns_channel_list_names(struct dns_channel_setup *s)
+{
+    struct dns_search_sources sources = {.file = NULL};
+    char host[256] = "", *file = NULL;
+    if (s->search != DNS_SEARCH_NEVER) {
+        file = must_calloc(1, DNS_CHANNEL_FILE_MAX_BYTES + 1);
+        (void)os_file_read("/etc/resolv.conf", file, DNS_CHANNEL_FILE_MAX_BYTES);
+        (void)gethostname(host, sizeof host - 1);
+        sources = (struct dns_search_sources){file, getenv("LOCALDOMAIN"), getenv("RES_OPTIONS"), host,
+                                              s->search == DNS_SEARCH_LAST};
+    }
+    dns_search_expand(&sources, s->name, &s->names);
+    free(file);
+}
+
+static void dns_channel_run(struct offload *call)
+{
+    static uv_once_t once = UV_ONCE_INIT;
+    struct dns_channel_setup *s = container_of(call, struct dns_channel_setup, call);
+    const int mask = ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_EDNSPSZ | ARES_OPT_SOCK_STATE_CB;
+    ares_channel channel;
+    uv_once(&once, dns_channel_init_library);
+    dns_channel_list_names(s);
+    s->status = ares_init_options(&channel, &s->options, mask);
+    if (s->status != ARES_SUCCESS)
+        return;
+    if (s->server != NULL)
+        s->status = ares_set_servers_ports_csv(channel, s->server);
+    if (s->status == ARES_SUCCESS)
+        s->channel = channel;
+    else
+        ares_destroy(channel);
+}
+
+static void dns_channel_free(struct dns_channel_setup *s)
+{
+    free(s->name);
+    free(s->server);
+    free(s);
+}
+
+static void dns_channel_discard(struct offload *call)
+{
+    struct dns_channel_setup *s = container_of(call, struct dns_channel_setup, call);
+    if (s->channel != NULL)
+        ares_destroy(s->channel); /* the channel has no socket, so this makes no callback */
+    dns_channel_free(s);
+    atomic_fetch_sub(&dns_channel_abandoned, 1);
+}
+
+/* Returns NULL while too many abandoned set-ups in this OS process are still blocked on the file system. */
+static struct dns_channel_setup *dns_channel_start(const struct dns_question *question, ares_sock_state_cb on_socket,
+                                                   void *context)
+{
+    if (atomic_load(&dns_channel_abandoned) >= DNS_CHANNEL_ABANDONED_MAX)
+        return NULL;
+    struct dns_channel_setup *s = must_calloc(1, sizeof *s);
+    s->call.run = dns_channel_run;
+    s->call.discard = dns_channel_discard;
+    s->name = must_strdup(question->name);
+    s->server = must_strdup(question->server);
+    s->search = question->search;
+    s->options = (struct ares_options){.flags = ARES_FLAG_NOALIASES | ARES_FLAG_EDNS,
+                                       .timeout = DNS_CHANNEL_TRY_MS,
+                                       .tries = DNS_CHANNEL_TRIES,
+                                       .ednspsz = 1232, /* avoids IP fragmentation (DNS flag day 2020) */
+                                       .sock_state_cb = on_socket,
+                                       .sock_state_cb_data = context};
+    offload_start(&s->call);
+    return s;
+}
+
+/* ---- the query ---- */
 
 /* The lookup of one candidate name: the queried name, alone or with a search domain appended. */
 struct dns_lookup {
@@ -86,12 +189,14 @@ static void dns_query_on_poll_closed(uv_handle_t *handle)
 }
 
 /* Closes all of the query's handles. No later event calls the `answered` callback. */
-static void dns_query_close(struct dns_query *q)
+void dns_query_cancel(struct dns_query *q)
 {
     assert(!q->done);
     q->done = true;
-    if (q->setup != NULL)
-        dns_channel_abandon(q->setup);
+    if (q->setup != NULL) {
+        atomic_fetch_add(&dns_channel_abandoned, 1);
+        offload_abandon(&q->setup->call);
+    }
     if (q->channel != NULL)
         ares_destroy(q->channel); /* closes its sockets, and calls dns_query_on_socket for each */
     assert(q->sockets == NULL);
@@ -126,7 +231,7 @@ static void dns_query_finish(struct dns_query *q)
     const size_t count = q->search.count;
     char error[DNS_NAME_MAX_BYTES + 128];
     size_t found = 0, failed = 0;
-    dns_query_close(q);
+    dns_query_cancel(q);
     while (found < count && q->lookups[found].hosts.len == 0)
         found++;
     while (failed < found && q->lookups[failed].finished && q->lookups[failed].error == NULL)
@@ -263,15 +368,20 @@ static void dns_query_await_channel(struct dns_query *q)
 {
     const uint64_t now_ms = uv_now(q->timer.loop), waited_ms = now_ms + DNS_QUERY_MS - q->deadline_ms;
     int status = ARES_SUCCESS;
-    if (q->setup != NULL && dns_channel_take(q->setup, &status, &q->channel, &q->search))
+    if (q->setup != NULL && offload_await(&q->setup->call, 0)) {
+        status = q->setup->status;
+        q->channel = q->setup->channel;
+        q->search = q->setup->names;
+        dns_channel_free(q->setup);
         q->setup = NULL;
+    }
     if (q->channel != NULL) {
         dns_query_settle(q);
     } else if (q->setup != NULL && now_ms < q->deadline_ms) {
         uv_timer_start(&q->timer, dns_query_on_timer, 1 + waited_ms / 4, 0);
     } else {
         const char *error = status != ARES_SUCCESS ? ares_strerror(status) : "/etc/resolv.conf: " OFFLOAD_STALLED_TEXT;
-        dns_query_close(q);
+        dns_query_cancel(q);
         q->fns->answered(q->context, error, mesh_str(""), false);
     }
 }
@@ -304,12 +414,6 @@ struct dns_query *dns_query_start(uv_loop_t *loop, const struct dns_question *qu
     uv_timer_start(&q->timer, dns_query_on_timer, 1, 0);
     q->handles = 1;
     return q;
-}
-
-void dns_query_cancel(struct dns_query *q)
-{
-    if (!q->done)
-        dns_query_close(q);
 }
 
 static bool dns_query_is_port(const char *text)
