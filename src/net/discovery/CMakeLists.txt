@@ -12,9 +12,8 @@ mesh_sources(
     gossip.c
     gossip_codec.c
     gossip_io.c
-    gossip_options.c
+    gossip_options_io.c
     hosts_file.c
-    node_name.c
     poller.c
     roster.c
     source.c

@@ -3,7 +3,7 @@
 #include "base/util/reason.h"
 #include "net/discovery/driver_io.h"
 #include "net/discovery/epmd_list.h"
-#include "net/discovery/node_name.h"
+#include "net/distribution/codec/names.h"
 
 #define EPMD_HOSTS_MAX 1024u
 
@@ -16,7 +16,7 @@ static int epmd_list_check(const void *options, mesh_reason *reason)
         return reason_set(reason, MESH_EINVAL, "epmd: hosts: expected 1 to %u node names, got %zu", EPMD_HOSTS_MAX,
                           o->hosts != NULL ? o->count : 0);
     for (size_t i = 0; i < o->count; i++) {
-        if (o->hosts[i] != NULL && node_name_valid(mesh_str(o->hosts[i])))
+        if (o->hosts[i] != NULL && names_valid_discovered(mesh_str(o->hosts[i])))
             continue;
         return reason_set(reason, MESH_EINVAL,
                           "epmd: hosts: expected names such as game@127.0.0.1, got \"%s\" (number %zu)",

@@ -17,7 +17,7 @@
 #include "base/util/reason.h"
 #include "net/discovery/driver_io.h"
 #include "net/discovery/epmd_poll.h"
-#include "net/discovery/node_name.h"
+#include "net/distribution/codec/names.h"
 #include "net/distribution/epmd/epmd_query_io.h"
 
 struct epmd_poll_io_slot {
@@ -133,7 +133,7 @@ static int epmd_poll_io_local_check(const void *options, mesh_reason *reason)
 static int epmd_poll_io_local_start(const struct discovery_env *env, const void *options, struct discovery **out,
                                     mesh_reason *reason)
 {
-    mesh_bytes host = mesh_str(node_name_host(env->roster->options.own));
+    mesh_bytes host = mesh_str(names_host_text(env->roster->options.own));
     return epmd_poll_io_start(&discovery_local_epmd, env, options, &host, 1, out, reason);
 }
 

@@ -64,7 +64,7 @@ int gossip_create(struct roster *roster, const mesh_gossip_options *options, str
 bool gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms)
 {
     struct gossip *g = (struct gossip *)s;
-    char name[NODE_NAME_MAX_BYTES + 1];
+    char name[NAME_MAX_BYTES + 1];
     const struct roster_listing listing = {.until_ms = now_ms + GOSSIP_SILENCE_MS, .is_alive = true};
     return gossip_decode(&g->codec, packet, name) == GOSSIP_GOOD && source_list(s, mesh_str(name), listing, now_ms);
 }
@@ -74,7 +74,7 @@ bool gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms)
 void gossip_note_twin(struct source *s, const char *address, uint64_t now_ms)
 {
     struct gossip *g = (struct gossip *)s;
-    const char *host = node_name_host(s->roster->options.own);
+    const char *host = names_host_text(s->roster->options.own);
     if (strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0 || strcmp(host, "localhost") == 0)
         return; /* a loopback name is local to each machine, so the other node is in another cluster */
     if (s->status.twin_ms == 0 || now_ms >= s->status.twin_ms + GOSSIP_SILENCE_MS) {

@@ -110,7 +110,7 @@ static bool gossip_codec_read_atom(const uint8_t **at, const uint8_t *end, char 
     return true;
 }
 
-static enum gossip_verdict gossip_codec_decode_plain(const uint8_t *at, size_t len, char name[NODE_NAME_MAX_BYTES + 1])
+static enum gossip_verdict gossip_codec_decode_plain(const uint8_t *at, size_t len, char name[NAME_MAX_BYTES + 1])
 {
     const uint8_t *end = at + len;
     struct head map;
@@ -128,13 +128,13 @@ static enum gossip_verdict gossip_codec_decode_plain(const uint8_t *at, size_t l
         return GOSSIP_BADTERM;
     if (!gossip_codec_read_atom(&at, end, scratch, &atom) || at != end)
         return GOSSIP_BADTERM;
-    if (!node_name_valid(atom))
+    if (!names_valid_discovered(atom))
         return GOSSIP_BADNAME;
     bytes_to_text(name, atom);
     return GOSSIP_GOOD;
 }
 
-enum gossip_verdict gossip_decode(struct gossip_codec *c, mesh_bytes packet, char name[NODE_NAME_MAX_BYTES + 1])
+enum gossip_verdict gossip_decode(struct gossip_codec *c, mesh_bytes packet, char name[NAME_MAX_BYTES + 1])
 {
     uint8_t plain[GOSSIP_PACKET_MAX_BYTES]; /* the plaintext, plus a block that EVP_DecryptUpdate may add */
     size_t len = 0;

@@ -16,12 +16,12 @@
 
 #include <mesh/bytes.h>
 
-#include "net/discovery/node_name.h"
+#include "net/distribution/codec/names.h"
 
 #define GOSSIP_IV_BYTES 16
 
-/* The longest valid packet: a name of NODE_NAME_MAX_BYTES, both atoms in their longest form, padding and an IV. */
-#define GOSSIP_PLAIN_MAX_BYTES (11 + 6 + 7 + 3 + NODE_NAME_MAX_BYTES)
+/* The longest valid packet: a name of NAME_MAX_BYTES, both atoms in their longest form, padding and an IV. */
+#define GOSSIP_PLAIN_MAX_BYTES (11 + 6 + 7 + 3 + NAME_MAX_BYTES)
 #define GOSSIP_PACKET_MAX_BYTES (GOSSIP_IV_BYTES + (GOSSIP_PLAIN_MAX_BYTES / 16 + 1) * 16)
 
 /* Classification of a received packet. All but GOOD are ignored. */
@@ -52,6 +52,6 @@ size_t gossip_encode(struct gossip_codec *c, const char *name, const uint8_t iv[
 
 /* Decodes any bytes, without allocating. On GOSSIP_GOOD, name is a valid, NUL-terminated node name; otherwise it is
  * undefined. */
-enum gossip_verdict gossip_decode(struct gossip_codec *c, mesh_bytes packet, char name[NODE_NAME_MAX_BYTES + 1]);
+enum gossip_verdict gossip_decode(struct gossip_codec *c, mesh_bytes packet, char name[NAME_MAX_BYTES + 1]);
 
 #endif

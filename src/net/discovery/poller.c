@@ -7,7 +7,7 @@
 #include "base/util/defs/defaults.h"
 #include "base/util/minmax.h"
 #include "base/util/retry_policy.h"
-#include "net/discovery/node_name.h"
+#include "net/distribution/codec/names.h"
 
 enum { POLLER_FIRST_RETRY_MS = 250 };
 
@@ -48,9 +48,9 @@ uint64_t poller_next_ms(const struct source *s)
 
 bool poller_list(struct poller *p, size_t index, mesh_bytes name, const char *host, uint64_t now_ms, uint64_t until_ms)
 {
-    char node[NODE_NAME_MAX_BYTES + 1];
+    char node[NAME_MAX_BYTES + 1];
     const int len = snprintf(node, sizeof node, "%.*s@%s", (int)name.len, (const char *)name.data, host);
-    if (len > NODE_NAME_MAX_BYTES || !node_name_valid(mesh_str(node)))
+    if (len > NAME_MAX_BYTES || !names_valid_discovered(mesh_str(node)))
         return false;
     const struct roster_listing listing = {.group = (uint8_t)index, .until_ms = until_ms};
     (void)source_list(&p->source, mesh_str(node), listing, now_ms);

@@ -256,7 +256,7 @@ static void dial_look_up(struct net *net, struct dial_request *request)
     request->holds++;
     net->open_count++;
     request->deadline_ms = clock_now_ms() + LOOKUP_TIMEOUT_MS + NET_DIAL_MS;
-    request->lookup = lookup_start(net->deadline_timer.loop, strchr(request->name, '@') + 1, request->options.untrusted,
+    request->lookup = lookup_start(net->deadline_timer.loop, names_host_text(request->name), request->options.untrusted,
                                    &fns, request);
 }
 
@@ -325,7 +325,7 @@ void dial_add(struct net *net, const char *name, struct net_dial_options options
     request->net = net;
     request->holds = 1;
     request->options = options;
-    (void)lookup_parse(strchr(name, '@') + 1, &request->addresses);
+    (void)lookup_parse(names_host_text(name), &request->addresses);
     memcpy(request->name, bytes.data, bytes.len);
     request->deadline_ms = clock_now_ms() + NET_DIAL_MS;
     request->plan = fallback_first(dial_options_of(net));

@@ -13,16 +13,11 @@
 
 #include "net/distribution/net_io.h"
 
-static const char *locate_host_of(const char *node)
-{
-    return strchr(node, '@') + 1;
-}
-
 bool locate_is_named(const struct net_link *link)
 {
     char text[SOCKET_TEXT_BYTES];
     socket_text(&link->peer_address, text);
-    return strcmp(text, locate_host_of(link->peer)) == 0;
+    return strcmp(text, names_host_text(link->peer)) == 0;
 }
 
 /* Returns the link for which the attempt verifies an address, or NULL if it has ended or its address is confirmed. */
@@ -40,7 +35,7 @@ static void locate_on_connected(void *context, int fd, const union socket_addres
         attempt_end(s, NET_UNREACHED, REFUSAL_NONE);
         return;
     }
-    snprintf(s->alias, sizeof s->alias, "check-%" PRIx32 "@%s", s->challenge, locate_host_of(s->net->options.name));
+    snprintf(s->alias, sizeof s->alias, "check-%" PRIx32 "@%s", s->challenge, names_host_text(s->net->options.name));
     s->config.name = mesh_str(s->alias);
     s->address = *address;
     attempt_start_handshake(s, fd);
@@ -113,7 +108,7 @@ static void locate_resolve(const struct net_link *link)
         return;
     s->checks = link->conn;
     s->deadline_ms = clock_now_ms() + LOOKUP_TIMEOUT_MS;
-    s->lookup = lookup_start(link->net->deadline_timer.loop, locate_host_of(link->peer), false, &fns, s);
+    s->lookup = lookup_start(link->net->deadline_timer.loop, names_host_text(link->peer), false, &fns, s);
 }
 
 void locate_log_failure(const struct net_link *link)

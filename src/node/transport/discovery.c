@@ -8,7 +8,7 @@
 #include "base/util/bytes.h"
 #include "base/util/random.h"
 #include "base/util/reason.h"
-#include "net/discovery/node_name.h"
+#include "net/distribution/codec/names.h"
 #include "node/transport/junction.h"
 
 /* An event that another thread queues for the roster, the list of nodes to dial. */
@@ -131,7 +131,7 @@ void junction_discovery_on_link_down(struct junction *j, const struct net_link *
 
 void discovery_introduce(void *context, mesh_bytes name, uint32_t creation)
 {
-    if (node_name_valid(name))
+    if (names_valid_discovered(name))
         discovery_post(context, (struct discovery_event){.kind = DISCOVERY_INTRODUCED, .creation = creation}, name);
 }
 

@@ -7,12 +7,12 @@
 
 #include "fuzz/fuzz.h"
 #include "net/discovery/gossip.h"
-#include "net/discovery/node_name.h"
+#include "net/distribution/codec/names.h"
 
 static void on_dial(void *context, const char *node, struct net_dial_options options)
 {
     (void)context;
-    if (!node_name_valid(mesh_str(node)) || strcmp(node, "c@h") == 0 || !options.untrusted)
+    if (!names_valid_discovered(mesh_str(node)) || strcmp(node, "c@h") == 0 || !options.untrusted)
         abort();
 }
 
@@ -25,12 +25,12 @@ static uint64_t next_random(void *context)
 static void judge_alone(mesh_bytes packet)
 {
     struct gossip_codec codec;
-    char name[NODE_NAME_MAX_BYTES + 1], again[NODE_NAME_MAX_BYTES + 1];
+    char name[NAME_MAX_BYTES + 1], again[NAME_MAX_BYTES + 1];
     uint8_t sent[GOSSIP_PACKET_MAX_BYTES];
     if (gossip_codec_init(&codec, NULL) != MESH_OK)
         abort();
     if (gossip_decode(&codec, packet, name) == GOSSIP_GOOD) {
-        if (!node_name_valid(mesh_str(name)))
+        if (!names_valid_discovered(mesh_str(name)))
             abort();
         size_t len = gossip_encode(&codec, name, NULL, sent);
         if (len > GOSSIP_PLAIN_MAX_BYTES || gossip_decode(&codec, (mesh_bytes){sent, len}, again) != GOSSIP_GOOD ||

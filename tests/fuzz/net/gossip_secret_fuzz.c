@@ -28,12 +28,12 @@ static size_t seal(const uint8_t *plain, size_t len, uint8_t *out)
 }
 
 static enum gossip_verdict judge(struct gossip_codec *codec, const void *data, size_t len,
-                                 char name[NODE_NAME_MAX_BYTES + 1])
+                                 char name[NAME_MAX_BYTES + 1])
 {
     enum gossip_verdict verdict = gossip_decode(codec, (mesh_bytes){data, len}, name);
     if (verdict > GOSSIP_BADNAME)
         abort();
-    if (verdict == GOSSIP_GOOD && !node_name_valid(mesh_str(name)))
+    if (verdict == GOSSIP_GOOD && !names_valid_discovered(mesh_str(name)))
         abort();
     if ((verdict == GOSSIP_LONG) != (len > GOSSIP_PACKET_MAX_BYTES) || ERR_peek_error() != 0)
         abort();
@@ -43,7 +43,7 @@ static enum gossip_verdict judge(struct gossip_codec *codec, const void *data, s
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct gossip_codec codec, plain;
-    char name[NODE_NAME_MAX_BYTES + 1], inside[NODE_NAME_MAX_BYTES + 1];
+    char name[NAME_MAX_BYTES + 1], inside[NAME_MAX_BYTES + 1];
     uint8_t sealed[GOSSIP_PACKET_MAX_BYTES + 64];
     if (gossip_codec_init(&codec, secret) != MESH_OK || gossip_codec_init(&plain, NULL) != MESH_OK)
         abort();

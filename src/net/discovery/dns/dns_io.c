@@ -11,7 +11,7 @@
 #include "base/util/reason.h"
 #include "net/discovery/dns/dns_query_io.h"
 #include "net/discovery/driver_io.h"
-#include "net/discovery/node_name.h"
+#include "net/distribution/codec/names.h"
 
 enum { SERVER_MAX_BYTES = 63 };
 
@@ -117,7 +117,7 @@ static int dns_io_check(struct dns_options o, mesh_reason *reason)
 /* Chooses the record types to query, and returns their number. */
 static size_t dns_io_types_for(const struct dns_options *o, const char *node, enum dns_type types[DNS_TYPES_MAX])
 {
-    const char *host = node_name_host(node);
+    const char *host = names_host_text(node);
     struct in6_addr address;
     bool ipv4 = uv_inet_pton(AF_INET, host, &address) == 0, ipv6 = uv_inet_pton(AF_INET6, host, &address) == 0;
     size_t count = 0;

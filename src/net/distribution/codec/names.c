@@ -10,8 +10,13 @@ static bool distribution_names_is_control(uint32_t c)
     return c < 0x20 || (c >= 0x7F && c < 0xA0);
 }
 
-/* Counts the @ signs. Returns -1 if the name is too long, is not UTF-8, or has control characters. */
-static int distribution_names_count_at(mesh_bytes name)
+static bool distribution_names_is_invisible(uint32_t c)
+{
+    return distribution_names_is_control(c) || c == ' ' || c == 0xA0 || c == 0x2028 || c == 0x2029;
+}
+
+/* Counts the @ signs. Returns -1 if the name is too long, is not UTF-8, or has a forbidden character. */
+static int distribution_names_count_at(mesh_bytes name, bool (*is_forbidden)(uint32_t c))
 {
     const uint8_t *text = name.data;
     int at = 0;
@@ -20,7 +25,7 @@ static int distribution_names_count_at(mesh_bytes name)
     for (size_t i = 0, n; i < name.len; i += n) {
         uint32_t c = 0;
         n = utf8_read(text + i, name.len - i, &c);
-        if (n == 0 || distribution_names_is_control(c))
+        if (n == 0 || is_forbidden(c))
             return -1;
         at += c == '@';
     }
@@ -30,12 +35,18 @@ static int distribution_names_count_at(mesh_bytes name)
 bool names_valid_node(mesh_bytes name)
 {
     const char *text = name.data;
-    return name.len >= 3 && distribution_names_count_at(name) == 1 && text[0] != '@' && text[name.len - 1] != '@';
+    return name.len >= 3 && distribution_names_count_at(name, distribution_names_is_control) == 1 && text[0] != '@' &&
+           text[name.len - 1] != '@';
+}
+
+bool names_valid_discovered(mesh_bytes name)
+{
+    return names_valid_node(name) && distribution_names_count_at(name, distribution_names_is_invisible) == 1;
 }
 
 bool names_valid_alive(mesh_bytes name)
 {
-    return name.len >= 1 && distribution_names_count_at(name) == 0;
+    return name.len >= 1 && distribution_names_count_at(name, distribution_names_is_control) == 0;
 }
 
 mesh_bytes names_from_latin1(mesh_bytes name, char out[NAME_MAX_BYTES])
@@ -73,4 +84,9 @@ mesh_bytes names_host(mesh_bytes full)
     while (at < full.len && text[at] != '@')
         at++;
     return at < full.len ? (mesh_bytes){text + at + 1, full.len - at - 1} : (mesh_bytes){text, 0};
+}
+
+const char *names_host_text(const char *name)
+{
+    return strchr(name, '@') + 1;
 }

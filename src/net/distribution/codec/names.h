@@ -13,6 +13,9 @@
  * is neither first nor last. */
 bool names_valid_node(mesh_bytes name);
 
+/* Whether name is valid and also has no space or line separator, as a name from discovery must. */
+bool names_valid_discovered(mesh_bytes name);
+
 /* Whether name is a valid part before the @, by which epmd identifies a node: 1 to NAME_MAX_BYTES bytes, no @. */
 bool names_valid_alive(mesh_bytes name);
 
@@ -23,5 +26,8 @@ mesh_bytes names_to_latin1(mesh_bytes name, char out[NAME_MAX_BYTES]);
 
 /* Returns a view of the part after the @. */
 mesh_bytes names_host(mesh_bytes full);
+
+/* Returns the part after the @ of a valid node name. */
+const char *names_host_text(const char *name);
 
 #endif

@@ -13,7 +13,7 @@ enum { LINE_BYTES = 2048 };
 
 struct recorded {
     char secret[256]; /* "" when plain */
-    char name[NODE_NAME_MAX_BYTES + 1];
+    char name[NAME_MAX_BYTES + 1];
     uint8_t packet[GOSSIP_PACKET_MAX_BYTES];
     size_t len;
 };
@@ -57,7 +57,7 @@ TEST(packets_of_a_beam_are_read)
     int plain = 0, secret = 0;
     while (next_recorded(file, &r)) {
         struct gossip_codec c;
-        char name[NODE_NAME_MAX_BYTES + 1];
+        char name[NAME_MAX_BYTES + 1];
         open_codec(&c, &r);
         assert_int_equal(gossip_decode(&c, (mesh_bytes){r.packet, r.len}, name), GOSSIP_GOOD);
         assert_string_equal(name, r.name);
@@ -94,7 +94,7 @@ TEST(encoding_matches_a_recent_beam)
 /* Whatever a damaged packet still is, it is a name that could have been sent, or nothing. */
 static void expect_sound(struct gossip_codec *c, const uint8_t *packet, size_t len)
 {
-    char name[NODE_NAME_MAX_BYTES + 1];
+    char name[NAME_MAX_BYTES + 1];
     uint8_t *exact = malloc(len + 1); /* so that the sanitizers see a read beyond the end */
     assert_non_null(exact);
     memcpy(exact, packet, len);
@@ -104,7 +104,7 @@ static void expect_sound(struct gossip_codec *c, const uint8_t *packet, size_t l
     enum gossip_verdict verdict = gossip_decode(c, (mesh_bytes){exact, len}, name);
     assert_true(verdict != GOSSIP_LONG && verdict <= GOSSIP_BADNAME);
     if (verdict == GOSSIP_GOOD)
-        assert_true(node_name_valid(mesh_str(name)));
+        assert_true(names_valid_discovered(mesh_str(name)));
     free(exact);
 }
 
@@ -112,7 +112,7 @@ TEST(every_truncation_is_ignored)
 {
     FILE *file = vectors_open("gossip.txt");
     struct recorded r;
-    char name[NODE_NAME_MAX_BYTES + 1];
+    char name[NAME_MAX_BYTES + 1];
     while (next_recorded(file, &r)) {
         struct gossip_codec c;
         open_codec(&c, &r);
@@ -131,7 +131,7 @@ TEST(every_one_byte_change_of_a_plain_packet_changes_the_name_or_is_ignored)
     FILE *file = vectors_open("gossip.txt");
     struct recorded r;
     struct gossip_codec c;
-    char name[NODE_NAME_MAX_BYTES + 1];
+    char name[NAME_MAX_BYTES + 1];
     unsigned good = 0;
     assert_int_equal(gossip_codec_init(&c, NULL), MESH_OK);
     while (next_recorded(file, &r)) {
@@ -162,7 +162,7 @@ TEST(every_one_byte_change_of_the_iv_is_ignored)
 {
     FILE *file = vectors_open("gossip.txt");
     struct recorded r;
-    char name[NODE_NAME_MAX_BYTES + 1];
+    char name[NAME_MAX_BYTES + 1];
     while (next_recorded(file, &r)) {
         struct gossip_codec c;
         open_codec(&c, &r);
@@ -225,7 +225,7 @@ static const struct sample samples[] = {
 TEST(samples_are_classified)
 {
     struct gossip_codec c;
-    char name[NODE_NAME_MAX_BYTES + 1];
+    char name[NAME_MAX_BYTES + 1];
     assert_int_equal(gossip_codec_init(&c, NULL), MESH_OK);
     for (size_t i = 0; i < sizeof samples / sizeof *samples; i++) {
         const struct sample *s = &samples[i];
@@ -255,7 +255,7 @@ static size_t seal(const char *secret, const void *plain, size_t len, bool paddi
 TEST(encrypted_samples_are_classified_like_plain_ones)
 {
     struct gossip_codec c;
-    char name[NODE_NAME_MAX_BYTES + 1];
+    char name[NAME_MAX_BYTES + 1];
     uint8_t packet[512];
     assert_int_equal(gossip_codec_init(&c, "s3cret"), MESH_OK);
     for (size_t i = 0; i < sizeof samples / sizeof *samples; i++) {
@@ -271,7 +271,7 @@ TEST(bad_padding_another_secret_and_plain_packets_are_ignored)
     static const uint8_t iv[GOSSIP_IV_BYTES] = {1};
     static const uint8_t bad_ends[] = {0, 17, 0x11, 0x80, 0xFF};
     struct gossip_codec c, other, plain;
-    char name[NODE_NAME_MAX_BYTES + 1], end[32];
+    char name[NAME_MAX_BYTES + 1], end[32];
     uint8_t packet[512];
     assert_int_equal(gossip_codec_init(&c, "s3cret"), MESH_OK);
     assert_int_equal(gossip_codec_init(&other, "s3creT"), MESH_OK);
@@ -300,12 +300,12 @@ TEST(packets_are_as_long_as_the_longest_name_needs_and_no_longer)
 {
     static const uint8_t iv[GOSSIP_IV_BYTES] = {1};
     struct gossip_codec c, plain;
-    char longest[NODE_NAME_MAX_BYTES + 1], name[NODE_NAME_MAX_BYTES + 1];
+    char longest[NAME_MAX_BYTES + 1], name[NAME_MAX_BYTES + 1];
     uint8_t out[GOSSIP_PACKET_MAX_BYTES];
     static uint8_t datagram[65507];
     memset(longest, 'x', sizeof longest);
     longest[1] = '@';
-    longest[NODE_NAME_MAX_BYTES] = 0;
+    longest[NAME_MAX_BYTES] = 0;
     assert_int_equal(gossip_codec_init(&c, "s3cret"), MESH_OK);
     assert_int_equal(gossip_codec_init(&plain, NULL), MESH_OK);
     size_t len = gossip_encode(&c, longest, iv, out);

@@ -1,11 +1,11 @@
 /* Tests of node name validation. */
 
-#include "net/discovery/node_name.h"
+#include "net/distribution/codec/names.h"
 #include "support/check.h"
 
 static bool valid(const char *name)
 {
-    return node_name_valid(mesh_str(name));
+    return names_valid_discovered(mesh_str(name));
 }
 
 TEST(erlang_node_names_are_valid)
@@ -15,7 +15,7 @@ TEST(erlang_node_names_are_valid)
     assert_true(valid("n@h"));
     assert_true(valid("m\xC3\xBCsli@host"));
     assert_true(valid("a@::1"));
-    assert_string_equal(node_name_host("a@127.0.0.1"), "127.0.0.1");
+    assert_string_equal(names_host_text("a@127.0.0.1"), "127.0.0.1");
 }
 
 TEST(requires_one_at_sign_between_two_parts)
@@ -28,7 +28,7 @@ TEST(requires_one_at_sign_between_two_parts)
     assert_false(valid("ab@"));
     assert_false(valid("@ab"));
     assert_false(valid("a@b@c"));
-    assert_false(node_name_valid((mesh_bytes){NULL, 0}));
+    assert_false(names_valid_discovered((mesh_bytes){NULL, 0}));
 }
 
 TEST(control_characters_and_spaces_are_rejected)
@@ -37,7 +37,7 @@ TEST(control_characters_and_spaces_are_rejected)
     for (int c = 0; c < 256; c++) {
         name[1] = (char)c;
         bool expected = c > ' ' && c < 0x7F && c != '@';
-        assert_int_equal(node_name_valid((mesh_bytes){name, sizeof name - 1}), expected);
+        assert_int_equal(names_valid_discovered((mesh_bytes){name, sizeof name - 1}), expected);
     }
     assert_false(valid("a\xC2\x85@host"));     /* U+0085, in C1 */
     assert_false(valid("a\xC2\xA0@host"));     /* no-break space */
@@ -54,9 +54,9 @@ TEST(requires_valid_utf_8)
 
 TEST(at_most_255_bytes)
 {
-    char name[NODE_NAME_MAX_BYTES + 2];
+    char name[NAME_MAX_BYTES + 2];
     memset(name, 'x', sizeof name);
     name[1] = '@';
-    assert_true(node_name_valid((mesh_bytes){name, NODE_NAME_MAX_BYTES}));
-    assert_false(node_name_valid((mesh_bytes){name, NODE_NAME_MAX_BYTES + 1}));
+    assert_true(names_valid_discovered((mesh_bytes){name, NAME_MAX_BYTES}));
+    assert_false(names_valid_discovered((mesh_bytes){name, NAME_MAX_BYTES + 1}));
 }

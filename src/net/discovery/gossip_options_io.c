@@ -1,4 +1,6 @@
-/* Validation of the Gossip discovery options, before any socket is opened, so that errors name the option. */
+/* Validation of the Gossip discovery options, before any socket is opened, so that errors name the option. The
+ * file has the _io suffix only because it parses addresses with inet_pton. */
+#include <arpa/inet.h>
 #include <string.h>
 
 #include <mesh/error.h>
@@ -10,17 +12,7 @@
 /* Parses a dotted IPv4 address without leading zeros. */
 static bool gossip_options_parse_ipv4(const char *text, uint8_t out[4])
 {
-    for (int i = 0; i < 4; i++) {
-        unsigned value = 0;
-        int digits = 0;
-        for (; *text >= '0' && *text <= '9' && digits < 3; digits++)
-            value = 10 * value + (unsigned)(*text++ - '0');
-        if (digits == 0 || value > 255 || (digits > 1 && text[-digits] == '0') || *text != (i < 3 ? '.' : 0))
-            return false;
-        out[i] = (uint8_t)value;
-        text++;
-    }
-    return true;
+    return inet_pton(AF_INET, text, out) == 1;
 }
 
 static bool gossip_options_is_group(const uint8_t address[4])
