@@ -11,7 +11,6 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
-#include "base/util/reason.h"
 #include "base/util/threads/wait.h"
 #include "net/distribution/sockets/socket_io.h"
 #include "net/remote/remote.h"

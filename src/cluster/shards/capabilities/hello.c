@@ -1,7 +1,6 @@
 /* The `hello` that opens a link. Besides the sender's table of capabilities, it lists its held and orphaned shards, so
  * this file decides which of two holders keeps a shard (rule 6). */
 #include <assert.h>
-#include <stdlib.h>
 
 #include "base/util/bytes.h"
 #include "cluster/shards/state.h"
