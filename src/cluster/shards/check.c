@@ -44,6 +44,7 @@ static const char *check_members(const struct cluster *c)
     for (uint16_t slot = 1; violated == NULL && slot < c->member_count; slot++) {
         const struct member *m = &c->members[slot];
         INVARIANT(linked(c, slot) || (m->entry_count == 0 && !m->probed), "a lost peer has no table and no probe");
+        INVARIANT(linked(c, slot) || m->missing == NULL, "a lost peer has no list of links");
         INVARIANT(linked(c, slot) || (!m->overdue && !m->has_lost), "only a linked peer is overdue or reports a loss");
         INVARIANT(is_ready(c, slot) || m->out.first == NULL, "snapshots are queued only for ready peers");
         links[m->link] += m->kind == CLUSTER_C;

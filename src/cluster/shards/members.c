@@ -532,7 +532,6 @@ static void members_check_quorum(struct cluster *c)
 static void members_reset(struct member *m)
 {
     assert(m->link == LINK_DOWN && m->entries == NULL && m->store == NULL && m->pieces == NULL && m->out.first == NULL);
-    free(m->missing);
     *m = (struct member){.name = m->name,
                          .len = m->len,
                          .name_hash = m->name_hash,
@@ -602,6 +601,8 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
     m->link = LINK_DOWN;
     m->downs = c->now_ms - m->down_ms < FLAP_MS && m->downs > 0 ? m->downs + 1 : 1;
     m->down_ms = c->now_ms;
+    free(m->missing);
+    m->missing = NULL;
     m->missing_count = 0;
     if (m->probed) {
         assert(c->suspect && c->probes > 0);

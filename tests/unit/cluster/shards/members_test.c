@@ -208,3 +208,24 @@ TEST(a_name_inherits_no_features)
     assert_false(cluster_supports(c, peer, CLUSTER_RECALLS));
     pair_fini(&p);
 }
+
+/* Pods have new names after each deployment, so a long-running node reuses its slots. */
+TEST(a_lost_peer_keeps_no_list_of_links)
+{
+    struct alone a;
+    alone_init(&a, false);
+    for (uint32_t number = 1; number <= CLUSTER_MEMBERS_MAX; number++) {
+        struct writer w;
+        const uint16_t peer = alone_link(&a, number);
+        alone_greet(&a, peer, 1);
+        writer_begin(&w, MESSAGE_VERSION, OP_LIST);
+        writer_number(&w, F_DIGEST, 1);
+        writer_list(&w, F_NODES, 0);
+        assert_int_equal(cluster_receive(a.cluster, peer, writer_end(&w)), MESH_OK);
+        mesh_buf_fini(&w.buf);
+        cluster_link_down(a.cluster, peer);
+    }
+    const char *violated = cluster_check(a.cluster);
+    cluster_destroy(a.cluster);
+    assert_null(violated);
+}
