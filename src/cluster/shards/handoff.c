@@ -119,13 +119,18 @@ void handoff_add(struct cluster *c, struct cluster_cap *cap, const struct cluste
     handoff_append(c, to, handoff_create(c, cap, key, state, to));
 }
 
-static void handoff_drop_first(struct handoff *out)
+/* Frees the entry that follows `before`, or the first one if that is NULL. */
+static void handoff_remove(struct handoff *out, struct migration *before)
 {
-    struct migration *p = out->first;
+    struct migration **at = before != NULL ? &before->next : &out->first, *p = *at;
     assert(out->count > 0 && p->cap->queued > 0);
-    out->first = p->next;
-    if (out->first == NULL)
-        out->last = NULL;
+    *at = p->next;
+    if (out->last == p)
+        out->last = before;
+    if (out->priority == p)
+        out->priority = out->unsent == p ? NULL : before;
+    if (out->unsent == p)
+        out->unsent = p->next;
     out->count--;
     p->cap->queued--;
     free(p);
@@ -257,31 +262,25 @@ static void handoff_release_again(struct cluster *c, uint16_t to, const struct m
     set->count = count;
 }
 
+static bool handoff_joins_grant(const struct migration *p, const struct migration *first)
+{
+    return p->is_grant && p->cap == first->cap && p->seq == first->seq && p->last_claim == first->last_claim &&
+           p->orphan_releases == first->orphan_releases;
+}
+
 /* Sends one message for the next queued grants of the same claim, and frees them. */
 static void handoff_send_grants(struct cluster *c, uint16_t to, struct handoff *out)
 {
     const struct migration first = *out->unsent;
-    struct migration **at = &out->first, *before = NULL;
+    struct migration *before = NULL;
     uint16_t shards[CHUNK_ITEMS];
     uint32_t count = 0;
-    while (*at != out->unsent) {
-        before = *at;
-        at = &(*at)->next;
+    for (struct migration *p = out->first; p != out->unsent; p = p->next)
+        before = p;
+    while (out->unsent != NULL && handoff_joins_grant(out->unsent, &first) && count < CHUNK_ITEMS) {
+        shards[count++] = (uint16_t)out->unsent->shard;
+        handoff_remove(out, before);
     }
-    while (*at != NULL && (*at)->is_grant && (*at)->cap == first.cap && (*at)->seq == first.seq &&
-           (*at)->last_claim == first.last_claim && (*at)->orphan_releases == first.orphan_releases &&
-           count < CHUNK_ITEMS) {
-        struct migration *p = *at;
-        assert(out->count > 0 && p->cap->queued > 0);
-        shards[count++] = (uint16_t)p->shard;
-        *at = p->next;
-        out->count--;
-        p->cap->queued--;
-        free(p);
-    }
-    out->unsent = *at;
-    if (*at == NULL)
-        out->last = before;
     c->dirty = c->dirty || capability_is_withdrawn(first.cap); /* a leaving capability may be finished now */
     LOCAL_SHARDS(set);
     handoff_sort_grants(shards, count, first.cap->record_count, &set);
@@ -314,7 +313,7 @@ int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_m
         struct cluster_cap *cap = out->first->cap;
         assert(!out->first->is_grant && out->in_flight_bytes >= migration_cost(out->first));
         out->in_flight_bytes -= migration_cost(out->first);
-        handoff_drop_first(out);
+        handoff_remove(out, NULL);
         cap->reports = 0;
         cap->notify = cap->notify || cap->queued == 0; /* claims refused during the transfer may now succeed */
     }
@@ -354,29 +353,19 @@ void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct 
     struct handoff *out = &c->members[slot].out;
     struct migration *before = NULL;
     bool sent = true;
-    for (struct migration **at = &out->first; cap->queued > 0 && *at != NULL;) {
-        struct migration *p = *at;
+    for (struct migration *p = out->first, *next; cap->queued > 0 && p != NULL; p = next) {
+        next = p->next;
         sent = sent && p != out->unsent;
         if (!handoff_is_in_set(p, cap, set) || (p->snapshot_len == 0 && !sent)) {
             before = p;
-            at = &p->next;
             continue;
         }
         const struct cluster_key key = migration_key(p);
         const struct cluster_state state = migration_state(c, p);
         handoff_store(c, cap, SELF, &key, &state);
-        assert(out->count > 0 && (!sent || out->in_flight_bytes >= migration_cost(p)));
+        assert(!sent || out->in_flight_bytes >= migration_cost(p));
         out->in_flight_bytes -= sent ? migration_cost(p) : 0;
-        *at = p->next;
-        if (out->last == p)
-            out->last = before;
-        if (out->priority == p)
-            out->priority = out->unsent == p ? NULL : before;
-        if (out->unsent == p)
-            out->unsent = p->next;
-        out->count--;
-        cap->queued--;
-        free(p);
+        handoff_remove(out, before);
         c->dirty = true;
     }
 }
@@ -735,7 +724,7 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
             const struct cluster_state state = migration_state(c, p);
             handoff_store(c, p->cap, SELF, &key, &state);
         }
-        handoff_drop_first(out);
+        handoff_remove(out, NULL);
     }
     assert(out->count == 0 && !linked(c, slot));
     *out = (struct handoff){.last_parcel = 0};
@@ -815,7 +804,7 @@ void handoff_fini(struct cluster *c)
 {
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         while (c->members[slot].out.first != NULL)
-            handoff_drop_first(&c->members[slot].out);
+            handoff_remove(&c->members[slot].out, NULL);
         handoff_drop_pieces(&c->members[slot]);
     }
 }
