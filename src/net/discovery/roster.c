@@ -359,11 +359,10 @@ void roster_introduce(struct roster *r, const char *name, uint32_t creation, uin
     struct roster_peer *peer = roster_find_or_add(r, mesh_str(name));
     peer->introduced_ms = now_ms;
     const bool is_known = peer->is_parted || roster_is_listed_by(peer, ROSTER_MEMORY, now_ms);
-    if (peer->state == ROSTER_LINKED || (is_known && peer->creation == creation))
-        return;
+    if (peer->state != ROSTER_WAITING || (is_known && peer->creation == creation))
+        return; /* a running dial keeps its creation, since NET_CREATION marks that one as gone */
     roster_set_memory(r, peer, creation, ROSTER_END_LOST, now_ms);
-    if (peer->state == ROSTER_WAITING)
-        peer->due_ms = min_u64(peer->due_ms, peer->dialled_ms + ROSTER_RETRY_MS);
+    peer->due_ms = min_u64(peer->due_ms, peer->dialled_ms + ROSTER_RETRY_MS);
 }
 
 static void roster_update_refusal(const struct roster *r, struct roster_peer *peer, const struct net_reason *reason,

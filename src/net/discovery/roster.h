@@ -151,8 +151,8 @@ enum roster_end {
 void roster_link_up(struct roster *r, const char *name, uint64_t now_ms);
 void roster_link_down(struct roster *r, const char *name, uint32_t creation, enum roster_end end, uint64_t now_ms);
 
-/* Remembers a C node to which a peer is linked, unless this node is linked to it or has parted from it. Repeat the call
- * every second while the peer's link lasts. */
+/* Remembers a C node to which a peer is linked, unless this node is linked to it, is dialling it or has parted from it.
+ * Repeat the call every second while the peer's link lasts. */
 void roster_introduce(struct roster *r, const char *name, uint32_t creation, uint64_t now_ms);
 
 /* Records a failed dial, whoever started it. Returns whether to log it: true if the roster did not start the dial, or

@@ -262,6 +262,19 @@ TEST(another_creation_at_the_address_ends_the_dials)
     assert_int_equal(pass(MINUTE_MS), 0);
 }
 
+TEST(a_restarted_node_is_dialled_although_a_peer_named_it_during_an_older_dial)
+{
+    link_and_end("a@h", 7, ROSTER_END_LOST);
+    world.now_ms += SECOND_MS;
+    roster_run(roster, world.now_ms);
+    assert_int_equal(last_options.creation, 7);
+    roster_introduce(roster, "a@h", 8, world.now_ms);
+    (void)roster_dial_failed(roster, "a@h", &(struct net_reason){.why = NET_CREATION}, world.now_ms);
+    roster_introduce(roster, "a@h", 8, world.now_ms);
+    assert_true(pass(SECOND_MS) > 0);
+    assert_int_equal(last_options.creation, 8);
+}
+
 TEST(a_link_that_fails_at_once_is_not_dialled_in_a_loop)
 {
     link_and_end("a@h", 7, ROSTER_END_LOST);
