@@ -13,6 +13,25 @@ enum { NODES = 3, IDS = 12, SETTLE_MS = 6000, PAUSE_MS = 5000, BRIEF_PAUSE_MS = 
 
 static mesh_node *nodes[NODES];
 
+static void wait_in_call(mesh_process *self, int64_t ms)
+{
+    const mesh_request mute = {
+        .capability = "math", .module = "Sum", .id = mesh_str("mute"), .timeout_ms = (uint32_t)ms};
+    mesh_result result;
+    assert_int_not_equal(mesh_callf(mesh_process_node(self), &mute, &result, ":no_reply"), MESH_OK);
+    mesh_result_release(&result);
+}
+
+/* Waits for as many milliseconds as the argument says, if there is one. */
+static int on_init(mesh_process *self, void *state, mesh_term init_arg)
+{
+    int64_t ms;
+    (void)state;
+    if (mesh_match(init_arg, "~i", &ms) == MESH_OK)
+        wait_in_call(self, ms);
+    return MESH_OK;
+}
+
 /* N adds N. {:after, Ms, N} adds it from a timer, and {:slowly, Ms, N} after the handler has waited so long. */
 static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
@@ -26,11 +45,7 @@ static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term me
         assert_int_equal(mesh_send_after(mesh_process_node(self), (uint32_t)ms, &me, later, NULL), MESH_OK);
     } else if (mesh_match(message, "{:slowly, ~i, ~i}", &ms, &n) == MESH_OK) {
         assert_int_equal(mesh_replyf(from, "~i", *sum), MESH_OK);
-        const mesh_request mute = {
-            .capability = "math", .module = "Sum", .id = mesh_str("mute"), .timeout_ms = (uint32_t)ms};
-        mesh_result result;
-        assert_int_not_equal(mesh_callf(mesh_process_node(self), &mute, &result, ":no_reply"), MESH_OK);
-        mesh_result_release(&result);
+        wait_in_call(self, ms);
         *sum += n;
         return MESH_OK;
     } else {
@@ -49,6 +64,7 @@ static int on_cast(mesh_process *self, void *state, mesh_term message)
 static const mesh_module sum_module = {.size = sizeof sum_module,
                                        .name = "Sum",
                                        .state_size = sizeof(int64_t),
+                                       .init = on_init,
                                        .handle_call = on_call,
                                        .handle_cast = on_cast,
                                        .handle_info = add_to_int64,
@@ -67,8 +83,7 @@ static const char *call(int node, int id, const char *message)
     return mesh_test_call(nodes[node], "math", "Sum", id_of(id), message);
 }
 
-/* Starts the cluster, and gives each id the sum 1 and then a message. */
-static void begin(uint64_t seed, const char *message)
+static void start_cluster(uint64_t seed)
 {
     static const char *const names[NODES] = {"a@test", "b@test", "c@test"};
     mesh_test_begin(seed);
@@ -78,6 +93,12 @@ static void begin(uint64_t seed, const char *message)
         serve_shards(nodes[i], "math", 16);
     }
     mesh_test_advance(SETTLE_MS);
+}
+
+/* Starts the cluster, and gives each id the sum 1 and then a message. */
+static void begin(uint64_t seed, const char *message)
+{
+    start_cluster(seed);
     for (int id = 0; id < IDS; id++) {
         assert_string_equal(call(0, id, "1"), "1");
         assert_string_equal(call(0, id, message), "1");
@@ -198,6 +219,31 @@ TEST(an_overdue_timer_does_not_replace_the_later_state)
 TEST(an_interrupted_handler_does_not_replace_the_later_state)
 {
     expect_no_replacement("{:slowly, 1000, 1}");
+}
+
+/* The first message waits for the lease like any other, and so is added to the peers' state. */
+TEST(an_interrupted_start_does_not_replace_the_later_state)
+{
+    for (uint64_t seed = 0; seed < (uint64_t)rounds_of(3, 200); seed++) {
+        int64_t sums[IDS];
+        start_cluster(seed);
+        for (int id = 0; id < IDS; id++) {
+            const mesh_request to = {.capability = "math",
+                                     .module = "Sum",
+                                     .id = mesh_str(id_of(id)),
+                                     .payload = mesh_constant("1"),
+                                     .init_arg = mesh_constant("1000"),
+                                     .timeout_ms = MESH_NEVER};
+            assert_int_equal(mesh_call_async(nodes[0], &to, ignore_result, NULL), MESH_OK);
+        }
+        mesh_test_advance(10);
+        assert_true(take_over(sums) > 0);
+        resume();
+        mesh_test_advance(SETTLE_MS);
+        for (int id = 0; id < IDS; id++)
+            assert_string_equal(call(1, id, "0"), "1001");
+        mesh_test_end();
+    }
 }
 
 /* The processes owe a reply, and so stay behind when node 0 gives their shards away. Then it is paused. */

@@ -399,6 +399,16 @@ static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struc
         m->local = m->home == w;
 }
 
+/* Whether the lease has expired, or the shard was paused or superseded, while the process started. Its first message
+ * must then be admitted again, or it would make an outdated state the later one. A store refuses an outdated step. */
+static OFF_PATH bool process_start_is_outdated(const struct worker *w, struct actor *a, const struct message *m)
+{
+    const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
+    const bool is_in_doubt = (flags & (ACTOR_PAUSED | ACTOR_COMPARES | ACTOR_SUPERSEDED)) != 0 ||
+                             lease_has_expired(&w->runtime->lease, w->now_ns);
+    return is_in_doubt && !a->class->durable && process_needs_lease(a, m);
+}
+
 ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
@@ -411,6 +421,10 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
         w = c->worker;
         if (rc != MESH_OK)
             return process_fail_start(c, m, rc);
+        if ((flags & ACTOR_FRESH) != 0 && process_start_is_outdated(w, a, m)) {
+            process_put_back(c, a, m);
+            return ACTOR_KEPT;
+        }
         if (m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY)
             return process_apply_requests(c, a, a->class->state_ops->handle(c, a, m));
     }
