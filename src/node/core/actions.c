@@ -147,12 +147,13 @@ static void action_release(struct membership *m, const struct cluster_action *a)
 /* ---- holding ---- */
 
 /* Records a guarded shard (starts in it need a check with the cluster), so that action_settle can lift the guard. */
-static void action_add_guarded(struct membership *m, struct capability *cap, uint32_t shard)
+static void action_add_guarded(struct membership *m, struct capability *cap, uint32_t shard, bool is_paused)
 {
     pthread_mutex_lock(&m->lock);
     if (m->actions.guarded_count == m->actions.guarded_capacity)
         ARRAY_MUST_GROW(m->actions.guarded, m->actions.guarded_capacity, 64);
-    m->actions.guarded[m->actions.guarded_count++] = (struct guarded_shard){cap, shard};
+    m->actions.guarded[m->actions.guarded_count++] = (struct guarded_shard){cap, shard, is_paused};
+    m->actions.has_paused |= is_paused;
     pthread_mutex_unlock(&m->lock);
 }
 
@@ -167,7 +168,7 @@ static void action_hold(struct membership *m, const struct cluster_action *a)
     missing_modules_on_hold(&m->node->missing);
     shard_set_guarded(cap, a->shard, true);
     shard_hold(cap, a->shard, a->epoch);
-    action_add_guarded(m, cap, a->shard);
+    action_add_guarded(m, cap, a->shard, false);
 }
 
 /* Raises a capability's fencing tokens. After a peer is lost, also compares the shards with the store: the peer may
@@ -196,10 +197,12 @@ static void action_update_partition(struct membership *m)
 static void action_unguard_shards(struct membership *m)
 {
     uint32_t remaining = 0;
+    m->actions.has_paused = false;
     for (uint32_t i = 0; i < m->actions.guarded_count; i++) {
         struct guarded_shard *at = &m->actions.guarded[i];
         if (cluster_needs_routing(m->cluster, mesh_str(at->capability->name), at->shard)) {
             m->actions.guarded[remaining++] = *at;
+            m->actions.has_paused |= at->is_paused;
         } else {
             shard_reset_clients(m->runtime, at->capability, at->shard);
             shard_set_guarded(at->capability, at->shard, false);
@@ -242,7 +245,7 @@ static void action_pause(struct membership *m, const struct cluster_action *a)
     if (cap == NULL || a->shard >= cap->shards)
         return;
     shard_pause(cap, a->shard);
-    action_add_guarded(m, cap, a->shard);
+    action_add_guarded(m, cap, a->shard, true);
 }
 
 static void action_apply_to_shard(struct membership *m, const struct cluster_action *a,
@@ -273,8 +276,9 @@ static void action_absent(struct membership *m, const struct cluster_action *a)
     if (cap == NULL || a->shard >= cap->shards || !action_store_key(&a->key, &names, &key))
         return;
     shard_set_guarded(cap, a->shard, true);
-    action_add_guarded(m, cap, a->shard);
-    if (!shard_has_process(cap, a->shard, &key))
+    const bool runs_here = shard_has_process(cap, a->shard, &key);
+    action_add_guarded(m, cap, a->shard, runs_here);
+    if (!runs_here)
         return;
     shard_pause(cap, a->shard);
     pthread_mutex_lock(&m->lock);

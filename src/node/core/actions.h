@@ -21,6 +21,7 @@ struct saved_state;
 struct guarded_shard {
     struct capability *capability;
     uint32_t shard;
+    bool is_paused; /* its running processes need that check too (shard_pause) */
 };
 
 /* State of the actions in progress. Guarded by membership->lock. */
@@ -29,6 +30,7 @@ struct action_state {
     uint32_t releasing;      /* the number of shards being released that still have idle processes to end */
     struct guarded_shard *guarded;
     uint32_t guarded_count, guarded_capacity;
+    bool has_paused;  /* a guarded shard is paused, so peers' requests must not bypass the cluster */
     bool cluster_ran; /* the cluster has run since action_settle, so guarded shards need another check */
     struct log_limit adopt_limit;
     uint64_t partitioned_ms; /* the value of cluster_partitioned_ms that the runtime was last given */

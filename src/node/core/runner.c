@@ -221,7 +221,7 @@ static void runner_end(struct membership *m, uint64_t next_ns)
         runner_set_tick(m);
         runner_wake_at(m, next_ns);
         if (!m->closed)
-            routes_open(&m->routes, runner->changed, cluster_is_serving(m->cluster));
+            routes_open(&m->routes, runner->changed, cluster_is_serving(m->cluster) && !m->actions.has_paused);
         runner->changed = false;
     }
     pthread_cond_broadcast(&m->changed);

@@ -155,6 +155,39 @@ TEST(a_read_is_not_a_change)
     }
 }
 
+/* Node c calls while the slow link between a and b carries the states of the shards that both have held. */
+TEST(a_call_from_a_third_node_waits_for_the_later_state)
+{
+    enum { DELAY_MS = 200 };
+    for (int side = 0; side < 2; side++) {
+        begin(&counter);
+        mesh_node *third = start("c@test", &counter);
+        mesh_test_advance(MOVED_MS);
+        mesh_test_cut(nodes[0], third);
+        cut();
+        for (int id = 0; id < IDS; id++)
+            assert_int_equal(add(nodes[1 - side], id, 1), 1);
+        mesh_test_advance(SLOW_MS);
+        for (int id = 0; id < IDS; id++)
+            assert_int_equal(add(nodes[side], id, 1000), 1000);
+        mesh_test_heal();
+        mesh_test_delay(nodes[0], nodes[1], DELAY_MS);
+        mesh_test_delay(nodes[1], nodes[0], DELAY_MS);
+        mesh_test_advance(DELAY_MS * 3 / 2);
+        for (int id = 0; id < IDS; id++) {
+            char name[16];
+            snprintf(name, sizeof name, "id%d", id);
+            const mesh_request to = {
+                .module = "Counter", .capability = "math", .id = mesh_str(name), .payload = mesh_constant("1")};
+            assert_int_equal(mesh_call_async(third, &to, ignore_result, NULL), MESH_OK);
+        }
+        mesh_test_advance(MOVED_MS);
+        for (int id = 0; id < IDS; id++)
+            assert_int_equal(add(third, id, 0), 1001);
+        mesh_test_end();
+    }
+}
+
 /* Two nodes that share a third are not apart: it forwards their calls, without retries, and no state forks. */
 TEST(a_third_node_bridges_a_cut)
 {

@@ -62,7 +62,7 @@ int request_route_message(void *context, struct worker *w, const struct route *r
 void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes, const struct envelope *e);
 
 /* Whether a peer's request must be checked with the cluster even if its process runs here. That is so while the runner
- * is active, or if the node may have been paused. now_ns is from clock_now_ns. Any thread. */
+ * is active or a shard is paused, or if the node may have been paused. now_ns is from clock_now_ns. Any thread. */
 bool request_needs_cluster(struct membership *m, uint64_t now_ns);
 
 #endif

@@ -31,7 +31,7 @@ enum {
 };
 
 struct routes {
-    _Atomic uint64_t state; /* 0 while closed; otherwise 2 × generation, plus 1 if this node may run processes */
+    _Atomic uint64_t state; /* 0 while closed; otherwise 2 × generation, plus 1 if routes_serve is true */
     uint64_t generation;    /* the latest generation of the cache; guarded by membership->lock */
     _Atomic uint64_t cells[1 << ROUTES_CELL_BITS];
     _Atomic uint64_t shards[CLASS_INDEXES]; /* by class index: the generation, and the shard count minus 1 */
@@ -43,7 +43,7 @@ static inline void routes_close(struct routes *routes)
     atomic_store_explicit(&routes->state, 0, memory_order_relaxed);
 }
 
-/* Opens the cache. `invalidate` starts a new generation, and `serves` says that this node may run processes. Release:
+/* Opens the cache. `invalidate` starts a new generation, and `serves` sets the result of routes_serve. Release:
  * pairs with the acquire in routes_state, and publishes the pending-call tables. Requires the lock. */
 static inline void routes_open(struct routes *routes, bool invalidate, bool serves)
 {
@@ -56,7 +56,7 @@ static inline uint64_t routes_state(struct routes *routes)
     return atomic_load_explicit(&routes->state, memory_order_acquire);
 }
 
-/* Whether the cache is open and this node may run processes. Any thread. */
+/* Whether the cache is open, this node may run processes, and no shard is paused. Any thread. */
 static inline bool routes_serve(struct routes *routes)
 {
     return (routes_state(routes) & 1) != 0;
