@@ -83,7 +83,7 @@ static void waiting_fill(struct waiting_part *p, struct worker *w)
 {
     size_t count = 0, len_bytes = 0;
     coroutine_arm_waits(w);
-    for (const struct coroutine *c = w->waiting; c != NULL; c = c->wait_next) {
+    LIST_FOR_EACH (const struct coroutine, c, &w->waiting, waiting) {
         count++;
         len_bytes += waiting_on_id_len(c) + (c->self.actor != NULL ? c->self.actor->id_len : 0);
     }
@@ -94,7 +94,7 @@ static void waiting_fill(struct waiting_part *p, struct worker *w)
     p->failed = p->records == NULL || p->bytes == NULL;
     if (p->failed)
         return;
-    for (const struct coroutine *c = w->waiting; c != NULL; c = c->wait_next)
+    LIST_FOR_EACH (const struct coroutine, c, &w->waiting, waiting)
         waiting_record_coroutine(p, &p->records[p->count++], c);
 }
 

@@ -84,22 +84,6 @@ int queue_fd(const struct mesh_queue *q)
     return q->fd;
 }
 
-/* ---- The descriptor; under the lock ---- */
-
-static void queue_set_readable(struct mesh_queue *q)
-{
-    const uint64_t one = 1;
-    ssize_t n = write(q->fd, &one, sizeof one); /* cannot fail: the counter is 0 */
-    (void)n;
-}
-
-static void queue_set_empty(struct mesh_queue *q)
-{
-    uint64_t count;
-    ssize_t n = read(q->fd, &count, sizeof count);
-    (void)n;
-}
-
 /* ---- Completions ---- */
 
 bool queue_take(struct mesh_queue *q, mesh_completion *completion)
@@ -111,7 +95,7 @@ bool queue_take(struct mesh_queue *q, mesh_completion *completion)
         q->waiting--;
         if (q->oldest == NULL) {
             q->newest = &q->oldest;
-            queue_set_empty(q);
+            (void)eventfd_read(q->fd, &(eventfd_t){0});
         }
     }
     pthread_mutex_unlock(&q->lock);
@@ -157,7 +141,7 @@ static void queue_arrived(void *context, int error, const mesh_result *result)
     bool discarded = q->destroyed;
     if (!discarded) {
         if (q->oldest == NULL)
-            queue_set_readable(q);
+            (void)eventfd_write(q->fd, 1); /* cannot fail: the counter is 0 */
         *q->newest = m;
         q->newest = &m->list_next;
     }

@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <execinfo.h>
-#include <linux/futex.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdbool.h>
@@ -17,7 +16,6 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "actor/loader/symbols.h"
@@ -371,8 +369,7 @@ static bool crash_get_trace(struct thread_slot *thread)
         state = atomic_load_explicit(&trace->state, memory_order_acquire);
         if (state == TRACE_DONE)
             return true;
-        const struct timespec turn = {.tv_nsec = 10000000};
-        syscall(SYS_futex, &trace->state, FUTEX_WAIT_PRIVATE, state, &turn, NULL, 0);
+        wait_on_word(&trace->state, state, until);
     }
     state = TRACE_WANTED;
     atomic_compare_exchange_strong_explicit(&trace->state, &state, TRACE_IDLE, memory_order_acquire,

@@ -6,9 +6,7 @@
  * time, then lets the signal recur. Later signals are handled like the first, within the same time. */
 #include "actor/runtime/crash/crash_drain.h"
 
-#include <linux/futex.h>
 #include <stdlib.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "actor/runtime/crash/crash_process.h"
@@ -49,7 +47,7 @@ uint64_t crash_deadline_ns(struct runtime *rt, enum crash_deadline which)
 void crash_set_flag(_Atomic uint32_t *flag)
 {
     atomic_store_explicit(flag, 1, memory_order_release);
-    syscall(SYS_futex, flag, FUTEX_WAKE_PRIVATE, INT32_MAX, NULL, NULL, 0);
+    wait_wake_all(flag);
 }
 
 bool crash_await_flag(_Atomic uint32_t *flag, uint64_t until_ns)

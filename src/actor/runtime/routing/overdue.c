@@ -58,7 +58,7 @@ static void overdue_visit(struct overdue_scan *scan, void (*visit)(void *context
 static void overdue_interrupt_waits(struct worker *w, struct deferred *p)
 {
     coroutine_arm_waits(w);
-    for (struct coroutine *c = w->waiting; c != NULL; c = c->wait_next)
+    LIST_FOR_EACH (struct coroutine, c, &w->waiting, waiting)
         if ((c->self.actor != NULL && actor_is_overdue(c->self.actor)) || (c->task != NULL && task_is_overdue(c->task)))
             coroutine_stop_waiting(w, c);
     message_unref(w->runtime, w, message_of_item(p));

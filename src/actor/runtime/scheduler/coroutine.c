@@ -276,23 +276,9 @@ static void coroutine_count_suspended(struct worker *w, uint32_t by)
     atomic_store_explicit(&w->suspended, now + by, memory_order_relaxed);
 }
 
-static void coroutine_link_waiting(struct worker *w, struct coroutine *c)
+static OFF_PATH void coroutine_disarm(struct coroutine *c)
 {
-    c->wait_prev = NULL;
-    c->wait_next = w->waiting;
-    if (w->waiting != NULL)
-        w->waiting->wait_prev = c;
-    w->waiting = c;
-}
-
-static OFF_PATH void coroutine_unlink_waiting(struct worker *w, struct coroutine *c)
-{
-    if (c->wait_prev != NULL)
-        c->wait_prev->wait_next = c->wait_next;
-    else
-        w->waiting = c->wait_next;
-    if (c->wait_next != NULL)
-        c->wait_next->wait_prev = c->wait_prev;
+    list_unlink(&c->waiting);
     c->armed = false;
 }
 
@@ -337,7 +323,7 @@ ON_PATH struct coroutine *coroutine_suspend(struct worker *w, struct coroutine *
     const struct thread_slot *thread = thread_slot_current();
     c = thread->running;
     if (__builtin_expect(c->armed, 0))
-        coroutine_unlink_waiting(thread->worker, c);
+        coroutine_disarm(c);
     coroutine_count_suspended(thread->worker, UINT32_MAX);
     c->wait = WAIT_NOT;
     *thread->errno_at = saved;
@@ -430,7 +416,7 @@ void coroutine_arm_waits(struct worker *w)
             c->since_ns = c->call->since_ns;
             c->wait_deadline_ns = c->call->deadline_ns;
         }
-        coroutine_link_waiting(w, c);
+        list_append(w->waiting.next, &c->waiting); /* newest first */
         c->armed = true;
         c->probes_sent = 0;
         const struct process_alarm *alarm = coroutine_alarm(c);
@@ -495,7 +481,7 @@ void coroutine_stop_waiting(struct worker *w, struct coroutine *c)
 void coroutine_interrupt_all(struct worker *w, struct deferred *p)
 {
     coroutine_arm_waits(w);
-    for (struct coroutine *c = w->waiting; c != NULL; c = c->wait_next)
+    LIST_FOR_EACH (struct coroutine, c, &w->waiting, waiting)
         coroutine_stop_waiting(w, c);
     message_unref(w->runtime, w, message_of_item(p));
 }

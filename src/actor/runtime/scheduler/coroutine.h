@@ -147,8 +147,8 @@ struct coroutine {
     uint64_t saved_message; /* identifies, on every node, the post or reminder being delivered; 0: none */
     struct mesh_process self;
     struct coroutine *noted_next;
-    struct coroutine *wait_prev, *wait_next; /* link the list worker->waiting */
-    struct mesh_task *on_task;               /* for WAIT_TASK: the awaited task */
+    struct list waiting;       /* the link in worker->waiting, while `armed` */
+    struct mesh_task *on_task; /* for WAIT_TASK: the awaited task */
     struct stack *stack;
     const struct process_ending *ending;    /* how the process ends, while process_end runs; otherwise NULL */
     struct reload_speculation *speculation; /* set while effects may be undone, in a restore or a step: reload.h */

@@ -2,10 +2,7 @@
 #include "actor/runtime/scheduler/task.h"
 
 #include <assert.h>
-#include <linux/futex.h>
 #include <stdlib.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/result.h"
@@ -202,7 +199,7 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
         task->item.deliver = task_awaited;
         worker_defer(home, &task->item); /* the waiter keeps the task alive until this is delivered */
     } else if (before == TASK_HAS_SLEEPER) {
-        syscall(SYS_futex, &task->state, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
+        wait_wake_all(&task->state);
     }
     task_drop(task);
     atomic_fetch_sub_explicit(&rt->tasks, 1, memory_order_release);

@@ -480,6 +480,7 @@ int worker_init(struct worker *w, struct runtime *rt, uint32_t index)
     w->index = index;
     w->trim_stacks_ns = UINT64_MAX;
     w->ready_tail = &w->ready;
+    list_init(&w->waiting);
     w->completions_tail = &w->completions;
     w->poll_callbacks_tail = &w->poll_callbacks;
     w->stats = must_calloc(CLASS_INDEXES, sizeof *w->stats);

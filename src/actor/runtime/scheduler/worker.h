@@ -30,6 +30,7 @@
 #include "base/containers/wheel.h"
 #include "base/util/clock.h"
 #include "base/util/hot_path.h"
+#include "base/util/list.h"
 #include "base/util/threads/lock.h"
 
 struct actor;
@@ -125,12 +126,12 @@ struct worker {
     const struct actor *fetched; /* the actor that route_prepare prefetched last */
     bool starts;                 /* the last lookup started a process, so the next one probably will too */
     struct cycles clock;
-    uint64_t now_ns;           /* the last clock reading */
-    struct wheel deadlines;    /* the timeouts of suspended coroutines and asynchronous calls */
-    struct coroutine *waiting; /* suspended coroutines whose timers are set: coroutine_arm_waits */
-    struct coroutine *noted;   /* coroutines that have suspended since coroutine_arm_waits last ran */
-    uint64_t arm_ns;           /* when coroutine_arm_waits runs next */
-    uint64_t call_counter;     /* numbers the calls of handlers */
+    uint64_t now_ns;         /* the last clock reading */
+    struct wheel deadlines;  /* the timeouts of suspended coroutines and asynchronous calls */
+    struct list waiting;     /* suspended coroutines whose timers are set: coroutine_arm_waits */
+    struct coroutine *noted; /* coroutines that have suspended since coroutine_arm_waits last ran */
+    uint64_t arm_ns;         /* when coroutine_arm_waits runs next */
+    uint64_t call_counter;   /* numbers the calls of handlers */
     struct class_cache_entry classes[CLASS_CACHE];
     _Alignas(32) uint64_t hints[HINT_SETS][HINT_WAYS]; /* cached actors, newest first in each set: route_hints.h */
     _Atomic(struct class_stats *) *stats;              /* CLASS_INDEXES pointers to statistics, allocated lazily */
