@@ -46,7 +46,6 @@ mesh_sources(
     process/process_replace.c
     process/process_signals.c
     crash/quarantine.c
-    crash/quarantine_list.c
     crash/quarantine_table.c
     call/queue.c
     process/registered.c

@@ -1,7 +1,7 @@
 /* The mesh_admin functions quarantined and lift, which list the quarantined ids and release one. */
 #include <stdlib.h>
 
-#include "actor/runtime/crash/quarantine_list.h"
+#include "actor/runtime/crash/quarantine.h"
 #include "base/term/items.h"
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"

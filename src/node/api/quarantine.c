@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "actor/runtime/crash/quarantine_list.h"
+#include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/scheduler/task.h"
 #include "node/api/check.h"
 #include "node/core/node.h"

@@ -8,7 +8,6 @@
 #include <mesh/pattern.h>
 
 #include "actor/runtime/crash/quarantine.h"
-#include "actor/runtime/crash/quarantine_list.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"

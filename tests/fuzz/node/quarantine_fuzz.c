@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "actor/runtime/crash/quarantine_list.h"
+#include "actor/runtime/crash/quarantine.h"
 #include "base/util/bytes.h"
 #include "node/storage/quarantine_message.h"
 #include "node/storage/quarantine_rows.h"

@@ -13,7 +13,6 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call_batch.h"
-#include "actor/runtime/call/call_thread.h"
 #include "actor/runtime/call/deadlock.h"
 #include "actor/runtime/call/dispatch.h"
 #include "actor/runtime/call/result.h"
@@ -26,7 +25,6 @@
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
-#include "actor/runtime/routing/route_cast.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"

@@ -7,6 +7,8 @@
 #include <mesh/call.h>
 #include <mesh/trace.h>
 
+struct dispatch;
+struct message;
 struct offer_waiter;
 struct route_obstacle;
 struct runtime;
@@ -62,5 +64,14 @@ bool call_cast_fast(struct runtime *rt, const mesh_request *to, mesh_bytes term)
 
 /* Casts from inside the runtime. w is the running worker (after worker_enter), or NULL. trace may be NULL. */
 int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace);
+
+/* ---- call_thread.c: calls from plain threads, which block until the outcome ---- */
+
+/* Makes a blocking call from a thread that runs no worker of rt. latest_ns, unless 0, is the latest deadline. Fails
+ * like mesh_call. The result is set after MESH_OK, and after errors that have a reason. */
+int call_in_thread(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, mesh_result *result);
+
+/* Wakes the thread that waits for the call m, whose reply has been written. w is the running worker or NULL. */
+void call_thread_wake(struct runtime *rt, struct worker *w, struct message *m);
 
 #endif

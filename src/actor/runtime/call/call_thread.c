@@ -1,8 +1,8 @@
-/* Blocking calls from plain threads: see call_thread.h.
+/* Blocking calls from plain threads: see call.h.
  *
  * The thread spins for spin_us while its replies tend to arrive that soon (spin_backoff.h). It then sleeps on a futex
  * word in the message. If the caller gives up at its deadline, the replying thread drops the caller's reference. */
-#include "actor/runtime/call/call_thread.h"
+#include "actor/runtime/call/call.h"
 
 #include <linux/futex.h>
 #include <sched.h>

@@ -1,15 +1,14 @@
-/* The end of a process or task whose code got a fatal signal: see crash_process.h.
+/* The end of a process or task whose code got a fatal signal: see crash_drain.h.
  *
  * The crashed coroutine never continues, so other threads act for it, and run no user code of that process. Its actor
  * stays in the tables: the state and the id may be corrupt, and the core dump should show them. The actor is never
  * released, so it is never scheduled again, and a thread polls its mailbox instead. When its shard moves, it counts as
  * busy, so the other processes are handed over at once. Its own MESSAGE_RELEASE is answered only after the id is blamed
  * and its earlier durable steps are saved, so the next holder knows of both. */
-#include "actor/runtime/crash/crash_process.h"
+#include "actor/runtime/crash/crash_drain.h"
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
-#include "actor/runtime/crash/crash_drain.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/process/process_activation.h"

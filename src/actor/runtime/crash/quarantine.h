@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include <mesh/bytes.h>
+#include <mesh/quarantine.h>
 #include <mesh/stats.h>
 
 #include "actor/runtime/crash/quarantine_table.h"
@@ -60,6 +61,10 @@ void quarantine_learn_unclean(struct runtime *rt, uint64_t age_ms);
 
 /* Fills the quarantine's fields of the statistics. */
 void quarantine_read_stats(struct runtime *rt, mesh_stats *stats);
+
+/* List the active quarantines of a table, or of a node. Release *ids with free. May return MESH_ENOMEM. */
+int quarantine_list_table(const struct quarantine_table *t, int64_t now_ms, mesh_quarantined_ids **ids);
+int quarantine_list(struct runtime *rt, mesh_quarantined_ids **ids);
 
 /* ---- For the node, which spreads and stores the records ---- */
 

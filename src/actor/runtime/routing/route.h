@@ -5,8 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include <mesh/bytes.h>
-#include <mesh/term.h>
+#include <mesh/call.h>
 
 struct actor;
 struct call_server;
@@ -71,6 +70,11 @@ void route_fetch(struct runtime *rt, struct route *r);
 
 /* Finds or starts the process, and pushes the message or takes ownership. Consumes the message unless it fails. */
 int route_to_id(struct runtime *rt, struct worker *w, struct route *r);
+
+/* The fast path of a cast (route_cast.c). Casts a term of 1 to MESSAGE_INLINE bytes to `to`, or returns false without
+ * effect. home: the worker of the sending handler or task. w: the same worker, after worker_enter, or NULL if the
+ * watchdog has moved it to another thread. */
+bool route_cast(struct runtime *rt, struct worker *w, struct worker *home, const mesh_request *to, mesh_bytes term);
 
 /* Passes the message to routing.take without a local lookup. MESH_EMOVED: the node is in no cluster. */
 int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r);

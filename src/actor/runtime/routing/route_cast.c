@@ -1,11 +1,13 @@
-/* The fast path of a cast: see route_cast.h. */
-#include "actor/runtime/routing/route_cast.h"
+/* The fast path of a cast: a short term, with no init_arg or trace, to a local process that has a hint.
+ *
+ * It needs no struct route, and no message if the term joins a pack. It refuses nothing: whenever a limit or a move may
+ * matter, it leaves the cast to route_to_id. */
+#include "actor/runtime/routing/route.h"
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/pack.h"
-#include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_hints.h"
 #include "actor/runtime/routing/route_table.h"
 #include "actor/runtime/runtime.h"

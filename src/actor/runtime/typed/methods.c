@@ -1,8 +1,9 @@
-/* The handlers of a typed C actor: see methods.h.
+/* The handlers of a typed C actor (mesh/actor.h). They follow the rules of mesh/cpp/typed.hpp and public.hpp, and share
+ * its refusals (mesh/cpp_support.h). They run as user code.
  *
  * A method's result is encoded before the state is copied, since it may point into the block that the copy replaces.
  * The reply follows the copy, which may still crash the process. */
-#include "actor/runtime/typed/methods.h"
+#include "actor/runtime/typed/typed_state.h"
 
 #include <mesh/cpp_support.h>
 #include <mesh/http.h>
@@ -15,7 +16,6 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/pointers.h"
 #include "actor/runtime/typed/scratch.h"
-#include "actor/runtime/typed/typed_state.h"
 #include "base/containers/arena.h"
 #include "base/json/convert_typed_read.h"
 #include "base/schema/type_graph.h"

@@ -34,4 +34,9 @@ void typed_state_report_text(mesh_process *self, int rc, const char *problem);
 /* Logs that a value of the running process would change when it is read back. False: no process runs here. */
 bool typed_state_warn(const char *problem);
 
+/* The handlers of a typed C actor (mesh/actor.h), which invoke the method that a message names. In methods.c. */
+int methods_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message);
+int methods_handle_cast(mesh_process *self, void *state, mesh_term message);
+int methods_handle_info(mesh_process *self, void *state, mesh_term info);
+
 #endif
