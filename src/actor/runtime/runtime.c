@@ -369,13 +369,6 @@ void runtime_end_processes(struct runtime *rt, uint32_t timeout_ms)
     (void)runtime_drain(rt, timeout_ms);
 }
 
-static void runtime_free_coroutines(struct runtime *rt)
-{
-    for (uint32_t i = 0; i < rt->coroutine_count; i++)
-        free(rt->coroutines[i]);
-    free(rt->coroutines);
-}
-
 void runtime_end_threads(struct runtime *rt)
 {
     for (struct background *job = rt->backgrounds.first; job != NULL; job = job->next)
@@ -403,11 +396,13 @@ void runtime_fini(struct runtime *rt)
         worker_fini(&rt->workers[i]);
     }
     free(rt->workers);
-    trim_destroy(rt->trim);
+    free(rt->trim);
     thread_slots_fini(rt);
     samples_fini(&rt->samples);
     crash_groups_destroy(rt->crash_groups);
-    runtime_free_coroutines(rt);
+    for (uint32_t i = 0; i < rt->coroutine_count; i++)
+        free(rt->coroutines[i]);
+    free(rt->coroutines);
     if (rt->stacks.chunks != NULL)
         stack_pool_fini(&rt->stacks);
     message_pool_fini(&rt->messages);

@@ -58,7 +58,7 @@ void event_enqueue(struct node_link *link, enum event_kind kind, struct block *b
     assert(kind < EVENT_RECALL);
     if (!link->m->has_ended)
         event_queue(link, kind, block, number, 0);
-    else if (block != NULL)
+    else
         block_release(block);
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/runtime/modules.h"
 #include "actor/runtime/routing/epochs.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
@@ -389,11 +390,9 @@ void membership_destroy(struct membership *m)
 /* Whether any module is durable or has snapshots. All modules count, since each may run under any capability. */
 static bool membership_saves_states(struct runtime *rt)
 {
-    pthread_mutex_lock(&rt->lock);
-    const struct module *module = rt->modules;
+    const struct module *module = modules_newest(rt);
     while (module != NULL && !module->ops.durable && module->ops.snapshot == NULL)
         module = module->next;
-    pthread_mutex_unlock(&rt->lock);
     return module != NULL;
 }
 

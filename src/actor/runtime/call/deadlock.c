@@ -57,22 +57,14 @@ static bool deadlock_is_call(const struct runtime *rt, struct message *m, const 
     return m->chain_count > 0 && m->chain[0].pid == at->pid && (m->chain[0].call ^ rt->routing.hash) == at->call;
 }
 
-/* Finds the call in the mailbox of a process that is suspended on this worker. The walk is safe: no other thread
- * dequeues, and new messages are only prepended. */
-static struct message *deadlock_find_queued(const struct runtime *rt, struct actor *a, const struct deadlock_probe *q)
+/* Finds the call in a list of the mailbox of a process that is suspended on this worker. The walk is safe: no other
+ * thread dequeues, and new messages are only prepended. */
+static struct message *deadlock_find_queued(const struct runtime *rt, struct message *m, const struct deadlock_probe *q)
 {
-    struct message *m = a->pending;
-    while (m != NULL && !deadlock_is_call(rt, m, q))
-        m = (struct message *)m->item.next;
-    if (m != NULL)
-        return m;
-    /* Acquire: pairs with the release in actor_push. */
-    m = atomic_load_explicit(&a->inbox, memory_order_acquire);
-    if (inbox_is_empty(m))
-        return NULL;
-    while (m != NULL && !deadlock_is_call(rt, m, q))
-        m = (struct message *)m->item.next;
-    return m;
+    for (; !inbox_is_empty(m); m = message_of_item(m->item.next))
+        if (deadlock_is_call(rt, m, q))
+            return m;
+    return NULL;
 }
 
 /* Returns the state of the call that the probe follows, and sets *queued if it is in the mailbox. */
@@ -83,7 +75,9 @@ static enum probe_call deadlock_find_call(const struct runtime *rt, const struct
         return task_is_awaited(q->task, q->probe.at.call ^ rt->routing.hash) ? PROBE_BEGUN : PROBE_GONE;
     if (deadlock_is_call(rt, c->current, q))
         return PROBE_BEGUN;
-    *queued = deadlock_find_queued(rt, c->self.actor, q);
+    *queued = deadlock_find_queued(rt, c->self.actor->pending, q);
+    if (*queued == NULL) /* acquire: pairs with the release in actor_push */
+        *queued = deadlock_find_queued(rt, atomic_load_explicit(&c->self.actor->inbox, memory_order_acquire), q);
     return *queued != NULL ? PROBE_QUEUED : PROBE_GONE;
 }
 

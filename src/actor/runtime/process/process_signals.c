@@ -69,11 +69,11 @@ static bool process_save_idle(struct coroutine *c, struct actor *a, struct wait_
     const uint32_t failed = a->relations != NULL ? a->relations->unsaved_tick : 0;
     if (failed > atomic_load_explicit(&a->last_use, memory_order_relaxed) && tick_now() - failed < PROCESS_RESAVE_TICKS)
         return false;
-    wait_group_begin_end(group);
+    wait_group_count_ending(group, 1);
     const bool saved = kind->save == NULL || kind->save(c, a, false);
     if (saved && (!route_has_ordered_requests(a) || shard_is_held(a->class->capability, a->shard)))
         return true;
-    wait_group_cancel_end(group);
+    wait_group_count_ending(group, -1);
     if (!saved)
         relations_of(a)->unsaved_tick = tick_now();
     return false;
@@ -130,9 +130,7 @@ __attribute__((noinline)) static enum fate process_release(struct runtime *rt, s
 {
     uint8_t space[MESSAGE_INLINE];
     bool shutdown = m->kind == MESSAGE_SHUTDOWN;
-    if (process_waits_for_transfers(c, a, m))
-        return ACTOR_KEPT;
-    if (!shutdown && process_postpones_release(rt, w, a, m))
+    if (process_waits_for_transfers(c, a, m) || (!shutdown && process_postpones_release(rt, w, a, m)))
         return ACTOR_KEPT;
     deferred_reply_count_given_up(rt, a);
     const struct process_ending e = {.cause = shutdown ? ENDING_SHUTDOWN : ENDING_MOVE,

@@ -51,21 +51,13 @@ void wait_group_count_scan(struct wait_group *g, int change)
     pthread_mutex_unlock(&g->lock);
 }
 
-void wait_group_begin_end(struct wait_group *g)
+void wait_group_count_ending(struct wait_group *g, int change)
 {
     if (g == NULL)
         return;
     pthread_mutex_lock(&g->lock);
-    g->ending++;
-    pthread_mutex_unlock(&g->lock);
-}
-
-void wait_group_cancel_end(struct wait_group *g)
-{
-    if (g == NULL)
-        return;
-    pthread_mutex_lock(&g->lock);
-    g->ending -= g->ending > 0;
+    if (change > 0 || g->ending > 0)
+        g->ending += (uint64_t)(int64_t)change;
     pthread_mutex_unlock(&g->lock);
 }
 

@@ -24,17 +24,14 @@ struct wait_group {
 struct wait_group *wait_group_create(void);
 void wait_group_unref(struct wait_group *g);
 
-/* Adds a pending item. This and the next four functions do nothing if g is NULL. */
+/* Adds a pending item. This and the next three functions do nothing if g is NULL. */
 void wait_group_add(struct wait_group *g);
 
 /* Counts a scan that begins (change is 1) or ends (-1). The caller also counts the scan as a pending item. */
 void wait_group_count_scan(struct wait_group *g, int change);
 
-/* Counts a process that has begun to end. wait_group_done must follow. */
-void wait_group_begin_end(struct wait_group *g);
-
-/* Undoes wait_group_begin_end for a process that stays after all. */
-void wait_group_cancel_end(struct wait_group *g);
+/* Counts a process that has begun to end (change is 1), or that stays after all (-1). wait_group_done must follow. */
+void wait_group_count_ending(struct wait_group *g, int change);
 
 /* Removes a pending item. Pass true for `ended` if the item is a process that has ended, rather than refused to. */
 void wait_group_done(struct wait_group *g, bool ended);

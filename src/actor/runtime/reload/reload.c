@@ -177,12 +177,6 @@ static bool reload_is_due(struct runtime *rt, const struct actor *a)
            !atomic_load_explicit(&rt->stopping, memory_order_relaxed) && !crash_has_happened(rt);
 }
 
-/* Acquire: pairs with the release by the thread that sent the last reply, which may have used the state. */
-static bool reload_owes_reply(const struct actor *a)
-{
-    return actor_has_deferred(a);
-}
-
 /* Drops or delays a MESSAGE_RELOAD, unless the process can switch now. One at a time waits for the deferred replies,
  * and is sent again after the last, like a request to release the process. */
 static bool reload_postpones(struct coroutine *c, struct actor *a, struct message *m)
@@ -192,7 +186,7 @@ static bool reload_postpones(struct coroutine *c, struct actor *a, struct messag
     if (m->code != 0)
         instance->is_parked = false;
     const bool is_due = reload_is_due(rt, a);
-    if (is_due && !reload_owes_reply(a))
+    if (is_due && !actor_has_deferred(a))
         return false;
     if (!is_due || instance->is_parked) {
         message_unref(rt, c->worker, m);
@@ -209,7 +203,7 @@ bool reload_intercept(struct coroutine *c, struct actor *a, struct message *m, e
     *fate = ACTOR_KEPT;
     if (m->kind == MESSAGE_RELOAD)
         return reload_postpones(c, a, m);
-    if (!reload_is_due(rt, a) || !message_has_trait(m, FOLLOWS_RELOAD) || reload_owes_reply(a) ||
+    if (!reload_is_due(rt, a) || !message_has_trait(m, FOLLOWS_RELOAD) || actor_has_deferred(a) ||
         lease_has_expired(&rt->lease, c->worker->now_ns))
         return false;
     struct message *reload = message_get(&rt->messages, &c->worker->messages);

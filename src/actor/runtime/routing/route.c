@@ -86,15 +86,15 @@ static OFF_PATH bool route_is_closed_to(struct actor *a, const struct message *m
 
 static bool route_any_is_ordered(const struct message *list)
 {
-    while (list != NULL && !route_is_ordered(list))
+    while (!inbox_is_empty(list) && !route_is_ordered(list))
         list = (const struct message *)list->item.next;
-    return list != NULL;
+    return !inbox_is_empty(list);
 }
 
 bool route_has_ordered_requests(const struct actor *a)
 {
     const struct message *inbox = atomic_load_explicit(&a->inbox, memory_order_acquire);
-    return route_any_is_ordered(a->pending) || (!inbox_is_empty(inbox) && route_any_is_ordered(inbox));
+    return route_any_is_ordered(a->pending) || route_any_is_ordered(inbox);
 }
 
 void route_reopen(struct runtime *rt, struct actor *a)

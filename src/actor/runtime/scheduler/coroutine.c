@@ -513,7 +513,8 @@ void coroutine_interrupt(struct runtime *rt, uint32_t waiting, uint64_t number)
 
 /* ---- Overrunning handlers ---- */
 
-struct worker *coroutine_return(struct coroutine *c)
+/* Hands the coroutine of an overrunning handler back to its worker, and returns when the worker runs it again. */
+static struct worker *coroutine_return(struct coroutine *c)
 {
     struct thread_slot *thread = thread_slot_current();
     int saved = *thread->errno_at;

@@ -287,9 +287,6 @@ void coroutine_stop_waiting(struct worker *w, struct coroutine *c);
 /* Interrupts all waits for calls and tasks on w with MESH_ESTOPPING. This is a callback for runtime_defer_to_all. */
 void coroutine_interrupt_all(struct worker *w, struct deferred *p);
 
-/* Hands the coroutine of an overrunning handler back to its worker, and returns when the worker runs it again. */
-struct worker *coroutine_return(struct coroutine *c);
-
 /* Enters the runtime from user code in order to suspend, and returns the worker, or NULL on a plain thread. Unlike in
  * worker_enter, an overrunning handler first returns to its worker. user_begin goes back to user code. */
 struct worker *coroutine_enter(void);

@@ -63,11 +63,6 @@ void trim_stop(struct trim *trim)
         threads_fini(&trim->thread);
 }
 
-void trim_destroy(struct trim *trim)
-{
-    free(trim);
-}
-
 void trim_request(struct runtime *rt)
 {
     atomic_store_explicit(&rt->trim->requested, true, memory_order_relaxed);

@@ -13,14 +13,11 @@ struct runtime;
 struct trim;
 struct worker;
 
-/* Creates the trimming state of a runtime. Call it after the workers are initialized. */
+/* Creates the trimming state of a runtime. Call it after the workers are initialized, and free it after worker_fini. */
 struct trim *trim_create(struct runtime *rt);
 
 /* Waits for the trimming thread. Call it after the workers have ended, and before worker_fini. NULL is allowed. */
 void trim_stop(struct trim *trim);
-
-/* Frees the state. Call it after worker_fini. NULL is allowed. */
-void trim_destroy(struct trim *trim);
 
 /* Makes the next check of worker 0 return free memory to the system. Thread-safe. */
 void trim_request(struct runtime *rt);

@@ -254,12 +254,10 @@ void watchdog_wake(struct watchdog *dog)
     pthread_mutex_unlock(&dog->lock);
 }
 
+/* Either this thread sees `parked`, or watchdog_run sees the unreported count. */
 void watchdog_on_limit(void *arg)
 {
-    struct watchdog *dog = arg;
-    /* Sequentially consistent: either this thread sees `parked`, or watchdog_run sees the unreported count. */
-    if (atomic_load_explicit(&dog->parked, memory_order_seq_cst))
-        watchdog_wake(dog);
+    watchdog_notice(arg);
 }
 
 void watchdog_stop(struct watchdog *dog)

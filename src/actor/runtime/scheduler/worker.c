@@ -505,13 +505,6 @@ int worker_init(struct worker *w, struct runtime *rt, uint32_t index)
     return coroutine_reserve(w) ? MESH_OK : MESH_ESYSTEM;
 }
 
-static void worker_free_stats(struct worker *w)
-{
-    for (uint32_t i = 0; i < CLASS_INDEXES; i++)
-        free(atomic_load_explicit(&w->stats[i], memory_order_relaxed));
-    free(w->stats);
-}
-
 void worker_fini(struct worker *w)
 {
     if (!w->ready_to_fini) {
@@ -527,7 +520,9 @@ void worker_fini(struct worker *w)
     threads_call(worker_close_loop, w);
     runq_fini(&w->queue);
     handler_sampler_fini(&w->sampler);
-    worker_free_stats(w);
+    for (uint32_t i = 0; i < CLASS_INDEXES; i++)
+        free(atomic_load_explicit(&w->stats[i], memory_order_relaxed));
+    free(w->stats);
 }
 
 struct class_stats *worker_stats_slow(struct worker *w, uint32_t class_index)

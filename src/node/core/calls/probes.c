@@ -64,8 +64,7 @@ void probes_send(void *context, struct worker *w, const struct class *class, mes
     if (to == NULL)
         return;
     struct probe_message message = {
-        .capability = mesh_str(class->capability->name), .module = mesh_str(class->module->ops.name), .id = id};
-    message.probe = *q;
+        .capability = class->capability_name, .module = class->module_name, .id = id, .probe = *q};
     message.probe.hops++;
     probes_transmit(to, &message);
     link_drop(to);

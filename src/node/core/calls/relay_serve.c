@@ -51,50 +51,32 @@ void relay_send_envelope(struct membership *m, struct node_link *to, struct enve
     relay_send_with(m, to, e, opts);
 }
 
-static void relay_init_envelope(struct envelope *e, enum envelope_op op, uint64_t number)
-{
-    envelope_clear(e, op);
-    e->number = number;
-}
-
-static void relay_send_status(struct membership *m, struct node_link *to, enum envelope_op op, uint64_t number,
-                              int error)
-{
-    struct envelope e;
-    relay_init_envelope(&e, op, number);
-    e.error = error;
-    relay_send_envelope(m, to, &e);
-}
-
 /* A stopping node that has drained replies `moved` instead of MESH_ESTOPPING. It names the peer itself, which means
  * "route again": the call was not handled, and the peer has already learnt the new holder over this link. */
 void relay_reject(struct membership *m, struct node_link *to, uint64_t number, int error)
 {
+    struct envelope e = {.op = ENVELOPE_REPLY, .number = number, .error = error};
     if (error == MESH_ESTOPPING && atomic_load_explicit(&m->drained, memory_order_relaxed))
         relay_send_moved(m, to, number, mesh_str(to->self.node));
     else
-        relay_send_status(m, to, ENVELOPE_REPLY, number, error);
+        relay_send_envelope(m, to, &e);
 }
 
 void relay_send_moved(struct membership *m, struct node_link *to, uint64_t number, mesh_bytes node)
 {
-    struct envelope e;
-    relay_init_envelope(&e, ENVELOPE_MOVED, number);
-    e.node = node;
+    struct envelope e = {.op = ENVELOPE_MOVED, .number = number, .node = node};
     relay_send_envelope(m, to, &e);
 }
 
 void relay_return_call(struct membership *m, const struct request *q, mesh_bytes node)
 {
-    struct envelope e;
-    relay_init_envelope(&e, ENVELOPE_MOVED, q->from_number);
-    e.node = node;
+    struct envelope e = {.op = ENVELOPE_MOVED, .number = q->from_number, .node = node};
     relay_send_with(m, q->from, &e, (struct send_options){.order = relay_recall_order(q->shard)});
 }
 
 void relay_send_sync(struct membership *m, struct node_link *to, uint64_t number, bool reply)
 {
-    relay_send_status(m, to, reply ? ENVELOPE_SYNCED : ENVELOPE_SYNC, number, MESH_OK);
+    relay_send_envelope(m, to, &(struct envelope){.op = reply ? ENVELOPE_SYNCED : ENVELOPE_SYNC, .number = number});
 }
 
 /* Returns a capability's number of shards, or 0 if it is unknown. */
@@ -112,10 +94,7 @@ static uint32_t relay_count_shards(struct membership *m, mesh_bytes capability)
 void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes capability, uint32_t shard,
                           uint64_t number)
 {
-    struct envelope e;
-    relay_init_envelope(&e, op, number);
-    e.capability = capability;
-    e.shard = shard;
+    struct envelope e = {.op = op, .number = number, .capability = capability, .shard = shard};
     const struct send_options opts = {.order = op == ENVELOPE_REDIRECT ? 0 : relay_recall_order(shard),
                                       .fence = op == ENVELOPE_RECALL,
                                       .modulus = op == ENVELOPE_RECALL ? relay_count_shards(to->m, capability) : 0};
@@ -131,7 +110,8 @@ static OFF_PATH void relay_reply_as_term(struct node_link *to, uint64_t number, 
         relay_reject(to->m, to, number, error);
         return;
     }
-    relay_init_envelope(&e, ENVELOPE_REPLY, number);
+    envelope_clear(&e, ENVELOPE_REPLY);
+    e.number = number;
     e.error = error;
     if (error == MESH_OK || error == MESH_ECRASHED || error == MESH_EINIT || error == MESH_ECYCLE ||
         error == MESH_EBACKOFF || error == MESH_EBUSY)
