@@ -8,7 +8,6 @@
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/call/offer.h"
 #include "actor/runtime/classes.h"
-#include "actor/runtime/message/message.h"
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"

@@ -10,7 +10,6 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/call/ticket.h"
-#include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"

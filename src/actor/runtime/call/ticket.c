@@ -11,7 +11,6 @@
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/incoming.h"
 #include "actor/runtime/call/result.h"
-#include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/runtime.h"

@@ -13,7 +13,6 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "base/util/hot_path.h"
 
 enum { CACHE_MAX = 4 * MESSAGE_BATCH, SHARED_MIN_BYTES = 16384 };
 

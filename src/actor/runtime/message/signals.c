@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
-#include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"

@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "actor/runtime/call/ticket.h"
-#include "actor/runtime/message/message.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route_pid.h"
@@ -27,7 +26,6 @@
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 #include "base/util/threads/perturb.h"
-#include "base/util/threads/shortage.h"
 
 #define TIMERS_NEAR_NS UINT64_C(1000000000)
 /* While a capability is closing (closing.h), its timers are postponed by this much. They are not dropped, because a

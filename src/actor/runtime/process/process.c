@@ -7,7 +7,6 @@
 
 #include <mesh/pattern.h>
 
-#include "actor/runtime/actor.h"
 #include "actor/runtime/call/call_batch.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/offer.h"
@@ -27,7 +26,6 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
-#include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"

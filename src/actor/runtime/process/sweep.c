@@ -7,7 +7,6 @@
 #include <assert.h>
 
 #include "actor/runtime/actor.h"
-#include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/routing/shard_table.h"

@@ -5,27 +5,20 @@
 
 #include <assert.h>
 
-#include "actor/runtime/actor.h"
 #include "actor/runtime/call/call_async.h"
 #include "actor/runtime/call/call_batch.h"
 #include "actor/runtime/call/deadlock.h"
 #include "actor/runtime/call/dispatch.h"
 #include "actor/runtime/call/ticket.h"
-#include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/samples.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/task.h"
-#include "actor/runtime/scheduler/thread_slot.h"
-#include "actor/runtime/scheduler/worker.h"
-#include "base/containers/context.h"
 #include "base/containers/stack.h"
 #include "base/containers/wheel.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
-#include "base/util/hot_path.h"
-#include "base/util/threads/shortage.h"
 
 /* The stack bytes that mesh.hpp's codecs need for each nesting level of a term, unoptimized and with a margin. */
 enum { COROUTINE_LEVEL_BYTES = 2048, COROUTINE_ASAN_LEVEL_BYTES = 8192 };

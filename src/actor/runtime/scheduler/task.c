@@ -18,7 +18,6 @@
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "base/util/log/limits.h"
-#include "base/util/threads/shortage.h"
 #include "base/util/threads/wait.h"
 
 enum { TASK_RUNS, TASK_HAS_SLEEPER, TASK_DONE };

@@ -7,10 +7,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "actor/runtime/crash/crash.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "base/containers/context.h"
 #include "base/util/alloc.h"
 #include "base/util/threads/threads.h"
 

@@ -1,7 +1,6 @@
 /* Returns unused memory to the system after a burst of load: see trim.h. */
 #include "actor/runtime/scheduler/trim.h"
 
-#include <stdlib.h>
 #if defined(__GLIBC__)
 #include <malloc.h>
 #endif

@@ -10,19 +10,14 @@
 #include <sched.h>
 #include <stdlib.h>
 
-#include "actor/runtime/classes.h"
-#include "actor/runtime/message/message.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/sweep.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/watchdog.h"
 #include "base/containers/context.h"
-#include "base/containers/slab.h"
 #include "base/containers/stack.h"
-#include "base/containers/wheel.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
 #include "base/util/log/limits.h"

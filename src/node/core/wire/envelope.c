@@ -14,7 +14,6 @@
 #include "base/term/quick.h"
 #include "base/term/traceparent.h"
 #include "base/util/bytes.h"
-#include "base/util/hot_path.h"
 #include "base/util/load.h"
 #include "node/core/wire/envelope_layout.h"
 
