@@ -1,5 +1,4 @@
 mesh_sources(
     capped.c
     phash2.c
-    ring.c
-    strategy.c)
+    ring.c)

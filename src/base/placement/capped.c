@@ -16,7 +16,7 @@
 
 #include "base/placement/capped.h"
 #include "base/placement/ring.h"
-#include "base/placement/strategy.h"
+#include "base/util/random.h"
 #include "base/util/siphash.h"
 
 /* A candidate for the next shard: a node that is still below its cap. */
@@ -26,13 +26,10 @@ struct capped_candidate {
     uint16_t node, weight;
 };
 
-/* One step of splitmix64, a bijective mixer. */
+/* A bijective mixer. A node's score for a shard is capped_mix(hash of its name ^ capped_mix(shard)). */
 static inline uint64_t capped_mix(uint64_t x)
 {
-    x += 0x9e3779b97f4a7c15U;
-    x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9U;
-    x = (x ^ x >> 27) * 0x94d049bb133111ebU;
-    return x ^ x >> 31;
+    return random_splitmix(&x);
 }
 
 /* Returns the square root of n, rounded up, for n from 1 to 2^42. It uses integers, so that all machines agree. */
@@ -51,11 +48,6 @@ uint64_t capped_hash(mesh_bytes name)
 {
     const struct siphash_key zero = {0, 0};
     return siphash24(zero, name.data, name.len);
-}
-
-uint64_t capped_score(uint64_t hash, uint32_t shard)
-{
-    return capped_mix(hash ^ capped_mix(shard));
 }
 
 /* Computes log2 bit by bit. Squaring a number doubles its logarithm, so the next bit is 1 if the square reaches 2. */
@@ -121,30 +113,23 @@ static size_t capped_nearest(const struct capped_candidate *open, size_t count, 
     return best;
 }
 
-/* Fills `open` with all nodes, by descending weight, then by name. Returns the count. total is the sum of weights. */
-static size_t capped_open_all(const struct placement_input *p, uint32_t total, struct capped_candidate *open)
+int capped_place(const mesh_bytes *names, const uint32_t *weights, size_t nodes, uint32_t shards, uint16_t *owners)
 {
-    size_t count = 0;
-    for (uint16_t weight = RING_WEIGHT_MAX; count < p->count; weight--) {
-        for (size_t i = 0; i < p->count; i++) {
-            if (p->weights[i] == weight)
-                open[count++] = (struct capped_candidate){capped_hash(p->names[i]),
-                                                          capped_cap(p->shards, weight, total), (uint16_t)i, weight};
-        }
-    }
-    return count;
-}
-
-static int capped_place(const struct placement_input *p, uint16_t *owners)
-{
-    struct capped_candidate *open = malloc(p->count * sizeof *open);
+    struct capped_candidate *open = malloc(nodes * sizeof *open);
     if (open == NULL)
         return MESH_ENOMEM;
     uint32_t total = 0;
-    for (size_t i = 0; i < p->count; i++)
-        total += p->weights[i];
-    size_t count = capped_open_all(p, total, open);
-    for (uint32_t shard = 0; shard < p->shards; shard++) {
+    for (size_t i = 0; i < nodes; i++)
+        total += weights[i];
+    size_t count = 0;
+    for (uint16_t weight = RING_WEIGHT_MAX; count < nodes; weight--) {
+        for (size_t i = 0; i < nodes; i++) {
+            if (weights[i] == weight)
+                open[count++] = (struct capped_candidate){capped_hash(names[i]), capped_cap(shards, weight, total),
+                                                          (uint16_t)i, weight};
+        }
+    }
+    for (uint32_t shard = 0; shard < shards; shard++) {
         size_t best = capped_nearest(open, count, shard);
         owners[shard] = open[best].node;
         if (--open[best].capacity == 0) {
@@ -155,5 +140,3 @@ static int capped_place(const struct placement_input *p, uint16_t *owners)
     free(open);
     return MESH_OK;
 }
-
-const struct strategy strategy_capped = {"capped", capped_place};

@@ -1,4 +1,4 @@
-/* Building blocks of the placement strategy `capped` (weighted rendezvous hashing with a cap), exported for tests.
+/* The placement strategy `capped` (weighted rendezvous hashing with a cap), and its building blocks for tests.
  *
  * docs/internals/protocol.md defines them. They are part of the protocol, and must never change. Pure functions. */
 #ifndef BASE_PLACEMENT_CAPPED_H
@@ -8,11 +8,12 @@
 
 #include <mesh/bytes.h>
 
+/* Writes the index of each shard's node to `owners`. The arguments are those of ring_create, validated and sorted by
+ * name. Returns MESH_ENOMEM on failure. */
+int capped_place(const mesh_bytes *names, const uint32_t *weights, size_t nodes, uint32_t shards, uint16_t *owners);
+
 /* Returns the hash of a node's full name (`h` in protocol.md). Capability names are hashed with it too. */
 uint64_t capped_hash(mesh_bytes name);
-
-/* Returns a node's pseudo-random score for a shard, uniform over 64 bits. hash is the capped_hash of its name. */
-uint64_t capped_score(uint64_t hash, uint32_t shard);
 
 /* Returns 64 - log2(score) in units of 2^-32. The result is from 2 to 2^38, and never rises with the score. Divided by
  * a node's weight, it is that node's distance from the shard. */

@@ -5,12 +5,11 @@
 #include <assert.h>
 #include <stdatomic.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include <mesh/error.h>
 
+#include "base/placement/capped.h"
 #include "base/placement/ring.h"
-#include "base/placement/strategy.h"
 #include "base/util/bytes.h"
 
 struct ring {
@@ -20,7 +19,6 @@ struct ring {
     mesh_bytes *names; /* this and the following pointers point into the ring's allocation */
     uint32_t *weights, *owned;
     uint16_t *owners;
-    char *text;
 };
 
 struct ring_entry {
@@ -28,9 +26,16 @@ struct ring_entry {
     uint32_t weight;
 };
 
-static int ring_compare_entries(const void *a, const void *b)
+const char *ring_strategy_name(enum mesh_strategy which)
 {
-    return bytes_compare(((const struct ring_entry *)a)->name, ((const struct ring_entry *)b)->name);
+    static const char *const names[] = {[MESH_CAPPED] = "capped", [MESH_MODULO] = "modulo", [MESH_CUSTOM] = "custom"};
+    return (size_t)which < sizeof names / sizeof *names ? names[which] : NULL;
+}
+
+/* Compares two names, or two ring entries, which begin with their name. */
+static int ring_compare_names(const void *a, const void *b)
+{
+    return bytes_compare(*(const mesh_bytes *)a, *(const mesh_bytes *)b);
 }
 
 static bool ring_valid(const mesh_bytes *nodes, const uint32_t *weights, size_t count, uint32_t shards)
@@ -46,7 +51,7 @@ static bool ring_valid(const mesh_bytes *nodes, const uint32_t *weights, size_t 
     return true;
 }
 
-/* Allocates a zeroed ring and sets its pointers. */
+/* Allocates a ring with a copy of the nodes, and no owners yet. */
 static struct ring *ring_allocate(const struct ring_entry *entries, size_t count, uint32_t shards)
 {
     size_t text_bytes = 0;
@@ -62,59 +67,50 @@ static struct ring *ring_allocate(const struct ring_entry *entries, size_t count
     ring->weights = (uint32_t *)(ring->names + count);
     ring->owned = ring->weights + count;
     ring->owners = (uint16_t *)(ring->owned + count);
-    ring->text = (char *)(ring->owners + shards);
+    uint8_t *text = (uint8_t *)(ring->owners + shards);
+    for (size_t i = 0; i < count; i++) {
+        ring->names[i] = bytes_pack(&text, entries[i].name);
+        ring->weights[i] = entries[i].weight;
+    }
     return ring;
 }
 
-static void ring_copy_nodes(struct ring *ring, const struct ring_entry *entries)
+/* Assigns the shards of a ring whose nodes are sorted. Returns MESH_EINVAL or MESH_ENOMEM on failure.
+ *
+ * `modulo` is the rule of Elixir Mesh's Mesh.Cluster.HashRing. It ignores weights and is perfectly even, but nearly
+ * every shard moves when a node joins or leaves. */
+static int ring_place(struct ring *ring, enum mesh_strategy which, mesh_place_fn place, void *context)
 {
-    char *text = ring->text;
-    for (size_t i = 0; i < ring->count; i++) {
-        memcpy(text, entries[i].name.data, entries[i].name.len);
-        ring->names[i] = (mesh_bytes){text, entries[i].name.len};
-        ring->weights[i] = entries[i].weight;
-        text += entries[i].name.len;
-    }
-}
-
-/* Sorts the nodes by name into *out, which the caller frees. */
-static int ring_sort_nodes(const mesh_bytes *nodes, const uint32_t *weights, size_t count, struct ring_entry **out)
-{
-    struct ring_entry *entries = malloc(count * sizeof *entries);
-    if (entries == NULL)
-        return MESH_ENOMEM;
-    for (size_t i = 0; i < count; i++)
-        entries[i] = (struct ring_entry){nodes[i], weights != NULL ? weights[i] : 1};
-    qsort(entries, count, sizeof *entries, ring_compare_entries);
-    for (size_t i = 1; i < count; i++) {
-        if (ring_compare_entries(&entries[i - 1], &entries[i]) == 0) {
-            free(entries);
+    for (size_t i = 1; i < ring->count; i++)
+        if (bytes_equal(ring->names[i - 1], ring->names[i]))
             return MESH_EINVAL;
-        }
+    if (which == MESH_CAPPED)
+        return capped_place(ring->names, ring->weights, ring->count, ring->shards, ring->owners);
+    for (uint32_t shard = 0; shard < ring->shards; shard++) {
+        const size_t node =
+            which == MESH_CUSTOM ? place(context, shard, ring->names, ring->count) : shard % ring->count;
+        if (node >= ring->count)
+            return MESH_EINVAL;
+        ring->owners[shard] = (uint16_t)node;
     }
-    *out = entries;
     return MESH_OK;
 }
 
 int ring_create(enum mesh_strategy which, const mesh_bytes *nodes, const uint32_t *weights, size_t count,
                 uint32_t shards, mesh_place_fn place, void *context, struct ring **out)
 {
-    const struct strategy *strategy = strategy_of(which);
-    if (strategy == NULL || out == NULL || !ring_valid(nodes, weights, count, shards))
+    if (ring_strategy_name(which) == NULL || (which == MESH_CUSTOM && place == NULL) || out == NULL ||
+        !ring_valid(nodes, weights, count, shards))
         return MESH_EINVAL;
-    struct ring_entry *entries;
-    int error = ring_sort_nodes(nodes, weights, count, &entries);
-    if (error)
-        return error;
-    struct ring *ring = ring_allocate(entries, count, shards);
-    if (ring != NULL)
-        ring_copy_nodes(ring, entries);
-    free(entries);
-    if (ring == NULL)
+    struct ring_entry *entries = malloc(count * sizeof *entries);
+    if (entries == NULL)
         return MESH_ENOMEM;
-
-    const struct placement_input placement_input = {ring->names, ring->weights, count, shards, place, context};
-    error = strategy->place(&placement_input, ring->owners);
+    for (size_t i = 0; i < count; i++)
+        entries[i] = (struct ring_entry){nodes[i], weights != NULL ? weights[i] : 1};
+    qsort(entries, count, sizeof *entries, ring_compare_names);
+    struct ring *ring = ring_allocate(entries, count, shards);
+    free(entries);
+    const int error = ring != NULL ? ring_place(ring, which, place, context) : MESH_ENOMEM;
     if (error) {
         free(ring);
         return error;
@@ -131,7 +127,6 @@ struct ring *ring_hold(struct ring *ring)
     /* Relaxed: the caller already has a reference, so the increment orders nothing. */
     unsigned before = atomic_fetch_add_explicit(&ring->references, 1, memory_order_relaxed);
     assert(before > 0);
-    (void)before;
     return ring;
 }
 
@@ -182,18 +177,8 @@ uint32_t ring_owned(const struct ring *ring, size_t node)
 
 bool ring_find(const struct ring *ring, mesh_bytes name, size_t *node)
 {
-    size_t low = 0, high = ring->count;
-    while (low < high && name.len > 0) {
-        size_t middle = low + (high - low) / 2;
-        int order = bytes_compare(name, ring->names[middle]);
-        if (order == 0) {
-            *node = middle;
-            return true;
-        }
-        if (order < 0)
-            high = middle;
-        else
-            low = middle + 1;
-    }
-    return false;
+    const mesh_bytes *found = bsearch(&name, ring->names, ring->count, sizeof name, ring_compare_names);
+    if (found != NULL)
+        *node = (size_t)(found - ring->names);
+    return found != NULL;
 }

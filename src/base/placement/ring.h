@@ -19,6 +19,9 @@
 
 struct ring;
 
+/* Returns a strategy's name in the configuration and on the wire, or NULL for an unknown value. */
+const char *ring_strategy_name(enum mesh_strategy which);
+
 /* Builds a ring with one reference, for the caller. For `capped`, the time is proportional to shards * count.
  *
  *  nodes, count  1 to RING_NODES_MAX names of 1 to RING_NAME_MAX_BYTES bytes, in any order; copied

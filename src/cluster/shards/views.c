@@ -18,7 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/placement/strategy.h"
+#include "base/placement/ring.h"
 #include "base/util/bytes.h"
 #include "base/util/siphash.h"
 #include "cluster/shards/state.h"
@@ -298,7 +298,7 @@ static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool
 {
     char text[800];
     if (disagree) {
-        const char *strategy = strategy_of(cap->strategy)->name;
+        const char *strategy = ring_strategy_name(cap->strategy);
         if (cap->durable_beam != DURABLE_BEAM_NONE && !excluded && c->members[outlier].kind == CLUSTER_BEAM)
             snprintf(text, sizeof text,
                      "it has durable processes, whose saved states a BEAM node cannot read: %s, and calls made on BEAM "

@@ -7,7 +7,7 @@
 
 #include "actor/inspect/module_stats.h"
 #include "actor/runtime/metrics/stats.h"
-#include "base/placement/strategy.h"
+#include "base/placement/ring.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
@@ -115,7 +115,7 @@ static enum spawn_outcome functions_capabilities(struct functions *f, mesh_term 
             ITEMS_ADD(&items,
                       "%{name: ~s, shards: ~u, strategy: ~a, nodes: ~u, held: ~u, disagree: ~o, registered_by: ~t, "
                       "view: ~u, differs: ~o}",
-                      names->name[i], s.shards, strategy_of(s.strategy)->name, s.nodes, s.held, s.disagree,
+                      names->name[i], s.shards, ring_strategy_name(s.strategy), s.nodes, s.held, s.disagree,
                       mesh_buf_term(&registrants), s.digest >> 32, functions_view_differs(f->node, names->name[i]));
     }
     free(names);

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "base/placement/ring.h"
-#include "base/placement/strategy.h"
 #include "base/term/items.h"
 #include "base/util/alloc.h"
 #include "base/util/reason.h"
@@ -30,7 +29,7 @@ static enum spawn_outcome rings_put_ring(const struct ring *ring, const struct c
     int rc = items_list(&nodes, &list);
     rc = rc ? rc
             : mesh_build(result, "%{shards: ~u, strategy: ~a, disagree: ~o, nodes: ~t, owners: ~b}", shards,
-                         strategy_of(view->strategy)->name, view->disagree, list,
+                         ring_strategy_name(view->strategy), view->disagree, list,
                          ((mesh_bytes){owners, 2 * (size_t)shards}));
     free(owners);
     return outcome_of(rc, result);

@@ -1,5 +1,5 @@
 /* Encodes and decodes a node's table of capabilities in `table` and `hello`. Later releases may extend an entry. */
-#include "base/placement/strategy.h"
+#include "base/placement/ring.h"
 #include "base/util/bytes.h"
 #include "cluster/shards/state.h"
 
@@ -8,7 +8,7 @@ enum { ENTRY_PLAIN = 5, ENTRY_WITH_STORE = 7, ENTRY_WITH_STANDING = 11, ENTRY_WI
 
 static void capabilities_put_placement(struct writer *w, enum mesh_strategy strategy, uint32_t shards)
 {
-    writer_must(mesh_put_atom(&w->buf, mesh_str(strategy_of(strategy)->name)));
+    writer_must(mesh_put_atom(&w->buf, mesh_str(ring_strategy_name(strategy))));
     writer_must(mesh_put_uint(&w->buf, shards));
 }
 
@@ -59,7 +59,7 @@ void capabilities_send_table(struct cluster *c)
 static enum mesh_strategy capabilities_strategy_named(mesh_bytes name)
 {
     for (int which = MESH_CAPPED; which < MESH_CUSTOM; which++)
-        if (bytes_equal_text(name, strategy_of((enum mesh_strategy)which)->name))
+        if (bytes_equal_text(name, ring_strategy_name((enum mesh_strategy)which)))
             return (enum mesh_strategy)which;
     return MESH_CUSTOM;
 }

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/placement/capped.h"
-#include "base/placement/strategy.h"
+#include "base/placement/ring.h"
 #include "base/term/head.h"
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
@@ -272,7 +272,7 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
 {
     assert(!own->in_memory || own->store == 0);
     if (own->shards == 0 || own->shards > RING_SHARDS_MAX || own->weight == 0 || own->weight > RING_WEIGHT_MAX ||
-        strategy_of(own->strategy) == NULL || (own->strategy == MESH_CUSTOM && own->place == NULL))
+        ring_strategy_name(own->strategy) == NULL || (own->strategy == MESH_CUSTOM && own->place == NULL))
         return MESH_EINVAL;
     if (!capabilities_valid_name(name))
         return MESH_EBADNAME;

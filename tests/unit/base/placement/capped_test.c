@@ -6,10 +6,17 @@
 
 #include "base/placement/capped.h"
 #include "base/placement/ring.h"
+#include "base/util/random.h"
 #include "base/util/siphash.h"
 #include "support/check.h"
 #include "support/ring_cap.h"
 #include "support/vectors.h"
+
+static uint64_t capped_score(uint64_t hash, uint64_t shard)
+{
+    hash ^= random_splitmix(&shard);
+    return random_splitmix(&hash);
+}
 
 /* One `ring` of the file, as it is read. */
 struct expected {
