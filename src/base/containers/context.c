@@ -103,17 +103,3 @@ void context_trim(struct context *ctx, const struct stack_pool *pool)
         stack_trim(pool, ctx->stack);
     ctx->peer = NULL;
 }
-
-_Noreturn void context_exit(struct context *from, struct context *to, void *data)
-{
-    void *pc = to->point.pc;
-    to->point.pc = NULL;
-    to->peer = from;
-    to->data = data;
-#if !defined(CONTEXT_TSAN)
-    from->fake_stack = NULL; /* ASan frees the fake stack at this last switch */
-#endif
-    context_leave(from, to, true);
-    switch_stack(&from->point, &to->point, pc);
-    abort(); /* unreachable, unless the coroutine is resumed after it has exited */
-}

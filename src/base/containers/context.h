@@ -10,8 +10,7 @@
  * thread-locals only through noinline functions, save and restore errno itself, and hold no lock across the switch.
  *
  * Signal masks are not switched. The floating-point control words (rounding mode, exception masks) are switched on
- * x86-64. On aarch64, FPCR belongs to the thread, so code that changes it must restore it before switching. See
- * SWITCH_CONTROLS_ROUNDING. */
+ * x86-64. On aarch64, FPCR belongs to the thread, so code that changes it must restore it before switching. */
 #ifndef BASE_CONTAINERS_CONTEXT_H
 #define BASE_CONTAINERS_CONTEXT_H
 
@@ -62,8 +61,7 @@ extern bool context_is_checked;
 /* Whether the program runs with AddressSanitizer, however the library was built. */
 bool context_has_asan(void);
 
-/* A coroutine's entry point; data comes from the first switch to it. It must not return: it either calls context_exit
- * or stays suspended. */
+/* A coroutine's entry point; data comes from the first switch to it. It must not return. */
 typedef void context_entry(void *arg, void *data);
 
 /* A coroutine's or a thread's execution context. Its fields are private to this module. */
@@ -100,19 +98,17 @@ void context_fini(struct context *ctx);
  * within the top STACK_WARM_BYTES of the stack, which keep their pages. */
 void context_trim(struct context *ctx, const struct stack_pool *pool);
 
-/* Announces a switch to the sanitizers; last means that `from` is never resumed. It must be inlined, because a function
- * that is entered on one TSan fiber and left on another would unbalance TSan's shadow stacks. */
-__attribute__((always_inline)) static inline void context_leave(struct context *from, struct context *to, bool last)
+/* Announces a switch to the sanitizers. It must be inlined, because a function that is entered on one TSan fiber and
+ * left on another would unbalance TSan's shadow stacks. */
+__attribute__((always_inline)) static inline void context_leave(struct context *from, struct context *to)
 {
 #if defined(CONTEXT_TSAN)
     __tsan_switch_to_fiber(to->fiber, 0);
 #else
     if (CONTEXT_CHECKED)
-        __sanitizer_start_switch_fiber(last ? NULL : &from->fake_stack, to->low, to->size_bytes);
+        __sanitizer_start_switch_fiber(&from->fake_stack, to->low, to->size_bytes);
 #endif
     (void)from;
-    (void)to;
-    (void)last;
 }
 
 /* Completes a switch in the resumed context. */
@@ -136,13 +132,10 @@ __attribute__((always_inline)) static inline void *context_switch(struct context
     to->point.pc = NULL; /* makes a double resume crash instead of corrupting memory */
     to->peer = from;
     to->data = data;
-    context_leave(from, to, false);
+    context_leave(from, to);
     struct context *volatile self = from; /* keeps the compiler from spilling `from` before the switch */
     switch_stack(&from->point, &to->point, pc);
     return context_arrive(self);
 }
-
-/* Switches away from a coroutine for the last time. The resumed context may then call context_fini on it. */
-_Noreturn void context_exit(struct context *from, struct context *to, void *data);
 
 #endif

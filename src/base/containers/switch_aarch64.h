@@ -7,9 +7,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The floating-point control register (FPCR) is not switched with the context; it belongs to the thread. */
-#define SWITCH_CONTROLS_ROUNDING 0
-
 struct switch_point {
     void *pc, *sp, *fp;
 };

@@ -11,9 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The floating-point control words (rounding mode, exception masks) are switched with the context. */
-#define SWITCH_CONTROLS_ROUNDING 1
-
 /* The resume point of a suspended stack. */
 struct switch_point {
     void *pc, *sp, *fp;

@@ -38,7 +38,7 @@ static void fibers_enter(void *arg, void *data)
     (void)data;
     f->job.fn(f->job.arg);
     f->job.fn = NULL;
-    context_exit(&f->context, f->scheduler, NULL);
+    context_switch(&f->context, f->scheduler, NULL);
 }
 
 /* Runs a suspended job until it waits again, or else frees it and returns true. */

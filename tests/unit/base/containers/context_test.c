@@ -48,7 +48,7 @@ static void add(void *arg, void *data)
         n = (long)(intptr_t)context_switch(&self->context, self->caller, (void *)(intptr_t)self->sum);
     }
     self->ended = true;
-    context_exit(&self->context, self->caller, NULL);
+    context_switch(&self->context, self->caller, NULL);
 }
 
 static void adder_init(struct adder *a, struct context *caller)
@@ -138,7 +138,7 @@ static void dive(void *arg, void *data)
     (void)data;
     self->sum = descend(self, 100);
     self->ended = true;
-    context_exit(&self->context, self->caller, NULL);
+    context_switch(&self->context, self->caller, NULL);
 }
 
 TEST(a_deep_stack_survives_a_switch)
@@ -267,6 +267,13 @@ TEST(coroutines_migrate_between_threads)
     context_fini(&thread);
 }
 
+/* On aarch64, the floating-point control register belongs to the thread. */
+#if defined(__x86_64__)
+#define SWITCH_CONTROLS_ROUNDING 1
+#else
+#define SWITCH_CONTROLS_ROUNDING 0
+#endif
+
 static void round_down(void *arg, void *data)
 {
     struct adder *self = arg;
@@ -274,7 +281,7 @@ static void round_down(void *arg, void *data)
     fesetround(FE_DOWNWARD);
     self->sum = (long)(intptr_t)context_switch(&self->context, self->caller, NULL);
     self->ended = fegetround() == FE_DOWNWARD;
-    context_exit(&self->context, self->caller, NULL);
+    context_switch(&self->context, self->caller, NULL);
 }
 
 TEST(the_rounding_mode_belongs_to_the_context_or_the_thread)
