@@ -1,7 +1,7 @@
 /* Arena: memory that is allocated piece by piece, and freed all at once. It is a list of chunks that double in size, so
  * NULL is an empty arena. Not thread-safe. */
-#ifndef BASE_UTIL_ARENA_H
-#define BASE_UTIL_ARENA_H
+#ifndef BASE_CONTAINERS_ARENA_H
+#define BASE_CONTAINERS_ARENA_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -28,9 +28,14 @@ static uint64_t backoff_hash_of(const struct backoff *b, uint32_t class_index, m
     return siphash13(key, id.data, id.len) | 1; /* never 0, which marks an unused entry */
 }
 
-static struct backoff_entry *backoff_set_of(struct backoff *b, uint64_t hash)
+/* Returns the entry with this hash or, if there is none, the oldest of its set. The caller holds the lock. */
+static struct backoff_entry *backoff_find(struct backoff *b, uint64_t hash)
 {
-    return &b->entries[(hash >> 1) % (BACKOFF_ENTRIES / BACKOFF_WAYS) * BACKOFF_WAYS];
+    struct backoff_entry *set = &b->entries[(hash >> 1) % (BACKOFF_ENTRIES / BACKOFF_WAYS) * BACKOFF_WAYS], *e = set;
+    for (int i = 1; i < BACKOFF_WAYS && e->hash != hash; i++)
+        if (set[i].hash == hash || set[i].last_ns < e->last_ns)
+            e = &set[i];
+    return e;
 }
 
 /* Records a crash in the list of ids that crashed recently. A new id takes the first unused entry, or evicts the
@@ -75,15 +80,7 @@ static void backoff_count(struct backoff *b, uint32_t class_index, mesh_bytes id
 {
     uint64_t hash = backoff_hash_of(b, class_index, id);
     spin_lock(&b->lock);
-    struct backoff_entry *set = backoff_set_of(b, hash), *e = set;
-    for (int i = 0; i < BACKOFF_WAYS; i++) {
-        if (set[i].hash == hash) {
-            e = &set[i];
-            break;
-        }
-        if (set[i].last_ns < e->last_ns)
-            e = &set[i];
-    }
+    struct backoff_entry *e = backoff_find(b, hash);
     if (e->hash != hash)
         *e = (struct backoff_entry){.hash = hash, .class_index = class_index};
     /* If the previous crash was more than `window` ago, the count starts again at 1. One worker's clock can lag behind
@@ -116,14 +113,11 @@ bool backoff_refuses(struct backoff *b, uint32_t class_index, mesh_bytes id, uin
 {
     if (now_ns >= atomic_load_explicit(&b->until_ns, memory_order_relaxed))
         return false;
-    bool refuses = false;
     uint64_t hash = backoff_hash_of(b, class_index, id);
     spin_lock(&b->lock);
-    struct backoff_entry *set = backoff_set_of(b, hash);
-    for (int i = 0; i < BACKOFF_WAYS; i++)
-        /* The first BACKOFF_FREE crashes must never refuse a start, even if now_ns lags behind last_ns. */
-        if (set[i].hash == hash && set[i].crashes > BACKOFF_FREE)
-            refuses = now_ns < set[i].last_ns + backoff_delay_of(&set[i]);
+    const struct backoff_entry *e = backoff_find(b, hash);
+    /* The first BACKOFF_FREE crashes must never refuse a start, even if now_ns lags behind last_ns. */
+    const bool refuses = e->hash == hash && e->crashes > BACKOFF_FREE && now_ns < e->last_ns + backoff_delay_of(e);
     spin_unlock(&b->lock);
     return refuses;
 }
@@ -132,10 +126,9 @@ void backoff_forget(struct backoff *b, uint32_t class_index, mesh_bytes id)
 {
     uint64_t hash = backoff_hash_of(b, class_index, id);
     spin_lock(&b->lock);
-    struct backoff_entry *set = backoff_set_of(b, hash);
-    for (int i = 0; i < BACKOFF_WAYS; i++)
-        if (set[i].hash == hash)
-            set[i] = (struct backoff_entry){0};
+    struct backoff_entry *e = backoff_find(b, hash);
+    if (e->hash == hash)
+        *e = (struct backoff_entry){0};
     spin_unlock(&b->lock);
 }
 

@@ -33,9 +33,8 @@ int id_table_init(struct id_table *table, size_t stripe_count, struct slab_pool 
     if (stripes == NULL)
         return MESH_ENOMEM;
     memset(stripes, 0, size);
-    *table = (struct id_table){.arrays = arrays, .stripes = stripes, .stripe_count = count, .shift = 63};
-    for (; count > 1; count /= 2)
-        table->shift--;
+    *table = (struct id_table){
+        .arrays = arrays, .stripes = stripes, .stripe_count = count, .shift = (unsigned)__builtin_clzll(count)};
     return MESH_OK;
 }
 

@@ -15,6 +15,7 @@
 
 #include "base/containers/context.h"
 #include "base/containers/region.h"
+#include "base/util/container_of.h"
 #include "base/util/pages.h"
 
 #if defined(CONTEXT_ASAN)
@@ -25,7 +26,7 @@ enum { BATCH_MAX = 32, BATCH_BYTES = 8192, CHUNK_HEADER = 64, EMPTY_CHUNKS_MAX =
 enum { CHUNK_BYTES_MIN = 1 << 16, CHUNK_PAGES_MIN = 4 };
 
 struct slab_chunk {
-    struct slab_chunk *prev, *next; /* its links in the list pool->open; undefined while the chunk is full */
+    struct list link; /* its link in pool->open, unless the chunk is full */
     void *free;
     uint32_t cell_bytes;
     uint32_t fresh; /* offset of the first never-used cell */
@@ -101,6 +102,8 @@ void slab_init(struct slab_pool *pool, size_t word, size_t link)
     const uint32_t chunk_bytes = min_bytes > CHUNK_BYTES_MIN ? (uint32_t)min_bytes : CHUNK_BYTES_MIN;
     *pool = (struct slab_pool){
         .word = word, .link = link, .chunk_bytes = chunk_bytes, .carved = REGION_BYTES / chunk_bytes};
+    for (size_t i = 0; i < SLAB_SIZES; i++)
+        list_init(&pool->open[i]);
 }
 
 void slab_fini(struct slab_pool *pool)
@@ -131,31 +134,17 @@ static bool slab_map_region(struct slab_pool *pool)
     return true;
 }
 
+/* Puts a chunk at the front of its list, so that it is used next. */
 static void slab_open_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
 {
-    struct slab_chunk **first = &pool->open[slab_size_index(chunk->cell_bytes)];
-    chunk->prev = NULL;
-    chunk->next = *first;
-    if (*first != NULL)
-        (*first)->prev = chunk;
-    *first = chunk;
-}
-
-static void slab_close_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
-{
-    if (chunk->prev != NULL)
-        chunk->prev->next = chunk->next;
-    else
-        pool->open[slab_size_index(chunk->cell_bytes)] = chunk->next;
-    if (chunk->next != NULL)
-        chunk->next->prev = chunk->prev;
+    list_append(pool->open[slab_size_index(chunk->cell_bytes)].next, &chunk->link);
 }
 
 /* Ensures that a chunk has free cells of this size. Returns false if memory is exhausted. Releases the lock while
  * prefaulting a new chunk, which can take milliseconds. */
 static bool slab_ensure_cells(struct slab_pool *pool, size_t bytes)
 {
-    if (pool->open[slab_size_index(bytes)] != NULL)
+    if (!list_is_empty(&pool->open[slab_size_index(bytes)]))
         return true;
     if (pool->carved == REGION_BYTES / pool->chunk_bytes && !slab_map_region(pool))
         return false;
@@ -178,7 +167,7 @@ static bool slab_has_fresh(const struct slab_pool *pool, const struct slab_chunk
 /* Takes a free cell from a chunk. slab_ensure_cells must have succeeded for this size. */
 static void *slab_take(struct slab_pool *pool, size_t bytes)
 {
-    struct slab_chunk *chunk = pool->open[slab_size_index(bytes)];
+    struct slab_chunk *chunk = container_of(pool->open[slab_size_index(bytes)].next, struct slab_chunk, link);
     void *cell = chunk->free;
     if (cell != NULL) {
         chunk->free = *slab_link_of(pool, cell);
@@ -190,7 +179,7 @@ static void *slab_take(struct slab_pool *pool, size_t bytes)
     pool->empty -= chunk->kept;
     chunk->kept = false;
     if (chunk->free == NULL && !slab_has_fresh(pool, chunk))
-        slab_close_chunk(pool, chunk);
+        list_unlink(&chunk->link);
     return cell;
 }
 
@@ -236,7 +225,7 @@ static bool slab_refill(struct slab_pool *pool, struct slab_cache *cache, uint32
         *slab_link_of(pool, cell) = cache->free[index];
         cache->free[index] = cell;
         cache->count[index]++;
-        more = pool->open[index] != NULL;
+        more = !list_is_empty(&pool->open[index]);
     }
     spin_unlock(&pool->lock);
     return cache->count[index] > 0;

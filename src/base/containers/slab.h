@@ -15,6 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/util/list.h"
 #include "base/util/threads/lock.h"
 
 enum {
@@ -24,15 +25,14 @@ enum {
     SLAB_SIZES = SLAB_FINE_MAX_BYTES / SLAB_GRAIN_BYTES + 1 + 8,
 };
 
-struct slab_chunk;
 struct slab_region;
 
-/* A pool of cells, which serves one type of object. */
+/* A pool of cells, which serves one type of object. It must not move. */
 struct slab_pool {
-    size_t word;                         /* the offset in each cell of a word that must be 0 while the cell is free */
-    size_t link;                         /* offset of the pointer that links a free cell to the next */
-    uint32_t chunk_bytes;                /* the size of a chunk, a power of two; constant */
-    struct slab_chunk *open[SLAB_SIZES]; /* for each size class, the list of chunks that have free cells */
+    size_t word;                  /* the offset in each cell of a word that must be 0 while the cell is free */
+    size_t link;                  /* offset of the pointer that links a free cell to the next */
+    uint32_t chunk_bytes;         /* the size of a chunk, a power of two; constant */
+    struct list open[SLAB_SIZES]; /* for each size class, the chunks that have free cells */
     struct spin lock; /* protects the pool and its chunks; not in the cache line of `link`, which is read often */
     struct slab_region *regions;
     uint32_t carved; /* the number of chunks in use in the newest region */

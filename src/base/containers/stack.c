@@ -20,7 +20,6 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -31,6 +30,7 @@
 #include <mesh/error.h>
 
 #include "base/util/defs/defaults.h"
+#include "base/util/os/os_file.h"
 
 enum { CHUNK_STACKS = 64, STACK_COLOURS = 16, COLOUR_BYTES = 128 };
 
@@ -78,13 +78,8 @@ static bool stack_has_commit_limit(void)
     struct rlimit data;
     if (getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur != RLIM_INFINITY)
         return true;
-    int fd = open("/proc/sys/vm/overcommit_memory", O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
     char mode;
-    bool strict = read(fd, &mode, 1) == 1 && mode == '2';
-    close(fd);
-    return strict;
+    return os_file_read("/proc/sys/vm/overcommit_memory", &mode, 1) == 1 && mode == '2';
 }
 
 int stack_pool_init(struct stack_pool *pool, const struct stack_options *options)

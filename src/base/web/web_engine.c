@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "base/util/alloc.h"
+#include "base/util/array.h"
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"
 #include "base/util/minmax.h"
@@ -123,9 +124,8 @@ static struct web_socket *web_engine_socket(struct web_engine *e, int fd)
 {
     if ((size_t)fd >= e->socket_count) {
         const size_t count = 2 * (size_t)fd + 1;
-        e->sockets = must_realloc(e->sockets, count * sizeof(struct web_socket *));
-        while (e->socket_count < count)
-            e->sockets[e->socket_count++] = NULL;
+        e->sockets = array_must_resize((void *)e->sockets, e->socket_count, count, sizeof(struct web_socket *));
+        e->socket_count = count;
     }
     if (e->sockets[fd] == NULL)
         e->sockets[fd] = must_calloc(1, sizeof(struct web_socket));
