@@ -15,7 +15,7 @@ endmacro()
 
 # What a call, a cast or an activation runs, on one node or between two.
 mesh_define_unit(path -O3
-    "base/util/(clock|hash_table|siphash|utf8|threads/simulation|threads/wait)$"
+    "base/util/(clock|hash_table|utf8|threads/simulation|threads/wait)$"
     "base/placement/phash2"
     "base/containers/(arena|backoff|context|id_table|pids|runq|wheel)"
     "base/term/(block|buf|build|check|hash|head|match|pattern|quick|read|structure|write|fields/method)$"

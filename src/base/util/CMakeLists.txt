@@ -10,7 +10,6 @@ mesh_helper_sources(
     os/secret_file.c
     quote.c
     reason.c
-    siphash.c
     defs/stat_defs.c
     utf8.c)
 mesh_sources(

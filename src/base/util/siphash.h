@@ -1,10 +1,11 @@
 /* SipHash, a keyed hash that resists chosen collisions (Aumasson and Bernstein, "SipHash: a fast short-input PRF",
  * 2012). The values do not depend on the host's byte order. There are two variants:
- * - siphash13, for a node's tables, with a random key chosen at startup. It is inline because it is on the hot path.
+ * - siphash13, for a node's tables, with a random key chosen at startup. It is on the hot path.
  * - siphash24, for placement. Every node must compute the same values (docs/internals/protocol.md). */
 #ifndef BASE_UTIL_SIPHASH_H
 #define BASE_UTIL_SIPHASH_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -44,44 +45,41 @@ static inline void siphash_round(struct siphash_state *s)
     s->v2 = siphash_rotate(s->v2, 32);
 }
 
-static inline void siphash_start(struct siphash_state *s, struct siphash_key key)
+static ON_PATH void siphash_absorb(struct siphash_state *s, uint64_t word, bool is_24)
 {
-    s->v0 = key.k0 ^ 0x736f6d6570736575U;
-    s->v1 = key.k1 ^ 0x646f72616e646f6dU;
-    s->v2 = key.k0 ^ 0x6c7967656e657261U;
-    s->v3 = key.k1 ^ 0x7465646279746573U;
+    s->v3 ^= word;
+    siphash_round(s);
+    if (is_24)
+        siphash_round(s);
+    s->v0 ^= word;
 }
 
-/* Returns the final word: the remaining input bytes, with the length modulo 256 in the top byte. */
-static inline uint64_t siphash_last(const unsigned char *rest, size_t len)
+static ON_PATH uint64_t siphash_of(struct siphash_key key, const unsigned char *p, size_t len, bool is_24)
 {
-    return load_le_part(rest, len % 8) | (uint64_t)len << 56;
-}
-
-/* Returns the SipHash-1-3 of len bytes. data may be NULL if len is 0. */
-static inline uint64_t siphash13(struct siphash_key key, const void *data, size_t len)
-{
-    const unsigned char *p = (const unsigned char *)data;
-    struct siphash_state s;
-    siphash_start(&s, key);
-    for (size_t words = len / 8; words > 0; words--, p += 8) {
-        uint64_t word = load_le64(p);
-        s.v3 ^= word;
-        siphash_round(&s);
-        s.v0 ^= word;
-    }
-    uint64_t last = siphash_last(p, len);
-    s.v3 ^= last;
-    siphash_round(&s);
-    s.v0 ^= last;
+    struct siphash_state s = {key.k0 ^ 0x736f6d6570736575U, key.k1 ^ 0x646f72616e646f6dU, key.k0 ^ 0x6c7967656e657261U,
+                              key.k1 ^ 0x7465646279746573U};
+    for (size_t words = len / 8; words > 0; words--, p += 8)
+        siphash_absorb(&s, load_le64(p), is_24);
+    /* The final word has the remaining bytes, and the length modulo 256 in its top byte. */
+    siphash_absorb(&s, load_le_part(p, len % 8) | (uint64_t)len << 56, is_24);
     s.v2 ^= 0xff;
     siphash_round(&s);
     siphash_round(&s);
     siphash_round(&s);
+    if (is_24)
+        siphash_round(&s);
     return s.v0 ^ s.v1 ^ s.v2 ^ s.v3;
 }
 
-/* Returns the SipHash-2-4 of len bytes. data may be NULL if len is 0. */
-uint64_t siphash24(struct siphash_key key, const void *data, size_t len);
+/* These return the SipHash-1-3 and the SipHash-2-4 of len bytes. data may be NULL if len is 0. */
+static inline uint64_t siphash13(struct siphash_key key, const void *data, size_t len)
+{
+    return siphash_of(key, (const unsigned char *)data, len, false);
+}
+
+static inline uint64_t siphash24(struct siphash_key key, const void *data, size_t len)
+{
+    return siphash_of(key, (const unsigned char *)data, len, true);
+}
 
 #endif
