@@ -81,8 +81,7 @@ uint64_t os_open_files(void)
 
 /* ---- Control groups ---- */
 
-/* Returns the text before the first `separator`, or all of it, and advances *text past the separator. */
-static mesh_bytes os_split(mesh_bytes *text, char separator)
+mesh_bytes os_split(mesh_bytes *text, char separator)
 {
     const char *at = text->len > 0 ? memchr(text->data, separator, text->len) : NULL;
     mesh_bytes head = *text;

@@ -41,6 +41,9 @@ uint64_t os_group_lowest(const char *root, const char *self, const char *control
 enum { OS_GROUP_FILE_BYTES = 128 };
 mesh_bytes os_group_read(const char *directory, const char *name, char buffer[OS_GROUP_FILE_BYTES]);
 
+/* Returns the text before the first `separator`, or all of it, and advances *text past the separator. */
+mesh_bytes os_split(mesh_bytes *text, char separator);
+
 /* These two are exposed for tests. os_group_path finds a control group's path in the text of /proc/self/cgroup. It uses
  * the v1 line of `controller`, or the v2 line "0::PATH" if controller is NULL. The result points into text, and is
  * empty if there is no such line. */
