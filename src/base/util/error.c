@@ -1,32 +1,17 @@
 /* Names and descriptions of the error codes in mesh/error.h. */
 #include <mesh/error.h>
 
+#define ERROR_ROW(name, text) [MESH_##name] = {"MESH_" #name, text},
+static const struct {
+    const char *name, *text;
+} error_rows[] = {ERROR_ROW(OK, "ok") MESH_ERRORS(ERROR_ROW)};
+
 const char *mesh_strerror(int error)
 {
-    switch (error) {
-    case MESH_OK:
-        return "ok";
-#define ERROR_TEXT(name, text)                                                                                         \
-    case MESH_##name:                                                                                                  \
-        return text;
-        MESH_ERRORS(ERROR_TEXT)
-#undef ERROR_TEXT
-    default:
-        return "unknown error";
-    }
+    return (unsigned)error < sizeof error_rows / sizeof *error_rows ? error_rows[error].text : "unknown error";
 }
 
 const char *mesh_error_name(int error)
 {
-    switch (error) {
-    case MESH_OK:
-        return "MESH_OK";
-#define ERROR_NAME(name, text)                                                                                         \
-    case MESH_##name:                                                                                                  \
-        return "MESH_" #name;
-        MESH_ERRORS(ERROR_NAME)
-#undef ERROR_NAME
-    default:
-        return "MESH_EUNKNOWN";
-    }
+    return (unsigned)error < sizeof error_rows / sizeof *error_rows ? error_rows[error].name : "MESH_EUNKNOWN";
 }

@@ -16,34 +16,23 @@
 
 #define LOG_SECOND_NS UINT64_C(1000000000)
 
-/* Writes the journal's priority prefix, if one is needed, just before `line`. Returns the prefix's length. */
-static size_t log_put_prefix(mesh_log_level level, char *line)
-{
-    const char *prefix = journal_prefix(level);
-    const size_t len = prefix[0] != '\0' ? JOURNAL_PREFIX_BYTES : 0;
-    memcpy(line - len, prefix, len);
-    return len;
-}
-
 /* The built-in sink: formats an event as text or JSON, and queues the line for stderr. */
 static void log_write_line(void *context, const mesh_log_event *event)
 {
     const struct logger *logger = context;
-    char room[JOURNAL_PREFIX_BYTES + LOG_JSON_MAX_BYTES], *line = room + JOURNAL_PREFIX_BYTES;
-    const size_t prefix_len = log_put_prefix(event->level, line);
+    char room[JOURNAL_PREFIX_BYTES + LOG_JSON_MAX_BYTES], *line = stpcpy(room, journal_prefix(event->level));
     const size_t len =
         logger->is_json ? log_json_line(event, line) : log_line(event, logger->colour, line, LOG_LINE_MAX_BYTES);
-    if (!log_queue_write(line - prefix_len, prefix_len + len))
+    if (!log_queue_write(room, (size_t)(line - room) + len))
         limit_reached(logger->limits, LIMIT_LOG_QUEUE);
 }
 
 /* Writes an event to stderr as JSON, unqueued. Only direct calls get here: as a node's sink, log_init replaces it. */
 void mesh_log_json(void *context, const mesh_log_event *event)
 {
-    char room[JOURNAL_PREFIX_BYTES + LOG_JSON_MAX_BYTES], *line = room + JOURNAL_PREFIX_BYTES;
-    const size_t prefix_len = log_put_prefix(event->level, line);
+    char room[JOURNAL_PREFIX_BYTES + LOG_JSON_MAX_BYTES], *line = stpcpy(room, journal_prefix(event->level));
     (void)context;
-    log_queue_bypass(line - prefix_len, prefix_len + log_json_line(event, line));
+    log_queue_bypass(room, (size_t)(line - room) + log_json_line(event, line));
 }
 
 void log_init(struct logger *logger, mesh_log_level level, mesh_log_fn sink, void *context)

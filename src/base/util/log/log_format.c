@@ -57,22 +57,16 @@ static void log_line_put_text(struct log_line_writer *l, mesh_bytes text)
     l->truncated |= n < text.len;
 }
 
-static void log_line_put_escaped(struct log_line_writer *l, unsigned char c)
+static void log_line_put_escaped(struct log_line_writer *l, uint8_t c)
 {
-    static const char hex[] = "0123456789abcdef";
-    const char byte[] = {'\\', 'x', hex[c >> 4], hex[c & 15]}, quoted[] = {'\\', (char)c};
-    if (c == '"' || c == '\\')
-        log_line_put(l, quoted, sizeof quoted);
+    static const char letters[256] = {['"'] = '"', ['\\'] = '\\', ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't'};
+    char escape[4] = {'\\', letters[c] != 0 ? letters[c] : 'x'};
+    if (letters[c] != 0)
+        log_line_put(l, escape, 2);
     else if (c >= 0x20 && c < 0x7f)
         log_line_put(l, (const char *)&c, 1);
-    else if (c == '\n')
-        log_line_put_string(l, "\\n");
-    else if (c == '\r')
-        log_line_put_string(l, "\\r");
-    else if (c == '\t')
-        log_line_put_string(l, "\\t");
     else
-        log_line_put(l, byte, sizeof byte);
+        log_line_put(l, escape, 2 + quote_hex(&c, 1, escape + 2).len);
 }
 
 /* Whether a non-ASCII character is safe to print: not a control, invisible, bidirectional or private-use character. */
@@ -115,30 +109,21 @@ static void log_line_put_field(struct log_line_writer *l, const mesh_log_field *
     log_line_put(l, " ", 1);
     log_line_put_string(l, field->key);
     log_line_put(l, "=", 1);
-    switch (field->kind) {
-    case MESH_LOG_NUMBER:
-        snprintf(number, sizeof number, "%" PRId64, field->number);
-        log_line_put_string(l, number);
-        break;
-    case MESH_LOG_NAME:
-        if (log_line_is_bare(field->bytes))
-            log_line_put_text(l, field->bytes);
-        else
-            log_line_put_quoted(l, field->bytes);
-        break;
-    case MESH_LOG_BYTES:
+    if (field->kind == MESH_LOG_NUMBER)
+        log_line_put(l, number, (size_t)snprintf(number, sizeof number, "%" PRId64, field->number));
+    else if (field->kind == MESH_LOG_NAME && log_line_is_bare(field->bytes))
+        log_line_put_text(l, field->bytes);
+    else
         log_line_put_quoted(l, field->bytes);
-        break;
-    }
 }
 
 static const struct {
-    const char *name, *colour;
+    const char *name, *json_name, *colour;
 } log_line_levels[] = {
-    [MESH_LOG_ERROR] = {"ERROR", "\033[1;31m"},
-    [MESH_LOG_WARN] = {"WARN", "\033[33m"},
-    [MESH_LOG_INFO] = {"INFO", "\033[32m"},
-    [MESH_LOG_DEBUG] = {"DEBUG", "\033[2m"},
+    [MESH_LOG_ERROR] = {"ERROR", "error", "\033[1;31m"},
+    [MESH_LOG_WARN] = {"WARN", "warn", "\033[33m"},
+    [MESH_LOG_INFO] = {"INFO", "info", "\033[32m"},
+    [MESH_LOG_DEBUG] = {"DEBUG", "debug", "\033[2m"},
 };
 
 static const char log_unused_mark[] = ""; /* log_unused_if marks a field by pointing its bytes here */
@@ -184,16 +169,6 @@ enum {
     LOG_JSON_FIELDS_MAX = 2 + MESH_LOG_FIELDS_MAX,
 };
 
-static size_t log_json_put_head(const mesh_log_event *event, char line[LOG_JSON_MAX_BYTES])
-{
-    static const char *const levels[] = {
-        [MESH_LOG_ERROR] = "error", [MESH_LOG_WARN] = "warn", [MESH_LOG_INFO] = "info", [MESH_LOG_DEBUG] = "debug"};
-    char stamp[LOG_TIME_SIZE];
-    return (size_t)snprintf(line, LOG_JSON_MAX_BYTES,
-                            "{\"time\":\"%s\",\"level\":\"%s\",\"msg\":", log_format_time(event->wall_ms, stamp),
-                            levels[event->level]);
-}
-
 /* Writes `,"key":value` and returns its length. size is at least LOG_JSON_FIELD_BYTES. */
 static size_t log_json_put_field(const mesh_log_field *field, char *out, size_t size)
 {
@@ -215,7 +190,10 @@ static size_t log_json_space_left(size_t len, size_t fields)
 size_t log_json_line(const mesh_log_event *event, char line[LOG_JSON_MAX_BYTES])
 {
     const size_t count = event->count < LOG_JSON_FIELDS_MAX ? event->count : LOG_JSON_FIELDS_MAX;
-    size_t len = log_json_put_head(event, line);
+    char stamp[LOG_TIME_SIZE];
+    size_t len = (size_t)snprintf(line, LOG_JSON_MAX_BYTES,
+                                  "{\"time\":\"%s\",\"level\":\"%s\",\"msg\":", log_format_time(event->wall_ms, stamp),
+                                  log_line_levels[event->level].json_name);
     len += quote_json(mesh_str(event->message), line + len, log_json_space_left(len, count));
     for (size_t i = 0; i < count; i++)
         len += log_json_put_field(&event->fields[i], line + len, log_json_space_left(len, count - i - 1));

@@ -26,19 +26,10 @@ static bool journal_is_stderr(void)
 
 const char *journal_prefix(mesh_log_level level)
 {
+    static const char *const prefixes[] = {
+        [MESH_LOG_ERROR] = "<3>", [MESH_LOG_WARN] = "<4>", [MESH_LOG_INFO] = "<6>", [MESH_LOG_DEBUG] = "<7>"};
     const int saved = errno;
     const bool is_journal = journal_is_stderr();
     errno = saved;
-    if (!is_journal)
-        return "";
-    switch (level) {
-    case MESH_LOG_ERROR:
-        return "<3>";
-    case MESH_LOG_WARN:
-        return "<4>";
-    case MESH_LOG_DEBUG:
-        return "<7>";
-    default:
-        return "<6>";
-    }
+    return is_journal ? prefixes[level] : "";
 }
