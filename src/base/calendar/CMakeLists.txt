@@ -1,5 +1,4 @@
 mesh_sources(
     cron.c
     tzif.c
-    zone_links.c
     zones.c)

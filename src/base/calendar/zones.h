@@ -14,4 +14,13 @@ enum { ZONES_NAME_MAX = 255, ZONES_FILE_MAX = 65536, ZONES_FRESH_MS = 60000 /* t
  * be NULL. Returns MESH_ENOZONE for an unknown zone, or MESH_ESYSTEM if the file cannot be read. */
 int zones_read(mesh_bytes name, char file[ZONES_FILE_MAX], struct tzif *zone, mesh_reason *why);
 
+/* The functions below parse tzdata.zi, and are exposed for tests. They are pure, and accept any bytes. */
+
+/* Copies the lines with links to `out`, as many as fit in `size` bytes, and returns their length. A last line without a
+ * newline is ignored, since it may be incomplete. */
+size_t zone_links_extract(mesh_bytes text, char *out, size_t size);
+
+/* Returns the target of the first link with this name, as a view into the text. It is empty if there is none. */
+mesh_bytes zone_links_find(mesh_bytes text, mesh_bytes name);
+
 #endif

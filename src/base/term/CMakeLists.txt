@@ -14,7 +14,6 @@ mesh_sources(
     head.c
     text/inspect.c
     key.c
-    text/key_parse.c
     text/literal.c
     match.c
     text/name.c

@@ -12,6 +12,7 @@
  * the decoder reads any other bytes as a binary. */
 #include <math.h>
 
+#include <mesh/find.h>
 #include <mesh/table.h>
 
 #include "base/term/key_order.h"
@@ -298,4 +299,35 @@ int mesh_key_to_int(mesh_bytes key, int64_t *value)
         return MESH_ENOMATCH;
     mesh_reader r = mesh_reader_of(mesh_buf_term(&term));
     return mesh_read_int(&r, value);
+}
+
+/* ---- Parsing a key from text that a person has typed ---- */
+
+/* Whether the text begins like a term, with one of " < { or a colon. If so, a syntax error is reported; other text that
+ * does not parse is taken as a plain string. */
+static bool key_parse_is_term(mesh_bytes text)
+{
+    const char *first = text.data;
+    return text.len > 0 && *first != '\0' && strchr("\"<{:", *first) != NULL;
+}
+
+/* Whether to take the text as a plain string without parsing it. Elixir would read Alice as a module name and 007 as 7,
+ * which is rarely what the user means. */
+static bool key_parse_is_word(mesh_bytes text)
+{
+    const char *c = text.data;
+    return text.len == 0 || (c[0] >= 'A' && c[0] <= 'Z') || (text.len > 1 && c[0] == '0' && c[1] != '.');
+}
+
+int mesh_key_parse(mesh_bytes text, mesh_buf *key)
+{
+    if (key == NULL || (text.data == NULL && text.len > 0))
+        return MESH_EINVAL;
+    LOCAL_BUF(term);
+    mesh_buf_clear(key);
+    int rc = key_parse_is_word(text) ? MESH_EINVAL : mesh_parse(text.data, text.len, &term, NULL);
+    rc = rc ? rc : mesh_key_from_term(mesh_buf_term(&term), key);
+    if (rc == MESH_EINVAL && !key_parse_is_term(text))
+        rc = text.len > MESH_TABLE_KEY_MAX ? MESH_ETOOBIG : mesh_buf_append(key, text.data, text.len);
+    return rc;
 }

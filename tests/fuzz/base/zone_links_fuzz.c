@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/calendar/zone_links.h"
+#include "base/calendar/zones.h"
 #include "base/util/bytes.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
