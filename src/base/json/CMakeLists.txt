@@ -1,5 +1,4 @@
 mesh_helper_sources(
-    convert_duration.c
     convert_exact.c
     convert_plain.c
     convert_read.c

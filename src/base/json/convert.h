@@ -82,9 +82,6 @@ int convert_write_typed(const struct catalog_type *type, mesh_term term, mesh_bu
 /* Appends a term as JSON like convert_write_typed, but omits the struct fields whose value is nil. */
 int convert_write_without_nulls(const struct catalog_type *type, mesh_term term, mesh_buf *out);
 
-/* Appends a duration {count, unit} as a term in milliseconds. Any other term is appended unchanged. */
-int convert_put_milliseconds(mesh_term duration, mesh_buf *out);
-
 /* Appends the term of a JSON_PUT or JSON_PRINT pattern as JSON. Its tuples are instructions, which print.h lists. */
 int convert_write_template(mesh_term term, enum quote_style style, mesh_buf *out);
 

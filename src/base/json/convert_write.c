@@ -7,7 +7,7 @@
  * limits this: once it is spent, the remaining lists and maps are encoded as $term, which is always valid. */
 #include "base/json/convert.h"
 
-#include <stdbool.h>
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -17,6 +17,7 @@
 #include "base/term/text/decimal.h"
 #include "base/term/text/number.h"
 #include "base/util/bytes.h"
+#include "base/util/durations.h"
 #include "base/util/utf8.h"
 
 enum { CONVERT_WRITE_MAX_SCANS = 64 }; /* look-ahead budget, in scans per input byte */
@@ -232,6 +233,32 @@ static const struct catalog_type *convert_write_named(const struct catalog_type 
     else if (mesh_read_int(&r, &number) == MESH_OK)
         part = catalog_find_numbered(type, number);
     return part != NULL ? part->type : NULL;
+}
+
+static bool convert_duration_unit(mesh_term unit, int64_t *num, int64_t *den)
+{
+    for (size_t i = 0; i < DURATION_UNITS; i++) {
+        mesh_reader r = mesh_reader_of(unit);
+        *num = duration_units[i].num;
+        *den = duration_units[i].den;
+        if (mesh_read_atom_named(&r, duration_units[i].name) == MESH_OK)
+            return true;
+    }
+    return mesh_match(unit, "{~i, ~i}", num, den) == MESH_OK && *den > 0;
+}
+
+/* Appends a duration {count, unit} as a term in milliseconds. Any other term is appended unchanged. */
+static int convert_put_milliseconds(mesh_term duration, mesh_buf *out)
+{
+    mesh_term count, unit;
+    int64_t whole = 0, num, den;
+    double real = 0;
+    if (mesh_match(duration, "{~t, ~t}", &count, &unit) != MESH_OK || !convert_duration_unit(unit, &num, &den) ||
+        (mesh_match(count, "~i", &whole) != MESH_OK && mesh_match(count, "~f", &real) != MESH_OK))
+        return mesh_put_term(out, duration);
+    const long double ms = ((long double)whole + (long double)real) * (long double)num * 1000 / (long double)den;
+    const bool is_whole = fabsl(ms) < 0x1p63L && !islessgreater(ms, roundl(ms));
+    return is_whole ? mesh_put_int(out, (int64_t)ms) : mesh_put_float(out, (double)ms);
 }
 
 static OFF_PATH int convert_write_duration(const struct convert_writer *writer, mesh_reader *r)

@@ -4,6 +4,7 @@
 #include <float.h>
 #include <inttypes.h>
 
+#include "base/util/durations.h"
 #include "base/util/reason.h"
 
 static enum fit fit_if(bool some, bool all)
@@ -100,23 +101,12 @@ bool fit_as_key(const struct catalog_type *a, const struct catalog_type *b)
 
 static void fit_describe_time(const struct catalog_type *type, mesh_reason *out)
 {
-    static const struct {
-        int64_t num;
-        uint64_t den;
-        const char *name;
-    } units[] = {{1, 1000000000, "nanoseconds"},
-                 {1, 1000000, "microseconds"},
-                 {1, 1000, "milliseconds"},
-                 {1, 1, "seconds"},
-                 {60, 1, "minutes"},
-                 {3600, 1, "hours"},
-                 {86400, 1, "days"}};
     char unit[64];
     (void)snprintf(unit, sizeof unit, "periods of %" PRId64 "/%" PRIu64 " s", type->min, type->max);
-    const char *name = unit;
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
-        name = units[i].num == type->min && units[i].den == type->max ? units[i].name : name;
-    reason_write(out, "%s %s%s", out->text, name, type->kind == MESH_SHAPE_TIME_ ? " since 1970" : "");
+    for (size_t i = 0; i < DURATION_UNITS; i++)
+        if (duration_units[i].num == type->min && duration_units[i].den == type->max)
+            (void)snprintf(unit, sizeof unit, "%ss", duration_units[i].name);
+    reason_write(out, "%s %s%s", out->text, unit, type->kind == MESH_SHAPE_TIME_ ? " since 1970" : "");
 }
 
 const char *fit_describe(const struct catalog_type *type, mesh_reason *out)

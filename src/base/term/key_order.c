@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/util/bytes.h"
+#include "base/util/durations.h"
 #include "base/util/load.h"
 #include "base/util/minmax.h"
 
@@ -39,16 +40,11 @@ static mesh_bytes key_scalar_at(mesh_bytes key, size_t at)
 /* Reads the time unit at an offset of a key into t->num and t->den. Returns its length, or 0 if there is no unit. */
 static size_t key_read_unit(mesh_bytes key, size_t at, struct key_token *t)
 {
-    static const struct {
-        const char *name;
-        uint32_t num, den;
-    } units[] = {{"second", 1, 1},  {"nanosecond", 1, 1000000000}, {"minute", 60, 1},       {"hour", 3600, 1},
-                 {"day", 86400, 1}, {"microsecond", 1, 1000000},   {"millisecond", 1, 1000}};
     const mesh_bytes name = key_scalar_at(key, at);
-    for (size_t i = 0; key_byte_at(name, 0) == KEY_ATOM && i < sizeof units / sizeof *units; i++) {
-        t->num = units[i].num;
-        t->den = units[i].den;
-        if (strcmp((const char *)name.data + 1, units[i].name) == 0)
+    for (size_t i = 0; key_byte_at(name, 0) == KEY_ATOM && i < DURATION_UNITS; i++) {
+        t->num = duration_units[i].num;
+        t->den = duration_units[i].den;
+        if (strcmp((const char *)name.data + 1, duration_units[i].name) == 0)
             return name.len;
     }
     const mesh_bytes above = key_scalar_at(key, at + 1), below = key_scalar_at(key, at + 1 + above.len);
