@@ -11,6 +11,7 @@
 #include "base/term/order.h"
 #include "base/term/pattern.h"
 #include "base/term/wire.h"
+#include "base/util/bytes.h"
 
 #define BUILD_SLACK 16
 
@@ -48,6 +49,11 @@ static bool build_is_node_name(const char *node, size_t size)
     return end && head_is_atom_name((mesh_bytes){node, (size_t)(end - node)});
 }
 
+static bool build_is_ref(const mesh_ref *ref)
+{
+    return ref->count >= 1 && ref->count <= 5 && build_is_node_name(ref->node, sizeof ref->node);
+}
+
 static bool build_fits_identifier(uint8_t hole, const mesh_arg *arg)
 {
     if (hole == HOLE_PID) {
@@ -56,8 +62,7 @@ static bool build_fits_identifier(uint8_t hole, const mesh_arg *arg)
                build_is_node_name(pid->node, sizeof pid->node);
     }
     const mesh_ref *ref = arg->as.from;
-    return (arg->type == MESH_ARG_REF || arg->type == MESH_ARG_TO_REF) && ref && ref->count >= 1 && ref->count <= 5 &&
-           build_is_node_name(ref->node, sizeof ref->node);
+    return (arg->type == MESH_ARG_REF || arg->type == MESH_ARG_TO_REF) && ref && build_is_ref(ref);
 }
 
 /* Returns an upper bound of the argument's encoded size, or 0 if the argument does not suit its placeholder. */
@@ -87,23 +92,16 @@ static ON_PATH size_t build_size_of(uint8_t hole, const mesh_arg *arg)
     }
 }
 
-static uint8_t *build_write_counted(uint8_t *p, mesh_bytes bytes)
-{
-    if (bytes.len)
-        memcpy(p, bytes.data, bytes.len);
-    return p + bytes.len;
-}
-
 static uint8_t *build_write_atom(uint8_t *p, mesh_bytes name)
 {
     if (name.len <= 255) {
         p[0] = TAG_SMALL_ATOM_UTF8;
         p[1] = (uint8_t)name.len;
-        return build_write_counted(p + 2, name);
+        return bytes_put(p + 2, name.data, name.len);
     }
     p[0] = TAG_ATOM_UTF8;
     store_be16(p + 1, (uint16_t)name.len);
-    return build_write_counted(p + 3, name);
+    return bytes_put(p + 3, name.data, name.len);
 }
 
 static uint8_t *build_write_pid(uint8_t *p, const mesh_pid *pid)
@@ -127,6 +125,22 @@ static uint8_t *build_write_ref(uint8_t *p, const mesh_ref *ref)
     return p + 4 + 4 * (size_t)ref->count;
 }
 
+int mesh_put_pid(mesh_buf *buf, const mesh_pid *pid)
+{
+    uint8_t bytes[IDENTIFIER_MAX];
+    if (!build_is_node_name(pid->node, sizeof pid->node))
+        return MESH_EINVAL;
+    return mesh_buf_append(buf, bytes, (size_t)(build_write_pid(bytes, pid) - bytes));
+}
+
+int mesh_put_ref(mesh_buf *buf, const mesh_ref *ref)
+{
+    uint8_t bytes[IDENTIFIER_MAX];
+    if (!build_is_ref(ref))
+        return MESH_EINVAL;
+    return mesh_buf_append(buf, bytes, (size_t)(build_write_ref(bytes, ref) - bytes));
+}
+
 static ON_PATH uint8_t *build_write_hole(uint8_t *p, uint8_t hole, const mesh_arg *arg)
 {
     mesh_bytes text = {NULL, 0};
@@ -145,13 +159,13 @@ static ON_PATH uint8_t *build_write_hole(uint8_t *p, uint8_t hole, const mesh_ar
         build_text_of(hole, arg, &text);
         p[0] = TAG_BINARY;
         store_be32(p + 1, (uint32_t)text.len);
-        return build_write_counted(p + 5, text);
+        return bytes_put(p + 5, text.data, text.len);
     case HOLE_ATOM:
         build_text_of(hole, arg, &text);
         return build_write_atom(p, text);
     case HOLE_TERM:
     case HOLE_STRUCT:
-        return build_write_counted(p, arg->as.bytes);
+        return bytes_put(p, arg->as.bytes.data, arg->as.bytes.len);
     case HOLE_PID:
         return build_write_pid(p, arg->as.from);
     default:

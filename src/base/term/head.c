@@ -6,6 +6,7 @@
 
 #include "base/term/text/number.h"
 #include "base/term/wire.h"
+#include "base/util/bytes.h"
 
 struct head_span {
     const uint8_t *at;
@@ -22,11 +23,12 @@ static const uint8_t *head_take(struct head_span *s, size_t n)
 }
 
 /* Reads a length field of `width` bytes, skips `extra` bytes, and then takes as many bytes as the field says. */
-static bool head_counted(struct head_span *s, unsigned width, unsigned extra, struct head *h)
+static bool head_counted(struct head_span *s, unsigned width, unsigned extra, enum mesh_type type, struct head *h)
 {
     const uint8_t *p = head_take(s, width + extra);
     if (!p)
         return false;
+    h->type = type;
     h->count = width == 1 ? p[0] : width == 2 ? load_be16(p) : load_be32(p);
     h->data = head_take(s, h->count);
     return h->data != NULL;
@@ -41,18 +43,19 @@ static bool head_atom_inside(struct head_span *s)
     switch (*tag) {
     case TAG_ATOM:
     case TAG_ATOM_UTF8:
-        return head_counted(s, 2, 0, &h);
+        return head_counted(s, 2, 0, MESH_TYPE_ATOM, &h);
     case TAG_SMALL_ATOM:
     case TAG_SMALL_ATOM_UTF8:
-        return head_counted(s, 1, 0, &h);
+        return head_counted(s, 1, 0, MESH_TYPE_ATOM, &h);
     default:
         return false;
     }
 }
 
 /* Reads the node name of a pid, port or reference, and the n bytes that follow it. */
-static bool head_node_with_suffix(struct head_span *s, size_t n, struct head *h)
+static bool head_node_with_suffix(struct head_span *s, size_t n, enum mesh_type type, struct head *h)
 {
+    h->type = type;
     h->data = s->at;
     if (!head_atom_inside(s) || !head_take(s, n))
         return false;
@@ -65,7 +68,7 @@ static bool head_reference(struct head_span *s, size_t creation, struct head *h)
     const uint8_t *words = head_take(s, 2);
     if (!words || load_be16(words) < 1 || load_be16(words) > 5)
         return false;
-    return head_node_with_suffix(s, creation + (size_t)4 * load_be16(words), h);
+    return head_node_with_suffix(s, creation + (size_t)4 * load_be16(words), MESH_TYPE_REF, h);
 }
 
 static bool head_fun(struct head_span *s, struct head *h)
@@ -105,23 +108,6 @@ static bool head_container(struct head_span *s, unsigned width, enum mesh_type t
     return head_children(h) <= (size_t)(s->end - s->at);
 }
 
-static bool head_record(struct head_span *s, struct head *h)
-{
-    const uint8_t *p = head_take(s, 5);
-    if (!p)
-        return false;
-    h->type = MESH_TYPE_RECORD;
-    h->count = load_be32(p);
-    h->data = h->next = s->at;
-    return head_children(h) <= (size_t)(s->end - s->at);
-}
-
-static bool head_scalar_of(struct head *h, enum mesh_type type, bool whole)
-{
-    h->type = type;
-    return whole;
-}
-
 static bool head_fixed(struct head_span *s, size_t n, enum mesh_type type, struct head *h)
 {
     h->type = type;
@@ -132,7 +118,7 @@ static bool head_fixed(struct head_span *s, size_t n, enum mesh_type type, struc
 
 static bool head_bits(struct head_span *s, struct head *h)
 {
-    if (!head_counted(s, 4, 1, h))
+    if (!head_counted(s, 4, 1, MESH_TYPE_BITS, h))
         return false;
     h->bits = h->data[-1];
     h->type = h->bits == 8 ? MESH_TYPE_BINARY : MESH_TYPE_BITS;
@@ -141,8 +127,7 @@ static bool head_bits(struct head_span *s, struct head *h)
 
 static bool head_binary(struct head_span *s, struct head *h)
 {
-    h->type = MESH_TYPE_BINARY;
-    if (!head_counted(s, 4, 0, h))
+    if (!head_counted(s, 4, 0, MESH_TYPE_BINARY, h))
         return false;
     h->bits = h->count ? 8 : 0;
     return true;
@@ -150,7 +135,7 @@ static bool head_binary(struct head_span *s, struct head *h)
 
 static bool head_old_string(struct head_span *s, struct head *h)
 {
-    if (!head_counted(s, 2, 0, h))
+    if (!head_counted(s, 2, 0, MESH_TYPE_LIST, h))
         return false;
     h->type = h->count ? MESH_TYPE_LIST : MESH_TYPE_EMPTY;
     return true;
@@ -164,19 +149,19 @@ static bool head_body(struct head_span *s, struct head *h)
     case TAG_INTEGER:
         return head_fixed(s, 4, MESH_TYPE_INT, h);
     case TAG_SMALL_BIG:
-        return head_scalar_of(h, MESH_TYPE_INT, head_counted(s, 1, 1, h));
+        return head_counted(s, 1, 1, MESH_TYPE_INT, h);
     case TAG_LARGE_BIG:
-        return head_scalar_of(h, MESH_TYPE_INT, head_counted(s, 4, 1, h));
+        return head_counted(s, 4, 1, MESH_TYPE_INT, h);
     case TAG_NEW_FLOAT:
         return head_fixed(s, 8, MESH_TYPE_FLOAT, h);
     case TAG_FLOAT:
         return head_fixed(s, 31, MESH_TYPE_FLOAT, h);
     case TAG_SMALL_ATOM:
     case TAG_SMALL_ATOM_UTF8:
-        return head_scalar_of(h, MESH_TYPE_ATOM, head_counted(s, 1, 0, h));
+        return head_counted(s, 1, 0, MESH_TYPE_ATOM, h);
     case TAG_ATOM:
     case TAG_ATOM_UTF8:
-        return head_scalar_of(h, MESH_TYPE_ATOM, head_counted(s, 2, 0, h));
+        return head_counted(s, 2, 0, MESH_TYPE_ATOM, h);
     case TAG_BINARY:
         return head_binary(s, h);
     case TAG_BIT_BINARY:
@@ -194,27 +179,27 @@ static bool head_body(struct head_span *s, struct head *h)
     case TAG_MAP:
         return head_container(s, 4, MESH_TYPE_MAP, h);
     case TAG_RECORD:
-        return head_record(s, h);
+        return head_container(s, 5, MESH_TYPE_RECORD, h); /* a byte of flags follows the count */
     case TAG_NEW_PID:
-        return head_scalar_of(h, MESH_TYPE_PID, head_node_with_suffix(s, 12, h));
+        return head_node_with_suffix(s, 12, MESH_TYPE_PID, h);
     case TAG_PID:
-        return head_scalar_of(h, MESH_TYPE_PID, head_node_with_suffix(s, 9, h));
+        return head_node_with_suffix(s, 9, MESH_TYPE_PID, h);
     case TAG_NEWER_REFERENCE:
-        return head_scalar_of(h, MESH_TYPE_REF, head_reference(s, 4, h));
+        return head_reference(s, 4, h);
     case TAG_NEW_REFERENCE:
-        return head_scalar_of(h, MESH_TYPE_REF, head_reference(s, 1, h));
+        return head_reference(s, 1, h);
     case TAG_REFERENCE:
-        return head_scalar_of(h, MESH_TYPE_REF, head_node_with_suffix(s, 5, h));
+        return head_node_with_suffix(s, 5, MESH_TYPE_REF, h);
     case TAG_V4_PORT:
-        return head_scalar_of(h, MESH_TYPE_PORT, head_node_with_suffix(s, 12, h));
+        return head_node_with_suffix(s, 12, MESH_TYPE_PORT, h);
     case TAG_NEW_PORT:
-        return head_scalar_of(h, MESH_TYPE_PORT, head_node_with_suffix(s, 8, h));
+        return head_node_with_suffix(s, 8, MESH_TYPE_PORT, h);
     case TAG_PORT:
-        return head_scalar_of(h, MESH_TYPE_PORT, head_node_with_suffix(s, 5, h));
+        return head_node_with_suffix(s, 5, MESH_TYPE_PORT, h);
     case TAG_NEW_FUN:
-        return head_scalar_of(h, MESH_TYPE_FUN, head_fun(s, h));
     case TAG_EXPORT:
-        return head_scalar_of(h, MESH_TYPE_FUN, head_export_fun(s, h));
+        h->type = MESH_TYPE_FUN;
+        return h->tag == TAG_EXPORT ? head_export_fun(s, h) : head_fun(s, h);
     default:
         return false;
     }
@@ -400,9 +385,7 @@ static int head_node_name(const struct head *h, char node[256], const uint8_t **
     mesh_bytes name = head_atom(&atom, scratch);
     if (name.len > 255)
         return MESH_ETOOBIG;
-    if (name.len)
-        memcpy(node, name.data, name.len);
-    node[name.len] = '\0';
+    bytes_to_text(node, name);
     *rest = atom.next;
     return MESH_OK;
 }
