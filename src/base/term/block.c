@@ -48,7 +48,6 @@ struct block *block_hold(struct block *block)
     /* Relaxed: the caller's reference keeps the block alive, and the bytes are already visible to it. */
     unsigned before = atomic_fetch_add_explicit(&block->refs, 1, memory_order_relaxed);
     assert(before > 0);
-    (void)before;
     return block;
 }
 
@@ -69,9 +68,7 @@ int mesh_term_keep(mesh_term term, mesh_term *out)
     struct block *block = block_copy(term.data, term.len);
     if (!block)
         return MESH_ENOMEM;
-    out->data = block->bytes;
-    out->len = term.len;
-    out->owner = block;
+    *out = (mesh_term){block->bytes, term.len, block};
     return MESH_OK;
 }
 

@@ -11,6 +11,7 @@
 #include "base/term/order.h"
 #include "base/term/quick.h"
 #include "base/term/wire.h"
+#include "base/util/array.h"
 
 struct term_check_open {
     uint64_t left;   /* the number of children that have not been read yet */
@@ -82,21 +83,10 @@ static int term_check_fail(struct term_checker *c, const uint8_t *where, int err
     return error;
 }
 
-/* Doubles an array of `size` bytes. If it is still the inline array `local`, copies it to the heap. NULL: no memory. */
-static void *term_check_grow(void *array, const void *local, size_t size)
-{
-    if (array != local)
-        return realloc(array, 2 * size);
-    void *larger = malloc(2 * size);
-    if (larger)
-        memcpy(larger, local, size);
-    return larger;
-}
-
 static int term_check_push_key(struct term_checker *c)
 {
     if (c->key_count == c->key_cap) {
-        struct entry *keys = term_check_grow(c->keys, c->local_keys, c->key_cap * sizeof *keys);
+        struct entry *keys = array_grow_local(c->keys, c->local_keys, c->key_cap * sizeof *keys);
         if (!keys)
             return term_check_fail(c, c->at, MESH_ENOMEM);
         c->keys = keys;
@@ -112,7 +102,7 @@ static int term_check_open_container(struct term_checker *c, const struct head *
     if (c->depth == c->limits.depth)
         return term_check_fail(c, c->at, MESH_ETOOBIG);
     if (c->depth == c->open_cap) {
-        struct term_check_open *open = term_check_grow(c->open, c->local_open, c->open_cap * sizeof *open);
+        struct term_check_open *open = array_grow_local(c->open, c->local_open, c->open_cap * sizeof *open);
         if (!open)
             return term_check_fail(c, c->at, MESH_ENOMEM);
         c->open = open;

@@ -4,10 +4,11 @@
 #include <string.h>
 
 #include "base/calendar/civil.h"
+#include "base/term/items.h"
 #include "base/util/bytes.h"
 #include "base/util/reason.h"
 
-enum { ELIXIR_VALUES_YEAR_MAX = 99999, ELIXIR_VALUES_DAY_S = 86400, ELIXIR_VALUES_SECOND_US = 1000000 };
+enum { ELIXIR_VALUES_YEAR_MAX = 99999, ELIXIR_VALUES_SECOND_US = 1000000 };
 
 int elixir_values_enter_keyword(mesh_reader *r, mesh_reason *why)
 {
@@ -47,17 +48,8 @@ int elixir_values_read_keywords(mesh_reader *r, mesh_buf *out, mesh_reason *why)
 /* Returns the value of an atom key in a map, or an empty term. */
 static mesh_term elixir_values_field(mesh_term map, const char *name)
 {
-    mesh_reader r = mesh_reader_of(map);
     mesh_term value;
-    uint32_t pairs = 0;
-    for ((void)mesh_read_map(&r, &pairs); pairs > 0; pairs--) {
-        const bool is_named = mesh_read_atom_named(&r, name) == MESH_OK;
-        if ((!is_named && mesh_read_skip(&r) != MESH_OK) || mesh_read_term(&r, &value) != MESH_OK)
-            break;
-        if (is_named)
-            return value;
-    }
-    return (mesh_term){0};
+    return items_find(map, name, &value) ? value : (mesh_term){0};
 }
 
 static bool elixir_values_has_atom(mesh_term map, const char *name, const char *atom)
@@ -134,7 +126,7 @@ static void elixir_values_add_date(struct elixir_values_time *t)
     const int month = (int)elixir_values_number(t, "month", 1, 12);
     const int64_t first = civil_first_day(year, month);
     const int64_t day = first + elixir_values_number(t, "day", 1, civil_first_day(year, month + 1) - first) - 1;
-    t->sum_us += (day - (int64_t)CYCLES * CYCLE_DAYS) * ELIXIR_VALUES_DAY_S * ELIXIR_VALUES_SECOND_US;
+    t->sum_us += (day - (int64_t)CYCLES * CYCLE_DAYS) * CIVIL_DAY_S * ELIXIR_VALUES_SECOND_US;
 }
 
 /* Adds the struct's hour, minute, second and microsecond to t->sum_us. They must form a valid time of day, unless
@@ -150,7 +142,7 @@ static void elixir_values_add_clock(struct elixir_values_time *t, bool is_free)
 
 int elixir_values_read_time(mesh_reader *r, bool is_point, int64_t *time_us, mesh_reason *why)
 {
-    const int64_t day_s = ELIXIR_VALUES_DAY_S, second_us = ELIXIR_VALUES_SECOND_US;
+    const int64_t day_s = CIVIL_DAY_S, second_us = ELIXIR_VALUES_SECOND_US;
     struct elixir_values_time t = {.invalid = NULL};
     mesh_reader ahead = *r;
     mesh_bytes name;

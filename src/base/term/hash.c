@@ -16,14 +16,6 @@ static uint64_t hash_bytes(struct siphash_key key, enum mesh_type type, const vo
     return siphash13(key, data, len);
 }
 
-static uint64_t hash_integer(struct siphash_key key, const struct head *h)
-{
-    struct integer i;
-    head_integer(h, &i);
-    key.k1 ^= i.negative;
-    return hash_bytes(key, MESH_TYPE_INT, i.magnitude, i.len);
-}
-
 /* Hashes a STRING_EXT like the equivalent list of integers. */
 static uint64_t hash_string(struct siphash_key key, const struct head *h)
 {
@@ -33,55 +25,38 @@ static uint64_t hash_string(struct siphash_key key, const struct head *h)
     return sum;
 }
 
-static uint64_t hash_atom(struct siphash_key key, const struct head *h)
-{
-    char scratch[HEAD_ATOM_SCRATCH];
-    const mesh_bytes name = head_atom(h, scratch);
-    return hash_bytes(key, MESH_TYPE_ATOM, name.data, name.len);
-}
-
-static uint64_t hash_float(struct siphash_key key, const struct head *h)
-{
-    double value = 0;
-    uint64_t bits;
-    head_double(h, &value);
-    memcpy(&bits, &value, sizeof bits);
-    return hash_number(key, MESH_TYPE_FLOAT, bits);
-}
-
-/* Hashes a pid or a port without its node name, because the number alone rarely collides. */
-static uint64_t hash_pid(struct siphash_key key, const struct head *h)
-{
-    mesh_pid pid = {.number = 0};
-    head_pid(h, &pid);
-    return hash_number(key, h->type, pid.number);
-}
-
-static uint64_t hash_ref(struct siphash_key key, const struct head *h)
-{
-    mesh_ref ref = {.count = 0};
-    head_ref(h, &ref);
-    return hash_number(key, MESH_TYPE_REF, ref.words[0]);
-}
-
 static uint64_t hash_head(struct siphash_key key, const struct head *h)
 {
     switch (h->type) {
-    case MESH_TYPE_INT:
-        return hash_integer(key, h);
-    case MESH_TYPE_FLOAT:
-        return hash_float(key, h);
-    case MESH_TYPE_ATOM:
-        return hash_atom(key, h);
+    case MESH_TYPE_INT: {
+        struct integer i;
+        head_integer(h, &i);
+        key.k1 ^= i.negative;
+        return hash_bytes(key, MESH_TYPE_INT, i.magnitude, i.len);
+    }
+    case MESH_TYPE_FLOAT: {
+        double value = 0;
+        head_double(h, &value);
+        return hash_bytes(key, MESH_TYPE_FLOAT, &value, sizeof value);
+    }
+    case MESH_TYPE_ATOM: {
+        char scratch[HEAD_ATOM_SCRATCH];
+        const mesh_bytes name = head_atom(h, scratch);
+        return hash_bytes(key, MESH_TYPE_ATOM, name.data, name.len);
+    }
     case MESH_TYPE_BINARY:
         return hash_bytes(key, MESH_TYPE_BINARY, h->data, h->count);
     case MESH_TYPE_BITS: /* the last byte's padding bits are arbitrary */
         return hash_bytes(key, MESH_TYPE_BITS, h->data, h->count - 1);
     case MESH_TYPE_PID:
-    case MESH_TYPE_PORT:
-        return hash_pid(key, h);
-    case MESH_TYPE_REF:
-        return hash_ref(key, h);
+    case MESH_TYPE_PORT: { /* without the node name, because the number alone rarely collides */
+        mesh_pid pid;
+        return hash_number(key, h->type, head_pid(h, &pid) == MESH_OK ? pid.number : 0);
+    }
+    case MESH_TYPE_REF: {
+        mesh_ref ref;
+        return hash_number(key, MESH_TYPE_REF, head_ref(h, &ref) == MESH_OK ? ref.words[0] : 0);
+    }
     case MESH_TYPE_TUPLE:
     case MESH_TYPE_MAP:
         return hash_number(key, h->type, h->count);

@@ -253,7 +253,8 @@ static int match_stage(const struct match *m, uint32_t i, size_t *column, struct
         return f->rest ? match_make_rest(f, &staged->rest) : MESH_OK;
     if (fields_check_argument(&m->args[i], true, &fault) != MESH_OK)
         return pattern_reject_argument(m->pattern, column, i);
-    return fields_stage(&m->args[i], (mesh_term){f->as.bytes.data, f->as.bytes.len, NULL}, &staged->copy, &fault);
+    return fields_stage(&m->args[i], (mesh_term){f->as.bytes.data, f->as.bytes.len, NULL}, FIELDS_MESSAGE,
+                        &staged->copy, &fault);
 }
 
 /* Writes all matched values to the arguments. List tails and structs are allocated first, so that a failure changes no

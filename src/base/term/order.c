@@ -5,9 +5,11 @@
  * of maps within keys to MESH_TERM_MAX_KEY_MAPS. */
 #include "base/term/order.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #include "base/term/wire.h"
+#include "base/util/array.h"
 
 enum order_frame_kind { ORDER_FRAME_TUPLE, ORDER_FRAME_LIST, ORDER_FRAME_MAP };
 
@@ -64,10 +66,7 @@ static int order_compare_floats(const struct head *a, const struct head *b)
     head_double(b, &y);
     if (x < y || x > y)
         return order_sign(x > y, x < y);
-    int64_t i, j;
-    memcpy(&i, &x, sizeof i);
-    memcpy(&j, &y, sizeof j);
-    return order_sign(i >= 0 && j < 0, i < 0 && j >= 0);
+    return (signbit(y) != 0) - (signbit(x) != 0);
 }
 
 static int order_compare_atoms(struct order *o, const struct head *a, const struct head *b)
@@ -102,35 +101,28 @@ static int order_compare_bits(struct order *o, const struct head *a, const struc
     return order_sign(bits_a > bits_b, bits_a < bits_b);
 }
 
+/* Compares two nodes by name, then by creation (the node's incarnation). */
 static int order_compare_nodes(const char *a, uint32_t a_creation, const char *b, uint32_t b_creation)
 {
     int c = strcmp(a, b);
     return c ? order_sign(c > 0, c < 0) : order_sign(a_creation > b_creation, a_creation < b_creation);
 }
 
-/* Compares pids by number, then node name, then creation (the node's incarnation). If a node name is too long for
- * mesh_pid, it compares the encoded bytes instead. */
+/* Compares pids by number and then node, and ports by node and then number. If a node name is too long for mesh_pid, it
+ * compares the encoded bytes instead. */
 static int order_compare_pids(struct order *o, const struct head *a, const struct head *b)
-{
-    mesh_pid x, y;
-    if (head_pid(a, &x) != MESH_OK || head_pid(b, &y) != MESH_OK)
-        return order_compare_bytes(o, a->data, a->count, b->data, b->count);
-    if (x.number != y.number)
-        return order_sign(x.number > y.number, x.number < y.number);
-    return order_compare_nodes(x.node, x.creation, y.node, y.creation);
-}
-
-/* Compares ports by node name, then creation (the node's incarnation), then number. */
-static int order_compare_ports(struct order *o, const struct head *a, const struct head *b)
 {
     mesh_pid x, y; /* a port has the same fields as a pid */
     if (head_pid(a, &x) != MESH_OK || head_pid(b, &y) != MESH_OK)
         return order_compare_bytes(o, a->data, a->count, b->data, b->count);
-    int c = order_compare_nodes(x.node, x.creation, y.node, y.creation);
-    return c ? c : order_sign(x.number > y.number, x.number < y.number);
+    const int by_number = order_sign(x.number > y.number, x.number < y.number);
+    if (a->type == MESH_TYPE_PID && by_number != 0)
+        return by_number;
+    const int by_node = order_compare_nodes(x.node, x.creation, y.node, y.creation);
+    return by_node != 0 ? by_node : by_number;
 }
 
-/* Compares references by node name, creation (the node's incarnation), and words from last to first, padded with 0. */
+/* Compares references by node, and then by their words from last to first, padded with 0. */
 static int order_compare_refs(struct order *o, const struct head *a, const struct head *b)
 {
     mesh_ref x, y;
@@ -182,7 +174,6 @@ static int order_compare_scalars(struct order *o, const struct head *a, const st
     case MESH_TYPE_FUN:
         return order_compare_exports(o, a, b);
     case MESH_TYPE_PORT:
-        return order_compare_ports(o, a, b);
     case MESH_TYPE_PID:
         return order_compare_pids(o, a, b);
     case MESH_TYPE_BINARY:
@@ -193,23 +184,20 @@ static int order_compare_scalars(struct order *o, const struct head *a, const st
     }
 }
 
-static struct order_frame *order_push(struct order_walk *w, enum order_frame_kind kind)
+static struct order_frame *order_push(struct order_walk *w, enum order_frame_kind kind, uint32_t left)
 {
     if (w->depth == w->cap) {
-        size_t cap = 2 * w->cap;
-        struct order_frame *frames = malloc(cap * sizeof *frames);
+        struct order_frame *frames = array_grow_local(w->frames, w->local, w->cap * sizeof *frames);
         if (!frames) {
             w->o->error = MESH_ENOMEM;
             return NULL;
         }
-        memcpy(frames, w->frames, w->depth * sizeof *frames);
-        if (w->frames != w->local)
-            free(w->frames);
         w->frames = frames;
-        w->cap = cap;
+        w->cap *= 2;
     }
     struct order_frame *f = &w->frames[w->depth++];
     f->kind = kind;
+    f->left = left;
     f->maps = NULL;
     return f;
 }
@@ -227,19 +215,14 @@ static void order_pop(struct order_walk *w)
 /* Compares the keys of two maps of equal size, and pushes a frame for their values. */
 static int order_open_maps(struct order_walk *w, const struct head *a, const struct head *b)
 {
-    struct order_frame *f = order_push(w, ORDER_FRAME_MAP);
+    struct order_frame *f = order_push(w, ORDER_FRAME_MAP, a->count);
     if (!f)
         return 0;
-    f->left = a->count;
-    struct entries *maps = calloc(2, sizeof *maps);
+    struct entries *maps = f->maps = calloc(2, sizeof *maps);
     if (!maps) {
         w->o->error = MESH_ENOMEM;
-        w->depth--;
         return 0;
     }
-    maps[0].list = maps[0].local;
-    maps[1].list = maps[1].local;
-    f->maps = maps;
     if (order_entries(w->o, w->base_a, a->next, w->a_end, a->count, &maps[0]) != MESH_OK ||
         order_entries(w->o, w->base_b, b->next, w->b_end, b->count, &maps[1]) != MESH_OK)
         return 0;
@@ -256,9 +239,7 @@ static int order_open_funs(struct order_walk *w, const struct head *a, const str
     if (a->tag != b->tag)
         return order_sign(a->tag > b->tag, a->tag < b->tag);
     int c = order_compare_bytes(w->o, a->data + 4, fixed, b->data + 4, fixed);
-    struct order_frame *f = c ? NULL : order_push(w, ORDER_FRAME_TUPLE);
-    if (f) {
-        f->left = 4 + load_be32(a->data + fixed);
+    if (c == 0 && order_push(w, ORDER_FRAME_TUPLE, 4 + load_be32(a->data + fixed))) {
         w->a = a->data + 4 + fixed;
         w->b = b->data + 4 + fixed;
     }
@@ -277,9 +258,7 @@ static int order_open_records(struct order_walk *w, const struct head *a, const 
     }
     if (c != 0 || a->count != b->count)
         return c ? c : order_sign(a->count > b->count, a->count < b->count);
-    struct order_frame *f = order_push(w, ORDER_FRAME_TUPLE);
-    if (f)
-        f->left = (uint32_t)head_children(a);
+    order_push(w, ORDER_FRAME_TUPLE, (uint32_t)head_children(a));
     return 0;
 }
 
@@ -302,15 +281,13 @@ static int order_compare_here(struct order_walk *w)
             return order_sign(a.count > b.count, a.count < b.count);
         if (a.type == MESH_TYPE_MAP)
             return order_open_maps(w, &a, &b);
-        struct order_frame *f = order_push(w, ORDER_FRAME_TUPLE);
-        if (f)
-            f->left = a.count;
+        order_push(w, ORDER_FRAME_TUPLE, a.count);
         return 0;
     }
     if (a.type == MESH_TYPE_RECORD)
         return order_open_records(w, &a, &b);
     if (a.type == MESH_TYPE_LIST) {
-        struct order_frame *f = order_push(w, ORDER_FRAME_LIST);
+        struct order_frame *f = order_push(w, ORDER_FRAME_LIST, 0);
         if (f) {
             list_start(&f->list_a, &a, w->a_end);
             list_start(&f->list_b, &b, w->b_end);
@@ -327,8 +304,8 @@ static int order_compare_here(struct order_walk *w)
 /* Compares a STRING_EXT character with the element at *other, and skips that element if they are equal. */
 static int order_compare_char(struct order_walk *w, uint8_t c, const uint8_t **other, const uint8_t *end)
 {
-    const uint8_t bytes[2] = {TAG_SMALL_INTEGER, c};
-    int result = order_compare(w->o, bytes, bytes + 2, *other, end);
+    const uint8_t *term = head_character_term(c);
+    int result = order_compare(w->o, term, term + 2, *other, end);
     if (result == 0 && !w->o->error)
         head_skip(other, end);
     return result;

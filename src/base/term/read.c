@@ -15,6 +15,15 @@ static int term_read_peek(const mesh_reader *r, enum mesh_type type, struct head
     return h->type == type ? MESH_OK : MESH_ENOMATCH;
 }
 
+/* Decodes the next scalar or container header like term_read_peek, and advances past it. */
+static ON_PATH int term_read_take(mesh_reader *r, enum mesh_type type, struct head *h)
+{
+    const int error = term_read_peek(r, type, h);
+    if (!error)
+        r->at = h->next;
+    return error;
+}
+
 enum mesh_type mesh_read_type(const mesh_reader *r)
 {
     struct head h;
@@ -127,34 +136,28 @@ int mesh_read_empty(mesh_reader *r)
         r->chars = 0;
         return MESH_OK;
     }
-    int error = term_read_peek(r, MESH_TYPE_EMPTY, &h);
-    if (!error)
-        r->at = h.next;
-    return error;
+    return term_read_take(r, MESH_TYPE_EMPTY, &h);
 }
 
 int mesh_read_binary(mesh_reader *r, mesh_bytes *out)
 {
     struct head h;
-    int error = term_read_peek(r, MESH_TYPE_BINARY, &h);
-    if (error)
-        return error;
-    *out = (mesh_bytes){h.data, h.count};
-    r->at = h.next;
-    return MESH_OK;
+    int error = term_read_take(r, MESH_TYPE_BINARY, &h);
+    if (!error)
+        *out = (mesh_bytes){h.data, h.count};
+    return error;
 }
 
 int mesh_read_bits(mesh_reader *r, mesh_bytes *out, unsigned *last_bits)
 {
     struct head h;
-    int error = term_read_peek(r, MESH_TYPE_BITS, &h);
+    int error = term_read_take(r, MESH_TYPE_BITS, &h);
     if (error == MESH_ENOMATCH)
-        error = term_read_peek(r, MESH_TYPE_BINARY, &h);
+        error = term_read_take(r, MESH_TYPE_BINARY, &h);
     if (error)
         return error;
     *out = (mesh_bytes){h.data, h.count};
     *last_bits = h.bits;
-    r->at = h.next;
     return MESH_OK;
 }
 
@@ -169,7 +172,7 @@ int mesh_read_bigint(mesh_reader *r, bool *negative, mesh_bytes *magnitude, uint
         *magnitude = (mesh_bytes){scratch, c ? 1 : 0};
         return MESH_OK;
     }
-    int error = term_read_peek(r, MESH_TYPE_INT, &h);
+    int error = term_read_take(r, MESH_TYPE_INT, &h);
     if (error)
         return error;
     head_integer(&h, &n);
@@ -179,7 +182,6 @@ int mesh_read_bigint(mesh_reader *r, bool *negative, mesh_bytes *magnitude, uint
         memcpy(scratch, n.scratch, sizeof n.scratch);
         magnitude->data = scratch;
     }
-    r->at = h.next;
     return MESH_OK;
 }
 
@@ -208,12 +210,10 @@ int mesh_read_ref(mesh_reader *r, mesh_ref *out)
 static int term_read_header(mesh_reader *r, enum mesh_type type, uint32_t *count)
 {
     struct head h;
-    int error = term_read_peek(r, type, &h);
-    if (error)
-        return error;
-    *count = h.count;
-    r->at = h.next;
-    return MESH_OK;
+    int error = term_read_take(r, type, &h);
+    if (!error)
+        *count = h.count;
+    return error;
 }
 
 int mesh_read_tuple(mesh_reader *r, uint32_t *arity)

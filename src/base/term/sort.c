@@ -24,9 +24,7 @@ static bool term_sort_small_integer(const uint8_t *p, int64_t *value)
     }
     if (p[0] != TAG_SMALL_BIG || p[1] > 7)
         return false;
-    *value = 0;
-    for (unsigned i = 0; i < p[1]; i++)
-        *value |= (int64_t)p[3 + i] << (8 * i);
+    *value = (int64_t)load_le_part(p + 3, p[1]);
     if (p[2])
         *value = -*value;
     return true;

@@ -93,22 +93,17 @@ static bool structure_match_list(struct match *m, struct head *pattern, const ui
     }
 }
 
-static bool structure_is_same(struct match *m, const uint8_t *a, const uint8_t *a_end, const uint8_t *b,
-                              const uint8_t *b_end)
-{
-    struct order o = {UINT64_MAX, MESH_OK};
-    int c = order_compare(&o, a, a_end, b, b_end);
-    m->error = o.error == MESH_ENOMEM ? o.error : m->error;
-    return c == 0 && !o.error;
-}
-
 /* Whether the terms at a (len bytes) and b are equal. For two small atoms, the common case, memcmp decides. */
 static bool structure_is_term(struct match *m, const uint8_t *a, size_t len, const uint8_t *b, const uint8_t *end)
 {
     if ((size_t)(end - b) >= len && memcmp(a, b, len) == 0)
         return true;
-    return b < end && (a[0] != TAG_SMALL_ATOM_UTF8 || b[0] != TAG_SMALL_ATOM_UTF8) &&
-           structure_is_same(m, a, a + len, b, end);
+    if (b == end || (a[0] == TAG_SMALL_ATOM_UTF8 && b[0] == TAG_SMALL_ATOM_UTF8))
+        return false;
+    struct order o = {UINT64_MAX, MESH_OK};
+    const int c = order_compare(&o, a, a + len, b, end);
+    m->error = o.error == MESH_ENOMEM ? o.error : m->error;
+    return c == 0 && !o.error;
 }
 
 /* The position of a key search in a map. Each search starts after the key that was found last, and wraps around. */
@@ -152,12 +147,9 @@ static bool structure_match_map(struct match *m, const struct head *pattern, con
             return false;
         s.index++;
     }
-    for (; s.index < s.count; s.index++) {
-        bool key = head_skip_short(&s.at, end) == MESH_OK;
-        bool value = key && head_skip_short(&s.at, end) == MESH_OK;
-        if (!value)
+    for (uint64_t left = 2 * (uint64_t)(s.count - s.index); left > 0; left--)
+        if (head_skip_short(&s.at, end) != MESH_OK)
             return false;
-    }
     *t = s.at;
     return true;
 }

@@ -31,3 +31,11 @@ void *array_must_resize(void *array, size_t count, size_t new_count, size_t size
     free(array);
     return larger;
 }
+
+void *array_grow_local(void *array, const void *local, size_t size)
+{
+    if (array != local)
+        return realloc(array, 2 * size);
+    void *larger = malloc(2 * size);
+    return larger != NULL ? memcpy(larger, local, size) : NULL;
+}

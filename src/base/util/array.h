@@ -29,4 +29,8 @@ bool array_resize(void *pointer, size_t count, size_t new_count, size_t size);
 /* Enlarges an array from count to new_count elements of size bytes, and returns it. Aborts if memory is exhausted. */
 void *array_must_resize(void *array, size_t count, size_t new_count, size_t size);
 
+/* Doubles an array of `size` bytes, and does not zero the new half. An array that is still the caller's storage `local`
+ * moves to the heap. Returns NULL, changing nothing, if memory is exhausted. */
+void *array_grow_local(void *array, const void *local, size_t size);
+
 #endif

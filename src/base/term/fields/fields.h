@@ -151,7 +151,8 @@ struct arena **fields_host_memory(const void *owner); /* calls the runtime's `me
 
 /* Read a term into a validated mesh_struct argument, all or nothing. fields_stage reads into a new copy of the struct,
  * and sets *copy only on success. fields_settle frees the copy, after moving it into the struct if `commit` is true. */
-int fields_stage(const mesh_arg *value, mesh_term term, void **copy, struct fields_fault *fault);
+int fields_stage(const mesh_arg *value, mesh_term term, enum fields_source source, void **copy,
+                 struct fields_fault *fault);
 void fields_settle(const mesh_arg *value, void *copy, bool commit);
 
 #endif

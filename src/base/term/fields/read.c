@@ -38,8 +38,6 @@ struct fields_map {
 
 static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest,
                               struct fields_input *in, struct fields_fault *fault);
-static int fields_read_copy(const mesh_arg *value, mesh_term term, enum fields_source source, void **copy,
-                            struct fields_fault *fault);
 
 /* The runtime's callbacks. Relaxed accesses suffice: it points to a constant, and is set before any handler runs. */
 static _Atomic(const struct fields_host *) fields_host;
@@ -277,7 +275,7 @@ static int fields_read_enum(const mesh_field *row, void *at, mesh_reader *r, str
     if (!fields_read_name(r, &name))
         return fields_expect(in, fault, "an atom", "atom", start);
     for (uint64_t i = 0; i < row->name_count && fields_load(&i, row->size, false) == i; i++) {
-        if (names[i] != NULL && strlen(names[i]) == name.len && memcmp(names[i], name.data, name.len) == 0) {
+        if (names[i] != NULL && bytes_equal_text(name, names[i])) {
             fields_store(at, row->size, i);
             return MESH_OK;
         }
@@ -345,7 +343,6 @@ static int fields_set_count(const struct fields_map *map, const mesh_field *arra
 }
 
 /* Prepares an array with a count member for `count` elements, which get their defaults. */
-
 static int fields_open_counted(const struct fields_map *map, const mesh_field *row, uint32_t count,
                                struct fields_fault *fault)
 {
@@ -516,7 +513,7 @@ static bool fields_converts_again(const struct fields_map *map, const mesh_field
         fields_write(map->fields, map->object, (mesh_term){0}, &again, fault) != MESH_OK)
         return false;
     mesh_reason why;
-    if (fields_explain(fault, fields_read_copy(&value, mesh_buf_term(&again), FIELDS_WRITTEN, &copy, fault), &why)) {
+    if (fields_explain(fault, fields_stage(&value, mesh_buf_term(&again), FIELDS_WRITTEN, &copy, fault), &why)) {
         (void)fields_warn(why.text);
         return false;
     }
@@ -640,8 +637,8 @@ int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bo
 
 /* ---- All-or-nothing reads ---- */
 
-static int fields_read_copy(const mesh_arg *value, mesh_term term, enum fields_source source, void **copy,
-                            struct fields_fault *fault)
+int fields_stage(const mesh_arg *value, mesh_term term, enum fields_source source, void **copy,
+                 struct fields_fault *fault)
 {
     const mesh_field *fields = value->as.object.fields;
     const size_t size = fields_size(fields);
@@ -661,11 +658,6 @@ static int fields_read_copy(const mesh_arg *value, mesh_term term, enum fields_s
     else
         fields_settle(value, object, false);
     return error;
-}
-
-int fields_stage(const mesh_arg *value, mesh_term term, void **copy, struct fields_fault *fault)
-{
-    return fields_read_copy(value, term, FIELDS_MESSAGE, copy, fault);
 }
 
 void fields_settle(const mesh_arg *value, void *copy, bool commit)
@@ -695,7 +687,7 @@ int mesh_struct_read(mesh_term term, mesh_arg value, mesh_reason *why)
     void *copy = NULL;
     int error = fields_check_argument(&value, true, &fault);
     if (error == MESH_OK)
-        error = fields_stage(&value, term, &copy, &fault);
+        error = fields_stage(&value, term, FIELDS_MESSAGE, &copy, &fault);
     if (copy != NULL)
         fields_settle(&value, copy, true);
     return fields_explain(&fault, error, why);
