@@ -73,7 +73,7 @@ static int pattern_compile(struct mesh_pattern *p, mesh_buf *code, const char *t
         return error;
     p->text = text;
     p->count = (uint8_t)holes.count;
-    p->flags = (uint8_t)((holes.any ? PATTERN_HAS_ANY : 0) | (holes.in_key ? PATTERN_HAS_KEY_HOLE : 0));
+    p->flags = (uint8_t)((holes.any_column ? PATTERN_HAS_ANY : 0) | (holes.in_key ? PATTERN_HAS_KEY_HOLE : 0));
     if (strchr(text, '|') != NULL)
         p->flags |= PATTERN_HAS_TAIL;
     p->flag_column = holes.in_key ? holes.in_key : holes.any_column;

@@ -1,7 +1,6 @@
 /* Printing and parsing of Elixir's literals for ranges, dates, times and regular expressions. */
 #include "base/term/text/literal.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include <mesh/pattern.h>
@@ -16,26 +15,19 @@ static bool literal_is_integer(mesh_term term)
     return mesh_read_type(&r) == MESH_TYPE_INT;
 }
 
-static void literal_print_integer(struct print *p, mesh_term term)
-{
-    struct head h;
-    if (head_read(term.data, term.data + term.len, &h) == MESH_OK)
-        print_scalar(p, &h);
-}
-
 static bool literal_print_range(struct print *p, mesh_term map)
 {
     mesh_term first, last, step;
     if (mesh_match(map, "%{first: ~t, last: ~t, step: ~t}", &first, &last, &step) != MESH_OK ||
         !literal_is_integer(first) || !literal_is_integer(last) || !literal_is_integer(step))
         return false;
-    literal_print_integer(p, first);
+    print_next(p, first.data, first.data + first.len);
     print_text(p, "..");
-    literal_print_integer(p, last);
+    print_next(p, last.data, last.data + last.len);
     if (mesh_match(step, "1") == MESH_OK && mesh_term_compare(first, last) <= 0)
         return true;
     print_text(p, "//");
-    literal_print_integer(p, step);
+    print_next(p, step.data, step.data + step.len);
     return true;
 }
 
@@ -96,6 +88,9 @@ struct literal_datetime {
     int micros, digits; /* digits: precision of micros, 0 to 6 */
 };
 
+/* The microseconds in one unit of the last digit, for each precision. */
+static const int literal_micros_per_unit[] = {1000000, 100000, 10000, 1000, 100, 10, 1};
+
 static bool literal_is_date(const struct literal_datetime *m)
 {
     return m->year >= -9999 && m->year <= 9999 && m->month >= 1 && m->month <= 12 && m->day >= 1 && m->day <= 31;
@@ -103,10 +98,9 @@ static bool literal_is_date(const struct literal_datetime *m)
 
 static bool literal_is_time(const struct literal_datetime *m)
 {
-    static const int unit[] = {1000000, 100000, 10000, 1000, 100, 10, 1};
     return m->hour >= 0 && m->hour <= 23 && m->minute >= 0 && m->minute <= 59 && m->second >= 0 && m->second <= 59 &&
            m->digits >= 0 && m->digits <= 6 && m->micros >= 0 && m->micros <= 999999 &&
-           m->micros % unit[m->digits] == 0;
+           m->micros % literal_micros_per_unit[m->digits] == 0;
 }
 
 static bool literal_match_date(mesh_term map, struct literal_datetime *m)
@@ -126,16 +120,13 @@ static bool literal_match_time(mesh_term map, struct literal_datetime *m)
 /* Prints the date (letter 'D'), the time ('T') or both (any other letter), as they appear inside a sigil. */
 static void literal_put_datetime(struct print *p, char letter, const struct literal_datetime *m)
 {
-    char text[60];
-    if (letter != 'T') {
-        snprintf(text, sizeof text, "%s%04d-%02d-%02d%s", m->year < 0 ? "-" : "", abs(m->year), m->month, m->day,
-                 letter != 'D' ? " " : "");
-        print_text(p, text);
-    }
-    if (letter != 'D') {
-        const int len = snprintf(text, sizeof text, "%02d:%02d:%02d.%06d", m->hour, m->minute, m->second, m->micros);
-        print_bytes(p, text, (size_t)(len - 6 + m->digits - (m->digits == 0)));
-    }
+    if (letter != 'T')
+        print_format(p, "%s%04d-%02d-%02d%s", m->year < 0 ? "-" : "", abs(m->year), m->month, m->day,
+                     letter != 'D' ? " " : "");
+    if (letter != 'D')
+        print_format(p, "%02d:%02d:%02d", m->hour, m->minute, m->second);
+    if (letter != 'D' && m->digits > 0)
+        print_format(p, ".%0*d", m->digits, m->micros / literal_micros_per_unit[m->digits]);
 }
 
 static bool literal_print_sigil(struct print *p, char letter, mesh_term map)
@@ -164,21 +155,19 @@ static bool literal_print_datetime(struct print *p, mesh_term map)
     struct literal_datetime m;
     mesh_bytes zone, abbreviation;
     int offset, dst_offset;
-    char text[16];
     if (mesh_match(map, "%{std_offset: 0, time_zone: \"Etc/UTC\", utc_offset: 0, zone_abbr: \"UTC\"}") == MESH_OK)
         return literal_print_sigil(p, 'U', map);
     if (!literal_match_date(map, &m) || !literal_match_time(map, &m))
         return false;
     if (mesh_match(map, "%{std_offset: ~i, time_zone: ~b, utc_offset: ~i, zone_abbr: ~b}", &dst_offset, &zone, &offset,
                    &abbreviation) != MESH_OK ||
-        abs(dst_offset) > 86400 || abs(offset) > 86400 || !literal_is_zone_name(zone) ||
-        !literal_is_zone_name(abbreviation) || (zone.len == 7 && memcmp(zone.data, "Etc/UTC", 7) == 0))
+        labs((long)dst_offset) > 86400 || labs((long)offset) > 86400 || !literal_is_zone_name(zone) ||
+        !literal_is_zone_name(abbreviation) || bytes_equal_text(zone, "Etc/UTC"))
         return false;
     print_text(p, "#DateTime<");
     literal_put_datetime(p, 'N', &m);
     offset += dst_offset;
-    snprintf(text, sizeof text, "%c%02d:%02d ", offset < 0 ? '-' : '+', abs(offset) / 3600, abs(offset) / 60 % 60);
-    print_text(p, text);
+    print_format(p, "%c%02d:%02d ", offset < 0 ? '-' : '+', abs(offset) / 3600, abs(offset) / 60 % 60);
     print_bytes(p, abbreviation.data, abbreviation.len);
     print_text(p, " ");
     print_bytes(p, zone.data, zone.len);
@@ -220,8 +209,7 @@ static bool literal_scan_time(struct scan *s, struct literal_datetime *m)
             m->digits++;
         if (m->digits == 0 || !literal_scan_digits(s, m->digits, &m->micros))
             return false;
-        for (int i = m->digits; i < 6; i++)
-            m->micros *= 10;
+        m->micros *= literal_micros_per_unit[m->digits];
     }
     return literal_is_time(m);
 }

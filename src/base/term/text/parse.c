@@ -12,6 +12,7 @@
 #include "base/term/text/name.h"
 #include "base/term/text/scan.h"
 #include "base/term/wire.h"
+#include "base/util/bytes.h"
 
 enum parse_frame_kind {
     PARSE_FRAME_TUPLE,
@@ -244,33 +245,33 @@ static int parse_put_key(struct term_parser *p, struct parse_frame *f)
     return error;
 }
 
+/* Appends the byte of a placeholder or of `_`, whose text has len characters. */
+static int parse_put_hole_byte(struct term_parser *p, uint8_t byte, size_t len)
+{
+    if (!p->holes->in_key && parse_in_key(p))
+        p->holes->in_key = (uint32_t)p->s.at + 1;
+    p->s.at += len;
+    return mesh_buf_append(p->out, &byte, 1);
+}
+
 static int parse_put_hole(struct term_parser *p)
 {
     static const char letters[] = "iufbsaotprm";
     char letter = scan_peek(&p->s, 1);
     const char *known = letter ? strchr(letters, letter) : NULL;
     struct holes *h = p->holes;
-    if (!h || !known || h->count == PARSE_MAX_HOLES)
+    if (!h || !known || h->count == MESH_PATTERN_MAX_HOLES)
         return MESH_EINVAL;
-    uint8_t byte = (uint8_t)(known - letters + HOLE_INT);
     h->column[h->count] = (uint32_t)p->s.at + 1;
     h->at[h->count++] = (uint32_t)p->out->len;
-    if (!h->in_key && parse_in_key(p))
-        h->in_key = (uint32_t)p->s.at + 1;
-    p->s.at += 2;
-    return mesh_buf_append(p->out, &byte, 1);
+    return parse_put_hole_byte(p, (uint8_t)(known - letters + HOLE_INT), 2);
 }
 
 static int parse_put_any(struct term_parser *p)
 {
-    const uint8_t byte = HOLE_ANY;
-    if (!p->holes->any)
+    if (!p->holes->any_column)
         p->holes->any_column = (uint32_t)p->s.at + 1;
-    p->holes->any = true;
-    if (!p->holes->in_key && parse_in_key(p))
-        p->holes->in_key = (uint32_t)p->s.at + 1;
-    p->s.at++;
-    return mesh_buf_append(p->out, &byte, 1);
+    return parse_put_hole_byte(p, HOLE_ANY, 1);
 }
 
 /* Called after `MapSet.new([`. A MapSet is a struct that holds a map of its elements, so this opens both maps. */

@@ -21,16 +21,13 @@ enum hole {
     HOLE_END,
 };
 
-#define PARSE_MAX_HOLES 16
-
 /* The placeholders (holes) of a pattern in order, excluding `_`. Columns start at 1. */
 struct holes {
     uint32_t count;
-    bool any;            /* the pattern contains `_` */
     uint32_t in_key;     /* column of the first hole in a map key, or 0 */
-    uint32_t any_column; /* column of the first `_` */
-    uint32_t at[PARSE_MAX_HOLES];
-    uint32_t column[PARSE_MAX_HOLES];
+    uint32_t any_column; /* column of the first `_`, or 0 */
+    uint32_t at[MESH_PATTERN_MAX_HOLES];
+    uint32_t column[MESH_PATTERN_MAX_HOLES];
 };
 
 /* Parses text and appends the term, which may nest max_depth deep (at most MESH_TERM_MAX_DEPTH). Placeholders are

@@ -1,12 +1,11 @@
 /* Formatting of scalar terms, identical to Elixir's inspect. */
 #include "base/term/text/print.h"
 
-#include <stdio.h>
-
 #include "base/term/text/name.h"
 #include "base/term/text/number.h"
 #include "base/term/wire.h"
 #include "base/util/bytes.h"
+#include "base/util/reason.h"
 #include "base/util/utf8.h"
 
 void print_bytes(struct print *p, const void *data, size_t len)
@@ -18,6 +17,13 @@ void print_bytes(struct print *p, const void *data, size_t len)
 void print_text(struct print *p, const char *text)
 {
     print_bytes(p, text, strlen(text));
+}
+
+void print_format(struct print *p, const char *format, ...)
+{
+    char text[64];
+    REASON_FORMAT(text, format);
+    print_text(p, text);
 }
 
 /* Returns the escape letter of a control character, or 0. */
@@ -57,19 +63,17 @@ static bool print_is_printable_text(const uint8_t *text, size_t len, size_t max)
 
 static void print_escaped(struct print *p, uint32_t c)
 {
-    char text[16];
     char letter = print_escape_letter(c);
     if (c == 0)
-        snprintf(text, sizeof text, "\\0");
+        print_format(p, "\\0");
     else if (letter)
-        snprintf(text, sizeof text, "\\%c", letter);
+        print_format(p, "\\%c", letter);
     else if (c == 0xFEFF)
-        snprintf(text, sizeof text, "\\uFEFF");
+        print_format(p, "\\uFEFF");
     else if (c < 0x100)
-        snprintf(text, sizeof text, "\\x%02X", (unsigned)c);
+        print_format(p, "\\x%02X", (unsigned)c);
     else
-        snprintf(text, sizeof text, "\\x{%X}", (unsigned)c);
-    print_text(p, text);
+        print_format(p, "\\x{%X}", (unsigned)c);
 }
 
 void print_quoted(struct print *p, mesh_bytes text, char quote)
@@ -117,12 +121,18 @@ void print_atom(struct print *p, mesh_bytes name)
     }
 }
 
-void print_key(struct print *p, mesh_bytes name)
+/* Prints an atom's name as a key or a function, without a colon. */
+static void print_name(struct print *p, mesh_bytes name)
 {
     if (name_kind_of(name) == NAME_PLAIN)
         print_bytes(p, name.data, name.len);
     else
         print_quoted(p, name, '"');
+}
+
+void print_key(struct print *p, mesh_bytes name)
+{
+    print_name(p, name);
     print_text(p, ": ");
 }
 
@@ -130,9 +140,8 @@ static void print_integer(struct print *p, const struct head *h)
 {
     struct integer n;
     int64_t value;
-    char text[24];
     if (head_int64(h, &value)) {
-        print_bytes(p, text, (size_t)snprintf(text, sizeof text, "%lld", (long long)value));
+        print_format(p, "%lld", (long long)value);
         return;
     }
     head_integer(h, &n);
@@ -152,7 +161,6 @@ static void print_float(struct print *p, const struct head *h)
 
 static void print_bits(struct print *p, const struct head *h)
 {
-    char text[32];
     bool whole = h->type == MESH_TYPE_BINARY;
     if (whole && print_is_printable_text(h->data, h->count, print_room(p))) {
         print_quoted(p, (mesh_bytes){h->data, h->count}, '"');
@@ -162,53 +170,40 @@ static void print_bits(struct print *p, const struct head *h)
     for (uint32_t i = 0; i < h->count && !p->error && print_room(p) > 0; i++) {
         const char *comma = i ? ", " : "";
         if (whole || i + 1 < h->count)
-            snprintf(text, sizeof text, "%s%u", comma, h->data[i]);
+            print_format(p, "%s%u", comma, h->data[i]);
         else
-            snprintf(text, sizeof text, "%s%u::size(%u)", comma, (unsigned)h->data[i] >> (8 - h->bits), h->bits);
-        print_text(p, text);
+            print_format(p, "%s%u::size(%u)", comma, (unsigned)h->data[i] >> (8 - h->bits), h->bits);
     }
     print_text(p, ">>");
-}
-
-static void print_identifier(struct print *p, const char *prefix, const char *node, const char *numbers)
-{
-    print_text(p, prefix);
-    print_text(p, node);
-    print_text(p, numbers);
-    print_text(p, ">");
 }
 
 static void print_pid_or_port(struct print *p, const struct head *h)
 {
     mesh_pid pid;
-    char numbers[64];
-    if (head_pid(h, &pid) != MESH_OK) {
-        print_text(p, h->type == MESH_TYPE_PID ? "#PID<>" : "#Port<>");
-        return;
+    print_text(p, h->type == MESH_TYPE_PID ? "#PID<" : "#Port<");
+    if (head_pid(h, &pid) == MESH_OK) {
+        print_text(p, pid.node);
+        if (h->type == MESH_TYPE_PID)
+            print_format(p, ".%u.%u", (unsigned)pid.number, (unsigned)(pid.number >> 32));
+        else
+            print_format(p, ".%llu", (unsigned long long)pid.number);
     }
-    if (h->type == MESH_TYPE_PID)
-        snprintf(numbers, sizeof numbers, ".%u.%u", (unsigned)pid.number, (unsigned)(pid.number >> 32));
-    else
-        snprintf(numbers, sizeof numbers, ".%llu", (unsigned long long)pid.number);
-    print_identifier(p, h->type == MESH_TYPE_PID ? "#PID<" : "#Port<", pid.node, numbers);
+    print_text(p, ">");
 }
 
 static void print_ref(struct print *p, const struct head *h)
 {
     mesh_ref ref;
-    char numbers[64] = "";
-    if (head_ref(h, &ref) != MESH_OK) {
-        print_text(p, "#Reference<>");
-        return;
+    print_text(p, "#Reference<");
+    if (head_ref(h, &ref) == MESH_OK) {
+        print_text(p, ref.node);
+        for (uint32_t i = ref.count; i > 0; i--)
+            print_format(p, ".%u", (unsigned)ref.words[i - 1]);
     }
-    int at = 0;
-    for (uint32_t i = ref.count; i > 0; i--)
-        at += snprintf(numbers + at, sizeof numbers - (size_t)at, ".%u", (unsigned)ref.words[i - 1]);
-    print_identifier(p, "#Reference<", ref.node, numbers);
+    print_text(p, ">");
 }
 
-/* Prints one of the scalars inside a fun, and returns its end. A nested fun is an error, to rule out recursion. */
-static const uint8_t *print_next(struct print *p, const uint8_t *at, const uint8_t *end)
+const uint8_t *print_next(struct print *p, const uint8_t *at, const uint8_t *end)
 {
     struct head h;
     if (head_read(at, end, &h) != MESH_OK || head_children(&h) > 0 || head_is_string(&h) || h.type == MESH_TYPE_FUN) {
@@ -221,7 +216,6 @@ static const uint8_t *print_next(struct print *p, const uint8_t *at, const uint8
 
 static void print_fun(struct print *p, const struct head *h)
 {
-    char arity[16];
     const uint8_t *at = h->data;
     if (h->tag == TAG_EXPORT) {
         struct head name;
@@ -231,13 +225,8 @@ static void print_fun(struct print *p, const struct head *h)
         print_text(p, ".");
         if (head_read(at, h->next, &name) != MESH_OK)
             return;
-        mesh_bytes function = head_atom(&name, scratch);
-        if (name_kind_of(function) == NAME_PLAIN)
-            print_bytes(p, function.data, function.len);
-        else
-            print_quoted(p, function, '"');
-        snprintf(arity, sizeof arity, "/%u", h->next[-1]);
-        print_text(p, arity);
+        print_name(p, head_atom(&name, scratch));
+        print_format(p, "/%u", h->next[-1]);
         return;
     }
     struct head module;
@@ -251,8 +240,7 @@ static void print_fun(struct print *p, const struct head *h)
     at = print_next(p, module.next, h->next);
     print_text(p, ".");
     print_next(p, at, h->next);
-    snprintf(arity, sizeof arity, "/%u in ", arguments);
-    print_text(p, arity);
+    print_format(p, "/%u in ", arguments);
     print_scalar(p, &module);
     print_text(p, ">");
 }

@@ -20,6 +20,9 @@ static inline size_t print_room(const struct print *p)
 void print_bytes(struct print *p, const void *data, size_t len);
 void print_text(struct print *p, const char *text);
 
+/* Prints a formatted text of fewer than 64 bytes. */
+__attribute__((format(printf, 2, 3))) void print_format(struct print *p, const char *format, ...);
+
 /* Whether a character needs no escape in quoted text. The caller handles quotes, backslashes and #{. */
 bool print_is_plain(uint32_t c);
 
@@ -32,5 +35,8 @@ void print_key(struct print *p, mesh_bytes name);
 
 /* Prints any term but a tuple, map, record or non-empty list. */
 void print_scalar(struct print *p, const struct head *h);
+
+/* Prints the scalar at `at`, and returns its end. A fun is an error, to rule out recursion. */
+const uint8_t *print_next(struct print *p, const uint8_t *at, const uint8_t *end);
 
 #endif

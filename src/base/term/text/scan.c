@@ -99,7 +99,7 @@ static bool scan_escape_number(struct scan *s, unsigned width, uint32_t *value)
 /* Parses an escape sequence after its backslash. */
 static int scan_escape(struct scan *s, bool characters, mesh_buf *raw)
 {
-    static const char letters[] = "abtnvfr";
+    static const char letters[] = "abtnvfreds0\"'\\#", values[] = "\a\b\t\n\v\f\r\033\177 \0\"'\\#";
     uint8_t bytes[4];
     uint32_t c;
     char letter = scan_peek(s, 0);
@@ -107,17 +107,7 @@ static int scan_escape(struct scan *s, bool characters, mesh_buf *raw)
     bool is_byte = letter == 'x' && scan_peek(s, 1) != '{' && !characters;
     s->at++;
     if (known)
-        c = (uint32_t)(known - letters) + 7;
-    else if (letter == 'e')
-        c = 27;
-    else if (letter == 'd')
-        c = 127;
-    else if (letter == 's')
-        c = ' ';
-    else if (letter == '0')
-        c = 0;
-    else if (letter == '"' || letter == '\'' || letter == '\\' || letter == '#')
-        c = (uint8_t)letter;
+        c = (uint8_t)values[known - letters];
     else if ((letter != 'x' && letter != 'u') || !scan_escape_number(s, letter == 'u' ? 4 : 0, &c))
         return MESH_EINVAL;
     if (is_byte) {
