@@ -13,8 +13,6 @@
 
 #include <mesh/error.h>
 
-#include "base/containers/slab.h"
-
 enum { MIN_SLOTS = 8, ID_TABLE_ALIGNMENT = 64 };
 
 static size_t id_table_array_bytes(uint32_t capacity)

@@ -5,7 +5,6 @@
 #if defined(__aarch64__) /* lets the header compile on any architecture */
 
 #include <stddef.h>
-#include <stdint.h>
 
 struct switch_point {
     void *pc, *sp, *fp;

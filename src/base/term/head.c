@@ -5,7 +5,6 @@
 #include <math.h>
 
 #include "base/term/text/number.h"
-#include "base/term/wire.h"
 #include "base/util/bytes.h"
 
 struct head_span {

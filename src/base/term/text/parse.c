@@ -12,7 +12,6 @@
 #include "base/term/text/name.h"
 #include "base/term/text/scan.h"
 #include "base/term/wire.h"
-#include "base/util/bytes.h"
 
 enum parse_frame_kind {
     PARSE_FRAME_TUPLE,

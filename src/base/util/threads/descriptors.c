@@ -9,8 +9,6 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "base/util/threads/shortage.h"
-
 uint32_t descriptors_limit(void)
 {
     struct rlimit files;

@@ -16,7 +16,6 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/os/os_thread.h"
-#include "base/util/threads/shortage.h"
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
 
