@@ -123,14 +123,18 @@ static void compare_report_change(struct comparison *c, enum schema_verdict verd
 
 /* ---- Rules ---- */
 
-/* Returns how well type r reads what type w wrote. It adds two rules to fit_of: a map's string key also reads atoms and
- * enums, and a fixed-size array in a method's arguments does not read a shorter list. */
+/* Returns how well type r reads what type w wrote; they are the current pair, in either order. It adds three rules to
+ * fit_of: a map's string key also reads atoms and enums, a fixed-size array in a method's arguments does not read a
+ * shorter list, and a string of C does not read a mesh_bytes with a NUL. */
 static enum fit compare_fit(const struct comparison *c, const struct catalog_type *w, const struct catalog_type *r)
 {
     const enum fit fit = fit_of(w, r);
     if (c->at->is_map_key && r->kind == MESH_SHAPE_STRING_ && FIT_IS(w, ATOM, ENUM))
         return FIT_ALL;
     if (c->saved.id.kind == SCHEMA_METHOD && r->kind == MESH_SHAPE_LIST_ && w->min < r->min && fit == FIT_ALL)
+        return FIT_SOME;
+    const bool reads_in_c = (r == c->at->next ? c->next.flags : c->saved.flags) & SCHEMA_IN_C;
+    if (reads_in_c && w->flags & TYPE_GRAPH_BYTES && !(r->flags & TYPE_GRAPH_BYTES) && fit == FIT_ALL)
         return FIT_SOME;
     return fit;
 }

@@ -4,6 +4,7 @@
 #include <float.h>
 #include <inttypes.h>
 
+#include "base/schema/type_graph.h"
 #include "base/util/durations.h"
 #include "base/util/reason.h"
 
@@ -122,6 +123,8 @@ const char *fit_describe(const struct catalog_type *type, mesh_reason *out)
         reason_write(out, "%s of length %" PRIu32, kinds[t->kind], t->count);
     else if (FIT_IS(t, STRING, LIST) && t->max != 0)
         reason_write(out, "%s of %slength %" PRIu64, kinds[t->kind], t->min == 0 ? "maximum " : "", t->max);
+    else if (t->flags & TYPE_GRAPH_BYTES)
+        reason_write(out, "mesh_bytes");
     else
         reason_write(out, "%s", t->flags & MESH_SHAPE_SINGLE_ ? "float" : kinds[t->kind]);
     if (t != type)

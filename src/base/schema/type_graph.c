@@ -216,6 +216,7 @@ static mesh_shape type_graph_element(struct type_graph *g, const mesh_field *row
         return (mesh_shape){.kind = MESH_SHAPE_STRING_, .max = row->size - 1};
     case MESH_FIELD_TEXT_:
     case MESH_FIELD_BYTES_:
+        g->current->type.flags = row->kind == MESH_FIELD_BYTES_ ? TYPE_GRAPH_BYTES : 0;
         return type_graph_string.shape;
     case MESH_FIELD_END_:
         return type_graph_void.shape;

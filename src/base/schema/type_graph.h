@@ -16,8 +16,11 @@ enum type_graph_form {
     TYPE_GRAPH_ROW,     /* two pointers to shapes: a table's key and value */
 };
 
-/* An extra flag for catalog_type.flags: the field table has a MESH_CONVERT for terms that are not maps. */
-enum { TYPE_GRAPH_CONVERTS_WHOLE = 1 << 30 };
+/* Extra flags for catalog_type.flags. Stores hold these numbers, so they never change. */
+enum {
+    TYPE_GRAPH_BYTES = 1 << 29,          /* a mesh_bytes, which unlike the other strings of C may contain a NUL */
+    TYPE_GRAPH_CONVERTS_WHOLE = 1 << 30, /* the field table has a MESH_CONVERT for terms that are not maps */
+};
 
 struct type_graph_node {
     struct catalog_type type; /* must be the first field; each of its parts points to another node's type */

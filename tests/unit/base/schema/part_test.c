@@ -1,6 +1,7 @@
 /* Tests of the stored form of a schema's parts, and of the comparison of field tables. */
 
 #include <mesh.h>
+#include <mesh/actor.h>
 
 #include "base/schema/schema.h"
 #include "base/term/items.h"
@@ -89,6 +90,26 @@ TEST(nested_tables_strings_and_enums_are_compared)
     assert_int_equal(judge(TABLE(MESH_FIELD(struct wider, name)), TABLE(FIELD(name))), SCHEMA_UNREADABLE);
     assert_int_equal(judge(few, more), SCHEMA_ONE_WAY);
     assert_int_equal(judge(more, few), SCHEMA_UNREADABLE);
+}
+
+struct with_bytes {
+    mesh_bytes name;
+};
+MESH_FIELDS(with_bytes, name);
+
+struct with_text {
+    const char *name;
+};
+MESH_FIELDS(with_text, name);
+
+TEST(a_string_of_c_does_not_read_all_bytes)
+{
+    const mesh_field *owned = TABLE(MESH_FIELD(struct wider, name));
+    assert_int_equal(judge(with_bytes_fields, with_bytes_fields), SCHEMA_SAFE);
+    assert_int_equal(judge(with_bytes_fields, with_text_fields), SCHEMA_UNREADABLE);
+    assert_non_null(strstr(last, "it was mesh_bytes and is now a string"));
+    assert_int_equal(judge(with_bytes_fields, owned), SCHEMA_UNREADABLE);
+    assert_int_equal(judge(with_text_fields, with_bytes_fields), SCHEMA_ONE_WAY);
 }
 
 TEST(what_a_build_does_not_describe_is_unchecked)
