@@ -68,6 +68,7 @@ mesh_add_test(docs snippets_selftest ${CMAKE_CURRENT_SOURCE_DIR}/snippets_test.s
 mesh_add_test(docs strict ${CMAKE_CURRENT_SOURCE_DIR}/strict_test.sh)
 mesh_add_test(docs asserts ${CMAKE_CURRENT_SOURCE_DIR}/asserts_test.sh)
 mesh_add_test(docs links ${CMAKE_CURRENT_SOURCE_DIR}/links_test.sh)
+mesh_add_test(docs words ${CMAKE_CURRENT_SOURCE_DIR}/words_test.sh)
 mesh_add_test(docs reference ${CMAKE_CURRENT_SOURCE_DIR}/reference_test.sh)
 mesh_add_test(docs consistency ${CMAKE_CURRENT_SOURCE_DIR}/consistency_test.sh)
 mesh_add_test(docs limits ${CMAKE_CURRENT_SOURCE_DIR}/limits_test.sh)
