@@ -81,6 +81,7 @@ class Churn:
                 done = subprocess.run([*node.enter, node.mesh, "reload", "--node", node.name, "--cookie", "mesh"],
                                       capture_output=True, text=True, timeout=PATIENCE_S)
                 said = done.stdout + done.stderr
-                if done.returncode != (0 if is_allowed else 1) or ("reloaded" if is_allowed else "limit") not in said:
+                code, phrase = (0, "reloaded") if is_allowed else (1, "restart it")
+                if done.returncode != code or phrase not in said:
                     raise Violation(f"reload {number + 1} of {node.name} has exited with {done.returncode}: {said}")
             self.counts["reload" if is_allowed else "reload refused"] += 1
