@@ -5,8 +5,6 @@ mesh_sources(
     gzip.c
     otel.c
     otlp.c
-    otlp_json.c
-    otlp_protobuf.c
     otlp_response.c
     pairs.c
     redact.c

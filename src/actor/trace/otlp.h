@@ -1,9 +1,5 @@
 /* The messages of OpenTelemetry's trace service (opentelemetry-proto), in its two encodings. No I/O.
- *
- *    otlp.c            what a span says, for both encoders
- *    otlp_json.c       a request in JSON
- *    otlp_protobuf.c   a request in binary Protocol Buffers
- *    otlp_response.c   a response in either */
+ * otlp.c writes the requests, and otlp_response.c reads the responses. */
 #ifndef ACTOR_TRACE_OTLP_H
 #define ACTOR_TRACE_OTLP_H
 
@@ -35,40 +31,5 @@ struct otlp_response {
 /* Read untrusted bytes in linear time. Of a truncated or malformed body, they return what precedes the fault. */
 struct otlp_response otlp_read_json(mesh_bytes body);
 struct otlp_response otlp_read_protobuf(mesh_bytes body);
-
-/* ---- For the encoders ---- */
-
-/* The first error is sticky, and stops all output. */
-struct otlp_writer {
-    mesh_buf *out;
-    int rc;
-};
-
-static inline void otlp_append(struct otlp_writer *w, const void *data, size_t len)
-{
-    if (w->rc == MESH_OK)
-        w->rc = mesh_buf_append(w->out, data, len);
-}
-
-struct otlp_attribute {
-    const char *key;
-    enum { OTLP_STRING, OTLP_INT, OTLP_TRUE } type;
-    mesh_bytes text;
-    uint64_t number;
-};
-
-enum { OTLP_STATUS_ERROR = 2, OTLP_SPAN_ATTRIBUTES = 10 };
-
-/* The fields of a span that need more than copying. They point into the span and the source. */
-struct otlp_span {
-    char name[2 * MESH_NAME_SIZE + 16];
-    unsigned kind;
-    bool has_parent;
-    const char *error; /* the message of its status; NULL: it has none */
-    size_t attribute_count;
-    struct otlp_attribute attributes[OTLP_SPAN_ATTRIBUTES];
-};
-
-void otlp_describe(const struct otlp_source *source, const struct span *span, struct otlp_span *out);
 
 #endif
