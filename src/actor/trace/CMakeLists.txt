@@ -1,5 +1,4 @@
 mesh_sources(
-    collector.c
     config.c
     exporter.c
     gzip.c
