@@ -29,152 +29,11 @@
 #include "base/util/threads/wait.h"
 #include "base/web/web_client.h"
 
-struct collector_result {
-    enum {
-        COLLECTOR_ACCEPTED,
-        COLLECTOR_TRANSIENT, /* the protocol asks for a retry */
-        COLLECTOR_PERMANENT, /* it forbids one */
-    } outcome;
-    struct otlp_response response; /* if accepted */
-    uint64_t retry_after_ms;       /* if transient: the collector's Retry-After, or 0 */
-    mesh_reason why;               /* unless accepted; it has no text from the collector or the settings */
-};
-
-struct collector;
-void collector_destroy(struct collector *collector);
-uint64_t collector_deadline_ns(struct collector *collector);
-
-enum { COLLECTOR_RESPONSE_BYTES = 1 << 20 }; /* the rest of a longer response is not read */
-
-struct collector {
-    struct web_client *client;
-    bool sends_protobuf;
-    _Atomic uint64_t deadline_ns; /* deadline of all posts; relaxed, as it orders no other data */
-};
-
-static bool exporter_is_late(void *collector)
-{
-    return clock_now_ns() >= collector_deadline_ns(collector);
-}
-
-/* ---- Preparing the requests ---- */
-
-/* Returns the URL with its path completed. The caller frees it. */
-static char *exporter_complete_url(const char *url, enum trace_path rule)
-{
-    const char *host = url + strcspn(url, "/");
-    host += strspn(host, "/");
-    const char *path = host + strcspn(host, "/?#"), *end = path + strcspn(path, "?#");
-    if (rule == TRACE_PATH_EXACT || (rule == TRACE_PATH_DEFAULT && end - path > 1))
-        return must_strdup(url);
-    const size_t size = strlen(url) + sizeof "/v1/traces";
-    char *whole = must_malloc(size);
-    snprintf(whole, size, "%.*s%sv1/traces%s", (int)(end - url), url, end > path && end[-1] == '/' ? "" : "/", end);
-    return whole;
-}
-
-static bool exporter_set_headers(struct collector *c, const struct trace_config *config)
-{
-    const char *type = c->sends_protobuf ? "application/x-protobuf" : "application/json";
-    bool added =
-        web_client_add_header(c->client, "Content-Type", type) &&
-        (config->compression != MESH_TRACE_GZIP || web_client_add_header(c->client, "Content-Encoding", "gzip"));
-    for (size_t i = 0; added && i < config->header_count; i++)
-        added = web_client_add_header(c->client, config->headers[i].key, config->headers[i].value);
-    return added;
-}
-
-static int exporter_create_client(struct collector *c, const struct trace_config *config, mesh_reason *why)
-{
-    char *url = exporter_complete_url(config->url, config->path);
-    const struct web_options options = {.url = url,
-                                        .agent =
-                                            "mesh/" MESH_VERSION_STRING " OTel-OTLP-Exporter-C/" MESH_VERSION_STRING,
-                                        .ca_file = config->ca_file,
-                                        .cert_file = config->cert_file,
-                                        .key_file = config->key_file,
-                                        .timeout_ms = config->timeout_ms,
-                                        .max_body_bytes = COLLECTOR_RESPONSE_BYTES,
-                                        .is_cancelled = exporter_is_late,
-                                        .context = c};
-    const int rc = web_client_create(&options, &c->client);
-    free(url);
-    if (rc == MESH_EINVAL)
-        return reason_set(why, rc, "expected a URL such as http://127.0.0.1:4318");
-    return rc == MESH_OK && exporter_set_headers(c, config) ? MESH_OK : MESH_ENOMEM;
-}
-
-/* Prepares the requests, without connecting. MESH_EINVAL (the URL) and MESH_ESYSTEM (a library is missing) fill why;
- * MESH_ENOMEM does not. */
-int collector_create(const struct trace_config *config, struct collector **collector, mesh_reason *why)
-{
-    if (!web_client_load())
-        return reason_set(why, MESH_ESYSTEM, "traces need " WEB_CLIENT_LIBRARY);
-    if (config->compression == MESH_TRACE_GZIP && !gzip_load())
-        return reason_set(why, MESH_ESYSTEM, "gzip needs libz.so.1: install Debian's zlib1g or its equivalent");
-    struct collector *c = must_calloc(1, sizeof *c);
-    atomic_init(&c->deadline_ns, UINT64_MAX);
-    c->sends_protobuf = config->protocol == MESH_TRACE_PROTOBUF;
-    const int rc = exporter_create_client(c, config, why);
-    if (rc == MESH_OK)
-        *collector = c;
-    else
-        collector_destroy(c);
-    return rc;
-}
-
-void collector_destroy(struct collector *collector)
-{
-    web_client_destroy(collector->client);
-    free(collector);
-}
-
-/* ---- Posting ---- */
-
-/* A response should have the encoding of the request, but its own label is the better evidence. */
-static struct otlp_response exporter_read_response(const struct collector *c, const struct web_response *r)
-{
-    const bool says_json = strcasestr(r->type, "json") != NULL, says_protobuf = strcasestr(r->type, "protobuf") != NULL;
-    return says_protobuf || (c->sends_protobuf && !says_json) ? otlp_read_protobuf(r->body) : otlp_read_json(r->body);
-}
-
-/* Posts a body, encoded and compressed as configured, and waits for the response. The status decides, also if the body
- * after it is incomplete. */
-void collector_post(struct collector *collector, mesh_bytes body, struct collector_result *result)
-{
-    const struct web_response r = web_client_post(collector->client, body);
-    *result = (struct collector_result){.outcome = COLLECTOR_ACCEPTED};
-    if (r.status / 100 == 2) {
-        result->response = exporter_read_response(collector, &r);
-    } else if (r.status == 415) {
-        result->outcome = COLLECTOR_PERMANENT;
-        reason_fail(&result->why, "status 415; try --otlp-protocol %s, without compression",
-                    collector->sends_protobuf ? "http/json" : "http/protobuf");
-    } else if (r.outcome == WEB_COMPLETE || r.status >= 200) {
-        const bool is_transient = r.status == 429 || r.status == 502 || r.status == 503 || r.status == 504;
-        result->outcome = is_transient ? COLLECTOR_TRANSIENT : COLLECTOR_PERMANENT;
-        result->retry_after_ms = is_transient ? r.retry_after_ms : 0;
-        reason_fail(&result->why, "status %u", r.status);
-    } else {
-        result->outcome = r.outcome == WEB_FAILED ? COLLECTOR_PERMANENT : COLLECTOR_TRANSIENT;
-        reason_fail(&result->why, "%s", r.outcome == WEB_CANCELLED ? "no response before the node stopped" : r.failure);
-    }
-}
-
-void collector_set_deadline(struct collector *collector, uint64_t deadline_ns)
-{
-    atomic_store_explicit(&collector->deadline_ns, deadline_ns, memory_order_relaxed);
-}
-
-uint64_t collector_deadline_ns(struct collector *collector)
-{
-    return atomic_load_explicit(&collector->deadline_ns, memory_order_relaxed);
-}
-
 enum {
     EXPORTER_FLUSH_MS = 2000,
     EXPORTER_RETRY_AFTER_MAX_MS = 600000,
-    EXPORTER_REPEAT_MS = 60000, /* an unchanged message of the collector is logged at this interval */
+    EXPORTER_REPEAT_MS = 60000,        /* an unchanged message of the collector is logged at this interval */
+    EXPORTER_RESPONSE_BYTES = 1 << 20, /* the rest of a longer response is not read */
 };
 
 struct exporter {
@@ -183,8 +42,12 @@ struct exporter {
     const char *node;
     struct logger *log;
     struct spans *spans;
-    struct collector *collector;
+    struct web_client *client; /* NULL: there is nothing to export to */
     struct threads thread;
+
+    /* The clock_now_ns time at which posts fail; UINT64_MAX before a stop. A post in flight notices within a second.
+     * Relaxed, as it orders no other data. */
+    _Atomic uint64_t deadline_ns;
 
     /* Used by the exporter thread only. */
     unsigned failures;         /* attempts that have failed in a row */
@@ -205,9 +68,118 @@ uint64_t exporter_backoff_ms(unsigned failures, uint64_t random)
     return mean_ms / 2 + random % mean_ms;
 }
 
+static uint64_t exporter_deadline_ns(struct exporter *e)
+{
+    return atomic_load_explicit(&e->deadline_ns, memory_order_relaxed);
+}
+
 static bool exporter_is_stopping(struct exporter *e)
 {
-    return collector_deadline_ns(e->collector) != UINT64_MAX;
+    return exporter_deadline_ns(e) != UINT64_MAX;
+}
+
+static bool exporter_is_late(void *exporter)
+{
+    return clock_now_ns() >= exporter_deadline_ns(exporter);
+}
+
+/* ---- Preparing the requests ---- */
+
+/* Returns the URL with its path completed. The caller frees it. */
+static char *exporter_complete_url(const char *url, enum trace_path rule)
+{
+    const char *host = url + strcspn(url, "/");
+    host += strspn(host, "/");
+    const char *path = host + strcspn(host, "/?#"), *end = path + strcspn(path, "?#");
+    if (rule == TRACE_PATH_EXACT || (rule == TRACE_PATH_DEFAULT && end - path > 1))
+        return must_strdup(url);
+    const size_t size = strlen(url) + sizeof "/v1/traces";
+    char *whole = must_malloc(size);
+    snprintf(whole, size, "%.*s%sv1/traces%s", (int)(end - url), url, end > path && end[-1] == '/' ? "" : "/", end);
+    return whole;
+}
+
+static bool exporter_set_headers(struct exporter *e)
+{
+    const struct trace_config *config = &e->config;
+    const char *type = config->protocol == MESH_TRACE_PROTOBUF ? "application/x-protobuf" : "application/json";
+    bool added =
+        web_client_add_header(e->client, "Content-Type", type) &&
+        (config->compression != MESH_TRACE_GZIP || web_client_add_header(e->client, "Content-Encoding", "gzip"));
+    for (size_t i = 0; added && i < config->header_count; i++)
+        added = web_client_add_header(e->client, config->headers[i].key, config->headers[i].value);
+    return added;
+}
+
+/* Prepares the requests, without connecting. MESH_EINVAL (the URL) and MESH_ESYSTEM (a library is missing) fill why;
+ * MESH_ENOMEM does not. */
+static int exporter_create_client(struct exporter *e, mesh_reason *why)
+{
+    const struct trace_config *config = &e->config;
+    if (!web_client_load())
+        return reason_set(why, MESH_ESYSTEM, "traces need " WEB_CLIENT_LIBRARY);
+    if (config->compression == MESH_TRACE_GZIP && !gzip_load())
+        return reason_set(why, MESH_ESYSTEM, "gzip needs libz.so.1: install Debian's zlib1g or its equivalent");
+    char *url = exporter_complete_url(config->url, config->path);
+    const struct web_options options = {.url = url,
+                                        .agent =
+                                            "mesh/" MESH_VERSION_STRING " OTel-OTLP-Exporter-C/" MESH_VERSION_STRING,
+                                        .ca_file = config->ca_file,
+                                        .cert_file = config->cert_file,
+                                        .key_file = config->key_file,
+                                        .timeout_ms = config->timeout_ms,
+                                        .max_body_bytes = EXPORTER_RESPONSE_BYTES,
+                                        .is_cancelled = exporter_is_late,
+                                        .context = e};
+    const int rc = web_client_create(&options, &e->client);
+    free(url);
+    if (rc == MESH_EINVAL)
+        return reason_set(why, rc, "expected a URL such as http://127.0.0.1:4318");
+    return rc == MESH_OK && exporter_set_headers(e) ? MESH_OK : MESH_ENOMEM;
+}
+
+/* ---- Posting ---- */
+
+struct collector_result {
+    enum {
+        COLLECTOR_ACCEPTED,
+        COLLECTOR_TRANSIENT, /* the protocol asks for a retry */
+        COLLECTOR_PERMANENT, /* it forbids one */
+    } outcome;
+    struct otlp_response response; /* if accepted */
+    uint64_t retry_after_ms;       /* if transient: the collector's Retry-After, or 0 */
+    mesh_reason why;               /* unless accepted; it has no text from the collector or the settings */
+};
+
+/* A response should have the encoding of the request, but its own label is the better evidence. */
+static struct otlp_response exporter_read_response(bool sends_protobuf, const struct web_response *r)
+{
+    const bool says_json = strcasestr(r->type, "json") != NULL, says_protobuf = strcasestr(r->type, "protobuf") != NULL;
+    return says_protobuf || (sends_protobuf && !says_json) ? otlp_read_protobuf(r->body) : otlp_read_json(r->body);
+}
+
+/* Posts a body, encoded and compressed as configured, and waits for the response. The status decides, also if the body
+ * after it is incomplete. */
+static void exporter_post(struct exporter *e, mesh_bytes body, struct collector_result *result)
+{
+    const bool sends_protobuf = e->config.protocol == MESH_TRACE_PROTOBUF;
+    const struct web_response r = web_client_post(e->client, body);
+    *result = (struct collector_result){.outcome = COLLECTOR_ACCEPTED};
+    if (r.status / 100 == 2) {
+        result->response = exporter_read_response(sends_protobuf, &r);
+    } else if (r.status == 415) {
+        result->outcome = COLLECTOR_PERMANENT;
+        reason_fail(&result->why, "status 415; try --otlp-protocol %s, without compression",
+                    sends_protobuf ? "http/json" : "http/protobuf");
+    } else if (r.outcome == WEB_COMPLETE || r.status >= 200) {
+        const bool is_transient = r.status == 429 || r.status == 502 || r.status == 503 || r.status == 504;
+        result->outcome = is_transient ? COLLECTOR_TRANSIENT : COLLECTOR_PERMANENT;
+        result->retry_after_ms = is_transient ? r.retry_after_ms : 0;
+        reason_fail(&result->why, "status %u", r.status);
+    } else {
+        result->outcome = r.outcome == WEB_FAILED ? COLLECTOR_PERMANENT : COLLECTOR_TRANSIENT;
+        reason_fail(&result->why, "%s", r.outcome == WEB_CANCELLED ? "no response before the node stopped" : r.failure);
+    }
 }
 
 /* ---- Outcomes ---- */
@@ -271,7 +243,7 @@ static bool exporter_await_turn(struct exporter *e)
     if (!exporter_is_stopping(e))
         return true;
     const uint64_t turn_ns = e->stop_failures > 0 ? e->backoff_ns : e->throttled_ns, now_ns = clock_now_ns();
-    const uint64_t deadline_ns = collector_deadline_ns(e->collector);
+    const uint64_t deadline_ns = exporter_deadline_ns(e);
     if (e->stop_failures > 1 || turn_ns >= deadline_ns || now_ns >= deadline_ns)
         return false;
     if (turn_ns > now_ns)
@@ -293,7 +265,7 @@ static bool exporter_deliver(struct exporter *e, mesh_bytes body, uint32_t count
     const uint64_t retry_ns = e->config.retry_ms * NS_PER_MS, until_ns = clock_now_ns() + retry_ns;
     for (;;) {
         struct collector_result result;
-        collector_post(e->collector, body, &result);
+        exporter_post(e, body, &result);
         if (result.outcome == COLLECTOR_ACCEPTED) {
             exporter_note_success(e, count, result.response);
             return true;
@@ -341,8 +313,7 @@ static void exporter_free(struct exporter *e)
         threads_fini(&e->thread);
     if (e->spans != NULL)
         spans_destroy(e->spans);
-    if (e->collector != NULL)
-        collector_destroy(e->collector);
+    web_client_destroy(e->client);
     trace_config_fini(&e->config);
     free(e);
 }
@@ -353,13 +324,13 @@ static void exporter_warn(void *log, const char *variable, const char *why)
               log_bytes("why", mesh_str(why)));
 }
 
-/* Leaves e->collector NULL if there is nothing to export to. A variable alone never causes an error. */
+/* Leaves e->client NULL if there is nothing to export to. A variable alone never causes an error. */
 static int exporter_configure(struct exporter *e, const mesh_trace_options *options, mesh_reason *why)
 {
     int rc = trace_config_read(options, e->node, &(struct trace_warnings){exporter_warn, e->log}, &e->config, why);
     if (rc != MESH_OK || e->config.url == NULL)
         return rc;
-    rc = collector_create(&e->config, &e->collector, why);
+    rc = exporter_create_client(e, why);
     if (rc == MESH_OK || rc == MESH_ENOMEM || e->config.url_variable == NULL || !options->optional)
         return rc;
     exporter_warn(e->log, e->config.url_variable, why->text);
@@ -383,8 +354,9 @@ int exporter_start(const mesh_trace_options *options, const char *node, struct l
     e->node = node;
     e->log = log;
     e->said_limit.per_second = 5;
+    atomic_init(&e->deadline_ns, UINT64_MAX);
     int rc = exporter_configure(e, options, why);
-    const bool exports = rc == MESH_OK && e->collector != NULL;
+    const bool exports = rc == MESH_OK && e->client != NULL;
     if (exports)
         rc = exporter_start_thread(e);
     if (rc == MESH_OK)
@@ -398,7 +370,7 @@ void exporter_stop(struct exporter *exporter)
 {
     if (exporter == NULL)
         return;
-    collector_set_deadline(exporter->collector, clock_now_ns() + EXPORTER_FLUSH_MS * NS_PER_MS);
+    atomic_store_explicit(&exporter->deadline_ns, clock_now_ns() + EXPORTER_FLUSH_MS * NS_PER_MS, memory_order_relaxed);
     spans_close(exporter->spans);
     exporter_free(exporter);
 }
