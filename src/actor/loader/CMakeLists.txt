@@ -4,5 +4,4 @@ mesh_sources(
     module_file.c
     plugin_image.c
     plugin_set.c
-    private_copy.c
     symbols.c)

@@ -2,20 +2,26 @@
 #include "actor/loader/plugin_image.h"
 
 #include <dlfcn.h>
+#include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <link.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <mesh/version.h>
 
-#include "actor/loader/private_copy.h"
 #include "base/util/alloc.h"
 #include "base/util/array.h"
+#include "base/util/reason.h"
 
 static pthread_mutex_t plugin_image_mutex =
     PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;    /* a constructor may load a plugin */
@@ -87,6 +93,127 @@ void plugin_image_return_copy(void)
     plugin_image_borrowers--;
 }
 
+/* ---- Private copies ----
+ *
+ * Nobody else writes to a copy. It is an anonymous file (memfd), which needs no writable directory. dlopen reaches it
+ * through /proc. If the system refuses either, it is a file in $TMPDIR or /tmp, which is unlinked after loading. */
+
+/* MFD_NOEXEC_SEAL of Linux 6.3. It forbids execve but not mmap, and vm.memfd_noexec may demand it. */
+enum { PLUGIN_COPY_NOEXEC_SEAL = 8 };
+
+struct plugin_copy {
+    int fd;
+    bool is_temporary;   /* path is an entry of a directory */
+    char path[PATH_MAX]; /* for dlopen, which identifies objects by name, so no two copies have the same */
+};
+
+static uint32_t plugin_copy_serial;
+
+/* Mappings of the copy stay valid. To keep the descriptor, set fd to -1 first. */
+static void plugin_copy_close(struct plugin_copy *copy)
+{
+    if (copy->is_temporary)
+        unlink(copy->path);
+    if (copy->fd >= 0)
+        close(copy->fd);
+}
+
+/* Writes the contents, and checks that they can be mapped as code: noexec mounts and security modules refuse that.
+ * Returns 0 or an errno. */
+static int plugin_copy_fill(int fd, mesh_bytes contents)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_FSIZE, &limit) == 0 && contents.len > limit.rlim_cur)
+        return EFBIG; /* the write would raise SIGXFSZ */
+    for (size_t done = 0; done < contents.len;) {
+        const ssize_t n = write(fd, (const char *)contents.data + done, contents.len - done);
+        if (n < 0 && errno != EINTR)
+            return errno;
+        done += n > 0 ? (size_t)n : 0;
+    }
+    void *page = mmap(NULL, 1, PROT_READ | PROT_EXEC, MAP_PRIVATE, fd, 0);
+    if (page == MAP_FAILED)
+        return errno;
+    munmap(page, 1);
+    return 0;
+}
+
+/* Names the descriptor in /proc. Descriptor numbers are reused, so the path spells the serial number in binary, with
+ * components that change nothing. It has the pid in place of "self" for the sake of a debugger, which opens it too. */
+static int plugin_copy_name_in_proc(struct plugin_copy *copy)
+{
+    char pid[16] = "";
+    if (readlink("/proc/self", pid, sizeof pid - 1) < 0)
+        return errno;
+    size_t len = (size_t)snprintf(copy->path, sizeof copy->path, "/proc/%s/fd/", pid);
+    for (uint32_t bits = plugin_copy_serial; bits != 0; bits >>= 1)
+        len += (size_t)snprintf(copy->path + len, sizeof copy->path - len, "%s", bits & 1 ? "./" : "/");
+    snprintf(copy->path + len, sizeof copy->path - len, "%d", copy->fd);
+    const int fd = open(copy->path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno;
+    close(fd);
+    return 0;
+}
+
+/* Completes a copy whose descriptor was just created, or closes it. Returns 0 or an errno. */
+static int plugin_copy_finish(struct plugin_copy *copy, mesh_bytes contents)
+{
+    if (copy->fd < 0)
+        return errno;
+    int error = copy->is_temporary ? 0 : plugin_copy_name_in_proc(copy);
+    if (error == 0)
+        error = plugin_copy_fill(copy->fd, contents);
+    if (error != 0)
+        plugin_copy_close(copy);
+    return error;
+}
+
+static int plugin_copy_to_memory(struct plugin_copy *copy, mesh_bytes contents, const char *name)
+{
+    copy->is_temporary = false;
+    copy->fd = memfd_create(name, MFD_CLOEXEC | PLUGIN_COPY_NOEXEC_SEAL);
+    if (copy->fd < 0 && errno == EINVAL)
+        copy->fd = memfd_create(name, MFD_CLOEXEC);
+    return plugin_copy_finish(copy, contents);
+}
+
+static int plugin_copy_to_directory(struct plugin_copy *copy, mesh_bytes contents, const char *name,
+                                    const char *directory)
+{
+    const int len = snprintf(copy->path, sizeof copy->path, "%s/%s.%u.XXXXXX", directory, name, plugin_copy_serial);
+    if (len < 0 || (size_t)len >= sizeof copy->path)
+        return ENAMETOOLONG;
+    copy->is_temporary = true;
+    copy->fd = mkostemp(copy->path, O_CLOEXEC);
+    return plugin_copy_finish(copy, contents);
+}
+
+/* Valgrind reads no symbols from an anonymous file. */
+static bool plugin_copy_is_under_valgrind(void)
+{
+    const char *preloaded = getenv("LD_PRELOAD");
+    return preloaded != NULL && strstr(preloaded, "vgpreload") != NULL;
+}
+
+/* Makes a copy whose pages may be executed. `name` is its label in /proc/PID/maps. On failure, returns false and sets
+ * *why. Not thread-safe. */
+static bool plugin_copy_open(struct plugin_copy *copy, mesh_bytes contents, const char *name, mesh_reason *why)
+{
+    char label[128];
+    const char *directory = secure_getenv("TMPDIR");
+    if (directory == NULL || directory[0] == '\0')
+        directory = "/tmp";
+    snprintf(label, sizeof label, "%.127s", name);
+    plugin_copy_serial++;
+    const int in_memory = plugin_copy_is_under_valgrind() ? ENOTSUP : plugin_copy_to_memory(copy, contents, label);
+    const int in_directory = in_memory != 0 ? plugin_copy_to_directory(copy, contents, label, directory) : 0;
+    if (in_directory != 0)
+        reason_fail(why, "no executable copy can be made in /proc/self/fd (%s) or in %.200s (%s)", strerror(in_memory),
+                    directory, strerror(in_directory));
+    return in_directory == 0;
+}
+
 /* ---- Loading ---- */
 
 static void plugin_image_explain_dlopen(const char *path, struct plugin_fault *fault)
@@ -138,20 +265,19 @@ static bool plugin_image_is_in_place(const char *name)
 
 /* Makes a copy, or returns false and the reason why the file can only be loaded in place. */
 static bool plugin_image_make_copy(const char *name, const struct module_file *file, enum plugin_image_purpose purpose,
-                                   struct private_copy *copy, mesh_reason *why)
+                                   struct plugin_copy *copy, mesh_reason *why)
 {
     if (file->elf.uses_origin)
         *why = (mesh_reason){"it uses $ORIGIN"};
     else if (purpose == PLUGIN_IMAGE_LOAD && plugin_image_is_in_place(name))
         *why = (mesh_reason){"the program has already loaded it as a library"};
     else
-        return private_copy_open(copy, (mesh_bytes){file->bytes, file->len}, basename(name), why);
+        return plugin_copy_open(copy, (mesh_bytes){file->bytes, file->len}, basename(name), why);
     return false;
 }
 
 /* Keeps a descriptor of the copy, under the number in its name: a debugger that has seen it load opens it again. */
-static void plugin_image_keep_copy(struct plugin_image *image, const struct module_file *file,
-                                   struct private_copy *copy)
+static void plugin_image_keep_copy(struct plugin_image *image, const struct module_file *file, struct plugin_copy *copy)
 {
     image->copy = plugin_image_link_map(image->handle)->l_name;
     image->loaded_bytes = file->elf.loaded_bytes;
@@ -202,7 +328,7 @@ static void plugin_image_export_library(void)
 static struct plugin_image *plugin_image_load(const char *path, const char *name, const struct module_file *file,
                                               enum plugin_image_purpose purpose, struct plugin_fault *fault)
 {
-    struct private_copy copy;
+    struct plugin_copy copy;
     mesh_reason why;
     const bool copied = plugin_image_make_copy(name, file, purpose, &copy, &why);
     if (!copied && purpose == PLUGIN_IMAGE_RELOAD) {
@@ -217,7 +343,7 @@ static struct plugin_image *plugin_image_load(const char *path, const char *name
     else if (image != NULL)
         image->pinned = must_strdup(why.text);
     if (copied)
-        private_copy_close(&copy);
+        plugin_copy_close(&copy);
     return image;
 }
 
