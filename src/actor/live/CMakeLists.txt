@@ -1,5 +1,4 @@
 mesh_sources(
-    advice.c
     audience.c
     clients.c
     endpoint.c

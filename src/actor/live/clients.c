@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "actor/durable/keys/keys.h"
-#include "actor/live/advice.h"
 #include "actor/live/audience.h"
 #include "actor/live/endpoint.h"
 #include "actor/live/join_data.h"
@@ -42,19 +41,11 @@ void clients_init(struct clients *clients, struct runtime *rt)
     list_init(&clients->endpoints);
     rt->clients = (struct client_hooks){.may_queue = turns_may_queue,
                                         .tenant = turns_tenant,
-                                        .admit = serve_admit,
-                                        .run = serve_run,
-                                        .on_reply = serve_on_reply,
                                         .handle = clients_handle,
-                                        .on_down = serve_on_down,
-                                        .reset = serve_reset,
                                         .on_reload = clients_on_reload,
-                                        .on_undo = serve_on_undo,
-                                        .handles_leave = serve_handles_leave,
-                                        .is_refusal = serve_is_refusal,
                                         .on_exit = audience_destroy,
                                         .context = clients};
-    advice_init(rt);
+    serve_install_hooks(rt);
 }
 
 struct clients *clients_of(const struct runtime *rt)

@@ -14,6 +14,8 @@
 
 #include <assert.h>
 
+#include <mesh/pattern.h>
+
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/rows.h"
@@ -24,10 +26,12 @@
 #include "actor/live/outlet.h"
 #include "actor/live/turns.h"
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/reload/versions.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
@@ -77,7 +81,7 @@ static bool serve_needs_step(struct coroutine *c, struct actor *a, mesh_term bod
     return false;
 }
 
-bool serve_admit(struct coroutine *c, struct actor *a, struct message *m)
+static bool serve_admit(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
     int error;
@@ -185,7 +189,7 @@ static int serve_prepare(struct coroutine *c, struct actor *a, struct message *m
     return rc == MESH_OK ? audience_add(c, c->worker, read.id, client, &endpoint) : rc;
 }
 
-int serve_run(struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
+static int serve_run(struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
 {
     const uint64_t id = serve_joining_id(m);
     LOCAL_BUF(message);
@@ -268,7 +272,7 @@ static struct signal serve_describe(const struct message *m)
 
 /* The value of an acceptance travels in the stream. The call's reply says only whether the process may still end before
  * it sends that. */
-void serve_on_reply(struct runtime *rt, struct worker *w, struct message *m)
+static void serve_on_reply(struct runtime *rt, struct worker *w, struct message *m)
 {
     struct coroutine *c = m->error == MESH_OK ? coroutine_here() : NULL; /* after an error, its actor may be gone */
     const bool is_own =
@@ -309,7 +313,7 @@ enum fate serve_handle(struct coroutine *c, struct actor *a, struct message *m)
     return process_after_handler(c->self.runtime, c, a, m, MESH_OK);
 }
 
-bool serve_on_down(struct coroutine *c, struct actor *a, const struct message *m)
+static bool serve_on_down(struct coroutine *c, struct actor *a, const struct message *m)
 {
     struct outlet *o = audience_find_monitor(a, m->ref);
     if (o == NULL)
@@ -319,7 +323,7 @@ bool serve_on_down(struct coroutine *c, struct actor *a, const struct message *m
     return true;
 }
 
-void serve_reset(struct coroutine *c)
+static void serve_reset(struct coroutine *c)
 {
     assert(actor_has_clients(c->self.actor));
     audience_close(c, c->worker, NULL, true);
@@ -334,7 +338,7 @@ static void serve_lose_changed(struct coroutine *c, struct list *clients, bool a
 }
 
 /* The held events may be of the undone step, and so may the presence that was last sent to a gateway. */
-void serve_on_undo(struct coroutine *c, bool restores)
+static void serve_on_undo(struct coroutine *c, bool restores)
 {
     struct audience *r = audience_of(c->self.actor);
     if (restores || r->watched == 0) /* the failure ends the other watched calls, or has ended them */
@@ -346,12 +350,79 @@ void serve_on_undo(struct coroutine *c, bool restores)
         o->has_presence = false;
 }
 
-bool serve_handles_leave(struct actor *a)
+static bool serve_handles_leave(struct actor *a)
 {
     return audience_of(a)->leaving != NULL;
 }
 
-bool serve_is_refusal(mesh_term reply)
+static bool serve_is_refusal(mesh_term reply)
 {
     return clients_read_outcome(reply).refused;
+}
+
+/* ---- Payloads that are no objects ----
+ *
+ * Many clients cannot read such an event or reply. The hazard is checked on a reloadable node that checks its handlers,
+ * as in `mesh dev`. There two hooks wrap those above, so the calls of other nodes pay nothing. */
+
+static bool serve_checks_payloads(const struct runtime *rt)
+{
+    return rt->options.reloadable && rt->options.guard_states && rt->options.check_read_only;
+}
+
+void serve_check_payload(struct runtime *rt, const struct class *class, const char *kind, mesh_bytes name,
+                         mesh_term payload)
+{
+    if (!serve_checks_payloads(rt) || class == NULL || mesh_match(payload, "%{}") == MESH_OK ||
+        mesh_match(payload, "nil") == MESH_OK || mesh_match(payload, "{:binary, _}") == MESH_OK)
+        return;
+    const struct hazard_site site = {.module = &versions_latest(class->module)->declared,
+                                     .place = log_bytes(kind, name)};
+    hazard_report_at(rt, HAZARD_PLAIN_PAYLOAD, &site);
+}
+
+/* serve_prepare does not watch these calls. */
+static bool serve_is_push(const struct message *m, mesh_bytes *name)
+{
+    uint64_t id;
+    return mesh_match(payload_term(&m->body), "{:event, ~u, ~b, _}", &id, name) == MESH_OK;
+}
+
+static int serve_run_checked(struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
+{
+    mesh_bytes name;
+    if (serve_is_push(m, &name))
+        m->watched = true;
+    return serve_run(c, a, m, term);
+}
+
+/* A refusal always becomes an object, and the reply to a request may be any JSON. */
+static void serve_on_checked_reply(struct runtime *rt, struct worker *w, struct message *m)
+{
+    const mesh_term reply = payload_term(&m->reply);
+    const mesh_outcome outcome = clients_read_outcome(reply);
+    mesh_bytes name;
+    mesh_term welcome;
+    if (serve_is_push(m, &name)) {
+        m->watched = false;
+        if (m->error == MESH_OK && !outcome.refused)
+            serve_check_payload(rt, runtime_class_at(rt, m->class_index), "reply", name, outcome.value);
+        return;
+    }
+    if (m->error == MESH_OK && mesh_match(payload_term(&m->body), "{:join, _, _, _}") == MESH_OK &&
+        clients_is_acceptance(reply, &welcome))
+        serve_check_payload(rt, runtime_class_at(rt, m->class_index), "reply", mesh_str("join"), welcome);
+    serve_on_reply(rt, w, m);
+}
+
+void serve_install_hooks(struct runtime *rt)
+{
+    rt->clients.admit = serve_admit;
+    rt->clients.run = serve_checks_payloads(rt) ? serve_run_checked : serve_run;
+    rt->clients.on_reply = serve_checks_payloads(rt) ? serve_on_checked_reply : serve_on_reply;
+    rt->clients.on_down = serve_on_down;
+    rt->clients.reset = serve_reset;
+    rt->clients.on_undo = serve_on_undo;
+    rt->clients.handles_leave = serve_handles_leave;
+    rt->clients.is_refusal = serve_is_refusal;
 }

@@ -3,11 +3,11 @@
 #include <mesh/endpoint.h>
 
 #include "actor/durable/keys/keys.h"
-#include "actor/live/advice.h"
 #include "actor/live/audience.h"
 #include "actor/live/clients.h"
 #include "actor/live/endpoint.h"
 #include "actor/live/join_data.h"
+#include "actor/live/serve.h"
 #include "actor/runtime/call/call_async.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/callback.h"
@@ -28,7 +28,7 @@ static int api_clients_check_sent(const mesh_process *self, const char *function
     struct runtime *rt = self->runtime;
     const int rc = api_clients_check_event(rt, function, name, payload);
     if (rc == MESH_OK && rt->options.guard_states)
-        advice_check(rt, self->actor->class, "event", name, term_or_nil(payload));
+        serve_check_payload(rt, self->actor->class, "event", name, term_or_nil(payload));
     return diagnosis_result(function, rc);
 }
 
