@@ -49,7 +49,6 @@ add_library(mesh_http STATIC
     routes/reply.c
     http/refusal_log.c
     http/request.c
-    http/response.c
     routes/recent_capabilities.c
     routes/server.c
     http/shares.c

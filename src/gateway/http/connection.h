@@ -17,7 +17,14 @@ enum {
     CONNECTION_MAX_LINGER_BYTES = 16 << 20, /* read since the last head, before a close without waiting */
     CONNECTION_LINGER_MS = 2000,
     CONNECTION_ONE_PART_BYTES = 2048, /* a response up to this size is copied: one part is cheaper to send than two */
+    RESPONSE_MAX_HEADERS_BYTES = 8448,
 };
+
+/* Whether a response has a Content-Length, and may have a body (RFC 9110, 6.4.1 and 8.6). */
+static inline bool response_has_length(unsigned status)
+{
+    return status != 204 && status != 304;
+}
 
 struct connection;
 

@@ -5,7 +5,7 @@
 
 #include "base/term/items.h"
 #include "base/web/web_text.h"
-#include "gateway/http/response.h"
+#include "gateway/http/connection.h"
 #include "gateway/ports/public_port.h"
 #include "gateway/routes/exchange.h"
 

@@ -10,7 +10,7 @@
 #include <mesh/process.h>
 
 #include "base/json/convert.h"
-#include "gateway/http/response.h"
+#include "gateway/http/connection.h"
 
 static const char exchange_long_body[] = "the body is over 1048576 bytes";
 
