@@ -179,14 +179,6 @@ static void connection_parse(struct connection *c, mesh_bytes *input)
 
 enum { RESPONSE_MAX_BYTES = RESPONSE_MAX_HEADERS_BYTES + 256 };
 
-struct response {
-    unsigned status;
-    mesh_bytes headers; /* complete lines, of at most RESPONSE_MAX_HEADERS_BYTES */
-    size_t length;      /* of the body */
-    uint32_t idle_s;    /* the keep-alive timeout; 0: none is advertised */
-    bool closes, to_http_1_0;
-};
-
 static const char *connection_reason(unsigned status)
 {
     static const struct {
@@ -255,23 +247,23 @@ static char *connection_put_number(char *at, uint64_t number)
 }
 
 /* Writes the status line, the headers with Date, Content-Length, Connection and Keep-Alive, and the empty line. Returns
- * the length. */
-static size_t connection_write_head(const struct response *response, char out[RESPONSE_MAX_BYTES])
+ * the length. An idle_s of 0 advertises no keep-alive timeout. */
+static size_t connection_write_head(const struct connection *c, unsigned status, mesh_bytes headers, size_t length,
+                                    uint32_t idle_s, char out[RESPONSE_MAX_BYTES])
 {
-    const uint32_t idle_s = response->idle_s;
-    assert(response->headers.len <= RESPONSE_MAX_HEADERS_BYTES);
-    char *at = connection_put_number(connection_put(out, "HTTP/1.1 "), response->status);
-    at = connection_put(connection_put(at, " "), connection_reason(response->status));
+    assert(headers.len <= RESPONSE_MAX_HEADERS_BYTES);
+    char *at = connection_put_number(connection_put(out, "HTTP/1.1 "), status);
+    at = connection_put(connection_put(at, " "), connection_reason(status));
     at = connection_put(connection_put(at, "\r\nDate: "), connection_date());
-    if (response->closes)
+    if (c->last)
         at = connection_put(at, "\r\nConnection: close");
-    else if (response->to_http_1_0)
+    else if (c->request->is_http_1_0)
         at = connection_put(at, "\r\nConnection: Keep-Alive");
     if (idle_s > 0) /* slightly below the real timeout, so that proxies do not reuse a closing connection */
         at = connection_put_number(connection_put(at, "\r\nKeep-Alive: timeout="), idle_s > 5 ? idle_s - 5 : idle_s);
-    at = mempcpy(connection_put(at, "\r\n"), response->headers.data, response->headers.len);
-    if (response_has_length(response->status))
-        at = connection_put(connection_put_number(connection_put(at, "Content-Length: "), response->length), "\r\n");
+    at = mempcpy(connection_put(at, "\r\n"), headers.data, headers.len);
+    if (response_has_length(status))
+        at = connection_put(connection_put_number(connection_put(at, "Content-Length: "), length), "\r\n");
     return (size_t)(connection_put(at, "\r\n") - out);
 }
 
@@ -283,13 +275,7 @@ void connection_respond(struct connection *c, unsigned status, mesh_bytes header
     char head[RESPONSE_MAX_BYTES];
     assert(c->phase == CONNECTION_RECEIVING);
     c->last = refuses || !r->keep_alive;
-    const struct response response = {.status = status,
-                                      .headers = headers,
-                                      .length = body.len,
-                                      .idle_s = refuses ? 0 : c->all->idle_s,
-                                      .closes = c->last,
-                                      .to_http_1_0 = r->is_http_1_0};
-    size_t len = connection_write_head(&response, head);
+    size_t len = connection_write_head(c, status, headers, body.len, refuses ? 0 : c->all->idle_s, head);
     if (r->method == HTTP_REQUEST_HEAD)
         body.len = 0;
     const bool fits = len + body.len <= CONNECTION_ONE_PART_BYTES;

@@ -82,7 +82,8 @@ void connection_protect(struct connection *c, bool is_protected);
 /* Returns the loop, which is the same from `begin` to `end` of an exchange. */
 struct loop *connection_loop(const struct connection *c);
 
-/* Queues the response. `headers` has complete lines, and is copied. The body is borrowed until `end`. */
+/* Queues the response. `headers` has complete lines of at most RESPONSE_MAX_HEADERS_BYTES, and is copied. The body is
+ * borrowed until `end`. */
 void connection_respond(struct connection *c, unsigned status, mesh_bytes headers, mesh_bytes body);
 
 /* Takes over the stream with stream_switch. `unread` is borrowed input that followed the request. If the connection has
