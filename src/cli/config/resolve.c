@@ -16,7 +16,7 @@
 #include "cli/config/options.h"
 #include "cli/text/secrets.h"
 #include "gateway/http/tokens.h"
-#include "gateway/ports/jwt_file.h"
+#include "gateway/ports/jwt_keyring.h"
 #include "gateway/ports/jwt_options.h"
 
 void resolved_fini(struct resolved *r)

@@ -8,7 +8,6 @@ target_sources(mesh_http PRIVATE
     hook_rule.c
     jwt.c
     jwt_claims.c
-    jwt_file.c
     jwt_keys.c
     jwt_keyring.c
     jwt_options.c

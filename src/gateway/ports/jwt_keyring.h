@@ -5,6 +5,7 @@
 
 #include <pthread.h>
 
+#include "base/util/os/secret_file.h"
 #include "gateway/ports/jwt.h"
 
 struct jwt_keyring {
@@ -32,5 +33,23 @@ uint32_t jwt_keyring_digest(struct jwt_keyring *ring);
 /* Return these members of the keys in use. */
 size_t jwt_keyring_count(struct jwt_keyring *ring);
 const char *jwt_keyring_skipped(struct jwt_keyring *ring);
+
+/* ---- A key file (jwt_keys.h) that is read again when it changes. Not thread-safe. ---- */
+
+struct jwt_file;
+
+/* Reads a file once. If it has a key that can sign, only its owner may access it, as for tokens_open. Keys for RS256 or
+ * ES256 require an issuer, and an audience or a claim. Returns NULL with a reason that starts with the path. */
+struct jwt_keys *jwt_file_read(const char *path, const struct jwt_rules *rules, mesh_reason *reason);
+
+/* Like jwt_file_read, for a file that is read again. It fills the keyring, which it borrows like the rules. */
+struct jwt_file *jwt_file_open(const char *path, const struct jwt_rules *rules, struct jwt_keyring *ring,
+                               mesh_reason *reason);
+
+/* NULL is allowed. */
+void jwt_file_destroy(struct jwt_file *file);
+
+/* Reads the file again, as secret_file_refresh does. One that has become unusable leaves the previous keys in use. */
+enum secret_change jwt_file_refresh(struct jwt_file *file, uint64_t now_ms, mesh_reason *reason);
 
 #endif
