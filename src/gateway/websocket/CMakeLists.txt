@@ -8,5 +8,4 @@ target_sources(mesh_http PRIVATE
     private_route.c
     room.c
     server.c
-    socket.c
-    window.c)
+    socket.c)

@@ -264,19 +264,9 @@ void ws_channel_lose(struct ws_channel *c, const char *reason);
 /* Ends a join without telling the client, unless it has ended. The channel stays allocated until `ended`. */
 void ws_channel_detach(struct ws_channel *c);
 
-/* ---- Defined in window.c ---- */
-
-/* Find or add a window, and return a reference. That of a room must be released before its socket. */
+/* Finds or adds the window of all of a tenant's calls, and returns a reference. */
 struct ws_window *ws_window_of_tenant(struct ws_hub *hub, mesh_bytes subject);
-struct ws_window *ws_window_of_room(struct ws_socket *s, const struct ws_topic *topic);
 void ws_window_release(struct ws_hub *hub, struct ws_window *w);
-
-/* Returns true if the socket may call the room. Otherwise its current message waits for ws_socket_retry. */
-bool ws_window_admit(struct ws_socket *s, struct ws_window *room);
-
-/* Count a join or push in its windows and its socket. The second ends with ws_socket_end_call. */
-void ws_window_begin_call(struct ws_channel *c);
-void ws_window_end_call(struct ws_channel *c);
 
 /* ---- Defined in room.c ---- */
 
