@@ -3,12 +3,11 @@
  * A process with work is in one of four places: on a worker, where CPU samples find it (samples.h); on its own thread,
  * because its handler overran; suspended in a handler; or in a run queue. These places are scanned for process numbers,
  * long run queues by sampling. The details are then looked up by number, which skips processes that have ended. */
-#include "actor/inspect/busiest.h"
+#include "actor/inspect/reports.h"
 
 #include <stdlib.h>
 #include <time.h>
 
-#include "actor/inspect/waiting.h"
 #include "actor/live/clients.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/metrics/samples.h"

@@ -1,5 +1,5 @@
-/* Joins the statistics of a node's own classes with the errors of its calls to absent ones: see module_stats.h. */
-#include "actor/inspect/module_stats.h"
+/* Joins the statistics of a node's own classes with the errors of its calls to absent ones: see reports.h. */
+#include "actor/inspect/reports.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  * Only a coroutine's own worker writes its wait state, without locks. So the caller defers a callback to every worker,
  * which copies that state into its own part between two handlers. The last worker wakes the caller, which joins the
  * parts. The query is reference-counted, so a caller that times out leaves it to the remaining workers. */
-#include "actor/inspect/waiting.h"
+#include "actor/inspect/reports.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/inspect/module_stats.h"
+#include "actor/inspect/reports.h"
 #include "actor/runtime/metrics/stats.h"
 #include "base/placement/ring.h"
 #include "base/term/items.h"

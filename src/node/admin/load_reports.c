@@ -3,10 +3,8 @@
 #include <mesh/version.h>
 #include <stdlib.h>
 
-#include "actor/inspect/busiest.h"
 #include "actor/inspect/hot_ids.h"
-#include "actor/inspect/module_stats.h"
-#include "actor/inspect/waiting.h"
+#include "actor/inspect/reports.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/crash_groups.h"
 #include "actor/runtime/modules.h"

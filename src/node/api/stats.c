@@ -7,9 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/inspect/busiest.h"
-#include "actor/inspect/module_stats.h"
-#include "actor/inspect/waiting.h"
+#include "actor/inspect/reports.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/scheduler/task.h"
 #include "base/util/log/limits.h"

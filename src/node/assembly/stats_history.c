@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "actor/durable/durable.h"
-#include "actor/inspect/module_stats.h"
+#include "actor/inspect/reports.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/state.h"

@@ -8,7 +8,7 @@
 #include <mesh/admin.h>
 
 #include "actor/fetch/report.h"
-#include "actor/inspect/module_stats.h"
+#include "actor/inspect/reports.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/discard.h"
 #include "actor/trace/exporter.h"

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/inspect/busiest.h"
 #include "actor/inspect/process_scan.h"
+#include "actor/inspect/reports.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/routing/route.h"
 #include "base/term/local_buf.h"

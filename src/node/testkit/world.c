@@ -9,7 +9,7 @@
 #include <mesh_test.h>
 
 #include "actor/durable/delivery/due.h"
-#include "actor/inspect/waiting.h"
+#include "actor/inspect/reports.h"
 #include "actor/runtime/crash/crash.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
