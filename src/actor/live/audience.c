@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "actor/live/clients.h"
-#include "actor/live/join_data.h"
 #include "actor/live/outlet.h"
 #include "actor/live/presence.h"
 #include "actor/runtime/actor.h"

@@ -6,7 +6,6 @@
 #include "actor/durable/keys/keys.h"
 #include "actor/live/audience.h"
 #include "actor/live/endpoint.h"
-#include "actor/live/join_data.h"
 #include "actor/live/presence.h"
 #include "actor/live/serve.h"
 #include "actor/live/turns.h"

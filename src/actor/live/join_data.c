@@ -1,9 +1,8 @@
-/* The data of joins: see join_data.h. */
-#include "actor/live/join_data.h"
-
+/* The data of joins: see audience.h. */
 #include <stdlib.h>
 
 #include "actor/durable/gate.h"
+#include "actor/live/audience.h"
 #include "actor/live/presence.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "actor/live/audience.h"
 #include "actor/live/clients.h"
-#include "actor/live/join_data.h"
 #include "actor/live/outlet.h"
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/message/signals.h"

@@ -22,7 +22,6 @@
 #include "actor/live/audience.h"
 #include "actor/live/clients.h"
 #include "actor/live/hook_terms.h"
-#include "actor/live/join_data.h"
 #include "actor/live/outlet.h"
 #include "actor/live/turns.h"
 #include "actor/runtime/call/ticket.h"

@@ -5,7 +5,7 @@
 
 #include "base/term/local_buf.h"
 #include "cli/commands/start.h"
-#include "gateway/routes/openapi.h"
+#include "gateway/routes/catalog.h"
 
 static const char cli_describe_description[] =
     "Prints each module with its fields, its methods and their types. With FILE, describes the modules of that\n"

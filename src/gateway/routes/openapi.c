@@ -4,7 +4,7 @@
  * a struct in an argument is another component, MODULE.TYPE.input. Each module is a tag, which has its state.
  *
  * A jansson function that gets NULL fails and frees its other arguments, so an error need be noted only at the top. */
-#include "gateway/routes/openapi.h"
+#include "gateway/routes/catalog.h"
 
 #include <jansson.h>
 #include <stdio.h>

@@ -8,7 +8,6 @@
 #include "base/term/local_buf.h"
 #include "fuzz/fuzz.h"
 #include "gateway/routes/catalog.h"
-#include "gateway/routes/openapi.h"
 
 /* Nothing validates a sound term later. */
 static void check_mark(const mesh_buf *term)
