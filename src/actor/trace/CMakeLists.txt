@@ -1,7 +1,6 @@
 mesh_sources(
     config.c
     exporter.c
-    gzip.c
     otel.c
     otlp.c
     otlp_response.c

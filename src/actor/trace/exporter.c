@@ -6,6 +6,8 @@
 #include "actor/trace/exporter.h"
 
 #include <assert.h>
+#include <dlfcn.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,13 +16,13 @@
 #include <mesh/version.h>
 
 #include "actor/trace/config.h"
-#include "actor/trace/gzip.h"
 #include "actor/trace/otlp.h"
 #include "actor/trace/redact.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
+#include "base/util/load.h"
 #include "base/util/log/log.h"
 #include "base/util/minmax.h"
 #include "base/util/reason.h"
@@ -83,6 +85,64 @@ static bool exporter_is_late(void *exporter)
     return clock_now_ns() >= exporter_deadline_ns(exporter);
 }
 
+/* ---- Compression ----
+ *
+ * zlib, which libcurl needs anyway, is loaded on demand like it. Its one-call interface, whose ABI has no struct,
+ * writes the zlib format (RFC 1950). gzip (RFC 1952) has the same deflate stream between another header and trailer. */
+
+enum { GZIP_ZLIB_HEADER = 2, GZIP_ZLIB_TRAILER = 4, GZIP_LEVEL = 1 };
+
+/* Immutable once loaded. */
+static struct {
+    unsigned long (*bound)(unsigned long len);
+    int (*compress)(uint8_t *to, unsigned long *to_len, const uint8_t *from, unsigned long len, int level);
+    unsigned long (*crc)(unsigned long crc, const uint8_t *data, unsigned len);
+} exporter_zlib;
+
+static bool exporter_has_zlib;
+
+static bool exporter_find_symbol(void *library, const char *name, void *place)
+{
+    void *function = dlsym(library, name);
+    memcpy(place, &function, sizeof function);
+    return function != NULL;
+}
+
+static void exporter_open_zlib(void)
+{
+    void *library = dlopen("libz.so.1", RTLD_NOW | RTLD_LOCAL);
+    exporter_has_zlib = library != NULL && exporter_find_symbol(library, "compressBound", &exporter_zlib.bound) &&
+                        exporter_find_symbol(library, "compress2", &exporter_zlib.compress) &&
+                        exporter_find_symbol(library, "crc32", &exporter_zlib.crc);
+}
+
+/* Returns whether libz.so.1 is there. Thread-safe. */
+static bool exporter_load_zlib(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, exporter_open_zlib);
+    return exporter_has_zlib;
+}
+
+/* Replaces the content of a buffer by its gzip form. Requires exporter_load_zlib. Errors: MESH_ENOMEM. */
+static int exporter_compress(mesh_buf *buf)
+{
+    static const uint8_t header[] = {0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3}; /* deflate, no name or time, Unix */
+    unsigned long len = exporter_zlib.bound(buf->len);
+    uint8_t *packed = malloc(len), trailer[8];
+    if (packed == NULL || exporter_zlib.compress(packed, &len, buf->data, buf->len, GZIP_LEVEL) != 0) {
+        free(packed);
+        return MESH_ENOMEM;
+    }
+    store_le64(trailer, exporter_zlib.crc(0, buf->data, (unsigned)buf->len) | (uint64_t)buf->len << 32);
+    mesh_buf_clear(buf);
+    int rc = mesh_buf_append(buf, header, sizeof header);
+    rc = rc ? rc : mesh_buf_append(buf, packed + GZIP_ZLIB_HEADER, len - GZIP_ZLIB_HEADER - GZIP_ZLIB_TRAILER);
+    rc = rc ? rc : mesh_buf_append(buf, trailer, sizeof trailer);
+    free(packed);
+    return rc;
+}
+
 /* ---- Preparing the requests ---- */
 
 /* Returns the URL with its path completed. The caller frees it. */
@@ -118,7 +178,7 @@ static int exporter_create_client(struct exporter *e, mesh_reason *why)
     const struct trace_config *config = &e->config;
     if (!web_client_load())
         return reason_set(why, MESH_ESYSTEM, "traces need " WEB_CLIENT_LIBRARY);
-    if (config->compression == MESH_TRACE_GZIP && !gzip_load())
+    if (config->compression == MESH_TRACE_GZIP && !exporter_load_zlib())
         return reason_set(why, MESH_ESYSTEM, "gzip needs libz.so.1: install Debian's zlib1g or its equivalent");
     char *url = exporter_complete_url(config->url, config->path);
     const struct web_options options = {.url = url,
@@ -256,7 +316,7 @@ static int exporter_encode(const struct exporter *e, const struct span *batch, u
     const struct otlp_source source = {e->node, e->config.attributes, e->config.attribute_count};
     const int rc = e->config.protocol == MESH_TRACE_PROTOBUF ? otlp_write_protobuf(&source, batch, count, body)
                                                              : otlp_write_json(&source, batch, count, body);
-    return rc == MESH_OK && e->config.compression == MESH_TRACE_GZIP ? gzip_compress(body) : rc;
+    return rc == MESH_OK && e->config.compression == MESH_TRACE_GZIP ? exporter_compress(body) : rc;
 }
 
 /* Sends a batch until it is accepted or given up, and dequeues it. False: a stop has ended that, and it stays. */

@@ -61,9 +61,9 @@ SAME_CALL(ours::web_inflater::init, inflateInit2_);
 SAME_CALL(ours::web_inflater::run, inflate);
 SAME_CALL(ours::web_inflater::reset, inflateReset);
 SAME_CALL(ours::web_inflater::end, inflateEnd);
-SAME_CALL(ours::gzip_zlib.bound, compressBound);
-SAME_CALL(ours::gzip_zlib.compress, compress2);
-SAME_CALL(ours::gzip_zlib.crc, crc32);
+SAME_CALL(ours::exporter_zlib.bound, compressBound);
+SAME_CALL(ours::exporter_zlib.compress, compress2);
+SAME_CALL(ours::exporter_zlib.crc, crc32);
 
 static_assert(sizeof(ours::PQconninfoOption) == sizeof(PQconninfoOption));
 SAME_FIELD(ours::PQconninfoOption, keyword, PQconninfoOption, keyword);

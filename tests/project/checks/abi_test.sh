@@ -51,7 +51,7 @@ done >"$dir/generated.inc"
     block 'struct web_curl {' base/web/web_curl.h
     block 'struct web_curl_address {' base/web/web_engine.c
     block 'struct web_inflater {' base/web/web_job.c
-    block 'static struct {' actor/trace/gzip.c
+    block 'static struct {' actor/trace/exporter.c
     sed -n '/^typedef struct pg_conn/,/^};/p' store/postgres/pq.h
 } >"$dir/ours.inc"
 
