@@ -31,7 +31,6 @@ add_library(mesh_http STATIC
     routes/find_text.c
     routes/findings/cluster_rules.c
     routes/findings/findings.c
-    routes/findings/load_rules.c
     routes/findings/node_rules.c
     routes/findings/process_rules.c
     routes/findings/survey.c
