@@ -60,6 +60,11 @@ int trace_config_read(const mesh_trace_options *options, const char *node, const
                       struct trace_config *config, mesh_reason *why);
 void trace_config_fini(struct trace_config *config);
 
+/* Removes credentials from a collector's message, which may quote the request, before it is logged. Overwrites with
+ * asterisks each word of a header's value or of the URL, and each part of 8 bytes or more of one, so that a shortened
+ * quotation is covered too. len is at most OTLP_MESSAGE_BYTES. Defined in redact.c. */
+void redact_secrets(const struct trace_config *config, char *text, size_t len);
+
 /* ---- Between the two sources ---- */
 
 /* Fills the fields that the options have left 0 or NULL. */

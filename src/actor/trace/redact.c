@@ -1,9 +1,8 @@
-/* Redaction of a collector's message: see redact.h. */
-#include "actor/trace/redact.h"
-
+/* Redaction of a collector's message: see config.h. */
 #include <assert.h>
 #include <string.h>
 
+#include "actor/trace/config.h"
 #include "actor/trace/otlp.h"
 
 enum { REDACT_PART_BYTES = 8 };

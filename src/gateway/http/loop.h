@@ -9,13 +9,56 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
 #include <uv.h>
 
+#include "base/util/alloc.h"
 #include "base/util/list.h"
 #include "base/util/os/must_check.h"
-#include "gateway/http/recycler.h"
 
 enum { LOOPS_MAX = 16, LOOP_READ_BYTES = 32768 };
+
+#ifdef __SANITIZE_ADDRESS__ /* reuse would hide a use after free */
+enum { RECYCLER_MAX = 0 };
+#else
+enum { RECYCLER_MAX = 128 };
+#endif
+
+/* A free list of allocations of one size, for one thread. A loop turn has more requests in progress than malloc caches
+ * per thread, and they are larger. A zeroed struct is empty. */
+struct recycler {
+    size_t count;
+    void *first; /* each begins with a pointer to the next */
+};
+
+/* Returns uninitialized memory. Aborts if there is none. */
+static inline void *recycler_take(struct recycler *s, size_t size)
+{
+    void *memory = s->first != NULL ? s->first : must_malloc(size);
+    if (s->first != NULL) {
+        memcpy(&s->first, memory, sizeof s->first);
+        s->count--;
+    }
+    return memory;
+}
+
+static inline void recycler_give(struct recycler *s, void *memory)
+{
+    if (s->count == RECYCLER_MAX) {
+        free(memory);
+        return;
+    }
+    memcpy(memory, &s->first, sizeof s->first);
+    s->first = memory;
+    s->count++;
+}
+
+static inline void recycler_clear(struct recycler *s)
+{
+    while (s->first != NULL)
+        free(recycler_take(s, sizeof s->first));
+}
 
 /* Work for a loop's thread, embedded in the sender's own struct. */
 struct loop_task {

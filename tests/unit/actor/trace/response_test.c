@@ -1,8 +1,8 @@
 /* Tests of reading a collector's response, and of removing secrets from its message. */
 #include "support/check.h"
 
+#include "actor/trace/config.h"
 #include "actor/trace/otlp.h"
-#include "actor/trace/redact.h"
 
 #define BYTES(literal) ((mesh_bytes){literal, sizeof(literal) - 1})
 
