@@ -19,6 +19,7 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 
 enum {
     PRESENCE_MAX_CLIENTS = 1 << 14, /* keeps a state within MESH_TERM_MAX_ELEMENTS */
@@ -285,10 +286,9 @@ static bool presence_apply_batch(struct presence *p)
 
 static uint64_t presence_pause_ns(size_t clients)
 {
-    const uint64_t pause_ns = (uint64_t)clients * PRESENCE_PAUSE_PER_CLIENT_NS;
     if (clients < PRESENCE_MANY_CLIENTS)
         return 0;
-    return pause_ns > PRESENCE_MIN_PAUSE_NS ? pause_ns : PRESENCE_MIN_PAUSE_NS;
+    return max_u64((uint64_t)clients * PRESENCE_PAUSE_PER_CLIENT_NS, PRESENCE_MIN_PAUSE_NS);
 }
 
 static void presence_send_batch(struct coroutine *c, struct presence *p)

@@ -12,11 +12,6 @@
 #include "gateway/ports/exposure.h"
 #include "gateway/ports/oidc.h"
 
-static bool jwt_options_name_parties(const mesh_gateway_options *o)
-{
-    return o->jwt_issuer != NULL && (o->jwt_audience != NULL || o->jwt_audience_count + o->jwt_claim_count > 0);
-}
-
 /* If all modules are anonymous, an issuer alone admits no tokens, as in release 0.3. */
 bool jwt_options_have_provider(const mesh_gateway_options *o)
 {
@@ -33,7 +28,7 @@ static bool jwt_options_check_provider(const mesh_gateway_options *o, mesh_reaso
         return reason_fail(reason, "cannot be combined with jwt-key-file");
     if (!oidc_is_safe_url(o->jwt_key_url != NULL ? o->jwt_key_url : o->jwt_issuer))
         return reason_fail(reason, "without jwt-key-file, expected " OIDC_URL_SYNTAX);
-    return jwt_options_name_parties(o) ||
+    return (o->jwt_issuer != NULL && (o->jwt_audience != NULL || o->jwt_audience_count + o->jwt_claim_count > 0)) ||
            reason_fail(reason, "an identity provider requires jwt-issuer and jwt-audience or jwt-claim");
 }
 

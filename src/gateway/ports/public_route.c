@@ -346,11 +346,6 @@ static uint32_t public_route_call_timeout_ms(const struct public_exchange *p)
     return p->hook == NULL && timeout_ms < p->port->timeout_ms ? timeout_ms : p->port->timeout_ms;
 }
 
-static bool public_route_may_abandon(const struct public_exchange *p)
-{
-    return p->x->timeout_ms != 0 && p->x->timeout_ms < public_route_call_timeout_ms(p);
-}
-
 static void public_route_release(struct public_exchange *p)
 {
     if (atomic_fetch_sub_explicit(&p->refs, 1, memory_order_acq_rel) > 1)
@@ -414,7 +409,7 @@ static void public_route_suspend(struct public_exchange *p)
     atomic_fetch_add_explicit(&p->refs, 1, memory_order_relaxed);
     exchange_suspend(p->x);
     connection_watch(p->x->connection);
-    p->has_timer = public_route_may_abandon(p);
+    p->has_timer = p->x->timeout_ms != 0 && p->x->timeout_ms < public_route_call_timeout_ms(p);
     if (!p->has_timer)
         return;
     uv_timer_init(&connection_loop(p->x->connection)->uv, &p->timer);

@@ -230,7 +230,7 @@ void ws_channel_lose(struct ws_channel *c, const char *reason)
 {
     if (c->join == NULL)
         return;
-    ws_hub_count(c->hub, WS_LOST, 1);
+    ws_hub_count(c->hub, WS_LOST);
     ws_channel_end(c, "phx_error", reason);
 }
 

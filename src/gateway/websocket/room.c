@@ -160,7 +160,7 @@ void ws_room_add(struct ws_channel *c)
     c->is_member = true;
     c->place = g->count++;
     g->members[c->place] = (struct ws_member){c->socket, c};
-    ws_hub_count(c->hub, WS_JOINED, 1);
+    ws_hub_count(c->hub, WS_JOINED);
 }
 
 void ws_room_remove(struct ws_channel *c)
@@ -172,7 +172,7 @@ void ws_room_remove(struct ws_channel *c)
     g->members[c->place] = g->members[--g->count];
     g->members[c->place].channel->place = c->place;
     c->is_member = false;
-    ws_hub_count(c->hub, WS_ENDED, 1);
+    ws_hub_count(c->hub, WS_ENDED);
 }
 
 static void ws_notice_free(struct ws_notice *n)

@@ -151,7 +151,7 @@ static inline void ws_socket_queue(struct ws_socket *s, struct stream_block *fra
     if (!stream_has_blocks(s->stream))
         s->queued_ms = now_ms;
     stream_share(s->stream, frame);
-    ws_hub_count(s->hub, WS_SENT, 1);
+    ws_hub_count(s->hub, WS_SENT);
 }
 
 /* A join's handler may broadcast its room's state, which the client has then asked for too. */
@@ -251,7 +251,7 @@ static void ws_socket_on_input(struct ws_socket *s, const struct ws_input *input
     const uint64_t now_ms = ws_hub_now_ms(s->hub);
     const enum ws_pace pace = ws_socket_charge(s, now_ms);
     enum { WS_INPUTS_PER_COUNT = 16 }; /* spares the other inputs a lock */
-    ws_hub_count(s->hub, WS_RECEIVED, 1);
+    ws_hub_count(s->hub, WS_RECEIVED);
     if (++s->inputs % WS_INPUTS_PER_COUNT == 0)
         subjects_count(&s->server->busiest, s->identity->who.subject, WS_INPUTS_PER_COUNT);
     s->is_closed_by_client = input->fault == 0 && input->opcode == WS_CLOSE;

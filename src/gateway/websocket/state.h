@@ -157,10 +157,10 @@ struct ws_channel {
     char topic[];
 };
 
-static inline void ws_hub_count(struct ws_hub *hub, enum ws_counter counter, uint64_t more)
+static inline void ws_hub_count(struct ws_hub *hub, enum ws_counter counter)
 {
     const uint64_t count = atomic_load_explicit(&hub->counters[counter], memory_order_relaxed);
-    atomic_store_explicit(&hub->counters[counter], count + more, memory_order_relaxed);
+    atomic_store_explicit(&hub->counters[counter], count + 1, memory_order_relaxed);
 }
 
 static inline enum ws_subjects ws_server_subjects(const struct ws_server *server)

@@ -267,15 +267,6 @@ static void findings_write_text(const struct finding *one, char *out, size_t siz
         (void)findings_append(out, size, mesh_str(more));
 }
 
-static void findings_list_nodes(const struct finding *one, struct item_list *nodes)
-{
-    for (size_t i = 0; i < one->node_count; i++) {
-        char name[MESH_NAME_SIZE] = "";
-        (void)findings_append(name, sizeof name, mesh_str(one->nodes[i]));
-        ITEMS_ADD(nodes, "~s", (const char *)name);
-    }
-}
-
 static int findings_build_one(const struct finding_def *def, const struct finding *one, size_t of_kind, mesh_buf *out)
 {
     const struct culprit *c = &one->culprit;
@@ -283,7 +274,11 @@ static int findings_build_one(const struct finding_def *def, const struct findin
     char what[FINDINGS_WHAT_SIZE + (FINDINGS_OTHERS_SHOWN + 1) * MESH_NAME_SIZE];
     mesh_term nodes;
     LOCAL_ITEMS(names);
-    findings_list_nodes(one, &names);
+    for (size_t i = 0; i < one->node_count; i++) {
+        char name[MESH_NAME_SIZE] = "";
+        (void)findings_append(name, sizeof name, mesh_str(one->nodes[i]));
+        ITEMS_ADD(&names, "~s", (const char *)name);
+    }
     findings_write_text(one, what, sizeof what);
     findings_write_command(def->command, c, command);
     (void)findings_append(node, sizeof node, mesh_str(c->node));

@@ -134,9 +134,7 @@ int metrics_read(mesh_node *node, struct metrics *out)
 void metrics_fini(struct metrics *metrics)
 {
     mesh_names_free(metrics->names);
-    metrics->names = NULL;
     mesh_module_stats_free(metrics->modules);
-    metrics->modules = NULL;
 }
 
 static size_t metrics_capability_count(const struct metrics *n)
