@@ -12,6 +12,5 @@ mesh_sources(
     pg_members.c
     service.c
     spawn.c
-    spawn_job.c
     spawn_table.c
     system.c)

@@ -1,14 +1,196 @@
 /* Remote function calls from other nodes. A request is parsed into a struct spawn_job, whose form determines how the
- * outcome is encoded. */
+ * outcome is encoded. Jobs with deferred outcomes are saved in a table, by token and by calling peer. */
+#include "net/otp/spawn.h"
+
 #include <assert.h>
+#include <stdlib.h>
 
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/term/wire.h"
+#include "base/util/alloc.h"
+#include "base/util/array.h"
 #include "base/util/bytes.h"
+#include "base/util/list.h"
 #include "base/util/log/limits.h"
 #include "net/otp/erpc.h"
-#include "net/otp/spawn_job.h"
+
+enum form {
+    FORM_ERPC,     /* the outcome is sent as a DOWN, in the form that erpc expects */
+    FORM_CAST,     /* the outcome is not sent */
+    FORM_PROCESS,  /* the outcome is sent as a process's exit, to the monitor or link that the caller asked for */
+    FORM_REX_CALL, /* the outcome is sent as the reply to a gen_call */
+    FORM_REX_INFO, /* the outcome is sent as the message {rex, Reply} */
+};
+
+/* A call from another node. While its function runs, the terms point into the request. A job whose outcome is deferred
+ * is saved, and then owns its terms. */
+struct spawn_job {
+    struct list in;           /* the entry in the list owner->jobs */
+    struct spawn_peer *owner; /* the calling peer; set only in a saved job */
+    uint64_t token;
+    enum form form;
+    uint32_t flags; /* CONTROL_SPAWN_LINKED and CONTROL_SPAWN_MONITORED, as the caller requested */
+    uint64_t pid;   /* the local pid, as a number, of the spawned process or of the rpc server `rex` */
+    uint32_t arity;
+    mesh_bytes peer;
+    mesh_bytes module;
+    mesh_bytes function;
+    mesh_term args; /* the arguments; a saved job drops them */
+    mesh_term from; /* the caller */
+    mesh_term tag;  /* the ReqId of a spawn, or the tag of a gen_call */
+    mesh_term res;  /* for FORM_ERPC, the term that the caller expects as the first element of the outcome */
+};
+
+struct spawn_peer {
+    struct spawn_peer *next;
+    struct list jobs; /* newest first */
+    uint32_t count;
+    char name[NAME_MAX_BYTES + 1];
+};
+
+/* ---- tokens ------------------------------------------------------------------------------------------------------ */
+
+/* Returns a token that identifies the next call. It combines an unused index of spawn->jobs and a generation number. */
+static uint64_t spawn_job_token(struct spawn *spawn)
+{
+    while (spawn->free < spawn->cap && spawn->jobs[spawn->free])
+        spawn->free++;
+    if (spawn->free == spawn->cap)
+        ARRAY_MUST_GROW(spawn->jobs, spawn->cap, 64); /* the limit on each peer's deferred calls bounds the growth */
+    if (++spawn->last == 0)
+        spawn->last = 1;
+    return (uint64_t)spawn->last << 32 | spawn->free;
+}
+
+/* Returns the saved job with this token, or NULL. */
+static struct spawn_job *spawn_job_find(const struct spawn *spawn, uint64_t token)
+{
+    const uint32_t place = (uint32_t)token;
+    struct spawn_job *job = place < spawn->cap ? spawn->jobs[place] : NULL;
+    return job && job->token == token ? job : NULL;
+}
+
+/* ---- saved jobs -------------------------------------------------------------------------------------------------- */
+
+static struct spawn_peer *spawn_job_peer_find(const struct spawn *spawn, mesh_bytes name)
+{
+    for (struct spawn_peer *p = spawn->peers; p; p = p->next)
+        if (bytes_equal(mesh_str(p->name), name))
+            return p;
+    return NULL;
+}
+
+/* Returns whether the peer has SPAWN_PER_PEER_MAX saved jobs. */
+static bool spawn_job_at_limit(const struct spawn *spawn, mesh_bytes name)
+{
+    const struct spawn_peer *p = spawn_job_peer_find(spawn, name);
+    return p && p->count >= SPAWN_PER_PEER_MAX;
+}
+
+static struct spawn_peer *spawn_job_peer_make(struct spawn *spawn, mesh_bytes name)
+{
+    struct spawn_peer *p = spawn_job_peer_find(spawn, name);
+    if (p)
+        return p;
+    p = must_calloc(1, sizeof *p);
+    memcpy(p->name, name.data, name.len);
+    list_init(&p->jobs);
+    p->next = spawn->peers;
+    spawn->peers = p;
+    return p;
+}
+
+static void spawn_job_free(struct spawn_job *job)
+{
+    mesh_term_release(&job->from);
+    mesh_term_release(&job->tag);
+    mesh_term_release(&job->res);
+    free(job);
+}
+
+/* Removes a saved job from the table, and frees it. */
+static void spawn_job_remove(struct spawn *spawn, struct spawn_job *job)
+{
+    const uint32_t place = (uint32_t)job->token;
+    assert(spawn->jobs[place] == job);
+    list_unlink(&job->in);
+    job->owner->count--;
+    spawn->jobs[place] = NULL;
+    if (place < spawn->free)
+        spawn->free = place;
+    spawn_job_free(job);
+}
+
+/* Replaces a view with a copy. Returns false if out of memory. */
+static bool spawn_job_copy_term(mesh_term *term)
+{
+    mesh_term copy = {NULL, 0, NULL};
+    int error = term->len > 0 ? mesh_term_keep(*term, &copy) : MESH_OK;
+    *term = copy;
+    return error == MESH_OK;
+}
+
+/* Saves a deep copy of job. Returns false if out of memory. */
+static bool spawn_job_save(struct spawn *spawn, const struct spawn_job *job)
+{
+    /* The names follow the struct. An atom has at most 1020 bytes. */
+    struct spawn_job *copy = must_calloc(1, sizeof *copy + job->module.len + job->function.len);
+    uint8_t *names = (uint8_t *)(copy + 1);
+    *copy = *job;
+    copy->args = (mesh_term){NULL, 0, NULL};
+    copy->module = bytes_pack(&names, job->module);
+    copy->function = bytes_pack(&names, job->function);
+    bool from = spawn_job_copy_term(&copy->from), tag = spawn_job_copy_term(&copy->tag),
+         res = spawn_job_copy_term(&copy->res);
+    if (!from || !tag || !res) {
+        spawn_job_free(copy);
+        return false;
+    }
+    struct spawn_peer *owner = spawn_job_peer_make(spawn, job->peer);
+    assert(owner->count < SPAWN_PER_PEER_MAX && spawn->jobs[(uint32_t)copy->token] == NULL);
+    copy->owner = owner;
+    copy->peer = mesh_str(owner->name);
+    list_append(owner->jobs.next, &copy->in);
+    owner->count++;
+    spawn->jobs[(uint32_t)copy->token] = copy;
+    return true;
+}
+
+void spawn_peer_down(struct spawn *spawn, mesh_bytes peer)
+{
+    for (struct spawn_peer **at = &spawn->peers; *at; at = &(*at)->next) {
+        struct spawn_peer *p = *at;
+        if (bytes_equal(mesh_str(p->name), peer)) {
+            *at = p->next;
+            LIST_FOR_EACH_SAFE (struct spawn_job, job, &p->jobs, in)
+                spawn_job_remove(spawn, job);
+            free(p);
+            return;
+        }
+    }
+}
+
+void spawn_fini(struct spawn *spawn)
+{
+    while (spawn->peers)
+        spawn_peer_down(spawn, mesh_str(spawn->peers->name));
+    spawn_table_fini(&spawn->table);
+    free(spawn->jobs);
+}
+
+bool spawn_abandon(struct spawn *spawn, mesh_bytes peer, uint64_t pid, mesh_term ref)
+{
+    const struct spawn_peer *p = spawn_job_peer_find(spawn, peer);
+    if (!p)
+        return false;
+    LIST_FOR_EACH (struct spawn_job, job, &p->jobs, in)
+        if (job->flags & CONTROL_SPAWN_MONITORED && job->pid == pid && mesh_term_equal(job->tag, ref)) {
+            spawn_job_remove(spawn, job);
+            return true;
+        }
+    return false;
+}
 
 /* ---- encoding the outcome ---------------------------------------------------------------------------------------- */
 
@@ -105,16 +287,16 @@ static void spawn_job_end(const struct spawn *spawn, const struct spawn_job *job
 
 bool spawn_is_awaited(struct spawn *spawn, uint64_t token)
 {
-    return job_find(spawn, token) != NULL;
+    return spawn_job_find(spawn, token) != NULL;
 }
 
 bool spawn_answer(struct spawn *spawn, uint64_t token, enum spawn_outcome outcome, mesh_term result)
 {
-    struct spawn_job *job = job_find(spawn, token);
+    struct spawn_job *job = spawn_job_find(spawn, token);
     if (!job)
         return false;
     spawn_job_end(spawn, job, outcome, result);
-    job_remove(spawn, job);
+    spawn_job_remove(spawn, job);
     return true;
 }
 
@@ -142,11 +324,11 @@ static enum spawn_outcome spawn_run_function(struct spawn *spawn, const struct s
 static void spawn_job_run(struct spawn *spawn, struct spawn_job *job)
 {
     LOCAL_BUF(result);
-    job->token = job_token(spawn);
+    job->token = spawn_job_token(spawn);
     const enum spawn_outcome outcome = spawn_run_function(spawn, job, &result);
     if (outcome != SPAWN_LATER)
         spawn_job_end(spawn, job, outcome, outcome == SPAWN_UNDEF ? (mesh_term){0} : mesh_buf_term(&result));
-    else if (!job_save(spawn, job))
+    else if (!spawn_job_save(spawn, job))
         spawn->service->actions->disconnect(spawn->service->context, job->peer);
 }
 
@@ -233,7 +415,7 @@ void spawn_request(struct spawn *spawn, mesh_bytes peer, const struct control *r
         spawn_refuse(spawn, peer, request, "badopt");
     } else if (!spawn_read_target(request, &job)) {
         spawn_refuse(spawn, peer, request, "badarg");
-    } else if (job_at_limit(spawn, peer)) {
+    } else if (spawn_job_at_limit(spawn, peer)) {
         limit_reached(spawn->service->limits, LIMIT_INCOMING_CALLS);
         spawn_refuse(spawn, peer, request, "system_limit");
     } else {
@@ -256,7 +438,7 @@ static bool spawn_read_mfa(mesh_term request, struct spawn_job *job)
 
 static void spawn_rex_run(struct spawn *spawn, struct spawn_job *job)
 {
-    if (!job_at_limit(spawn, job->peer)) {
+    if (!spawn_job_at_limit(spawn, job->peer)) {
         spawn_job_run(spawn, job);
         return;
     }
