@@ -24,7 +24,6 @@ mesh_sources(
     net_dial_io.c
     net_io.c
     net_link_io.c
-    net_locate_io.c
     net_phase_io.c
     net_read_io.c
     net_resume_io.c

@@ -130,7 +130,7 @@ static void attempt_close(struct attempt *s, bool redials, struct net_reason rea
     if (s->resumes != 0)
         resume_on_attempt_ended(net, s->resumes);
     if (s->checks != 0)
-        locate_on_check_ended(s);
+        resume_on_check_ended(s);
     attempt_release(s);
 }
 
@@ -271,7 +271,7 @@ struct net_link *attempt_find_link(struct net *net, uint64_t conn)
     return link != NULL && !atomic_load_explicit(&link->end_requested, memory_order_relaxed) ? link : NULL;
 }
 
-/* Records where to redial the peer. If the peer has dialled, its source address is only a guess (net_locate_io.c). */
+/* Records where to redial the peer. If the peer has dialled, its source address is only a guess (net_resume_io.c). */
 static void attempt_save_peer_address(const struct attempt *s, struct net_link *link)
 {
     link->number = s->link_request.link;
@@ -297,7 +297,7 @@ static void attempt_become_link(struct attempt *s)
     dial_complete(net, s->name);
     worker_defer_to_poll(link->part->worker, &link->start);
     if (link->resumable && !link->reached)
-        locate_start(link);
+        resume_locate_peer(link);
     attempt_release(s);
 }
 
@@ -515,7 +515,7 @@ static void attempt_process_input(struct attempt *s)
         return;
     }
     if (s->checks != 0 && s->handshake.state == HANDSHAKE_AWAITS_ACK) {
-        locate_on_challenge(s);
+        resume_on_challenge(s);
         return;
     }
     if (s->handshake.state == HANDSHAKE_AWAITS_ACK && (!dial_accepts_creation(s) || twin_is_at_guess(s))) {

@@ -1,9 +1,8 @@
 /* Internal types and functions of the net, a node's connections to other nodes (overview in net.h).
  *
  * Worker 0 runs start and stop (net_io.c), dialling (net_dial_io.c), handshakes (net_attempt_io.c, net_twin_io.c) and
- * reconnection (net_resume_io.c, net_locate_io.c). Each worker runs its links (net_link_io.c, net_read_io.c,
- * net_write_io.c, net_close_io.c, net_worker_io.c). Any thread sends (net_send_io.c). The phases of a link are in
- * net_phase.h. */
+ * reconnection (net_resume_io.c). Each worker runs its links (net_link_io.c, net_read_io.c, net_write_io.c,
+ * net_close_io.c, net_worker_io.c). Any thread sends (net_send_io.c). The phases of a link are in net_phase.h. */
 #ifndef NET_DISTRIBUTION_NET_IO_H
 #define NET_DISTRIBUTION_NET_IO_H
 
@@ -458,40 +457,25 @@ enum peers_verdict twin_judge(struct attempt *s);
 /* Whether an attempt to resume a link has found another incarnation of the peer at an address that was only guessed. */
 bool twin_is_at_guess(const struct attempt *s);
 
-/* ---- net_locate_io.c, on worker 0 ---- */
-
-/* Whether the host part of the peer's name is a numeric address that equals link->peer_address. */
-bool locate_is_named(const struct net_link *link);
+/* ---- net_resume_io.c ---- */
 
 /* Starts the search for the listening address of a peer that has dialled this node. */
-void locate_start(struct net_link *link);
+void resume_locate_peer(struct net_link *link);
 
 /* Starts a *probe*, a partial handshake with link->peer_address. If a node with the peer's name answers there,
  * resume_on_probe_answered is called. */
-void locate_probe(const struct net_link *link);
+void resume_probe(const struct net_link *link);
 
 /* Ends an attempt that checks an address, once a node with the peer's name has sent its challenge. */
-void locate_on_challenge(struct attempt *s);
-
-void locate_log_failure(const struct net_link *link);
+void resume_on_challenge(struct attempt *s);
 
 /* Continues the search for the peer's address after one check has ended, unless the address is confirmed. */
-void locate_on_check_ended(const struct attempt *s);
-
-/* ---- net_resume_io.c ---- */
-
-/* Creates an attempt to dial the link's peer; the caller starts its connector. Returns NULL if none may start now. */
-struct attempt *resume_create_attempt(const struct net_link *link);
+void resume_on_check_ended(const struct attempt *s);
 
 /* Report a broken or stalled connection to worker 0. Call both on the link's worker. The other functions of this
  * section run on worker 0. */
 void resume_notify_broken(struct net_link *link, enum net_end_reason why);
 void resume_notify_stalled(struct net_link *link);
-
-void resume_on_probe_answered(const struct attempt *s);
-
-/* Dials a resumable link's peer. That resumes a broken link; otherwise it only tests whether the port is reachable. */
-void resume_dial(struct net_link *link);
 
 /* Handles a redial that a different node has answered. Ends the broken link if that address was the peer's for sure. */
 void resume_on_other_node(struct attempt *s);

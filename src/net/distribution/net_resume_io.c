@@ -2,7 +2,7 @@
  * listening port until one succeeds or the peer is known to be down.
  *
  * A refused connection means that the peer has exited, but only if this node has reached that port before, which some
- * networks never allow. The accepting side therefore looks for the port while the link is healthy (net_locate_io.c). A
+ * networks never allow. The accepting side therefore looks for the port while the link is healthy (see below). A
  * proxy's refusal means nothing, since it may be restarting. epmd is not queried, because it may have exited with the
  * peer or restarted empty. Unanswered dials are repeated until the link times out (net_worker_io.c).
  *
@@ -10,7 +10,10 @@
  * that connection only when the peer has answered on a new one. */
 #include <assert.h>
 #include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/alloc.h"
@@ -47,6 +50,21 @@ static struct fallback resume_plan_of(const struct net_link *link)
                              .old_cookie = link->origin.old_cookie};
 }
 
+/* Whether the host part of the peer's name is a numeric address that equals link->peer_address. */
+static bool resume_is_address_named(const struct net_link *link)
+{
+    char text[SOCKET_TEXT_BYTES];
+    socket_text(&link->peer_address, text);
+    return strcmp(text, names_host_text(link->peer)) == 0;
+}
+
+static void resume_log_unreached(const struct net_link *link)
+{
+    if (!net_is_stopping(link->net))
+        log_write(&link->net->runtime->log, MESH_LOG_INFO, "peer cannot be dialled back",
+                  log_name("peer", mesh_str(link->peer)), log_number("port", socket_port_of(&link->peer_address)));
+}
+
 static void resume_on_connected(void *context, int fd, const union socket_address *address)
 {
     struct attempt *s = context;
@@ -58,7 +76,7 @@ static void resume_on_connected(void *context, int fd, const union socket_addres
         attempt_end(s, NET_UNREACHED, REFUSAL_NONE);
         return;
     }
-    if (link != NULL && locate_is_named(link))
+    if (link != NULL && resume_is_address_named(link))
         link->reached = true;
     if (link != NULL && link_is_broken(link) &&
         peers_redial(&s->net->peers, mesh_str(s->name), s->conn, s->challenge) == PEERS_GO) {
@@ -91,7 +109,8 @@ static struct resume_attempts resume_attempts_of(const struct net_link *link)
     return found;
 }
 
-struct attempt *resume_create_attempt(const struct net_link *link)
+/* Creates an attempt to dial the link's peer; the caller starts its connector. Returns NULL if none may start now. */
+static struct attempt *resume_create_attempt(const struct net_link *link)
 {
     struct net *net = link->net;
     uint32_t challenge;
@@ -110,7 +129,8 @@ struct attempt *resume_create_attempt(const struct net_link *link)
     return s;
 }
 
-void resume_dial(struct net_link *link)
+/* Dials a resumable link's peer. That resumes a broken link; otherwise it only tests whether the port is reachable. */
+static void resume_dial(struct net_link *link)
 {
     assert(link->resumable);
     link->dialled_ms = clock_now_ms();
@@ -125,8 +145,8 @@ void resume_dial(struct net_link *link)
 void resume_on_attempt_ended(struct net *net, uint64_t conn)
 {
     struct net_link *link = attempt_find_link(net, conn);
-    if (link != NULL && !link_is_broken(link) && !link->reached && locate_is_named(link))
-        locate_log_failure(link);
+    if (link != NULL && !link_is_broken(link) && !link->reached && resume_is_address_named(link))
+        resume_log_unreached(link);
     if (link == NULL || link->resume_phase != RESUME_BROKEN)
         return;
     link_set_resume_phase(link, RESUME_RETRIED);
@@ -148,7 +168,7 @@ static void resume_dial_if_due(struct net_link *link, uint64_t now_ms)
     if (link_is_broken(link))
         resume_dial(link);
     else
-        locate_probe(link);
+        resume_probe(link);
 }
 
 static bool resume_is_stalled(const struct net_link *link)
@@ -246,7 +266,7 @@ static void resume_on_reachable(struct worker *w, struct poll_callback *e)
     resume_free_notice(notice);
 }
 
-void resume_on_probe_answered(const struct attempt *s)
+static void resume_on_probe_answered(const struct attempt *s)
 {
     struct net_link *link = attempt_find_link(s->net, s->checks);
     const bool same = link != NULL && link->creation == s->handshake.peer_creation;
@@ -255,4 +275,118 @@ void resume_on_probe_answered(const struct attempt *s)
     else if (same && resume_is_stalled(link))
         resume_post(link->part->worker, resume_on_reachable,
                     (struct resume_notice){.link = link, .heard_ms = link->stalled_ms});
+}
+
+/* ---- the search for the address at which a peer listens, by the side that has accepted its link ----
+ *
+ * The link request names only the port. The connection's source address is a guess: the peer may listen on another of
+ * its addresses, or be behind NAT. If the peer's name contains that same address, a successful connect confirms it.
+ * Otherwise another program may own that port, and its exit must not be mistaken for the peer's. A *check* therefore
+ * runs a handshake up to the challenge, which reveals the listener's name and incarnation. The source address is
+ * checked first, and then all addresses of the host in the peer's name at once.
+ *
+ * A check dials under an alias. Under this node's name, it would supersede the peer's own connection attempts. */
+
+/* Returns the link for which the attempt verifies an address, or NULL if it has ended or its address is confirmed. */
+static struct net_link *resume_find_unconfirmed(const struct attempt *s)
+{
+    struct net_link *link = attempt_find_link(s->net, s->checks);
+    return link != NULL && !link->address_confirmed ? link : NULL;
+}
+
+static void resume_on_check_connected(void *context, int fd, const union socket_address *address)
+{
+    struct attempt *s = context;
+    s->connector = NULL;
+    if (fd < 0) {
+        attempt_end(s, NET_UNREACHED, REFUSAL_NONE);
+        return;
+    }
+    snprintf(s->alias, sizeof s->alias, "check-%" PRIx32 "@%s", s->challenge, names_host_text(s->net->options.name));
+    s->config.name = mesh_str(s->alias);
+    s->address = *address;
+    attempt_start_handshake(s, fd);
+}
+
+/* Starts a check of one address. Returns NULL if no attempt may start now. */
+static struct attempt *resume_check_address(const struct net_link *link, const union socket_address *address,
+                                            bool is_source)
+{
+    static const struct connect_fns fns = {.connected = resume_on_check_connected, .closed = attempt_release};
+    struct attempt *s = resume_create_attempt(link);
+    if (s == NULL)
+        return NULL;
+    s->checks = link->conn;
+    s->checks_source = is_source;
+    s->connector = connect_start_to(link->net->deadline_timer.loop, address, &fns, s);
+    return s;
+}
+
+void resume_probe(const struct net_link *link)
+{
+    struct attempt *s = resume_check_address(link, &link->peer_address, false);
+    if (s != NULL)
+        s->probes = true;
+}
+
+void resume_locate_peer(struct net_link *link)
+{
+    if (resume_is_address_named(link))
+        resume_dial(link);
+    else
+        resume_check_address(link, &link->peer_address, true);
+}
+
+void resume_on_challenge(struct attempt *s)
+{
+    char text[SOCKET_TEXT_BYTES];
+    struct net_link *link = resume_find_unconfirmed(s);
+    if (s->probes) {
+        resume_on_probe_answered(s);
+    } else if (link != NULL && link->creation == s->handshake.peer_creation) {
+        /* Those attempts dial the guessed address, so a refusal there proves nothing. */
+        attempt_end_resuming(s->net, link->conn);
+        link->peer_address = s->address;
+        link->reached = link->address_confirmed = true;
+        socket_text(&s->address, text);
+        log_write(&s->net->runtime->log, MESH_LOG_DEBUG, "peer address confirmed",
+                  log_name("peer", mesh_str(link->peer)), log_name("address", mesh_str(text)));
+    }
+    attempt_end(s, NET_HANDSHAKE, REFUSAL_NONE);
+}
+
+static void resume_on_found(void *context, int error, const struct lookup_addresses *addresses)
+{
+    struct attempt *s = context;
+    const struct net_link *link = resume_find_unconfirmed(s);
+    s->lookup = NULL;
+    for (unsigned i = 0; link != NULL && error == 0 && i < addresses->count; i++) {
+        union socket_address address = addresses->list[i];
+        socket_set_port(&address, socket_port_of(&link->peer_address));
+        resume_check_address(link, &address, false);
+    }
+    attempt_end(s, NET_UNREACHED, REFUSAL_NONE);
+}
+
+static void resume_resolve_host(const struct net_link *link)
+{
+    static const struct lookup_fns fns = {.found = resume_on_found, .closed = attempt_release};
+    struct attempt *s = resume_create_attempt(link);
+    if (s == NULL)
+        return;
+    s->checks = link->conn;
+    s->deadline_ms = clock_now_ms() + LOOKUP_TIMEOUT_MS;
+    s->lookup = lookup_start(link->net->deadline_timer.loop, names_host_text(link->peer), false, &fns, s);
+}
+
+void resume_on_check_ended(const struct attempt *s)
+{
+    const struct net_link *link = s->probes ? NULL : resume_find_unconfirmed(s);
+    if (link != NULL && s->checks_source)
+        resume_resolve_host(link);
+    const struct attempt *other = s->net->attempts;
+    while (other != NULL && other->checks != s->checks)
+        other = other->next;
+    if (link != NULL && other == NULL)
+        resume_log_unreached(link);
 }

@@ -57,7 +57,7 @@ enum peers_verdict twin_judge(struct attempt *s)
      * probe uses another node name. */
     if (verdict == PEERS_WAIT && link_is_broken(link) && !s->probed) {
         s->probed = true;
-        locate_probe(link);
+        resume_probe(link);
     }
     return verdict;
 }
