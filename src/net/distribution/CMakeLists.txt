@@ -20,7 +20,6 @@ mesh_sources(
     sockets/lookup_io.c
     codec/names.c
     net_attempt_io.c
-    net_close_io.c
     net_dial_io.c
     net_io.c
     net_link_io.c

@@ -1,6 +1,6 @@
 /* Start, stop and accessors of the net, a node's connections to other nodes.
  *
- * Stopping has four steps: the links close (net_close_io.c); worker 0 closes its handles; each worker closes its own
+ * Stopping has four steps: the links close (net_write_io.c); worker 0 closes its handles; each worker closes its own
  * part; and the last worker wakes net_stop. */
 #include "net/distribution/net_io.h"
 

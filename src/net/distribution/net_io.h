@@ -2,7 +2,7 @@
  *
  * Worker 0 runs start and stop (net_io.c), dialling (net_dial_io.c), handshakes (net_attempt_io.c, net_twin_io.c) and
  * reconnection (net_resume_io.c). Each worker runs its links (net_link_io.c, net_read_io.c, net_write_io.c,
- * net_close_io.c, net_worker_io.c). Any thread sends (net_send_io.c). The phases of a link are in net_phase.h. */
+ * net_worker_io.c). Any thread sends (net_send_io.c). The phases of a link are in net_phase.h. */
 #ifndef NET_DISTRIBUTION_NET_IO_H
 #define NET_DISTRIBUTION_NET_IO_H
 
@@ -369,8 +369,6 @@ static inline bool link_is_congested(const struct net_link *link)
 {
     return link_is_connected(link) && (link->polled & UV_WRITABLE) != 0;
 }
-
-/* ---- net_close_io.c, on the link's worker ---- */
 
 /* Asks the kernel how much output the peer's host has acknowledged, and records that in the outbox. It may read
  * outbox.owed.written without the lock, because only the link's worker changes that. */
