@@ -77,7 +77,7 @@ bool dial_fall_back(struct attempt *s, struct net_reason *reason)
 {
     const struct tls *tls = s->channel.tls;
     const struct fallback_failure failure = {.refusal = reason->refusal,
-                                             .heard = tls != NULL ? tls_has_heard(tls) : s->heard,
+                                             .heard = tls != NULL ? tls->got_bytes : s->heard,
                                              .timed_out = reason->why == NET_TIMEOUT,
                                              .proved = s->handshake.state == HANDSHAKE_AWAITS_ACK};
     struct dial_request *request = dial_find(s->net, s->name);
@@ -90,7 +90,7 @@ bool dial_fall_back(struct attempt *s, struct net_reason *reason)
     else if (verdict == FALLBACK_FAILED || s->plan.rejected)
         *reason = request->before_probe;
     reason->mismatch = verdict == FALLBACK_MISMATCH;
-    reason->standing = tls != NULL && !s->heard ? tls_peer_standing(tls) : s->handshake.peer_standing;
+    reason->standing = tls != NULL && !s->heard ? tls->standing : s->handshake.peer_standing;
     return verdict == FALLBACK_RETRY;
 }
 

@@ -44,13 +44,13 @@ static inline ssize_t channel_read(const struct channel *channel, void *into, si
 /* Whether more input may be available after a read that returned n of size bytes. */
 static inline bool channel_has_more(const struct channel *channel, ssize_t n, size_t size)
 {
-    return channel->tls != NULL ? tls_has_more(channel->tls) : (size_t)n == size;
+    return channel->tls != NULL ? channel->tls->more || channel->tls->ended : (size_t)n == size;
 }
 
 /* Whether TLS has seen the end of the stream or an error. The next read reports it, even if the socket is idle. */
 static inline bool channel_has_ended(const struct channel *channel)
 {
-    return channel->tls != NULL && tls_has_ended(channel->tls);
+    return channel->tls != NULL && channel->tls->ended;
 }
 
 /* Sends output that TLS has buffered. Returns 0 if none remains, else a negative errno. */
@@ -69,12 +69,13 @@ static inline bool channel_has_output(const struct channel *channel)
  * has acknowledged. */
 static inline uint64_t channel_offset(const struct channel *channel)
 {
-    return channel->tls != NULL ? tls_produced(channel->tls) : channel->sent;
+    const struct tls *t = channel->tls;
+    return t != NULL ? t->sent + (t->out.len - t->out_at) : channel->sent;
 }
 
 static inline uint64_t channel_taken(const struct channel *channel)
 {
-    const uint64_t sent = (channel->tls != NULL ? tls_sent(channel->tls) : channel->sent) + channel->shut;
+    const uint64_t sent = (channel->tls != NULL ? channel->tls->sent : channel->sent) + channel->shut;
     const size_t unacknowledged = socket_unacknowledged(channel->fd);
     return sent > unacknowledged ? sent - unacknowledged : 0;
 }
@@ -92,7 +93,7 @@ static inline int channel_end_output(struct channel *channel)
 
 static inline enum refusal channel_refusal(const struct channel *channel)
 {
-    return channel->tls != NULL ? tls_refusal(channel->tls) : REFUSAL_NONE;
+    return channel->tls != NULL ? channel->tls->refusal : REFUSAL_NONE;
 }
 
 /* Closes the channel, unless it is closed already. */

@@ -31,21 +31,6 @@ enum {
     TLS_OUT_RETAINED_BYTES = TLS_RECORD_BYTES + 4096, /* a larger output buffer is freed when it is empty */
 };
 
-struct tls {
-    SSL *ssl;
-    BIO_METHOD *method;
-    mesh_bytes in; /* ciphertext that OpenSSL has not read; valid only within tls_read */
-    mesh_buf out;
-    size_t out_at;
-    uint64_t sent;
-    bool got_bytes; /* some bytes have arrived from the peer */
-    bool got_data;  /* some decrypted data has arrived from the peer */
-    bool more;
-    bool ended; /* the peer has closed the session, or TLS has failed; nothing more is read */
-    enum refusal refusal;
-    enum handshake_standing standing;
-};
-
 /* ---- BIO --------------------------------------------------------------------------------------------------------- */
 
 static int tls_bio_read(BIO *bio, char *into, int size)
@@ -223,16 +208,6 @@ bool tls_has_output(const struct tls *t)
     return t->out_at < t->out.len;
 }
 
-uint64_t tls_produced(const struct tls *t)
-{
-    return t->sent + (t->out.len - t->out_at);
-}
-
-uint64_t tls_sent(const struct tls *t)
-{
-    return t->sent;
-}
-
 int tls_flush(struct tls *t, int fd)
 {
     while (tls_has_output(t)) {
@@ -362,31 +337,6 @@ ssize_t tls_read(struct tls *t, int fd, void *into, size_t size)
     if (len > 0)
         return (ssize_t)len;
     return !t->ended ? -EAGAIN : t->refusal != REFUSAL_NONE ? -EPROTO : 0;
-}
-
-bool tls_has_more(const struct tls *t)
-{
-    return t->more || t->ended;
-}
-
-bool tls_has_ended(const struct tls *t)
-{
-    return t->ended;
-}
-
-enum refusal tls_refusal(const struct tls *t)
-{
-    return t->refusal;
-}
-
-enum handshake_standing tls_peer_standing(const struct tls *t)
-{
-    return t->standing;
-}
-
-bool tls_has_heard(const struct tls *t)
-{
-    return t->got_bytes;
 }
 
 bool tls_matches_host(const struct tls *t, mesh_bytes host)

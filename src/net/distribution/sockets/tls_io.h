@@ -12,7 +12,9 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-#include <mesh/bytes.h>
+#include <openssl/ssl.h>
+
+#include <mesh/term.h>
 
 #include "net/distribution/codec/handshake.h"
 #include "net/distribution/codec/refusal.h"
@@ -20,7 +22,21 @@
 
 #define TLS_READ_MIN_BYTES 49152u /* the smallest buffer that tls_read accepts */
 
-struct tls;
+/* A TLS session. Code outside tls_io.c may read the fields. */
+struct tls {
+    SSL *ssl;
+    BIO_METHOD *method;
+    mesh_bytes in; /* ciphertext that OpenSSL has not read; valid only within tls_read */
+    mesh_buf out;
+    size_t out_at;
+    uint64_t sent;        /* the encrypted bytes that the socket has accepted */
+    bool got_bytes;       /* some bytes have arrived from the peer */
+    bool got_data;        /* some decrypted data has arrived from the peer */
+    bool more;            /* the socket may have more input after the last tls_read */
+    bool ended;           /* the peer has closed the session, or TLS has failed; the next tls_read reports that */
+    enum refusal refusal; /* why TLS failed, or REFUSAL_TLS_ENDED if the connection closed before any data */
+    enum handshake_standing standing; /* what the peer appended to its alert, if it is a C node without TLS */
+};
 
 /* Starts TLS as a client of `host`, or as a server if host has NULL data. Returns NULL if out of memory. */
 struct tls *tls_create(const struct credentials *credentials, mesh_bytes host);
@@ -38,31 +54,12 @@ int tls_flush(struct tls *t, int fd);
 
 bool tls_has_output(const struct tls *t);
 
-/* Return how many encrypted bytes have been produced so far, and how many of them the socket has accepted. */
-uint64_t tls_produced(const struct tls *t);
-uint64_t tls_sent(const struct tls *t);
-
 /* Adds close_notify to the buffered output, once. Reading continues. */
 void tls_end_output(struct tls *t);
 
 /* Reads and decrypts input. Returns the bytes, 0 at EOF, or a negative errno, which is -EPROTO if TLS has failed. size
  * must be at least TLS_READ_MIN_BYTES. No plaintext stays buffered. */
 ssize_t tls_read(struct tls *t, int fd, void *into, size_t size);
-
-/* Whether the socket may have more input after the last tls_read. */
-bool tls_has_more(const struct tls *t);
-
-/* Whether the last tls_read also found the end of the stream or an error, which the next one returns. */
-bool tls_has_ended(const struct tls *t);
-
-/* Why TLS failed, or REFUSAL_TLS_ENDED if the connection closed before any application data; else REFUSAL_NONE. */
-enum refusal tls_refusal(const struct tls *t);
-
-/* Returns the enum handshake_standing that the peer appended to its alert, if it is a C node without TLS. */
-enum handshake_standing tls_peer_standing(const struct tls *t);
-
-/* Whether any bytes have arrived. */
-bool tls_has_heard(const struct tls *t);
 
 /* Whether the peer's certificate is valid for this host. Call after the handshake. */
 bool tls_matches_host(const struct tls *t, mesh_bytes host);
