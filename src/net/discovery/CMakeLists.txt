@@ -17,5 +17,4 @@ mesh_sources(
     poller.c
     roster.c
     source.c
-    strategy.c
-    verdict.c)
+    strategy.c)

@@ -4,6 +4,7 @@
 #include "net/discovery/roster.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -363,6 +364,33 @@ void roster_introduce(struct roster *r, const char *name, uint32_t creation, uin
         return; /* a running dial keeps its creation, since NET_CREATION marks that one as gone */
     roster_set_memory(r, peer, creation, ROSTER_END_LOST, now_ms);
     peer->due_ms = min_u64(peer->due_ms, peer->dialled_ms + ROSTER_RETRY_MS);
+}
+
+/* A failure that is not listed here proves nothing. */
+enum dial_verdict verdict_of(const struct net_reason *reason)
+{
+    if (reason->is_self)
+        return DIAL_SELF;
+    if (reason->mismatch || reason->other_host)
+        return DIAL_REFUSED;
+    switch (reason->why) {
+    case NET_UNRESOLVED:
+        return net_reason_lacks_host(reason) ? DIAL_NO_HOST : DIAL_UNASKED;
+    case NET_NAME:
+    case NET_UNKNOWN:
+    case NET_CREATION:
+        return DIAL_DOWN;
+    case NET_HANDSHAKE:
+        return DIAL_CLOSED;
+    case NET_HOST:
+    case NET_UNREACHED:
+    case NET_TIMEOUT:
+        if (reason->error == -ECONNREFUSED)
+            return DIAL_DOWN;
+        return reason->registered || reason->connected ? DIAL_HUNG : DIAL_SILENT;
+    default:
+        return DIAL_UNASKED;
+    }
 }
 
 static void roster_update_refusal(const struct roster *r, struct roster_peer *peer, const struct net_reason *reason,
