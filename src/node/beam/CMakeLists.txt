@@ -3,6 +3,5 @@ mesh_sources(
     beam_outcome.c
     beam_receive.c
     beam_requests.c
-    beam_window.c
     beam_write.c
     yields.c)

@@ -53,7 +53,7 @@ enum {
     /* Back-off while a shard's owner is absent: doubles from the first value to the second. */
     BEAM_RETRY_MS = 10,
     BEAM_RETRY_MAX_MS = 320,
-    BEAM_WINDOW_CASTS = 128,   /* unconfirmed casts at one peer's shard owners (beam_window.c) */
+    BEAM_WINDOW_CASTS = 128,   /* unconfirmed casts at one peer's shard owners (beam_requests.c) */
     BEAM_CAST_WAIT_MS = 60000, /* for the actor's earlier requests, each of which may take the owner 5 s */
 };
 

@@ -6,6 +6,8 @@
  * beam_detach unlinks it before it is freed. The sender must not touch a request after inserting it into the table, so
  * the decision carries the fields that are needed later. */
 
+#include <assert.h>
+
 #include "base/placement/phash2.h"
 #include "base/placement/ring.h"
 #include "base/term/local_buf.h"
@@ -90,6 +92,70 @@ void beam_detach(struct request *q)
 bool beam_is_unsent(const struct request *q)
 {
     return q->stage == BEAM_STAGE_QUEUED;
+}
+
+/* ---- flow control for casts that go through the shard owners; any thread ----
+ *
+ * The sender of a cast does not wait, so a burst to many ids would have the peer start all their actors at once. Its
+ * owners would then exceed their 5 s, for everybody's calls too. So a peer gets a window of unconfirmed casts, and
+ * further actors are throttled: they wait in a queue, and are admitted as casts are confirmed. */
+
+/* Counts a cast that is about to go to the owner, or else throttles its actor and returns false. A cast that has waited
+ * always enters. Requires the actor's lock. */
+static bool beam_window_enter(struct beam_actor *a, bool has_waited)
+{
+    struct beam_window *window = a->window;
+    assert(!a->throttled);
+    spin_lock(&a->beams->lock);
+    a->throttled = !has_waited && (window->casts >= BEAM_WINDOW_CASTS || !list_is_empty(&window->throttled));
+    if (a->throttled)
+        list_append(&window->throttled, &beam_hold(a)->in_window);
+    else
+        window->casts++;
+    spin_unlock(&a->beams->lock);
+    return !a->throttled;
+}
+
+/* Moves a throttled actor to the front, because a caller waits for it. Requires the actor's lock. */
+static void beam_window_prefer(struct beam_actor *a)
+{
+    spin_lock(&a->beams->lock);
+    if (a->in_window.next != NULL) { /* otherwise it is being admitted */
+        list_remove(&a->in_window);
+        list_append(a->window->throttled.next, &a->in_window);
+    }
+    spin_unlock(&a->beams->lock);
+}
+
+/* Dequeues the next actor if there is room, with the queue's reference. Otherwise ends the admission. */
+static struct beam_actor *beam_window_next(struct beams *b, struct beam_window *window)
+{
+    struct beam_actor *a = NULL;
+    spin_lock(&b->lock);
+    window->admitting = window->casts < BEAM_WINDOW_CASTS && !list_is_empty(&window->throttled);
+    if (window->admitting) {
+        a = container_of(window->throttled.next, struct beam_actor, in_window);
+        list_remove(&a->in_window);
+    }
+    spin_unlock(&b->lock);
+    return a;
+}
+
+/* A cast that fails here re-enters this function. That call sees window->admitting and returns. */
+void beam_window_leave(struct beams *b, struct beam_window *window)
+{
+    spin_lock(&b->lock);
+    assert(window->casts > 0);
+    window->casts--;
+    const bool admits = !window->admitting;
+    window->admitting = true;
+    spin_unlock(&b->lock);
+    for (struct beam_actor *a; admits && (a = beam_window_next(b, window)) != NULL; beam_drop(a)) {
+        beam_lock(a);
+        a->throttled = false;
+        beam_unlock(a);
+        beam_advance_or_reroute(a);
+    }
 }
 
 /* ---- deciding; with the lock ---- */

@@ -150,15 +150,6 @@ void beam_reroute_or_end(struct membership *m, struct worker *w, struct request 
 /* Moves the requests in one of an actor's lists to `out`, by item.in, for the caller to end. Requires the lock. */
 void beam_take_all(const struct beam_actor *a, const struct list *from, struct list *out);
 
-/* ---- beam_window.c ---- */
-
-/* Counts a cast that is about to go to the owner, or else throttles its actor and returns false. A cast that has waited
- * always enters. Requires the actor's lock. */
-bool beam_window_enter(struct beam_actor *a, bool has_waited);
-
-/* Moves a throttled actor to the front, because a caller waits for it. Requires the actor's lock. */
-void beam_window_prefer(struct beam_actor *a);
-
 /* Uncounts a cast that has left the owner, and admits throttled actors. Call without a lock. */
 void beam_window_leave(struct beams *b, struct beam_window *window);
 
