@@ -4,7 +4,6 @@ mesh_sources(
     tools_dashboard.c
     tools_feed.c
     tools_fixed.c
-    tools_machine.c
     tools_names.c
     tools_observer.c
     tools_processes.c

@@ -12,7 +12,6 @@
  *      tools_processes.c   process lists and process_info
  *      tools_states.c      process states and applications
  *      tools_dashboard.c   Phoenix LiveDashboard
- *      tools_machine.c     host data for LiveDashboard
  *      tools_observer.c    observer and etop; tools_feed.c streams their chart data
  *
  * All functions are read-only. A peer sees only the processes that it may call (node/services/rights.h). An

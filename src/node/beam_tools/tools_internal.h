@@ -57,9 +57,6 @@ mesh_pid tool_pid(const struct tool_call *q, uint64_t number);
 /* Appends text as an Erlang charlist. */
 int tool_put_chars(const char *text, mesh_buf *out);
 
-/* LiveDashboard's os_mon data (tools_machine.c). Blocks. */
-enum spawn_outcome tool_os_mon(const struct tool_call *q, mesh_buf *result);
-
 /* Handles a message to the pid q->self, which observer may use as its appmon_info server (tools_states.c). */
 void tool_handle_appmon(const struct tool_call *q, mesh_term message);
 
