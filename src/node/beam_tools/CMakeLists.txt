@@ -2,7 +2,6 @@ mesh_sources(
     tools.c
     tools_code.c
     tools_dashboard.c
-    tools_feed.c
     tools_fixed.c
     tools_names.c
     tools_observer.c

@@ -2,14 +2,18 @@
  * a helper thread receives its call as bytes: struct tools_job_header, the peer's name and the arguments. */
 #include "node/beam_tools/tools_internal.h"
 
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "actor/runtime/message/signals.h"
+#include "actor/runtime/runtime.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
-#include "node/beam_tools/tools_feed.h"
+#include "base/util/clock.h"
+#include "base/util/threads/wait.h"
+#include "net/distribution/codec/names.h"
 #include "node/services/callables.h"
 
 struct tools_entry {
@@ -17,20 +21,94 @@ struct tools_entry {
     const struct tool *tool;
 };
 
+enum { FEED_POLL_MS = 100 /* interval of the check for shutdown */ };
+
+struct feed {
+    uint64_t number; /* 0 if the slot is free */
+    bool ended;
+    char peer[NAME_MAX_BYTES + 1];
+};
+
 struct tools {
     struct functions *functions;
     struct tools_sources sources;
-    struct feeds feeds;
     uint64_t last[TOOL_TOTAL_COUNT]; /* under the services' lock */
     size_t count;
     struct tools_entry *entries; /* `count` entries */
     struct spawn_function *rows; /* likewise */
+
+    pthread_mutex_t lock; /* a leaf lock; protects the fields below */
+    pthread_cond_t ended;
+    struct feed feeds[FEEDS_MAX];
 };
 
 static const struct tool *const tools_tables[] = {tools_fixed,     tools_code,   tools_statistics, tools_names,
                                                   tools_processes, tools_states, tools_dashboard,  tools_observer};
 
 enum { TOOLS_TABLES = sizeof tools_tables / sizeof *tools_tables };
+
+/* ---- feeds ------------------------------------------------------------------------------------------------------- */
+
+/* Returns the slot with this number, which is a free one for 0, or NULL. Requires the lock. */
+static struct feed *tools_find_feed(struct tools *t, uint64_t number)
+{
+    for (size_t i = 0; i < FEEDS_MAX; i++)
+        if (t->feeds[i].number == number)
+            return &t->feeds[i];
+    return NULL;
+}
+
+bool tool_open_feed(const struct tool_call *q)
+{
+    struct tools *t = q->tools;
+    pthread_mutex_lock(&t->lock);
+    struct feed *f = tools_find_feed(t, 0);
+    if (f != NULL) {
+        *f = (struct feed){.number = q->self};
+        bytes_to_text(f->peer, q->peer);
+    }
+    pthread_mutex_unlock(&t->lock);
+    return f != NULL;
+}
+
+bool tool_wait_feed(const struct tool_call *q, uint32_t ms)
+{
+    struct tools *t = q->tools;
+    const uint64_t until = clock_now_ns() + (uint64_t)ms * 1000000;
+    bool running;
+    pthread_mutex_lock(&t->lock);
+    for (;;) {
+        const struct feed *f = tools_find_feed(t, q->self);
+        const uint64_t now = clock_now_ns(), next = now + (uint64_t)FEED_POLL_MS * 1000000;
+        running = f != NULL && !f->ended && !atomic_load_explicit(&q->node->runtime.stopping, memory_order_relaxed);
+        if (!running || now >= until)
+            break;
+        (void)wait_for_change(&t->ended, &t->lock, next < until ? next : until);
+    }
+    pthread_mutex_unlock(&t->lock);
+    return running;
+}
+
+void tool_close_feed(const struct tool_call *q)
+{
+    struct tools *t = q->tools;
+    pthread_mutex_lock(&t->lock);
+    struct feed *f = tools_find_feed(t, q->self);
+    if (f != NULL)
+        f->number = 0;
+    pthread_mutex_unlock(&t->lock);
+}
+
+/* Requests the end of one feed, or of all the peer's feeds if number is 0. */
+static void tools_end_feeds(struct tools *t, uint64_t number, mesh_bytes peer)
+{
+    pthread_mutex_lock(&t->lock);
+    for (struct feed *f = t->feeds; f < t->feeds + FEEDS_MAX; f++)
+        if (number != 0 ? f->number == number : bytes_equal_text(peer, f->peer))
+            f->ended = true;
+    pthread_cond_broadcast(&t->ended);
+    pthread_mutex_unlock(&t->lock);
+}
 
 /* ---- running ----------------------------------------------------------------------------------------------------- */
 
@@ -42,13 +120,8 @@ struct tools_job_header {
 
 static struct tool_call tools_make_call(struct tools *t, mesh_bytes peer, uint64_t self, mesh_term args)
 {
-    struct tool_call q = {.tools = t,
-                          .node = t->functions->node,
-                          .sources = &t->sources,
-                          .feeds = &t->feeds,
-                          .peer = peer,
-                          .self = self,
-                          .args = args};
+    struct tool_call q = {
+        .tools = t, .node = t->functions->node, .sources = &t->sources, .peer = peer, .self = self, .args = args};
     (void)mesh_match(args, "[~t | _]", &q.first); /* unlike a cursor, this also reads an Erlang string */
     return q;
 }
@@ -99,21 +172,21 @@ static enum spawn_outcome tools_run(void *context, const struct spawn_call *call
         return outcome;
     outcome = tools_run_as_job(e, self, call, result);
     if (outcome != SPAWN_LATER && tool->quick != NULL)
-        feed_close(&e->tools->feeds, self);
+        tool_close_feed(&q);
     return outcome;
 }
 
 void tools_on_message(struct tools *t, mesh_bytes peer, uint64_t number, mesh_term message)
 {
     const struct tool_call q = tools_make_call(t, peer, number, mesh_constant("[]"));
-    feeds_end(&t->feeds, number, peer);
+    tools_end_feeds(t, number, peer);
     if (message.len > 0)
         tool_handle_appmon(&q, message);
 }
 
 void tools_peer_down(struct tools *t, mesh_bytes peer)
 {
-    feeds_end(&t->feeds, 0, peer);
+    tools_end_feeds(t, 0, peer);
 }
 
 enum spawn_outcome tools_whereis(struct tools *t, const struct spawn_call *call, mesh_buf *result)
@@ -169,7 +242,8 @@ struct tools *tools_create(struct functions *f, const struct tools_sources *sour
     struct tools *t = must_calloc(1, sizeof *t);
     t->functions = f;
     t->sources = *sources;
-    feeds_init(&t->feeds);
+    wait_init_cond(&t->ended);
+    pthread_mutex_init(&t->lock, NULL);
     size_t count = 0;
     for (size_t i = 0; i < TOOLS_TABLES; i++)
         for (const struct tool *entry = tools_tables[i]; entry->module != NULL; entry++)
@@ -196,7 +270,8 @@ void tools_destroy(struct tools *t)
 {
     if (t == NULL)
         return;
-    feeds_fini(&t->feeds);
+    pthread_cond_destroy(&t->ended);
+    pthread_mutex_destroy(&t->lock);
     free(t->rows);
     free(t->entries);
     free(t);

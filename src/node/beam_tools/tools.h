@@ -4,7 +4,7 @@
  * C node cannot run that code, so it implements these functions with its own data and appears in the tools like any
  * other node. docs/reference/elixir.md describes the result.
  *
- *      tools.c             the combined table, and dispatch
+ *      tools.c             the combined table, dispatch, and the calls that run until they are stopped
  *      tools_fixed.c       constant results for features that a C node lacks
  *      tools_code.c        module and function lookup
  *      tools_statistics.c  memory, statistics and system_info
@@ -12,7 +12,7 @@
  *      tools_processes.c   process lists and process_info
  *      tools_states.c      process states and applications
  *      tools_dashboard.c   Phoenix LiveDashboard
- *      tools_observer.c    observer and etop; tools_feed.c streams their chart data
+ *      tools_observer.c    observer and etop
  *
  * All functions are read-only. A peer sees only the processes that it may call (node/services/rights.h). An
  * application's export with the same name takes precedence. Ids are never turned into atoms. Process scans run on a
@@ -27,7 +27,7 @@
 struct functions;
 struct tools;
 
-enum { TOOLS_PROCESSES_MAX = 10000 };
+enum { TOOLS_PROCESSES_MAX = 10000, FEEDS_MAX = 16 };
 
 /* Callbacks into the layer above. They are called under the services' lock, or on any thread without it. */
 struct tools_sources {

@@ -8,7 +8,6 @@
 #include "node/beam_tools/tools.h"
 
 struct process_scan_entry;
-struct feeds;
 struct process_info;
 
 /* A call to a tool function. The views are valid until the function returns. */
@@ -16,7 +15,6 @@ struct tool_call {
     struct tools *tools;
     struct mesh_node *node;
     const struct tools_sources *sources;
-    struct feeds *feeds;
     mesh_bytes peer; /* the calling node */
     uint64_t self;   /* the pid number that the caller associates with this call */
     mesh_term args;  /* a proper list of `arity` terms */
@@ -59,6 +57,20 @@ int tool_put_chars(const char *text, mesh_buf *out);
 
 /* Handles a message to the pid q->self, which observer may use as its appmon_info server (tools_states.c). */
 void tool_handle_appmon(const struct tool_call *q, mesh_term message);
+
+/* ---- feeds (tools.c): calls that run until they are stopped, such as the one that sends observer's chart data ----
+ *
+ * A feed occupies a helper thread and is identified by its call's pid number. It ends when that pid receives a message
+ * or exit signal, the caller's node disconnects, or this node stops. Thread-safe. */
+
+/* Registers a call as a feed, before its pid can receive a message. Returns false if FEEDS_MAX are open. */
+bool tool_open_feed(const struct tool_call *q);
+
+/* Sleeps for ms. Returns false if the feed must end. */
+bool tool_wait_feed(const struct tool_call *q, uint32_t ms);
+
+/* Removes a feed that has ended or failed to start. */
+void tool_close_feed(const struct tool_call *q);
 
 /* ---- names (tools_names.c) ---- */
 

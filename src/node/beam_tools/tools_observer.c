@@ -5,7 +5,6 @@
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
-#include "node/beam_tools/tools_feed.h"
 #include "node/beam_tools/tools_internal.h"
 
 #include <mesh/version.h>
@@ -137,7 +136,7 @@ static bool observer_parse_feed(const struct tool_call *q, mesh_pid *to, uint32_
 
 static enum spawn_outcome observer_open_feed(const struct tool_call *q, mesh_buf *result)
 {
-    if (feed_open(q->feeds, q->self, q->peer))
+    if (tool_open_feed(q))
         return SPAWN_LATER;
     return outcome_of(limit_refuse(q->node->runtime.limits, LIMIT_INCOMING_CALLS, MESH_ELIMIT), result);
 }
@@ -170,9 +169,9 @@ static enum spawn_outcome observer_stats(const struct tool_call *q, mesh_buf *re
     uint32_t ms;
     LOCAL_BUF(message);
     int rc = observer_parse_feed(q, &to, &ms) ? MESH_OK : MESH_EINVAL;
-    while (rc == MESH_OK && feed_wait(q->feeds, &q->node->runtime, q->self, ms))
+    while (rc == MESH_OK && tool_wait_feed(q, ms))
         rc = tool_send(q, &to, &message, observer_put_stats(q, &message));
-    feed_close(q->feeds, q->self);
+    tool_close_feed(q);
     return outcome_of(rc ? rc : mesh_build(result, ":ok"), result);
 }
 
@@ -195,9 +194,9 @@ static enum spawn_outcome observer_relay(const struct tool_call *q, mesh_buf *re
     LOCAL_BUF(message);
     int rc = mesh_match(q->first, "~p", &to);
     rc = rc ? rc : tool_send(q, &to, &message, mesh_build(&message, "{:started, ~p}", &self));
-    while (rc == MESH_OK && feed_wait(q->feeds, &q->node->runtime, q->self, OBSERVER_MAX_MS))
+    while (rc == MESH_OK && tool_wait_feed(q, OBSERVER_MAX_MS))
         continue;
-    feed_close(q->feeds, q->self);
+    tool_close_feed(q);
     return outcome_of(rc ? rc : mesh_build(result, ":ok"), result);
 }
 

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "node/beam_tools/tools.h"
-#include "node/beam_tools/tools_feed.h"
 #include "node/transport/junction.h"
 #include "support/limits.h"
 #include "support/net/nodes.h"
