@@ -13,5 +13,4 @@ mesh_sources(
     services/names.c
     services/processes.c
     services/rpc.c
-    services/services.c
-    start_wait.c)
+    services/services.c)

@@ -1,4 +1,4 @@
-/* Keeps a starting node from serving while its configured peers refuse it. Runs on worker 0.
+/* Keeps a starting node from serving while its configured peers refuse it, or may be running. Runs on worker 0.
  *
  * A *configured* peer is one from a fixed list or from DNS. Gossip and epmd listings also find the nodes of other
  * clusters, so their refusals are ignored, unless they say that this node's name is in use. Only the connections that
@@ -55,5 +55,35 @@ void admission_on_link_up(struct junction *j, const struct net_link *link);
 
 /* Passes the current refusals to the cluster. Call at every tick of the transport, and after a refusal. */
 void admission_tick(struct junction *j);
+
+/* ---- the wait for discovery: tells the cluster what a starting node knows about its peers ----
+ *
+ * A node without peers may take shards only if no other node holds them. The *first round* has ended when every
+ * strategy has had an answer or a failure, and every listed node has been dialled once. The node is in *doubt* while a
+ * dial or a query is inconclusive about whether a node runs, or a newly listed node has not been dialled yet. Both
+ * waits time out, because this may be the only node that can serve.
+ *
+ * In Kubernetes a failed dial proves nothing: a pod that restarts has a new address, and DNS caches the old one, or its
+ * absence, for 30 s. So a pod that cannot reach a listed one waits until those answers have expired. The DNS list of
+ * pods may be just as stale, so with wait_for_dns a node waits until the list has its own name. That wait has no
+ * timeout, so it never ends if the service does not exist. */
+
+struct start_wait {
+    uint32_t timeout_ms;          /* how long the node waits for a node that may be running */
+    bool needs_own_name;          /* the node waits until DNS lists it (wait_for_dns); constant */
+    bool is_discovered;           /* every strategy has answered, and every listed node has been dialled once */
+    bool is_in_doubt;             /* the cluster was last told that an unreached node may be running */
+    uint64_t began_ms, listed_ms; /* when discovery began, and when its timeout began */
+    uint64_t doubted_ms;          /* when a dial or query was last inconclusive about whether a node runs; 0 if never */
+    uint64_t log_ms;              /* when the wait is next logged */
+    uint32_t connected_ticks;     /* consecutive ticks in which this node was linked to all nodes its peers know */
+};
+
+/* Starts the wait. Call after discovery has started. */
+void admission_begin_wait(struct junction *j, const mesh_cluster_options *options);
+
+/* These update the wait. Call the first after each change of the roster, and the second every JUNCTION_TICK_MS. */
+void admission_check_wait(struct junction *j);
+void admission_tick_wait(struct junction *j);
 
 #endif

@@ -80,7 +80,7 @@ static void discovery_run(void *context)
     roster_run(&d->roster, now_ms);
     if (d->roster.next_ms != ROSTER_FOREVER)
         uv_timer_start(&d->timer, discovery_on_timer, d->roster.next_ms - now_ms, 0);
-    start_wait_check(j);
+    admission_check_wait(j);
 }
 
 static void discovery_on_timer(uv_timer_t *timer)

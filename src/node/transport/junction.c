@@ -55,7 +55,7 @@ static void junction_on_tick(uv_timer_t *timer)
     const uint64_t now_ns = clock_now_ns();
     services_tick(timer->data);
     admission_tick(timer->data);
-    start_wait_tick(timer->data);
+    admission_tick_wait(timer->data);
     separation_tick(timer->data);
     rotation_tick(timer->data, now_ns / 1000000);
     incoming_expire(timer->data, now_ns);
@@ -152,7 +152,7 @@ int junction_created(void *context, struct net *net)
     const int rc = junction_discovery_start(j, b->options, b->files, b->reason);
     if (rc != MESH_OK)
         return rc;
-    start_wait_begin(j, b->options);
+    admission_begin_wait(j, b->options);
     admission_begin(j);
     if (junction_put_to_mesh(&j->to_mesh, rt->name, rt->creation) != MESH_OK)
         abort(); /* only out of memory, which is fatal here as in must_calloc */

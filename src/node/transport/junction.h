@@ -29,7 +29,6 @@
 #include "node/transport/discovery.h"
 #include "node/transport/incoming_calls.h"
 #include "node/transport/separation.h"
-#include "node/transport/start_wait.h"
 
 enum { JUNCTION_REF_SERVICES = 1 }; /* marks the OTP services' references, in their third word; processes use 0 */
 enum { JUNCTION_TICK_MS = 100 };
