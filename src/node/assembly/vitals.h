@@ -15,7 +15,7 @@
  *    left_open                  the previous run of the node has not closed its file store
  *    losses                     [%{node, creation, ago_ms, is_back}]: the latest peers that have crashed or vanished
  *    missing                    [%{node, since_ms, why}]: nodes that discovery lists, and that dials fail to reach
- *    apart                      [%{kind, name, detail}]: other reasons why nodes stay apart (transport/separation.h)
+ *    apart                      [%{kind, name, detail}]: other reasons why nodes stay apart (transport/separation.c)
  *    partial_partition          for some time, peers have had other links than this node
  *    fetches                    the servers whose attempts fail: actor/fetch/report.h
  *    logged                     [%{number, message, fields}]: the latest retained line of each warning and error

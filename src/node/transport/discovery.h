@@ -2,7 +2,7 @@
  * reports links and failed dials to the roster, and dials for it. Even with no strategy, the roster restores lost
  * links.
  *
- * admission.h and separation.h use the results to decide when to serve and what to report.
+ * admission.h and separation.c use the results to decide when to serve and what to report.
  *
  * Functions run on worker 0 unless noted. */
 #ifndef NODE_TRANSPORT_DISCOVERY_H

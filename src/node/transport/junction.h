@@ -28,7 +28,6 @@
 #include "node/transport/admission.h"
 #include "node/transport/discovery.h"
 #include "node/transport/incoming_calls.h"
-#include "node/transport/separation.h"
 
 enum { JUNCTION_REF_SERVICES = 1 }; /* marks the OTP services' references, in their third word; processes use 0 */
 enum { JUNCTION_TICK_MS = 100 };
@@ -51,6 +50,19 @@ struct junction_peer {
 
     struct node_link *member;       /* the membership's link, or NULL; owned by the link's worker */
     struct incoming_calls incoming; /* the peer's calls to local functions */
+};
+
+enum separation_kind {
+    SEPARATION_NO_RECORDS, /* a DNS strategy lists no node, not even this one */
+    SEPARATION_TWIN,       /* another machine announces this node's name */
+    SEPARATION_ALONE,      /* the node serves alone, although a listed node may be running */
+    SEPARATION_KINDS
+};
+
+/* The times of the next report and log messages on why the node is cut off. A zeroed struct is valid. */
+struct separation {
+    uint64_t due_ms;                   /* when the next report is due */
+    uint64_t log_ms[SEPARATION_KINDS]; /* when each kind may next be logged */
 };
 
 struct junction {
@@ -182,6 +194,9 @@ void rotation_on_link_up(struct junction *j, const struct net_link *link);
 void rotation_tick(struct junction *j, uint64_t now_ms); /* call every JUNCTION_TICK_MS */
 void rotation_read_stats(struct junction *j, mesh_cluster_stats *stats);
 int rotation_list_peers(void *context, enum transport_trait trait, mesh_names **names); /* a transport_ops member */
+
+/* separation.c: reports why the node is cut off from others, at most once a second. Call every JUNCTION_TICK_MS. */
+void separation_tick(struct junction *j);
 
 /* Waits briefly on the condition variable j->changed; requires junction->lock. Returns MESH_OK if the caller should
  * check again, MESH_ETIMEOUT once until_ns (clock_now_ns) has passed, or MESH_ESTOPPING. */

@@ -1,6 +1,5 @@
-/* Finds and reports listed nodes that are missing from the cluster, and other signs that this node is cut off. */
-#include "node/transport/separation.h"
-
+/* Reports missing nodes and other signs that this node is cut off, in the log and in the record that `mesh doctor`
+ * reads (node/assembly/vitals.h). It only observes. Runs on worker 0. */
 #include "base/term/items.h"
 #include "node/assembly/vitals.h"
 #include "node/core/membership.h"
