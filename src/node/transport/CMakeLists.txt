@@ -11,6 +11,5 @@ mesh_sources(
     services/children.c
     services/elixir.c
     services/names.c
-    services/processes.c
     services/rpc.c
     services/services.c)

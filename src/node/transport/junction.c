@@ -133,7 +133,7 @@ static void junction_become_member(struct junction *j, const mesh_cluster_option
         return;
     }
     node_join_cluster(j->node, &membership, &transport); /* cannot fail: the node was checked to be standalone */
-    processes_become_visible(j, o->pubsub);
+    services_become_visible(j, o->pubsub);
 }
 
 static bool junction_is_named(const void *net, mesh_bytes name)
@@ -157,7 +157,7 @@ int junction_created(void *context, struct net *net)
     if (junction_put_to_mesh(&j->to_mesh, rt->name, rt->creation) != MESH_OK)
         abort(); /* only out of memory, which is fatal here as in must_calloc */
     services_begin(j, rt->creation);
-    processes_begin(j);
+    services_begin_remote(j);
     junction_become_member(j, b->options);
     return MESH_OK;
 }

@@ -165,7 +165,7 @@ static void link_on_message(void *context, struct net_link *link, const struct c
     }
     if (p->kind != CLUSTER_C || p->member == NULL || !link_is_to_mesh(message)) {
         if (!incoming_handle(p, thread_slot_current()->worker, message) &&
-            !processes_try_deliver(p->junction, mesh_str(net_link_peer(link)), message))
+            !services_try_deliver(p->junction, mesh_str(net_link_peer(link)), message))
             services_message(p->junction, mesh_str(net_link_peer(link)), message);
         return;
     }

@@ -1,4 +1,5 @@
-/* Runs the OTP services (net/otp/system.h) under services_lock and connects their callbacks to the node. */
+/* Connects remote processes and the OTP services (net/otp/system.h) to the node and its links. The services run under
+ * services_lock. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -6,13 +7,107 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/random.h"
+#include "net/groups/groups.h"
 #include "net/remote/remote.h"
 #include "node/admin/functions.h"
 #include "node/admin/jobs.h"
 #include "node/beam_tools/tools.h"
+#include "node/core/leaving.h"
 #include "node/services/callables.h"
 #include "node/services/rights.h"
+#include "node/storage/find.h"
 #include "node/transport/services/services.h"
+
+/* ---- remote processes (net/remote/remote.h) ----
+ *
+ * A plain message to a pid bypasses the services and their lock. Messages to names, and signals that may need a noproc
+ * reply, go through the services. */
+
+static int services_on_remote_send(void *context, mesh_bytes peer, const struct control *message, uint64_t sender)
+{
+    return link_send_or_close(context, peer, message, sender != 0 ? sender : SENDER_SERVICES,
+                              sender == PIDS_GROUPS || control_is_relation(message->kind));
+}
+
+static bool services_on_admit(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank)
+{
+    struct net_link *link = net_find(((struct junction *)context)->net, peer);
+    if (link == NULL)
+        return true;
+    const bool is_admitted = net_admit(link, bytes, rank);
+    net_link_release(link);
+    return is_admitted;
+}
+
+static bool services_on_may_call(void *context, mesh_bytes peer, mesh_bytes capability)
+{
+    const struct junction *j = context;
+    return rights_may_call(j->node->rights, peer, capability);
+}
+
+static bool services_on_enter_call(void *context)
+{
+    return leaving_begin_rpc(((struct junction *)context)->node);
+}
+
+static void services_on_leave_call(void *context)
+{
+    leaving_end_rpc(((struct junction *)context)->node);
+}
+
+/* Called when a process with a global name has exited. */
+static void services_on_exit(void *context, uint64_t number)
+{
+    struct junction *j = context;
+    pthread_mutex_lock(&j->services_lock);
+    global_process_exited(j->system.global, number);
+    pthread_mutex_unlock(&j->services_lock);
+}
+
+void services_begin_remote(struct junction *j)
+{
+    const struct remote_ops ops = {.send = services_on_remote_send,
+                                   .admit = services_on_admit,
+                                   .connect = link_dial,
+                                   .on_exit = services_on_exit,
+                                   .may_call = services_on_may_call,
+                                   .find = find_serve,
+                                   .enter_call = services_on_enter_call,
+                                   .leave_call = services_on_leave_call};
+    j->node->remote = remote_create(&j->node->runtime, &ops, j, NULL);
+}
+
+void services_become_visible(struct junction *j, const char *pubsub)
+{
+    const struct groups_transport transport = {services_on_remote_send, link_disconnect, j};
+    groups_connect(j->node->groups, &transport, pubsub);
+}
+
+/* Delivers a message to a user process by pid or registered name. Returns whether the process exists. */
+static bool services_deliver(struct junction *j, mesh_bytes peer, const struct control *message)
+{
+    uint64_t number = 0;
+    const bool is_own = service_is_own(&j->system.service, message->to, &number);
+    if ((!is_own || (uint32_t)number == PIDS_GROUPS || number == PIDS_TOPICS) &&
+        groups_deliver(j->node->groups, thread_slot_current()->worker, peer, is_own ? number : 0, message))
+        return true;
+    if (message->kind == CONTROL_SEND && is_own) {
+        if ((uint32_t)number == PIDS_CALLERS)
+            rpc_on_reply(j, peer, number, message->message);
+        else if ((uint32_t)number == PIDS_ELIXIR)
+            elixir_message(j, number, message->message);
+        if ((uint32_t)number == PIDS_CALLERS || (uint32_t)number == PIDS_ELIXIR)
+            return true;
+    }
+    return remote_deliver(j->node->remote, thread_slot_current()->worker, peer, message);
+}
+
+bool services_try_deliver(struct junction *j, mesh_bytes peer, const struct control *message)
+{
+    uint64_t number;
+    return message->kind == CONTROL_SEND && service_is_own(&j->system.service, message->to, &number) &&
+           ((uint32_t)number >= PIDS_GROUPS || number == PIDS_CLIENT) && services_deliver(j, peer, message);
+}
 
 /* ---- actions: called under the lock; must not reenter the services ----------------------------------------------- */
 
@@ -49,7 +144,7 @@ static bool services_on_deliver(void *context, mesh_bytes peer, const struct con
         service_is_own(&j->system.service, message->to, &number) && (uint32_t)number == PIDS_CALLS)
         tools_on_message(j->tools, peer, number,
                          message->kind == CONTROL_SEND ? message->message : (mesh_term){NULL, 0, NULL});
-    return processes_deliver(j, peer, message);
+    return services_deliver(j, peer, message);
 }
 
 /* Called when a process is given a name. Also arranges for services_on_exit when the process exits. */
@@ -257,12 +352,4 @@ void services_tick(struct junction *j)
     elixir_poll(j);
     pthread_mutex_unlock(&j->services_lock);
     elixir_log(j);
-}
-
-void services_on_exit(void *context, uint64_t number)
-{
-    struct junction *j = context;
-    pthread_mutex_lock(&j->services_lock);
-    global_process_exited(j->system.global, number);
-    pthread_mutex_unlock(&j->services_lock);
 }

@@ -25,7 +25,11 @@ void services_message(struct junction *j, mesh_bytes peer, const struct control 
 void services_tick(struct junction *j);
 /* Completes a deferred remote call. context is the struct junction. */
 void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result);
-void services_on_exit(void *context, uint64_t number); /* a process with a global name has exited */
+void services_begin_remote(struct junction *j);
+/* Connects the groups and topics of a visible node to the cluster. */
+void services_become_visible(struct junction *j, const char *pubsub);
+/* Delivers a message to a pid without a lock. Returns false if the services must handle the message. */
+bool services_try_deliver(struct junction *j, mesh_bytes peer, const struct control *message);
 
 /* names.c. Reports the result of a name change. Requires services_lock. */
 void names_done(void *context, uint64_t token, bool yes);
@@ -38,15 +42,6 @@ void children_functions(struct functions *f, struct spawn_function table[CHILDRE
 void owner_begin(struct mesh_node *node);
 /* Returns whether this is one of those functions, and would do nothing but deny the call. */
 bool owner_denies(struct mesh_node *node, const struct spawn_function *function, const struct spawn_call *call);
-
-/* processes.c */
-void processes_begin(struct junction *j);
-/* Connects the groups and topics of a visible node to the cluster. */
-void processes_become_visible(struct junction *j, const char *pubsub);
-/* Delivers a message to a user process by pid or registered name. Returns whether the process exists. */
-bool processes_deliver(struct junction *j, mesh_bytes peer, const struct control *message);
-/* Fast path of processes_deliver that needs no lock. Returns false if the services must handle the message. */
-bool processes_try_deliver(struct junction *j, mesh_bytes peer, const struct control *message);
 
 /* rpc.c. Handle a message to a PIDS_CALLERS pid; fail the pending calls to a peer (NULL: to all peers). */
 void rpc_on_reply(struct junction *j, mesh_bytes peer, uint64_t number, mesh_term message);
