@@ -322,13 +322,10 @@ int beam_send(struct membership *m, struct worker *w, struct request *q, const s
     /* Most requests go directly. Encode now, outside the lock and while q cannot end. */
     int rc = beam_write_direct(m->beams, q, res->number, &message);
     struct beam_actor *a = rc == MESH_OK ? beam_submit(m->beams, w, q, res, &d) : NULL;
-    if (a != NULL) {
-        rc = beam_execute(a, w, q, res, &d, mesh_buf_term(&message));
-    } else {
-        pending_cancel(res);
-        rc = rc == MESH_OK ? MESH_ENOMEM : rc;
-    }
-    return rc;
+    if (a != NULL)
+        return beam_execute(a, w, q, res, &d, mesh_buf_term(&message));
+    pending_cancel(res);
+    return rc == MESH_OK ? MESH_ENOMEM : rc;
 }
 
 /* ---- queued requests ---- */

@@ -88,16 +88,6 @@ static const struct {
 
 enum { TOOL_RELATIONS_MS = 200 };
 
-/* Queries the process (actor/runtime/process/sys.c), unless `relations` has its reply from an earlier item. A process
- * that does not reply in time shows no relations. */
-static void tool_read_relations(const struct tool_call *q, const struct process_scan_entry *p, mesh_buf *relations)
-{
-    const mesh_term request = mesh_constant(":mesh_bonds");
-    if (relations->len == 0 &&
-        live_send_query(&q->node->runtime, p->number, request, TOOL_RELATIONS_MS, relations) != MESH_OK)
-        (void)mesh_put_nil(relations); /* fits the buffer's inline storage */
-}
-
 /* Appends the pids for a list of numbers, as {process, Pid} if `monitors` is set. */
 static int tool_put_related(const struct tool_call *q, mesh_term numbers, bool monitors, mesh_buf *out)
 {
@@ -118,6 +108,8 @@ static int tool_put_related(const struct tool_call *q, mesh_term numbers, bool m
     return items_finish(&list, out);
 }
 
+/* Queries the process (actor/runtime/process/sys.c), unless `relations` has its reply from an earlier item. A process
+ * that does not reply in time shows no relations. */
 static int tool_put_relations(const struct tool_call *q, const struct process_scan_entry *p, mesh_term item,
                               mesh_buf *relations, mesh_buf *out)
 {
@@ -127,7 +119,10 @@ static int tool_put_relations(const struct tool_call *q, const struct process_sc
                is_watchers = mesh_match(item, ":monitored_by") == MESH_OK;
     if (!is_links && !is_watched && !is_watchers && mesh_match(item, ":trap_exit") != MESH_OK)
         return MESH_ENOMATCH;
-    tool_read_relations(q, p, relations);
+    const mesh_term request = mesh_constant(":mesh_bonds");
+    if (relations->len == 0 &&
+        live_send_query(&q->node->runtime, p->number, request, TOOL_RELATIONS_MS, relations) != MESH_OK)
+        (void)mesh_put_nil(relations); /* fits the buffer's inline storage */
     (void)mesh_match(mesh_buf_term(relations), "{:ok, ~o, ~t, ~t, ~t}", &traps, &links, &watched, &watchers);
     return is_links      ? tool_put_related(q, links, false, out)
            : is_watched  ? tool_put_related(q, watched, true, out)

@@ -244,11 +244,14 @@ static int tool_put_allocators(struct mesh_node *node, mesh_buf *out)
     return items_finish(&list, out);
 }
 
-static int tool_put_own_info(const struct tool_call *q, mesh_term item, mesh_buf *out)
+int tool_put_system_info(const struct tool_call *q, mesh_term item, mesh_buf *out)
 {
     static const char *const workers[] = {":schedulers", ":schedulers_online", ":logical_processors",
                                           ":logical_processors_online", ":logical_processors_available"};
     struct runtime *rt = &q->node->runtime;
+    for (size_t i = 0; i < sizeof tool_system_items / sizeof *tool_system_items; i++)
+        if (mesh_match_args(item, tool_system_items[i].item, NULL, 0, NULL) == MESH_OK)
+            return mesh_parse(tool_system_items[i].constant, strlen(tool_system_items[i].constant), out, NULL);
     for (size_t i = 0; i < sizeof workers / sizeof *workers; i++)
         if (mesh_match_args(item, workers[i], NULL, 0, NULL) == MESH_OK)
             return mesh_put_uint(out, i < 2 ? rt->worker_count : (uint64_t)sysconf(_SC_NPROCESSORS_ONLN));
@@ -268,14 +271,6 @@ static int tool_put_own_info(const struct tool_call *q, mesh_term item, mesh_buf
     if (mesh_match(item, "{:allocator_sizes, _}") == MESH_OK)
         return tool_put_allocators(q->node, out);
     return MESH_ENOMATCH;
-}
-
-int tool_put_system_info(const struct tool_call *q, mesh_term item, mesh_buf *out)
-{
-    for (size_t i = 0; i < sizeof tool_system_items / sizeof *tool_system_items; i++)
-        if (mesh_match_args(item, tool_system_items[i].item, NULL, 0, NULL) == MESH_OK)
-            return mesh_parse(tool_system_items[i].constant, strlen(tool_system_items[i].constant), out, NULL);
-    return tool_put_own_info(q, item, out);
 }
 
 static enum spawn_outcome tool_system_info(const struct tool_call *q, mesh_buf *result)

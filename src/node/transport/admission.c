@@ -65,14 +65,6 @@ static enum cluster_refusal admission_refusal_of(struct junction *j, struct admi
                : CLUSTER_REFUSED_BY_NODE;
 }
 
-static enum cluster_admission admission_report(struct junction *j, struct admission_summary s)
-{
-    struct membership_refusal cause = {.peers = s.count};
-    if (s.worst != NULL)
-        reason_fail(&cause.why, "%s refuses this node: %s", s.worst->name, s.worst->refusal.why);
-    return membership_set_refusal(j->node->membership, admission_refusal_of(j, s), &cause);
-}
-
 static void admission_on_barred(struct junction *j, struct admission_summary s, uint64_t now_ms)
 {
     struct admission *a = &j->admission;
@@ -106,7 +98,11 @@ void admission_tick(struct junction *j)
     const struct admission_summary s = admission_summarize(j);
     if (s.overrules && a->state != CLUSTER_BARRED)
         membership_revoke_boot(j->node->membership);
-    const enum cluster_admission state = admission_report(j, s);
+    struct membership_refusal cause = {.peers = s.count};
+    if (s.worst != NULL)
+        reason_fail(&cause.why, "%s refuses this node: %s", s.worst->name, s.worst->refusal.why);
+    const enum cluster_admission state =
+        membership_set_refusal(j->node->membership, admission_refusal_of(j, s), &cause);
     if (state == CLUSTER_BARRED)
         admission_on_barred(j, s, now_ms);
     else if (a->state == CLUSTER_BARRED)
@@ -251,22 +247,17 @@ void admission_check_wait(struct junction *j)
     w->is_in_doubt = is_in_doubt;
 }
 
-/* Tells the cluster when all nodes known to `global` are linked. BEAM nodes list even their C peers in `global`. */
-static void admission_poll_global(struct junction *j)
+void admission_tick_wait(struct junction *j)
 {
     struct start_wait *w = &j->start;
+    admission_check_wait(j);
+    if (!w->is_discovered || w->is_in_doubt || w->connected_ticks >= START_CONNECTED_TICKS)
+        return;
+    /* Tell the cluster when all nodes known to `global` are linked. BEAM nodes list even their C peers in `global`. */
     pthread_mutex_lock(&j->services_lock);
     const bool whole = global_is_fully_connected(j->system.global);
     pthread_mutex_unlock(&j->services_lock);
     w->connected_ticks = whole ? w->connected_ticks + 1 : 0;
     if (w->connected_ticks == START_CONNECTED_TICKS)
         membership_notify_all_linked(j->node->membership);
-}
-
-void admission_tick_wait(struct junction *j)
-{
-    const struct start_wait *w = &j->start;
-    admission_check_wait(j);
-    if (w->is_discovered && !w->is_in_doubt && w->connected_ticks < START_CONNECTED_TICKS)
-        admission_poll_global(j);
 }

@@ -42,22 +42,17 @@ static uint64_t discovery_random(void *context)
     return random_bytes(&value, sizeof value) == MESH_OK ? value : clock_now_ns();
 }
 
-static struct discovery_event *discovery_take_events(struct junction *j)
+static void discovery_apply_events(struct junction *j)
 {
     struct junction_discovery *d = &j->discovery;
+    struct roster *r = &d->roster;
+    const uint64_t now_ms = clock_now_ms();
     pthread_mutex_lock(&j->lock);
     struct discovery_event *events = d->events;
     d->events = NULL;
     d->events_end = &d->events;
     pthread_mutex_unlock(&j->lock);
-    return events;
-}
-
-static void discovery_apply_events(struct junction *j)
-{
-    struct roster *r = &j->discovery.roster;
-    const uint64_t now_ms = clock_now_ms();
-    for (struct discovery_event *e = discovery_take_events(j), *next; e != NULL; e = next) {
+    for (struct discovery_event *e = events, *next; e != NULL; e = next) {
         if (e->kind == DISCOVERY_UP)
             roster_link_up(r, e->name, now_ms);
         else if (e->kind == DISCOVERY_DOWN)

@@ -151,12 +151,6 @@ static void incoming_send_spawn_reply(const struct junction_peer *p, const struc
     incoming_send(p, &c, token, built);
 }
 
-static void incoming_refuse(const struct junction_peer *p, const struct control *request)
-{
-    LOCAL_BUF(atom);
-    incoming_send_spawn_reply(p, request, 0, 0, mesh_put_atom(&atom, mesh_str("system_limit")), &atom);
-}
-
 /* Encodes {Res, return, Value}. A large result goes into a block, which is sent without another copy. */
 static int incoming_encode_return(mesh_buf *out, struct block **block, const struct incoming_entry *a,
                                   const struct incoming_outcome *o)
@@ -317,7 +311,8 @@ static void incoming_begin(struct junction_peer *p, struct worker *w, const stru
         if (a != NULL)
             limit_reached(p->junction->node->runtime.limits, LIMIT_INCOMING_CALLS);
         free(a);
-        incoming_refuse(p, request);
+        LOCAL_BUF(atom);
+        incoming_send_spawn_reply(p, request, 0, 0, mesh_put_atom(&atom, mesh_str("system_limit")), &atom);
         return;
     }
     const uint64_t token = a->token; /* the call may be freed as soon as it runs */
@@ -392,14 +387,6 @@ static bool incoming_collect_expired(struct junction_peer *p, uint64_t now_ns, s
     return more;
 }
 
-static void incoming_send_timeout(const struct incoming_entry *a)
-{
-    LOCAL_BUF(reason);
-    if (mesh_build(&reason, "{:timeout, {~a, ~a, ~u}}", a->module, a->function, a->arity) == MESH_OK)
-        incoming_send_outcome(a->peer, a,
-                              &(struct incoming_outcome){.kind = SPAWN_EXIT, .result = mesh_buf_term(&reason)});
-}
-
 void incoming_expire(struct junction *j, uint64_t now_ns)
 {
     struct list late;
@@ -414,7 +401,10 @@ void incoming_expire(struct junction *j, uint64_t now_ns)
     if (more)
         atomic_store_explicit(&j->has_deadlines, true, memory_order_relaxed);
     LIST_FOR_EACH_SAFE (struct incoming_entry, a, &late, in) {
-        incoming_send_timeout(a);
+        LOCAL_BUF(reason);
+        if (mesh_build(&reason, "{:timeout, {~a, ~a, ~u}}", a->module, a->function, a->arity) == MESH_OK)
+            incoming_send_outcome(a->peer, a,
+                                  &(struct incoming_outcome){.kind = SPAWN_EXIT, .result = mesh_buf_term(&reason)});
         peer_release(a->peer);
         free(a);
     }

@@ -117,15 +117,6 @@ static void separation_check_solitude(struct junction *j, struct item_list *apar
                   log_name("name", mesh_str(name)), log_bytes("why", mesh_str(why)));
 }
 
-/* Reports a node that this one refused because its name is already in use. The network layer has logged it already. */
-static void separation_check_refused_twin(struct junction *j, struct item_list *apart)
-{
-    struct net_stats stats;
-    net_read_stats(j->net, &stats);
-    if (stats.twin.refused_ms != 0 && clock_now_ms() - stats.twin.refused_ms < SEPARATION_TWIN_MS)
-        ITEMS_ADD(apart, "%{kind: :twin, name: ~s, detail: ~s}", stats.twin.name, stats.twin.address);
-}
-
 void separation_tick(struct junction *j)
 {
     const uint64_t now_ms = clock_now_ms();
@@ -139,7 +130,10 @@ void separation_tick(struct junction *j)
     for (size_t i = 0; i < j->discovery.strategy_count; i++)
         separation_check_strategy(j, &j->discovery.strategies[i], &apart);
     separation_check_solitude(j, &apart);
-    separation_check_refused_twin(j, &apart);
+    struct net_stats stats;
+    net_read_stats(j->net, &stats); /* the net has already logged a node that it refused because its name is in use */
+    if (stats.twin.refused_ms != 0 && clock_now_ms() - stats.twin.refused_ms < SEPARATION_TWIN_MS)
+        ITEMS_ADD(&apart, "%{kind: :twin, name: ~s, detail: ~s}", stats.twin.name, stats.twin.address);
     if (items_list(&missing, &missing_list) == MESH_OK && items_list(&apart, &apart_list) == MESH_OK)
         vitals_note_separation(j->node->vitals, missing_list, apart_list); /* if out of memory, report next time */
 }

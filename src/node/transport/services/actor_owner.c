@@ -103,7 +103,7 @@ static void owner_on_done(void *context, const uint64_t tags[2], int error, cons
 {
     struct spawn_requester *requester = context;
     const struct message *m = result->held;
-    enum spawn_outcome outcome = SPAWN_RETURN;
+    enum spawn_outcome outcome = error == MESH_ECRASHED ? SPAWN_EXIT : SPAWN_RETURN;
     if ((tags[1] & OWNER_DURABLE) != 0)
         half_quota_release(&requester->durable);
     if (error != MESH_OK)
@@ -116,8 +116,6 @@ static void owner_on_done(void *context, const uint64_t tags[2], int error, cons
         rc = owner_put_crash(&value, m, (uint32_t)tags[1], result->value);
     else
         rc = owner_put_error(&value, error, owner_module_of(m), result->value);
-    if (error == MESH_ECRASHED)
-        outcome = SPAWN_EXIT;
     if (rc != MESH_OK) { /* out of memory */
         outcome = SPAWN_ERROR;
         mesh_buf_clear(&value);

@@ -31,14 +31,6 @@ void names_done(void *context, uint64_t token, bool yes)
     pthread_mutex_unlock(&j->lock);
 }
 
-static void names_add_waiter(struct junction *j, struct junction_name_waiter *n)
-{
-    pthread_mutex_lock(&j->lock);
-    n->token = ++j->last_name_token;
-    list_append(&j->name_waiters, &n->in);
-    pthread_mutex_unlock(&j->lock);
-}
-
 /* Cancels a pending request and removes its waiter. Returns `why`, or MESH_OK if the change took effect. */
 static int names_cancel(struct junction *j, struct junction_name_waiter *n, int why)
 {
@@ -109,7 +101,10 @@ static void names_run(void *arg)
     struct junction_name_change *w = arg;
     struct junction *j = w->junction;
     struct junction_name_waiter n = {.ended = false};
-    names_add_waiter(j, &n);
+    pthread_mutex_lock(&j->lock);
+    n.token = ++j->last_name_token;
+    list_append(&j->name_waiters, &n.in);
+    pthread_mutex_unlock(&j->lock);
     w->rc = names_submit(j, w, n.token);
     if (w->rc == MESH_OK)
         w->rc = names_await(j, &n, w->timeout_ms);

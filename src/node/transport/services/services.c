@@ -312,18 +312,12 @@ void services_shutdown(struct junction *j)
     pthread_mutex_unlock(&j->services_lock);
 }
 
-static enum system_peer services_kind_of(const struct junction_peer *p)
-{
-    if (!p->visible)
-        return SYSTEM_HIDDEN;
-    return p->kind == CLUSTER_C ? SYSTEM_MESH : SYSTEM_BEAM;
-}
-
 void services_up(struct junction_peer *p)
 {
     struct junction *j = p->junction;
+    const enum system_peer kind = !p->visible ? SYSTEM_HIDDEN : p->kind == CLUSTER_C ? SYSTEM_MESH : SYSTEM_BEAM;
     pthread_mutex_lock(&j->services_lock);
-    system_peer_up(&j->system, mesh_str(net_link_peer(p->link)), services_kind_of(p), clock_now_ms());
+    system_peer_up(&j->system, mesh_str(net_link_peer(p->link)), kind, clock_now_ms());
     if (p->kind == CLUSTER_BEAM)
         elixir_up(p);
     pthread_mutex_unlock(&j->services_lock);
