@@ -271,16 +271,6 @@ struct net_link *attempt_find_link(struct net *net, uint64_t conn)
     return link != NULL && !atomic_load_explicit(&link->end_requested, memory_order_relaxed) ? link : NULL;
 }
 
-/* Records where to redial the peer. If the peer has dialled, its source address is only a guess (net_resume_io.c). */
-static void attempt_save_peer_address(const struct attempt *s, struct net_link *link)
-{
-    link->number = s->link_request.link;
-    link->peer_address = s->address;
-    link->reached = link->address_confirmed = s->dialling;
-    if (!s->dialling)
-        socket_set_port(&link->peer_address, s->link_request.port);
-}
-
 static void attempt_become_link(struct attempt *s)
 {
     struct net *net = s->net;
@@ -288,8 +278,13 @@ static void attempt_become_link(struct attempt *s)
     assert(s->handshake.state == HANDSHAKE_ENDED);
     attempt_detach(s);
     struct net_link *link = link_create(net, s->channel, &s->handshake, s->conn, mesh_buf_bytes(&s->in), unsent);
-    if (link->resumable)
-        attempt_save_peer_address(s, link);
+    if (link->resumable) {
+        link->number = s->link_request.link;
+        link->peer_address = s->address; /* where to redial; only a guess if the peer has dialled (net_resume_io.c) */
+        link->reached = link->address_confirmed = s->dialling;
+        if (!s->dialling)
+            socket_set_port(&link->peer_address, s->link_request.port);
+    }
     pthread_mutex_lock(&net->lock);
     link->next = net->links;
     net->links = link;

@@ -194,23 +194,19 @@ static void net_on_timer_closed(uv_handle_t *handle)
 }
 
 /* Closes the timers and the port after the last link has ended. With the port closed, peers would give up resuming. */
-static void net_close_handles(struct net *net)
-{
-    uv_close((uv_handle_t *)&net->reload_timer, net_on_timer_closed);
-    uv_close((uv_handle_t *)&net->deadline_timer, net_on_timer_closed);
-    if (net->listener >= 0)
-        socket_close(net->listener);
-    else
-        acceptor_close(&net->acceptor);
-    attempt_end_all(net);
-}
-
 static void net_continue_stop(struct net *net)
 {
     if (!net->closing || net->links != NULL)
         return;
-    if (!uv_is_closing((uv_handle_t *)&net->deadline_timer))
-        net_close_handles(net);
+    if (!uv_is_closing((uv_handle_t *)&net->deadline_timer)) {
+        uv_close((uv_handle_t *)&net->reload_timer, net_on_timer_closed);
+        uv_close((uv_handle_t *)&net->deadline_timer, net_on_timer_closed);
+        if (net->listener >= 0)
+            socket_close(net->listener);
+        else
+            acceptor_close(&net->acceptor);
+        attempt_end_all(net);
+    }
     if (net->open_count > 0)
         return;
     for (uint32_t i = 0; i < net->part_count; i++)

@@ -18,12 +18,6 @@ enum {
     ACK_LARGE_FACTOR = 4         /* within a large message, acknowledgements are this many times rarer */
 };
 
-static void net_link_refuse(struct net_link *link, enum refusal refusal)
-{
-    net_refused(link->net, mesh_str(link->peer), refusal);
-    link_end(link, NET_REFUSED, refusal);
-}
-
 static bool net_link_is_expected(const struct net_link *link, mesh_bytes body)
 {
     const mesh_buf *e = &link->expected;
@@ -145,7 +139,8 @@ size_t link_feed(struct net_link *link, mesh_bytes in)
         net_count(&link->net->messages_in, messages);
     }
     if (why != REFUSAL_NONE) {
-        net_link_refuse(link, why);
+        net_refused(link->net, mesh_str(link->peer), why);
+        link_end(link, NET_REFUSED, why);
     } else if (event == FRAME_END) {
         link->peer_cause = frame.cause;
         link_end(link, NET_CLOSED, REFUSAL_NONE);

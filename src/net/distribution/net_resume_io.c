@@ -42,14 +42,6 @@ void resume_on_other_node(struct attempt *s)
         link_schedule_end(link, link->break_reason);
 }
 
-/* Returns the transport and the cookie for resuming a link: the same as when it was made. */
-static struct fallback resume_plan_of(const struct net_link *link)
-{
-    const enum handshake_transport plain = link->net->credentials != NULL ? HANDSHAKE_PLAIN_OR_TLS : HANDSHAKE_PLAIN;
-    return (struct fallback){.transport = link->origin.plain ? plain : HANDSHAKE_TLS,
-                             .old_cookie = link->origin.old_cookie};
-}
-
 /* Whether the host part of the peer's name is a numeric address that equals link->peer_address. */
 static bool resume_is_address_named(const struct net_link *link)
 {
@@ -120,7 +112,10 @@ static struct attempt *resume_create_attempt(const struct net_link *link)
     net->last_conn++;
     struct attempt *s = attempt_create(net, challenge);
     s->dialling = true;
-    s->plan = resume_plan_of(link);
+    /* Use the same transport and cookie as when the link was made. */
+    const enum handshake_transport plain = net->credentials != NULL ? HANDSHAKE_PLAIN_OR_TLS : HANDSHAKE_PLAIN;
+    s->plan = (struct fallback){.transport = link->origin.plain ? plain : HANDSHAKE_TLS,
+                                .old_cookie = link->origin.old_cookie};
     s->stage = ATTEMPT_CONNECTING;
     s->deadline_ms = clock_now_ms() + RESUME_CONNECT_MS;
     memcpy(s->name, link->peer, sizeof s->name);

@@ -49,12 +49,6 @@ static struct net_peer *peers_add(struct peers *peers, mesh_bytes name)
     return p;
 }
 
-static void peers_remove_if_empty(struct peers *peers, struct net_peer *p)
-{
-    if (p->out.conn == 0 && p->in.conn == 0 && p->up == 0)
-        *p = peers->list[--peers->count];
-}
-
 bool peers_outstanding(const struct peers *peers, uint32_t challenge)
 {
     for (size_t i = 0; i < peers->count; i++) {
@@ -179,6 +173,7 @@ bool peers_closed(struct peers *peers, mesh_bytes name, uint64_t conn)
     if (p && p->in.conn == conn)
         p->in = peers_no_attempt;
     if (p)
-        peers_remove_if_empty(peers, p);
+        if (p->out.conn == 0 && p->in.conn == 0 && p->up == 0)
+            *p = peers->list[--peers->count];
     return was_up;
 }

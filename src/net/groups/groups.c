@@ -343,16 +343,6 @@ static void groups_settle(void *arg)
     pthread_mutex_unlock(&g->lock);
 }
 
-/* A handler cannot foresee this wait, so it does not end a durable step. */
-static int groups_await_settled(struct groups *g, struct groups_first_query *q)
-{
-    const struct coroutine *c = coroutine_here();
-    step_begin_load(c);
-    const int rc = task_blocking(g->rt, groups_settle, q);
-    step_end_load(c);
-    return rc;
-}
-
 int groups_members(struct groups *g, const char *scope, mesh_term group, struct pg_view **view)
 {
     pthread_mutex_lock(&g->lock);
@@ -362,7 +352,10 @@ int groups_members(struct groups *g, const char *scope, mesh_term group, struct 
         struct groups_first_query q = {g, s};
         s->queries++;
         pthread_mutex_unlock(&g->lock);
-        rc = groups_await_settled(g, &q);
+        const struct coroutine *c = coroutine_here();
+        step_begin_load(c); /* a handler cannot foresee this wait, so it does not end a durable step */
+        rc = task_blocking(g->rt, groups_settle, &q);
+        step_end_load(c);
         pthread_mutex_lock(&g->lock);
         s->queries--;
     }

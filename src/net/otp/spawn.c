@@ -194,14 +194,6 @@ bool spawn_abandon(struct spawn *spawn, mesh_bytes peer, uint64_t pid, mesh_term
 
 /* ---- encoding the outcome ---------------------------------------------------------------------------------------- */
 
-/* Appends a BEAM-style stack trace: [{M, F, Args or Arity, []}]. */
-static int spawn_put_stack(mesh_buf *out, const struct spawn_job *job, bool with_args)
-{
-    if (with_args)
-        return mesh_build(out, "[{~a, ~a, ~t, []}]", job->module, job->function, job->args);
-    return mesh_build(out, "[{~a, ~a, ~u, []}]", job->module, job->function, job->arity);
-}
-
 /* Appends the exit reason of a function that was spawned directly, and not through erpc. */
 static int spawn_encode_exit(mesh_buf *out, enum spawn_outcome outcome, mesh_term result, mesh_term stack)
 {
@@ -260,7 +252,9 @@ static void spawn_job_end(const struct spawn *spawn, const struct spawn_job *job
     LOCAL_BUF(encoded);
     LOCAL_BUF(stack);
     LOCAL_BUF(reason);
-    int built = spawn_put_stack(&stack, job, outcome == SPAWN_UNDEF && job->args.len > 0);
+    int built = outcome == SPAWN_UNDEF && job->args.len > 0
+                    ? mesh_build(&stack, "[{~a, ~a, ~t, []}]", job->module, job->function, job->args)
+                    : mesh_build(&stack, "[{~a, ~a, ~u, []}]", job->module, job->function, job->arity);
     if (built == MESH_OK && outcome == SPAWN_UNDEF) {
         built = mesh_put_atom(&reason, mesh_str("undef"));
         result = mesh_buf_term(&reason);

@@ -132,24 +132,6 @@ static void system_to_leader(struct system *sys, mesh_bytes peer, mesh_term mess
     service_send(&sys->service, peer, system_number_of(sys, SYSTEM_LEADER), from, built, &reply);
 }
 
-static void system_to_service(struct system *sys, mesh_bytes peer, unsigned which, mesh_term message, uint64_t now_ms)
-{
-    switch (which) {
-    case SYSTEM_NET_KERNEL:
-        system_to_net_kernel(sys, peer, message);
-        break;
-    case SYSTEM_REX:
-        system_to_rex(sys, peer, message);
-        break;
-    case SYSTEM_LEADER:
-        system_to_leader(sys, peer, message);
-        break;
-    default:
-        global_message(sys->global, peer, message, now_ms);
-        break;
-    }
-}
-
 /* ---- dispatch ---------------------------------------------------------------------------------------------------- */
 
 /* Returns the service with this name or pid, or SYSTEM_PIDS if there is none. */
@@ -190,8 +172,14 @@ void system_message(struct system *sys, mesh_bytes peer, const struct control *c
     case CONTROL_SEND:
     case CONTROL_SEND_NAME:
     case CONTROL_SEND_ALIAS:
-        if (which != SYSTEM_PIDS)
-            system_to_service(sys, peer, which, c->message, now_ms);
+        if (which == SYSTEM_NET_KERNEL)
+            system_to_net_kernel(sys, peer, c->message);
+        else if (which == SYSTEM_REX)
+            system_to_rex(sys, peer, c->message);
+        else if (which == SYSTEM_LEADER)
+            system_to_leader(sys, peer, c->message);
+        else if (which != SYSTEM_PIDS)
+            global_message(sys->global, peer, c->message, now_ms);
         else
             system_deliver(sys, peer, c);
         break;

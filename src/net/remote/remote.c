@@ -59,7 +59,8 @@ void remote_destroy(struct remote *f)
         return;
     remote_joins_fini(f);
     f->runtime->remote = (struct remote_hooks){0};
-    remote_client_fini(f);
+    remote_close(f);
+    handle_table_fini(&f->outgoing.numbers);
     remote_relations_fini(f);
     pthread_mutex_destroy(&f->lock);
     free(f);

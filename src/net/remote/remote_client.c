@@ -325,12 +325,6 @@ void remote_client_init(struct remote *f)
     f->runtime->remote.abandon = remote_hook_abandon;
 }
 
-void remote_client_fini(struct remote *f)
-{
-    remote_close(f);
-    handle_table_fini(&f->outgoing.numbers);
-}
-
 void remote_close(struct remote *f)
 {
     if (f == NULL)

@@ -103,15 +103,6 @@ struct proxy *remote_proxy_find(struct remote *f, const mesh_pid *pid)
     return mesh_put_pid(&term, pid) == MESH_OK ? remote_proxy_lookup(f, mesh_buf_term(&term), &hash) : NULL;
 }
 
-/* Enters a new proxy in the tables. After an error, the caller frees the partly initialized proxy. */
-static int remote_proxy_init(struct remote *f, struct proxy *s, mesh_term pid, const char *node)
-{
-    s->pid = block_copy(pid.data, pid.len);
-    s->peer = s->pid != NULL ? remote_peer_get(f, mesh_str(node)) : NULL;
-    s->number = s->peer != NULL ? handle_table_add(&f->proxy_handles, s) : 0;
-    return s->number != 0 ? remote_table_insert(&f->proxies, s->hash, &s->entry) : MESH_ENOMEM;
-}
-
 static void remote_proxy_free(struct remote *f, struct proxy *s)
 {
     if (s->number != 0)
@@ -134,7 +125,10 @@ static int remote_proxy_create(struct remote *f, mesh_term pid, const char *node
     s->hash = hash;
     s->refs = 1;
     list_init(&s->relations);
-    int rc = remote_proxy_init(f, s, pid, node);
+    s->pid = block_copy(pid.data, pid.len);
+    s->peer = s->pid != NULL ? remote_peer_get(f, mesh_str(node)) : NULL;
+    s->number = s->peer != NULL ? handle_table_add(&f->proxy_handles, s) : 0;
+    const int rc = s->number != 0 ? remote_table_insert(&f->proxies, s->hash, &s->entry) : MESH_ENOMEM;
     if (rc != MESH_OK) {
         remote_proxy_free(f, s);
         return rc;

@@ -208,7 +208,6 @@ static inline int remote_late_error(int error)
 struct outgoing_call;
 
 void remote_client_init(struct remote *f);
-void remote_client_fini(struct remote *f);
 
 /* If the control message is the reply or the DOWN of an outgoing call, these complete that call and return true. */
 bool remote_client_on_reply(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *c);

@@ -99,12 +99,6 @@ static void epmd_register_on_retry(uv_timer_t *timer)
     epmd_register_attempt(timer->data);
 }
 
-static void epmd_register_try_later(struct epmd_registration *r, uint32_t after_ms)
-{
-    uv_update_time(r->loop);
-    uv_timer_start(&r->timer, epmd_register_on_retry, after_ms, 0);
-}
-
 /* Handles a failed attempt or a lost registration: retries with back-off, or gives up. */
 static void epmd_register_fail(struct epmd_registration *r, int error)
 {
@@ -122,7 +116,8 @@ static void epmd_register_fail(struct epmd_registration *r, int error)
     if (r->stopped)
         return;
     static const struct retry_policy retry = {.first_ms = EPMD_RETRY_MIN_MS, .max_ms = EPMD_RETRY_MAX_MS};
-    epmd_register_try_later(r, (uint32_t)retry_delay_ms(&retry, ++r->failures, 0));
+    uv_update_time(r->loop);
+    uv_timer_start(&r->timer, epmd_register_on_retry, retry_delay_ms(&retry, ++r->failures, 0), 0);
 }
 
 static void epmd_register_on_timeout(uv_timer_t *timer)

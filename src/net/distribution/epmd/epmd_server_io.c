@@ -49,7 +49,6 @@ struct epmd_io {
     void (*stopped)(void *context);
     void *stopped_context;
     unsigned handles;
-    uint16_t port;
 };
 
 static void epmd_io_release(void *context)
@@ -330,7 +329,6 @@ static struct epmd_io *epmd_io_create(uv_loop_t *loop, const struct epmd_io_opti
     io->logger = options->logger;
     io->killed = options->killed;
     io->context = options->context;
-    io->port = port;
     list_init(&io->clients);
     io->refusals.per_second = io->pauses.per_second = WARNINGS_PER_SECOND;
     uv_timer_init(loop, &io->timer);
@@ -359,12 +357,12 @@ int epmd_io_start(uv_loop_t *loop, const struct epmd_io_options *options, struct
             return UV_EIO;
         }
     }
-    log_write(io->logger, MESH_LOG_INFO, "epmd listening", log_number("port", io->port));
+    log_write(io->logger, MESH_LOG_INFO, "epmd listening", log_number("port", io->server.port));
     *out = io;
     return 0;
 }
 
 uint16_t epmd_io_port(const struct epmd_io *io)
 {
-    return io->port;
+    return io->server.port;
 }
