@@ -172,8 +172,7 @@ bool peers_closed(struct peers *peers, mesh_bytes name, uint64_t conn)
         p->out = peers_no_attempt;
     if (p && p->in.conn == conn)
         p->in = peers_no_attempt;
-    if (p)
-        if (p->out.conn == 0 && p->in.conn == 0 && p->up == 0)
-            *p = peers->list[--peers->count];
+    if (p && p->out.conn == 0 && p->in.conn == 0 && p->up == 0)
+        *p = peers->list[--peers->count];
     return was_up;
 }

@@ -188,7 +188,6 @@ static void dns_query_on_poll_closed(uv_handle_t *handle)
     dns_query_release(q);
 }
 
-/* Closes all of the query's handles. No later event calls the `answered` callback. */
 void dns_query_cancel(struct dns_query *q)
 {
     assert(!q->done);

@@ -36,7 +36,7 @@ struct dns_query_fns {
 struct dns_query *dns_query_start(uv_loop_t *loop, const struct dns_question *question, const struct dns_query_fns *fns,
                                   void *context);
 
-/* Closes the query's sockets immediately. Must not be called after `answered`. */
+/* Closes the query's sockets immediately, so that `answered` is never called. Must not be called after `answered`. */
 void dns_query_cancel(struct dns_query *q);
 
 /* Whether text is ADDRESS, ADDRESS:PORT or, for IPv6, [ADDRESS]:PORT. */

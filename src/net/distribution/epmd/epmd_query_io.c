@@ -42,7 +42,6 @@ static void epmd_query_on_closed(uv_handle_t *handle)
     epmd_query_release(handle->data);
 }
 
-/* Closes all handles of the query, so that no later event calls `answered`. */
 void epmd_query_cancel(struct epmd_query *q)
 {
     assert(!uv_is_closing((uv_handle_t *)&q->timer));

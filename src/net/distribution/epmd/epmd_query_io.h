@@ -31,7 +31,7 @@ struct epmd_query *epmd_query_start(uv_loop_t *loop, const char *host, uint16_t 
 struct epmd_query *epmd_query_start_at(uv_loop_t *loop, const struct lookup_addresses *addresses, uint16_t port,
                                        mesh_bytes alive, const struct epmd_query_fns *fns, void *context);
 
-/* Closes the connection immediately. Must not be called after `answered`. */
+/* Closes the connection immediately, so that `answered` is never called. Must not be called after `answered`. */
 void epmd_query_cancel(struct epmd_query *q);
 
 #endif
