@@ -38,16 +38,14 @@ mesh_sources(
     postgres/params.c
     postgres/postgres.c
     postgres/postgres_address.c
-    postgres/postgres_combine.c
     postgres/postgres_commit.c
     postgres/postgres_connection.c
     postgres/postgres_errors.c
     postgres/postgres_fence.c
     postgres/postgres_hosts.c
-    postgres/postgres_keys.c
     postgres/postgres_large.c
     postgres/postgres_list.c
-    postgres/postgres_load.c
+    postgres/postgres_read.c
     postgres/postgres_pool.c
     postgres/postgres_primary.c
     postgres/postgres_probe.c

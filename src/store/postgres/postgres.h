@@ -10,7 +10,6 @@
 
 #include "store/engine.h"
 #include "store/postgres/params.h"
-#include "store/postgres/postgres_combine.h"
 #include "store/postgres/postgres_connection.h"
 #include "store/postgres/postgres_pool.h"
 #include "store/postgres/postgres_primary.h"
@@ -185,6 +184,7 @@ enum { POSTGRES_ID_PREFIX_BYTES = 1000 };
 
 /* Operations of struct store_engine. */
 int postgres_commit(void *context, struct store_save *batch, bool retry, store_reason *why);
+int postgres_read(void *context, struct store_read *const *reads, uint32_t *count, store_reason *why);
 int postgres_list_expired(void *context, const struct store_expired_query *query, store_row_fn row, void *row_context,
                           store_reason *why);
 int postgres_measure_keys(void *context, const struct store_id *of, uint32_t limit, struct store_size *size,

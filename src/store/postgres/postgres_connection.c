@@ -14,6 +14,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
+#include "base/util/load.h"
 #include "store/postgres/postgres.h"
 
 enum {
@@ -135,6 +136,18 @@ int postgres_poll(struct postgres *p, struct postgres_conn *conn, short events, 
 }
 
 /* ---- Results ---- */
+
+mesh_bytes postgres_bytes(const PGresult *result, int row, int column)
+{
+    if (pq.getisnull(result, row, column) != 0)
+        return (mesh_bytes){NULL, 0};
+    return (mesh_bytes){pq.getvalue(result, row, column), (size_t)pq.getlength(result, row, column)};
+}
+
+uint64_t postgres_number(const PGresult *result, int row, int column)
+{
+    return load_be64((const uint8_t *)pq.getvalue(result, row, column));
+}
 
 static bool postgres_is_success(const PGresult *result)
 {

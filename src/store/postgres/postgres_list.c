@@ -1,10 +1,12 @@
-/* Listings of the PostgreSQL store: due work, ids, capabilities and pages of rows. Each query runs on the caller's
- * thread, with a connection from the pool. */
+/* Listings of the PostgreSQL store: due work, ids, capabilities, pages of rows, and the idempotency keys of a process.
+ * Each query runs on the caller's thread, with a connection from the pool. */
+#include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/load.h"
 #include "base/util/minmax.h"
 #include "store/page.h"
 #include "store/postgres/postgres.h"
@@ -195,6 +197,75 @@ int postgres_list_rows(void *context, const struct store_range *range, struct st
             {range->like.capability, postgres_bytes(result, i, 0), postgres_bytes(result, i, 1)},
             {range->part, postgres_bytes(result, i, 2), postgres_bytes(result, i, 3), postgres_number(result, i, 4)}};
         store_page_add(page, &entry);
+    }
+    return postgres_end_query(result);
+}
+
+/* ---- The keys of a process ---- */
+
+/* The order keeps the planner on the index mesh_rows_process, and so does the subquery, which hides the limit's size.
+ */
+#define POSTGRES_KEY_RANGE                                                                                             \
+    "(SELECT name, value, due FROM mesh_rows WHERE " POSTGRES_OF " AND due BETWEEN $3 AND $4 AND part=4"               \
+    " ORDER BY due LIMIT (SELECT $2)) k"
+
+/* Runs a query of POSTGRES_KEY_RANGE. */
+static PGresult *postgres_query_keys(struct postgres *p, const char *query, const struct store_id *of, uint32_t limit,
+                                     uint64_t from_ms, uint64_t until_ms, store_reason *why)
+{
+    LOCAL_PARAMS(params);
+    params_array(&params, PARAMS_BYTES);
+    postgres_add_process(&params, of);
+    params_number(&params, limit);
+    params_number(&params, from_ms > 0 ? from_ms : 1);
+    params_number(&params, until_ms);
+    return postgres_query(p, query, &params, NULL, why);
+}
+
+int postgres_list_expired(void *context, const struct store_expired_query *query, store_row_fn row, void *row_context,
+                          store_reason *why)
+{
+    PGresult *result = postgres_query_keys(context, "SELECT name, due FROM " POSTGRES_KEY_RANGE, query->of,
+                                           query->limit, query->cursor->due_ms, query->until_ms, why);
+    for (int i = 0; i < pq.ntuples(result); i++)
+        row(row_context, &(struct store_row){.part = STORE_KEY,
+                                             .name = postgres_bytes(result, i, 0),
+                                             .due_ms = postgres_number(result, i, 1)});
+    return postgres_end_query(result);
+}
+
+int postgres_measure_keys(void *context, const struct store_id *of, uint32_t limit, struct store_size *size,
+                          store_reason *why)
+{
+    static const char query[] =
+        "SELECT count(*), coalesce(sum(length(name)+length(value)), 0) FROM " POSTGRES_KEY_RANGE;
+    PGresult *result = postgres_query_keys(context, query, of, limit, 0, INT64_MAX, why);
+    if (result != NULL)
+        *size = (struct store_size){postgres_number(result, 0, 0), postgres_number(result, 0, 1)};
+    return postgres_end_query(result);
+}
+
+/* ---- Digests ---- */
+
+uint64_t store_digest(mesh_bytes name)
+{
+    uint8_t hash[POSTGRES_KEY_BYTES];
+    if (EVP_Digest(name.data, name.len, hash, NULL, EVP_sha256(), NULL) != 1)
+        abort(); /* libcrypto's SHA-256 fails only if out of memory */
+    return load_le64(hash);
+}
+
+/* One result row for each expiry time, so that a key takes 8 bytes. */
+int postgres_digest_keys(void *context, const struct store_id *of, uint32_t limit, store_digest_fn digest,
+                         void *digest_context, store_reason *why)
+{
+    static const char query[] =
+        "SELECT due, string_agg(substr(sha256(name), 1, 8), '') FROM " POSTGRES_KEY_RANGE " GROUP BY due ORDER BY due";
+    PGresult *result = postgres_query_keys(context, query, of, limit, 0, INT64_MAX, why);
+    for (int i = 0; i < pq.ntuples(result); i++) {
+        const mesh_bytes digests = postgres_bytes(result, i, 1);
+        for (size_t at = 0; at + sizeof(uint64_t) <= digests.len; at += sizeof(uint64_t))
+            digest(digest_context, load_le64((const uint8_t *)digests.data + at), postgres_number(result, i, 0));
     }
     return postgres_end_query(result);
 }

@@ -1,5 +1,4 @@
-/* Queries of the PostgreSQL store for tables and tags. Each is one statement, with a connection from the pool. Reads
- * and counts of many processes arrive together after a move, so they run in batches (postgres_combine.h). */
+/* Listings of the PostgreSQL store's tables and tags. Each is one statement, with a connection from the pool. */
 #include "store/postgres/postgres_schema.h"
 #include "store/postgres/postgres_tables.h"
 
@@ -11,93 +10,6 @@ static PGresult *postgres_query_tables(struct postgres *p, const char *query, co
     *why = p->tables.why_not;
     return NULL;
 }
-
-/* ---- Rows ---- */
-
-static void postgres_fill_reads(struct params *params, const struct postgres_reads *batch)
-{
-    params_array(params, PARAMS_BYTES);
-    for (uint32_t n = 0; n < batch->count; n++) {
-        const struct store_table_query *query = batch->reads[n]->table;
-        postgres_add_process(params, &query->table.of);
-        params_add_bytes(params, query->table.name);
-        params_add_not_null(params, query->keys.from);
-        params_add_bytes(params, query->keys.to);
-    }
-    params_array(params, PARAMS_INT8);
-    for (uint32_t n = 0; n < batch->count; n++) {
-        const struct store_table_query *query = batch->reads[n]->table;
-        params_add_number(params, query->table.generation);
-        params_add_number(params, query->reverse);
-        params_add_number(params, query->limit);
-        params_add_number(params, query->limit_bytes < INT64_MAX ? query->limit_bytes : INT64_MAX);
-    }
-}
-
-static void postgres_deliver_table(struct store_read *read, const struct postgres_slice *slice)
-{
-    const PGresult *result = slice->result;
-    if (slice->first < slice->end)
-        read->version =
-            (struct store_version){postgres_number(result, slice->first, 1), postgres_number(result, slice->first, 2)};
-    for (int i = slice->first + 1; i < slice->end; i++) {
-        const mesh_bytes name = postgres_bytes(result, i, 1);
-        read->table_row(read->context, (mesh_bytes){(const char *)name.data + 1, name.len - 1},
-                        postgres_bytes(result, i, 2));
-    }
-}
-
-#define POSTGRES_READ_TABLES "SELECT * FROM mesh_read_tables($1, $2)"
-
-const struct postgres_read_form postgres_table_form = {
-    POSTGRES_READ_TABLES, POSTGRES_BOUNDED(POSTGRES_READ_TABLES, "n, name, value", "length(name)+length(value)"), 3,
-    postgres_fill_reads, postgres_deliver_table};
-
-/* ---- Counts ---- */
-
-/* $1 has the process and the table of each count. $2 has its generation, and the positions of its first and last range
- * in $3 and $4. */
-static void postgres_fill_counts(struct params *params, const struct postgres_reads *batch)
-{
-    params_array(params, PARAMS_BYTES);
-    for (uint32_t n = 0; n < batch->count; n++) {
-        const struct store_count_query *query = batch->reads[n]->counted;
-        postgres_add_process(params, &query->table.of);
-        params_add_bytes(params, query->table.name);
-    }
-    params_array(params, PARAMS_INT8);
-    uint64_t ranges = 0;
-    for (uint32_t n = 0; n < batch->count; n++) {
-        const struct store_count_query *query = batch->reads[n]->counted;
-        params_add_number(params, query->table.generation);
-        params_add_number(params, ranges + 1);
-        params_add_number(params, ranges += query->except_count);
-    }
-    for (int is_end = 0; is_end <= 1; is_end++) {
-        params_array(params, PARAMS_BYTES);
-        for (uint32_t n = 0; n < batch->count; n++) {
-            const struct store_count_query *query = batch->reads[n]->counted;
-            for (uint32_t i = 0; i < query->except_count; i++)
-                if (is_end)
-                    params_add_bytes(params, query->except[i].to);
-                else
-                    params_add_not_null(params, query->except[i].from);
-        }
-    }
-}
-
-static void postgres_deliver_count(struct store_read *read, const struct postgres_slice *slice)
-{
-    const PGresult *result = slice->result;
-    read->version =
-        (struct store_version){postgres_number(result, slice->first, 1), postgres_number(result, slice->first, 2)};
-    read->count = postgres_number(result, slice->first, 3);
-}
-
-const struct postgres_read_form postgres_count_form = {
-    "SELECT n::int8, c.* FROM generate_series(1, cardinality($2)/3) n, mesh_count_table($1[2*n-1], $2[3*n-2],"
-    " $1[2*n], $3[$2[3*n-1]:$2[3*n]], $4[$2[3*n-1]:$2[3*n]]) c ORDER BY 1",
-    .fill = postgres_fill_counts, .deliver = postgres_deliver_count};
 
 /* ---- The tables and tags of a process ---- */
 
