@@ -43,7 +43,6 @@ mesh_sources(
     postgres/postgres_errors.c
     postgres/postgres_fence.c
     postgres/postgres_hosts.c
-    postgres/postgres_large.c
     postgres/postgres_list.c
     postgres/postgres_read.c
     postgres/postgres_pool.c
@@ -58,7 +57,6 @@ mesh_sources(
     postgres/postgres_tables_commit.c
     postgres/postgres_tables_read.c
     ${CMAKE_CURRENT_BINARY_DIR}/postgres_tables_statements.c
-    postgres/postgres_tables_start.c
     postgres/pq.c
     file/sqlite/query.c
     file/unmerged.c

@@ -198,9 +198,4 @@ int postgres_list_ids(void *context, const struct store_ids_query *query, store_
                       store_reason *why);
 int postgres_list_rows(void *context, const struct store_range *range, struct store_page *page, store_reason *why);
 
-/* Sends a statement with many megabytes of parameters. Errors, which fill why and lose the connection: those of
- * postgres_poll, and MESH_ESYSTEM. */
-int postgres_send_large(struct postgres *p, struct postgres_conn *conn, const char *statement,
-                        const struct params *params, store_reason *why);
-
 #endif

@@ -212,7 +212,7 @@ void common_deleting_a_process(void **state)
 void common_large_states(void **state)
 {
     (void)state;
-    const size_t sizes[] = {1000, 5000, 100000, 3000000, 21 << 20}; /* the last is for postgres_large.c */
+    const size_t sizes[] = {1000, 5000, 100000, 3000000, 21 << 20}; /* the last is for postgres_send_large */
     struct store *store = common_open();
     for (int round = 0; round < 2; round++) {
         for (uint64_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {

@@ -6,7 +6,7 @@
 -- waits for nothing afterwards, so they cannot deadlock.
 --
 -- Nodes of different versions share the functions, so changed behavior needs a new name. A better plan for the same
--- behavior replaces the function (postgres_tables_start.c). A cached plan outlives the statistics that it was made
+-- behavior replaces the function (postgres_start.c). A cached plan outlives the statistics that it was made
 -- with, so the functions' settings (POSTGRES_INDEXED) leave the planner no alternative to an index.
 
 -- The additions are created beside mesh_states, with its privileges, so that every role that ran a node still can.
