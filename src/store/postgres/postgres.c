@@ -97,10 +97,6 @@ static int postgres_open_with(const char *where, bool may_create, void **context
     if (error == MESH_OK)
         error = postgres_prepare_tables(p, may_create, why);
     if (error == MESH_OK)
-        error = postgres_prepare_additions(p, may_create, why);
-    if (error == MESH_OK && p->tables.can_read)
-        error = postgres_prepare_index(p, POSTGRES_INDEX_UNITS, may_create, why);
-    if (error == MESH_OK)
         error = postgres_find_risk(p, &p->risk, why);
     if (error == MESH_OK) {
         p->last_risk = p->risk;

@@ -137,9 +137,6 @@ int postgres_review_risk(struct postgres *p, store_reason *why);
 /* Creates or upgrades the schema if necessary. Unless may_create is set, that need is MESH_EINVAL. */
 int postgres_prepare_tables(struct postgres *p, bool may_create, store_reason *why);
 
-/* Sets p->findings.indexes[which]. An index that cannot be built is no error. */
-int postgres_prepare_index(struct postgres *p, int which, bool may_create, store_reason *why);
-
 /* Logs the findings of postgres_prepare_tables, the first time that there is a logger. Thread-safe. */
 void postgres_log_findings(struct postgres *p);
 

@@ -197,7 +197,8 @@ static int postgres_find_other_stores(struct postgres *p, bool is_new, store_rea
             " PERFORM " POSTGRES_SCHEMA_LOCK "; CREATE INDEX IF NOT EXISTS " definition "; END $$"                     \
     }
 
-int postgres_prepare_index(struct postgres *p, int which, bool may_create, store_reason *why)
+/* Sets p->findings.indexes[which]. An index that cannot be built is no error. */
+static int postgres_prepare_index(struct postgres *p, int which, bool may_create, store_reason *why)
 {
     static const struct {
         const char *name, *check, *build;
@@ -333,7 +334,9 @@ static int postgres_renew_functions(struct postgres *p, store_reason *why)
     return MESH_OK;
 }
 
-int postgres_prepare_additions(struct postgres *p, bool may_create, store_reason *why)
+/* Sets p->tables, after adding the schema if it is missing and may_create is set. A role that cannot add or use the
+ * schema is no error. */
+static int postgres_prepare_additions(struct postgres *p, bool may_create, store_reason *why)
 {
     char state[6] = "";
     store_reason failure = {0};
@@ -373,7 +376,13 @@ int postgres_prepare_tables(struct postgres *p, bool may_create, store_reason *w
         error = postgres_find_other_stores(p, condition == POSTGRES_ABSENT, why);
     if (error == MESH_OK && may_create)
         error = postgres_prepare_index(p, POSTGRES_INDEX_OTHERS, true, why);
-    return error == MESH_OK && may_create ? postgres_prepare_index(p, POSTGRES_INDEX_DATED, true, why) : error;
+    if (error == MESH_OK && may_create)
+        error = postgres_prepare_index(p, POSTGRES_INDEX_DATED, true, why);
+    if (error == MESH_OK)
+        error = postgres_prepare_additions(p, may_create, why);
+    if (error == MESH_OK && p->tables.can_read)
+        error = postgres_prepare_index(p, POSTGRES_INDEX_UNITS, may_create, why);
+    return error;
 }
 
 void postgres_log_findings(struct postgres *p)

@@ -27,12 +27,6 @@ _Static_assert(STORE_TABLE_KEY_MAX == 1024, "mesh_find_tagged has a bound that f
     "SET enable_seqscan=off SET enable_bitmapscan=off SET enable_hashjoin=off SET enable_mergejoin=off SET jit=off"    \
     " SET plan_cache_mode=force_generic_plan"
 
-/* ---- Opening ---- */
-
-/* Sets p->tables, after adding the schema if it is missing and may_create is set. A role that cannot add or use the
- * schema is no error. */
-int postgres_prepare_additions(struct postgres *p, bool may_create, store_reason *why);
-
 /* ---- Commits ---- */
 
 /* Whether a save sets the generation of its process, and so may change its tables and tags. */
