@@ -14,7 +14,6 @@
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
 #include "store/postgres/postgres.h"
-#include "store/postgres/postgres_search.h"
 
 bool postgres_is_current(const struct postgres *p, const struct postgres_conn *conn)
 {

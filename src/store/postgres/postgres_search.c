@@ -1,8 +1,8 @@
-/* The search for the primary: see postgres_search.h. It runs on the monitor's thread.
+/* The search for the primary: see postgres_primary.h. It runs on the monitor's thread.
  *
  * Two servers can be writable at once, when a standby is promoted while the old primary runs. The one on the later
  * timeline wins, unless it lacks commits that the other has confirmed to this store. */
-#include "store/postgres/postgres_search.h"
+#include "store/postgres/postgres_primary.h"
 
 #include <poll.h>
 #include <stdlib.h>

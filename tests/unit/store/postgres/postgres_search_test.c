@@ -1,5 +1,5 @@
 /* The choice between two PostgreSQL servers that both answer. */
-#include "store/postgres/postgres_search.h"
+#include "store/postgres/postgres_primary.h"
 
 #include "support/check.h"
 
