@@ -26,8 +26,7 @@ mesh_sources(
     file/file_verify.c
     file/file_view.c
     file/rescue/image.c
-    file/database/table_rows_read.c
-    file/database/table_rows_write.c
+    file/database/table_rows.c
     file/journal.c
     trouble.c
     file/version_cache.c
@@ -68,11 +67,8 @@ mesh_sources(
     file/rescue/salvage.c
     file/sqlite/sqlite.c
     file/database/database.c
-    file/database/database_keys.c
     file/database/database_load.c
     file/database/database_merge.c
-    file/database/database_tables.c
-    file/database/database_upgrade.c
     file/database/database_write.c
     store.c
     store_health.c

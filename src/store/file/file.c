@@ -52,7 +52,7 @@
  * Runs tie the two databases together, and stamps tie each to its -wal file (file_set.h).
  *
  * Format 2 had only `store` and `states`, with all values in place, and no auto_vacuum. It may lack runs and stamps.
- * Format 1 also lacked `due` and `shard`. Both are upgraded on open (database_upgrade.c), but commands leave
+ * Format 1 also lacked `due` and `shard`. Both are upgraded on open (database.c), but commands leave
  * format 2 as it is. A new format takes the next number, and must read all of these.
  *
  * Opening follows this order, so that a crash at any step leaves a store that opens:

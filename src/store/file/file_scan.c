@@ -2,7 +2,7 @@
  * alone, in its key order and in one transaction. */
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
-#include "store/file/database/database_tables.h"
+#include "store/file/database/database_merge.h"
 #include "store/file/file.h"
 #include "store/file/sqlite/sqlite.h"
 #include "store/file/unmerged_tables.h"

@@ -16,7 +16,6 @@
 #include "store/reason.h"
 #include "store/store.h"
 
-struct unmerged;
 struct sqlite3;
 struct sqlite3_stmt;
 
@@ -141,9 +140,6 @@ int database_extend_cache(struct database *s, size_t bytes);
  * only. Returns the SQLite code of the checkpoint. */
 int database_checkpoint(struct database *s);
 
-/* Merges all changes in r in one transaction. After MESH_ESYSTEM, retry. */
-int database_merge(struct database *s, const struct unmerged *r, store_reason *why);
-
 /* Part of store_check. Thread-safe. */
 const char *database_check(struct database *s);
 
@@ -166,10 +162,6 @@ static inline bool database_is_before(mesh_bytes key, mesh_bytes end)
 {
     return end.data == NULL || bytes_compare(key, end) < 0;
 }
-
-/* Replaces an older table by one of the current format, and closes s->db. May return MESH_ESYSTEM. */
-int database_upgrade(struct database *old, store_reason *why);
-void database_disconnect(struct database *s);
 
 /* Lets the statements of a connection work with a table of format 2. Returns an SQLite code. */
 int database_adapt_connection(const struct database *s, struct sqlite3 *db);

@@ -35,10 +35,6 @@ bool table_rows_find_table(struct query *q, uint64_t number, struct table_rows_t
 
 bool table_rows_has_holes(struct query *q, uint64_t number);
 
-/* Finds the last hole that begins at a key or before it, or with `before` only before it. It may end before the key
- * too. The result is valid until the next call. */
-bool table_rows_find_hole(struct query *q, uint64_t number, mesh_bytes key, bool before, struct store_key_range *hole);
-
 /* Counts the rows in a range that are in no hole, and adds the rows that it had to read to *work. */
 uint64_t table_rows_count(struct query *q, uint64_t number, bool has_holes, struct store_key_range keys,
                           uint64_t *work);

@@ -1,12 +1,12 @@
-/* The generations, tables and tags of processes in the file store's database. file.c describes the stored format.
- * Functions that take `struct database` run on the merge thread, and all but database_sweep within a transaction. */
-#ifndef STORE_FILE_DATABASE_DATABASE_TABLES_H
-#define STORE_FILE_DATABASE_DATABASE_TABLES_H
+/* Merges into the file store's database, and its generations, tables and tags. file.c describes the stored format.
+ * Functions that take `struct database` run on the merge thread, and all but merges and sweeps within a transaction. */
+#ifndef STORE_FILE_DATABASE_DATABASE_MERGE_H
+#define STORE_FILE_DATABASE_DATABASE_MERGE_H
 
 #include "store/file/database/database.h"
 #include "store/file/database/table_rows.h"
 
-struct unmerged_process;
+struct unmerged;
 
 /* These return 0 if the process has no generation, or no such table. */
 uint64_t database_find_generation(struct query *q, const struct store_id *of);
@@ -20,10 +20,8 @@ void database_put_number(struct database *s, const struct store_id *of, uint8_t 
 void database_index_tag(struct database *s, const struct store_id *of, const struct store_row *tag,
                         uint64_t generation);
 
-/* The two steps of a merge for a process with unmerged tables: the first drops the stored generation if it has ended,
- * and the second applies the changes. */
-void database_end_generation(struct database *s, const struct unmerged_process *p);
-void database_merge_tables(struct database *s, const struct unmerged_process *p);
+/* Merges all changes in r in one transaction. After MESH_ESYSTEM, retry. */
+int database_merge(struct database *s, const struct unmerged *r, store_reason *why);
 
 /* The budget of a merge for deleting ranges, and the least one of a sweep, in bytes of rows. Tests lower it; with
  * 0, an open store keeps its holes. */
