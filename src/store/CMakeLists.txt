@@ -10,10 +10,8 @@ mesh_sources(
     file/rescue/btree.c
     file/directory.c
     file/file.c
-    file/file_closed.c
     file/file_commit.c
     file/file_copy.c
-    file/file_keys.c
     file/file_list.c
     file/file_load.c
     file/file_merge.c
@@ -21,9 +19,7 @@ mesh_sources(
     file/file_rows.c
     file/file_scan.c
     file/file_set.c
-    file/file_space.c
     file/file_tables.c
-    file/file_verify.c
     file/file_view.c
     file/rescue/image.c
     file/database/table_rows.c

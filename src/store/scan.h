@@ -75,8 +75,6 @@ int store_open_unchanged(const char *where, struct store **store, mesh_reason *w
 
 /* ---- For the engines ---- */
 
-struct sqlite3;
-struct database;
 struct store_engine;
 
 /* Its `open` returns MESH_EINVAL, without why, for a store that needs recovery, or has format 1. */
@@ -87,8 +85,6 @@ extern const struct store_engine file_closed_engine;
 
 int file_scan(void *context, const struct store_scan_query *query, store_scan_fn visit, void *visit_context,
               store_reason *why);
-int file_scan_connection(struct database *database, struct sqlite3 *db, const struct store_scan_query *query,
-                         store_scan_fn visit, void *visit_context, store_reason *why);
 int file_settle(void *context, store_reason *why);
 int postgres_scan(void *context, const struct store_scan_query *query, store_scan_fn visit, void *visit_context,
                   store_reason *why);

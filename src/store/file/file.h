@@ -159,10 +159,6 @@ bool file_is_ending(const struct file *f);
 /* Back-pressure before a commit: waits while the merge is behind. MESH_ESYSTEM: the commit does not fit in time. */
 int file_throttle(struct file *f, store_reason *why);
 
-/* Before a commit of `len` bytes: MESH_ESYSTEM if it would leave the disk too full to delete anything. The cause is
- * STORE_CAUSE_CONTENT if it would do that to an empty disk too, and no attempt has appended it. */
-int file_check_space(struct file *f, const struct store_save *batch, size_t len, store_reason *why);
-
 /* Merges all commits, and waits for that. MESH_ESYSTEM: the merge has failed, or is still running. */
 int file_settle_within(struct file *f, uint32_t timeout_ms, store_reason *why);
 

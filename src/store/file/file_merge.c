@@ -29,6 +29,7 @@ uint32_t file_idle_ms = 1000;
 
 enum {
     FILE_WAIT_MS = 1000,       /* a commit fails after waiting this long */
+    FILE_SETTLE_MS = 600000,   /* far longer than the merge of a full journal */
     FILE_RETRY_MS = 1000,      /* delay before a failed merge is retried */
     FILE_IDLE_BYTES = 1 << 20, /* less memory is not worth an early merge */
     FILE_TRIM_BYTES = 8 << 20, /* the memory of a merge that is worth returning at once */
@@ -224,6 +225,34 @@ void file_begin_merge(struct file *f)
         file_start_job(f, file_merge, &f->busy);
     if (watches)
         file_start_job(f, file_rest, &f->watching);
+}
+
+int file_settle_within(struct file *f, uint32_t timeout_ms, store_reason *why)
+{
+    const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
+    pthread_mutex_lock(&f->lock);
+    const uint64_t last = f->active->last != 0 ? f->active->last : f->merging != NULL ? f->merging->last : f->merged;
+    f->wanted = last;
+    pthread_mutex_unlock(&f->lock);
+    file_begin_merge(f);
+
+    pthread_mutex_lock(&f->lock);
+    while (f->merged < last && f->busy && f->why.text[0] == '\0' && clock_now_ns() < until_ns)
+        wait_for_change(&f->changed, &f->lock, until_ns);
+    const bool merged = f->merged >= last;
+    const store_reason failure = f->why;
+    pthread_mutex_unlock(&f->lock);
+    if (merged)
+        return MESH_OK;
+    if (failure.text[0] != '\0')
+        return store_explain_as(why, failure.cause, "%s", failure.text);
+    return store_explain(why, "%s: the journal was not merged: the disk is stalled, or no thread could start",
+                         f->database.path);
+}
+
+int file_settle(void *context, store_reason *why)
+{
+    return file_settle_within(context, FILE_SETTLE_MS, why);
 }
 
 int file_end_merge(struct file *f, store_reason *why)

@@ -1,42 +1,17 @@
 /* The file store's scan (scan.h), on the caller's thread. The journal is merged first, so the scan reads the table
  * alone, in its key order and in one transaction. */
-#include "base/util/clock.h"
-#include "base/util/threads/wait.h"
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/util/alloc.h"
+#include "store/engine.h"
 #include "store/file/database/database_merge.h"
 #include "store/file/file.h"
+#include "store/file/file_set.h"
 #include "store/file/sqlite/sqlite.h"
+#include "store/file/sqlite/vfs.h"
 #include "store/file/unmerged_tables.h"
 #include "store/scan.h"
-
-enum { FILE_SETTLE_MS = 600000 }; /* far longer than the merge of a full journal */
-
-int file_settle_within(struct file *f, uint32_t timeout_ms, store_reason *why)
-{
-    const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
-    pthread_mutex_lock(&f->lock);
-    const uint64_t last = f->active->last != 0 ? f->active->last : f->merging != NULL ? f->merging->last : f->merged;
-    f->wanted = last;
-    pthread_mutex_unlock(&f->lock);
-    file_begin_merge(f);
-
-    pthread_mutex_lock(&f->lock);
-    while (f->merged < last && f->busy && f->why.text[0] == '\0' && clock_now_ns() < until_ns)
-        wait_for_change(&f->changed, &f->lock, until_ns);
-    const bool merged = f->merged >= last;
-    const store_reason failure = f->why;
-    pthread_mutex_unlock(&f->lock);
-    if (merged)
-        return MESH_OK;
-    if (failure.text[0] != '\0')
-        return store_explain_as(why, failure.cause, "%s", failure.text);
-    return store_explain(why, "%s: the journal was not merged: the disk is stalled, or no thread could start",
-                         f->database.path);
-}
-
-int file_settle(void *context, store_reason *why)
-{
-    return file_settle_within(context, FILE_SETTLE_MS, why);
-}
 
 struct file_scanner {
     struct query query;
@@ -95,8 +70,8 @@ static int file_scan_rows(struct file_scanner *scan, sqlite3_stmt *rows, const s
     return error;
 }
 
-int file_scan_connection(struct database *database, sqlite3 *db, const struct store_scan_query *query,
-                         store_scan_fn visit, void *visit_context, store_reason *why)
+static int file_scan_connection(struct database *database, sqlite3 *db, const struct store_scan_query *query,
+                                store_scan_fn visit, void *visit_context, store_reason *why)
 {
     struct file_scanner scan = {{.db = db, .path = database->path}, database->format, visit, visit_context};
     const struct store_id *likes = query->listed != NULL ? query->listed : &query->like;
@@ -129,3 +104,82 @@ int file_scan(void *context, const struct store_scan_query *query, store_scan_fn
     database_put_reader(&f->database, reader);
     return error;
 }
+
+/* ---- A cleanly closed store ----
+ *
+ * An engine that scans a cleanly closed file store, and does nothing else. It writes and creates no file, so an export
+ * can read a backup on read-only media, and leaves it as it is. It runs on the caller's thread.
+ *
+ * The table of such a store has all commits in its main file. SQLite reads that as "immutable", without a -wal file. */
+
+struct file_closed {
+    struct file_set *set;     /* holds the store's lock */
+    struct database database; /* only its path, format and db */
+};
+
+static bool file_closed_is_complete(const struct file_set *set)
+{
+    const struct file_database *table = &set->table;
+    return file_set_verify(set, &(store_reason){0}) == NULL && table->row.id != 0 && table->row.open == 0 &&
+           table->image.frames.count == 0 && !table->is_in_transaction && !set->journal.is_in_transaction &&
+           set->last <= table->row.merged;
+}
+
+/* Returns false unless the table opens. Its files were verified, so its format is not newer than this version's. */
+static bool file_closed_connect(struct database *s)
+{
+    char uri[3 * PATH_MAX + 32] = "file:";
+    size_t len = sizeof "file:" - 1;
+    uint64_t format = 0;
+    for (const char *at = s->path; *at != '\0'; at++) /* a path may contain '?', '#' and '%' */
+        len += (size_t)snprintf(uri + len, sizeof uri - len, "%%%02x", (uint8_t)*at);
+    snprintf(uri + len, sizeof uri - len, "?immutable=1");
+    if (sql.open_v2(uri, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, VFS_NAME) != SQLITE_OK ||
+        sqlite_query_number(s->db, "PRAGMA user_version", &format) != SQLITE_OK)
+        return false;
+    s->format = (uint32_t)format;
+    return format >= 2;
+}
+
+static void file_closed_close(void *context)
+{
+    struct file_closed *f = context;
+    sql.close(f->database.db);
+    if (f->set != NULL)
+        file_set_close(f->set);
+    free(f);
+}
+
+static int file_closed_open(const char *where, void **context, store_reason *why)
+{
+    int error = sqlite_load(why);
+    if (error)
+        return error;
+    struct file_closed *f = must_calloc(1, sizeof *f);
+    error = file_resolve(where, f->database.path, why);
+    if (error == MESH_OK)
+        error = file_set_open(f->database.path, &f->set, why);
+    if (error == MESH_OK && (!file_closed_is_complete(f->set) || !file_closed_connect(&f->database)))
+        error = MESH_EINVAL;
+    if (error)
+        file_closed_close(f);
+    else
+        *context = f;
+    return error;
+}
+
+/* The lock is on the journal, which a backup lacks. A program that opens it creates one before it changes the table. */
+static int file_closed_scan(void *context, const struct store_scan_query *query, store_scan_fn visit,
+                            void *visit_context, store_reason *why)
+{
+    struct file_closed *f = context;
+    const struct image *journal = &f->set->journal.image;
+    const int error = file_scan_connection(&f->database, f->database.db, query, visit, visit_context, why);
+    if (journal->main == NULL && access(journal->path, F_OK) == 0)
+        return store_explain(why, "%s was opened by another program meanwhile: stop that program, and try again",
+                             f->database.path);
+    return error;
+}
+
+const struct store_engine file_closed_engine = {
+    .open = file_closed_open, .close = file_closed_close, .scan = file_closed_scan};
