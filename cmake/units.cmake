@@ -40,7 +40,7 @@ mesh_define_unit(steps -O2
     "actor/durable/(durable|gate|load|pending_output|rejections|rows|savepoint|start|step$)"
     "actor/durable/tables/(overlay|tables$)" "actor/live/")
 mesh_define_unit(io -O2
-    "store/(edit|store$|store_reads|file/(file_commit|file_list|journal$|record|unmerged|version_cache|sqlite/vfs))"
+    "store/(edit|store$|store_reads|file/(file_commit|file_list|journal$|record|unmerged|sqlite/vfs))"
     "store/file/(database/database_(load|merge|write)|sqlite/query)" "store/postgres/(params|postgres_commit)"
     "cluster/shards/(route|query|capabilities/table)"
     "net/distribution/(buffer_pool|codec/(atom|control|frame)|net_(read|send|write)_io|outbox)"

@@ -25,7 +25,6 @@ mesh_sources(
     file/database/table_rows.c
     file/journal.c
     trouble.c
-    file/version_cache.c
     memory/memory.c
     memory/memory_list.c
     memory/memory_tables.c

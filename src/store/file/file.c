@@ -317,7 +317,7 @@ static void file_free(struct file *f)
     threads_fini(&f->threads);
     unmerged_free(f->merging);
     unmerged_free(f->active);
-    version_cache_fini(&f->version_cache);
+    free(f->cache);
     free(f->hashes);
     pthread_mutex_destroy(&f->order_lock);
     pthread_mutex_destroy(&f->lock);
@@ -335,7 +335,7 @@ static struct file *file_create(void)
     pthread_mutex_init(&f->lock, NULL);
     wait_init_cond(&f->changed);
     random_bytes(&f->key, sizeof f->key);
-    version_cache_init(&f->version_cache);
+    f->cache = must_calloc(FILE_CACHE_SETS, sizeof *f->cache); /* pages are faulted in on first use */
     f->active = file_new_unmerged(f);
     return f;
 }

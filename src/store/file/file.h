@@ -11,7 +11,6 @@
 #include "store/file/database/database.h"
 #include "store/file/journal.h"
 #include "store/file/unmerged.h"
-#include "store/file/version_cache.h"
 
 enum { FILE_PATHS = 4 }; /* the table, the journal, and the -wal file of each */
 enum { FILE_PASSES = 64 };
@@ -29,11 +28,18 @@ struct file_pass {
     uint64_t used, changes;
 };
 
+enum { FILE_CACHE_SETS = 65536, FILE_CACHE_WAYS = 4 };
+
+struct file_cached {
+    uint64_t hash; /* a keyed hash of the process's names, which is assumed to be collision-free; 0: unused */
+    struct store_version version;
+};
+
 struct file {
-    struct journal journal; /* store thread only, like the next four fields */
-    uint64_t next;          /* number of the next commit */
-    struct version_cache version_cache;
-    uint64_t *hashes; /* process hash of each save in the current commit */
+    struct journal journal;                       /* store thread only, like the next four fields */
+    uint64_t next;                                /* number of the next commit */
+    struct file_cached (*cache)[FILE_CACHE_WAYS]; /* the sets of the cache of versions (file_commit.c) */
+    uint64_t *hashes;                             /* process hash of each save in the current commit */
     size_t hash_capacity;
     struct database database;
     struct siphash_key key;        /* immutable */

@@ -3,10 +3,12 @@
 #include <assert.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/util/array.h"
+#include "base/util/hot_path.h"
 #include "base/util/minmax.h"
 #include "store/engine.h"
 #include "store/file/file.h"
@@ -80,6 +82,37 @@ bool file_is_overridden(struct file *f, const struct file_pinned *pinned, const 
     const bool overridden = file_find_pinned(pinned, of, row->part, row->name) != NULL;
     pthread_mutex_unlock(&f->lock);
     return overridden;
+}
+
+/* ---- The cache of versions ----
+ *
+ * It has the stored versions of recently saved processes, so that most saves are checked without reading the table. It
+ * is set-associative. Each set is ordered by last write, and evicts its oldest entry. */
+
+static struct file_cached *file_cache_set_of(const struct file *f, uint64_t hash)
+{
+    return f->cache[hash % FILE_CACHE_SETS];
+}
+
+static bool file_cache_find(const struct file *f, uint64_t hash, struct store_version *version)
+{
+    const struct file_cached *set = file_cache_set_of(f, hash);
+    for (int i = 0; i < FILE_CACHE_WAYS && hash != 0; i++)
+        if (set[i].hash == hash) {
+            *version = set[i].version;
+            return true;
+        }
+    return false;
+}
+
+static void file_cache_put(struct file *f, uint64_t hash, struct store_version version)
+{
+    struct file_cached *set = file_cache_set_of(f, hash);
+    int i = 0;
+    while (i < FILE_CACHE_WAYS - 1 && set[i].hash != hash)
+        i++;
+    memmove(set + 1, set, (size_t)i * sizeof *set);
+    set[0] = (struct file_cached){hash, version};
 }
 
 /* ---- Disk space ----
@@ -194,13 +227,13 @@ static int file_check_version(struct file *f, const struct store_save *save, uin
     struct store_version version;
     if (save->generation != 0 && f->database.format < DATABASE_FORMAT)
         return store_explain_as(why, STORE_CAUSE_CONTENT, "%s: " FILE_NO_TABLES, f->database.path);
-    if (!version_cache_find(&f->version_cache, hash, &version)) {
+    if (!file_cache_find(f, hash, &version)) {
         if (file_find_version(f, &save->of, &version, why) != MESH_OK) {
             if (why->cause == STORE_CAUSE_DAMAGE && save->outcome != MESH_OK)
                 why->cause = STORE_CAUSE_CONTENT;
             return MESH_ESYSTEM;
         }
-        version_cache_put(&f->version_cache, hash, version);
+        file_cache_put(f, hash, version);
     }
     return store_version_same(version, save->expected) ? MESH_OK : MESH_ENOTSAVED;
 }
@@ -214,7 +247,7 @@ static int file_check_versions(struct file *f, struct store_save *batch, bool re
         if (n == f->hash_capacity && !ARRAY_GROW(f->hashes, f->hash_capacity, 64))
             return store_explain(why, "%s: out of memory for a commit", f->database.path);
         f->hashes[n] = unmerged_hash_next(&hasher, &save->of);
-        version_cache_prefetch(&f->version_cache, f->hashes[n]);
+        path_fetch_lines(file_cache_set_of(f, f->hashes[n]), 2);
         if (!retry)
             save->outcome = MESH_ESYSTEM;
     }
@@ -320,7 +353,7 @@ int file_commit(void *context, struct store_save *batch, bool retry, store_reaso
     size_t taken = 0;
     for (const struct store_save *save = batch; save != NULL; save = save->next)
         if (file_is_written(save))
-            version_cache_put(&f->version_cache, f->hashes[taken++], save->version);
+            file_cache_put(f, f->hashes[taken++], save->version);
     pthread_mutex_lock(&f->lock);
     assert(f->active->last == 0 || f->active->last + 1 == f->next);
     unmerged_prefetch(f->active, f->hashes, taken);
@@ -348,7 +381,7 @@ static const char *file_check_journal(const struct file *f, uint64_t newest)
     const struct unmerged_process *p = f->active->lists.processes;
     struct store_version cached;
     for (int i = 0; p != NULL && i < STORE_CHECK_MAX; p = p->older, i++)
-        if (version_cache_find(&f->version_cache, p->hashed.hash, &cached) && !store_version_same(cached, p->version))
+        if (file_cache_find(f, p->hashed.hash, &cached) && !store_version_same(cached, p->version))
             return "version cache: it agrees with the unmerged changes";
     return NULL;
 }
