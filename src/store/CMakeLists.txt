@@ -5,7 +5,6 @@ mesh_embed_sql(postgres_tables_statements postgres/sql/lock_schema.sql postgres/
 
 mesh_sources(
     address.c
-    awaited_save.c
     edit.c
     file/rescue/btree.c
     file/directory.c
@@ -24,7 +23,6 @@ mesh_sources(
     file/rescue/image.c
     file/database/table_rows.c
     file/journal.c
-    trouble.c
     memory/memory.c
     memory/memory_list.c
     memory/memory_tables.c

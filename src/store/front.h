@@ -3,9 +3,8 @@
  *   store.c           the queue of saves, and commits
  *   store_queries.c   loads and listings
  *   store_reads.c     the queue of a database's reads
- *   store_health.c    counters, stalls and the log
+ *   store_health.c    counters, failures, stalls and the log
  *   store_stop.c      the deadline of a stop
- *   trouble.c         the kind of a failure, and the probe of a database
  *   store_open.c      opening and closing */
 #ifndef STORE_FRONT_H
 #define STORE_FRONT_H

@@ -336,6 +336,22 @@ struct store_health {
 /* Reads a consistent set of counters. Thread-safe. */
 void store_read_health(struct store *store, struct store_health *health);
 
+/* What keeps a store from working. */
+enum store_condition {
+    STORE_UNTROUBLED,
+    STORE_UNREACHABLE, /* the last probe or load of the system rows has failed, and so has the last load */
+    STORE_FULL,        /* the current commit has failed for lack of space */
+    STORE_FAILING,     /* it has failed for another reason */
+    STORE_STALLED,     /* a commit or load has not returned */
+};
+
+/* Returns the first of these that applies, and fills `why` if there is one. Thread-safe. */
+enum store_condition store_read_condition(struct store *store, mesh_reason *why);
+
+/* Loads an absent process, since nothing else would reveal the outage of an idle database. A continuing failure is
+ * logged once a minute. Thread-safe and blocking. */
+int store_probe(struct store *store);
+
 /* Returns a nonzero number that is equal for all users of one database, and unique for each open file. */
 uint64_t store_identity(const struct store *store);
 

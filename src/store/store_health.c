@@ -4,6 +4,7 @@
  * derive a stall from those times, and a monitor thread logs it. The monitor sleeps while the store is idle. A store
  * that completes commits is not stalled, however long its queue is. */
 #include <assert.h>
+#include <errno.h>
 
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
@@ -18,6 +19,25 @@ enum {
 };
 
 uint32_t store_stall_ms = 3000;
+
+/* ---- Reasons (reason.h) ---- */
+
+int store_explain_as(store_reason *why, enum store_cause cause, const char *format, ...)
+{
+    why->cause = cause;
+    REASON_FORMAT(why->text, format);
+    return MESH_ESYSTEM;
+}
+
+enum store_cause store_cause_of_errno(int error)
+{
+    return error == ENOSPC || error == EDQUOT || error == EFBIG ? STORE_CAUSE_SPACE : STORE_CAUSE_OTHER;
+}
+
+int store_pass_reason(int error, const store_reason *failure, mesh_reason *why)
+{
+    return failure->text[0] != '\0' ? reason_set(why, error, "%s", failure->text) : error;
+}
 
 /* ---- Attached nodes and their log ---- */
 
@@ -192,6 +212,28 @@ void store_read_health(struct store *store, struct store_health *health)
         return;
     health->failing_since_ms = clock_wall_ms() - (saves ? standstill_ms : health->oldest_load_ms);
     reason_fail(&health->why, "%s has not returned", saves ? "a commit" : "a load");
+}
+
+enum store_condition store_read_condition(struct store *store, mesh_reason *why)
+{
+    enum store_condition trouble = STORE_UNTROUBLED;
+    pthread_mutex_lock(&store->lock);
+    if (store->unreadable.logged_ns != 0 && store->load_failed_ns != 0) {
+        trouble = STORE_UNREACHABLE;
+        reason_fail(why, "%s", store->unreadable.why.text);
+    } else if (store->health.failing_since_ms != 0) {
+        trouble = store->failure_cause == STORE_CAUSE_SPACE ? STORE_FULL : STORE_FAILING;
+        *why = store->health.why;
+    }
+    pthread_mutex_unlock(&store->lock);
+    if (trouble != STORE_UNTROUBLED)
+        return trouble;
+    struct store_health health;
+    store_read_health(store, &health);
+    if (health.failing_since_ms == 0)
+        return STORE_UNTROUBLED;
+    *why = health.why;
+    return STORE_STALLED;
 }
 
 void store_count_reconnect(struct store *store)

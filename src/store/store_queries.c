@@ -8,8 +8,8 @@
 #include "store/engine.h"
 #include "store/front.h"
 #include "store/page.h"
+#include "store/store.h"
 #include "store/system_rows.h"
-#include "store/trouble.h"
 
 /* Returns the error of a query that has ended, and logs it. Unknown fields of `of` are empty. */
 static int store_report_query(struct store *store, const struct store_query *query, const struct store_id *of)

@@ -11,7 +11,7 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/random.h"
-#include "store/awaited_save.h"
+#include "store/edit.h"
 
 enum { STORED_BATCH_MAX = 128 };
 

@@ -26,7 +26,6 @@
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
 #include "store/store.h"
-#include "store/trouble.h"
 
 /* ---- The node ---- */
 

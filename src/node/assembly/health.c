@@ -14,7 +14,6 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "store/store.h"
-#include "store/trouble.h"
 
 enum { HEALTH_PROBE_MS = 1000, HEALTH_STALLED_MS = 30000 };
 

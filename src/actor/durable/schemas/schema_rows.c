@@ -9,7 +9,7 @@
 #include "base/util/alloc.h"
 #include "base/util/array.h"
 #include "base/util/load.h"
-#include "store/awaited_save.h"
+#include "store/edit.h"
 #include "store/engine.h"
 #include "store/system_rows.h"
 

@@ -13,7 +13,6 @@
 #include "base/term/snapshot.h"
 #include "base/util/bytes.h"
 #include "base/util/siphash.h"
-#include "store/awaited_save.h"
 #include "store/edit.h"
 
 enum { ADAPTER_LARGE_BYTES = 1 << 20 }; /* above this, a save avoids fetching the stored snapshot */

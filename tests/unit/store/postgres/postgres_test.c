@@ -8,7 +8,7 @@
 #include "store/engine.h"
 #include "store/postgres/postgres.h"
 #include "store/postgres/postgres_fence.h"
-#include "store/trouble.h"
+#include "store/store.h"
 #include "support/rounds.h"
 #include "support/shortage.h"
 #include "support/store/server.h"
