@@ -1,29 +1,24 @@
 mesh_sources(
     actor.c
     admin.c
-    arguments.c
     call.c
     check.c
     clients.c
     cluster.c
-    cpp_clients.c
     cpp_support.c
     durable.c
     epmd_daemon.c
     find.c
     groups.c
     http/fetch.c
-    http/hmac.c
     http/http.c
     http/json.c
-    http/services.c
     log.c
     messages.c
     node.c
     offline.c
     plugin.c
     plugin_reload.c
-    plugin_table.c
     process.c
     quarantine.c
     reload.c
@@ -33,7 +28,6 @@ mesh_sources(
     table.c
     test/test.c
     test/test_clients.c
-    tls.c
     trace.c
     type_check/trial.c
     type_check/type_check.c)
