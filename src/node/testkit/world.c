@@ -184,13 +184,6 @@ static void world_check_invariants(const struct world *world)
     }
 }
 
-static void world_count_step(struct world *world)
-{
-    world->stepped_ns = world->simulation.now_ns;
-    if (++world->steps > STEPS_MAX)
-        world_fail_with_waits(world, "livelock: 10,000,000 steps have run without the clock advancing");
-}
-
 /* Resumes a job whose wait has timed out, or starts one. Returns false if there is none. */
 static bool world_step_jobs(struct world *world)
 {
@@ -254,7 +247,9 @@ static enum worker_turn_result world_next_turn(struct world *world)
     world->simulation.origin = own_origin;
     if (turn == TURN_IDLE)
         return turn;
-    world_count_step(world);
+    world->stepped_ns = world->simulation.now_ns;
+    if (++world->steps > STEPS_MAX)
+        world_fail_with_waits(world, "livelock: 10,000,000 steps have run without the clock advancing");
     world_check_invariants(world);
     if (turn == TURN_USER)
         world->user_code_ns = world->simulation.now_ns;

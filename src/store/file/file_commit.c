@@ -24,13 +24,6 @@ struct unmerged *file_new_unmerged(const struct file *f)
     return r;
 }
 
-/* Drops a reference to r (may be NULL) under the lock. Returns r if the caller must free it, after unlocking. */
-static struct unmerged *file_unref(struct unmerged *r)
-{
-    assert(r == NULL || r->refs > 0);
-    return r != NULL && --r->refs == 0 ? r : NULL;
-}
-
 void file_pin(struct file *f, struct file_pinned *pinned)
 {
     pthread_mutex_lock(&f->lock);
@@ -47,8 +40,11 @@ void file_unpin(struct file *f, struct file_pinned *pinned)
 {
     struct unmerged *old[2];
     pthread_mutex_lock(&f->lock);
-    for (int i = 0; i < 2; i++)
-        old[i] = file_unref(pinned->of[i]);
+    for (int i = 0; i < 2; i++) {
+        struct unmerged *r = pinned->of[i];
+        assert(r == NULL || r->refs > 0);
+        old[i] = r != NULL && --r->refs == 0 ? r : NULL;
+    }
     pthread_mutex_unlock(&f->lock);
     for (int i = 0; i < 2; i++)
         unmerged_free(old[i]);

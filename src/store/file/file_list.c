@@ -155,8 +155,8 @@ static enum file_step file_order_keep_first(void *context, const void *entry)
     return FILE_STEP_END;
 }
 
-/* Returns the first process from `from` on. `name` is a field of it, which is first advanced to its successor in byte
- * order, unless its data is NULL. */
+/* Returns the first unmerged process from `from` on, or NULL. It is valid while it is pinned. `name` is a field of
+ * `from`, which is first advanced to its successor in byte order, unless its data is NULL. */
 static const struct store_id *file_order_first(struct file *f, const struct file_pinned *pinned, struct store_id *from,
                                                mesh_bytes *name)
 {
@@ -167,23 +167,6 @@ static const struct store_id *file_order_first(struct file *f, const struct file
     file_order_visit_ids(f, pinned, from, file_order_keep_first, (void *)&first);
     free(successor);
     return first;
-}
-
-/* Returns the first unmerged process of a capability after `last`, or NULL. It is valid while it is pinned. */
-static const struct store_id *file_order_next_capability(struct file *f, const struct file_pinned *pinned,
-                                                         mesh_bytes last)
-{
-    struct store_id from = {.capability = last.data != NULL ? last : mesh_str("")};
-    return file_order_first(f, pinned, &from, &from.capability);
-}
-
-/* The same for a module of last->capability after last->module, or for its first if last->module.data is NULL. */
-static const struct store_id *file_order_next_module(struct file *f, const struct file_pinned *pinned,
-                                                     const struct store_id *last)
-{
-    struct store_id from = {.capability = last->capability, .module = last->module};
-    const struct store_id *first = file_order_first(f, pinned, &from, &from.module);
-    return first != NULL && bytes_equal(first->capability, last->capability) ? first : NULL;
 }
 
 /* ---- Due work and ids ---- */
@@ -273,12 +256,6 @@ struct file_list {
     mesh_bytes module;                 /* whose ids are being listed */
 };
 
-static void file_list_begin(struct file_list *list, size_t max, const struct store_due *after)
-{
-    file_pin(list->file, &list->pinned);
-    list->top = (struct list_top){.max = max, .after = after};
-}
-
 /* Sorts the results. Returns `error`, the status so far, or MESH_ESYSTEM if an allocation failed. */
 static int file_list_order(struct file_list *list, int error, store_reason *why)
 {
@@ -334,9 +311,9 @@ static bool file_visit_due(void *context, const struct store_due *due, const str
 int file_list_due(void *context, const struct store_due_query *query, store_due_fn due, void *due_context,
                   store_reason *why)
 {
-    struct file_list list = {.file = context, .due = query};
+    struct file_list list = {.file = context, .top = {.max = query->limit, .after = query->after}, .due = query};
     const struct store_due first = {.of.capability = query->capability};
-    file_list_begin(&list, query->limit, query->after);
+    file_pin(list.file, &list.pinned);
     const struct store_due *from = query->after != NULL ? query->after : &first;
     file_order_visit_dues(list.file, &list.pinned, from, file_visit_unmerged_due, &list);
     int error =
@@ -417,12 +394,13 @@ static int file_list_modules(struct file_list *list, const struct store_id *afte
     const mesh_bytes capability = list->like->capability;
     int error;
     do {
-        const struct store_id last = {.capability = capability, .module = list->module};
+        const mesh_bytes last = list->module;
+        struct store_id from = {.capability = capability, .module = last};
         error = database_next_module(&list->file->database, capability, &list->module, why);
-        const struct store_id *unmerged = file_order_next_module(list->file, &list->pinned, &last);
-        if (error == MESH_OK && unmerged != NULL)
+        const struct store_id *unmerged = file_order_first(list->file, &list->pinned, &from, &from.module);
+        if (error == MESH_OK && unmerged != NULL && bytes_equal(unmerged->capability, capability))
             file_take_earlier(&list->module, unmerged->module);
-        free((void *)(uintptr_t)last.module.data);
+        free((void *)(uintptr_t)last.data);
         if (error == MESH_OK && list->module.data != NULL)
             error = file_list_module(list, after, why);
     } while (error == MESH_OK && list->module.data != NULL && !list->top.full);
@@ -437,7 +415,8 @@ int file_list_ids(void *context, const struct store_ids_query *query, store_id_f
     struct store_due after = {.due_ms = 0};
     if (query->after != NULL)
         after.of = *query->after;
-    file_list_begin(&list, query->limit, query->after != NULL ? &after : NULL);
+    list.top = (struct list_top){.max = query->limit, .after = query->after != NULL ? &after : NULL};
+    file_pin(list.file, &list.pinned);
     int error = (list.module.data != NULL ? file_list_module : file_list_modules)(&list, query->after, why);
     error = file_list_order(&list, error, why);
     for (size_t i = 0; i < list.top.count && error == MESH_OK; i++)
@@ -457,8 +436,9 @@ int file_list_capabilities(void *context, store_name_fn name, void *name_context
     file_pin(f, &pinned);
     do {
         const mesh_bytes last = capability;
+        struct store_id from = {.capability = last.data != NULL ? last : mesh_str("")};
         error = database_next_capability(&f->database, &capability, why);
-        const struct store_id *unmerged = file_order_next_capability(f, &pinned, last);
+        const struct store_id *unmerged = file_order_first(f, &pinned, &from, &from.capability);
         if (error == MESH_OK && unmerged != NULL)
             file_take_earlier(&capability, unmerged->capability);
         free((void *)(uintptr_t)last.data);

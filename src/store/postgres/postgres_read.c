@@ -126,9 +126,7 @@ static const struct postgres_read_form postgres_load_plain_form = POSTGRES_LOAD_
 static void postgres_fill_named(struct params *params, const struct postgres_reads *batch)
 {
     uint8_t process[POSTGRES_KEY_BYTES], row[POSTGRES_KEY_BYTES];
-    params_array(params, PARAMS_BYTES);
-    for (uint32_t i = 0; i < batch->count; i++)
-        postgres_add_process(params, batch->reads[i]->of);
+    postgres_fill_keys(params, batch, NULL);
     params_array(params, PARAMS_INT8);
     for (uint32_t i = 0, position = 1; i < batch->count; position += batch->reads[i++]->named->count)
         params_add_number(params, position);

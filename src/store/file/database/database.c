@@ -106,8 +106,7 @@ static int database_connect(struct database *s, store_reason *why)
     int error = sqlite_open(s->path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, &s->db, why);
     s->query = (struct query){.db = s->db, .path = s->path};
     if (error == MESH_OK) {
-        vfs_mark_checkpoints(sqlite_main_file(s->db));
-        vfs_pace_writes(sqlite_main_file(s->db));
+        vfs_mark_and_pace(sqlite_main_file(s->db));
         error = sqlite_identify(sqlite_main_file(s->db), s->path, DATABASE_APPLICATION, DATABASE_FORMAT, why);
     }
     if (error == MESH_OK && (database_configure(s) != SQLITE_OK || database_add_functions(s) != SQLITE_OK ||

@@ -247,20 +247,15 @@ static void database_prefetch(const struct unmerged_process *next, const struct 
     path_fetch_lines(after, 4);
 }
 
-/* Processes are merged in key order, so the index of due times changes at random. If its pages do not fit into the
- * cache, each is written many times. Returns the memory that the merge may use for them. */
-static size_t database_index_cache_bytes(const struct unmerged *r)
-{
-    return r->lists.dues != NULL ? unmerged_memory(r) / 5 : 0;
-}
-
 int database_merge(struct database *s, const struct unmerged *r, store_reason *why)
 {
     struct unmerged_process **sorted = unmerged_sort(r);
     if (sorted == NULL)
         return store_explain(why, "%s: out of memory for merging %u states", s->path, r->processes.count);
     s->budget = database_sweep_bytes;
-    const size_t cache_bytes = database_index_cache_bytes(r);
+    /* Processes are merged in key order, so the index of due times changes at random. If its pages do not fit into the
+     * cache, each is written many times. */
+    const size_t cache_bytes = r->lists.dues != NULL ? unmerged_memory(r) / 5 : 0;
     if (cache_bytes > 0)
         (void)database_extend_cache(s, cache_bytes); /* the size affects only the speed */
     database_begin(s);

@@ -130,9 +130,10 @@ static int vfs_pace(struct vfs_file *own)
     return SQLITE_OK;
 }
 
-void vfs_pace_writes(sqlite3_file *file)
+void vfs_mark_and_pace(sqlite3_file *file)
 {
-    ((struct vfs_file *)file)->is_paced = true;
+    struct vfs_file *own = (struct vfs_file *)file;
+    own->marks_pages = own->is_paced = true;
 }
 
 /* A checkpoint writes its pages in ascending order, so the marked ones come first. */
@@ -160,11 +161,6 @@ static int vfs_write(sqlite3_file *file, const void *from, int len, sqlite3_int6
     const uint64_t sum = vfs_sum(page, offset);
     store_le64(page + VFS_PAGE_BYTES - VFS_SUM_BYTES, mark ? ~sum : sum);
     return real->pMethods->xWrite(real, page, len, offset);
-}
-
-void vfs_mark_checkpoints(sqlite3_file *file)
-{
-    ((struct vfs_file *)file)->marks_pages = true;
 }
 
 /* Rewrites an undamaged page with its checksum, or with none. It does so even if nothing changes, because an earlier

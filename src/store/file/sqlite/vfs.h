@@ -38,12 +38,10 @@ enum vfs_page {
 /* Verifies a page as it is stored at this offset of a main file. */
 enum vfs_page vfs_verify_page(const uint8_t page[VFS_PAGE_BYTES], int64_t offset);
 
-/* Makes the checkpoints of a main file of this VFS mark pages while they run. */
-void vfs_mark_checkpoints(struct sqlite3_file *file);
-
-/* Paces such a file, and the -wal file that it opens afterwards. This takes further descriptors, and closing one drops
- * the program's locks on its file, so the program's other connections to the database must be closed first. */
-void vfs_pace_writes(struct sqlite3_file *file);
+/* Makes the checkpoints of a main file of this VFS mark pages while they run. Also paces it, and the -wal file that it
+ * opens afterwards. This takes further descriptors, and closing one drops the program's locks on its file, so the
+ * program's other connections to the database must be closed first. */
+void vfs_mark_and_pace(struct sqlite3_file *file);
 
 /* Adds or removes the checksum of a page in such a file, without a sync. A torn write leaves either state. Returns an
  * SQLite code. */
