@@ -81,7 +81,7 @@ struct awaited_save {
 };
 
 /* Ends the caller's wait, once. That may free s. */
-static void awaited_save_end(struct awaited_save *s, int outcome)
+static void store_awaited_end(struct awaited_save *s, int outcome)
 {
     void (*on_end)(void *context) = s->on_end;
     void *context = s->context;
@@ -91,16 +91,16 @@ static void awaited_save_end(struct awaited_save *s, int outcome)
         on_end(context);
 }
 
-static void awaited_save_on_stall(struct store_watched_save *save)
+static void store_awaited_on_stall(struct store_watched_save *save)
 {
-    awaited_save_end((struct awaited_save *)save, MESH_ETIMEOUT);
+    store_awaited_end((struct awaited_save *)save, MESH_ETIMEOUT);
 }
 
-static void awaited_save_on_done(struct store_save *save, int outcome)
+static void store_awaited_on_done(struct store_save *save, int outcome)
 {
     struct awaited_save *s = (struct awaited_save *)save;
     if (!s->is_watched || store_unwatch(s->store, &s->watched))
-        awaited_save_end(s, outcome);
+        store_awaited_end(s, outcome);
     completion_release(&s->ended);
 }
 
@@ -112,12 +112,12 @@ struct awaited_save *awaited_save_create(struct store *store, const struct store
     struct awaited_save *s = malloc(sizeof *s + bytes);
     if (s == NULL)
         return NULL;
-    *s = (struct awaited_save){.watched = {.save = *save, .on_stall = awaited_save_on_stall}, .store = store};
+    *s = (struct awaited_save){.watched = {.save = *save, .on_stall = store_awaited_on_stall}, .store = store};
     struct store_save *copy = &s->watched.save;
     uint8_t *to = (uint8_t *)(s->rows + save->row_count);
     copy->of = store_pack_id(&to, save->of);
     copy->rows = s->rows;
-    copy->done = awaited_save_on_done;
+    copy->done = store_awaited_on_done;
     for (uint32_t i = 0; i < save->row_count; i++) {
         s->rows[i] = save->rows[i];
         s->rows[i].name = bytes_pack(&to, save->rows[i].name);
@@ -138,7 +138,7 @@ void awaited_save_submit(struct awaited_save *s, bool is_watched, void (*on_end)
         store_put(s->store, &s->watched.save);
     } else if (!store_put_watched(s->store, &s->watched)) {
         completion_release(&s->ended);
-        awaited_save_end(s, MESH_ETIMEOUT);
+        store_awaited_end(s, MESH_ETIMEOUT);
     }
 }
 

@@ -85,7 +85,7 @@ mesh_hook_outcome mesh_hook_outcome_of(int error, mesh_term reply)
 
 enum { HMAC_BYTES = 32, HMAC_HEX_LEN = 64, HMAC_BASE64_LEN = 43 /* without its padding */ };
 
-static int hmac_compute(mesh_bytes key, const mesh_bytes *pieces, size_t count, uint8_t mac[HMAC_BYTES])
+static int api_http_hmac_compute(mesh_bytes key, const mesh_bytes *pieces, size_t count, uint8_t mac[HMAC_BYTES])
 {
     char digest[] = "SHA256";
     const OSSL_PARAM parameters[] = {OSSL_PARAM_utf8_string(OSSL_MAC_PARAM_DIGEST, digest, sizeof digest - 1),
@@ -110,10 +110,10 @@ static int hmac_compute(mesh_bytes key, const mesh_bytes *pieces, size_t count, 
 }
 
 /* Writes the signature in both forms. The hex digits need no branch or table, whose timing would depend on them. */
-static int hmac_sign(mesh_bytes key, const mesh_bytes *pieces, size_t count, char *hex, char *base64)
+static int api_http_hmac_sign(mesh_bytes key, const mesh_bytes *pieces, size_t count, char *hex, char *base64)
 {
     uint8_t mac[HMAC_BYTES];
-    const int rc = hex != NULL && base64 != NULL ? hmac_compute(key, pieces, count, mac) : MESH_EINVAL;
+    const int rc = hex != NULL && base64 != NULL ? api_http_hmac_compute(key, pieces, count, mac) : MESH_EINVAL;
     if (rc != MESH_OK)
         return rc;
     for (size_t i = 0; i < HMAC_HEX_LEN; i++) {
@@ -127,16 +127,16 @@ static int hmac_sign(mesh_bytes key, const mesh_bytes *pieces, size_t count, cha
 
 int mesh_hmac_hex(mesh_bytes key, char signature[MESH_HMAC_SIZE], const mesh_bytes *pieces, size_t count)
 {
-    return hmac_sign(key, pieces, count, signature, (char[MESH_HMAC_SIZE]){0});
+    return api_http_hmac_sign(key, pieces, count, signature, (char[MESH_HMAC_SIZE]){0});
 }
 
 int mesh_hmac_base64(mesh_bytes key, char signature[MESH_HMAC_SIZE], const mesh_bytes *pieces, size_t count)
 {
-    return hmac_sign(key, pieces, count, (char[MESH_HMAC_SIZE]){0}, signature);
+    return api_http_hmac_sign(key, pieces, count, (char[MESH_HMAC_SIZE]){0}, signature);
 }
 
 /* Accepts hex in either case, and base64 in either alphabet of RFC 4648. */
-static bool hmac_is_spelled(mesh_bytes given, const char *hex, const char *base64)
+static bool api_http_hmac_is_spelled(mesh_bytes given, const char *hex, const char *base64)
 {
     const uint8_t *text = given.data;
     const bool is_hex = given.len == HMAC_HEX_LEN;
@@ -153,9 +153,9 @@ int mesh_hmac_check(mesh_bytes key, mesh_bytes signatures, const mesh_bytes *pie
 {
     char hex[MESH_HMAC_SIZE], base64[MESH_HMAC_SIZE];
     bool found = false;
-    const int rc = hmac_sign(key, pieces, count, hex, base64);
+    const int rc = api_http_hmac_sign(key, pieces, count, hex, base64);
     while (rc == MESH_OK && signatures.data != NULL && signatures.len > 0)
-        found |= hmac_is_spelled(web_text_until(&signatures, ",; \t="), hex, base64);
+        found |= api_http_hmac_is_spelled(web_text_until(&signatures, ",; \t="), hex, base64);
     return rc ? rc : found ? MESH_OK : MESH_EDENIED;
 }
 
