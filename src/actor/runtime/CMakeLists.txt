@@ -56,7 +56,6 @@ mesh_sources(
     call/result.c
     call/offer.c
     routing/route.c
-    routing/route_cast.c
     routing/route_pid.c
     routing/route_start.c
     runtime.c

@@ -157,7 +157,7 @@ struct actor {
     uint16_t shard;
     _Atomic uint16_t flags;
     struct class *class;
-    /* A thread with a stale hint (route_hints.h) may read `slot` and `inbox` even after the actor is freed. */
+    /* A thread with a stale hint (route.c) may read `slot` and `inbox` even after the actor is freed. */
     uint32_t slot;           /* index in the pid table; stored atomically */
     _Atomic uint32_t serial; /* tells apart the users of `slot`; a pid as an integer is serial << 32 | slot */
     _Atomic(struct message *) inbox;

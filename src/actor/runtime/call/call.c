@@ -1,7 +1,7 @@
 /* Synchronous calls from handlers and tasks, which suspend until the reply, and casts.
  *
  * A call to an idle local process is not queued. The caller suspends, the next coroutine acquires the callee and runs
- * its handler, and the reply resumes the caller. If a hint finds the callee (route_hints.h), this takes no lock, no
+ * its handler, and the reply resumes the caller. If a hint finds the callee (route.c), this takes no lock, no
  * timer and three compare-exchanges: to acquire the actor, close the ticket and release the actor. Otherwise it also
  * locks one stripe of the id table. Calls of several ready callers are batched: see call_batch.h.
  *

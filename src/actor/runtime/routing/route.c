@@ -1,24 +1,93 @@
 /* Routing by id: finds the process, and pushes the message or takes ownership of the actor.
  *
- * A hint (route_hints.h) finds an idle actor without a lock, and a busy one without hashing its id. Otherwise the id
- * table is searched. The stripe lock keeps a found actor from being freed. Shards and limits are consulted only to
- * start a process (route_start.c). */
+ * A hint finds an idle actor without a lock, and a busy one without hashing its id. Otherwise the id table is searched.
+ * The stripe lock keeps a found actor from being freed. Shards and limits are consulted only to start a process
+ * (route_start.c). */
 #include "actor/runtime/routing/route.h"
+
+#include <string.h>
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/offer.h"
+#include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/message/pack.h"
 #include "actor/runtime/process/lru.h"
-#include "actor/runtime/routing/route_hints.h"
 #include "actor/runtime/routing/route_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/containers/id_table.h"
+#include "base/containers/slab.h"
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 
-OFF_PATH void route_put_back(struct runtime *rt, struct worker *w, struct actor *a)
+/* ---- Hints ----
+ *
+ * A worker's set-associative cache from class and id to actor. Handlers that have lost the worker read it too.
+ *
+ * A hint may be stale, and its memory may hold another actor. So the worker first acquires the actor, which succeeds
+ * only for a live, idle one (slab.h), or locks the process that has its pid slot. It then compares the id. The hash is
+ * cheap and unkeyed: colliding ids only lose their own hints. */
+
+static ON_PATH uint64_t route_hint_hash(const struct class *class, mesh_bytes id)
+{
+    uint64_t x = 0, y = 0;
+    const uint8_t *data = id.data;
+    if (id.len >= 8) {
+        memcpy(&x, data, 8);
+        memcpy(&y, data + id.len - 8, 8);
+    } else if (id.len >= 4) {
+        memcpy(&x, data, 4);
+        memcpy(&y, data + id.len - 4, 4);
+    } else if (id.len > 0) {
+        x = (uint64_t)data[0] | (uint64_t)data[id.len / 2] << 8 | (uint64_t)data[id.len - 1] << 16;
+    }
+    __extension__ const unsigned __int128 product =
+        (unsigned __int128)(x ^ class->salt) * (y ^ id.len ^ 0x9e3779b97f4a7c15U);
+    return ((uint64_t)product ^ (uint64_t)(product >> 64)) * 0xbf58476d1ce4e5b9U;
+}
+
+static inline uint64_t *route_hint_set(struct worker *w, uint64_t hash)
+{
+    return w->hints[(hash >> 32) % HINT_SETS];
+}
+
+static inline uint64_t route_hint_tag(uint64_t hash)
+{
+    return (hash >> ID_TABLE_POINTER_BITS | 1) << ID_TABLE_POINTER_BITS; /* never 0, which marks an empty way */
+}
+
+static ON_PATH struct actor *route_hint_find(struct worker *w, uint64_t hash)
+{
+    const uint64_t *set = route_hint_set(w, hash), tag = route_hint_tag(hash);
+    /* Find the entry without a branch: XOR clears a matching tag, so the matching entry gives the smallest result. */
+    uint64_t min = __atomic_load_n(&set[0], __ATOMIC_RELAXED) ^ tag;
+#pragma GCC unroll 4
+    for (int way = 1; way < HINT_WAYS; way++)
+        min = min_u64(min, __atomic_load_n(&set[way], __ATOMIC_RELAXED) ^ tag);
+    return min >> ID_TABLE_POINTER_BITS == 0 ? (struct actor *)(uintptr_t)min : NULL;
+}
+
+/* Records a hint; a may be freed already. Large actors get none, because their memory may be reused for anything. */
+static inline void route_hint_note(struct worker *w, const struct route *r, struct actor *a)
+{
+    uint64_t *set = route_hint_set(w, r->hint), hint = route_hint_tag(r->hint) | (uint64_t)(uintptr_t)a;
+    if (a == r->known || actor_bytes(r->class, r->id.len) > SLAB_MAX_BYTES)
+        return;
+    int way = 0; /* the way to replace: the one with this tag, or else the oldest */
+    while (way < HINT_WAYS - 1 && (set[way] ^ hint) >> ID_TABLE_POINTER_BITS != 0)
+        way++;
+    for (; way > 0; way--)
+        __atomic_store_n(&set[way], set[way - 1], __ATOMIC_RELAXED);
+    __atomic_store_n(&set[0], hint, __ATOMIC_RELAXED);
+}
+
+/* ---- Routing ---- */
+
+/* Releases an actor that was acquired but not run, and enqueues it if a message has arrived meanwhile. */
+static OFF_PATH void route_put_back(struct runtime *rt, struct worker *w, struct actor *a)
 {
     const uint32_t slot = a->slot;
     if (actor_rest(a))
@@ -304,4 +373,85 @@ uint64_t route_number(struct runtime *rt, const struct class *class, mesh_bytes 
     const uint64_t number = a != NULL ? actor_number(a) : 0;
     id_table_unlock(stripe);
     return number;
+}
+
+/* ---- The fast path of a cast ----
+ *
+ * It takes a short term, with no init_arg or trace, to a local process that has a hint. It needs no struct
+ * route, and no message if the term joins a pack. It refuses nothing: whenever a limit or a move may matter, it leaves
+ * the cast to route_to_id. */
+
+static ON_PATH bool route_cast_is_open(const struct actor *a)
+{
+    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) == 0;
+}
+
+static ON_PATH struct message *route_cast_make(struct runtime *rt, struct worker *w, const struct class *class,
+                                               mesh_bytes term)
+{
+    struct message *m = message_get(&rt->messages, worker_messages(w));
+    if (__builtin_expect(m == NULL, 0))
+        return NULL;
+    m->kind = MESSAGE_CAST;
+    m->class_index = class_index_of(class);
+    payload_set_short(&m->body, m->inline_body, term);
+    return m;
+}
+
+/* Casts to the actor a, which the caller has just acquired, and schedules it. On failure, releases the actor. */
+static ON_PATH bool route_cast_to_idle(struct runtime *rt, struct worker *w, struct actor *a, const struct class *class,
+                                       mesh_bytes id, mesh_bytes term)
+{
+    struct message *m =
+        route_has_key(a, class, id) && route_cast_is_open(a) ? route_cast_make(rt, w, class, term) : NULL;
+    if (__builtin_expect(m == NULL, 0)) {
+        route_put_back(rt, w, a);
+        return false;
+    }
+    actor_put_first(a, m);
+    worker_queue_inline(rt, w, a);
+    return true;
+}
+
+/* Pushes the cast, or returns false if there is no room. Under the stripe lock. Sets *queue like route_deliver. */
+static ON_PATH bool route_cast_push(struct runtime *rt, struct worker *w, struct actor *a, mesh_bytes term, bool *queue)
+{
+    const uint32_t queued = actor_queued(a);
+    if (queued >= atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed) ||
+        (queued >= BACKLOG_SHORT && !backlog_has_room(rt)))
+        return false;
+    if (queued >= PACK_MIN_QUEUED && pack_append_cast(a, term))
+        return true;
+    struct message *m = route_cast_make(rt, w, a->class, term);
+    if (m != NULL)
+        *queue = actor_push(a, queued >= PACK_MIN_QUEUED ? pack_begin(m) : m);
+    return m != NULL;
+}
+
+static ON_PATH bool route_cast_to_busy(struct runtime *rt, struct worker *w, const struct actor *hinted,
+                                       const struct class *class, mesh_bytes id, mesh_bytes term)
+{
+    struct id_table_stripe *stripe;
+    struct actor *a = route_lock_hinted(rt, hinted, class, id, &stripe);
+    bool queue = false;
+    if (__builtin_expect(a == NULL, 0))
+        return false;
+    const bool is_sent = route_cast_is_open(a) && route_cast_push(rt, w, a, term, &queue);
+    id_table_unlock(stripe);
+    if (__builtin_expect(queue, 0))
+        worker_queue(rt, w, (struct work){.actor = a});
+    return is_sent;
+}
+
+ON_PATH bool route_cast(struct runtime *rt, struct worker *w, struct worker *home, const mesh_request *to,
+                        mesh_bytes term)
+{
+    const struct class *class = runtime_cached_class(rt, w, to->module, to->capability);
+    if (__builtin_expect(class == NULL || class->absent, 0) || routing_has_waiting(&rt->routing))
+        return false;
+    struct actor *a = route_hint_find(home, route_hint_hash(class, to->id));
+    if (a == NULL)
+        return false;
+    return actor_acquire_if_idle(a) ? route_cast_to_idle(rt, w, a, class, to->id, term)
+                                    : route_cast_to_busy(rt, w, a, class, to->id, term);
 }

@@ -71,7 +71,7 @@ void route_fetch(struct runtime *rt, struct route *r);
 /* Finds or starts the process, and pushes the message or takes ownership. Consumes the message unless it fails. */
 int route_to_id(struct runtime *rt, struct worker *w, struct route *r);
 
-/* The fast path of a cast (route_cast.c). Casts a term of 1 to MESSAGE_INLINE bytes to `to`, or returns false without
+/* The fast path of a cast. Casts a term of 1 to MESSAGE_INLINE bytes to `to`, or returns false without
  * effect. home: the worker of the sending handler or task. w: the same worker, after worker_enter, or NULL if the
  * watchdog has moved it to another thread. */
 bool route_cast(struct runtime *rt, struct worker *w, struct worker *home, const mesh_request *to, mesh_bytes term);
@@ -98,9 +98,6 @@ void route_discard(struct runtime *rt, struct worker *w, struct actor *a);
 bool route_has_ordered_requests(const struct actor *a);
 
 /* ---- For the other route_*.c files ---- */
-
-/* Releases an actor that was acquired but not run, and enqueues it if a message has arrived meanwhile. */
-void route_put_back(struct runtime *rt, struct worker *w, struct actor *a);
 
 /* Clears ACTOR_CLOSED, and tells the cluster layer if the mailbox has refused a request meanwhile. Owner only. */
 void route_reopen(struct runtime *rt, struct actor *a);

@@ -133,7 +133,7 @@ struct worker {
     uint64_t arm_ns;         /* when coroutine_arm_waits runs next */
     uint64_t call_counter;   /* numbers the calls of handlers */
     struct class_cache_entry classes[CLASS_CACHE];
-    _Alignas(32) uint64_t hints[HINT_SETS][HINT_WAYS]; /* cached actors, newest first in each set: route_hints.h */
+    _Alignas(32) uint64_t hints[HINT_SETS][HINT_WAYS]; /* cached actors, newest first in each set: route.c */
     _Atomic(struct class_stats *) *stats;              /* CLASS_INDEXES pointers to statistics, allocated lazily */
     struct sweep sweep;                                /* the sweeps' state, which only worker 0 uses */
     uint64_t sweep_ns;                                 /* the time of the next sweep_turn */
