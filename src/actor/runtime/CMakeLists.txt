@@ -51,7 +51,6 @@ mesh_sources(
     process/registered.c
     process/relations.c
     reload/reload.c
-    reload/reload_sweep.c
     reload/reload_timers.c
     call/result.c
     call/offer.c

@@ -51,7 +51,7 @@ struct reloads {
     struct spin lock;     /* a leaf lock; guards the next field */
     struct list switches; /* the switches that are running, oldest first: reload.c */
 
-    /* The pass over all processes: reload_sweep.c. */
+    /* The pass over all processes: reload.c. */
     struct sweep_job job;
     _Atomic uint32_t requests; /* requests for a pass since the job began; 0: the job is not running */
     uint32_t served;           /* the requests that the running pass serves. Job only, like the cursor below */
