@@ -10,7 +10,6 @@ mesh_sources(
     crash/crash.c
     crash/crash_drain.c
     crash/crash_groups.c
-    crash/crash_process.c
     call/deadlock.c
     call/deferred_reply.c
     call/dispatch.c

@@ -1,6 +1,6 @@
 /* Emergency drain: after a fatal signal in user code, other threads drain the node before the program ends.
  *
- * This file is the handover from the crashed threads. crash_process.c ends the process that crashed, and
+ * This file is the handover from the crashed threads, and ends the process that crashed.
  * node/assembly/emergency.c has the steps of the drain. */
 #ifndef ACTOR_RUNTIME_CRASH_CRASH_DRAIN_H
 #define ACTOR_RUNTIME_CRASH_CRASH_DRAIN_H
@@ -81,15 +81,5 @@ bool crash_run_until(struct runtime *rt, void (*fn)(void *arg), void *arg, uint6
 
 /* Blocks until the program ends if user code has crashed, because the node cannot be stopped then. */
 void crash_await_end(struct runtime *rt);
-
-/* ---- crash_process.c: the end of the process or task that has crashed ---- */
-
-/* Quarantines the crashed process's id, ends the process on behalf of its coroutine, and refuses its messages until the
- * program ends. arg is a struct crash. If a process has crashed, this never returns, so it needs its own thread. */
-void crash_end_process(void *arg);
-
-/* Stops calling a module's `terminate` or `snapshot` once it has crashed in several ending processes. Otherwise a
- * callback that always crashes would use up CRASH_MAX, and the states of all other modules with it. Watchdog only. */
-void crash_limit_repeats(struct runtime *rt, const struct crash *latest);
 
 #endif
