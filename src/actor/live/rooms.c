@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/runtime/call/call_async.h"
+#include "actor/runtime/call/call.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"

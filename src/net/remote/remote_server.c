@@ -18,7 +18,6 @@
 #include "actor/live/clients.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call.h"
-#include "actor/runtime/call/call_async.h"
 #include "actor/runtime/call/incoming.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/signals.h"

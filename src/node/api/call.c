@@ -8,7 +8,6 @@
 
 #include "actor/durable/keys/keys.h"
 #include "actor/runtime/call/call.h"
-#include "actor/runtime/call/call_async.h"
 #include "actor/runtime/call/offer.h"
 #include "actor/runtime/call/queue.h"
 #include "actor/runtime/call/result.h"

@@ -11,7 +11,7 @@
 #include "actor/live/clients.h"
 #include "actor/live/endpoint.h"
 #include "actor/live/serve.h"
-#include "actor/runtime/call/call_async.h"
+#include "actor/runtime/call/call.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"

@@ -1,4 +1,4 @@
-/* Synchronous calls and casts, to a process by id or to a server by pid or name. See also call_async.h. */
+/* Calls and casts, to a process by id or to a server by pid or name. */
 #ifndef ACTOR_RUNTIME_CALL_CALL_H
 #define ACTOR_RUNTIME_CALL_CALL_H
 
@@ -7,6 +7,7 @@
 #include <mesh/call.h>
 #include <mesh/trace.h>
 
+struct coroutine;
 struct dispatch;
 struct message;
 struct offer_waiter;
@@ -64,6 +65,26 @@ bool call_cast_fast(struct runtime *rt, const mesh_request *to, mesh_bytes term)
 
 /* Casts from inside the runtime. w is the running worker (after worker_enter), or NULL. trace may be NULL. */
 int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace);
+
+/* ---- call_async.c: asynchronous calls (mesh_call_async) ----
+ *
+ * The callback runs on the call's *home* worker, which is the caller's worker. If the caller is a plain thread, the
+ * home is the worker chosen for the callee, so that only one worker is woken. */
+
+/* The most asynchronous calls in flight. Mailboxes do not bound them, because a process may defer its replies. */
+enum { CALL_ASYNC_MAX = 1 << 22 };
+
+/* Implements mesh_call_async for validated arguments. After an error, done is not called. */
+int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn done, void *context);
+/* Like call_async, from inside the runtime. w is the running worker (after worker_enter); w and trace may be NULL. */
+int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
+                  mesh_done_fn done, void *context);
+
+/* Handles the reply to an asynchronous call, on its home worker. */
+void call_async_answered(struct worker *w, struct message *m);
+
+/* Runs the callback of w's oldest completed asynchronous call, on the running coroutine c. */
+void call_async_complete(struct worker *w, struct coroutine *c);
 
 /* ---- call_thread.c: calls from plain threads, which block until the outcome ---- */
 

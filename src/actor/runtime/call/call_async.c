@@ -1,4 +1,4 @@
-/* Completion of asynchronous calls: see call_async.h.
+/* Completion of asynchronous calls: see call.h.
  *
  * A call completes at its reply or its deadline, whichever is first. It then waits in w->completions until a coroutine
  * runs its callback. Only the home worker accesses the deadline and that list. So a plain thread sets the deadline with
@@ -6,7 +6,7 @@
  *
  * The reply is delivered even after the deadline. The caller's reference is dropped when both the delivery (`answered`)
  * and the callback (`finished`) have happened. */
-#include "actor/runtime/call/call_async.h"
+#include "actor/runtime/call/call.h"
 
 #include "actor/runtime/call/dispatch.h"
 #include "actor/runtime/call/result.h"

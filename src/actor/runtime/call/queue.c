@@ -12,7 +12,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "actor/runtime/call/call_async.h"
+#include "actor/runtime/call/call.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/runtime.h"

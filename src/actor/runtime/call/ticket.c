@@ -7,7 +7,6 @@
 #include <mesh/pattern.h>
 
 #include "actor/runtime/call/call.h"
-#include "actor/runtime/call/call_async.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/incoming.h"
 #include "actor/runtime/call/result.h"

@@ -5,7 +5,7 @@
 
 #include <assert.h>
 
-#include "actor/runtime/call/call_async.h"
+#include "actor/runtime/call/call.h"
 #include "actor/runtime/call/call_batch.h"
 #include "actor/runtime/call/deadlock.h"
 #include "actor/runtime/call/dispatch.h"

@@ -10,7 +10,7 @@
 
 #include "actor/live/clients.h"
 #include "actor/live/hook_terms.h"
-#include "actor/runtime/call/call_async.h"
+#include "actor/runtime/call/call.h"
 #include "base/json/convert.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"

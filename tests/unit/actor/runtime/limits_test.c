@@ -4,7 +4,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
-#include "actor/runtime/call/call_async.h"
+#include "actor/runtime/call/call.h"
 #include "actor/runtime/call/deadlock.h"
 #include "actor/runtime/call/queue.h"
 #include "actor/runtime/process/relations.h"
