@@ -161,11 +161,6 @@ bool runtime_retire_capability(struct runtime *rt, struct capability *capability
 
 /* ---- Classes ---- */
 
-static uint64_t class_hash_names(struct runtime *rt, const char *module, const char *capability)
-{
-    return siphash13(rt->key, module, strlen(module)) ^ (siphash13(rt->key, capability, strlen(capability)) << 1);
-}
-
 static ON_PATH bool class_is_of(const struct class *c, const char *module, const char *capability)
 {
     return strcmp(c->module->ops.name, module) == 0 && strcmp(c->capability->name, capability) == 0;
@@ -254,17 +249,19 @@ static struct class *class_add(struct runtime *rt, uint64_t hash, const struct m
 /* Finds or creates the class for two names. Sets names->module and ->capability if it had to look them up. */
 static int class_make(struct runtime *rt, struct absent_names *names, struct class **class)
 {
-    const uint64_t hash = class_hash_names(rt, names->module_name, names->capability_name);
-    *class = class_find(rt, hash, names->module_name, names->capability_name);
+    const char *module = names->module_name, *capability = names->capability_name;
+    const uint64_t hash =
+        siphash13(rt->key, module, strlen(module)) ^ (siphash13(rt->key, capability, strlen(capability)) << 1);
+    *class = class_find(rt, hash, module, capability);
     if (*class != NULL)
         return MESH_OK;
     pthread_mutex_lock(&rt->lock);
-    names->module = modules_find(rt, names->module_name);
-    names->capability = class_find_capability(rt, names->capability_name);
+    names->module = modules_find(rt, module);
+    names->capability = class_find_capability(rt, capability);
     if (names->capability != NULL && class_is_retired(names->capability))
         names->capability = NULL;
     if (names->module != NULL && names->capability != NULL) {
-        *class = class_find(rt, hash, names->module_name, names->capability_name);
+        *class = class_find(rt, hash, module, capability);
         if (*class == NULL)
             *class = class_add(rt, hash, names->module, names->capability);
     }

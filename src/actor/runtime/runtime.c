@@ -315,14 +315,6 @@ static bool runtime_drain(struct runtime *rt, uint32_t timeout_ms)
     return true;
 }
 
-static void runtime_report_stuck(struct runtime *rt)
-{
-    log_write(&rt->log, MESH_LOG_ERROR, "cannot stop node: handlers or tasks are still running",
-              log_number("processes", (int64_t)runtime_live(rt)),
-              log_number("tasks", (int64_t)atomic_load_explicit(&rt->tasks, memory_order_relaxed)),
-              log_number("drain_ms", rt->options.drain_ms));
-}
-
 int runtime_stop(struct runtime *rt)
 {
     atomic_store_explicit(&rt->stopping, true, memory_order_seq_cst);
@@ -338,9 +330,13 @@ int runtime_stop(struct runtime *rt)
         waits = !quiet && rt->kinds.delays_stop(rt);
     } while (!quiet && (ending || waits || waited));
     crash_await_end(rt);
-    if (!quiet)
-        runtime_report_stuck(rt);
-    return quiet ? MESH_OK : MESH_ESTUCK;
+    if (quiet)
+        return MESH_OK;
+    log_write(&rt->log, MESH_LOG_ERROR, "cannot stop node: handlers or tasks are still running",
+              log_number("processes", (int64_t)runtime_live(rt)),
+              log_number("tasks", (int64_t)atomic_load_explicit(&rt->tasks, memory_order_relaxed)),
+              log_number("drain_ms", rt->options.drain_ms));
+    return MESH_ESTUCK;
 }
 
 void runtime_finish_calls(struct runtime *rt, uint64_t until_ns)

@@ -71,16 +71,6 @@ static void call_async_on_arm(struct worker *w, struct deferred *p)
 
 /* ---- Calling ---- */
 
-static void call_async_prepare(struct runtime *rt, struct worker *w, struct message *m, uint32_t timeout_ms)
-{
-    m->waiter = WAITER_DONE;
-    m->home = w != NULL ? w : worker_choose_for_actor(rt);
-    m->since_ns = clock_now_ns();
-    m->deadline_ns = dispatch_deadline_ns(m->since_ns, timeout_ms, 0);
-    atomic_store_explicit(&m->refs, w != NULL ? 2 : 3, memory_order_relaxed);
-    ticket_open(m);
-}
-
 /* Sends the call. On success, the call takes over the caller's reference to `pin` (state_pins.h), which may be NULL. */
 static int call_async_send(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
                            mesh_done_fn done, void *context, struct state_pin *pin)
@@ -94,7 +84,12 @@ static int call_async_send(struct runtime *rt, struct worker *w, const mesh_requ
     if (rc != MESH_OK)
         return rc;
     struct message *m = r.message;
-    call_async_prepare(rt, w, m, request->timeout_ms);
+    m->waiter = WAITER_DONE;
+    m->home = w != NULL ? w : worker_choose_for_actor(rt);
+    m->since_ns = clock_now_ns();
+    m->deadline_ns = dispatch_deadline_ns(m->since_ns, request->timeout_ms, 0);
+    atomic_store_explicit(&m->refs, w != NULL ? 2 : 3, memory_order_relaxed);
+    ticket_open(m);
     tracing_attach(m, trace);
     m->done = done;
     m->done_context = context;
@@ -136,15 +131,6 @@ int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn don
 
 /* ---- Completing ---- */
 
-static struct message *call_async_next(struct worker *w)
-{
-    struct message *m = w->completions;
-    w->completions = m->list_next;
-    if (w->completions == NULL)
-        w->completions_tail = &w->completions;
-    return m;
-}
-
 /* Fills in the result that the callback gets, and returns the call's error. The runtime still owns the result. */
 static int call_async_outcome(struct worker *w, struct message *m, mesh_result *result)
 {
@@ -169,7 +155,10 @@ static int call_async_outcome(struct worker *w, struct message *m, mesh_result *
 void call_async_complete(struct worker *w, struct coroutine *c)
 {
     struct runtime *rt = w->runtime;
-    struct message *m = call_async_next(w);
+    struct message *m = w->completions;
+    w->completions = m->list_next;
+    if (w->completions == NULL)
+        w->completions_tail = &w->completions;
     mesh_result result;
     int error = call_async_outcome(w, m, &result);
     w->turns += TURNS_MAX;

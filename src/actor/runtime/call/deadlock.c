@@ -26,14 +26,6 @@
 
 /* ---- Observing a process ---- */
 
-/* Whether c waits for a task, or for the reply to a call that was sent. */
-static bool deadlock_waits(const struct coroutine *c)
-{
-    if (c->ready || (c->self.actor == NULL && c->task == NULL))
-        return false;
-    return c->wait == WAIT_TASK || (c->wait == WAIT_CALL && c->route == NULL);
-}
-
 static struct probe_wait deadlock_wait_of(const struct runtime *rt, const struct coroutine *c)
 {
     return (struct probe_wait){.pid = c->self.actor != NULL ? actor_number(c->self.actor) : DEADLOCK_TASK,
@@ -85,7 +77,9 @@ static struct probe_observation deadlock_observe(struct worker *w, const struct 
                                                  const struct deadlock_probe *q, struct message **queued)
 {
     const struct runtime *rt = w->runtime;
-    struct probe_observation seen = {.waits = deadlock_waits(c)};
+    const bool is_suspended = !c->ready && (c->self.actor != NULL || c->task != NULL);
+    const bool has_sent_call = c->wait == WAIT_CALL && c->route == NULL;
+    struct probe_observation seen = {.waits = is_suspended && (c->wait == WAIT_TASK || has_sent_call)};
     if (!seen.waits)
         return seen;
     seen.wait = deadlock_wait_of(rt, c);

@@ -86,11 +86,9 @@ static void crash_put_quoted(struct crash_line *line, const char *bytes, size_t 
     crash_put(line, "\"");
     for (size_t i = 0; i < len; i++) {
         unsigned char c = (unsigned char)bytes[i];
-        char plain[3] = {(char)c, '\0', '\0'};
-        if (c == '"' || c == '\\') {
-            plain[0] = '\\';
-            plain[1] = (char)c;
-        }
+        const char plain[2] = {(char)c, '\0'};
+        if (c == '"' || c == '\\')
+            crash_put(line, "\\");
         if (c >= ' ' && c < 0x7f) {
             crash_put(line, plain);
         } else {

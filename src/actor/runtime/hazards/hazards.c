@@ -62,18 +62,6 @@ static uint32_t hazard_add(struct hazards *hazards, enum hazard hazard, const st
     return 0;
 }
 
-/* The id comes last, because a long log line is truncated. */
-static void hazard_log(struct logger *log, enum hazard hazard, const struct hazard_site *site, const char *hint)
-{
-    mesh_log_field fields[] = {site->place,
-                               log_name("module", mesh_str(site->module->name)),
-                               log_bytes("detail", site->detail),
-                               log_bytes("hint", mesh_str(hint)),
-                               log_name("hazard", mesh_str(hazard_rows[hazard].name)),
-                               log_bytes("id", site->id)};
-    log_emit_filled(log, MESH_LOG_WARN, hazard_rows[hazard].message, fields, sizeof fields / sizeof *fields);
-}
-
 OFF_PATH void hazard_report_at(struct runtime *rt, enum hazard hazard, const struct hazard_site *site)
 {
     const struct simulation *test = rt->simulation;
@@ -81,10 +69,18 @@ OFF_PATH void hazard_report_at(struct runtime *rt, enum hazard hazard, const str
         (test != NULL && test->is_ending && !test->is_strict))
         return;
     const uint32_t count = log_enabled(&rt->log, MESH_LOG_WARN) ? hazard_add(&rt->hazards, hazard, site) : 0;
-    if (count > 0)
-        hazard_log(&rt->log, hazard, site,
-                   count < HAZARDS_MAX ? hazard_remedy(hazard, site->module)
-                                       : "further hazards are not reported until the node restarts");
+    if (count == 0)
+        return;
+    const char *hint = count < HAZARDS_MAX ? hazard_remedy(hazard, site->module)
+                                           : "further hazards are not reported until the node restarts";
+    /* The id comes last, because a long log line is truncated. */
+    mesh_log_field fields[] = {site->place,
+                               log_name("module", mesh_str(site->module->name)),
+                               log_bytes("detail", site->detail),
+                               log_bytes("hint", mesh_str(hint)),
+                               log_name("hazard", mesh_str(hazard_rows[hazard].name)),
+                               log_bytes("id", site->id)};
+    log_emit_filled(&rt->log, MESH_LOG_WARN, hazard_rows[hazard].message, fields, sizeof fields / sizeof *fields);
 }
 
 void hazard_report_named(struct runtime *rt, enum hazard hazard, const char *module, mesh_log_field place,

@@ -94,22 +94,18 @@ ON_PATH struct message *message_get(struct message_pool *pool, struct message_ca
     return m;
 }
 
-static void message_drop_references(struct message *m)
-{
-    if (m->charged_bytes != 0)
-        backlog_refund(m->runtime, m->charged_bytes);
-    m->charged_bytes = 0;
-    class_release(m->absent);
-    m->absent = NULL;
-    payload_drop(&m->body);
-    payload_drop(&m->init_arg);
-    payload_drop(&m->reply);
-}
-
 static OFF_PATH void message_put_slow(struct message_pool *pool, struct message_cache *cache, struct message *m)
 {
-    if (message_has_references(m))
-        message_drop_references(m);
+    if (message_has_references(m)) {
+        if (m->charged_bytes != 0)
+            backlog_refund(m->runtime, m->charged_bytes);
+        m->charged_bytes = 0;
+        class_release(m->absent);
+        m->absent = NULL;
+        payload_drop(&m->body);
+        payload_drop(&m->init_arg);
+        payload_drop(&m->reply);
+    }
     if (m->chain_count > 1)
         free(m->chain);
     m->chain_count = 0;

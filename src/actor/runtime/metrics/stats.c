@@ -167,20 +167,17 @@ static void stats_write_latencies(const struct stats_sums *sums, mesh_stats *out
 
 /* ---- Current values ---- */
 
-static uint64_t stats_count_of_module(const struct local_shard *local, const struct module *module)
-{
-    uint64_t count = 0;
-    for (uint32_t i = 0; i < local->count; i++)
-        count += local->actors[i]->class->module == module;
-    return count;
-}
-
 static void stats_add_capability(struct capability *cap, const struct module *module, mesh_stats *out)
 {
     for (uint32_t shard = 0; shard < cap->shards; shard++) {
         struct local_shard *local = shard_lock(cap, shard);
-        out->processes += module != NULL ? stats_count_of_module(local, module) : local->count;
-        out->shards += module == NULL && local->count > 0;
+        if (module == NULL) {
+            out->processes += local->count;
+            out->shards += local->count > 0;
+        } else {
+            for (uint32_t i = 0; i < local->count; i++)
+                out->processes += local->actors[i]->class->module == module;
+        }
         spin_unlock(&local->lock);
     }
 }

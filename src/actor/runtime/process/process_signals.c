@@ -24,19 +24,13 @@
 
 /* ---- Signals that become infos ---- */
 
-/* Reads the pid of the process that a DOWN or EXIT message is about. */
-static void process_read_subject(struct runtime *rt, const struct message *m, mesh_pid *pid)
-{
-    mesh_reader r = mesh_reader_of(payload_term(&m->init_arg));
-    if (m->init_arg.data == NULL || mesh_read_pid(&r, pid) != MESH_OK)
-        runtime_pid(rt, m->from, pid);
-}
-
 static int process_build_info(struct runtime *rt, const struct message *m, mesh_term reason, mesh_buf *out)
 {
-    mesh_pid from;
+    mesh_pid from; /* the process that the DOWN or EXIT is about */
     mesh_ref ref;
-    process_read_subject(rt, m, &from);
+    mesh_reader r = mesh_reader_of(payload_term(&m->init_arg));
+    if (m->init_arg.data == NULL || mesh_read_pid(&r, &from) != MESH_OK)
+        runtime_pid(rt, m->from, &from);
     if (m->kind == MESSAGE_EXIT)
         return mesh_build(out, "{:EXIT, ~p, ~t}", &from, reason);
     runtime_make_ref(rt, m->ref, &ref);
@@ -120,17 +114,14 @@ static bool process_postpones_release(struct runtime *rt, struct worker *w, stru
            route_to_pid(rt, w, actor_number(a), m) == MESH_OK;
 }
 
-static bool process_waits_for_transfers(struct coroutine *c, struct actor *a, struct message *m)
-{
-    return a->relations != NULL && a->relations->transfers != NULL && c->self.runtime->fetches.delays_end(c, m);
-}
-
 __attribute__((noinline)) static enum fate process_release(struct runtime *rt, struct worker *w, struct coroutine *c,
                                                            struct actor *a, struct message *m)
 {
     uint8_t space[MESSAGE_INLINE];
     bool shutdown = m->kind == MESSAGE_SHUTDOWN;
-    if (process_waits_for_transfers(c, a, m) || (!shutdown && process_postpones_release(rt, w, a, m)))
+    const bool has_transfers = a->relations != NULL && a->relations->transfers != NULL;
+    if ((has_transfers && c->self.runtime->fetches.delays_end(c, m)) ||
+        (!shutdown && process_postpones_release(rt, w, a, m)))
         return ACTOR_KEPT;
     deferred_reply_count_given_up(rt, a);
     const struct process_ending e = {.cause = shutdown ? ENDING_SHUTDOWN : ENDING_MOVE,

@@ -54,11 +54,6 @@ static bool relations_have_chains(const struct relation_list *list)
     return list->capacity >= RELATIONS_CHAINED;
 }
 
-static size_t relations_bytes(uint32_t capacity)
-{
-    return capacity * sizeof(struct relation) + (capacity >= RELATIONS_CHAINED ? 2 * sizeof(uint32_t) * capacity : 0);
-}
-
 static uint32_t *relations_head(const struct relation_list *list, uint64_t pid, uint64_t ref)
 {
     const uint64_t hash = (ref != 0 ? ref : pid) * UINT64_C(0x9e3779b97f4a7c15);
@@ -111,7 +106,8 @@ static void relations_resize(struct relation_list *list, uint32_t capacity)
     const struct relation_list old = *list;
     assert(capacity >= list->count && (capacity & (capacity - 1)) == 0);
     list->capacity = capacity;
-    list->relation = must_calloc(1, relations_bytes(list->capacity));
+    const size_t index_bytes = relations_have_chains(list) ? 2 * sizeof(uint32_t) * capacity : 0;
+    list->relation = must_calloc(1, capacity * sizeof(struct relation) + index_bytes);
     if (old.count > 0)
         memcpy(list->relation, old.relation, old.count * sizeof *old.relation);
     free(old.relation);

@@ -47,13 +47,6 @@ static int sys_build_status(const struct mesh_process *self, mesh_term state, me
                       &pid, sys_module_of(self), &pid, &pid, state);
 }
 
-static int sys_build_inspection(const struct mesh_process *self, mesh_term state, mesh_buf *out)
-{
-    const struct relations *relations = self->actor->relations;
-    return mesh_build(out, "{:ok, ~t, ~u}", state,
-                      relations != NULL && relations->gate != NULL ? relations->since_ms : 0);
-}
-
 enum { SYS_RELATIONS_MAX = 1000 };
 
 static int sys_put_relations(const struct relation_list *list, mesh_buf *out)
@@ -83,17 +76,17 @@ enum sys_query { SYS_STATE, SYS_STATUS, SYS_INSPECT };
 static int sys_build_state(struct mesh_process *self, enum sys_query query, mesh_buf *out)
 {
     LOCAL_BUF(seen);
-    int rc = sys_put_state(self, &seen);
+    const int rc = sys_put_state(self, &seen);
     if (rc != MESH_OK)
-        rc = mesh_build(out, "{:error, {:callback_failed, {~a, :snapshot}, {:error, ~a}}}", sys_module_of(self),
-                        mesh_error_name(rc));
-    else if (query == SYS_STATUS)
-        rc = sys_build_status(self, mesh_buf_term(&seen), out);
-    else if (query == SYS_INSPECT)
-        rc = sys_build_inspection(self, mesh_buf_term(&seen), out);
-    else
-        rc = mesh_build(out, "{:ok, ~t}", mesh_buf_term(&seen));
-    return rc;
+        return mesh_build(out, "{:error, {:callback_failed, {~a, :snapshot}, {:error, ~a}}}", sys_module_of(self),
+                          mesh_error_name(rc));
+    if (query == SYS_STATE)
+        return mesh_build(out, "{:ok, ~t}", mesh_buf_term(&seen));
+    if (query == SYS_STATUS)
+        return sys_build_status(self, mesh_buf_term(&seen), out);
+    const struct relations *relations = self->actor->relations;
+    return mesh_build(out, "{:ok, ~t, ~u}", mesh_buf_term(&seen),
+                      relations != NULL && relations->gate != NULL ? relations->since_ms : 0);
 }
 
 void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request)

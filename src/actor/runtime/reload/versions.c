@@ -151,15 +151,6 @@ static void versions_report_module(const struct module *m, mesh_reload_report *r
     report->rejected = report->rejected || version_is_rejected(newest);
 }
 
-static void versions_report_refusal(const struct version_refusal *r, mesh_reload_report *report)
-{
-    (void)snprintf(report->module, sizeof report->module, "%s", r->class->module->ops.name);
-    (void)snprintf(report->capability, sizeof report->capability, "%s", r->class->capability->name);
-    memcpy(report->id, r->id, sizeof report->id);
-    report->id_len = r->id_len;
-    report->reason = r->reason;
-}
-
 void versions_report(struct runtime *rt, mesh_reload_report *report)
 {
     const struct version_refusal *first = NULL;
@@ -174,7 +165,12 @@ void versions_report(struct runtime *rt, mesh_reload_report *report)
         if (r != NULL && (first == NULL || r->number < first->number))
             first = r;
     }
-    if (first != NULL)
-        versions_report_refusal(first, report);
+    if (first != NULL) {
+        (void)snprintf(report->module, sizeof report->module, "%s", first->class->module->ops.name);
+        (void)snprintf(report->capability, sizeof report->capability, "%s", first->class->capability->name);
+        memcpy(report->id, first->id, sizeof report->id);
+        report->id_len = first->id_len;
+        report->reason = first->reason;
+    }
     pthread_mutex_unlock(&rt->lock);
 }

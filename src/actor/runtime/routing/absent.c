@@ -87,11 +87,6 @@ static struct absent_slot *absent_find(struct absent_table *table, uint64_t hash
     return NULL;
 }
 
-static bool absent_is_unused(const struct absent_slot *slot)
-{
-    return atomic_load_explicit(&slot->classes, memory_order_acquire) == 0;
-}
-
 /* Whether any node has the capability. Drops the table's lock for the query, so name must not point into a slot. */
 static bool absent_exists(struct runtime *rt, const char *name)
 {
@@ -108,7 +103,8 @@ static bool absent_is_stale(struct runtime *rt, const struct absent_slot *slot)
     char name[MESH_NAME_SIZE];
     const uint64_t uses = slot->uses;
     memcpy(name, slot->capability, sizeof name);
-    return absent_is_unused(slot) && !absent_exists(rt, name) && slot->uses == uses;
+    const bool is_unused = atomic_load_explicit(&slot->classes, memory_order_acquire) == 0;
+    return is_unused && !absent_exists(rt, name) && slot->uses == uses;
 }
 
 static struct absent_slot *absent_find_stale(struct runtime *rt)

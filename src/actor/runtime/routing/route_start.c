@@ -316,21 +316,15 @@ int route_activate(struct runtime *rt, struct worker *w, struct route *r)
 
 /* ---- Removing ---- */
 
-/* Invalidates the pid of the activation. Under the stripe lock. */
-static void route_retire_pid(struct runtime *rt, struct actor *a)
-{
-    struct pid_slot *slot = pids_slot(&rt->pids, a->slot);
-    uint32_t serial = atomic_load_explicit(&a->serial, memory_order_relaxed) + 1;
-    atomic_store_explicit(&slot->serial, serial, memory_order_relaxed);
-    atomic_store_explicit(&a->serial, serial, memory_order_relaxed);
-}
-
 bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
 {
     struct id_table_stripe *stripe = route_stripe_of(rt, a);
     id_table_lock(stripe);
     assert(atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE);
-    route_retire_pid(rt, a);
+    struct pid_slot *slot = pids_slot(&rt->pids, a->slot);
+    const uint32_t serial = atomic_load_explicit(&a->serial, memory_order_relaxed) + 1; /* invalidates the pid */
+    atomic_store_explicit(&slot->serial, serial, memory_order_relaxed);
+    atomic_store_explicit(&a->serial, serial, memory_order_relaxed);
     const uint16_t closed = atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_AWAITED);
     if (a->pending != NULL || atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_RUNNING) {
         /* Acquire-release: pairs with lru_evict, which sets ACTOR_EVICTING. */
@@ -346,7 +340,6 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
     id_table_remove(&rt->table, stripe, &a->entry);
     route_shard_remove(rt, a);
     const bool counted_out = rt->options.max_processes != 0 && lru_remove(&rt->lru, a);
-    struct pid_slot *slot = pids_slot(&rt->pids, a->slot);
     atomic_store_explicit(&slot->actor, NULL, memory_order_relaxed);
     id_table_unlock(stripe);
     if (closed != 0)

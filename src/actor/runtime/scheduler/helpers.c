@@ -32,16 +32,6 @@ static struct helper_job *helpers_first(const struct helper_share *share)
     return item != NULL ? container_of(item, struct helper_job, item) : NULL;
 }
 
-/* Removes and returns the oldest job if it was submitted by by_ns; otherwise NULL. Lock held. */
-static struct helper_job *helpers_pop(struct helper_share *share, uint64_t by_ns)
-{
-    struct helper_job *job = helpers_first(share);
-    if (job == NULL || job->since_ns > by_ns)
-        return NULL;
-    (void)fair_queue_pop_oldest(&share->queue);
-    return job;
-}
-
 static void helpers_serve(void *arg)
 {
     struct helper_share *share = arg;
@@ -76,7 +66,8 @@ static bool helpers_add_thread(struct helper_share *share)
 static void helpers_refuse(struct helper_share *share, uint64_t by_ns)
 {
     spin_lock(&share->lock);
-    for (struct helper_job *job; (job = helpers_pop(share, by_ns)) != NULL;) {
+    for (struct helper_job *job; (job = helpers_first(share)) != NULL && job->since_ns <= by_ns;) {
+        (void)fair_queue_pop_oldest(&share->queue);
         spin_unlock(&share->lock);
         job->refuse(job->arg);
         spin_lock(&share->lock);

@@ -97,8 +97,10 @@ static void watchdog_take(struct runtime *rt, struct thread_slot *thread)
     atomic_store_explicit(&thread->taken, taken ? SLOT_TAKEN : SLOT_OWNED, memory_order_release);
 }
 
-static void watchdog_report(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns)
+static void watchdog_report_if_due(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns)
 {
+    if (thread->watched_reported || now_ns - thread->watched_since_ns < (uint64_t)rt->options.stuck_ms * 1000000)
+        return;
     thread->watched_reported = true;
     atomic_fetch_add_explicit(&rt->stuck, 1, memory_order_relaxed);
     if (thread->stuck_module != NULL)
@@ -118,12 +120,6 @@ static void watchdog_report(struct runtime *rt, struct thread_slot *thread, uint
     size_t count = sizeof fields / sizeof fields[0];
     if (log_enabled(&rt->log, MESH_LOG_WARN))
         log_emit(&rt->log, MESH_LOG_WARN, "handler is stuck", fields, len > 0 ? count : count - 1);
-}
-
-static void watchdog_report_if_due(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns)
-{
-    if (!thread->watched_reported && now_ns - thread->watched_since_ns >= (uint64_t)rt->options.stuck_ms * 1000000)
-        watchdog_report(rt, thread, now_ns);
 }
 
 static bool watchdog_is_takeover_due(const struct watchdog *dog, const struct thread_slot *thread, uint64_t now_ns)

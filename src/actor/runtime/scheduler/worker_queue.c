@@ -131,26 +131,26 @@ void worker_deliver(struct worker *w)
 
 /* ---- Enqueueing ---- */
 
-/* If the node is idle, returns a worker that reads the connections to peers; otherwise NULL. A task on that worker gets
- * the replies to its remote calls without a second thread. */
-static struct worker *worker_choose_for_lone_task(struct runtime *rt)
+static struct worker *worker_choose_in_turn(struct runtime *rt)
+{
+    return &rt->workers[atomic_fetch_add_explicit(&rt->next, 1, memory_order_relaxed) % rt->worker_count];
+}
+
+/* Picks a worker for a task. A task cannot move once it has started, so this is round-robin unless the node is idle.
+ * Then it is a worker that reads the connections to peers, where remote replies arrive without a second thread. */
+static struct worker *worker_choose_for_task(struct runtime *rt)
 {
     struct worker *reader = NULL;
     for (uint32_t i = 0; i < rt->worker_count; i++) {
         struct worker *w = &rt->workers[i];
         if (atomic_load_explicit(&w->suspended, memory_order_relaxed) > 0 || runq_count(&w->queue) > 0)
-            return NULL;
+            return worker_choose_in_turn(rt);
         if (reader == NULL && atomic_load_explicit(&w->stream_count, memory_order_relaxed) > 0)
             reader = w;
     }
     if (reader != NULL) /* the reader may have to wake up first, so keep others from stealing the task meanwhile */
         atomic_store_explicit(&reader->busy_ns, clock_now_ns() + STEAL_NS, memory_order_relaxed);
-    return reader;
-}
-
-static struct worker *worker_choose_in_turn(struct runtime *rt)
-{
-    return &rt->workers[atomic_fetch_add_explicit(&rt->next, 1, memory_order_relaxed) % rt->worker_count];
+    return reader != NULL ? reader : worker_choose_in_turn(rt);
 }
 
 struct worker *worker_choose_for_actor(struct runtime *rt)
@@ -164,13 +164,6 @@ struct worker *worker_choose_for_actor(struct runtime *rt)
             if (atomic_load_explicit(&rt->workers[i].sleeping, memory_order_relaxed))
                 return &rt->workers[i];
     return worker_choose_in_turn(rt);
-}
-
-/* Picks a worker for a task. A task cannot move once it has started, so this is round-robin unless the node is idle. */
-static struct worker *worker_choose_for_task(struct runtime *rt)
-{
-    struct worker *reader = worker_choose_for_lone_task(rt);
-    return reader != NULL ? reader : worker_choose_in_turn(rt);
 }
 
 void worker_queue_at(struct worker *to, struct work work)
