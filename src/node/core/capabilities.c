@@ -72,23 +72,6 @@ static bool capabilities_same_options(const mesh_capability_options *a, const me
            a->place_context == b->place_context;
 }
 
-/* Adds a capability to the runtime, and inserts its entry at `at`. Requires the lock. */
-static int capabilities_insert(struct capabilities *caps, struct capability_entry **at, const char *name,
-                               const mesh_capability_options *options, struct capability_entry **entry)
-{
-    struct capability *capability;
-    assert(*at == NULL || strcmp((*at)->capability->name, name) > 0);
-    int rc = runtime_add_capability(caps->runtime, name, options->shards, &capability);
-    if (rc != MESH_OK)
-        return rc;
-    struct capability_entry *e = must_calloc(1, sizeof *e);
-    e->capability = capability;
-    e->next = *at;
-    *at = e;
-    *entry = e;
-    return MESH_OK;
-}
-
 static void capabilities_hold_all(struct capabilities *caps, struct capability *capability)
 {
     struct mesh_node *node = caps->runtime->owner;
@@ -109,9 +92,18 @@ static int capabilities_add_one(struct capabilities *caps, const char *name, con
     struct capability_entry **at = capabilities_find(caps, name, &found), *e = found ? *at : NULL;
     if (e != NULL && e->ring != NULL)
         return MESH_OK;
-    int rc = e == NULL ? capabilities_insert(caps, at, name, options, &e) : MESH_OK;
-    if (rc != MESH_OK)
-        return rc;
+    int rc = MESH_OK;
+    if (e == NULL) {
+        struct capability *capability;
+        assert(*at == NULL || strcmp((*at)->capability->name, name) > 0);
+        rc = runtime_add_capability(caps->runtime, name, options->shards, &capability);
+        if (rc != MESH_OK)
+            return rc;
+        e = must_calloc(1, sizeof *e);
+        e->capability = capability;
+        e->next = *at;
+        *at = e;
+    }
     if (caps->membership != NULL)
         rc = membership_register(caps->membership, name, options);
     else

@@ -105,13 +105,6 @@ void node_link_up(struct mesh_node *node, mesh_bytes name, uint32_t creation, en
     groups_peer_up(node->groups, name, creation, kind == CLUSTER_C);
 }
 
-static void link_count_lost(struct membership *m)
-{
-    pthread_mutex_lock(&m->lock);
-    m->stats.lost++;
-    pthread_mutex_unlock(&m->lock);
-}
-
 /* Fails the requests that were sent over a lost link, since they may have been handled. Reroutes the unsent ones. */
 static void link_end_lost(struct membership *m, struct worker *w, struct list *lost)
 {
@@ -119,8 +112,11 @@ static void link_end_lost(struct membership *m, struct worker *w, struct list *l
         list_remove(&q->item.in);
         const bool unsent = beam_is_unsent(q);
         beam_detach(q);
-        if (!unsent && !q->cast)
-            link_count_lost(m);
+        if (!unsent && !q->cast) {
+            pthread_mutex_lock(&m->lock);
+            m->stats.lost++;
+            pthread_mutex_unlock(&m->lock);
+        }
         if (!unsent)
             request_end(m, w, q, MESH_ELOST);
         else if (!request_reroute(m, q))

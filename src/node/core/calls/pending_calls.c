@@ -115,11 +115,6 @@ static void pending_free_entry(struct pending_part *t, struct pending_entry *ent
     pending_add_calls(t, UINT32_MAX);
 }
 
-static bool pending_has_call(const struct pending_entry *entry)
-{
-    return entry->request != NULL || entry->message != NULL;
-}
-
 static uint64_t pending_deadline_ns(const struct pending_entry *entry)
 {
     return entry->message != NULL   ? entry->message->deadline_ns
@@ -351,7 +346,7 @@ struct request *pending_take(struct pending_calls *calls, uint64_t number)
     struct request *q = NULL;
     spin_lock(&t->lock);
     struct pending_entry *entry = pending_find_entry(t, number);
-    if (entry != NULL && pending_has_call(entry))
+    if (entry != NULL && (entry->request != NULL || entry->message != NULL))
         q = pending_take_entry(t, entry);
     spin_unlock(&t->lock);
     return q;

@@ -547,20 +547,14 @@ void recalls_adopt(struct membership *m, struct node_link *link)
     }
 }
 
-/* Gets the node name to send back with a returned request: where it belongs, or its origin if that is unknown. */
-static void recall_name_target(struct membership *m, const struct request *q, char name[MESH_NAME_SIZE])
-{
-    pthread_mutex_lock(&m->lock);
-    const struct node_link *to = q->hint != 0 && m->links[q->hint] != NULL ? m->links[q->hint] : q->from;
-    memcpy(name, q->behind_release ? m->runtime->name : to->self.node, MESH_NAME_SIZE);
-    pthread_mutex_unlock(&m->lock);
-}
-
 void recalls_return(struct membership *m, struct link_event *recall)
 {
     LIST_FOR_EACH_SAFE (struct request, q, &recall->returned, item.in) {
-        char node[MESH_NAME_SIZE];
-        recall_name_target(m, q, node);
+        char node[MESH_NAME_SIZE]; /* where the request belongs, or its origin if that is unknown */
+        pthread_mutex_lock(&m->lock);
+        const struct node_link *to = q->hint != 0 && m->links[q->hint] != NULL ? m->links[q->hint] : q->from;
+        memcpy(node, q->behind_release ? m->runtime->name : to->self.node, MESH_NAME_SIZE);
+        pthread_mutex_unlock(&m->lock);
         const int rc = q->cast ? relay_return_cast(m, q, mesh_str(node)) : MESH_OK;
         if (!q->cast) {
             relay_return_call(m, q, mesh_str(node));

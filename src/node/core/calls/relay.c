@@ -299,16 +299,13 @@ int relay_forward(struct membership *m, struct worker *w, struct request *q, con
 {
     struct encoded_message encoded;
     int rc = relay_check_once(m, res->link, q->once);
-    if (rc != MESH_OK) {
-        relay_cancel(res);
-        return rc;
-    }
-    if (res->link->kind == CLUSTER_BEAM) {
+    if (rc == MESH_OK && res->link->kind == CLUSTER_BEAM) {
         int sent = beam_send(m, w, q, res);
         pending_release(res);
         return sent;
     }
-    rc = relay_write_request(m, q, res, follow, &encoded);
+    if (rc == MESH_OK)
+        rc = relay_write_request(m, q, res, follow, &encoded);
     if (rc != MESH_OK) {
         relay_cancel(res);
         return rc;

@@ -154,32 +154,27 @@ static void relay_on_durable_reply(void *context, const uint64_t tags[2], int er
     relay_on_reply(context, tags, error, result);
 }
 
-/* Where the reply to a peer's request goes. */
-struct relay_sender {
-    struct node_link *from;
-    uint64_t number; /* the peer's call number; 0 for a cast */
-};
-
-/* Delivers a peer's request to its process. For a call, it first sets the callback that will send the reply. */
+/* Delivers a peer's request to its process. number: the peer's call number; 0 for a cast. For a call, it first sets
+ * the callback that will send the reply. */
 static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s,
-                                       const struct relay_sender *sender)
+                                       struct node_link *from, uint64_t number)
 {
-    const bool durable = s->class->durable && sender->number != 0;
-    if (durable && !half_quota_acquire(&sender->from->durable, m->max_requests)) {
+    const bool durable = s->class->durable && number != 0;
+    if (durable && !half_quota_acquire(&from->durable, m->max_requests)) {
         limit_reached(m->runtime->limits, LIMIT_INCOMING_CALLS);
         return stats_note_refused(m->runtime, w, s->class, MESH_EBUSY);
     }
     s->chain_hash = m->self_hash;
-    if (sender->number != 0) {
+    if (number != 0) {
         s->done = durable ? relay_on_durable_reply : relay_on_reply;
-        s->context = link_hold(sender->from);
-        s->tags[0] = sender->number;
+        s->context = link_hold(from);
+        s->tags[0] = number;
     }
     int rc = incoming_send_inline(m->runtime, w, s);
     if (rc != MESH_OK && durable)
-        half_quota_release(&sender->from->durable);
-    if (rc != MESH_OK && sender->number != 0)
-        link_drop(sender->from);
+        half_quota_release(&from->durable);
+    if (rc != MESH_OK && number != 0)
+        link_drop(from);
     return rc;
 }
 
@@ -204,9 +199,8 @@ int relay_serve(struct membership *m, struct worker *w, struct request *q, uint6
                                  .trace = q->traceparent,
                                  .chain = q->chain,
                                  .chain_count = q->chain_count};
-    const struct relay_sender sender = {q->from, q->from_number};
     int rc = relay_find_class(m, q->module, q->capability, &s.class);
-    return rc == MESH_OK ? relay_serve_message(m, w, &s, &sender) : rc;
+    return rc == MESH_OK ? relay_serve_message(m, w, &s, q->from, q->from_number) : rc;
 }
 
 static ON_PATH bool relay_is_named(mesh_bytes name, mesh_bytes bytes)
@@ -239,7 +233,7 @@ ON_PATH int relay_serve_envelope(struct node_link *from, struct worker *w, const
                                  .trace = e->traceparent,
                                  .chain = e->chain,
                                  .chain_count = e->chain_count};
-    const struct relay_sender sender = {from, e->op == ENVELOPE_CALL ? e->number : 0};
+    const uint64_t number = e->op == ENVELOPE_CALL ? e->number : 0;
     /* If this node lacks the module or capability, MESH_EMOVED makes the caller ask the cluster for a route. */
-    return s.class != NULL ? relay_serve_message(from->m, w, &s, &sender) : MESH_EMOVED;
+    return s.class != NULL ? relay_serve_message(from->m, w, &s, from, number) : MESH_EMOVED;
 }

@@ -86,17 +86,6 @@ void reply_batches_fini(struct reply_batches *replies)
     free(replies->batch);
 }
 
-/* Appends a reply to the batch. Returns false if the batch is full. Requires the lock. */
-static bool reply_batch_put(struct reply_batch *batch, const struct reply_batch_header *header, const void *bytes)
-{
-    if (batch->len + sizeof *header + header->len > REPLY_BATCH_BYTES)
-        return false;
-    memcpy(batch->in + batch->len, header, sizeof *header);
-    memcpy(batch->in + batch->len + sizeof *header, bytes, header->len);
-    batch->len += sizeof *header + header->len;
-    return true;
-}
-
 bool reply_batches_add(struct node_link *link, struct worker *w, uint64_t number, mesh_bytes reply)
 {
     struct reply_batches *replies = &link->m->replies;
@@ -106,7 +95,13 @@ bool reply_batches_add(struct node_link *link, struct worker *w, uint64_t number
     struct reply_batch *batch = &replies->batch[to - 1];
     const struct reply_batch_header header = {link, reply.len};
     spin_lock(&batch->lock);
-    const bool batched = reply_batch_put(batch, &header, reply.data), notify = batched && !batch->posted;
+    const bool batched = batch->len + sizeof header + reply.len <= REPLY_BATCH_BYTES;
+    if (batched) {
+        memcpy(batch->in + batch->len, &header, sizeof header);
+        memcpy(batch->in + batch->len + sizeof header, reply.data, reply.len);
+        batch->len += sizeof header + reply.len;
+    }
+    const bool notify = batched && !batch->posted;
     batch->posted |= notify;
     spin_unlock(&batch->lock);
     if (notify) {

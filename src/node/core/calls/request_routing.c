@@ -263,16 +263,6 @@ static int request_serve_local(struct membership *m, struct worker *w, struct re
     return route_to_id(m->runtime, w, &r);
 }
 
-static int request_serve(struct membership *m, struct worker *w, struct request *q, uint64_t permit)
-{
-    int rc = q->message != NULL ? request_serve_local(m, w, q, permit) : relay_serve(m, w, q, permit);
-    if (rc == MESH_OK) {
-        q->accepted = false; /* the mailbox has the message now, so request_free loses no cast */
-        request_free(q);
-    }
-    return rc;
-}
-
 /* Whether a refused cast may wait for room, which requires that it has waited before. A full mailbox empties, so that
  * wait is unlimited. A limit on processes may never clear, so that wait ends after CAST_WAIT_MS. */
 static bool request_awaits_room(const struct request *q, int error)
@@ -318,8 +308,13 @@ int request_execute(struct membership *m, struct worker *w, struct request *q, c
         request_free(q);
         return MESH_OK;
     case DECISION_SERVE:
-        rc = request_serve(m, w, q, d->permit);
-        if (rc == MESH_EMOVED ? d->by_runner : rc != MESH_OK && request_awaits_room(q, rc))
+        rc = q->message != NULL ? request_serve_local(m, w, q, d->permit) : relay_serve(m, w, q, d->permit);
+        if (rc == MESH_OK) {
+            q->accepted = false; /* the mailbox has the message now, so request_free loses no cast */
+            request_free(q);
+            return MESH_OK;
+        }
+        if (rc == MESH_EMOVED ? d->by_runner : request_awaits_room(q, rc))
             return request_keep_place(m, q, d, rc != MESH_EMOVED);
         if (rc == MESH_EBUSY)
             q->found_full_mailbox = true;

@@ -17,13 +17,6 @@ static int probe_message_put_waits(mesh_buf *out, const struct probe *c)
                       c->victim.call, c->victim.since_us, c->initiator.pid, c->initiator.call, c->initiator.since_us);
 }
 
-static int probe_message_put_ring(mesh_buf *out, const struct deadlock_probe *q)
-{
-    int rc = mesh_put_list(out, q->named);
-    rc = rc ? rc : mesh_buf_append(out, q->names, q->names_len);
-    return rc ? rc : mesh_put_empty(out);
-}
-
 static int probe_message_put_to(mesh_buf *out, const struct probe_message *message)
 {
     if (message->server != 0)
@@ -39,8 +32,10 @@ int probe_message_write(const struct probe_message *message, mesh_buf *out)
     LOCAL_BUF(waits);
     LOCAL_BUF(ring);
     int rc = probe_message_put_to(&to, message);
-    rc = rc == MESH_OK ? probe_message_put_waits(&waits, c) : rc;
-    rc = rc == MESH_OK ? probe_message_put_ring(&ring, q) : rc;
+    rc = rc ? rc : probe_message_put_waits(&waits, c);
+    rc = rc ? rc : mesh_put_list(&ring, q->named);
+    rc = rc ? rc : mesh_buf_append(&ring, q->names, q->names_len);
+    rc = rc ? rc : mesh_put_empty(&ring);
     return rc ? rc
               : mesh_build(out,
                            "{:mesh, 1, :chase, %{to: ~t, hops: ~u, stage: ~u, left: ~u, steps: ~u, span: ~u, node: ~u, "
