@@ -74,8 +74,7 @@ struct routing_hooks {
     void *context;
     int (*take)(void *context, struct worker *w, const struct route *r);
     /* Sends a copy of a deadlock probe to the node that has the process of an id, if there is one. May be NULL. */
-    void (*send_probe)(void *context, struct worker *w, const struct class *class, mesh_bytes id,
-                       const struct deadlock_probe *q);
+    void (*send_probe)(void *context, const struct class *class, mesh_bytes id, const struct deadlock_probe *q);
     /* Sends a copy of a deadlock probe to the node of the server that r calls. */
     void (*send_server_probe)(void *context, const struct route *r, const struct deadlock_probe *q);
     /* Whether earlier requests for an id may still wait in the cluster layer, so that a new request must go through

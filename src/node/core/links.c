@@ -245,7 +245,7 @@ void links_announce_crash(struct membership *m)
     membership_drop_peers(links, count);
 }
 
-static OFF_PATH int link_receive_other(struct node_link *link, struct worker *w, mesh_bytes message)
+static OFF_PATH int link_receive_other(struct node_link *link, mesh_bytes message)
 {
     struct runtime *rt = link->m->runtime;
     if (bytes_equal(message, link_drop_message())) {
@@ -255,7 +255,7 @@ static OFF_PATH int link_receive_other(struct node_link *link, struct worker *w,
     }
     if (bytes_equal(message, link_crash_message()))
         atomic_store_explicit(&link->has_crashed, true, memory_order_relaxed);
-    int rc = probes_receive(link, w, message);
+    int rc = probes_receive(link, message);
     if (rc == MESH_ENOMATCH)
         rc = quarantine_spread_receive(link, message);
     return rc == MESH_ENOMATCH ? link_queue_message(link, message) : rc;
@@ -278,7 +278,7 @@ static PATH_ENTRY OFF_PATH int link_receive(struct node_link *link, struct worke
     int rc = link->compact && compact_is_frame(message) ? compact_read(message, &e)
                                                         : envelope_read(message, m->runtime->options.max_message, &e);
     if (rc == MESH_OK && e.op == ENVELOPE_OTHER)
-        rc = link_receive_other(link, w, message);
+        rc = link_receive_other(link, message);
     else if (rc == MESH_OK && e.op <= ENVELOPE_CAST)
         request_receive(link, w, message, &e);
     else if (rc == MESH_OK && e.op >= ENVELOPE_REDIRECT)

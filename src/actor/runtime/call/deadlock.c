@@ -201,8 +201,7 @@ void deadlock_follow_to(struct runtime *rt, uint64_t number, struct deadlock_pro
     deadlock_send(rt, deadlock_where(rt, number), q);
 }
 
-void deadlock_follow(struct runtime *rt, struct worker *w, const struct class *class, mesh_bytes id,
-                     struct deadlock_probe *q)
+void deadlock_follow(struct runtime *rt, const struct class *class, mesh_bytes id, struct deadlock_probe *q)
 {
     const uint64_t number = route_number(rt, class, id);
     if (number != 0) {
@@ -210,7 +209,7 @@ void deadlock_follow(struct runtime *rt, struct worker *w, const struct class *c
         return;
     }
     if (rt->routing.send_probe != NULL)
-        rt->routing.send_probe(rt->routing.context, w, class, id, q);
+        rt->routing.send_probe(rt->routing.context, class, id, q);
     free(q);
 }
 
@@ -222,7 +221,7 @@ static void deadlock_forward(struct worker *w, const struct coroutine *c, struct
         q->task = c->on_task;
         deadlock_send(w->runtime, task_where(q->task), q);
     } else if (c->on_route->class != NULL) {
-        deadlock_follow(w->runtime, w, c->on_route->class, c->on_route->id, q);
+        deadlock_follow(w->runtime, c->on_route->class, c->on_route->id, q);
     } else if (c->on_route->server->number != 0) {
         deadlock_follow_to(w->runtime, c->on_route->server->number, q);
     } else {

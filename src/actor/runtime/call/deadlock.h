@@ -53,9 +53,8 @@ uint64_t deadlock_first_ns(const struct coroutine *c);
 uint64_t deadlock_start_probe(struct worker *w, struct coroutine *c);
 
 /* Forwards a probe to the process with this id, here or on another node (through routing.send_probe). It takes
- * ownership of q, which must come from malloc. w is the running worker (after worker_enter), or NULL. */
-void deadlock_follow(struct runtime *rt, struct worker *w, const struct class *class, mesh_bytes id,
-                     struct deadlock_probe *q);
+ * ownership of q, which must come from malloc. */
+void deadlock_follow(struct runtime *rt, const struct class *class, mesh_bytes id, struct deadlock_probe *q);
 
 /* Like deadlock_follow, but forwards the probe to the local process whose pid has this number. */
 void deadlock_follow_to(struct runtime *rt, uint64_t number, struct deadlock_probe *q);

@@ -53,11 +53,9 @@ static void probes_transmit(struct node_link *to, const struct probe_message *me
     }
 }
 
-void probes_send(void *context, struct worker *w, const struct class *class, mesh_bytes id,
-                 const struct deadlock_probe *q)
+void probes_send(void *context, const struct class *class, mesh_bytes id, const struct deadlock_probe *q)
 {
     struct membership *m = context;
-    (void)w;
     if (q->hops >= PROBES_HOPS_MAX)
         return;
     struct node_link *to = probes_find_link(m, class, id);
@@ -116,7 +114,7 @@ static void probes_follow_to_server(struct runtime *rt, const struct probe_messa
     deadlock_follow_to(rt, message->server, q);
 }
 
-static void probes_follow(struct runtime *rt, struct worker *w, const struct probe_message *message)
+static void probes_follow(struct runtime *rt, const struct probe_message *message)
 {
     char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
     struct class *class;
@@ -126,10 +124,10 @@ static void probes_follow(struct runtime *rt, struct worker *w, const struct pro
         return;
     struct deadlock_probe *q = must_calloc(1, sizeof *q);
     *q = message->probe;
-    deadlock_follow(rt, w, class, message->id, q);
+    deadlock_follow(rt, class, message->id, q);
 }
 
-int probes_receive(struct node_link *from, struct worker *w, mesh_bytes bytes)
+int probes_receive(struct node_link *from, mesh_bytes bytes)
 {
     struct probe_message message;
     int rc = probe_message_read(bytes, &message);
@@ -138,6 +136,6 @@ int probes_receive(struct node_link *from, struct worker *w, mesh_bytes bytes)
     if (message.server != 0)
         probes_follow_to_server(from->m->runtime, &message);
     else
-        probes_follow(from->m->runtime, w, &message);
+        probes_follow(from->m->runtime, &message);
     return MESH_OK;
 }
