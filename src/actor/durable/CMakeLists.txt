@@ -9,7 +9,6 @@ mesh_sources(
     delivery/due_polls.c
     durable.c
     gate.c
-    gate_check.c
     gate_output.c
     gate_save.c
     keys/keys.c
@@ -24,7 +23,6 @@ mesh_sources(
     delivery/letter_rows.c
     delivery/letters.c
     load.c
-    lookup.c
     delivery/markers.c
     tables/overlay.c
     tables/overlay_cache.c
@@ -52,7 +50,6 @@ mesh_sources(
     schemas/unrecorded.c
     start.c
     step.c
-    step_digest.c
     step_failure.c
     stored_edits.c
     tables/table_census.c

@@ -94,7 +94,7 @@ struct state_ops {
     /* Ends that restore. Unless `accepted`, undoes its changes in the step, which may force the step to fail. */
     void (*end_speculation)(struct coroutine *c, struct savepoint_speculation *spec, bool accepted);
     /* Detect whether a handler has changed the state or the rows, for the hazard checks of guard_states. `digest` runs
-     * before the handler and `has_changed` after it, both as user code (durable/step_digest.c). */
+     * before the handler and `has_changed` after it, both as user code (durable/step.c). */
     struct step_digest (*digest)(struct step *s);
     bool (*has_changed)(struct step *s, const struct step_digest *before);
     /* Called before the handler suspends. call: the handler's call, if any, which must not overtake its output. */
