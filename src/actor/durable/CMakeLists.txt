@@ -43,7 +43,6 @@ mesh_sources(
     delivery/reminders_order.c
     rejections.c
     rows.c
-    savepoint.c
     schemas/schema_cache.c
     schemas/schema_rows.c
     schemas/schemas.c

@@ -15,7 +15,6 @@
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_window.h"
 #include "actor/durable/rows.h"
-#include "actor/durable/savepoint.h"
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/start.h"
 #include "actor/durable/step.h"

@@ -11,7 +11,6 @@
 #include "actor/durable/pending_output.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/rows.h"
-#include "actor/durable/savepoint.h"
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/start.h"
 #include "actor/durable/tables/overlay.h"

@@ -21,7 +21,6 @@
 #include "actor/durable/delivery/markers.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/gate_output.h"
-#include "actor/durable/savepoint.h"
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/step.h"
 #include "actor/durable/undo.h"

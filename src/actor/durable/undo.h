@@ -1,18 +1,45 @@
-/* Undoing a durable step that has failed over a caller's value, such as a key that is too long to be put, or
- * whose handler has called mesh_roll_back.
+/* Undoing a durable step while its activation continues. That follows a refused speculation, a failure over a caller's
+ * value, such as a key that is too long to be put, or a call of mesh_roll_back.
  *
- * A crash would discard the step too, but it would also end all joins, fail the queued calls and start a back-off.
- * Instead the caller gets a refusal. The step's rows, tables, output and timers are taken back like those of a
- * speculation (reload.h), and the state is restored from the store. So a step that succeeds takes no extra snapshot. A
- * restore wipes what is not saved, such as the deferred replies of others, so a state that shows no change is kept.
+ * In the last two cases, a crash would discard the step too, but it would also end all joins, fail the queued calls and
+ * start a back-off. Instead the caller gets a refusal. The step's rows, tables, output and timers are taken back like
+ * those of a speculation (reload.h), and the state is restored from the store. So a step that succeeds takes no extra
+ * snapshot. A restore wipes what is not saved, such as the deferred replies of others, so a state that shows no change
+ * is kept.
  *
  * If that is impossible, as in the first step of an activation, the activation ends without a back-off. Either way,
  * nothing since the last save is kept. All functions run in a step, on the process's coroutine. */
 #ifndef ACTOR_DURABLE_UNDO_H
 #define ACTOR_DURABLE_UNDO_H
 
+#include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/reload/reload.h"
+
+/* ---- Savepoints ----
+ *
+ * A savepoint is a point to which a step can roll back. Every step has one, which each partial save renews. A
+ * speculation nests another: a restore after whose refusal the activation continues (actor/runtime/reload/reload.h).
+ * Tables have no log to roll back. If one has changed, the overlay is replaced with an empty one, which rereads the
+ * store. So no savepoint follows a change to a table. */
+
+struct savepoint {
+    struct rows_position rows;
+    struct posts_item **posts; /* the end of posts->steps, or NULL if the gate had no posts */
+    uint64_t generation;       /* of the tables */
+};
+
+struct savepoint savepoint_of(const struct gate *g);
+
+/* Undoes what user code has done to posts, rows and tables since the savepoint. May suspend. False: the step is void.
+ */
+bool savepoint_roll_back(struct step *s, const struct savepoint *point);
+
+/* Implement state_ops.begin_speculation and end_speculation. */
+struct savepoint_speculation *savepoint_begin_speculation(struct coroutine *c);
+void savepoint_end_speculation(struct coroutine *c, struct savepoint_speculation *spec, bool accepted);
+
+/* ---- Refusals ---- */
 
 enum { UNDO_OBJECT_BYTES = 1024 };
 
