@@ -13,9 +13,7 @@ mesh_sources(
     gate_save.c
     keys/keys.c
     keys/keys_cache.c
-    keys/keys_expiry.c
     keys/keys_filter.c
-    keys/keys_refusals.c
     keys/keys_waiters.c
     delivery/fetch_record.c
     delivery/letter_census.c

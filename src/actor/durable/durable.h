@@ -74,7 +74,7 @@ struct durable {
     uint32_t gate_count;
 
     struct durable_share shares[DURABLE_SHARES];
-    _Atomic uint64_t refusals[DURABLE_REFUSAL_SLOTS]; /* keys_refusals.c */
+    _Atomic uint64_t refusals[DURABLE_REFUSAL_SLOTS]; /* keys.c */
     struct rejections rejections;
 };
 

@@ -1,13 +1,55 @@
-/* The in-memory state of a process's idempotency keys, shared by keys.c, keys_cache.c and keys_expiry.c. Everything
- * needs ownership of the process, unless noted. */
+/* The in-memory state of a process's idempotency keys, shared by the files of this folder. Everything needs ownership
+ * of the process, unless noted. */
 #ifndef ACTOR_DURABLE_KEYS_KEYS_STATE_H
 #define ACTOR_DURABLE_KEYS_KEYS_STATE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/term.h>
 
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/keys/keys_filter.h"
-#include "actor/durable/keys/keys_waiters.h"
+#include "base/util/hash_table.h"
 #include "store/store.h"
+
+struct message;
+struct runtime;
+struct worker;
+
+/* ---- keys_waiters.c ----
+ *
+ * The keyed calls of one process that wait for a deferred reply: for each key the first call, and its repeats. Keys are
+ * identified by a keyed hash. All functions take constant amortized time. A zeroed struct is an empty table. */
+
+/* The limit on first calls, and separately on repeats. Tests lower it. */
+extern uint32_t keys_waiters_max;
+
+struct keys_waiters {
+    struct hash_table keys;
+    uint32_t repeats;
+    uint32_t prune_at;  /* the number of calls at which those that no longer wait are removed */
+    uint64_t pruned_ns; /* when that last happened */
+};
+
+void keys_waiters_fini(struct keys_waiters *waiters);
+
+/* Whether another first call may be added. w: the running worker, as below. */
+bool keys_waiters_have_room(struct keys_waiters *waiters, struct worker *w);
+
+/* Adds a key whose first call has a deferred reply. due_ms: when it expires. */
+void keys_waiters_add_first(struct keys_waiters *waiters, struct worker *w, uint64_t key, uint64_t due_ms);
+
+/* Adds m, a repeat. MESH_ENOREPLY: the first call can get no reply. MESH_EBUSY: the limit is reached. MESH_ENOMEM. */
+int keys_waiters_add_repeat(struct keys_waiters *waiters, struct worker *w, uint64_t key, struct message *m);
+
+/* Sends the reply to the repeats of a key, and removes the key. reply.data NULL: they get MESH_ENOREPLY. w may be NULL.
+ */
+void keys_waiters_reply(struct keys_waiters *waiters, struct runtime *rt, struct worker *w, uint64_t key,
+                        mesh_term reply);
+
+/* ---- The keys of a process ---- */
 
 /* The part that only a process with more keys than it caches needs. */
 struct keys_uncached {
@@ -56,29 +98,7 @@ int keys_check_room(struct coroutine *c);
 /* Writes a key's row. Errors: MESH_ENOMEM. */
 int keys_put_row(struct gate *g, const struct store_row *row);
 
-/* store_measure_keys for the process on c, which it may suspend. */
-int keys_measure(struct coroutine *c, uint32_t limit, struct store_size *size);
-
-/* ---- keys_expiry.c ---- */
-
 /* Returns the expiry time of a key that is written now. */
 uint64_t keys_expiry_ms(const struct gate *g);
-
-/* ---- keys_refusals.c. request: the payload of a client's keyed call ---- */
-
-/* Whether m, which has its outcome, is a client's call that was refused or dropped. */
-bool keys_is_refusal(const struct message *m);
-
-/* Whether the running step has done more than reply to m. May take a snapshot. */
-bool keys_step_has_effect(struct coroutine *c, const struct message *m);
-
-/* Whether the request's subject may use a new key. */
-bool keys_has_allowance(const struct gate *g, mesh_term request);
-
-/* Counts a stored outcome: a refusal uses the subject's allowance, and an acceptance renews it. */
-void keys_count_outcome(const struct gate *g, mesh_term request, bool is_refusal);
-
-/* Records a key for keys_drop_tentative. */
-void keys_note_tentative(struct gate *g, mesh_bytes key);
 
 #endif

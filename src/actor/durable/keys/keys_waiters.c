@@ -1,5 +1,5 @@
-/* The keyed calls that wait for a deferred reply: see keys_waiters.h. */
-#include "actor/durable/keys/keys_waiters.h"
+/* The keyed calls that wait for a deferred reply: see keys_state.h. */
+#include "actor/durable/keys/keys_state.h"
 
 #include <stdlib.h>
 

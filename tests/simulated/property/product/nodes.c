@@ -8,7 +8,7 @@
 
 #include "actor/durable/delivery/due.h"
 #include "actor/durable/keys/keys.h"
-#include "actor/durable/keys/keys_waiters.h"
+#include "actor/durable/keys/keys_state.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_window.h"
 #include "actor/durable/rows.h"

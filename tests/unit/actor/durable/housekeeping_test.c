@@ -12,7 +12,6 @@
 #include "actor/durable/gate.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/keys/keys_state.h"
-#include "actor/durable/keys/keys_waiters.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/rows.h"
