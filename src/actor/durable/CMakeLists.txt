@@ -29,14 +29,12 @@ mesh_sources(
     tables/overlay_runs.c
     pending_output.c
     posts/posts.c
-    posts/posts_marks.c
     posts/posts_queues.c
     posts/posts_receive.c
     posts/posts_reclaim.c
     posts/posts_rows.c
     posts/posts_send.c
     posts/posts_throttle.c
-    posts/posts_window.c
     delivery/reminders.c
     delivery/reminders_order.c
     rejections.c

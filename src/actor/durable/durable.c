@@ -13,7 +13,7 @@
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/pending_output.h"
 #include "actor/durable/posts/posts.h"
-#include "actor/durable/posts/posts_window.h"
+#include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/start.h"

@@ -64,7 +64,7 @@ struct durable {
     struct watermark watermark;
     _Atomic bool scans_keys; /* a task is building a filter of keys: keys_cache.c. Relaxed: it orders no other data */
     _Atomic int64_t unsaved; /* bytes of output and table changes that wait for the store: gate_output.c */
-    _Atomic uint32_t posts_weight; /* of the followers in flight: posts_window.h */
+    _Atomic uint32_t posts_weight; /* of the followers in flight: posts_queues.h */
     struct posts_throttles throttles;
     struct overlay_cache cache; /* of the rows of tables */
 

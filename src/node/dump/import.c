@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schema_rows.h"

@@ -10,7 +10,7 @@
 #include <mesh/table.h>
 
 #include "actor/durable/delivery/reminders.h"
-#include "actor/durable/posts/posts_marks.h"
+#include "actor/durable/posts/posts_rows.h"
 #include "base/calendar/cron.h"
 #include "base/term/snapshot.h"
 #include "base/util/bytes.h"

@@ -66,7 +66,7 @@ const struct records_kind records_kinds[] = {
                  {"trace", RECORDS_BYTES, RECORDS_IN_TUPLE, RECORDS_OPTIONAL, .len = sizeof(mesh_trace)},
                  RECORDS_DUE("due_ms", RECORDS_DEFAULTED, STORE_DUE_AT_ONCE)}},
 
-    /* actor/durable/posts/posts_marks.c */
+    /* actor/durable/posts/posts_rows.c */
     {"sent", STORE_MARK,
      .members = {{"number", RECORDS_NUMBER, .place = RECORDS_IN_VALUE},
                  {"refused", RECORDS_BOOL, RECORDS_IN_VALUE, .presence = RECORDS_DEFAULTED}}},

@@ -33,7 +33,7 @@
 #include <mesh/term.h>
 
 #include "actor/durable/delivery/attempts.h"
-#include "actor/durable/posts/posts_marks.h"
+#include "actor/durable/posts/posts_rows.h"
 #include "store/store.h"
 
 enum letter_kind {

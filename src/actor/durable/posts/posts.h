@@ -7,7 +7,7 @@
  * - A sender's numbers never restart, even after mesh_forget: the last one is in a row that only
  *   posts_reclaim.h deletes.
  * - Posts to one receiver are handled in order. A post is either sent after the previous one is acknowledged, or it is
- *   a *follower* (posts_window.h), which is handled only if the mark is its predecessor and no refusal. So a number up
+ *   a *follower* (posts_queues.h), which is handled only if the mark is its predecessor and no refusal. So a number up
  *   to the mark is always a duplicate, never an overtaken post.
  * - A post is given up or taken back only by the receiver recording it as refused. Later posts to that receiver
  *   wait until the sender has saved the return, because a higher mark would hide the refusal.

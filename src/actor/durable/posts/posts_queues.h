@@ -1,5 +1,5 @@
-/* In-memory queues of a durable process's unacknowledged posts (exactly-once casts), one queue per receiver. This is
- * only the data structure; posts.c decides when to send. */
+/* In-memory queues of a durable process's unacknowledged posts (exactly-once casts), one queue per receiver, and their
+ * windows. This is only the data structure; posts.c decides when to send. */
 #ifndef ACTOR_DURABLE_POSTS_POSTS_QUEUES_H
 #define ACTOR_DURABLE_POSTS_POSTS_QUEUES_H
 
@@ -14,6 +14,8 @@
 #include "base/util/hash_table.h"
 #include "base/util/siphash.h"
 
+struct gate;
+
 enum posts_state { POSTS_QUEUE_IDLE, POSTS_QUEUE_READY, POSTS_QUEUE_IN_FLIGHT, POSTS_QUEUE_PAUSED };
 
 struct posts_item {
@@ -22,7 +24,7 @@ struct posts_item {
     struct posts_queue *queue;
     uint64_t number;
     uint64_t step;
-    uint32_t weight; /* while it is in flight as a follower (posts_window.h), else 0 */
+    uint32_t weight; /* while it is in flight as a follower (see below), else 0 */
     bool returned;   /* returned to the sender; later posts wait until that is saved */
     bool is_untried; /* no copy that has ended can have reached a handler */
 };
@@ -76,5 +78,35 @@ void posts_truncate(struct posts *p, struct posts_item **from);
 
 /* Makes the item wait until the running step is saved. */
 void posts_await_step(struct posts *p, struct posts_item *item);
+
+/* ---- The window ----
+ *
+ * The window is how many *followers* a sender may have in flight behind the head of a receiver's queue. A follower
+ * names its predecessor, and the receiver skips it unless that is the last post it has handled. So the window decides
+ * only speed, never correctness. It opens when the receiver acknowledges a post with :more, which earlier releases
+ * never do, and grows with each such acknowledgement. A skipped follower halves it, and a failure of the head closes
+ * it. That keeps the skipped copies proportional to the handled posts.
+ *
+ * Windows are measured in *weight*: one for each post, and one more for each 8 KiB of it. A queue, a process and the
+ * node each have a limit. At a limit nothing is refused: a post is sent later, at the latest as the head.
+ *
+ * The functions need ownership of the sender. */
+
+enum { POSTS_WINDOW_MAX = 256 };
+
+/* Returns the post that could be sent as the queue's next follower, or NULL. Its predecessor is queue->newest_sent. */
+struct posts_item *posts_window_next(const struct posts *p, const struct posts_queue *queue);
+
+/* Counts that post as in flight, if a row of so many bytes fits. */
+bool posts_window_enter(const struct gate *g, struct posts_item *item, size_t bytes);
+
+/* Ends the flight of a post, if it is a follower. */
+void posts_window_leave(struct posts *p, struct posts_item *item);
+
+/* The head of the queue, of so many bytes, was acknowledged with :more. */
+void posts_window_widen(const struct gate *g, struct posts_queue *queue, size_t bytes);
+
+/* A post was not handled, so those behind it will be skipped. No further one is sent until a head is. */
+void posts_window_interrupt(struct posts_queue *queue);
 
 #endif

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "actor/durable/delivery/letter_rows.h"
-#include "actor/durable/posts/posts_marks.h"
+#include "actor/durable/posts/posts_rows.h"
 #include "actor/durable/stored_edits.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"

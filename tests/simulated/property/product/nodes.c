@@ -10,7 +10,7 @@
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/keys/keys_state.h"
 #include "actor/durable/posts/posts.h"
-#include "actor/durable/posts/posts_window.h"
+#include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/rows.h"
 #include "actor/fetch/transfer.h"
 #include "actor/runtime/call/deferred_reply.h"

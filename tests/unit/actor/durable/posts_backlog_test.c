@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "actor/durable/posts/posts.h"
+#include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/posts/posts_throttle.h"
-#include "actor/durable/posts/posts_window.h"
 #include "support/fixtures/setup.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* The window of posts on the test kit's clock: posts to one receiver share commits, and keep their promises. */
 #include "unit/actor/durable/posts_scene.h"
 
-#include "actor/durable/posts/posts_window.h"
+#include "actor/durable/posts/posts_queues.h"
 #include "actor/runtime/call/incoming.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/routing/absent.h"

@@ -2,8 +2,8 @@
  *
  * The check for nodes runs between the scan and the deletion, so the tests play the node there. */
 
-#include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/posts/posts_reclaim.h"
+#include "actor/durable/posts/posts_rows.h"
 #include "support/check.h"
 #include "support/store/folder.h"
 #include "support/store/steps.h"

@@ -9,7 +9,6 @@
 
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/posts/posts.h"
-#include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/durable/rows.h"
 #include "actor/runtime/actor.h"

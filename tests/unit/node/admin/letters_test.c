@@ -6,7 +6,6 @@
 #include <mesh_test.h>
 
 #include "actor/durable/delivery/letter_census.h"
-#include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/runtime/scheduler/background.h"
 #include "base/util/clock.h"
