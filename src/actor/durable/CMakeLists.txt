@@ -25,8 +25,6 @@ mesh_sources(
     tables/overlay.c
     tables/overlay_cache.c
     tables/overlay_changes.c
-    tables/overlay_counts.c
-    tables/overlay_runs.c
     pending_output.c
     posts/posts.c
     posts/posts_queues.c

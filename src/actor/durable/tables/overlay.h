@@ -9,10 +9,8 @@
  * range is an entry at its first key with an empty gap. The entry that ends this gap is a *bound*, whose key stays as
  * long as the deletion.
  *
- *   overlay.c           entries, searches, and the results of loads
- *   overlay_changes.c   changes, and the rows of their saves
- *   overlay_counts.c    counts, and the unknown keys that changes have covered
- *   overlay_runs.c      runs of deleted keys, which searches skip
+ *   overlay.c           entries, searches, the runs of deleted keys that they skip, and the results of loads
+ *   overlay_changes.c   changes, their effect on counts, and the rows of their saves
  *   overlay_cache.c     the node's limit on cached entries
  *
  * The process's owner, the store's thread and any evicting thread use an overlay under its lock, which is taken after
@@ -71,11 +69,11 @@ struct overlay_entry {
 struct overlay_table {
     struct tree_node by_name;
     struct tree entries;
-    struct tree runs;                       /* of deleted keys: overlay_runs.c */
+    struct tree runs;                       /* of deleted keys: overlay.c */
     struct overlay_table *next_used;        /* by the running step */
     const struct mesh_cpp_row_types *types; /* of the last admission, or NULL. Owner only */
     uint64_t count;                         /* of rows, if has_count; of the tags that this activation has set */
-    struct list doubts;                     /* see overlay_counts.c; oldest first */
+    struct list doubts;                     /* see overlay_changes.c; oldest first */
     uint64_t doubt_batch;                   /* the batch of the oldest */
     uint32_t doubt_count;
     uint32_t refs;    /* its entries, and the running step */
@@ -212,7 +210,7 @@ void overlay_evict(struct overlay *o);
 /* Returns the text of a violated invariant, or NULL. */
 const char *overlay_check(const struct overlay *o);
 
-/* For overlay_changes.c and overlay_counts.c. */
+/* For overlay_changes.c. */
 struct overlay_entry *overlay_floor(const struct overlay_table *t, mesh_bytes key); /* the last entry <= key, or NULL */
 struct overlay_entry *overlay_split(struct overlay *o, struct overlay_table *t, mesh_bytes key); /* finds or adds one */
 void overlay_insert(struct overlay *o, struct overlay_table *t, struct overlay_entry *e, enum overlay_place place);
@@ -235,18 +233,12 @@ uint32_t overlay_join_ranges(struct store_key_range *ranges, uint32_t count);
 /* Ends a load, which began by setting is_loading. */
 void overlay_end_load(struct overlay *o);
 
-/* ---- overlay_counts.c ---- */
-
 /* Records the number of rows, and keeps it in the cache after the step. */
 void overlay_set_count(struct overlay *o, struct overlay_table *t, uint64_t count);
 void overlay_drop_count(struct overlay_table *t);
 
 /* Whether t->count is the number of rows, once its doubts are resolved. */
 bool overlay_has_count(const struct overlay *o, const struct overlay_table *t);
-
-/* A change of the running step covers unknown keys: `from` alone or, with is_range, those before `to` (data NULL: the
- * end of the table). */
-void overlay_add_doubt(struct overlay *o, struct overlay_table *t, mesh_bytes from, mesh_bytes to, bool is_range);
 
 /* Returns how many loads of doubts are cheaper than a new count. */
 size_t overlay_doubt_budget(const struct overlay *o, const struct overlay_table *t);
@@ -263,18 +255,6 @@ struct overlay_pending {
 
 /* Lists them, and discards the table's count. Errors: MESH_ENOMEM. */
 int overlay_list_pending(struct overlay *o, struct overlay_table *t, struct overlay_pending *pending);
-
-/* ---- overlay_runs.c ---- */
-
-/* Returns the last entry of the run that begins at the deleted key e, in the direction of a search of `keys`. It may
- * lie beyond them. */
-struct overlay_entry *overlay_skip_run(struct overlay_entry *e, struct store_key_range keys, bool reverse);
-
-/* Excludes an entry of the set from its run, if it lies in one: a new row, or an entry that is about to be removed. */
-void overlay_split_run(const struct overlay_entry *e);
-
-/* Returns the text of a violated invariant, or NULL. */
-const char *overlay_check_runs(const struct overlay_table *t);
 
 /* ---- For the gate. These three need its lock instead of the overlay's ---- */
 
