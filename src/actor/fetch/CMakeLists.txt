@@ -4,7 +4,6 @@ mesh_sources(
     owned.c
     report.c
     saved.c
-    secret.c
     services.c
     transfer.c
     transfers.c
