@@ -36,7 +36,7 @@ mesh_define_unit(values -O2
     "base/term/(canonical|fields/|items|key|order|sort|text/decimal|text/number)"
     "actor/runtime/(message/|typed/|process/(lru|sweep))" "node/api/(clients|cpp_|durable|table)")
 mesh_define_unit(steps -O2
-    "actor/state/(release|snapshots|spares|state|stored/load_slots|stored/unsaved)"
+    "actor/state/(release|snapshots|state|stored/load_slots|stored/unsaved)"
     "actor/durable/(durable|gate|load|pending_output|rejections|rows|start|step$|undo)"
     "actor/durable/tables/(overlay|tables$)" "actor/live/")
 mesh_define_unit(io -O2

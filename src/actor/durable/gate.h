@@ -103,7 +103,7 @@ struct gate {
     bool has_ended;                     /* its activation. Owner only */
     bool has_snapshot;                  /* the newest state is a snapshot of this activation. Owner only */
     bool saves_alone;                   /* it has begun soon after a permanent error. Owner only */
-    bool may_be_stray;                  /* of the loaded state: actor/state/stored/stray_beacon.h. Owner only */
+    bool may_be_stray;                  /* of the loaded state: actor/state/stored/awake_beacon.h. Owner only */
     bool has_effect;                    /* it has sent, called or scheduled something: serve.c. Owner only */
     _Atomic bool has_sent;              /* see gate_note_send. Relaxed: it orders no other data */
     _Atomic bool is_woken;              /* it has a MESSAGE_DUE of its own: agenda.c. Sequentially consistent */

@@ -14,9 +14,9 @@
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/state.h"
+#include "actor/state/stored/awake_beacon.h"
 #include "actor/state/stored/load_slots.h"
 #include "actor/state/stored/store_adapter.h"
-#include "actor/state/stored/stray_beacon.h"
 #include "base/util/clock.h"
 #include "store/reads.h"
 

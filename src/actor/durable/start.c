@@ -13,7 +13,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "actor/state/stored/stray_beacon.h"
+#include "actor/state/stored/awake_beacon.h"
 #include "base/containers/backoff.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"

@@ -5,12 +5,10 @@ mesh_sources(
     merge.c
     release.c
     snapshots.c
-    spares.c
     state.c
     stored/awake_beacon.c
     stored/kind_store.c
     stored/load_slots.c
     stored/store_adapter.c
-    stored/stray_beacon.c
     stored/unsaved.c
     version.c)

@@ -13,7 +13,7 @@
 #include <mesh/module.h>
 
 #include "actor/runtime/process/fate.h"
-#include "actor/state/saved.h"
+#include "actor/state/version.h"
 #include "base/util/list.h"
 
 struct actor;

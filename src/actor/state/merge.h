@@ -6,7 +6,7 @@
 #define ACTOR_STATE_MERGE_H
 
 #include "actor/runtime/state_ops.h"
-#include "actor/state/saved.h"
+#include "actor/state/version.h"
 
 struct capability;
 

@@ -6,9 +6,13 @@
 #define ACTOR_STATE_RELEASE_H
 
 #include "actor/runtime/state_ops.h"
-#include "actor/state/saved.h"
+#include "actor/state/version.h"
+#include "base/util/threads/lock.h"
 
 struct capability;
+struct class;
+struct runtime;
+struct spare;
 
 /* The callbacks of a release. They may run before release_shard returns, or on a worker that holds no lock. They must
  * not block. */
@@ -32,5 +36,21 @@ void release_shard(struct runtime *rt, struct capability *cap, uint32_t shard, c
 /* Members of struct state_ops. */
 enum fate release_process(struct coroutine *c, struct actor *a, struct message *m, const struct process_ending *e);
 void release_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m);
+
+/* ---- Spare copies ----
+ *
+ * A crashed node keeps copies of the states that it hands over, and saves them in its store if no peer confirms in
+ * time. They are not saved earlier, so that a store which hangs does not delay the handover. */
+
+/* The list of copies. It is valid when zeroed, and needs no cleanup, since only a program about to end has copies. */
+struct spares {
+    struct spin lock; /* a leaf lock; guards the fields below */
+    struct spare *first;
+    uint32_t tasks; /* the number of tasks that are saving copies */
+    bool saving;
+};
+
+/* Starts saving the copies, in tasks. Thread-safe. */
+void spares_save(struct runtime *rt);
 
 #endif

@@ -17,7 +17,7 @@
 
 #include <mesh/module.h>
 
-#include "actor/state/saved.h"
+#include "actor/state/version.h"
 #include "base/containers/id_table.h"
 #include "base/containers/slab.h"
 #include "base/util/siphash.h"

@@ -20,7 +20,6 @@
 #include "actor/state/release.h"
 #include "actor/state/stored/awake_beacon.h"
 #include "actor/state/stored/store_adapter.h"
-#include "actor/state/stored/stray_beacon.h"
 #include "base/term/local_buf.h"
 #include "base/term/snapshot.h"
 #include "base/util/clock.h"

@@ -13,11 +13,11 @@
 #include "actor/runtime/scheduler/background.h"
 #include "actor/runtime/state_ops.h"
 #include "actor/state/arrivals.h"
-#include "actor/state/saved.h"
+#include "actor/state/release.h"
 #include "actor/state/snapshots.h"
-#include "actor/state/spares.h"
 #include "actor/state/stored/load_slots.h"
 #include "actor/state/stored/unsaved.h"
+#include "actor/state/version.h"
 #include "base/util/log/log.h"
 
 struct store;

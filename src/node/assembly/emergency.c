@@ -3,12 +3,12 @@
  * The steps are those of a normal stop (leaving.c), with two differences. Any step may hang on a lock that a crashed
  * thread holds, so each runs on a thread of its own, and the next begins at a fixed time. And there is no time to wait
  * for a failing handover: suspended handlers are interrupted, and finally the states go to this node's store
- * (actor/state/spares.h). */
+ * (actor/state/release.h). */
 #include "node/assembly/node.h"
 
 #include "actor/runtime/crash/crash_drain.h"
 #include "actor/runtime/runtime.h"
-#include "actor/state/spares.h"
+#include "actor/state/release.h"
 #include "base/util/clock.h"
 #include "net/remote/remote.h"
 #include "node/core/handover.h"

@@ -332,7 +332,7 @@ void action_send_message(const struct node_link *link, struct block *block)
         ops->close(link->peer);
 }
 
-/* After a fatal signal, a node with a store accepts no snapshots: it saves its own spare copies (spares.h). */
+/* After a fatal signal, a node with a store accepts no snapshots: it saves its own spare copies (release.h). */
 bool action_outlasts_close(const struct membership *m, const struct cluster_action *a)
 {
     if (a->kind == CLUSTER_ADOPT || a->kind == CLUSTER_CONFLICT)

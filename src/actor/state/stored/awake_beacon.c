@@ -1,13 +1,19 @@
 /* The stored beacon of a running `.awake` process: see awake_beacon.h. */
 #include "actor/state/stored/awake_beacon.h"
 
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "actor/state/state.h"
 #include "actor/state/stored/store_adapter.h"
+#include "base/term/nil.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/retry_policy.h"
 #include "store/store.h"
@@ -153,4 +159,26 @@ void awake_beacon_on_end(struct coroutine *c)
         rt->kinds.restart_awake(rt, AWAKE_AFTER_CRASH_MS);
     else if (awake_beacon_start_of(a) == AWAKE_BEACON_COUNTED)
         awake_beacon_edit(c, a, awake_beacon_clear_count);
+}
+
+/* ---- Beacons that an earlier release has saved as states ---- */
+
+/* Each failed restart of a durable process has raised the version, but it stays far below an epoch with a time. */
+bool stray_beacon_is_possible(mesh_term state, uint64_t epoch)
+{
+    const mesh_term nil = term_nil();
+    return epoch <= UINT32_MAX && bytes_equal((mesh_bytes){state.data, state.len}, (mesh_bytes){nil.data, nil.len});
+}
+
+int stray_beacon_start(struct coroutine *c, mesh_term state, bool may_be_stray)
+{
+    if (!may_be_stray) /* MESH_ENOPROCESS from `restore` would run `init`, and lose the snapshot */
+        return callback_start(c, IN_START, &state) == MESH_OK ? MESH_OK : MESH_EINIT;
+    if (reload_try_start(c, IN_START, state) == MESH_OK)
+        return MESH_OK;
+    process_log(c->self.runtime, MESH_LOG_WARN, "saved state is a stray nil; starting with init", c->self.actor,
+                payload_term(&c->self.reason));
+    payload_drop(&c->self.reason);
+    state_pins_reset(c->self.runtime, c->self.actor);
+    return MESH_ENOPROCESS;
 }

@@ -49,4 +49,17 @@ struct awake_beacon awake_beacon_restarted(struct awake_beacon beacon, uint64_t 
 bool awake_beacon_on_start(struct coroutine *c, const struct message *m);
 void awake_beacon_on_end(struct coroutine *c);
 
+/* ---- Beacons that an earlier release has saved as states ----
+ *
+ * Up to 0.4, a running process without a snapshot moves with nil in its place, and the receiver may save that under the
+ * lowest epoch. Since nil can be a real snapshot, it counts as such a beacon only if the store has no time for it, and
+ * `restore` refuses it. The process then starts with `init`, and its next save replaces the nil. */
+
+/* Whether a stored state may be a beacon. epoch: its store epoch or its version; 0 if unknown. */
+bool stray_beacon_is_possible(mesh_term state, uint64_t epoch);
+
+/* Starts the process on c from its stored state. MESH_ENOPROCESS: `restore` has refused a possible beacon, which is
+ * logged, and `init` may run. MESH_EINIT: it has failed for any other state. */
+int stray_beacon_start(struct coroutine *c, mesh_term state, bool may_be_stray);
+
 #endif
