@@ -5,6 +5,5 @@ mesh_sources(
     find_query.c
     quarantine_message.c
     quarantine_rows.c
-    quarantine_spread.c
     quarantine_store.c
     store_proof.c)

@@ -27,7 +27,6 @@ struct node_link;
 struct quarantine_key;
 struct quarantine_store;
 
-struct quarantine_store *quarantine_store_create(struct mesh_node *node);
 void quarantine_store_destroy(struct quarantine_store *s);
 
 /* Loads the records, before the node runs user code. If the store cannot be read, that is repeated in the background.
@@ -36,9 +35,6 @@ void quarantine_store_start(struct quarantine_store *s);
 
 /* Ends the background work, and deletes the node's holder rows. Call it when the node's processes have ended. */
 void quarantine_store_stop(struct quarantine_store *s);
-
-/* Requests a synchronization. Does not block. */
-void quarantine_store_request(struct quarantine_store *s);
 
 /* Waits for the synchronizations that have been requested. False: until_ns has passed, or the node has stopped. */
 bool quarantine_store_await(struct quarantine_store *s, uint64_t until_ns);
@@ -53,10 +49,7 @@ void quarantine_store_on_loss(struct quarantine_store *s);
 /* The node has retired a capability, whose holder row is then deleted. Does not block. */
 void quarantine_store_on_retire(struct quarantine_store *s, const struct capability *cap);
 
-/* A C node with this hash (membership_hash_node) has linked. Does not block. */
-void quarantine_store_on_peer(struct quarantine_store *s, uint64_t peer);
-
-/* ---- quarantine_spread.c; call without a lock ---- */
+/* ---- The runtime's hooks and the peers; call without a lock ---- */
 
 /* Installs the runtime's hooks, and creates node->quarantine_store. Call it before the runtime starts. */
 void quarantine_spread_init(struct mesh_node *node);
