@@ -37,7 +37,7 @@ mesh_define_unit(values -O2
     "actor/runtime/(message/|typed/|process/(lru|sweep))" "node/api/(clients|cpp_|durable|table)")
 mesh_define_unit(steps -O2
     "actor/state/(release|snapshots|state|stored/load_slots|stored/unsaved)"
-    "actor/durable/(durable|gate|load|pending_output|rejections|rows|start|step$|undo)"
+    "actor/durable/(durable|gate|load|pending_output|rejections|rows|step$|undo)"
     "actor/durable/tables/(overlay|tables$)" "actor/live/")
 mesh_define_unit(io -O2
     "store/(edit|store$|store_reads|file/(file_commit|file_list|journal$|record|unmerged|sqlite/vfs))"

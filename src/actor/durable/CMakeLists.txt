@@ -41,7 +41,6 @@ mesh_sources(
     schemas/schema_rows.c
     schemas/schemas.c
     schemas/unrecorded.c
-    start.c
     step.c
     step_failure.c
     stored_edits.c

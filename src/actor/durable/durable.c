@@ -16,7 +16,6 @@
 #include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schemas.h"
-#include "actor/durable/start.h"
 #include "actor/durable/step.h"
 #include "actor/durable/tables/tables.h"
 #include "actor/durable/undo.h"

@@ -3,6 +3,8 @@
 #define ACTOR_DURABLE_DURABLE_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
 
 #include "actor/durable/awake_restart.h"
 #include "actor/durable/delivery/watermark.h"
@@ -102,9 +104,6 @@ int64_t durable_unsaved_bytes(const struct durable *durable);
 /* Sets the statistics of tables. Thread-safe. */
 void durable_read_stats(const struct durable *durable, mesh_stats *stats);
 
-/* Reads the state of the process that starts on c. MESH_ENOPROCESS: the store has none. */
-int durable_load(struct coroutine *c, mesh_buf *state);
-
 /* Follows the end of an activation whose attempt has failed, if a signal is about to start the next. That one gets a
  * gate that keeps a copy of its state. If the old gate has one too, it also gets the rows, and needs no load.
  * generation: of the saved tables. */
@@ -133,5 +132,34 @@ int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name, dur
 
 /* Deletes the rows that a forgotten process loses with its state. rows may be NULL. Errors: MESH_ENOMEM. */
 int durable_forget_rows(struct rows *rows);
+
+/* ---- The start of a process ----
+ *
+ * It has two stages: loading the process, and starting its module with restore or init. Housekeeping needs only the
+ * first stage: resending posts, dropping duplicates, repeating a stored reply, deleting expired keys, giving a message
+ * up. In between, the process is dormant (PHASE_DORMANT). It runs no user code and creates no state, so a forgotten
+ * process stays forgotten, and a quarantined one still gets its housekeeping. A dormant process ends as soon as it has
+ * no messages and no posts.
+ *
+ * The functions that take a coroutine run on it, in a step of the process. */
+
+enum { DURABLE_QUARANTINE_POLL_MS = 5000, DURABLE_BACKOFF_POLL_MS = 1000 };
+
+/* Whether a message may be handled without the module. Its handler then calls durable_start itself if necessary. */
+bool durable_is_housekeeping(const struct message *m);
+
+/* Implements state_ops.restore. For housekeeping, it leaves the process dormant. */
+int durable_restore(struct coroutine *c, struct actor *a, bool discard);
+
+/* Starts the module of a dormant process for the message m. Does nothing if it has started. MESH_EINIT: restore or init
+ * has returned c->refused, and the process must end. */
+int durable_start(struct coroutine *c, struct message *m);
+
+/* Whether the process is dormant and has no saved state. */
+bool durable_is_forgotten(const struct actor *a);
+
+/* Returns how long to wait before the module of a process is started, because of a quarantine or a back-off; 0 if it
+ * may start. The time is short, since a quarantine can be lifted. */
+uint32_t durable_start_delay_ms(struct runtime *rt, struct actor *a);
 
 #endif

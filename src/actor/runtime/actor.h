@@ -115,7 +115,7 @@ enum actor_phase {
     PHASE_RUNNING,
     /* A live client has started the process, which had no saved state. The process has not accepted the client yet. */
     PHASE_TENTATIVE,
-    PHASE_DORMANT,    /* the durable process is loaded, but its module has not started (actor/durable/start.h) */
+    PHASE_DORMANT,    /* the durable process is loaded, but its module has not started (actor/durable/durable.h) */
     PHASE_NEW = 4,    /* the state is not loaded, and the module has not started */
     PHASE_RESTARTING, /* like NEW, but after an earlier activation: the conditions for a start are checked again */
 };

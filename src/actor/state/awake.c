@@ -3,7 +3,6 @@
  * A *beacon* records that a process was running. It is the `awake` flag of the process's entry in snapshots.h. That
  * entry has no snapshot if the process has left none, or if the node has a store. Starting the process clears the flag.
  * If the shard moves again before that, the flag moves with it. */
-#include "actor/state/awake.h"
 
 #include <stdlib.h>
 

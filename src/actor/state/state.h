@@ -8,6 +8,8 @@
 #ifndef ACTOR_STATE_STATE_H
 #define ACTOR_STATE_STATE_H
 
+#include <stdint.h>
+
 #include <mesh/stats.h>
 
 #include "actor/runtime/scheduler/background.h"
@@ -20,6 +22,8 @@
 #include "actor/state/version.h"
 #include "base/util/log/log.h"
 
+struct capability;
+struct runtime;
 struct store;
 struct store_health;
 
@@ -31,7 +35,7 @@ struct state {
     struct unsaved unsaved;
     struct arrivals arrivals;
     struct load_slots loads;
-    /* A peer runs a Mesh version that cannot tell a request to restart a moved process (awake.h) from a snapshot.
+    /* A peer runs a Mesh version that cannot tell a request to restart a moved process (awake.c) from a snapshot.
      * Relaxed: it is set before this node starts to hand over a shard. */
     atomic_bool has_earlier_peer;
     uint16_t retry_group; /* the built-in store's group in which `unsaved` retries its saves; constant */
@@ -78,6 +82,10 @@ int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out);
 /* Saves a state from another node, unless the saved state wins. MESH_EMOVED: the saved state wins, and a change is
  * lost. Other errors are the store's. Sets *conflict if the node's memory had a different changed state. May block. */
 int state_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
+
+/* Starts, in small batches, the `.awake` processes that were running when their shard moved here. Does nothing if the
+ * shard is not held, or starts still need the cluster's permit; call it again later. Call without a lock. */
+void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard);
 
 /* ---- For the kinds of state ---- */
 

@@ -66,7 +66,7 @@ uint32_t state_changed_of_age(uint64_t age_ms);
 struct saved_state {
     struct state_version version;
     mesh_term snapshot; /* the encoded state, which is not owned; its data is NULL if there is none */
-    bool awake;         /* the process was running when its shard moved, and starts at the new holder: awake.h */
+    bool awake;         /* the process was running when its shard moved, and starts at the new holder: awake.c */
     bool deleted;       /* the state is a deletion that a store has not confirmed; the snapshot is an unused nil */
     bool adopted;       /* the snapshot in memory came from another node, and no process has started from it */
 };

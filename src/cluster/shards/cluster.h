@@ -411,7 +411,7 @@ enum cluster_feature {
     CLUSTER_KEY_LOOKUP = 16, /* looks idempotency keys up in the store, so a process may have many of them */
     CLUSTER_DURABLE = 32,    /* excludes BEAM nodes from a capability with durable processes */
     CLUSTER_CLIENTS = 64,    /* serves the live clients of gateways (actor/live/clients.h) */
-    CLUSTER_BEACONS = 128,   /* distinguishes a request to start a process from a snapshot (actor/state/awake.h) */
+    CLUSTER_BEACONS = 128,   /* distinguishes a request to start a process from a snapshot (actor/state/awake.c) */
     CLUSTER_PACING = 256,    /* releases claimed shards in batches (pacing.c) */
 };
 

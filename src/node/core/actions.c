@@ -11,7 +11,6 @@
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "actor/state/awake.h"
 #include "actor/state/merge.h"
 #include "actor/state/release.h"
 #include "actor/state/state.h"

@@ -8,7 +8,6 @@
 
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
-#include "actor/state/awake.h"
 #include "actor/state/merge.h"
 #include "actor/state/state.h"
 #include "base/term/local_buf.h"

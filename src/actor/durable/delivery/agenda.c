@@ -9,7 +9,6 @@
 #include "actor/durable/delivery/reminders.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
-#include "actor/durable/start.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/process/process.h"

@@ -14,7 +14,7 @@
  * running activation has set, have ended no node and need no marker. If one ends this node, its next attempt has one.
  *
  * In a shared store, a marker may also be that of a live node beyond a partition. A node that finds one therefore
- * *probes* it: at intervals, it raises a count in the marker, which a live writer resets (markers.h). The marker is a
+ * *probes* it: at intervals, it raises a count in the marker, which a live writer resets (markers.c). The marker is a
  * signal only after ATTEMPTS_PROBES unanswered probes. Each is a commit, so a stall of the store does not count. */
 #ifndef ACTOR_DURABLE_DELIVERY_ATTEMPTS_H
 #define ACTOR_DURABLE_DELIVERY_ATTEMPTS_H

@@ -6,12 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/durable/delivery/markers.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schemas.h"
-#include "actor/durable/start.h"
 #include "actor/durable/undo.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/actor_module.h"

@@ -26,10 +26,10 @@
 #include "actor/runtime/process/fate.h"
 
 struct coroutine;
-struct step;
-struct message;
 struct marker;
+struct message;
 struct rows;
+struct step;
 
 /* A saved message. The views may point into its row, which stays valid until the step that replaces it is saved. */
 struct delivery_message {
@@ -141,5 +141,13 @@ int delivery_reset_reminder(struct step *s, mesh_bytes name, uint64_t at_ms);
 uint32_t delivery_attempt(const struct coroutine *c);
 int delivery_read_key(struct coroutine *c, uint8_t key[LETTER_KEY_BYTES]); /* also MESH_ENOMEM */
 int delivery_request_retry(struct coroutine *c, uint32_t delay_ms);
+
+/* ---- markers.c ---- */
+
+/* Begins to look after the marker that the running delivery has committed. */
+void marker_begin(struct coroutine *c);
+
+/* Follows the gate_save that ends an attempt. With a shared store, or for a suspect, waits until its marker is gone. */
+void marker_end(struct coroutine *c);
 
 #endif

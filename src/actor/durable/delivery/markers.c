@@ -1,8 +1,14 @@
-/* Answers to the probes of a marker, and its withdrawal: see markers.h.
+/* Keeps the marker of an attempt (attempts.h) from counting as a death while its node lives.
+ *
+ * In a partition, another node may run the same process, find the marker and probe it. That makes this activation
+ * stale, so its own save can no longer clear the marker. The node therefore edits the stored row directly: it answers
+ * the probes while the handler runs, and withdraws the marker if the attempt's save is refused.
+ *
+ * A stop is no death either, but its deadline may end the program while the handler runs. So a node that begins to stop
+ * clears its markers.
  *
  * A timer on the handler's worker starts a task for each answer, so an attempt that ends before the first probe costs
  * no access to the store. */
-#include "actor/durable/delivery/markers.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* A sorted array of a process's reminders. REMINDERS_MAX keeps it so short that an insertion moves 8 KB at most. */
-#include "actor/durable/delivery/reminders_order.h"
+#include "actor/durable/rows.h"
 
 #include <assert.h>
 #include <stdlib.h>

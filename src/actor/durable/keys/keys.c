@@ -7,7 +7,6 @@
 #include "actor/durable/gate.h"
 #include "actor/durable/keys/keys_state.h"
 #include "actor/durable/rows.h"
-#include "actor/durable/start.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"

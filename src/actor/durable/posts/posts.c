@@ -19,7 +19,6 @@
 #include "actor/durable/posts/posts_send.h"
 #include "actor/durable/posts/posts_throttle.h"
 #include "actor/durable/rows.h"
-#include "actor/durable/start.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/actor_module.h"
