@@ -90,9 +90,7 @@ static void durable_pace(struct coroutine *c, const struct actor *a)
  * monitors nobody. */
 static bool durable_needs_module(const struct message *m)
 {
-    if (durable_is_housekeeping(m))
-        return false;
-    return message_has_trait(m, NEEDS_MODULE);
+    return !durable_is_housekeeping(m) && message_has_trait(m, NEEDS_MODULE);
 }
 
 /* Returns the error with which m is refused before its step, and sets *signal for a quarantine; or returns MESH_OK. */

@@ -60,13 +60,6 @@ bool gate_is_busy(struct gate *g)
 
 /* ---- Creation and references ---- */
 
-/* Returns a random activation id: a counter, hashed with the node's random key. */
-static uint64_t gate_new_activation_id(const struct runtime *rt)
-{
-    const uint64_t number = atomic_fetch_add_explicit(&rt->durable->activations, 1, memory_order_relaxed);
-    return siphash13(rt->key, &number, sizeof number);
-}
-
 /* Adds a gate to the list that durable_check visits, or removes it. */
 static OFF_PATH void gate_set_listed(struct gate *g, bool listed)
 {
@@ -96,7 +89,8 @@ int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gat
     gate_list_init(&g->in_flight);
     gate_list_init(&g->ready);
     gate_list_init(&g->failed);
-    g->version.activation = gate_new_activation_id(rt);
+    const uint64_t number = atomic_fetch_add_explicit(&rt->durable->activations, 1, memory_order_relaxed);
+    g->version.activation = siphash13(rt->key, &number, sizeof number); /* random, like the node's key */
     g->capability_len = (uint8_t)capability;
     g->module_len = (uint8_t)module;
     g->id_len = (uint16_t)key->id.len;

@@ -55,12 +55,6 @@ static void durable_on_row(void *context, const struct store_row *row)
         q->rc = rows_add_loaded(gate_rows(q->gate), row);
 }
 
-/* Whether the step has kept its worker for long. A scan then yields, which is cheaper than the watchdog's takeover. */
-static bool durable_should_yield(const struct coroutine *c)
-{
-    return c->step->gate->overlay != NULL && clock_now_ns() > c->worker->now_ns + DURABLE_READ_SLICE_NS;
-}
-
 /* The file store usually responds from memory, so it is queried in place; if it is slow, the worker gets a new thread.
  * A shared store is queried on another thread while the worker continues. */
 void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg)
@@ -73,7 +67,9 @@ void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg)
         (void)user_end(c);
     }
     struct worker *w = c->worker;
-    const bool suspends = store_is_shared(w->runtime->durable->store) || durable_should_yield(c);
+    /* A scan that has kept its worker for long yields, which is cheaper than the watchdog's takeover. */
+    const bool suspends = store_is_shared(w->runtime->durable->store) ||
+                          (c->step->gate->overlay != NULL && clock_now_ns() > w->now_ns + DURABLE_READ_SLICE_NS);
     if (!suspends || task_block(w, c, HELPER_STORE, query, arg) != MESH_OK) {
         user_begin(w);
         query(arg);
@@ -132,16 +128,6 @@ static void durable_note_load(struct gate *g)
     durable->on_first_load(durable->peers_context, g->class->capability_name);
 }
 
-static int durable_drop_outdated_rows(struct gate *g)
-{
-    uint32_t orphans = 0;
-    const int rc = rows_drop_outdated(g->rows, &orphans);
-    if (orphans > 0)
-        log_write(&g->runtime->log, MESH_LOG_INFO, "dropping the fetches and cron reminders of a forgotten process",
-                  GATE_LOG_FIELDS(g), log_number("count", orphans));
-    return rc;
-}
-
 /* A node on which the module is not durable may have handed over a snapshot that the store has yet to take. */
 static int durable_settle_snapshot(struct coroutine *c)
 {
@@ -162,12 +148,16 @@ static int durable_load_stored(struct coroutine *c, mesh_buf *state)
     struct gate *g = c->step->gate;
     struct store_version version;
     struct durable_query q = {.gate = g, .state = state};
+    uint32_t orphans = 0;
     durable_note_load(g);
     int rc = durable_settle_snapshot(c);
     if (rc == MESH_OK)
         rc = durable_read_process(c, &q, &version);
     if (rc == MESH_OK)
-        rc = durable_drop_outdated_rows(g);
+        rc = rows_drop_outdated(g->rows, &orphans);
+    if (orphans > 0)
+        log_write(&g->runtime->log, MESH_LOG_INFO, "dropping the fetches and cron reminders of a forgotten process",
+                  GATE_LOG_FIELDS(g), log_number("count", orphans));
     if (rc != MESH_OK)
         return rc;
     (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */

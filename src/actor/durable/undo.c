@@ -47,7 +47,9 @@ static bool savepoint_reset_tables(struct step *s, uint64_t generation)
     return true;
 }
 
-bool savepoint_roll_back(struct step *s, const struct savepoint *point)
+/* Undoes what user code has done to posts, rows and tables since the savepoint. May suspend. False: the step is
+ * void. */
+static bool savepoint_roll_back(struct step *s, const struct savepoint *point)
 {
     struct gate *g = s->gate;
     if (s->void_error == MESH_ENOSTORE) /* the version needs tables, which this store lacks */
@@ -124,15 +126,6 @@ void undo_begin(struct step *s, struct undo *u)
     s->coroutine->speculation = &u->speculation;
 }
 
-/* The state of a step that was not recorded counts as changed. */
-static void undo_begin_late(struct step *s, struct undo *u)
-{
-    undo_begin(s, u);
-    u->object_len = 0;
-    u->speculation.timers = s->timers;
-    s->timers = NULL;
-}
-
 void undo_end(struct step *s)
 {
     if (s->timers != NULL) {
@@ -161,8 +154,12 @@ static bool undo_shows_change(struct coroutine *c, const struct undo *u)
 
 bool undo_in_place(struct step *s, struct undo *late, const struct undo_refusal *refusal)
 {
-    if (s->undo == NULL)
-        undo_begin_late(s, late);
+    if (s->undo == NULL) { /* the state of a step that was not recorded counts as changed */
+        undo_begin(s, late);
+        late->object_len = 0;
+        late->speculation.timers = s->timers;
+        s->timers = NULL;
+    }
     struct coroutine *c = s->coroutine;
     struct undo *u = s->undo;
     struct actor *a = c->self.actor;

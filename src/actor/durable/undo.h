@@ -31,10 +31,6 @@ struct savepoint {
 
 struct savepoint savepoint_of(const struct gate *g);
 
-/* Undoes what user code has done to posts, rows and tables since the savepoint. May suspend. False: the step is void.
- */
-bool savepoint_roll_back(struct step *s, const struct savepoint *point);
-
 /* Implement state_ops.begin_speculation and end_speculation. */
 struct savepoint_speculation *savepoint_begin_speculation(struct coroutine *c);
 void savepoint_end_speculation(struct coroutine *c, struct savepoint_speculation *spec, bool accepted);

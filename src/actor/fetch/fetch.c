@@ -274,23 +274,19 @@ static enum fate fetch_handle(struct coroutine *c, struct message *m)
     return ACTOR_KEPT;
 }
 
-/* A fetch that has replaced another stays, because the earlier state still expects an outcome of that name. */
-static void fetch_withdraw_speculation(struct coroutine *c)
+/* In a speculation, a fetch that has replaced another stays: the earlier state expects an outcome of that name. */
+static void fetch_withdraw(struct coroutine *c)
 {
+    if (c->step != NULL) {
+        fetch_saved_withdraw(c);
+        return;
+    }
     struct actor *a = c->self.actor;
     for (struct transfer *t, *next = owned_next(a, NULL); (t = next) != NULL;) {
         next = owned_next(a, t);
         if (t->step > c->speculation->first_serial)
             owned_remove(a, t);
     }
-}
-
-static void fetch_withdraw(struct coroutine *c)
-{
-    if (c->step != NULL)
-        fetch_saved_withdraw(c);
-    else
-        fetch_withdraw_speculation(c);
 }
 
 /* After a crash or its own stop, a process that is not durable expects no outcome. A state that is saved does. */

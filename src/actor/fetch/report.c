@@ -70,13 +70,6 @@ int fetch_report_servers(struct fetches *fetches, uint64_t now_ns, mesh_buf *out
     return items_finish(&items, out);
 }
 
-/* Whether a service or its proxy has refused the node's credentials, which only the operator can repair. An absolute
- * URL gets none of them, so there such a status is the answer of somebody else's server. */
-static bool fetch_report_is_denied(const struct fetch_record *record, const struct fetch_result *result)
-{
-    return record->service.len > 0 && (result->status == 401 || result->status == 403 || result->status == 407);
-}
-
 void fetch_report_attempt(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
                           const struct fetch_result *result, bool is_last)
 {
@@ -84,8 +77,11 @@ void fetch_report_attempt(struct coroutine *c, mesh_bytes name, const struct fet
     struct actor *a = c->self.actor;
     struct class_stats *stats = worker_stats(c->worker, class_index_of(a->class));
     stats_count(stats, COUNT_FETCH_ATTEMPTS);
-    const bool failed =
-        result->error != FETCH_OK || fetch_result_is_transient(result) || fetch_report_is_denied(record, result);
+    /* A service or its proxy has refused the node's credentials, which only the operator can repair. An absolute URL
+     * gets none of them, so there such a status is the answer of somebody else's server. */
+    const bool is_denied =
+        record->service.len > 0 && (result->status == 401 || result->status == 403 || result->status == 407);
+    const bool failed = result->error != FETCH_OK || fetch_result_is_transient(result) || is_denied;
     if (!failed && clock_now_ns() >= atomic_load_explicit(&rt->fetches.context->servers_until_ns, memory_order_relaxed))
         return;
     mesh_reason text;

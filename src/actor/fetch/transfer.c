@@ -93,12 +93,6 @@ void transfer_count_in(struct transfer *t, uint32_t *responses)
     pthread_mutex_unlock(&t->fetches->lock);
 }
 
-/* Lock held. */
-static bool transfer_exceeds_budget(const struct transfer *t)
-{
-    return t->fetches->response_bytes > t->fetches->response_max && t->responses != NULL && *t->responses > 0;
-}
-
 /* ---- Starting ---- */
 
 static void transfer_start_all(struct list *ready, struct worker *w);
@@ -280,7 +274,8 @@ static void transfer_start(struct transfer *t, struct list *ready, struct worker
     assert(t->stage == TRANSFER_SUBMITTED && !t->open.is_queued);
     if (t->own_headers.len > 0 && clock_now_ms() > t->headers_ms + TRANSFER_HEADERS_MS)
         transfer_set_result(t, FETCH_INTERRUPTED, "its headers may have expired");
-    const bool returns = !t->has_result && transfer_exceeds_budget(t);
+    const bool exceeds_budget = f->response_bytes > f->response_max && t->responses != NULL && *t->responses > 0;
+    const bool returns = !t->has_result && exceeds_budget;
     const bool starts = is_prepared && !t->has_result && !returns;
     if (returns) {
         limit_reached(f->runtime->limits, LIMIT_FETCH_RESPONSES);
@@ -514,12 +509,6 @@ static void transfer_take(struct transfer *t)
     t->is_paused = false;
 }
 
-/* Servers send the other events to keep a stream alive, or to end it. */
-static bool transfer_has_content(const struct web_event *event)
-{
-    return event->data.len > 0 && !bytes_equal_text(event->data, "[DONE]");
-}
-
 /* Reads the next event. It is called with the lock held, and releases it meanwhile. */
 static bool transfer_read_event(struct transfer *t, struct web_event *event)
 {
@@ -539,9 +528,13 @@ static bool transfer_read_event(struct transfer *t, struct web_event *event)
     } else if (read == WEB_STREAM_EMPTY && is_drained) {
         t->is_stream = false;
     }
-    if (read == WEB_STREAM_EVENT && (bytes_equal_text(event->name, "error") || transfer_has_content(event)))
+    if (read != WEB_STREAM_EVENT)
+        return false;
+    /* Servers send events without content to keep a stream alive, or to end it. */
+    const bool has_content = event->data.len > 0 && !bytes_equal_text(event->data, "[DONE]");
+    if (bytes_equal_text(event->name, "error") || has_content)
         t->ends_in_error = bytes_equal_text(event->name, "error");
-    return read == WEB_STREAM_EVENT;
+    return true;
 }
 
 enum transfer_news transfer_poll(struct transfer *t, struct web_event *event)

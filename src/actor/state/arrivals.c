@@ -68,14 +68,6 @@ static struct arrivals_strand *arrivals_strand_of(struct runtime *rt, const mesh
     return &s->strands[siphash13(rt->key, key->id.data, key->id.len) % s->strand_count];
 }
 
-static void arrivals_enter_strand(struct arrivals_strand *strand, struct arrival *a)
-{
-    a->next = NULL;
-    assert(strand->first == NULL || strand->last->next == NULL);
-    *(strand->first != NULL ? &strand->last->next : &strand->first) = a;
-    strand->last = a;
-}
-
 /* Returns the latest arrival of a process, or NULL. */
 static struct arrival *arrivals_find(struct runtime *rt, const mesh_store_key *key)
 {
@@ -178,7 +170,10 @@ void arrivals_save(struct runtime *rt, struct arrival *arrival)
     struct arrivals_strand *strand = arrivals_strand_of(rt, &arrival->key);
     const bool starts = strand->first == NULL;
     arrivals_add(s, arrival);
-    arrivals_enter_strand(strand, arrival);
+    arrival->next = NULL;
+    assert(strand->first == NULL || strand->last->next == NULL);
+    *(strand->first != NULL ? &strand->last->next : &strand->first) = arrival;
+    strand->last = arrival;
     pthread_mutex_unlock(&s->lock);
     if (starts)
         task_start(rt, arrivals_run_strand, strand);

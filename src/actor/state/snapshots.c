@@ -640,24 +640,20 @@ void snapshots_take_shard(struct snapshots *s, const char *capability, uint32_t 
     }
 }
 
-static void snapshots_set_stripe(struct id_table_stripe *stripe, const char *capability, uint32_t shard,
-                                 uint32_t shards, uint32_t tick)
-{
-    uint32_t cursor = 0;
-    id_table_lock(stripe);
-    for (struct id_table_entry *e; (e = id_table_next(stripe, &cursor)) != NULL;) {
-        struct snapshot_entry *k = (struct snapshot_entry *)e;
-        if (k->changed != 0 && k->phash2 % shards == shard && strcmp(k->bytes, capability) == 0)
-            k->changed = tick;
-    }
-    id_table_unlock(stripe);
-}
-
 void snapshots_set_changed(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, uint32_t tick)
 {
     uint32_t step = snapshots_stripe_step(shards);
-    for (uint32_t stripe = shard % step; !snapshots_empty(s) && stripe < SNAPSHOT_STRIPES; stripe += step)
-        snapshots_set_stripe(&s->table.stripes[stripe], capability, shard, shards, tick);
+    for (uint32_t i = shard % step; !snapshots_empty(s) && i < SNAPSHOT_STRIPES; i += step) {
+        struct id_table_stripe *stripe = &s->table.stripes[i];
+        uint32_t cursor = 0;
+        id_table_lock(stripe);
+        for (struct id_table_entry *e; (e = id_table_next(stripe, &cursor)) != NULL;) {
+            struct snapshot_entry *k = (struct snapshot_entry *)e;
+            if (k->changed != 0 && k->phash2 % shards == shard && strcmp(k->bytes, capability) == 0)
+                k->changed = tick;
+        }
+        id_table_unlock(stripe);
+    }
 }
 
 void snapshots_list_awake(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, mesh_buf *keys)

@@ -8,9 +8,6 @@
 #include "base/util/quote.h"
 #include "base/util/utf8.h"
 
-static const char find_query_digits[16] = {'0', '1', '2', '3', '4', '5', '6', '7',
-                                           '8', '9', 'a', 'b', 'c', 'd', 'e', 'f'};
-
 /* ---- Encoding ---- */
 
 int find_query_write(const mesh_query *query, mesh_buf *out)
@@ -112,13 +109,14 @@ static int find_query_read_name(mesh_term term, const char *atom_prefix, char te
 
 static bool find_query_read_hex(const char *text, size_t len, uint8_t *out, size_t size, size_t *out_len)
 {
+    static const char digits[] = "0123456789abcdef";
     if (len % 2 != 0 || len / 2 > size)
         return false;
     for (size_t i = 0; i < len; i++) {
-        const char *digit = memchr(find_query_digits, text[i], sizeof find_query_digits);
+        const char *digit = memchr(digits, text[i], sizeof digits - 1);
         if (digit == NULL)
             return false;
-        out[i / 2] = (uint8_t)((i % 2 != 0 ? out[i / 2] << 4 : 0) | (digit - find_query_digits));
+        out[i / 2] = (uint8_t)((i % 2 != 0 ? out[i / 2] << 4 : 0) | (digit - digits));
     }
     *out_len = len / 2;
     return true;

@@ -216,18 +216,6 @@ bool quarantine_store_await(struct quarantine_store *s, uint64_t until_ns)
 
 /* ---- Start and stop ---- */
 
-static struct quarantine_store *quarantine_store_create(struct mesh_node *node)
-{
-    static const struct background_type type = {
-        "quarantine", quarantine_store_run, {.first_ms = QUARANTINE_STORE_PERIOD_MS}, .serves_stop = true};
-    struct quarantine_store *s = must_calloc(1, sizeof *s);
-    s->node = node;
-    s->keeps_holders = quarantine_store_of(s) != NULL && store_is_database(quarantine_store_of(s));
-    pthread_mutex_init(&s->lock, NULL);
-    background_init(&s->job, &node->runtime, &type);
-    return s;
-}
-
 void quarantine_store_destroy(struct quarantine_store *s)
 {
     pthread_mutex_destroy(&s->lock);
@@ -347,19 +335,13 @@ static void quarantine_store_on_peer(struct quarantine_store *s, uint64_t peer)
  * sends all its records on a new link. They travel in the order of the cluster's messages and are merged on arrival, so
  * a peer has them before any shard that is granted to it afterwards. Older nodes ignore the message. */
 
-/* Returns the message of a record, or NULL without memory. */
-static struct block *quarantine_spread_encode(const struct quarantine_record *r)
-{
-    LOCAL_BUF(message);
-    const int rc = quarantine_message_write(r, quarantine_now().now_ms, &message);
-    return rc == MESH_OK ? block_copy(message.data, message.len) : NULL;
-}
-
 /* A peer that has no rights to the capability does not learn its ids. A link that cannot carry the record is closed,
  * as for a message of the cluster: the next link gets all records. */
 static void quarantine_spread_send(struct node_link *const *links, size_t count, const struct quarantine_record *r)
 {
-    struct block *block = quarantine_spread_encode(r);
+    LOCAL_BUF(message);
+    const int rc = quarantine_message_write(r, quarantine_now().now_ms, &message);
+    struct block *block = rc == MESH_OK ? block_copy(message.data, message.len) : NULL;
     for (size_t i = 0; i < count; i++) {
         const struct membership *m = links[i]->m;
         const mesh_bytes peer = mesh_str(links[i]->self.node);
@@ -437,7 +419,14 @@ static bool quarantine_spread_await(void *context, uint64_t until_ns)
 
 void quarantine_spread_init(struct mesh_node *node)
 {
-    node->quarantine_store = quarantine_store_create(node);
+    static const struct background_type type = {
+        "quarantine", quarantine_store_run, {.first_ms = QUARANTINE_STORE_PERIOD_MS}, .serves_stop = true};
+    struct quarantine_store *s = must_calloc(1, sizeof *s);
+    s->node = node;
+    s->keeps_holders = quarantine_store_of(s) != NULL && store_is_database(quarantine_store_of(s));
+    pthread_mutex_init(&s->lock, NULL);
+    background_init(&s->job, &node->runtime, &type);
+    node->quarantine_store = s;
     quarantine_set_hooks(&node->runtime, (struct quarantine_hooks){.context = node,
                                                                    .changed = quarantine_spread_on_change,
                                                                    .await = quarantine_spread_await});

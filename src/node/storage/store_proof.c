@@ -22,16 +22,6 @@ enum {
 
 /* ---- sessions; with the lock ---- */
 
-static void store_proof_lose_withheld(struct store_proof *p)
-{
-    while (p->withheld != NULL) {
-        struct store_save *save = p->withheld;
-        p->withheld = save->next;
-        save->next = p->lost;
-        p->lost = save;
-    }
-}
-
 /* Reports a reconnect to the cluster. Returns whether there was one. */
 static bool store_proof_poll(struct membership *m)
 {
@@ -40,7 +30,12 @@ static bool store_proof_poll(struct membership *m)
     if (session == p->session)
         return false;
     const uint64_t setbacks = store_setbacks(p->store), replacements = store_replacements(p->store);
-    store_proof_lose_withheld(p);
+    while (p->withheld != NULL) { /* the saves of the ended session are lost */
+        struct store_save *save = p->withheld;
+        p->withheld = save->next;
+        save->next = p->lost;
+        p->lost = save;
+    }
     cluster_store_connected(m->cluster, session,
                             setbacks != p->setbacks           ? CLUSTER_WENT_BACK
                             : replacements != p->replacements ? CLUSTER_REPLACED

@@ -151,17 +151,6 @@ static void due_set_alarm(struct due_scheduler *s, uint64_t at_ns)
 
 /* ---- Adding ---- */
 
-static struct due_item *due_create_item(struct runtime *rt, struct class *class, mesh_bytes id)
-{
-    struct due_item *item = malloc(sizeof *item + id.len);
-    if (item == NULL)
-        return NULL;
-    *item = (struct due_item){
-        .class = class, .hashed.hash = siphash13(rt->key, id.data, id.len), .id_len = (uint32_t)id.len};
-    memcpy(item->id, id.data, id.len);
-    return item;
-}
-
 /* Inserts *item and sets it to NULL. If its process already has one, that keeps the earlier of both times. Returns
  * false if the process has none, and there are `max` items. Lock held. */
 static bool due_insert(struct due_scheduler *s, struct due_item **item, uint64_t at_ns, uint32_t max)
@@ -210,9 +199,12 @@ static bool due_schedule(struct due_scheduler *s, struct class *class, mesh_byte
 {
     const uint64_t wake_ns = clock_now_ns() + delay_ms * NS_PER_MS;
     const uint64_t at_ns = wake_ns - min_u64(wake_ns, min_u64(late_ms, DUE_RECENT_MS) * NS_PER_MS);
-    struct due_item *item = due_create_item(s->runtime, class, id);
+    struct due_item *item = malloc(sizeof *item + id.len);
     if (item == NULL)
         return false;
+    *item = (struct due_item){
+        .class = class, .hashed.hash = siphash13(s->runtime->key, id.data, id.len), .id_len = (uint32_t)id.len};
+    memcpy(item->id, id.data, id.len);
     spin_lock(&s->lock);
     const bool scheduled = due_insert(s, &item, at_ns, delay_ms <= DUE_LATER_MS ? due_items_max : due_items_max / 2);
     const bool resize = due_wanted_size(s) != s->items.size;

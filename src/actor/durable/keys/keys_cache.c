@@ -439,20 +439,16 @@ static bool keys_may_sweep(struct gate *g, uint64_t now_ms)
     return g->rows->expiry_ms <= now_ms || (g->rows->keys_incomplete && (!has_asked || g->hash == 0));
 }
 
-/* A forgotten process keeps its record while the store may have keys. Either a sweep or a load finds that it has none.
- * A step that drops the last rows deletes the record with its own save. */
-static bool keys_left_empty_record(const struct gate *g)
-{
-    return g->hash == 0 && g->version.count > 0 && !g->deletes && rows_are_empty(g->rows) && !rows_are_changed(g->rows);
-}
-
 enum fate keys_expire(struct step *s, struct message *m, const struct store_row *row)
 {
+    struct gate *g = s->gate;
     (void)row;
-    if (s->gate->rows != NULL && keys_may_sweep(s->gate, s->woken_ms))
+    if (g->rows != NULL && keys_may_sweep(g, s->woken_ms))
         keys_sweep(s->coroutine, s->woken_ms);
-    if (keys_left_empty_record(s->gate))
+    /* A forgotten process keeps its record while the store may have keys. Either a sweep or a load finds that it has
+     * none. A step that drops the last rows deletes the record with its own save. */
+    if (g->hash == 0 && g->version.count > 0 && !g->deletes && rows_are_empty(g->rows) && !rows_are_changed(g->rows))
         step_delete_empty(s);
-    message_unref(s->gate->runtime, s->coroutine->worker, m);
+    message_unref(g->runtime, s->coroutine->worker, m);
     return ACTOR_KEPT;
 }

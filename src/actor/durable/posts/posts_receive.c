@@ -292,12 +292,6 @@ __attribute__((noinline)) static enum fate posts_receive_reserved(struct corouti
 
 /* ---- Marked posts ---- */
 
-/* A mark that is a refusal must stay until the sender has saved the return. Only a head proves that. */
-static bool posts_is_next(const struct posts_incoming *post, struct posts_mark mark)
-{
-    return post->predecessor == 0 || (mark.number == post->predecessor && !mark.refused);
-}
-
 enum fate posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
     char key[POSTS_KEY_BYTES];
@@ -312,8 +306,10 @@ enum fate posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a
         rc = posts_load_mark(c, post.sender, &mark);
     if (rc != MESH_OK)
         return posts_finish(c, m, rc);
+    /* A mark that is a refusal must stay until the sender has saved the return. Only a head proves that. */
+    const bool is_next = post.predecessor == 0 || (mark.number == post.predecessor && !mark.refused);
     if (post.number > mark.number)
-        return posts_is_next(&post, mark) ? posts_receive_new(c, m, &post) : posts_skip(c, m, &post);
+        return is_next ? posts_receive_new(c, m, &post) : posts_skip(c, m, &post);
     tracing_note_repeat(c);
     posts_acknowledge(c, &post, mark.refused && mark.number == post.number);
     return process_after_handler(rt, c, a, m, MESH_OK);

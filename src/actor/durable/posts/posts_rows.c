@@ -44,19 +44,15 @@ int posts_read(const struct store_row *row, struct posts_view *v)
     return rc;
 }
 
-static int posts_build_reserved(const struct posts_view *v, mesh_buf *value)
-{
-    if (v->trace == NULL)
-        return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t, ~u, ~u, ~u}", v->capability, v->module, v->id, v->crashes,
-                          v->payload, v->init_arg, v->tag, v->nonce, v->returned);
-    return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t, ~u, ~u, ~u, ~b}", v->capability, v->module, v->id, v->crashes,
-                      v->payload, v->init_arg, v->tag, v->nonce, v->returned, traceparent_bytes(v->trace));
-}
-
 static int posts_build(const struct posts_view *v, mesh_buf *value)
 {
+    if (v->tag != 0 && v->trace == NULL)
+        return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t, ~u, ~u, ~u}", v->capability, v->module, v->id, v->crashes,
+                          v->payload, v->init_arg, v->tag, v->nonce, v->returned);
     if (v->tag != 0)
-        return posts_build_reserved(v, value);
+        return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t, ~u, ~u, ~u, ~b}", v->capability, v->module, v->id,
+                          v->crashes, v->payload, v->init_arg, v->tag, v->nonce, v->returned,
+                          traceparent_bytes(v->trace));
     if (v->trace == NULL)
         return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t}", v->capability, v->module, v->id, v->crashes, v->payload,
                           v->init_arg);

@@ -62,16 +62,6 @@ static void posts_throttle_remove(struct posts_throttles *all, struct posts_wait
     free(t);
 }
 
-static struct posts_throttle *posts_throttle_create(struct posts_throttles *all, uint64_t receiver, uint64_t now_ns)
-{
-    struct posts_throttle *t = must_calloc(1, sizeof *t);
-    *t = (struct posts_throttle){.hashed.hash = receiver, .quiet_ns = now_ns};
-    list_init(&t->waiters);
-    hash_table_must_add(&all->table, &t->hashed);
-    atomic_store_explicit(&all->count, all->table.count, memory_order_relaxed);
-    return t;
-}
-
 static bool posts_throttle_may_probe(const struct posts_throttle *t, const struct posts_waiter *waiter, uint64_t now_ns)
 {
     const uint64_t others = t->count - (waiter->throttle != NULL);
@@ -106,8 +96,13 @@ void posts_throttle_on_refusal(struct posts_throttles *all, struct worker *w, st
     const uint64_t now_ns = worker_clock(w);
     spin_lock(&all->lock);
     struct posts_throttle *t = posts_throttle_find(all, waiter->receiver);
-    if (t == NULL)
-        t = posts_throttle_create(all, waiter->receiver, now_ns);
+    if (t == NULL) {
+        t = must_calloc(1, sizeof *t);
+        *t = (struct posts_throttle){.hashed.hash = waiter->receiver, .quiet_ns = now_ns};
+        list_init(&t->waiters);
+        hash_table_must_add(&all->table, &t->hashed);
+        atomic_store_explicit(&all->count, all->table.count, memory_order_relaxed);
+    }
     t->error = error;
     posts_throttle_insert(t, waiter, t->waiters.next);
     spin_unlock(&all->lock);

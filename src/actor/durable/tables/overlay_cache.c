@@ -15,11 +15,6 @@ void overlay_cache_init(struct overlay_cache *cache, uint64_t max_bytes)
     list_init(&cache->overlays);
 }
 
-static bool overlay_cache_is_over(const struct overlay_cache *cache)
-{
-    return atomic_load_explicit(&cache->bytes, memory_order_relaxed) > cache->max_bytes;
-}
-
 /* The overlay's lock is held. A decrease wraps around. */
 static void overlay_cache_report(struct overlay *o)
 {
@@ -67,7 +62,7 @@ static uint32_t overlay_cache_evict_from(struct overlay *o)
 static void overlay_cache_trim(struct overlay_cache *cache)
 {
     size_t fruitless = 0, most = 0, count;
-    while (overlay_cache_is_over(cache) && fruitless <= 2 * most) {
+    while (atomic_load_explicit(&cache->bytes, memory_order_relaxed) > cache->max_bytes && fruitless <= 2 * most) {
         struct overlay *o = overlay_cache_take_turn(cache, &count);
         const uint32_t evicted = o != NULL ? overlay_cache_evict_from(o) : 0;
         if (o != NULL)

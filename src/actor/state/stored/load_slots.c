@@ -193,30 +193,8 @@ struct load_slots_progress load_slots_read_progress(struct runtime *rt)
     return progress;
 }
 
-/* ---- Queued reads ---- */
-
 void load_slots_read_now(void *arg)
 {
     const struct load_slots_reading *reading = arg;
     (void)store_read_now(reading->store, reading->read);
-}
-
-static void load_slots_resume(void *job)
-{
-    task_end(job);
-}
-
-static void load_slots_queue_read(void *arg, struct task_job *job)
-{
-    const struct load_slots_reading *reading = arg;
-    reading->read->done = load_slots_resume;
-    reading->read->done_context = job;
-    store_queue_read(reading->store, reading->read);
-}
-
-void load_slots_read(struct load_slots_reading *reading)
-{
-    reading->read->item.tenant = task_tenant(coroutine_here());
-    if (task_suspend(load_slots_queue_read, reading) != MESH_OK)
-        load_slots_read_now(reading);
 }

@@ -55,9 +55,6 @@ struct load_slots_reading {
     struct store_read *read;
 };
 
-/* Queues a read that has a slot, and suspends until its end, in user code. If the caller cannot suspend, it blocks. */
-void load_slots_read(struct load_slots_reading *reading);
-
 /* Calls store_read_now for a struct load_slots_reading, as a job for a helper thread. */
 void load_slots_read_now(void *arg);
 

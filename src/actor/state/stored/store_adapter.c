@@ -56,6 +56,14 @@ struct adapter_query {
     int rc;
 };
 
+static void adapter_queue_read(void *arg, struct task_job *job)
+{
+    const struct load_slots_reading *reading = arg;
+    reading->read->done = adapter_resume;
+    reading->read->done_context = job;
+    store_queue_read(reading->store, reading->read);
+}
+
 /* The file store usually responds from memory, so it is read in place unless several nodes use it. */
 int store_adapter_read(struct store *store, struct store_read *read)
 {
@@ -69,8 +77,10 @@ int store_adapter_read(struct store *store, struct store_read *read)
     if (!load_slots_try(rt, store, is_queued))
         load_slots_await(rt, store, is_queued);
     if (is_queued)
-        load_slots_read(&reading);
-    else if (task_blocking_as(HELPER_STORE, load_slots_read_now, &reading) != MESH_OK)
+        read->item.tenant = task_tenant(coroutine_here());
+    const int rc = is_queued ? task_suspend(adapter_queue_read, &reading)
+                             : task_blocking_as(HELPER_STORE, load_slots_read_now, &reading);
+    if (rc != MESH_OK) /* the caller cannot suspend */
         load_slots_read_now(&reading);
     load_slots_release(rt, is_queued);
     return read->error;
