@@ -32,7 +32,7 @@ struct savepoint savepoint_of(const struct gate *g)
 }
 
 /* The store has all that the old overlay knew, once the earlier saves are confirmed. False: one was refused. */
-static bool savepoint_reset_tables(struct step *s, uint64_t generation)
+static bool undo_reset_tables(struct step *s, uint64_t generation)
 {
     struct gate *g = s->gate;
     struct overlay *old = g->overlay;
@@ -49,7 +49,7 @@ static bool savepoint_reset_tables(struct step *s, uint64_t generation)
 
 /* Undoes what user code has done to posts, rows and tables since the savepoint. May suspend. False: the step is
  * void. */
-static bool savepoint_roll_back(struct step *s, const struct savepoint *point)
+static bool undo_roll_back(struct step *s, const struct savepoint *point)
 {
     struct gate *g = s->gate;
     if (s->void_error == MESH_ENOSTORE) /* the version needs tables, which this store lacks */
@@ -64,7 +64,7 @@ static bool savepoint_roll_back(struct step *s, const struct savepoint *point)
         return s->void_error == MESH_OK;
     tables_end_step(g);
     const bool has_changed = gate_has_table_changes(g) || g->overlay->generation != point->generation;
-    if (has_changed && !savepoint_reset_tables(s, point->generation))
+    if (has_changed && !undo_reset_tables(s, point->generation))
         s->void_error = MESH_ENOTSAVED;
     return s->void_error == MESH_OK;
 }
@@ -97,7 +97,7 @@ void savepoint_end_speculation(struct coroutine *c, struct savepoint_speculation
         gate_discard_output_after(s->gate, c->worker, &spec->output);
         if (s->delivery != NULL)
             s->delivery->is_replaced = spec->is_replaced;
-        (void)savepoint_roll_back(s, &spec->point);
+        (void)undo_roll_back(s, &spec->point);
     }
     if (s->gate->overlay != NULL)
         tables_forget_types(s->gate);
@@ -177,7 +177,7 @@ bool undo_in_place(struct step *s, struct undo *late, const struct undo_refusal 
     gate_undo_output(s->gate, c->worker);
     if (actor_has_clients(a))
         c->self.runtime->clients.on_undo(c, restores);
-    if (!savepoint_roll_back(s, s->begun))
+    if (!undo_roll_back(s, s->begun))
         return false;
     undo_end(s);
     return !restores || (process_replace_state(c, mesh_buf_term(&saved), REPLACE_UNDO, NULL) == MESH_OK &&

@@ -37,7 +37,7 @@
 
 enum { SECRET_REREAD_MS = 1000, SECRET_USE_WAIT_MS = 200 };
 
-static struct wait_budget secret_budget; /* for the files of all secrets */
+static struct wait_budget services_secret_budget; /* for the files of all secrets */
 
 struct secret {
     char *name, *path;    /* constant; path may be NULL */
@@ -49,28 +49,28 @@ struct secret {
     uint64_t reread_ms, warn_ms; /* the earliest times of the next read and the next warning */
 };
 
-static void secret_wipe(struct secret *s)
+static void services_secret_wipe(struct secret *s)
 {
     if (s->value != NULL)
         explicit_bzero(s->value, s->len);
     free(s->value);
 }
 
-static int secret_adopt(struct secret *s, mesh_bytes value, mesh_reason *why)
+static int services_secret_adopt(struct secret *s, mesh_bytes value, mesh_reason *why)
 {
     const char *source = s->path != NULL ? s->path : "the value";
     if (value.len == 0 || value.len > SECRET_FILE_MAX_BYTES)
         return reason_set(why, MESH_ENOSECRET, "%s is %s", source, value.len == 0 ? "empty" : "larger than 64 KiB");
     if (s->is_in_header && !web_is_header_value(value))
         return reason_set(why, MESH_EBADHEADER, "%s " SECRET_NOT_FOR_HEADER, source);
-    secret_wipe(s);
+    services_secret_wipe(s);
     s->value = must_copy(value.data, value.len);
     s->len = value.len;
     return MESH_OK;
 }
 
 /* Takes ownership of r. */
-static int secret_load(struct secret *s, struct secret_reading *r, mesh_reason *why)
+static int services_secret_load(struct secret *s, struct secret_reading *r, mesh_reason *why)
 {
     const mesh_bytes all = {r->bytes, r->len};
     const size_t start = bytes_have_prefix(all, "\xEF\xBB\xBF") ? 3 : 0;
@@ -83,18 +83,18 @@ static int secret_load(struct secret *s, struct secret_reading *r, mesh_reason *
     else if (bytes_have_prefix(all, "\xFF\xFE") || bytes_have_prefix(all, "\xFE\xFF"))
         rc = reason_set(why, MESH_ENOSECRET, "%s is UTF-16; save it as UTF-8", s->path);
     else
-        rc = secret_adopt(s, (mesh_bytes){r->bytes + start, end - start}, why);
+        rc = services_secret_adopt(s, (mesh_bytes){r->bytes + start, end - start}, why);
     secret_reading_destroy(r);
     s->reread_ms = clock_now_ms() + SECRET_REREAD_MS;
     return rc;
 }
 
 /* Wipes the value. NULL is allowed. */
-static void secret_destroy(struct secret *s)
+static void services_secret_destroy(struct secret *s)
 {
     if (s == NULL)
         return;
-    secret_wipe(s);
+    services_secret_wipe(s);
     secret_reader_fini(&s->reader);
     pthread_mutex_destroy(&s->lock);
     free(s->name);
@@ -103,34 +103,35 @@ static void secret_destroy(struct secret *s)
 }
 
 /* Copies the name, and reads the file at `path`; if that is NULL, takes `value`. Errors: MESH_ENOSECRET. */
-static int secret_create(const char *name, const char *path, mesh_bytes value, struct secret **secret, mesh_reason *why)
+static int services_secret_create(const char *name, const char *path, mesh_bytes value, struct secret **secret,
+                                  mesh_reason *why)
 {
     struct secret *s = must_calloc(1, sizeof *s);
     s->name = must_strdup(name);
     s->path = must_strdup(path);
     pthread_mutex_init(&s->lock, NULL);
-    const int rc =
-        path != NULL ? secret_load(s, secret_read(path, SECRET_OWNER_OR_MOUNTED), why) : secret_adopt(s, value, why);
+    const int rc = path != NULL ? services_secret_load(s, secret_read(path, SECRET_OWNER_OR_MOUNTED), why)
+                                : services_secret_adopt(s, value, why);
     if (rc == MESH_OK)
         *secret = s;
     else
-        secret_destroy(s);
+        services_secret_destroy(s);
     return rc;
 }
 
 /* Errors: MESH_EEXISTS (it comes from a file), MESH_ENOSECRET, MESH_EBADHEADER. */
-static int secret_replace(struct secret *s, mesh_bytes value, mesh_reason *why)
+static int services_secret_replace(struct secret *s, mesh_bytes value, mesh_reason *why)
 {
     if (s->path != NULL)
         return reason_set(why, MESH_EEXISTS, "the secret %s comes from a file", s->name);
     pthread_mutex_lock(&s->lock);
-    const int rc = secret_adopt(s, value, why);
+    const int rc = services_secret_adopt(s, value, why);
     pthread_mutex_unlock(&s->lock);
     return rc;
 }
 
 /* Requires that this value and all later ones are valid in a header. Errors: MESH_EBADHEADER. */
-static int secret_use_in_header(struct secret *s, mesh_reason *why)
+static int services_secret_use_in_header(struct secret *s, mesh_reason *why)
 {
     pthread_mutex_lock(&s->lock);
     const bool is_valid = s->is_in_header = web_is_header_value((mesh_bytes){s->value, s->len});
@@ -139,28 +140,28 @@ static int secret_use_in_header(struct secret *s, mesh_reason *why)
 }
 
 /* Returns NULL while the file does not answer. Other threads must not block either: a worker may need the lock. */
-static struct secret_reading *secret_reread(struct secret *s)
+static struct secret_reading *services_secret_reread(struct secret *s)
 {
     if (simulation_here() != NULL)
         return secret_read(s->path, SECRET_OWNER_OR_MOUNTED);
     const uint64_t start_ns = os_now_ns();
-    const uint32_t wait_ms = wait_budget_allows(&secret_budget, start_ns) ? SECRET_USE_WAIT_MS : 0;
+    const uint32_t wait_ms = wait_budget_allows(&services_secret_budget, start_ns) ? SECRET_USE_WAIT_MS : 0;
     struct secret_reading *r = secret_reader_read(&s->reader, s->path, wait_ms);
-    wait_budget_spend(&secret_budget, start_ns);
+    wait_budget_spend(&services_secret_budget, start_ns);
     return r;
 }
 
 /* Appends the value, and leaves room for one more byte. It may read the file and log, so hold no lock. Errors:
  * MESH_ENOMEM. */
-static int secret_append(struct secret *s, struct logger *log, mesh_buf *out)
+static int services_secret_append(struct secret *s, struct logger *log, mesh_buf *out)
 {
     const uint64_t now_ms = clock_now_ms();
     mesh_reason why;
     bool warns = false;
     pthread_mutex_lock(&s->lock);
-    struct secret_reading *r = s->path != NULL && now_ms >= s->reread_ms ? secret_reread(s) : NULL;
+    struct secret_reading *r = s->path != NULL && now_ms >= s->reread_ms ? services_secret_reread(s) : NULL;
     if (r != NULL) {
-        const bool is_kept = secret_load(s, r, &why) != MESH_OK;
+        const bool is_kept = services_secret_load(s, r, &why) != MESH_OK;
         warns = is_kept && now_ms >= s->warn_ms;
         if (warns || !is_kept)
             s->warn_ms = warns ? now_ms + SECRET_REMIND_MS : 0;
@@ -217,7 +218,7 @@ static void services_free_list(struct services_entry *e)
             free(e->headers[i].name);
             free(e->headers[i].text);
         }
-        secret_destroy(e->secret);
+        services_secret_destroy(e->secret);
         free(e->url);
         free(e->ca_file);
         free(e->cert_file);
@@ -274,11 +275,11 @@ int services_add_secret(struct services *s, const char *name, const char *path, 
 {
     struct services_entry *e = services_find(&s->secrets, mesh_str(name));
     if (e != NULL && path == NULL)
-        return secret_replace(e->secret, value, why);
+        return services_secret_replace(e->secret, value, why);
     e = must_calloc(1, sizeof *e);
     int rc = services_name_entry(e, name, why);
     if (rc == MESH_OK)
-        rc = secret_create(name, path, value, &e->secret, why);
+        rc = services_secret_create(name, path, value, &e->secret, why);
     return services_insert(&s->secrets, e, rc, why);
 }
 
@@ -288,7 +289,7 @@ int services_read_secret(struct services *s, const char *name, mesh_buf *value)
     if (e == NULL)
         return MESH_ENOSECRET;
     mesh_buf_clear(value);
-    const int rc = secret_append(e->secret, s->log, value);
+    const int rc = services_secret_append(e->secret, s->log, value);
     value->data[value->len] = '\0';
     return rc;
 }
@@ -336,7 +337,7 @@ static int services_add_header(struct services *s, struct services_entry *e, mes
                           services_shown_name(h.secret), h.name);
     e->headers[e->header_count++] = (struct services_header){must_strdup(h.name), must_strdup(h.text ? h.text : ""),
                                                              named != NULL ? named->secret : NULL, is_base64};
-    return named != NULL && !is_base64 ? secret_use_in_header(named->secret, why) : MESH_OK;
+    return named != NULL && !is_base64 ? services_secret_use_in_header(named->secret, why) : MESH_OK;
 }
 
 static int services_check_options(const mesh_service_options *o, mesh_reason *why)
@@ -455,7 +456,7 @@ static void services_wipe(mesh_buf *buf)
 static int services_put_header(struct services *s, const struct services_header *h, mesh_buf *out)
 {
     LOCAL_BUF(secret);
-    int rc = h->secret != NULL ? secret_append(h->secret, s->log, &secret) : MESH_OK;
+    int rc = h->secret != NULL ? services_secret_append(h->secret, s->log, &secret) : MESH_OK;
     const size_t size = strlen(h->text) + (secret.len + 2) / 3 * 4 + 1;
     uint8_t *value = must_malloc(size), *end = bytes_put(value, h->text, strlen(h->text));
     end = h->is_base64 ? end + EVP_EncodeBlock(end, secret.data, (int)secret.len)

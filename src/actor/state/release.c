@@ -54,7 +54,7 @@ struct spare {
 };
 
 /* Removes and returns the next copy. If there is none, returns NULL and counts the calling task as ended. */
-static struct spare *spares_take(struct spares *all)
+static struct spare *release_take_spare(struct spares *all)
 {
     spin_lock(&all->lock);
     assert(all->saving && all->tasks > 0);
@@ -68,17 +68,17 @@ static struct spare *spares_take(struct spares *all)
 }
 
 /* A task that saves copies. The store refuses one if the next holder has saved a later state. */
-static int spares_run(mesh_node *node, void *arg)
+static int release_save_spares(mesh_node *node, void *arg)
 {
     struct runtime *rt = arg;
     (void)node;
-    for (struct spare *s; (s = spares_take(&rt->state->spares)) != NULL; free(s))
+    for (struct spare *s; (s = release_take_spare(&rt->state->spares)) != NULL; free(s))
         (void)state_adopt(rt, &s->key, &s->state, &(bool){false});
     return MESH_OK;
 }
 
 /* Starts another task if copies are being saved and there is room for one. Returns whether it did. */
-static bool spares_add_task(struct runtime *rt)
+static bool release_add_spares_task(struct runtime *rt)
 {
     struct spares *all = &rt->state->spares;
     spin_lock(&all->lock);
@@ -87,12 +87,13 @@ static bool spares_add_task(struct runtime *rt)
     all->tasks += add;
     spin_unlock(&all->lock);
     if (add)
-        task_start(rt, spares_run, rt);
+        task_start(rt, release_save_spares, rt);
     return add;
 }
 
 /* Keeps a copy of a released state for spares_save, if the node has crashed and has a store. Thread-safe. */
-static void spares_keep(struct runtime *rt, const struct class *class, mesh_bytes id, const struct saved_state *state)
+static void release_keep_spare(struct runtime *rt, const struct class *class, mesh_bytes id,
+                               const struct saved_state *state)
 {
     if (!crash_has_happened(rt) || class->state_ops->in_memory || state->snapshot.data == NULL)
         return;
@@ -110,7 +111,7 @@ static void spares_keep(struct runtime *rt, const struct class *class, mesh_byte
     s->next = all->first;
     all->first = s;
     spin_unlock(&all->lock);
-    (void)spares_add_task(rt);
+    (void)release_add_spares_task(rt);
 }
 
 void spares_save(struct runtime *rt)
@@ -119,7 +120,7 @@ void spares_save(struct runtime *rt)
     spin_lock(&all->lock);
     all->saving = true;
     spin_unlock(&all->lock);
-    while (spares_add_task(rt))
+    while (release_add_spares_task(rt))
         ;
 }
 
@@ -193,7 +194,7 @@ static void release_before_removal(const struct process_ending *ending)
     const struct release_ending *e = container_of(ending, const struct release_ending, ending);
     const mesh_bytes id = {e->request->body.data, e->request->body.len};
     ending->alarm->at_ns = 0;
-    spares_keep(release_of(e->request)->runtime, e->class, id, &e->state);
+    release_keep_spare(release_of(e->request)->runtime, e->class, id, &e->state);
     release_emit(release_of(e->request), e->class, id, e->state);
     merge_defer(release_of(e->request)->runtime, e->class, id, &e->state, &e->rival);
 }
