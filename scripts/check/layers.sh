@@ -35,7 +35,7 @@ done | LC_ALL=C sort | awk '
              " node/storage node/beam node/dump node/admin node/beam_tools node/transport/services node/testkit" \
              " gateway cli")
         mark("wiring", "node/assembly node/api") # joins the two, so the core may not include it either
-        read_exceptions("scripts/check/core_includes.txt", 48) # lower the number with the list
+        read_exceptions("scripts/check/core_includes.txt", 47) # lower the number with the list
         # The headers of mesh_helper_sources (src/CMakeLists.txt), and those that need no source.
         stateless = "^base/(json/.*|web/web_(client|text)|term/(items|key_order|local_buf|nil)|util/(os/.*|alloc|array" \
             "|bytes|container_of|defs/.*|durations|hash_table|list|load|minmax|phrases|quote|reason|retry_policy" \
