@@ -26,14 +26,12 @@ add_library(mesh_cli STATIC
     commands/activate.c
     commands/store/backup.c
     commands/call.c
-    commands/capabilities.c
     commands/certificates.c
     commands/check.c
     commands/check_config.c
     commands/dashboard.c
     commands/describe.c
     commands/dev.c
-    commands/doctor.c
     commands/drain.c
     commands/epmd.c
     commands/store/export.c
@@ -42,14 +40,11 @@ add_library(mesh_cli STATIC
     commands/store/import.c
     commands/store/letters.c
     commands/invocation.c
-    commands/log.c
     commands/new.c
-    commands/nodes.c
-    commands/ps.c
+    commands/observe.c
     commands/store/reclaim.c
     commands/reload.c
     commands/store/rescue.c
-    commands/ring.c
     commands/run.c
     commands/shell.c
     commands/shell_completer.c
@@ -58,7 +53,6 @@ add_library(mesh_cli STATIC
     commands/store/show.c
     commands/store/tables.c
     commands/start.c
-    commands/stats.c
     commands/token.c
     commands/top.c
     config/certificate.c

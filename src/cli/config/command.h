@@ -1,4 +1,4 @@
-/* Declarations of the subcommands of the `mesh` program. Each has a source file and an entry in main.c. The parser
+/* Declarations of the subcommands of the `mesh` program. Each has an entry in main.c. The parser
  * (commands/invocation.h) and the help follow from a declaration, and manual pages and completion from the help. */
 #ifndef CLI_CONFIG_COMMAND_H
 #define CLI_CONFIG_COMMAND_H
