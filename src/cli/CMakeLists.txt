@@ -24,7 +24,6 @@ add_library(mesh_cli STATIC
     client/transfer.c
     client/view.c
     commands/activate.c
-    commands/store/backup.c
     commands/call.c
     commands/certificates.c
     commands/check.c
@@ -42,16 +41,14 @@ add_library(mesh_cli STATIC
     commands/invocation.c
     commands/new.c
     commands/observe.c
-    commands/store/reclaim.c
+    commands/store/maintain.c
     commands/reload.c
-    commands/store/rescue.c
     commands/run.c
     commands/shell.c
     commands/shell_completer.c
     commands/shell_help.c
     commands/shell_interrupt.c
     commands/store/show.c
-    commands/store/tables.c
     commands/start.c
     commands/token.c
     commands/top.c
