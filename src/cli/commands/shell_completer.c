@@ -1,5 +1,5 @@
 /* Collects completion names from the node, its loaded shared objects and the local epmd. */
-#include "cli/commands/shell_completer.h"
+#include "cli/commands/shell.h"
 
 #include <dlfcn.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
-#include "cli/shell/modules.h"
+#include "cli/shell/functions.h"
 
 enum { COMPLETER_MODULES_PER_FILE = 64 };
 

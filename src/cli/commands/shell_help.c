@@ -1,5 +1,5 @@
 /* The shell's help, generated from the table of built-in functions and wrapped to 80 columns. */
-#include "cli/commands/shell_help.h"
+#include "cli/commands/shell.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 
 enum { HELP_WIDTH = 80, HELP_INDENT = 4 };
 
-/* The demo modules of cli/shell/modules.h. */
+/* The demo modules of cli/shell/modules.c. */
 static const struct {
     const char *name, *payloads, *summary;
 } help_modules[] = {

@@ -1,6 +1,6 @@
 /* Interruptible shell calls. The function runs in a task, on a thread that may block, while the shell's thread waits
  * for the result or a signal. The last of the two frees the shared state. Stopping the node ends abandoned tasks. */
-#include "cli/commands/shell_interrupt.h"
+#include "cli/commands/shell.h"
 
 #include <stdatomic.h>
 #include <stdio.h>

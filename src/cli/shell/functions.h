@@ -1,4 +1,4 @@
-/* Built-in functions of `mesh shell`: the API of Elixir Mesh 0.1.4, part of Elixir's Node, and :rpc.call. */
+/* Built-ins of `mesh shell`: the API of Elixir Mesh 0.1.4, part of Elixir's Node, :rpc.call, and demo modules. */
 #ifndef CLI_SHELL_FUNCTIONS_H
 #define CLI_SHELL_FUNCTIONS_H
 
@@ -38,5 +38,12 @@ int shell_function_run(const struct shell_function *f, mesh_node *node, const me
 /* Waits up to about a second until the node is listed for these capabilities. In a cluster, registration takes effect
  * asynchronously, and the next expression should see it. */
 void shell_await_capabilities(mesh_node *node, const char *const *names, size_t count);
+
+/* The names of the demo modules: Counter, Game, Chat, and MyApp.Counter (the name in Elixir Mesh's README). */
+enum { SHELL_MODULES = 4 };
+extern const char *const shell_modules[SHELL_MODULES];
+
+/* Registers those whose names are still free. Returns the other errors of mesh_register_module. */
+int shell_modules_register(mesh_node *node);
 
 #endif
