@@ -60,7 +60,6 @@ add_library(mesh_cli STATIC
     config/flags.c
     config/identity.c
     config/items.c
-    config/libcluster.c
     config/options.c
     config/outside.c
     config/resolve.c

@@ -17,7 +17,6 @@
 #include "base/util/reason.h"
 #include "cli/config/env.h"
 #include "cli/config/items.h"
-#include "cli/config/libcluster.h"
 #include "cli/config/outside.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"

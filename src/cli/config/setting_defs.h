@@ -87,4 +87,17 @@ bool setting_is_key(const char *key, const char *text);
 /* Formats a setting's qualified key, such as "gossip.port". Returns `out`. */
 const char *setting_path(enum setting which, char *out, size_t size);
 
+/* ---- In a configuration copied from libcluster: Elixir's literals, and keys that have no counterpart here ---- */
+
+/* Narrows an atom or a charlist to its text, if the setting is an option of a strategy whose values cannot look like
+ * one. Others, such as a secret, stay as they are. */
+void libcluster_unwrap(const struct setting_def *def, const char **text, size_t *len);
+
+/* Whether the value stands for the default: nil for an address, or infinity for the timeout between attempts, since a
+ * node never stops trying. */
+bool libcluster_spells_default(const struct setting_def *def, const char *text, size_t len);
+
+/* Says why an unknown key of libcluster's has no setting, or returns NULL. A NULL section is the top level. */
+const char *libcluster_explain_key(const char *section, const char *key);
+
 #endif

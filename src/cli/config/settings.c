@@ -10,7 +10,6 @@
 #include "base/util/alloc.h"
 #include "base/util/array.h"
 #include "base/util/reason.h"
-#include "cli/config/libcluster.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
 #include "gateway/http/listen_address.h"
