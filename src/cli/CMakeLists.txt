@@ -81,7 +81,6 @@ add_library(mesh_cli STATIC
     text/screen.c
     text/secrets.c
     text/shutdown.c
-    text/signals.c
     text/syntax.c
     text/text.c
     ${CMAKE_CURRENT_BINARY_DIR}/embedded_templates.c)

@@ -21,7 +21,6 @@
 #include "cli/text/notice.h"
 #include "cli/text/screen.h"
 #include "cli/text/shutdown.h"
-#include "cli/text/signals.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
 

@@ -11,7 +11,7 @@
 #include <mesh.h>
 
 #include "base/util/alloc.h"
-#include "cli/text/signals.h"
+#include "cli/text/shutdown.h"
 
 struct interrupt_call {
     const struct shell_function *function;

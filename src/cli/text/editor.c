@@ -14,7 +14,6 @@
 #include "base/util/alloc.h"
 #include "cli/text/screen.h"
 #include "cli/text/shutdown.h"
-#include "cli/text/signals.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
 

@@ -2,10 +2,15 @@
  * stuck, as in the constructor of a module, and a handler that a module installs cannot intercept them. */
 #include "cli/text/shutdown.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <semaphore.h>
+#include <signal.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/util/log/log_queue.h"
 #include "base/util/os/os_clock.h"
@@ -20,7 +25,8 @@ static _Atomic int shutdown_first;
 static _Atomic uint64_t shutdown_first_ms;
 static sem_t shutdown_arrived; /* wakes shutdown_await */
 
-void shutdown_request(int number)
+/* Records the first signal, or kills the program at a later one. Signal handlers call it. */
+static void shutdown_request(int number)
 {
     if (shutdown_first == 0) {
         shutdown_first_ms = os_now_ms();
@@ -108,7 +114,8 @@ bool shutdown_flush(void)
     return false;
 }
 
-void shutdown_handle_signals(void (*handler)(int))
+/* Installs a handler, and unblocks the signals. */
+static void shutdown_handle_signals(void (*handler)(int))
 {
     const struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART};
     sigset_t set;
@@ -117,4 +124,69 @@ void shutdown_handle_signals(void (*handler)(int))
         if (sigismember(&set, number) == 1)
             sigaction(number, &action, NULL);
     pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+}
+
+/* ---- The self-pipe: the handler writes the signal number as one byte ---- */
+
+static int cli_signals_pipe[2];
+
+static void cli_signals_write(int number)
+{
+    int saved_errno = errno;
+    const unsigned char byte = (unsigned char)number;
+    ssize_t written = write(cli_signals_pipe[1], &byte, 1); /* if the pipe is full, the reader wakes anyway */
+    (void)written;
+    errno = saved_errno;
+}
+
+static void cli_signals_on_shutdown(int number)
+{
+    shutdown_request(number);
+    cli_signals_write(number);
+}
+
+static void cli_signals_install(int number, void (*handler)(int))
+{
+    const struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART};
+    (void)sigaction(number, &action, NULL);
+}
+
+bool signals_begin(void)
+{
+    if (pipe2(cli_signals_pipe, O_NONBLOCK | O_CLOEXEC) != 0)
+        return false;
+    shutdown_handle_signals(cli_signals_on_shutdown);
+    cli_signals_install(SIGWINCH, cli_signals_write);
+    return true;
+}
+
+void signals_set_interactive(bool interactive)
+{
+    cli_signals_install(SIGINT, interactive ? cli_signals_write : cli_signals_on_shutdown);
+}
+
+int signals_fd(void)
+{
+    return cli_signals_pipe[0];
+}
+
+int signals_next(void)
+{
+    unsigned char byte;
+    return read(cli_signals_pipe[0], &byte, 1) == 1 ? byte : shutdown_signal();
+}
+
+bool signals_await_readable(int fd)
+{
+    struct pollfd fds[2] = {{.fd = fd, .events = POLLIN}, {.fd = signals_fd(), .events = POLLIN}};
+    bool resized = false;
+    int number;
+    while ((number = signals_next()) == SIGWINCH || (number == 0 && fds[0].revents == 0)) {
+        resized |= number == SIGWINCH;
+        if (number == 0)
+            (void)poll(fds, 2, -1); /* repeated after EINTR */
+    }
+    if (resized)
+        cli_signals_write(SIGWINCH);
+    return number == 0;
 }

@@ -25,13 +25,25 @@ void shutdown_log_end(int exit_code);
 /* Flushes the log and stdout, each for at most a second. Returns false if stdout is blocked: exit would wait for it. */
 bool shutdown_flush(void);
 
-/* Records the first signal, or kills the program at a later one. For signal handlers. */
-void shutdown_request(int number);
-
 /* Returns the first signal, or 0. */
 int shutdown_signal(void);
 
-/* In place of shutdown_watch_signals: installs a handler, and unblocks the signals. */
-void shutdown_handle_signals(void (*handler)(int));
+/* In place of shutdown_watch_signals, a command can poll a self-pipe along with its input, for these signals and
+ * SIGWINCH. It works whichever thread receives the signal, and interrupted system calls restart. One thread uses it. */
+
+/* Installs the handlers for the rest of the program. Call it once. Returns false if the pipe cannot be created. */
+bool signals_begin(void);
+
+/* While interactive, SIGINT is reported but requests no shutdown. */
+void signals_set_interactive(bool interactive);
+
+/* Returns a descriptor that is readable while a signal is pending. */
+int signals_fd(void);
+
+/* Returns the next pending signal, else shutdown_signal(). Call it before polling. */
+int signals_next(void);
+
+/* Waits until fd is readable. Returns false at a signal, except for SIGWINCH, which stays pending. */
+bool signals_await_readable(int fd);
 
 #endif
