@@ -42,9 +42,8 @@ struct client {
     struct failure failure;
 };
 
-/* If the node at the dialed address has the target's name with another host, makes it the target and returns true.
- * Without epmd, any node may answer at that address. */
-bool client_adopt_peer_name(struct client *c);
+/* Copies the cause of the latest failed connection, if that was to `node`. Any thread may call it. */
+bool client_get_failure(struct client *c, const char *node, char *why, size_t size);
 
 void client_init(struct client *c, const struct command *command);
 
