@@ -6,11 +6,9 @@ mesh_sources(
     jobs.c
     letters.c
     live_process.c
-    load_reports.c
     persistence.c
     process_control.c
     purge.c
-    quarantined.c
     reloading.c
     rings.c
     saved_tables.c

@@ -47,16 +47,15 @@ int functions_put_own_capabilities(mesh_buf *out, struct mesh_node *node);
 enum spawn_outcome job_start(struct functions *f, const struct spawn_call *call, unsigned flags, admin_fn *work,
                              mesh_buf *result);
 
-/* The jobs in the table of functions.c, one line for each file. */
+/* The jobs in the table of functions.c, one declaration for each file. */
 extern admin_fn admin_describe;
-extern admin_fn admin_health, admin_vitals, admin_history, admin_log, admin_crashing, admin_ask;
+extern admin_fn admin_health, admin_vitals, admin_history, admin_log, admin_crashing, admin_ask, admin_waits,
+    admin_busy, admin_hot_ids, admin_modules, admin_crashes, admin_builds;
 extern admin_fn admin_send_call, admin_send_cast;
-extern admin_fn admin_store, admin_letters, admin_letter_counts, admin_edit;
-extern admin_fn admin_waits, admin_busy, admin_hot_ids, admin_modules, admin_crashes, admin_builds;
+extern admin_fn admin_store, admin_letters, admin_letter_counts, admin_edit, admin_quarantined, admin_lift;
 extern admin_fn admin_backup, admin_accept, admin_show, admin_forget, admin_ids;
 extern admin_fn admin_look, admin_stop, admin_sleep;
 extern admin_fn admin_saved, admin_purge;
-extern admin_fn admin_quarantined, admin_lift;
 extern admin_fn admin_reload_status, admin_reload;
 extern admin_fn admin_ring, admin_leave, admin_drain;
 extern admin_fn admin_table, admin_largest_tables;
