@@ -15,6 +15,7 @@
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "base/util/log/log_tail.h"
 #include "node/admin/jobs.h"
 #include "node/assembly/node.h"
@@ -97,7 +98,7 @@ enum spawn_outcome admin_crashing(struct functions *f, mesh_term args, mesh_buf 
         if (class == NULL)
             continue;
         const mesh_bytes name = {id, culprit.id_len};
-        const uint64_t ago_ms = now_ns > culprit.last_ns ? (now_ns - culprit.last_ns) / 1000000 : 0;
+        const uint64_t ago_ms = duration_ms_between(culprit.last_ns, now_ns);
         ITEMS_ADD(&crashes, "%{capability: ~s, module: ~s, id: ~b, crashes: ~u, ago_ms: ~u, backs_off: ~o}",
                   (const char *)class->capability->name, class->module->ops.name, name, culprit.crashes, ago_ms,
                   backoff_refuses(&rt->backoff, culprit.class_index, name, now_ns));
@@ -312,10 +313,9 @@ enum spawn_outcome admin_modules(struct functions *f, mesh_term args, mesh_buf *
 static void diagnostics_add_crashes(void *context, const struct crash_group *g)
 {
     struct item_list *items = context;
-    const uint64_t now_ns = clock_now_ns();
     ITEMS_ADD(items, "%{module: ~b, pattern: ~s, crashes: ~u, capability: ~b, id: ~b, reason: ~s, ago_ms: ~u}",
               g->class->module_name, (const char *)g->pattern, g->crashes, g->class->capability_name, g->id,
-              (const char *)g->reason, now_ns > g->last_ns ? (now_ns - g->last_ns) / 1000000 : 0);
+              (const char *)g->reason, duration_ms_between(g->last_ns, clock_now_ns()));
 }
 
 enum spawn_outcome admin_crashes(struct functions *f, mesh_term args, mesh_buf *result)

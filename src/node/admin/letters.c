@@ -181,13 +181,11 @@ struct letters_edit {
 
 static int letters_edit_in_process(struct runtime *rt, struct letters_edit *e)
 {
-    const uint64_t now_ns = clock_now_ns();
     const mesh_request request = {.module = e->process.module.text,
                                   .capability = e->process.capability.text,
                                   .id = e->process.id,
                                   .payload = e->edit,
-                                  .timeout_ms =
-                                      e->until_ns > now_ns ? (uint32_t)((e->until_ns - now_ns) / 1000000) + 1 : 1};
+                                  .timeout_ms = (uint32_t)duration_ms_between(clock_now_ns(), e->until_ns) + 1};
     mesh_result reply = {.held = NULL};
     int rc = call_edit(rt, &request, &reply);
     rc = rc ? rc : mesh_put_term(&e->outcomes, reply.value);

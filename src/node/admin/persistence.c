@@ -321,19 +321,6 @@ static void persistence_on_id(void *context, const struct store_id *of)
     ITEMS_ADD(ids, "{~b, ~b}", of->module, of->id);
 }
 
-static enum spawn_outcome persistence_list(struct functions *f, const struct ids_argument *a, mesh_buf *result)
-{
-    const struct store_id like = {.capability = mesh_str(a->capability.text), .id = a->prefix};
-    const struct store_id after = {like.capability, mesh_str(a->module.text), a->id};
-    mesh_term list;
-    LOCAL_ITEMS(ids);
-    int rc = store_list_ids(f->store, &like, after.module.len > 0 ? &after : NULL, FUNCTIONS_IDS_MAX, persistence_on_id,
-                            &ids);
-    rc = rc ? rc : items_list(&ids, &list);
-    return rc == MESH_OK ? OUTCOME_BUILD(result, "{:ok, %{node: ~s, ids: ~t}}", functions_name(f), list)
-                         : outcome_failed(rc, NULL, result);
-}
-
 static void persistence_on_any_id(void *context, const struct store_id *of)
 {
     (void)of;
@@ -365,10 +352,20 @@ enum spawn_outcome admin_ids(struct functions *f, mesh_term args, mesh_buf *resu
     char owner[MESH_NAME_SIZE];
     if (!arguments_ids(args, &a))
         return outcome_badarg(result);
-    const int rc = job_find_store(f, a.capability.text, owner);
+    int rc = job_find_store(f, a.capability.text, owner);
     if (rc != MESH_OK)
         return outcome_failed(rc, NULL, result);
     if (owner[0] != '\0')
         return outcome_node(owner, result);
-    return f->store != NULL ? persistence_list(f, &a, result) : outcome_no_store(result);
+    if (f->store == NULL)
+        return outcome_no_store(result);
+    const struct store_id like = {.capability = mesh_str(a.capability.text), .id = a.prefix};
+    const struct store_id after = {like.capability, mesh_str(a.module.text), a.id};
+    mesh_term list;
+    LOCAL_ITEMS(ids);
+    rc = store_list_ids(f->store, &like, after.module.len > 0 ? &after : NULL, FUNCTIONS_IDS_MAX, persistence_on_id,
+                        &ids);
+    rc = rc ? rc : items_list(&ids, &list);
+    return rc == MESH_OK ? OUTCOME_BUILD(result, "{:ok, %{node: ~s, ids: ~t}}", functions_name(f), list)
+                         : outcome_failed(rc, NULL, result);
 }

@@ -15,14 +15,6 @@
 #define RELOADING_STUCK_NS UINT64_C(2000000000) /* how long a switch may outlast the wait for it */
 #define RELOADING_POLL_NS UINT64_C(1000000)
 
-static int reloading_list_files(struct mesh_node *node, struct item_list *files, mesh_term *list)
-{
-    mesh_plugin_info info = {.size = sizeof info};
-    for (size_t i = 0; i < FUNCTIONS_MODULES_MAX && mesh_plugin_read(node, i, &info) == MESH_OK; i++)
-        ITEMS_ADD(files, "%{file: ~s, build: ~s, shared_symbol: ~s}", info.path, info.build, info.shared_symbol);
-    return items_list(files, list);
-}
-
 static int reloading_build_refusal(const mesh_reload_report *report, mesh_buf *out)
 {
     const mesh_bytes id = {report->id, report->id_len};
@@ -43,7 +35,10 @@ static enum spawn_outcome reloading_reply(struct mesh_node *node, size_t changed
         return outcome_failed(MESH_ESTOPPING, "the node is stopping", result);
     LOCAL_ITEMS(files);
     LOCAL_BUF(refusal);
-    int rc = reloading_list_files(node, &files, &list);
+    mesh_plugin_info info = {.size = sizeof info};
+    for (size_t i = 0; i < FUNCTIONS_MODULES_MAX && mesh_plugin_read(node, i, &info) == MESH_OK; i++)
+        ITEMS_ADD(&files, "%{file: ~s, build: ~s, shared_symbol: ~s}", info.path, info.build, info.shared_symbol);
+    int rc = items_list(&files, &list);
     rc = rc ? rc : reloading_build_refusal(report, &refusal);
     rc = rc ? rc
             : mesh_build(result,

@@ -10,6 +10,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/state/release.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "net/remote/remote.h"
 #include "node/core/handover.h"
 #include "node/core/leaving.h"
@@ -18,12 +19,6 @@
 #include "node/core/node.h"
 #include "node/services/callables.h"
 #include "node/storage/quarantine_store.h"
-
-static uint32_t emergency_ms_until(struct mesh_node *node, enum crash_deadline which)
-{
-    const uint64_t until_ns = crash_deadline_ns(&node->runtime, which), now_ns = clock_now_ns();
-    return until_ns > now_ns ? (uint32_t)((until_ns - now_ns) / 1000000) : 0;
-}
 
 /* Returns false if the step has not ended by its deadline. */
 static bool emergency_step(struct mesh_node *node, void (*step)(void *node), enum crash_deadline which)
@@ -86,7 +81,8 @@ static void emergency_save(void *arg)
 {
     struct mesh_node *node = arg;
     remote_close(node->remote);
-    runtime_end_processes(&node->runtime, emergency_ms_until(node, CRASH_SAVED));
+    const uint64_t until_ns = crash_deadline_ns(&node->runtime, CRASH_SAVED);
+    runtime_end_processes(&node->runtime, (uint32_t)duration_ms_between(clock_now_ns(), until_ns));
     /* A slow store may still lack the quarantine record, without which the next start would crash again. */
     (void)quarantine_store_await(node->quarantine_store, crash_deadline_ns(&node->runtime, CRASH_SAVED));
 }

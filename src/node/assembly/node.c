@@ -107,11 +107,6 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     return MESH_OK;
 }
 
-void node_set_transport(struct mesh_node *node, const struct transport *transport)
-{
-    node->transport = *transport;
-}
-
 bool node_can_join(struct mesh_node *node)
 {
     pthread_mutex_lock(&node->capabilities.lock);
@@ -125,7 +120,7 @@ int node_join_cluster(struct mesh_node *node, const struct membership_options *o
 {
     if (!node_can_join(node))
         return MESH_EINVAL;
-    node_set_transport(node, transport);
+    node->transport = *transport;
     node->capabilities.membership = membership_create(node, options, transport);
     return MESH_OK;
 }

@@ -11,13 +11,11 @@ struct membership_options;
 /* Creates and starts a node. The options are already validated; an option that is 0 gets its default. */
 int node_create(const mesh_node_options *options, struct mesh_node **node);
 
-/* Attaches a transport, which node_destroy stops. This alone does not join a cluster. */
-void node_set_transport(struct mesh_node *node, const struct transport *transport);
-
 /* Whether the node can still join a cluster: it has never had a capability or a transport. */
 bool node_can_join(struct mesh_node *node);
 
-/* Attaches a transport and joins a cluster, before the first call. Returns MESH_EINVAL unless node_can_join. */
+/* Attaches a transport, which node_destroy stops, and joins a cluster, before the first call. Returns MESH_EINVAL
+ * unless node_can_join. */
 int node_join_cluster(struct mesh_node *node, const struct membership_options *options,
                       const struct transport *transport);
 

@@ -15,32 +15,25 @@
 #include "base/util/os/os_usage.h"
 #include "store/store.h"
 
-/* The sampled values. Each name is also its key in the reply. */
-#define STATS_HISTORY_COLUMNS(X)                                                                                       \
-    X(span_ms)                                                                                                         \
-    X(calls)                                                                                                           \
-    X(errors)                                                                                                          \
-    X(call_p50_ns)                                                                                                     \
-    X(call_p99_ns)                                                                                                     \
-    X(handler_p99_ns)                                                                                                  \
-    X(processes)                                                                                                       \
-    X(memory_bytes)                                                                                                    \
-    X(unsaved)
-
 struct stats_sample {
-    uint64_t at_ns;
-#define STATS_HISTORY_FIELD(name) uint64_t name;
-    STATS_HISTORY_COLUMNS(STATS_HISTORY_FIELD)
-#undef STATS_HISTORY_FIELD
+    uint64_t at_ns, span_ms;
+    uint64_t calls, errors, call_p50_ns, call_p99_ns, handler_p99_ns;
+    uint64_t processes, memory_bytes, unsaved;
 };
 
 static const struct {
     const char *key;
     size_t at;
 } stats_history_columns[] = {
-#define STATS_HISTORY_COLUMN(name) {#name, offsetof(struct stats_sample, name)},
-    STATS_HISTORY_COLUMNS(STATS_HISTORY_COLUMN)
-#undef STATS_HISTORY_COLUMN
+    {"span_ms", offsetof(struct stats_sample, span_ms)},
+    {"calls", offsetof(struct stats_sample, calls)},
+    {"errors", offsetof(struct stats_sample, errors)},
+    {"call_p50_ns", offsetof(struct stats_sample, call_p50_ns)},
+    {"call_p99_ns", offsetof(struct stats_sample, call_p99_ns)},
+    {"handler_p99_ns", offsetof(struct stats_sample, handler_p99_ns)},
+    {"processes", offsetof(struct stats_sample, processes)},
+    {"memory_bytes", offsetof(struct stats_sample, memory_bytes)},
+    {"unsaved", offsetof(struct stats_sample, unsaved)},
 };
 
 enum { STATS_HISTORY_COLUMN_COUNT = sizeof stats_history_columns / sizeof stats_history_columns[0] };
@@ -74,17 +67,6 @@ static void stats_history_subtract(struct histogram_snapshot *times, struct hist
     }
 }
 
-static void stats_history_read_times(struct stats_history *p, struct stats_sample *sample)
-{
-    struct stats_histograms *times = stats_read_histograms(p->runtime);
-    stats_history_subtract(&times->calls, &p->times.calls);
-    stats_history_subtract(&times->handlers, &p->times.handlers);
-    sample->call_p50_ns = histogram_percentile(&times->calls, 50);
-    sample->call_p99_ns = histogram_percentile(&times->calls, 99);
-    sample->handler_p99_ns = histogram_percentile(&times->handlers, 99);
-    free(times);
-}
-
 static void stats_history_take(struct stats_history *p, uint64_t now_ns)
 {
     struct stats_sample *sample = &p->samples[p->count % STATS_HISTORY_SAMPLES];
@@ -93,14 +75,20 @@ static void stats_history_take(struct stats_history *p, uint64_t now_ns)
     if (stats_read(p->runtime, NULL, NULL, &s) != MESH_OK ||
         module_stats_total_errors(p->runtime, &s, &errors) != MESH_OK)
         return;
+    struct stats_histograms *times = stats_read_histograms(p->runtime);
+    stats_history_subtract(&times->calls, &p->times.calls);
+    stats_history_subtract(&times->handlers, &p->times.handlers);
     *sample = (struct stats_sample){.at_ns = now_ns,
                                     .span_ms = (now_ns - p->last_ns) / 1000000,
                                     .calls = s.calls - p->calls,
                                     .errors = errors - p->errors,
+                                    .call_p50_ns = histogram_percentile(&times->calls, 50),
+                                    .call_p99_ns = histogram_percentile(&times->calls, 99),
+                                    .handler_p99_ns = histogram_percentile(&times->handlers, 99),
                                     .processes = s.processes,
                                     .memory_bytes = os_resident_bytes(),
                                     .unsaved = stats_history_read_unsaved(p->runtime)};
-    stats_history_read_times(p, sample);
+    free(times);
     p->calls = s.calls;
     p->errors = errors;
     p->last_ns = now_ns;

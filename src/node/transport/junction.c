@@ -129,7 +129,7 @@ static void junction_become_member(struct junction *j, const mesh_cluster_option
                                                   .quiet_ms = o->quiet_ms,
                                                   .majority_of = o->majority_of};
     if (j->hidden) {
-        node_set_transport(j->node, &transport);
+        j->node->transport = transport;
         return;
     }
     node_join_cluster(j->node, &membership, &transport); /* cannot fail: the node was checked to be standalone */
