@@ -153,15 +153,6 @@ static int cli_activate_store(struct cli_activate *a, const char *node)
     return a->code;
 }
 
-static void cli_activate_print(const struct cli_activate *a)
-{
-    if (a->client->json)
-        JSON_PRINT(stdout, "%{activated: ~u, running: ~u, failed: ~u}", a->activated, a->running, a->failed);
-    else
-        printf("processes activated: %" PRIu64 "; left running: %" PRIu64 "; failed: %" PRIu64 "\n", a->activated,
-               a->running, a->failed);
-}
-
 static int cli_activate_module(struct cli_activate *a)
 {
     struct client *c = a->client;
@@ -175,8 +166,11 @@ static int cli_activate_module(struct cli_activate *a)
         code = stores.all[i].has_module ? cli_activate_store(a, stores.all[i].node) : code;
     }
     stores_fini(&stores);
-    if (has_module)
-        cli_activate_print(a);
+    if (has_module && c->json)
+        JSON_PRINT(stdout, "%{activated: ~u, running: ~u, failed: ~u}", a->activated, a->running, a->failed);
+    else if (has_module)
+        printf("processes activated: %" PRIu64 "; left running: %" PRIu64 "; failed: %" PRIu64 "\n", a->activated,
+               a->running, a->failed);
     else if (code == EXIT_DONE)
         code = client_fail(c, "no node has this capability and module, with a store");
     return code == EXIT_DONE && a->failed > 0 ? EXIT_FAILED : code;

@@ -98,15 +98,12 @@ static int cli_certificates_make(const struct cli_certificates *c, const char *h
     return EXIT_DONE;
 }
 
-static int cli_certificates_check_host(const char *host)
+/* The host becomes a file name next to the CA's files, and appears unescaped in Erlang strings. */
+static bool cli_certificates_is_host(const char *host)
 {
-    /* The host becomes a file name next to the CA's files, and appears unescaped in Erlang strings. */
-    if (strcmp(host, "ca") == 0 || strncmp(host, "ca,", 3) == 0 || strchr(".,*", host[0]) != NULL ||
-        host[strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-                          "0123456789.-_:,*")] != '\0' ||
-        strcspn(host, ",") > 255)
-        return command_bad_value(&command_certificates, host, "expected host names or addresses");
-    return EXIT_DONE;
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:,*";
+    return strcmp(host, "ca") != 0 && strncmp(host, "ca,", 3) != 0 && strchr(".,*", host[0]) == NULL &&
+           host[strspn(host, allowed)] == '\0' && strcspn(host, ",") <= 255;
 }
 
 static int cli_certificates_parse_folder(struct cli_certificates *c, const char *value)
@@ -123,11 +120,10 @@ static int cli_certificates_parse_folder(struct cli_certificates *c, const char 
 static int cli_certificates_run(struct invocation *in)
 {
     struct cli_certificates *c = in->options;
-    int code = EXIT_DONE;
-    for (const char **host = in->words; *host != NULL && code == EXIT_DONE; host++)
-        code = cli_certificates_check_host(*host);
-    if (code == EXIT_DONE)
-        code = cli_certificates_parse_folder(c, c->given_folder != NULL ? c->given_folder : ".");
+    for (const char **host = in->words; *host != NULL; host++)
+        if (!cli_certificates_is_host(*host))
+            return command_bad_value(&command_certificates, *host, "expected host names or addresses");
+    int code = cli_certificates_parse_folder(c, c->given_folder != NULL ? c->given_folder : ".");
     if (code == EXIT_DONE)
         code = cli_certificates_make_authority(c);
     for (const char **host = in->words; *host != NULL && code == EXIT_DONE; host++)

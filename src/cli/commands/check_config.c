@@ -202,10 +202,9 @@ static const char *check_config_origin(const struct settings *s, enum setting wh
         snprintf(out, size, "%s:%u", file, v->line);
     else if (v->origin == FROM_VARIABLE)
         env_name(which, out, size);
-    else
-        snprintf(out, size, "%s%s", v->origin == FROM_FLAG ? "--" : "default",
-                 v->origin == FROM_FLAG ? setting_defs[which].flag : "");
-    return out;
+    else if (v->origin == FROM_FLAG)
+        snprintf(out, size, "--%s", setting_defs[which].flag);
+    return v->origin != FROM_DEFAULT ? out : "default";
 }
 
 static void check_config_add_setting(struct columns *table, const struct resolved *r, enum setting which)

@@ -130,8 +130,7 @@ static bool cli_new_has_part(const struct cli_new_project *p, const struct cli_n
 /* Returns the project's next file, its first after NULL, or NULL after its last. */
 static const struct cli_new_file *cli_new_next(const struct cli_new_project *p, const struct cli_new_file *file)
 {
-    const struct cli_new_file *end = cli_new_files + sizeof cli_new_files / sizeof cli_new_files[0];
-    for (file = file != NULL ? file + 1 : cli_new_files; file < end; file++)
+    for (file = file != NULL ? file + 1 : cli_new_files; file < cli_new_files + ARRAY_LENGTH(cli_new_files); file++)
         for (const struct cli_new_part *part = file->parts; part->text != NULL; part++)
             if (cli_new_has_part(p, part))
                 return file;

@@ -38,21 +38,6 @@ static int cli_nodes_query_capabilities(const struct view *view, struct client *
     return EXIT_DONE;
 }
 
-static struct columns *cli_nodes_table(const struct view *info, struct client *c, mesh_term capabilities)
-{
-    struct view probe, health;
-    view_copy_nodes(&health, info);
-    view_query(&health, c, "health", client_no_args());
-    view_copy_nodes(&probe, info);
-    for (size_t i = 0; i < probe.count; i++)
-        probe.nodes[i].silent = !table_release_is_ambiguous(&info->nodes[i]);
-    view_query(&probe, c, "crashing", client_no_args());
-    struct columns *t = table_nodes(info, &health, &probe, capabilities);
-    view_fini(&probe);
-    view_fini(&health);
-    return t;
-}
-
 static int cli_nodes_run(struct invocation *in)
 {
     struct client *c = in->client;
@@ -60,7 +45,16 @@ static int cli_nodes_run(struct invocation *in)
     if (cli_nodes_query_capabilities(&in->view, c, &capabilities) != EXIT_DONE)
         return EXIT_FAILED;
     view_query(&in->view, c, "info", client_no_args());
-    struct columns *t = cli_nodes_table(&in->view, c, mesh_buf_term(&capabilities));
+    struct view probe, health;
+    view_copy_nodes(&health, &in->view);
+    view_query(&health, c, "health", client_no_args());
+    view_copy_nodes(&probe, &in->view);
+    for (size_t i = 0; i < probe.count; i++)
+        probe.nodes[i].silent = !table_release_is_ambiguous(&in->view.nodes[i]);
+    view_query(&probe, c, "crashing", client_no_args());
+    struct columns *t = table_nodes(&in->view, &health, &probe, mesh_buf_term(&capabilities));
+    view_fini(&probe);
+    view_fini(&health);
     if (t == NULL)
         return client_bad_reply(c, "info");
     client_print(c, t);
@@ -109,8 +103,7 @@ static bool cli_capabilities_agrees(mesh_term list, mesh_bytes name, mesh_term c
 static int cli_capabilities_compare(mesh_term list, const struct view *view, mesh_buf *out)
 {
     struct item_cursor at = items_of(list);
-    struct item_list rows;
-    items_init(&rows);
+    LOCAL_ITEMS(rows);
     for (mesh_term row; items_next(&at, &row);) {
         mesh_bytes name;
         mesh_term shards, strategy, nodes, disagree;

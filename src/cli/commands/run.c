@@ -201,6 +201,15 @@ static int cli_run_open_store(const struct settings *s, mesh_store **store)
 
 /* ---- The node ---- */
 
+/* Waits as mesh_wait_for does. Returns false on a signal. */
+static bool cli_run_await_nodes(mesh_node *node, uint32_t count)
+{
+    while (mesh_wait_for(node, count, CLI_RUN_POLL_MS) == MESH_ETIMEOUT)
+        if (shutdown_await(0))
+            return false;
+    return true;
+}
+
 /* Waits for the peers of --wait-for, with a notice because the log stays silent meanwhile. Returns false on a signal.
  */
 static bool cli_run_await_peers(mesh_node *node, const struct resolved *r)
@@ -211,19 +220,9 @@ static bool cli_run_await_peers(mesh_node *node, const struct resolved *r)
                      others);
         (void)mesh_report_set(node, "start", mesh_constant("%{starting: \"it waits for the peers of --wait-for\"}"));
     }
-    while (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT)
-        if (shutdown_await(0))
-            return false;
+    if (others > 0 && !cli_run_await_nodes(node, others + 1))
+        return false;
     (void)mesh_report_set(node, "start", (mesh_term){0});
-    return true;
-}
-
-/* Waits until the node serves calls, which requires knowing whether it has peers. Returns false on a signal. */
-static bool cli_run_await_shards(mesh_node *node)
-{
-    while (mesh_wait_for(node, 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT)
-        if (shutdown_await(0))
-            return false;
     return true;
 }
 
@@ -365,7 +364,7 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, mesh_gateway
     code = start_capabilities(node, s, &command_run);
     if (code != EXIT_DONE)
         return code;
-    if (r->node[0] != '\0' && !cli_run_await_shards(node))
+    if (r->node[0] != '\0' && !cli_run_await_nodes(node, 1)) /* it serves once it knows whether it has peers */
         return EXIT_DONE;
     if (listens_late && (code = cli_run_start_gateway(node, s, gateway)) != EXIT_DONE) {
         if (r->node[0] != '\0') /* it holds shards already */

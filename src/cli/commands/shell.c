@@ -154,16 +154,6 @@ static void cli_shell_print(struct cli_shell *s, const mesh_buf *value)
 
 /* ---- Expressions ---- */
 
-/* Handles "h NAME". */
-static void cli_shell_explain(struct cli_shell *s, const char *name)
-{
-    struct shell_diagnostic diag = {.at = 2};
-    if (help_explain(name))
-        return;
-    snprintf(diag.why, sizeof diag.why, "unknown function %s", name);
-    cli_shell_print_error(s, &diag);
-}
-
 /* Recognizes help, h, h Mesh.call and h(Mesh.call). Stores the topic, or "" for the overview. */
 static bool cli_shell_parse_help(const char *line, char topic[80])
 {
@@ -185,10 +175,13 @@ static bool cli_shell_handle_builtin(struct cli_shell *s, bool *end)
     *end = s->first == s->line && sscanf(s->text, "%7s %1s", word, rest) == 1 && strcmp(word, "exit") == 0;
     if (*end || s->first != s->line || !cli_shell_parse_help(s->text, topic))
         return *end;
-    if (topic[0] == '\0')
+    if (topic[0] == '\0') {
         help_list();
-    else
-        cli_shell_explain(s, topic);
+    } else if (!help_explain(topic)) {
+        struct shell_diagnostic diag = {.at = 2};
+        snprintf(diag.why, sizeof diag.why, "unknown function %s", topic);
+        cli_shell_print_error(s, &diag);
+    }
     fflush(stdout);
     return true;
 }

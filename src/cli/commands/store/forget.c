@@ -22,13 +22,13 @@ static const char cli_forget_description[] =
 struct cli_forget {
     struct client *client;
     const char *capability, *module;
-    bool confirmed;
+    bool deletes;             /* --yes; otherwise it only counts */
     uint64_t processes, keys; /* counted, or deleted */
     uint64_t posts;           /* that remain: undelivered, or returned and dead */
 };
 
 static const struct flag cli_forget_flags[] = {
-    {"yes", NULL, "confirm forgetting a whole module", FLAG_FIELD(struct cli_forget, confirmed)}, {0}};
+    {"yes", NULL, "confirm forgetting a whole module", FLAG_FIELD(struct cli_forget, deletes)}, {0}};
 
 /* Forgets one process. */
 static int cli_forget_request(const struct cli_forget *f, mesh_bytes id, mesh_buf *reply)
@@ -63,8 +63,8 @@ static int cli_forget_process(const struct cli_forget *f, const char *id)
 
 /* ---- A whole module ---- */
 
-/* Counts the ids of a page, and forgets each if `deletes` is set. *last: the cursor, with len 0 at the end. */
-static int cli_forget_page(struct cli_forget *f, const char *function, mesh_term page, bool deletes, mesh_term *last)
+/* Counts the ids of a page, and forgets each if f->deletes is set. *last: the cursor, with len 0 at the end. */
+static int cli_forget_page(struct cli_forget *f, const char *function, mesh_term page, mesh_term *last)
 {
     mesh_term list;
     mesh_bytes id;
@@ -76,20 +76,20 @@ static int cli_forget_page(struct cli_forget *f, const char *function, mesh_term
         LOCAL_BUF(reply);
         if (mesh_match(*last, "~b", &id) != MESH_OK)
             code = client_bad_reply(f->client, function);
-        else if (deletes)
+        else if (f->deletes)
             code = cli_forget_request(f, id, &reply);
         f->processes += code == EXIT_DONE;
     }
     return code;
 }
 
-static int cli_forget_each(struct cli_forget *f, const struct stores_store *store, bool deletes)
+static int cli_forget_each(struct cli_forget *f, const struct stores_store *store)
 {
     LOCAL_BUF(buf);
     for (mesh_term last, args = CLIENT_ARGS(&buf, "[~s, ~s, nil]", f->capability, f->module);;) {
         LOCAL_BUF(reply);
         if (client_call(f->client, store->node, "saved", args, &reply) != EXIT_DONE ||
-            cli_forget_page(f, "saved", mesh_buf_term(&reply), deletes, &last) != EXIT_DONE)
+            cli_forget_page(f, "saved", mesh_buf_term(&reply), &last) != EXIT_DONE)
             return EXIT_FAILED;
         if (last.len == 0)
             return EXIT_DONE;
@@ -98,7 +98,7 @@ static int cli_forget_each(struct cli_forget *f, const struct stores_store *stor
 }
 
 /* A process that is not durable may be in no store until it stops. So this must precede the listing of the stores. */
-static int cli_forget_running(struct cli_forget *f, const struct view_node *node, bool deletes)
+static int cli_forget_running(struct cli_forget *f, const struct view_node *node)
 {
     if (!node->answered ||
         mesh_match(mesh_buf_term(&node->value), "{:ok, %{has_module: true, is_durable: false}}") != MESH_OK)
@@ -108,7 +108,7 @@ static int cli_forget_running(struct cli_forget *f, const struct view_node *node
         LOCAL_BUF(reply);
         mesh_term last, args = CLIENT_ARGS(&buf, "[~s, ~s, ~u]", f->capability, f->module, from);
         if (client_call(f->client, node->name, "running", args, &reply) != EXIT_DONE ||
-            cli_forget_page(f, "running", mesh_buf_term(&reply), deletes, &last) != EXIT_DONE)
+            cli_forget_page(f, "running", mesh_buf_term(&reply), &last) != EXIT_DONE)
             return EXIT_FAILED;
         if (last.len == 0)
             return EXIT_DONE;
@@ -145,21 +145,21 @@ static bool cli_forget_on_letter(void *context, mesh_term letter)
     return true;
 }
 
-static int cli_forget_in_store(struct cli_forget *f, const struct stores_store *store, bool deletes)
+static int cli_forget_in_store(struct cli_forget *f, const struct stores_store *store)
 {
     struct stores_filter filter = {f->capability, f->module, NULL, "post", true};
-    int code = deletes && !store->has_module ? cli_forget_purge(f, store) : cli_forget_each(f, store, deletes);
+    int code = f->deletes && !store->has_module ? cli_forget_purge(f, store) : cli_forget_each(f, store);
     code = code == EXIT_DONE ? stores_list_letters(f->client, store, &filter, cli_forget_on_letter, f) : code;
     filter.kind = "dead";
     return code == EXIT_DONE ? stores_list_letters(f->client, store, &filter, cli_forget_on_letter, f) : code;
 }
 
-static void cli_forget_report(const struct cli_forget *f, bool deletes)
+static void cli_forget_report(const struct cli_forget *f)
 {
     if (f->client->json)
-        JSON_PRINT(stdout, "%{deleted: ~o, processes: ~u, keys: ~u, posts_kept: ~u}", deletes, f->processes, f->keys,
+        JSON_PRINT(stdout, "%{deleted: ~o, processes: ~u, keys: ~u, posts_kept: ~u}", f->deletes, f->processes, f->keys,
                    f->posts);
-    else if (deletes)
+    else if (f->deletes)
         printf("processes forgotten: %" PRIu64 "; idempotency keys deleted: %" PRIu64 "\n", f->processes, f->keys);
     else
         printf("processes with saved state: %" PRIu64 "\n", f->processes);
@@ -187,8 +187,8 @@ static int cli_forget_check_saved(const struct client *c, const struct view *vie
 /* A process is forgotten by the node that serves it, which leaves a copy in another store. */
 static int cli_forget_check_empty(const struct cli_forget *f, const struct stores_store *store)
 {
-    struct cli_forget rest = {f->client, f->capability, f->module, .processes = 0};
-    const int code = cli_forget_each(&rest, store, false);
+    struct cli_forget rest = {f->client, f->capability, f->module, .deletes = false};
+    const int code = cli_forget_each(&rest, store);
     if (code != EXIT_DONE || rest.processes == 0)
         return code;
     return command_fail(&command_forget,
@@ -197,7 +197,7 @@ static int cli_forget_check_empty(const struct cli_forget *f, const struct store
                         store->node, rest.processes);
 }
 
-static int cli_forget_module(struct cli_forget *f, bool deletes)
+static int cli_forget_module(struct cli_forget *f)
 {
     struct client *c = f->client;
     struct stores stores;
@@ -207,29 +207,30 @@ static int cli_forget_module(struct cli_forget *f, bool deletes)
     if (code == EXIT_DONE && stores.count == 0)
         code = client_fail(c, "no node has a store");
     for (size_t i = 0; i < stores.view.count && code == EXIT_DONE; i++)
-        code = cli_forget_running(f, &stores.view.nodes[i], deletes);
-    if (!deletes && f->processes > 0) { /* those that were saved are counted again below */
+        code = cli_forget_running(f, &stores.view.nodes[i]);
+    if (!f->deletes && f->processes > 0) { /* those that were saved are counted again below */
         fprintf(stderr, "mesh forget: running processes that would be forgotten, saved or not: %" PRIu64 "\n",
                 f->processes);
         f->processes = 0;
     }
     size_t with_module = 0;
     for (size_t i = 0; i < stores.count && code == EXIT_DONE; i++) {
-        code = cli_forget_in_store(f, &stores.all[i], deletes);
+        code = cli_forget_in_store(f, &stores.all[i]);
         with_module += stores.all[i].has_module;
     }
-    for (size_t i = 0; deletes && with_module > 1 && i < stores.count && code == EXIT_DONE; i++)
+    for (size_t i = 0; f->deletes && with_module > 1 && i < stores.count && code == EXIT_DONE; i++)
         code = cli_forget_check_empty(f, &stores.all[i]);
     stores_fini(&stores);
-    if (code == EXIT_DONE || (deletes && f->processes > 0))
-        cli_forget_report(f, deletes);
-    return code != EXIT_DONE || deletes ? code : client_fail(c, "nothing was deleted; add --yes to forget the module");
+    if (code == EXIT_DONE || (f->deletes && f->processes > 0))
+        cli_forget_report(f);
+    return code != EXIT_DONE || f->deletes ? code
+                                           : client_fail(c, "nothing was deleted; add --yes to forget the module");
 }
 
 static int cli_forget_check(struct invocation *in)
 {
     const struct cli_forget *f = in->options;
-    if (in->words[2] != NULL && f->confirmed) /* or an empty variable would forget the module */
+    if (in->words[2] != NULL && f->deletes) /* or an empty variable would forget the module */
         return command_usage_error(&command_forget, "--yes is only for a whole module, without an id");
     return EXIT_DONE;
 }
@@ -241,7 +242,7 @@ static int cli_forget_run(struct invocation *in)
     f->capability = in->words[0];
     f->module = in->words[1];
     client_announce(f->client);
-    return in->words[2] != NULL ? cli_forget_process(f, in->words[2]) : cli_forget_module(f, f->confirmed);
+    return in->words[2] != NULL ? cli_forget_process(f, in->words[2]) : cli_forget_module(f);
 }
 
 const struct command command_forget = {"forget",

@@ -80,14 +80,6 @@ static void cli_ids_print(struct ids_listing *l, mesh_bytes module, mesh_bytes i
     client_write_between(stdout, "", has_value ? value : id, "\n");
 }
 
-static void cli_ids_end(const struct ids_listing *l)
-{
-    if (l->client->json)
-        puts(l->printed == 0 ? "[]" : "]");
-    else if (l->printed == 0)
-        puts(l->request->given_tag != NULL ? "MODULE  ID  VALUE" : "MODULE  ID");
-}
-
 /* ---- All processes ---- */
 
 /* Prints one page, and sets *last to its last {Module, Id}, if any. Returns false if the reply is malformed. */
@@ -126,18 +118,6 @@ static int cli_ids_list(struct ids_listing *l)
 
 /* ---- --tag: flags ---- */
 
-static int ids_tagged_check_values(struct ids_tagged *t, const char *equal)
-{
-    const char *const texts[FIND_TEXT_CONDITIONS] = {equal, t->from, t->to, t->value_prefix};
-    static const char *const flags[FIND_TEXT_CONDITIONS] = {"tag", "from", "to", "value-prefix"};
-    t->conditions.query.reverse = t->reverse;
-    for (size_t i = 0; i < FIND_TEXT_CONDITIONS; i++)
-        if (texts[i] != NULL && find_text_set(&t->conditions, i, mesh_str(texts[i])) != MESH_OK)
-            return command_usage_error(&command_ids, "--%s: %s", flags[i], FIND_TEXT_EXPECTED);
-    return find_text_is_backward(&t->conditions) ? command_usage_error(&command_ids, "%s", FIND_TEXT_BACKWARD)
-                                                 : EXIT_DONE;
-}
-
 /* Sets `tag` and the initialized `conditions` from the flags. */
 static int ids_tagged_check(struct ids_tagged *t, const struct client *c)
 {
@@ -149,8 +129,17 @@ static int ids_tagged_check(struct ids_tagged *t, const struct client *c)
         return command_usage_error(&command_ids, "--tag: expected NAME or NAME=VALUE, with a name of 1 to 255 bytes; "
                                                  "for a range, add --from and --to");
     memcpy(t->tag, tag, len);
-    const int code = client_check_process(c, NULL, t->module, NULL);
-    return code == EXIT_DONE ? ids_tagged_check_values(t, tag[len] == '=' ? tag + len + 1 : NULL) : code;
+    if (client_check_process(c, NULL, t->module, NULL) != EXIT_DONE)
+        return EXIT_USAGE;
+    const char *const texts[FIND_TEXT_CONDITIONS] = {tag[len] == '=' ? tag + len + 1 : NULL, t->from, t->to,
+                                                     t->value_prefix};
+    static const char *const flags[FIND_TEXT_CONDITIONS] = {"tag", "from", "to", "value-prefix"};
+    t->conditions.query.reverse = t->reverse;
+    for (size_t i = 0; i < FIND_TEXT_CONDITIONS; i++)
+        if (texts[i] != NULL && find_text_set(&t->conditions, i, mesh_str(texts[i])) != MESH_OK)
+            return command_usage_error(&command_ids, "--%s: %s", flags[i], FIND_TEXT_EXPECTED);
+    return find_text_is_backward(&t->conditions) ? command_usage_error(&command_ids, "%s", FIND_TEXT_BACKWARD)
+                                                 : EXIT_DONE;
 }
 
 /* ---- --tag: output ---- */
@@ -303,8 +292,10 @@ static int cli_ids_run(struct invocation *in)
         code = client_connect(c);
     if (code == EXIT_DONE)
         code = tagged->given_tag != NULL ? ids_tagged_list(&l) : cli_ids_list(&l);
-    if (code == EXIT_DONE)
-        cli_ids_end(&l);
+    if (code == EXIT_DONE && c->json)
+        puts(l.printed == 0 ? "[]" : "]");
+    else if (code == EXIT_DONE && l.printed == 0)
+        puts(tagged->given_tag != NULL ? "MODULE  ID  VALUE" : "MODULE  ID");
     find_text_fini(&tagged->conditions);
     return code;
 }

@@ -329,29 +329,23 @@ static int cli_letters_act(struct cli_letters *s)
     return code;
 }
 
-static int cli_letters_do(struct cli_letters *s)
-{
-    struct client *c = s->client;
-    int code = stores_find(&s->stores, c, s->filter.capability, s->filter.module);
-    if (code != EXIT_DONE)
-        return code;
-    code = cli_letters_select(s);
-    if (s->action == CLI_LETTERS_LIST)
-        client_print(c, letter_list_table(&s->list, (struct letter_format){.json = c->json}));
-    else if (cli_letters_act(s) != EXIT_DONE)
-        code = EXIT_FAILED;
-    if (s->more)
-        fprintf(stderr, "mesh letters: more than these %zu match; see --limit\n", s->list.count);
-    return code;
-}
-
 static int cli_letters_run(struct invocation *in)
 {
     struct cli_letters *s = in->options;
-    s->client = in->client;
+    struct client *c = in->client;
+    s->client = c;
     if (s->action != CLI_LETTERS_LIST)
-        client_announce(s->client);
-    const int code = cli_letters_do(s);
+        client_announce(c);
+    int code = stores_find(&s->stores, c, s->filter.capability, s->filter.module);
+    if (code == EXIT_DONE) {
+        code = cli_letters_select(s);
+        if (s->action == CLI_LETTERS_LIST)
+            client_print(c, letter_list_table(&s->list, (struct letter_format){.json = c->json}));
+        else if (cli_letters_act(s) != EXIT_DONE)
+            code = EXIT_FAILED;
+    }
+    if (s->more)
+        fprintf(stderr, "mesh letters: more than these %zu match; see --limit\n", s->list.count);
     letter_list_fini(&s->list);
     stores_fini(&s->stores);
     return code;

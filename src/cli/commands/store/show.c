@@ -28,13 +28,7 @@ struct show_tables_list {
     uint64_t listed, total; /* a node lists only the first ones */
 };
 
-/* The lists in a reply of mesh_admin:show. */
-struct show_tables {
-    struct show_tables_list tags, tables;
-};
-
 struct show_tables_request {
-    const char *const *words; /* the capability, the module and the id */
     const char *table;
     const char *from; /* NULL: the first key, or in reverse the last */
     bool reverse;
@@ -90,17 +84,17 @@ static struct show_tables_list show_tables_read_list(mesh_term maps, const char 
 }
 
 /* Returns false if the reply has no lists, because the process has neither tables nor tags, or the node is older.
- * After true, pass them to one of the next two functions, which free them. */
-static bool show_tables_read(mesh_term reply, struct show_tables *lists)
+ * After true, the caller nests or prints both, which frees them. */
+static bool show_tables_read(mesh_term reply, struct show_tables_list *tags, struct show_tables_list *tables)
 {
     static const char *const tag_headings[] = {"tag", "value"}, *const table_headings[] = {"table", "count"};
-    mesh_term tags, tables;
+    mesh_term tag_maps, table_maps;
     uint64_t tag_total, table_total;
-    if (mesh_match(reply, "{:ok, %{tags: ~t, tables: ~t, tag_count: ~u, table_count: ~u}}", &tags, &tables, &tag_total,
-                   &table_total) != MESH_OK)
+    if (mesh_match(reply, "{:ok, %{tags: ~t, tables: ~t, tag_count: ~u, table_count: ~u}}", &tag_maps, &table_maps,
+                   &tag_total, &table_total) != MESH_OK)
         return false;
-    lists->tags = show_tables_read_list(tags, tag_headings, ARRAY_LENGTH(tag_headings), tag_total);
-    lists->tables = show_tables_read_list(tables, table_headings, ARRAY_LENGTH(table_headings), table_total);
+    *tags = show_tables_read_list(tag_maps, tag_headings, ARRAY_LENGTH(tag_headings), tag_total);
+    *tables = show_tables_read_list(table_maps, table_headings, ARRAY_LENGTH(table_headings), table_total);
     return true;
 }
 
@@ -114,15 +108,6 @@ static void show_tables_print_list(const struct client *c, const struct show_tab
     client_print(c, list->columns);
     if (list->total > list->listed)
         printf("and %" PRIu64 " more, which mesh export includes\n", list->total - list->listed);
-}
-
-/* Appends four cells for JSON: the tags, the tables, and the number of each. */
-static void show_tables_put_json(struct columns *row, struct show_tables *lists)
-{
-    show_tables_nest(row, lists->tags.columns);
-    show_tables_nest(row, lists->tables.columns);
-    columns_number(row, (int64_t)lists->tags.total);
-    columns_number(row, (int64_t)lists->tables.total);
 }
 
 /* ---- A page of a table, whose keys and values the node has formatted as text ---- */
@@ -237,14 +222,14 @@ static int show_tables_handle_reply(const struct client *c, const char *table, m
 }
 
 /* Requests and prints a page of a table. Prints errors, and returns an exit code. */
-static int show_tables_page(struct client *c, const struct show_tables_request *r)
+static int show_tables_page(struct client *c, const char *const words[3], const struct show_tables_request *r)
 {
     LOCAL_BUF(key);
     LOCAL_BUF(args);
     LOCAL_BUF(reply);
     const mesh_term from = r->from != NULL ? CLIENT_ARGS(&key, "~s", r->from) : CLIENT_ARGS(&key, "nil");
-    const mesh_term request = CLIENT_ARGS(&args, "[~s, ~s, ~s, ~s, ~o, ~u, ~t]", r->words[0], r->words[1], r->words[2],
-                                          r->table, r->reverse, r->limit, from);
+    const mesh_term request = CLIENT_ARGS(&args, "[~s, ~s, ~s, ~s, ~o, ~u, ~t]", words[0], words[1], words[2], r->table,
+                                          r->reverse, r->limit, from);
     const int code = stores_call_holder(c, "table", request, &reply);
     return code == EXIT_DONE ? show_tables_handle_reply(c, r->table, mesh_buf_term(&reply)) : code;
 }
@@ -330,7 +315,7 @@ static int cli_show_print(const struct client *c, const struct cli_show_process 
     const char *headings[] = {"node", "process", "since",     "saved",       "reminders", "state",
                               "tags", "tables",  "tag_count", "table_count", NULL};
     static const char *const of_fetch[] = {"fetch", "method", "server", "status", "reason", "attempts"};
-    struct show_tables lists;
+    struct show_tables_list tags, tables;
     mesh_term state, maps = mesh_constant("[]"); /* an older node lists no fetches */
     LOCAL_BUF(text);
     const bool known = mesh_match(process->states, "[~t]", &state) == MESH_OK;
@@ -339,23 +324,27 @@ static int cli_show_print(const struct client *c, const struct cli_show_process 
         return client_fail(c, mesh_strerror(rc));
     (void)mesh_match(process->reply, "{:ok, %{fetches: ~t}}", &maps);
     const struct show_tables_list fetches = show_tables_read_list(maps, of_fetch, ARRAY_LENGTH(of_fetch), 0);
-    const bool has_lists = show_tables_read(process->reply, &lists), nests = c->json && fetches.listed > 0;
+    const bool has_lists = show_tables_read(process->reply, &tags, &tables), nests = c->json && fetches.listed > 0;
     const size_t count = has_lists && c->json ? ARRAY_LENGTH(headings) - 1 : CLI_SHOW_COLUMNS;
     headings[count] = "fetches";
     struct columns *t = columns_create(headings, count + nests);
     cli_show_put_status(c, t, process);
     rc = cli_show_put_reminders(t, process->reminders);
     columns_text_or_none(t, known, mesh_buf_bytes(&text));
-    if (has_lists && c->json)
-        show_tables_put_json(t, &lists);
+    if (has_lists && c->json) {
+        show_tables_nest(t, tags.columns);
+        show_tables_nest(t, tables.columns);
+        columns_number(t, (int64_t)tags.total);
+        columns_number(t, (int64_t)tables.total);
+    }
     if (nests)
         show_tables_nest(t, fetches.columns);
     client_print(c, t);
     if (!nests)
         show_tables_print_list(c, &fetches);
     if (has_lists && !c->json) {
-        show_tables_print_list(c, &lists.tags);
-        show_tables_print_list(c, &lists.tables);
+        show_tables_print_list(c, &tags);
+        show_tables_print_list(c, &tables);
     }
     return rc == MESH_OK ? EXIT_DONE : client_fail(c, mesh_strerror(rc));
 }
@@ -390,9 +379,9 @@ static int cli_show_check(struct invocation *in)
 
 static int cli_show_run(struct invocation *in)
 {
-    struct show_tables_request *page = in->options;
-    page->words = in->words;
-    return page->table != NULL ? show_tables_page(in->client, page) : cli_show_request(in->client, in->words);
+    const struct show_tables_request *page = in->options;
+    return page->table != NULL ? show_tables_page(in->client, in->words, page)
+                               : cli_show_request(in->client, in->words);
 }
 
 const struct command command_show = {"show",
