@@ -237,11 +237,6 @@ bool certificate_make(const struct certificate_request *request, const char *cer
     return made;
 }
 
-static bool certificate_is_for(X509 *certificate, const char *host)
-{
-    return X509_check_ip_asc(certificate, host, 0) == 1 || X509_check_host(certificate, host, 0, 0, NULL) == 1;
-}
-
 /* Finds the first IP address or DNS name that is not a wildcard. */
 static bool certificate_first_name(const GENERAL_NAMES *names, char *host, size_t size)
 {
@@ -260,7 +255,8 @@ static bool certificate_first_name(const GENERAL_NAMES *names, char *host, size_
 bool certificate_read_host(const char *cert_path, const char *preferred, char *host, size_t size)
 {
     X509 *certificate = certificate_read(cert_path);
-    bool found = certificate != NULL && certificate_is_for(certificate, preferred);
+    bool found = certificate != NULL && (X509_check_ip_asc(certificate, preferred, 0) == 1 ||
+                                         X509_check_host(certificate, preferred, 0, 0, NULL) == 1);
     if (found)
         found = snprintf(host, size, "%s", preferred) < (int)size;
     else if (certificate != NULL) {

@@ -165,14 +165,10 @@ static bool config_is_scalar(const struct config_reader *r)
     return r->event.type == YAML_SCALAR_EVENT;
 }
 
-static bool config_is_plain(const struct config_reader *r)
-{
-    return config_is_scalar(r) && r->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
-}
-
 static bool config_is_plain_word(const struct config_reader *r, const char *word)
 {
-    return config_is_plain(r) && scalar_equals(config_text(r), r->event.data.scalar.length, word);
+    return config_is_scalar(r) && r->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
+           scalar_equals(config_text(r), r->event.data.scalar.length, word);
 }
 
 /* Matches YAML's spellings of null: empty, ~, null, Null and NULL. */
@@ -446,16 +442,11 @@ static bool config_read_tuple(struct config_reader *r, enum setting which)
            CONFIG_FAIL(r, "%s: expected an IPv4 address, or its four numbers", setting_path(which, path, sizeof path));
 }
 
-/* A null value selects the default. An empty secret does not, so that it fails instead of using another secret. */
-static bool config_selects_default(const struct config_reader *r, enum setting which)
-{
-    return config_is_null(r) && !(setting_defs[which].secret && r->event.data.scalar.length == 0);
-}
-
 static bool config_read_value(struct config_reader *r, enum setting which)
 {
     char expected[128];
-    if (config_selects_default(r, which)) {
+    /* A null value selects the default. An empty secret does not, so that it fails instead of using another secret. */
+    if (config_is_null(r) && !(setting_defs[which].secret && r->event.data.scalar.length == 0)) {
         r->s->values[which].origin = FROM_DEFAULT;
         return true;
     }

@@ -26,16 +26,6 @@ const char *env_name(enum setting which, char *out, size_t size)
     return env_name_of_key(&setting_defs[which], setting_defs[which].key, out, size);
 }
 
-static bool env_parse_value(struct settings *s, enum setting which, mesh_bytes value, mesh_reason *reason)
-{
-    const enum setting_kind kind = setting_defs[which].kind;
-    if (!settings_begin(s, which, FROM_VARIABLE, 0, reason))
-        return false;
-    return kind == SETTING_KIND_LIST || kind == SETTING_KIND_CAPABILITIES
-               ? items_put_all(s, which, value.data, value.len, reason)
-               : settings_put(s, which, value.data, value.len, reason);
-}
-
 /* Trims trailing CR and LF, which env files can leave, and surrounding spaces unless the setting is a secret. */
 static mesh_bytes env_trim(enum setting which, const char *text)
 {
@@ -57,9 +47,13 @@ static bool env_read_key(struct settings *s, enum setting which, const char *key
     if (text == NULL)
         return true;
     const mesh_bytes value = env_trim(which, text);
-    if (value.len == 0 || (setting_defs[which].kind == SETTING_KIND_NUMBER && strstr(text, "://")))
+    const enum setting_kind kind = setting_defs[which].kind;
+    if (value.len == 0 || (kind == SETTING_KIND_NUMBER && strstr(text, "://")))
         return true;
-    return env_parse_value(s, which, value, &why) || reason_fail(reason, "%s: %.400s", name, why.text);
+    const bool is_list = kind == SETTING_KIND_LIST || kind == SETTING_KIND_CAPABILITIES;
+    const bool ok = settings_begin(s, which, FROM_VARIABLE, 0, &why) &&
+                    (is_list ? items_put_all : settings_put)(s, which, value.data, value.len, &why);
+    return ok || reason_fail(reason, "%s: %.400s", name, why.text);
 }
 
 bool env_read(struct settings *s, mesh_reason *reason)
@@ -137,7 +131,6 @@ char *env_expand(const char *text, size_t len, size_t *filled, mesh_reason *reas
     FILE *to = open_memstream(&out, filled);
     bool ok = to != NULL || reason_fail(reason, "out of memory");
     for (size_t at = 0; ok && at < len;) {
-        const char *end = NULL;
         if (len - at >= 3 && memcmp(text + at, "$${", 3) == 0) {
             fputs("${", to);
             at += 3;
@@ -147,7 +140,7 @@ char *env_expand(const char *text, size_t len, size_t *filled, mesh_reason *reas
             fputc(text[at++], to);
             continue;
         }
-        end = memchr(text + at, '}', len - at);
+        const char *end = memchr(text + at, '}', len - at);
         char *inside = end != NULL ? strndup(text + at + 2, (size_t)(end - text) - at - 2) : NULL;
         const char *value = inside != NULL ? env_value_of(inside, end != memrchr(text, '}', len), reason) : NULL;
         if (inside == NULL)

@@ -80,9 +80,7 @@ bool items_put_all(struct settings *s, enum setting which, const char *text, siz
         return true;
     for (size_t at = 0, end; at < len; at = end + 1) {
         end = at + items_length(which, text + at, len - at);
-        if (end == at)
-            continue; /* consecutive separators */
-        if (!items_put_one(s, which, text + at, end - at, reason))
+        if (end > at && !items_put_one(s, which, text + at, end - at, reason)) /* separators may be consecutive */
             return false;
     }
     return true;

@@ -246,9 +246,6 @@ int resolve(struct resolved *r, const struct command *command)
 int resolve_start(const struct resolved *r, const struct command *command)
 {
     const enum setting which = r->node[0] == '\0' ? settings_find_cluster_only(&r->settings) : SETTING_COUNT;
-    mesh_reason reason;
-    if (which == SETTING_COUNT)
-        return EXIT_DONE;
-    reason_fail(&reason, "requires name or sname: an unnamed node cannot join a cluster");
-    return resolve_report(r, command, which, &reason);
+    const mesh_reason reason = {"requires name or sname: an unnamed node cannot join a cluster"};
+    return which == SETTING_COUNT ? EXIT_DONE : resolve_report(r, command, which, &reason);
 }

@@ -156,17 +156,6 @@ static bool settings_put_item(struct setting_value *v, enum setting which, const
     return true;
 }
 
-static bool settings_put_number(struct setting_value *v, enum setting which, const char *text, size_t len,
-                                mesh_reason *reason)
-{
-    const struct setting_def *def = &setting_defs[which];
-    uint64_t number;
-    if (!scalar_parse_number(text, len, settings_unit_of(def), &number) || number < def->min || number > def->max)
-        return settings_unexpected(which, text, len, reason);
-    v->number = number;
-    return true;
-}
-
 /* Recognizes the descriptions of defaults that earlier versions of check-config printed; saved files contain them. */
 static bool settings_is_legacy_default(const struct setting_def *def, const char *text, size_t len)
 {
@@ -193,6 +182,7 @@ bool settings_put(struct settings *s, enum setting which, const char *text, size
 {
     const struct setting_def *def = &setting_defs[which];
     struct setting_value *v = &s->values[which];
+    uint64_t number;
     bool on;
     libcluster_unwrap(def, &text, &len);
     if (def->kind != SETTING_KIND_LIST &&
@@ -210,7 +200,10 @@ bool settings_put(struct settings *s, enum setting which, const char *text, size
         v->text = must_copy(text, len);
         return true;
     case SETTING_KIND_NUMBER:
-        return settings_put_number(v, which, text, len, reason);
+        if (!scalar_parse_number(text, len, settings_unit_of(def), &number) || number < def->min || number > def->max)
+            return settings_unexpected(which, text, len, reason);
+        v->number = number;
+        return true;
     case SETTING_KIND_SWITCH:
         if (!scalar_parse_bool(text, len, &on))
             return settings_unexpected(which, text, len, reason);

@@ -213,13 +213,6 @@ static void complete_offer_values(struct complete_search *s, const struct shell_
         complete_offer_functions(s, true);
 }
 
-static void complete_offer_commands(struct complete_search *s)
-{
-    complete_offer(s, "help", NULL);
-    complete_offer(s, "h ", "h");
-    complete_offer(s, "exit", NULL);
-}
-
 /* Stores the offset of the last word in *at and returns its context. The text before it is parsed into tree. */
 static enum complete_context complete_find_word(struct shell_tree *tree, const char *text, size_t len, size_t *at)
 {
@@ -250,8 +243,11 @@ void shell_complete(const struct shell_session *session, const struct shell_name
             complete_offer_keys(&s, tree);
         else if (context != COMPLETE_NOTHING)
             complete_offer_values(&s, session, names, context);
-        if (out->at == 0)
-            complete_offer_commands(&s);
+        if (out->at == 0) {
+            complete_offer(&s, "help", NULL);
+            complete_offer(&s, "h ", "h");
+            complete_offer(&s, "exit", NULL);
+        }
         shell_tree_fini(tree);
     }
     complete_finish(out);

@@ -229,9 +229,7 @@ static int eval_match_tail(struct evaluation *e, uint32_t index, mesh_reader *r,
         error = error ? error : mesh_put_term(&rest, element);
     }
     error = eval_check(e, error, &e->tree->nodes[index]);
-    if (!error)
-        error = eval_match(e, index, mesh_buf_term(&rest));
-    return error;
+    return error ? error : eval_match(e, index, mesh_buf_term(&rest));
 }
 
 static int eval_match_list(struct evaluation *e, const struct shell_node *node, mesh_term term)

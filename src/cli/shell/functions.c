@@ -93,7 +93,6 @@ static int shell_function_parse_field(struct shell_request *q, mesh_bytes key, m
                                       struct shell_call_error *r)
 {
     mesh_reader reader = mesh_reader_of(value);
-    const char *name = key.data;
     if (bytes_equal_text(key, "module")) {
         int error = shell_function_parse_name(value, 1, "the module", q->module, r);
         if (!error && strncmp(q->module, "Elixir.", 7) == 0)
@@ -112,7 +111,7 @@ static int shell_function_parse_field(struct shell_request *q, mesh_bytes key, m
         q->request.init_arg = value;
     else if (!bytes_equal_text(key, "__struct__"))
         return shell_function_reject(r, 1, "%%Mesh.Request{} has no key %.*s", (int)(key.len < 64 ? key.len : 64),
-                                     name);
+                                     (const char *)key.data);
     return MESH_OK;
 }
 

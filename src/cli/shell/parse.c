@@ -233,10 +233,13 @@ static int shell_parse_literal(struct shell_parser *p, size_t len, bool key, uin
     return error;
 }
 
-static int shell_parse_unterminated(struct shell_parser *p, const char *what)
+/* Parses a literal of len bytes that has a closing delimiter. len 0: the text ends before `closing`. */
+static int shell_parse_delimited(struct shell_parser *p, size_t len, const char *closing, uint32_t *out)
 {
+    if (len > 0)
+        return shell_parse_literal(p, len, false, out);
     p->at = p->tree->len;
-    return shell_parse_expected(p, what);
+    return shell_parse_expected(p, closing);
 }
 
 /* ---- Containers ---- */
@@ -395,19 +398,13 @@ static int shell_parse_maybe_call(struct shell_parser *p, uint32_t *out)
 
 static int shell_parse_atom(struct shell_parser *p, uint32_t *out)
 {
-    size_t n = 0;
-    if (shell_parse_peek(p, 1) == '"') {
-        n = shell_parse_quoted(p, 1);
-        if (n == 0)
-            return shell_parse_unterminated(p, "a closing quote");
-    } else {
-        n = shell_parse_identifier(p, 1);
-    }
-    if (n == 0) {
+    const bool is_quoted = shell_parse_peek(p, 1) == '"';
+    const size_t n = is_quoted ? shell_parse_quoted(p, 1) : shell_parse_identifier(p, 1);
+    if (n == 0 && !is_quoted) {
         p->at++;
         return shell_parse_expected(p, "the name of an atom");
     }
-    int error = shell_parse_literal(p, n + 1, false, out);
+    int error = shell_parse_delimited(p, n > 0 ? n + 1 : 0, "a closing quote", out);
     return error ? error : shell_parse_maybe_call(p, out);
 }
 
@@ -446,22 +443,16 @@ static int shell_parse_value_here(struct shell_parser *p, uint32_t *out)
         return shell_parse_literal(p, shell_parse_number_or_range(p), false, out);
     if (shell_parse_is_letter(c))
         return shell_parse_word(p, out);
-    if (c == '<' && shell_parse_peek(p, 1) == '<') {
-        size_t n = shell_parse_bits(p);
-        return n > 0 ? shell_parse_literal(p, n, false, out) : shell_parse_unterminated(p, "\">>\"");
-    }
+    if (c == '<' && shell_parse_peek(p, 1) == '<')
+        return shell_parse_delimited(p, shell_parse_bits(p), "\">>\"", out);
     switch (c) {
     case '"':
-    case '\'': {
-        size_t n = shell_parse_quoted(p, 0);
-        return n > 0 ? shell_parse_literal(p, n, false, out) : shell_parse_unterminated(p, "a closing quote");
-    }
+    case '\'':
+        return shell_parse_delimited(p, shell_parse_quoted(p, 0), "a closing quote", out);
     case '?':
         return shell_parse_literal(p, shell_parse_character(p), false, out);
-    case '~': {
-        size_t n = shell_parse_sigil(p);
-        return n > 0 ? shell_parse_literal(p, n, false, out) : shell_parse_unterminated(p, "the end of the sigil");
-    }
+    case '~':
+        return shell_parse_delimited(p, shell_parse_sigil(p), "the end of the sigil", out);
     case ':':
         return shell_parse_atom(p, out);
     case '{':

@@ -114,18 +114,6 @@ bool shutdown_flush(void)
     return false;
 }
 
-/* Installs a handler, and unblocks the signals. */
-static void shutdown_handle_signals(void (*handler)(int))
-{
-    const struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART};
-    sigset_t set;
-    shutdown_signal_set(&set);
-    for (int number = 1; number < NSIG; number++)
-        if (sigismember(&set, number) == 1)
-            sigaction(number, &action, NULL);
-    pthread_sigmask(SIG_UNBLOCK, &set, NULL);
-}
-
 /* ---- The self-pipe: the handler writes the signal number as one byte ---- */
 
 static int cli_signals_pipe[2];
@@ -134,8 +122,7 @@ static void cli_signals_write(int number)
 {
     int saved_errno = errno;
     const unsigned char byte = (unsigned char)number;
-    ssize_t written = write(cli_signals_pipe[1], &byte, 1); /* if the pipe is full, the reader wakes anyway */
-    (void)written;
+    (void)!write(cli_signals_pipe[1], &byte, 1); /* if the pipe is full, the reader wakes anyway */
     errno = saved_errno;
 }
 
@@ -155,7 +142,12 @@ bool signals_begin(void)
 {
     if (pipe2(cli_signals_pipe, O_NONBLOCK | O_CLOEXEC) != 0)
         return false;
-    shutdown_handle_signals(cli_signals_on_shutdown);
+    sigset_t set;
+    shutdown_signal_set(&set);
+    for (int number = 1; number < NSIG; number++)
+        if (sigismember(&set, number) == 1)
+            cli_signals_install(number, cli_signals_on_shutdown);
+    pthread_sigmask(SIG_UNBLOCK, &set, NULL);
     cli_signals_install(SIGWINCH, cli_signals_write);
     return true;
 }

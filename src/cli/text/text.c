@@ -176,10 +176,8 @@ static void text_put(const char *line, size_t len, size_t indent, size_t width, 
 
 void text_wrap(const char *text, size_t width, FILE *to)
 {
-    enum {
-        TEXT_MIN_COLUMN = 24,
-        TEXT_NARROW_INDENT = 6
-    }; /* minimum width of the second column, and its indent if that is not available */
+    /* The minimum width of the second column, and its indent if that is not available. */
+    enum { TEXT_MIN_COLUMN = 24, TEXT_NARROW_INDENT = 6 };
     size_t column = SIZE_MAX, indent = 0, at = 0;
     if (text_longest_line(text) <= width) {
         fputs(text, to);
