@@ -69,7 +69,6 @@ add_library(mesh_cli STATIC
     dev/build.c
     dev/child.c
     dev/libraries.c
-    dev/loop.c
     dev/node.c
     dev/watch.c
     text/args.c
