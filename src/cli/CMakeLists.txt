@@ -22,7 +22,6 @@ add_library(mesh_cli STATIC
     client/reports.c
     client/top_render.c
     client/transfer.c
-    client/view.c
     commands/activate.c
     commands/call.c
     commands/certificates.c

@@ -2,7 +2,7 @@
 #ifndef CLI_CLIENT_BUSY_H
 #define CLI_CLIENT_BUSY_H
 
-#include "cli/client/view.h"
+#include "cli/client/client.h"
 #include "cli/text/columns.h"
 
 /* One process, or all tasks of a node. The fields point into the reply. */

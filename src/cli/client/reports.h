@@ -4,7 +4,7 @@
 #ifndef CLI_CLIENT_REPORTS_H
 #define CLI_CLIENT_REPORTS_H
 
-#include "cli/client/view.h"
+#include "cli/client/client.h"
 #include "cli/text/columns.h"
 
 /* Returns a node's state from its replies: "up", or the state of /health. health is nil for an older node. */

@@ -3,7 +3,7 @@
 #ifndef CLI_CLIENT_STORES_H
 #define CLI_CLIENT_STORES_H
 
-#include "cli/client/view.h"
+#include "cli/client/client.h"
 
 struct stores_store {
     const char *node; /* the first that has it */

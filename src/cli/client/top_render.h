@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "cli/client/busy.h"
-#include "cli/client/view.h"
+#include "cli/client/client.h"
 #include "gateway/routes/findings/survey.h"
 
 /* The replies from one round of queries. All views list the same nodes in the same order. */

@@ -10,7 +10,7 @@
 #include "base/util/bytes.h"
 #include "base/util/os/journal.h"
 #include "base/util/os/os_clock.h"
-#include "cli/client/view.h"
+#include "cli/client/client.h"
 #include "cli/commands/invocation.h"
 #include "gateway/routes/admin_client.h"
 
