@@ -58,7 +58,6 @@ add_library(mesh_cli STATIC
     config/env.c
     config/flags.c
     config/identity.c
-    config/items.c
     config/options.c
     config/outside.c
     config/resolve.c

@@ -15,7 +15,6 @@
 #include "cli/commands/start.h"
 #include "cli/config/certificate.h"
 #include "cli/config/env.h"
-#include "cli/config/items.h"
 #include "cli/config/options.h"
 #include "cli/config/outside.h"
 #include "cli/config/resolve.h"
@@ -311,8 +310,7 @@ static int check_config_run(struct invocation *in)
     if (r->file == NULL)
         return command_usage_error(&command_check_config, "expected a file");
     int code = resolve(r, &command_check_config);
-    env_warn_typos(command_check_config.name, stderr);
-    items_warn_names(&r->settings, command_check_config.name, stderr);
+    resolve_warn_mistakes(&r->settings, command_check_config.name);
     if (code == EXIT_DONE)
         code = check_config_validate_store(&r->settings);
     struct outside_problem problem;

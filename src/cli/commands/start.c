@@ -11,8 +11,6 @@
 
 #include "base/util/reason.h"
 #include "base/web/web_client.h"
-#include "cli/config/env.h"
-#include "cli/config/items.h"
 #include "cli/config/options.h"
 #include "cli/config/outside.h"
 #include "cli/shell/functions.h"
@@ -42,8 +40,7 @@ int start_check(struct invocation *in)
         code = resolve_start(r, command);
     notice_configure((mesh_log_level)settings_number(&r->settings, SETTING_LOG_LEVEL),
                      settings_number(&r->settings, SETTING_LOG_FORMAT) == SETTING_FORMAT_JSON);
-    env_warn_typos(command->name, stderr);
-    items_warn_names(&r->settings, command->name, stderr);
+    resolve_warn_mistakes(&r->settings, command->name);
     return code;
 }
 

@@ -16,7 +16,6 @@
 #include "base/util/os/os_file.h"
 #include "base/util/reason.h"
 #include "cli/config/env.h"
-#include "cli/config/items.h"
 #include "cli/config/outside.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
@@ -318,7 +317,7 @@ static bool config_put_listed(struct settings *s, enum setting which, const char
     const mesh_bytes rest = mesh_str(comma + strspn(comma, ", "));
     if (bytes_have_prefix(rest, "strategy=") || bytes_have_prefix(rest, "shards=") ||
         bytes_have_prefix(rest, "weight="))
-        return items_put_one(s, which, text, len, reason);
+        return settings_put(s, which, text, len, reason);
     return capability_put(&c, "name", text, len, reason) && settings_add_capability(s, &c, reason);
 }
 
@@ -345,13 +344,13 @@ static bool config_read_item(struct config_reader *r, enum setting which)
 {
     if (!config_is_scalar(r) || config_is_null(r))
         return config_unexpected(r, which, "a list of strings");
-    return config_put_by(r, which, items_put_one);
+    return config_put_by(r, which, settings_put);
 }
 
 static bool config_read_list(struct config_reader *r, enum setting which)
 {
     if (config_is_scalar(r))
-        return config_put_by(r, which, items_put_all);
+        return config_put_by(r, which, settings_put_all);
     if (r->event.type != YAML_SEQUENCE_START_EVENT)
         return config_unexpected(r, which, "a list");
     while (config_next(r) && r->event.type != YAML_SEQUENCE_END_EVENT)
@@ -460,7 +459,7 @@ static bool config_read_value(struct config_reader *r, enum setting which)
         return config_read_list(r, which);
     if (!config_is_scalar(r))
         return config_unexpected(r, which, setting_expected(which, expected, sizeof expected));
-    return config_put_by(r, which, items_put_one);
+    return config_put_by(r, which, settings_put);
 }
 
 /* ---- Keys ---- */
@@ -537,7 +536,7 @@ static bool config_read_switch(struct config_reader *r, enum setting which)
     if (!config_is_scalar(r) ||
         (!config_has_variable(r) && !scalar_parse_bool(config_text(r), r->event.data.scalar.length, &on)))
         return config_unexpected(r, which, "true, false, or a mapping with its options");
-    return config_put_by(r, which, items_put_one);
+    return config_put_by(r, which, settings_put);
 }
 
 static bool config_read_top(struct config_reader *r)

@@ -9,7 +9,6 @@
 
 #include "base/util/os/journal.h"
 #include "base/util/reason.h"
-#include "cli/config/items.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
 
@@ -52,7 +51,7 @@ static bool env_read_key(struct settings *s, enum setting which, const char *key
         return true;
     const bool is_list = kind == SETTING_KIND_LIST || kind == SETTING_KIND_CAPABILITIES;
     const bool ok = settings_begin(s, which, FROM_VARIABLE, 0, &why) &&
-                    (is_list ? items_put_all : settings_put)(s, which, value.data, value.len, &why);
+                    (is_list ? settings_put_all : settings_put)(s, which, value.data, value.len, &why);
     return ok || reason_fail(reason, "%s: %.400s", name, why.text);
 }
 

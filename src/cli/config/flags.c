@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/util/reason.h"
-#include "cli/config/items.h"
 
 static bool flags_put(struct settings *s, enum setting which, struct args *args, const struct arg *arg,
                       mesh_reason *reason)
@@ -18,7 +17,7 @@ static bool flags_put(struct settings *s, enum setting which, struct args *args,
         return reason_fail(reason, "expected a value, %s", def->value);
     if (!more && !settings_begin(s, which, FROM_FLAG, 0, reason))
         return false;
-    return items_put_one(s, which, value, strlen(value), reason);
+    return settings_put(s, which, value, strlen(value), reason);
 }
 
 bool flags_parse(struct settings *s, enum setting which, struct args *args, const struct arg *arg, mesh_reason *reason)

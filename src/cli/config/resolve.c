@@ -249,3 +249,18 @@ int resolve_start(const struct resolved *r, const struct command *command)
     const mesh_reason reason = {"requires name or sname: an unnamed node cannot join a cluster"};
     return which == SETTING_COUNT ? EXIT_DONE : resolve_report(r, command, which, &reason);
 }
+
+void resolve_warn_mistakes(const struct settings *s, const char *command)
+{
+    env_warn_typos(command, stderr);
+    for (size_t i = 0; i < s->capability_count; i++) {
+        const char *name = s->capabilities[i].name;
+        if (name[0] == ':' && name[1] != '\0')
+            fprintf(stderr, "%smesh %s: the colon in %s is part of the capability name; for Elixir's %s, write %s\n",
+                    journal_prefix(MESH_LOG_WARN), command, name, name, name + 1);
+        if (strchr(name, '=') != NULL)
+            fprintf(stderr,
+                    "%smesh %s: %s is a capability name, not an option; write \"NAME,OPTION=VALUE\" with the quotes\n",
+                    journal_prefix(MESH_LOG_WARN), command, secrets_quote_value(name).text);
+    }
+}

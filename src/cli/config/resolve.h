@@ -44,6 +44,11 @@ int resolve_cookie(struct resolved *r, const struct command *command);
 /* Rejects cluster settings on an unnamed node, which would otherwise silently run alone. */
 int resolve_start(const struct resolved *r, const struct command *command);
 
+/* Warns about misspelled variables, and about capability names that were probably meant as an atom (":game") or as an
+ * option ("shards=64"), which YAML's [a,b] separates from its name. Applying that option would move the shards of a
+ * running cluster. */
+void resolve_warn_mistakes(const struct settings *s, const char *command);
+
 /* Prints a problem with the source of the setting: file and line, variable, or flag. `line` is that of an item of a
  * list, or 0 for the setting's own. */
 void resolve_print_problem(mesh_log_level level, const struct resolved *r, const struct command *command,

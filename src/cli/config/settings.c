@@ -10,6 +10,7 @@
 #include "base/util/alloc.h"
 #include "base/util/array.h"
 #include "base/util/reason.h"
+#include "base/web/web_text.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
 #include "gateway/http/listen_address.h"
@@ -178,47 +179,6 @@ static bool settings_spells_default(const struct setting_def *def, const char *t
            settings_is_legacy_default(def, text, len);
 }
 
-bool settings_put(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason)
-{
-    const struct setting_def *def = &setting_defs[which];
-    struct setting_value *v = &s->values[which];
-    uint64_t number;
-    bool on;
-    libcluster_unwrap(def, &text, &len);
-    if (def->kind != SETTING_KIND_LIST &&
-        (settings_spells_default(def, text, len) || libcluster_spells_default(def, text, len))) {
-        v->number = def->default_value;
-        return true;
-    }
-    switch (def->kind) {
-    case SETTING_KIND_TEXT:
-        if (def->syntax == SYNTAX_ADDRESS)
-            syntax_normalize_address(&text, &len);
-        if (!syntax_is_valid(def->syntax, text, len))
-            return settings_unexpected(which, text, len, reason);
-        free(v->text);
-        v->text = must_copy(text, len);
-        return true;
-    case SETTING_KIND_NUMBER:
-        if (!scalar_parse_number(text, len, settings_unit_of(def), &number) || number < def->min || number > def->max)
-            return settings_unexpected(which, text, len, reason);
-        v->number = number;
-        return true;
-    case SETTING_KIND_SWITCH:
-        if (!scalar_parse_bool(text, len, &on))
-            return settings_unexpected(which, text, len, reason);
-        v->number = on;
-        return true;
-    case SETTING_KIND_WORD:
-        return settings_put_word(v, which, text, len, reason);
-    case SETTING_KIND_LIST:
-        return settings_put_item(v, which, text, len, reason);
-    default:
-        assert(def->kind != SETTING_KIND_CAPABILITIES);
-        return false;
-    }
-}
-
 /* ---- Capabilities ---- */
 
 bool settings_put_count(const char *key, uint32_t max, const char *text, size_t len, uint32_t *out, mesh_reason *reason)
@@ -271,6 +231,122 @@ bool settings_add_capability(struct settings *s, struct capability_setting *c, m
     }
     c->name = NULL;
     return ok;
+}
+
+/* Like strcspn, for a string with a length. */
+static size_t settings_span(const char *text, size_t len, const char *ends)
+{
+    return web_text_until(&(mesh_bytes){text, len}, ends).len;
+}
+
+/* Parses OPTION=VALUE. `given` tracks the options seen so far. */
+static bool settings_put_option(struct capability_setting *c, const char *text, size_t len, bool given[3],
+                                mesh_reason *reason)
+{
+    static const char *const options[] = {"strategy", "shards", "weight"};
+    const size_t key_len = settings_span(text, len, "="), value_at = key_len < len ? key_len + 1 : len;
+    char key[16];
+    snprintf(key, sizeof key, "%.*s", (int)(key_len < sizeof key ? key_len : sizeof key), text);
+    if (strcmp(key, "name") == 0) /* the name comes first, without a key */
+        return reason_fail(reason, "expected NAME[,OPTION=VALUE], with strategy, shards or weight as OPTION");
+    for (int i = 0; i < 3; i++)
+        if (strcmp(key, options[i]) == 0) {
+            if (given[i])
+                return reason_fail(reason, "%s: given twice", key);
+            given[i] = true;
+        }
+    return capability_put(c, key, text + value_at, len - value_at, reason);
+}
+
+static bool settings_put_capability(struct settings *s, const char *text, size_t len, mesh_reason *reason)
+{
+    struct capability_setting c = {.name = NULL};
+    bool given[3] = {false};
+    size_t end = settings_span(text, len, ",");
+    bool ok = capability_put(&c, "name", text, end, reason);
+    while (ok && end < len) {
+        const size_t at = end + 1;
+        end = at + settings_span(text + at, len - at, ",");
+        ok = settings_put_option(&c, text + at, end - at, given, reason);
+    }
+    if (ok)
+        return settings_add_capability(s, &c, reason);
+    free(c.name);
+    return false;
+}
+
+/* ---- Values of any kind ---- */
+
+bool settings_put(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason)
+{
+    const struct setting_def *def = &setting_defs[which];
+    struct setting_value *v = &s->values[which];
+    uint64_t number;
+    bool on;
+    if (which == SETTING_CAPABILITIES)
+        return settings_put_capability(s, text, len, reason);
+    libcluster_unwrap(def, &text, &len);
+    if (def->kind != SETTING_KIND_LIST &&
+        (settings_spells_default(def, text, len) || libcluster_spells_default(def, text, len))) {
+        v->number = def->default_value;
+        return true;
+    }
+    switch (def->kind) {
+    case SETTING_KIND_TEXT:
+        if (def->syntax == SYNTAX_ADDRESS)
+            syntax_normalize_address(&text, &len);
+        if (!syntax_is_valid(def->syntax, text, len))
+            return settings_unexpected(which, text, len, reason);
+        free(v->text);
+        v->text = must_copy(text, len);
+        return true;
+    case SETTING_KIND_NUMBER:
+        if (!scalar_parse_number(text, len, settings_unit_of(def), &number) || number < def->min || number > def->max)
+            return settings_unexpected(which, text, len, reason);
+        v->number = number;
+        return true;
+    case SETTING_KIND_SWITCH:
+        if (!scalar_parse_bool(text, len, &on))
+            return settings_unexpected(which, text, len, reason);
+        v->number = on;
+        return true;
+    case SETTING_KIND_WORD:
+        return settings_put_word(v, which, text, len, reason);
+    case SETTING_KIND_LIST:
+        return settings_put_item(v, which, text, len, reason);
+    default:
+        assert(def->kind != SETTING_KIND_CAPABILITIES);
+        return false;
+    }
+}
+
+/* Returns the length of the first item, including a capability's options. */
+static size_t settings_item_length(enum setting which, const char *text, size_t len)
+{
+    const bool is_service = which == SETTING_SERVICES;
+    const char *ends = setting_defs[which].syntax == SYNTAX_HEADER ? "\r\n" : is_service ? " \t\r\n" : " ,\t\r\n";
+    size_t end = settings_span(text, len, ends);
+    while (is_service && end > 0 && end < len && text[end - 1] == '\\')
+        end += 1 + settings_span(text + end + 1, len - end - 1, ends);
+    while (setting_defs[which].kind == SETTING_KIND_CAPABILITIES && end < len && text[end] == ',') {
+        const size_t next = settings_span(text + end + 1, len - end - 1, " ,\t\r\n");
+        if (memchr(text + end + 1, '=', next) == NULL)
+            break;
+        end += 1 + next;
+    }
+    return end;
+}
+
+bool settings_put_all(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason)
+{
+    if (scalar_equals(text, len, setting_defs[which].default_text))
+        return true;
+    for (size_t at = 0, end; at < len; at = end + 1) {
+        end = at + settings_item_length(which, text + at, len - at);
+        if (end > at && !settings_put(s, which, text + at, end - at, reason)) /* separators may be consecutive */
+            return false;
+    }
+    return true;
 }
 
 /* ---- Merging ---- */

@@ -52,9 +52,14 @@ void settings_reset(struct settings *s, enum setting which);
 bool settings_begin(struct settings *s, enum setting which, enum setting_origin origin, unsigned line,
                     mesh_reason *reason);
 
-/* Parses len arbitrary bytes as the value or the next list item. Not for SETTING_KIND_CAPABILITIES. If the text is
- * invalid, returns false with the reason "expected ..., got ...". */
+/* Parses len arbitrary bytes as the value or the next list item. A capability is NAME[,OPTION=VALUE]... If the
+ * text is invalid, returns false with the reason "expected ..., got ...". */
 bool settings_put(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason);
+
+/* Adds all items to a list setting of any kind. Requires settings_begin. Accepts the output of check-config: items
+ * separated by spaces or commas, options after their capability ("game,weight=2 chat"), and "none" for no items.
+ * HTTP headers contain both, and are separated by line breaks. Services are separated by unescaped spaces. */
+bool settings_put_all(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason);
 
 /* Describes the valid values, such as "a number from 1 to 65535". Returns `out`. */
 const char *setting_expected(enum setting which, char *out, size_t size);
