@@ -13,5 +13,4 @@ mesh_sources(
     rings.c
     saved_tables.c
     search.c
-    tagged.c
     view.c)

@@ -53,18 +53,13 @@ extern admin_fn admin_health, admin_vitals, admin_history, admin_log, admin_cras
     admin_busy, admin_hot_ids, admin_modules, admin_crashes, admin_builds;
 extern admin_fn admin_send_call, admin_send_cast;
 extern admin_fn admin_store, admin_letters, admin_letter_counts, admin_edit, admin_quarantined, admin_lift;
-extern admin_fn admin_backup, admin_accept, admin_show, admin_forget, admin_ids;
-extern admin_fn admin_look, admin_stop, admin_sleep;
+extern admin_fn admin_backup, admin_accept, admin_show, admin_forget, admin_ids, admin_tagged;
+extern admin_fn admin_look, admin_stop, admin_sleep, admin_activate;
 extern admin_fn admin_saved, admin_purge;
 extern admin_fn admin_reload_status, admin_reload;
 extern admin_fn admin_ring, admin_leave, admin_drain;
 extern admin_fn admin_table, admin_largest_tables;
 extern admin_fn admin_find, admin_running, admin_largest;
-extern admin_fn admin_tagged, admin_activate;
-
-/* Sets `owner` to the node whose store has a capability's processes, or to "" for f->store. Blocks. In persistence.c.
- * MESH_ENOCAPABILITY. */
-int job_find_store(struct functions *f, const char *capability, char owner[MESH_NAME_SIZE]);
 
 /* Runs an unlocked function in a task. Implements `defer` of struct spawn. */
 enum spawn_outcome job_defer(struct functions *f, const struct spawn_function *function, const struct spawn_call *call,

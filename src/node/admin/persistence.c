@@ -1,5 +1,5 @@
-/* The mesh_admin functions backup, accept, show, forget and ids, which access saved state and may block on the store.
- * All but backup also run without a node, and need no module. */
+/* The mesh_admin functions backup, accept, show, forget, ids and tagged, which access saved state and may block on the
+ * store. All but backup also run without a node, and need no module. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +14,7 @@
 #include "actor/state/stored/store_adapter.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
+#include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
 #include "node/admin/arguments.h"
@@ -21,6 +22,8 @@
 #include "node/admin/live_process.h"
 #include "node/admin/saved_tables.h"
 #include "node/admin/view.h"
+#include "node/storage/find.h"
+#include "node/storage/find_query.h"
 #include "store/store.h"
 
 /* ---- backup ---- */
@@ -336,7 +339,9 @@ static bool persistence_has_capability(struct store *store, const char *capabili
     return store != NULL && (store_list_ids(store, &like, NULL, 1, persistence_on_any_id, &found) != MESH_OK || found);
 }
 
-int job_find_store(struct functions *f, const char *capability, char owner[MESH_NAME_SIZE])
+/* Sets `owner` to the node whose store has a capability's processes, or to "" for f->store. Blocks. Errors:
+ * MESH_ENOCAPABILITY. */
+static int persistence_find_store(struct functions *f, const char *capability, char owner[MESH_NAME_SIZE])
 {
     const int rc = f->node != NULL ? view_owner(f->node, capability, (mesh_bytes){NULL, 0}, owner) : MESH_OK;
     const bool is_here = f->node == NULL || (rc == MESH_OK && strcmp(owner, f->node->runtime.name) == 0) ||
@@ -352,7 +357,7 @@ enum spawn_outcome admin_ids(struct functions *f, mesh_term args, mesh_buf *resu
     char owner[MESH_NAME_SIZE];
     if (!arguments_ids(args, &a))
         return outcome_badarg(result);
-    int rc = job_find_store(f, a.capability.text, owner);
+    int rc = persistence_find_store(f, a.capability.text, owner);
     if (rc != MESH_OK)
         return outcome_failed(rc, NULL, result);
     if (owner[0] != '\0')
@@ -368,4 +373,42 @@ enum spawn_outcome admin_ids(struct functions *f, mesh_term args, mesh_buf *resu
     rc = rc ? rc : items_list(&ids, &list);
     return rc == MESH_OK ? OUTCOME_BUILD(result, "{:ok, %{node: ~s, ids: ~t}}", functions_name(f), list)
                          : outcome_failed(rc, NULL, result);
+}
+
+/* ---- tagged ---- */
+
+/* owner: as from persistence_find_store. It may be of release 0.3 and compare bytes, so a query by value takes the
+ * route of mesh_find where that can answer it. */
+static enum spawn_outcome persistence_read_tagged(struct functions *f, mesh_term term, const struct find_query *query,
+                                                  const char *owner, mesh_buf *result)
+{
+    const bool is_here = owner[0] == '\0';
+    if (is_here && f->store == NULL)
+        return outcome_no_store(result);
+    LOCAL_BUF(page);
+    int rc = is_here           ? find_read_page(f->store, query, f->node, functions_name(f), &page)
+             : query->by_value ? find_run(f->node, term, &page)
+                               : MESH_ENOSTORE;
+    if (!is_here && (rc == MESH_ENOSTORE || rc == MESH_ENOMODULE || rc == MESH_ENOTDURABLE || rc == MESH_EDENIED))
+        return outcome_node(owner, result);
+    rc = rc ? rc : mesh_build(result, "{:ok, ~t}", mesh_buf_term(&page));
+    if (rc == MESH_ENOSTORE)
+        return outcome_failed(rc, store_cannot_read_tables(f->store), result);
+    if (rc == MESH_ELIMIT || rc == MESH_ETIMEOUT)
+        return outcome_failed(rc, rc == MESH_ELIMIT ? KEY_TOO_MANY_FORMS : NULL, result);
+    return rc == MESH_OK ? outcome_of(rc, result) : outcome_of_store(rc, result);
+}
+
+enum spawn_outcome admin_tagged(struct functions *f, mesh_term args, mesh_buf *result)
+{
+    struct find_query *query = must_calloc(1, sizeof *query);
+    char owner[MESH_NAME_SIZE];
+    mesh_term term;
+    int rc = mesh_match(args, "[~t]", &term);
+    rc = rc ? rc : find_query_read(term, query);
+    rc = rc ? rc : persistence_find_store(f, query->capability, owner);
+    const enum spawn_outcome outcome =
+        rc != MESH_OK ? outcome_failed(rc, NULL, result) : persistence_read_tagged(f, term, query, owner, result);
+    free(query);
+    return outcome;
 }

@@ -1,11 +1,16 @@
-/* The mesh_admin functions look, stop and sleep, which inspect, kill or passivate one live process. The node that
- * serves the id runs them on a helper thread; other nodes redirect to it. */
+/* The mesh_admin functions look, stop, sleep and activate, which inspect, kill, passivate or start one process; a start
+ * lets its `restore` set a tag. The node that serves the id runs them on a helper thread; other nodes redirect to it.
+ */
 #include <string.h>
 
 #include "actor/inspect/process_scan.h"
 #include "actor/runtime/actor.h"
+#include "actor/runtime/call/call.h"
+#include "actor/runtime/call/result.h"
 #include "actor/runtime/message/signals.h"
+#include "actor/runtime/routing/route_pid.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "base/util/threads/wait.h"
 #include "node/admin/jobs.h"
 #include "node/admin/live_process.h"
@@ -113,4 +118,70 @@ static enum spawn_outcome process_control_sleep(struct runtime *rt, const struct
 enum spawn_outcome admin_sleep(struct functions *f, mesh_term args, mesh_buf *result)
 {
     return process_control_dispatch(f, args, process_control_sleep, result);
+}
+
+/* ---- activate ---- */
+
+enum { PROCESS_RETRY_MS = 20, PROCESS_PASSIVATE_MS = 100 };
+
+/* Returns false if the process declines, for example because it has got a message or joined a group. */
+static bool process_control_try_passivate(struct runtime *rt, uint64_t number)
+{
+    struct process_info info;
+    for (uint64_t pause_ns = NS_PER_MS / 8; route_inspect(rt, number, &info, NULL); pause_ns *= 2) {
+        if (pause_ns > PROCESS_PASSIVATE_MS * NS_PER_MS)
+            return false;
+        (void)signal_send(rt, number, &(struct signal){.kind = MESSAGE_PASSIVATE, .last_use = info.last_use});
+        wait_ns(pause_ns);
+    }
+    return true;
+}
+
+/* Starts a process, and waits until its step is saved. Retries while the shard is moving or the activation is stale.
+ * MESH_OK with another node in `owner` is a redirect. The caller releases *started. */
+static int process_control_start(struct mesh_node *node, const struct process_argument *p, uint32_t timeout_ms,
+                                 char owner[MESH_NAME_SIZE], mesh_result *started)
+{
+    const uint64_t until_ns = clock_now_ns() + timeout_ms * NS_PER_MS;
+    mesh_request request = {.module = p->module.text, .capability = p->capability.text, .id = p->id};
+    for (uint64_t now_ns = clock_now_ns(); now_ns < until_ns; now_ns = clock_now_ns()) {
+        int rc = view_home(node, p, owner);
+        if (rc != MESH_OK || strcmp(owner, node->runtime.name) != 0)
+            return rc;
+        const struct class *class = view_class(node, request.capability, request.module);
+        if (class == NULL || !class->durable)
+            return class == NULL ? MESH_ENOMODULE : MESH_ENOTDURABLE;
+        request.timeout_ms = (uint32_t)((until_ns - now_ns) / NS_PER_MS) + 1;
+        rc = call_start(&node->runtime, &request, 1, 0, started);
+        if (rc != MESH_EMOVED && rc != MESH_ENOTSAVED)
+            return rc;
+        result_release(started);
+        wait_ns(PROCESS_RETRY_MS * NS_PER_MS);
+    }
+    return MESH_ETIMEOUT;
+}
+
+enum spawn_outcome admin_activate(struct functions *f, mesh_term args, mesh_buf *result)
+{
+    struct runtime *rt = &f->node->runtime;
+    struct process_argument p;
+    char owner[MESH_NAME_SIZE];
+    uint32_t timeout_ms;
+    mesh_result started = {.held = NULL};
+    if (!arguments_process_timeout(args, &p, &timeout_ms))
+        return outcome_badarg(result);
+    const mesh_store_key key = {p.capability.text, p.module.text, p.id};
+    const bool was_running = live_number(rt, &key) != 0;
+    const int rc = process_control_start(f->node, &p, timeout_ms, owner, &started);
+    enum spawn_outcome outcome;
+    if (rc != MESH_OK && rc != MESH_ENOPROCESS) { /* one that was forgotten meanwhile is no failure */
+        outcome = outcome_with_reason(rc, NULL, started.value, result);
+    } else if (strcmp(owner, rt->name) != 0) {
+        outcome = outcome_node(owner, result);
+    } else {
+        const bool runs = rc == MESH_OK && (was_running || !process_control_try_passivate(rt, live_number(rt, &key)));
+        outcome = OUTCOME_BUILD(result, "{:ok, %{node: ~s, runs: ~o}}", owner, runs);
+    }
+    result_release(&started);
+    return outcome;
 }
