@@ -20,7 +20,7 @@
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
 #include "node/admin/live_process.h"
-#include "node/admin/saved_tables.h"
+#include "node/admin/saved.h"
 #include "node/admin/view.h"
 #include "node/storage/find.h"
 #include "node/storage/find_query.h"

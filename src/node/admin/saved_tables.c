@@ -1,6 +1,6 @@
 /* The list of a process's tables and tags, and the mesh_admin functions `table` and `largest_tables`: see
- * saved_tables.h. All read the store and never the process, so they show the last save. */
-#include "node/admin/saved_tables.h"
+ * saved.h. All read the store and never the process, so they show the last save. */
+#include "node/admin/saved.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -17,7 +17,6 @@
 #include "base/util/durations.h"
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
-#include "node/admin/letters.h"
 #include "node/admin/view.h"
 #include "store/tables.h"
 
