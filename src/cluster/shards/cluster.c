@@ -106,6 +106,7 @@ void cluster_run(struct cluster *c)
         c->dirty = false;
         c->wake_ms = UINT64_MAX;
         members_run(c);
+        heal_check_rejoin(c);
         fencing_run(c);
         partial_run(c);
         standings_run(c);

@@ -6,7 +6,12 @@
  * node meanwhile, its grant waits for those snapshots too.
  *
  * The wait for a peer ends with the grant that follows its last snapshot, with its link, or after claim_ms without
- * progress, since a peer that has handed the shard to a third node may send nothing. */
+ * progress, since a peer that has handed the shard to a third node may send nothing.
+ *
+ * Links return one by one, and a peer routes to this node as soon as it has its hello. The other holder of a shard may
+ * still be unlinked then. So a node that *rejoins* parks the requests for its capabilities until it is linked to its
+ * peers' peers (rule 3), whose hellos name the shards to merge. After claim_ms it continues as in any partial
+ * partition, in time for the parked calls not to be refused. */
 #include <assert.h>
 
 #include "cluster/shards/state.h"
@@ -25,6 +30,44 @@ bool heal_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint
         action_shard(c, CLUSTER_PAUSE, cap, shard, record->epoch);
     record->flags |= SHARD_PAUSED;
     return true;
+}
+
+/* Returns whether this node was alone, or still lacks a serving peer that it lost around since_ms or later. */
+static bool heal_was_cut_off(const struct cluster *c, uint64_t since_ms)
+{
+    for (uint16_t slot = 1; slot < c->member_count; slot++)
+        if (c->members[slot].lost && c->members[slot].down_ms + c->config.join_ms >= since_ms)
+            return true;
+    return c->ready == 1;
+}
+
+void heal_begin_rejoin(struct cluster *c, uint16_t peer)
+{
+    const struct member *m = &c->members[peer];
+    const bool knows_its_peers = m->digest == c->digest && c->open == 0;
+    if (c->rejoin_ms != 0 || c->config.majority_of != 0 || rule_off(c, RULE_HEAL) || knows_its_peers ||
+        !heal_was_cut_off(c, m->down_ms))
+        return;
+    c->rejoin_ms = c->now_ms + c->config.claim_ms;
+    for (uint32_t i = 0; i < c->capability_count; i++) {
+        const struct cluster_cap *cap = c->capabilities[i];
+        for (uint32_t s = 0; s < cap->record_count; s++)
+            if (cap->records[s].state == SHARD_HELD)
+                action_shard(c, CLUSTER_PAUSE, cap, s, cap->records[s].epoch);
+    }
+}
+
+void heal_check_rejoin(struct cluster *c)
+{
+    if (c->rejoin_ms == 0)
+        return;
+    if (!c->synced && c->now_ms < c->rejoin_ms) {
+        wake_by(c, c->rejoin_ms);
+        return;
+    }
+    c->rejoin_ms = 0;
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        action_shard(c, CLUSTER_WAKE, c->capabilities[i], CLUSTER_ALL, 0);
 }
 
 bool heal_is_pending(const struct cluster_cap *cap)

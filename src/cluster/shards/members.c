@@ -554,7 +554,9 @@ int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum 
     if (slot == NO_MEMBER)
         return limit_refuse(c->config.limits, LIMIT_NODES, MESH_ELIMIT);
     struct member *m = &c->members[slot];
+    const bool returned = m->downs > 0 && m->creation == creation;
     members_reset(m);
+    m->returned = returned;
     m->creation = creation;
     m->identity = members_identity_of(m->name_hash, creation);
     m->kind = kind;

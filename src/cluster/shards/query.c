@@ -33,7 +33,7 @@ bool cluster_needs_routing(const struct cluster *c, mesh_bytes capability, uint3
 {
     const struct cluster_cap *cap = capability_find(c, capability);
     return (cap != NULL && shard < cap->record_count && cap->records[shard].flags & SHARD_PAUSED) ||
-           !cluster_routes_uniformly(c, capability, shard);
+           c->rejoin_ms != 0 || !cluster_routes_uniformly(c, capability, shard);
 }
 
 bool cluster_is_releasing(const struct cluster *c, mesh_bytes capability, uint32_t shard)

@@ -91,7 +91,7 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
         return cluster_route_refuse(MESH_ENOCAPABILITY, error);
     if (r->key.shard >= cap->shards)
         return cluster_route_refuse(MESH_EINVAL, error);
-    if (c->suspect)
+    if (c->suspect || (c->rejoin_ms != 0 && capability_is_registered(cap)))
         return CLUSTER_WAIT;
     const struct shard_record *record = cap->records != NULL ? &cap->records[r->key.shard] : NULL;
     uint16_t source = busy_source(cap, &r->key);

@@ -165,6 +165,7 @@ struct member {
     mesh_buf *pieces;   /* the start of a large snapshot, received in `piece` messages; or NULL */
     bool merges;        /* the peer supports `left` and `keep`, which send stray snapshots to their holder */
     bool lost;          /* the link is down, and the peer may still be serving */
+    bool returned;      /* this creation of the peer was linked before, so it has not just started */
     bool overdue;       /* a wait between this node and the peer timed out, and the peer has been silent since */
     bool has_lost;      /* the peer reports that it has lost peers */
     uint64_t heard_ms;  /* when the peer's last message arrived */
@@ -395,6 +396,7 @@ struct cluster {
     uint64_t lost_ms;          /* when a peer was last lost */
     uint64_t partitioned_ms;   /* when the latest partition began */
     uint64_t healed_ms;        /* when the partition ends, if none of its causes remains */
+    uint64_t rejoin_ms;        /* until when requests may wait for more links to return (heal.c); 0: they do not */
 
     struct block *links;   /* cached `list` message, which many peers may request */
     uint64_t links_digest; /* this node's digest at the time when `links` was encoded */
@@ -797,6 +799,10 @@ void origin_run(struct cluster *c);
 bool heal_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
 /* Ends the wait for a peer, all of whose snapshots of these shards have arrived. */
 void heal_granted(struct cluster *c, struct cluster_cap *cap, uint16_t peer, const struct shards *set);
+/* Makes requests wait if the peer may reach other holders of this node's shards. Call it at the hello of a peer that
+ * holds shards or was linked before. */
+void heal_begin_rejoin(struct cluster *c, uint16_t peer);
+void heal_check_rejoin(struct cluster *c); /* ends that wait when it is due; call after members_run */
 void heal_extend_timeouts(struct cluster *c, uint64_t gap_ms);
 void heal_link_down(struct cluster *c, uint16_t peer);
 bool heal_is_pending(const struct cluster_cap *cap); /* whether the snapshots of any shard are awaited */

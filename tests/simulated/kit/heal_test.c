@@ -188,6 +188,162 @@ TEST(a_call_from_a_third_node_waits_for_the_later_state)
     }
 }
 
+/* Adds 1 to each counter, without waiting: by a cast for odd ids, and by a call for the others. */
+static void send_increments(mesh_node *node)
+{
+    for (int id = 0; id < IDS; id++) {
+        char name[16];
+        snprintf(name, sizeof name, "id%d", id);
+        const mesh_request to = {
+            .module = "Counter", .capability = "math", .id = mesh_str(name), .payload = mesh_constant("1")};
+        assert_int_equal(id % 2 ? mesh_cast(node, &to) : mesh_call_async(node, &to, ignore_result, NULL), MESH_OK);
+    }
+}
+
+/* A partition of the nodes a, b, c and so on. Side a has stale counters, and side b has added 1,000 to them. */
+struct split {
+    mesh_node *all[5];
+    int count;
+    const char *sides; /* each node's side, 'a' or 'b'; 'n' joins side b during the partition */
+};
+
+static void split_cut(const struct split *s, bool spares_a_and_c)
+{
+    for (int i = 0; i < s->count; i++)
+        for (int j = 0; j < s->count; j++)
+            if (s->sides[i] == 'a' && s->sides[j] != 'a' && s->all[j] != NULL && !(spares_a_and_c && i == 0 && j == 2))
+                mesh_test_cut(s->all[i], s->all[j]);
+}
+
+static struct split split_begin(const char *sides, bool c_serves)
+{
+    static const char *const names[] = {"a@test", "b@test", "c@test", "d@test", "e@test"};
+    static mesh_module module;
+    struct split s = {.count = (int)strlen(sides), .sides = sides};
+    module = counter;
+    module.handle_cast = increment_int64;
+    mesh_test_begin(0);
+    for (int i = 0; i < s.count; i++)
+        if (sides[i] != 'n')
+            s.all[i] = i != 2 || c_serves ? start(names[i], &module) : join(names[i], &module);
+    mesh_test_advance(MOVED_MS);
+    split_cut(&s, false);
+    mesh_test_advance(CUT_MS);
+    if (sides[1] == 'n') {
+        s.all[1] = new_node((mesh_node_options){.name = names[1], .log = note_log});
+        assert_true(wires_join(world_wires(world_here(__func__)), s.all[1]));
+        split_cut(&s, false);
+        mesh_test_settle();
+        assert_int_equal(mesh_register_module(s.all[1], &module), MESH_OK);
+        serve(s.all[1], MESH_DEFAULT_SHARDS);
+        mesh_test_advance(MOVED_MS);
+    }
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(s.all[0], id, 1), 1);
+    mesh_test_advance(SLOW_MS);
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(s.all[1], id, 1000), 1000);
+    mesh_test_advance(SLOW_MS);
+    return s;
+}
+
+static void split_link_a_and_c(const struct split *s)
+{
+    mesh_test_heal();
+    split_cut(s, true);
+    mesh_test_advance(1);
+}
+
+static void split_end(const struct split *s, int64_t expected)
+{
+    heal();
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(s->all[id % s->count], id, 0), expected);
+    mesh_test_end();
+}
+
+/* The link between a and c returns a second before the others. Requests enter at a, b or c meanwhile. */
+TEST(requests_wait_until_the_two_holders_have_met)
+{
+    static const struct {
+        const char *sides;
+        bool c_serves;
+    } cases[] = {{"abb", true}, {"abb", false}, {"anb", true}, {"abbab", true}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const struct split s = split_begin(cases[i].sides, cases[i].c_serves);
+        split_link_a_and_c(&s);
+        for (int from = 0; from < 3; from++)
+            send_increments(s.all[from]);
+        mesh_test_advance(1000);
+        split_end(&s, 1003);
+    }
+}
+
+/* All links return at once, but the hello from b to a is late. */
+TEST(requests_wait_for_the_hello_of_the_other_holder)
+{
+    const struct split s = split_begin("abb", true);
+    mesh_test_heal();
+    mesh_test_delay(s.all[1], s.all[0], 200);
+    mesh_test_advance(1);
+    send_increments(s.all[2]);
+    mesh_test_advance(1000);
+    split_end(&s, 1001);
+}
+
+TEST(holders_that_never_meet_serve_after_a_deadline)
+{
+    const struct split s = split_begin("abb", true);
+    split_link_a_and_c(&s);
+    const uint64_t began_ms = mesh_test_now_ms();
+    for (int id = 0; id < IDS; id++)
+        add(s.all[2], id, 0);
+    assert_in_range(mesh_test_now_ms() - began_ms, CLUSTER_CLAIM_MS - 100, CLUSTER_CLAIM_MS + 100);
+    split_end(&s, 1000);
+}
+
+/* A killed node stays lost, and a starting node has other links than its peers for a while. */
+TEST(a_start_after_a_kill_delays_no_call)
+{
+    static const char *const names[] = {"d@test", "e@test"}; /* a restart, and a new node */
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        begin(&counter);
+        mesh_test_crash(start("c@test", &counter));
+        mesh_test_crash(start("d@test", &counter));
+        mesh_test_advance(MOVED_MS);
+        mesh_node *late = new_node((mesh_node_options){.name = names[i]});
+        assert_true(wires_join(world_wires(world_here(__func__)), late));
+        mesh_test_cut(late, nodes[1]);
+        mesh_test_advance(1);
+        const uint64_t began_ms = mesh_test_now_ms();
+        for (int id = 0; id < IDS; id++)
+            assert_int_equal(add(nodes[0], id, 1), 1);
+        assert_int_equal(mesh_test_now_ms(), began_ms);
+        mesh_test_end();
+    }
+}
+
+/* Node a resumes after its links have ended, and reaches c a second before b. */
+TEST(a_resumed_node_waits_until_it_has_met_the_other_holder)
+{
+    mesh_module module = counter;
+    module.handle_cast = increment_int64;
+    begin(&module);
+    const struct split s = {{nodes[0], nodes[1], start("c@test", &module)}, 3, "abb"};
+    mesh_test_advance(MOVED_MS);
+    world_pause(world_here(__func__), nodes[0], true);
+    split_cut(&s, false);
+    mesh_test_advance(CUT_MS);
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(nodes[1], id, 1000), 1000);
+    mesh_test_advance(SLOW_MS);
+    world_pause(world_here(__func__), nodes[0], false);
+    split_link_a_and_c(&s);
+    send_increments(s.all[2]);
+    mesh_test_advance(1000);
+    split_end(&s, 1001);
+}
+
 /* Two nodes that share a third are not apart: it forwards their calls, without retries, and no state forks. */
 TEST(a_third_node_bridges_a_cut)
 {

@@ -212,6 +212,8 @@ int capabilities_receive_hello(struct cluster *c, uint16_t slot, const struct cl
     views_peers_changed(c);
     error = capabilities_read_sets(c, slot, m, F_HOLDS);
     error = error ? error : capabilities_read_sets(c, slot, m, F_LEFT);
+    if (c->members[slot].returned || message_items(m, F_HOLDS).remaining > 0)
+        heal_begin_rejoin(c, slot);
     claims_peer_ready(c);
     return error;
 }

@@ -233,6 +233,11 @@ TEST(a_drain_waits_until_its_orphans_are_delivered)
     pair_fini(&p);
 }
 
+static bool awaits_snapshots(const struct pair *p, uint32_t shard)
+{
+    return heal_awaits(capability_find(p->node[0].cluster, mesh_str("game")), shard);
+}
+
 /* The second node waits for states of the third when it meets the first, and gives way. */
 TEST(a_yielding_holder_forwards_awaited_snapshots)
 {
@@ -245,14 +250,16 @@ TEST(a_yielding_holder_forwards_awaited_snapshots)
     keep_alone(&p, 2, shard);
     pair_link(&p, 1, 2);
     pair_link(&p, 0, 1);
-    assert_int_equal(route(&p, shard), CLUSTER_WAIT);
+    assert_true(awaits_snapshots(&p, shard));
     p.node[1].slow = true;
     leave(&p, 2, shard, 1);
     released(&p, 2, shard);
-    assert_int_equal(route(&p, shard), CLUSTER_WAIT);
+    assert_true(awaits_snapshots(&p, shard));
     leave(&p, 1, shard, 1);
     released(&p, 1, shard);
     assert_non_null(pair_saw(&p, 0, CLUSTER_CONFLICT));
+    assert_false(awaits_snapshots(&p, shard));
+    pair_link(&p, 0, 2); /* the first node has waited for this link too */
     assert_int_equal(route(&p, shard), CLUSTER_SERVE);
     pair_fini(&p);
 }
