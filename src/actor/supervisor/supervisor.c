@@ -23,7 +23,6 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
-#include "actor/supervisor/spec.h"
 #include "actor/supervisor/supervise.h"
 #include "actor/supervisor/supervisor_start.h"
 #include "base/term/local_buf.h"
