@@ -1,6 +1,5 @@
 mesh_sources(
     block.c
-    buf.c
     build.c
     canonical.c
     check.c
