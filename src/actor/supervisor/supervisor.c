@@ -41,8 +41,6 @@ struct supervisor_running {
 struct supervisor {
     struct supervise core;
     struct spec *spec;
-    struct supervise_child *children;
-    uint64_t *times;
     struct supervisor_running *running;
     uint64_t parent;         /* the process whose exit signal stops the supervisor, or 0 */
     mesh_from start_caller;  /* waits for the start; call NULL: none */
@@ -343,13 +341,12 @@ static int supervisor_init(mesh_process *self, void *state, mesh_term init_arg)
     mesh_trap_exits(self, true);
     mesh_buf_init(&s->reason);
     uint32_t count = s->spec->count;
-    s->children = must_calloc(count + 1, sizeof *s->children);
+    struct supervise_child *children = must_calloc(count + 1, sizeof *children);
     s->running = must_calloc(count + 1, sizeof *s->running);
-    s->times = must_calloc(s->spec->max_restarts + 1, sizeof *s->times);
+    uint64_t *times = must_calloc(s->spec->max_restarts + 1, sizeof *times);
     for (uint32_t i = 0; i < count; i++)
-        s->children[i].restart = s->spec->children[i].restart;
-    supervise_init(&s->core, s->spec->strategy, s->spec->max_restarts, s->spec->period_ms, s->children, count,
-                   s->times);
+        children[i].restart = s->spec->children[i].restart;
+    supervise_init(&s->core, s->spec->strategy, s->spec->max_restarts, s->spec->period_ms, children, count, times);
     return MESH_OK;
 }
 
@@ -420,9 +417,9 @@ static void supervisor_terminate(mesh_process *self, void *state, mesh_term reas
         supervisor_clear_child(self->runtime, r);
     }
     mesh_buf_fini(&s->reason);
-    free(s->children);
+    free(s->core.children);
     free(s->running);
-    free(s->times);
+    free(s->core.times);
     free(s->stop_callers);
     spec_release(s->spec);
 }

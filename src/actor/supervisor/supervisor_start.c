@@ -66,12 +66,6 @@ struct spec *spec_create(const mesh_supervisor *options, const struct supervisor
     return spec;
 }
 
-static struct spec *spec_hold(struct spec *spec)
-{
-    atomic_fetch_add_explicit(&spec->refs, 1, memory_order_relaxed);
-    return spec;
-}
-
 void spec_release(struct spec *spec)
 {
     if (spec == NULL || atomic_fetch_sub_explicit(&spec->refs, 1, memory_order_acq_rel) != 1)
@@ -94,7 +88,8 @@ static uint64_t supervisor_offer_spec(struct runtime *rt, struct spec *spec, uin
 {
     struct pending_spec *h = must_calloc(1, sizeof *h);
     uint64_t number = runtime_ref(rt);
-    *h = (struct pending_spec){.number = number, .spec = spec_hold(spec), .parent = parent};
+    atomic_fetch_add_explicit(&spec->refs, 1, memory_order_relaxed);
+    *h = (struct pending_spec){.number = number, .spec = spec, .parent = parent};
     pthread_mutex_lock(&rt->supervised_lock);
     h->next = rt->pending_specs;
     rt->pending_specs = h;

@@ -69,16 +69,12 @@ static uint32_t id_table_distance(uint32_t from, uint32_t to, uint32_t capacity)
     return to >= from ? to - from : to + capacity - from;
 }
 
-static bool id_table_is_power_of_two(uint32_t n)
-{
-    return (n & (n - 1)) == 0;
-}
-
 static uint32_t id_table_next_capacity(uint32_t capacity)
 {
     if (capacity == 0)
         return MIN_SLOTS;
-    return id_table_is_power_of_two(capacity) ? capacity / 2 * 3 : capacity / 3 * 4;
+    const bool is_power_of_two = (capacity & (capacity - 1)) == 0;
+    return is_power_of_two ? capacity / 2 * 3 : capacity / 3 * 4;
 }
 
 /* Stores `slot` at the first free position of its linear probe sequence. The array must not be full. */

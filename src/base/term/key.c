@@ -166,11 +166,10 @@ int mesh_key_buildf_args(struct mesh_pattern *site, mesh_buf *key, const char *p
     if (key == NULL)
         return MESH_EINVAL;
     LOCAL_BUF(term);
-    int rc = mesh_build_compiled(site, NULL, &term, pattern, args, count);
+    const int rc = mesh_build_compiled(site, NULL, &term, pattern, args, count);
     if (rc == MESH_OK)
-        rc = mesh_key_from_term(mesh_buf_term(&term), key);
-    else
-        mesh_buf_clear(key);
+        return mesh_key_from_term(mesh_buf_term(&term), key);
+    mesh_buf_clear(key);
     return rc;
 }
 

@@ -128,13 +128,10 @@ int order_entries(struct order *o, const uint8_t *base, const uint8_t *first, co
 {
     const uint8_t *at = first;
     e->count = pairs;
-    e->list = e->local;
-    if (pairs > sizeof e->local / sizeof *e->local) {
-        e->list = malloc(pairs * sizeof *e->list);
-        if (!e->list) {
-            e->list = e->local;
-            return o->error = MESH_ENOMEM;
-        }
+    e->list = pairs <= sizeof e->local / sizeof *e->local ? e->local : malloc(pairs * sizeof *e->list);
+    if (!e->list) {
+        e->list = e->local;
+        return o->error = MESH_ENOMEM;
     }
     for (uint32_t i = 0; i < pairs && !o->error; i++) {
         e->list[i].key = (uint32_t)(at - base);

@@ -1,6 +1,8 @@
 /* Merging of latency histograms, and percentiles: see histogram.h. */
 #include "base/util/histogram.h"
 
+#include "base/util/minmax.h"
+
 uint64_t histogram_floor_ns(size_t bucket)
 {
     if (bucket < 8)
@@ -17,15 +19,7 @@ void histogram_merge(struct histogram_snapshot *s, struct histogram *h)
         s->count += n;
     }
     s->sum_ns += atomic_load_explicit(&h->sum_ns, memory_order_relaxed);
-    uint64_t max = atomic_load_explicit(&h->max_ns, memory_order_relaxed);
-    s->max_ns = max > s->max_ns ? max : s->max_ns;
-}
-
-/* Returns a bucket's midpoint, capped at the largest recorded value. */
-static uint64_t histogram_midpoint(const struct histogram_snapshot *s, size_t bucket)
-{
-    uint64_t value = (histogram_floor_ns(bucket) + histogram_floor_ns(bucket + 1)) / 2;
-    return value < s->max_ns ? value : s->max_ns;
+    s->max_ns = max_u64(s->max_ns, atomic_load_explicit(&h->max_ns, memory_order_relaxed));
 }
 
 uint64_t histogram_percentile(const struct histogram_snapshot *s, double p)
@@ -41,7 +35,7 @@ uint64_t histogram_percentile(const struct histogram_snapshot *s, double p)
     for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++) {
         below += s->counts[i];
         if (below >= rank)
-            return histogram_midpoint(s, i);
+            return min_u64((histogram_floor_ns(i) + histogram_floor_ns(i + 1)) / 2, s->max_ns); /* the midpoint */
     }
     return s->max_ns;
 }

@@ -390,12 +390,8 @@ static void inspect_step_list(struct inspect_printer *p, struct inspect_frame *f
 {
     char text[8];
     uint8_t c = 0;
-    if (f->tail) {
-        inspect_close(p, "]");
-        return;
-    }
     f->list.at = p->at;
-    enum list_step step = list_next(&f->list, &c);
+    enum list_step step = f->tail ? LIST_END : list_next(&f->list, &c);
     p->at = f->list.at;
     if (step == LIST_END) {
         inspect_close(p, "]");

@@ -53,30 +53,25 @@ static int literal_scan_integer(struct scan *s, mesh_buf *buf)
 }
 
 /* Parses first..last or first..last//step. The default step is 1, or -1 for a descending range, as in Elixir 1.14. */
-static int literal_scan_steps(struct scan *s, mesh_buf *first, mesh_buf *last, mesh_buf *step)
-{
-    int error = literal_scan_integer(s, first);
-    if (!error && !scan_word(s, ".."))
-        error = MESH_EINVAL;
-    error = error ? error : literal_scan_integer(s, last);
-    if (error || scan_word(s, "//"))
-        return error ? error : literal_scan_integer(s, step);
-    return mesh_build(step, "~i", mesh_term_compare(mesh_buf_term(first), mesh_buf_term(last)) <= 0 ? 1 : -1);
-}
-
 int literal_scan_range(struct scan *s, mesh_buf *out)
 {
     LOCAL_BUF(first);
     LOCAL_BUF(last);
     LOCAL_BUF(step);
     LOCAL_BUF(range);
-    int error = literal_scan_steps(s, &first, &last, &step);
+    int error = literal_scan_integer(s, &first);
+    if (!error)
+        error = scan_word(s, "..") ? literal_scan_integer(s, &last) : MESH_EINVAL;
+    if (error)
+        return error;
+    if (scan_word(s, "//"))
+        error = literal_scan_integer(s, &step);
+    else
+        error = mesh_build(&step, "~i", mesh_term_compare(mesh_buf_term(&first), mesh_buf_term(&last)) <= 0 ? 1 : -1);
     if (!error)
         error = mesh_build(&range, "%{__struct__: Range, first: ~t, last: ~t, step: ~t}", mesh_buf_term(&first),
                            mesh_buf_term(&last), mesh_buf_term(&step));
-    if (!error)
-        error = mesh_buf_append(out, range.data, range.len);
-    return error;
+    return error ? error : mesh_buf_append(out, range.data, range.len);
 }
 
 /* ---- dates and times --------------------------------------------------------------------------------------------- */
@@ -249,10 +244,8 @@ int literal_scan_sigil(struct scan *s, mesh_buf *out)
         !scan_word(s, letter == 'U' ? "Z]" : "]"))
         return MESH_EINVAL;
     LOCAL_BUF(term);
-    int error = literal_build_sigil(letter, &m, &term);
-    if (!error)
-        error = mesh_buf_append(out, term.data, term.len);
-    return error;
+    const int error = literal_build_sigil(letter, &m, &term);
+    return error ? error : mesh_buf_append(out, term.data, term.len);
 }
 
 /* ---- regular expressions ----------------------------------------------------------------------------------------- */

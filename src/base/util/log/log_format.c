@@ -152,12 +152,10 @@ size_t log_line(const mesh_log_event *event, bool colour, char *line, size_t siz
     for (size_t i = 0; i < event->count && !l.truncated; i++)
         if (event->fields[i].bytes.data != log_unused_mark)
             log_line_put_field(&l, &event->fields[i]);
-    bool truncated = l.truncated;
+    const char *end = l.truncated ? LOG_LINE_ELLIPSIS "\n" : "\n";
     l.truncated = false;
     l.capacity = size;
-    if (truncated)
-        log_line_put_string(&l, LOG_LINE_ELLIPSIS);
-    log_line_put(&l, "\n", 1);
+    log_line_put_string(&l, end);
     return l.len;
 }
 
