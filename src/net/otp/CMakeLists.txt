@@ -3,7 +3,6 @@ mesh_sources(
     global.c
     global_locker.c
     global_locks.c
-    global_lost.c
     global_multilock.c
     global_names.c
     global_request.c

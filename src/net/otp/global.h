@@ -10,7 +10,7 @@
  *    session tags mismatch  cancel_connect: the session restarts
  *    names, locks           gen_calls register, unregister, set_lock, del_lock from the lock's acquirer
  *    a connection is lost   lost_connection, remove_connection: all nodes disconnect from the lost node, so that
- *                           partitions never overlap. C nodes are exempt (global_lost.c)
+ *                           partitions never overlap. C nodes are exempt (global.c)
  *
  * Like a BEAM, this node shows three pids: the registered server, the locker, which holds the lock for one session at a
  * time, and the registrar, which issues this node's requests. A lock is released when the pid that requested it exits.

@@ -1,7 +1,6 @@
 /* Internal state and functions shared by the files of the global name server:
  *
- *    global.c            events, peers, message dispatch
- *    global_lost.c       lost connections
+ *    global.c            events, peers, lost connections, message dispatch
  *    global_locks.c      the lock table
  *    global_multilock.c  acquiring a lock on several nodes
  *    global_names.c      the name table and name clashes
@@ -153,7 +152,6 @@ void global_send_call(struct global *g, mesh_bytes node, const char *name, uint6
                       mesh_term request);
 bool global_read_known(mesh_term element, mesh_bytes *node, uint32_t *version);
 void global_add_known(struct global *g, mesh_term nodes);
-void global_node_down(struct global *g, struct peer_state *p);
 
 /* Appends the known or the synced nodes as [Node, ...], or the known ones as [{Node, Version}, ...]. */
 enum global_nodes { NODES_KNOWN, NODES_SYNCED, NODES_KNOWN_VERSIONS };
@@ -165,14 +163,6 @@ static inline void global_begin(struct global *g, uint64_t now_ms)
     g->now_ms = now_ms;
     g->idle = false;
 }
-
-/* Notices of lost connections, which prevent overlapping partitions (global_lost.c). */
-bool lost_prevents_overlap(const struct global *g);
-void lost_announce(struct global *g, mesh_bytes node);
-void lost_expire(struct global *g);
-void lost_connection(struct global *g, mesh_term message);
-void lost_remove(struct global *g, mesh_bytes node);
-void lost_fini(struct global *g);
 
 /* This node's table of locks, and monitors on remote processes (global_locks.c). */
 bool lock_set(struct global *g, mesh_term id, mesh_term pid);
