@@ -1,7 +1,6 @@
 mesh_sources(
     erpc.c
     global.c
-    global_locker.c
     global_locks.c
     global_multilock.c
     global_names.c

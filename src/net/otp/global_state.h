@@ -4,8 +4,7 @@
  *    global_locks.c      the lock table
  *    global_multilock.c  acquiring a lock on several nodes
  *    global_names.c      the name table and name clashes
- *    global_session.c    the name exchange between two nodes
- *    global_locker.c     the lock held during a name exchange
+ *    global_session.c    the name exchange between two nodes, and the locker
  *    global_request.c    local requests (the registrar) */
 #ifndef NET_OTP_GLOBAL_STATE_H
 #define NET_OTP_GLOBAL_STATE_H
@@ -211,18 +210,8 @@ void session_cast(struct global *g, struct peer_state *p, mesh_term message);
 bool session_info(struct global *g, struct peer_state *p, mesh_term message);
 bool session_on_reply(struct global *g, struct peer_state *p, uint64_t ref, mesh_term value);
 void session_node_down(struct global *g, mesh_bytes node);
-void session_locked(struct global *g, struct peer_state *p);
 void session_tick(struct global *g);
-
-/* The locker, which holds the lock `global` during a session (global_locker.c). */
 bool locker_reaches_all(const struct global *g);
-void locker_schedule(struct global *g, bool just_synced);
-void locker_idle(struct global *g);
-void locker_poll(struct global *g);
-void locker_on_lock_set(struct global *g, struct peer_state *p, bool set, int64_t tag);
-bool locker_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value);
-void locker_node_down(struct global *g, mesh_bytes node);
-void locker_tick(struct global *g);
 
 /* This node's own requests to register and unregister names (global_request.c). */
 void request_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value);
