@@ -31,7 +31,6 @@ mesh_sources(
     net_worker_io.c
     net_write_io.c
     outbox.c
-    outbox_owed.c
     outbox_sent.c
     peers.c
     read_delay.c
