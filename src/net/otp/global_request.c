@@ -144,7 +144,7 @@ static void global_request_run(struct global *g)
     }
 }
 
-static int global_request_add(struct global *g, mesh_term name, mesh_term pid, uint64_t token, uint64_t now_ms)
+int global_register(struct global *g, mesh_term name, mesh_term pid, uint64_t token, uint64_t now_ms)
 {
     global_begin(g, now_ms);
     if (g->closing)
@@ -166,14 +166,9 @@ static int global_request_add(struct global *g, mesh_term name, mesh_term pid, u
     return MESH_OK;
 }
 
-int global_register(struct global *g, mesh_term name, mesh_term pid, uint64_t token, uint64_t now_ms)
-{
-    return global_request_add(g, name, pid, token, now_ms);
-}
-
 int global_unregister(struct global *g, mesh_term name, uint64_t token, uint64_t now_ms)
 {
-    return global_request_add(g, name, (mesh_term){NULL, 0, NULL}, token, now_ms);
+    return global_register(g, name, (mesh_term){NULL, 0, NULL}, token, now_ms); /* an empty pid unregisters */
 }
 
 bool global_cancel(struct global *g, uint64_t token, uint64_t now_ms)

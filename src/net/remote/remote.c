@@ -437,11 +437,6 @@ void remote_peer_down(struct remote *f, struct worker *w, mesh_bytes peer)
 
 /* ---- local processes ---- */
 
-bool remote_is_alive(struct remote *f, uint64_t number)
-{
-    return route_is_alive(f->runtime, number);
-}
-
 bool remote_watch(struct remote *f, struct worker *w, uint64_t number)
 {
     const struct remote_relation key = {.kind = RELATION_WATCH, .local = number};

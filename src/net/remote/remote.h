@@ -95,9 +95,6 @@ void remote_peer_down(struct remote *f, struct worker *w, mesh_bytes peer);
  * count, because their callers get an error. */
 size_t remote_count_queued(struct remote *f, mesh_bytes peer);
 
-/* Whether the local process with this number is alive. */
-bool remote_is_alive(struct remote *f, uint64_t number);
-
 /* Looks up the remote pid that a local number (its proxy) stands for. Returns false if the proxy is gone. */
 bool remote_pid_of(struct remote *f, uint64_t number, mesh_pid *pid);
 

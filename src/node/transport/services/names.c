@@ -3,10 +3,10 @@
  *
  * Waiters are listed in junction->name_waiters by request token. A waiter that times out cancels its request. Either
  * nothing has changed yet, or the change is already applied locally and propagates without the waiter. */
+#include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/scheduler/task.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
-#include "net/remote/remote.h"
 #include "node/transport/services/services.h"
 
 /* A thread that waits for a name change. The struct lives on that thread's stack. */
@@ -69,7 +69,7 @@ static bool names_find(struct junction *j, mesh_term name, mesh_pid *pid)
     if (mesh_read_pid(&r, pid) != MESH_OK)
         return false;
     const uint64_t number = runtime_number(&j->node->runtime, pid);
-    if (number == 0 || remote_is_alive(j->node->remote, number))
+    if (number == 0 || route_is_alive(&j->node->runtime, number))
         return true;
     global_process_exited(j->system.global, number);
     return false;
@@ -136,7 +136,7 @@ int junction_whereis(struct junction *j, mesh_term name, mesh_pid *pid)
 int junction_register(struct junction *j, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms)
 {
     const struct runtime *rt = &j->node->runtime;
-    if (strcmp(pid->node, rt->name) == 0 && !remote_is_alive(j->node->remote, runtime_number(rt, pid)))
+    if (strcmp(pid->node, rt->name) == 0 && !route_is_alive(&j->node->runtime, runtime_number(rt, pid)))
         return MESH_ENOPROCESS;
     LOCAL_BUF(term);
     int rc = mesh_put_pid(&term, pid);

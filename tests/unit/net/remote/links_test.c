@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "actor/runtime/routing/route_pid.h"
 #include "base/util/threads/perturb.h"
 #include "net/remote/remote.h"
 #include "support/fixtures/setup.h"
@@ -211,7 +212,7 @@ TEST(test_proxies_are_bounded)
 TEST(test_watch_reports_exit)
 {
     mesh_pid x = pid_of("x");
-    assert_true(remote_is_alive(remote, x.number));
+    assert_true(route_is_alive(&node->runtime, x.number));
     assert_true(remote_watch(remote, NULL, x.number));
     assert_true(remote_watch(remote, NULL, x.number));
     expect_counts(1, 0);
@@ -221,11 +222,11 @@ TEST(test_watch_reports_exit)
     pid_of("x");
     assert_int_equal(gone_count(), 1);
     assert_true(gone_last() == x.number);
-    assert_false(remote_is_alive(remote, x.number));
+    assert_false(route_is_alive(&node->runtime, x.number));
     assert_false(remote_watch(remote, NULL, x.number));
     assert_false(remote_watch(remote, NULL, PIDS_REMOTE));
-    assert_false(remote_is_alive(remote, 0));
-    assert_false(remote_is_alive(remote, UINT64_MAX));
+    assert_false(route_is_alive(&node->runtime, 0));
+    assert_false(route_is_alive(&node->runtime, UINT64_MAX));
     expect_counts(0, 0);
 }
 

@@ -1,4 +1,5 @@
 /* Tests of incoming gen_server calls and casts from other nodes, to processes and to the registered name `mesh`. */
+#include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/threads/wait.h"
 #include "net/remote/remote.h"
@@ -285,7 +286,7 @@ TEST(test_failed_call_of_a_surviving_process)
     expect("beam@host down x b ref1 :MESH_EBADID");
     assert_true(come_act_call(&b, &x, act_ok, NULL));
     expect(answer("x", 1, ":ok"));
-    assert_true(remote_is_alive(remote, x.number));
+    assert_true(route_is_alive(&node->runtime, x.number));
     expect_nothing();
 }
 
