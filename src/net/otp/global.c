@@ -198,13 +198,13 @@ struct lost {
     char a[NAME_MAX_BYTES + 1], b[NAME_MAX_BYTES + 1];
 };
 
-static bool lost_prevents_overlap(const struct global *g)
+static bool global_lost_prevents_overlap(const struct global *g)
 {
     return !g->config.overlapping && !g->closing;
 }
 
 /* Sends a message to every connected peer that is known or in a session, apart from the node `except`. */
-static void lost_multicast(struct global *g, mesh_bytes except, mesh_term message)
+static void global_lost_multicast(struct global *g, mesh_bytes except, mesh_term message)
 {
     for (struct peer_state *p = g->peers; p; p = p->next) {
         if (!p->up || !(p->known || p->pending) || bytes_equal_text(except, p->name))
@@ -214,15 +214,15 @@ static void lost_multicast(struct global *g, mesh_bytes except, mesh_term messag
     }
 }
 
-static void lost_announce(struct global *g, mesh_bytes node)
+static void global_lost_announce(struct global *g, mesh_bytes node)
 {
     LOCAL_BUF(message);
     if (mesh_build(&message, "{:lost_connection, ~a, ~i, ~i, ~a}", service_self(g->service), g->incarnation,
                    ++g->last_op, node) == MESH_OK)
-        lost_multicast(g, node, mesh_buf_term(&message));
+        global_lost_multicast(g, node, mesh_buf_term(&message));
 }
 
-static void lost_expire(struct global *g)
+static void global_lost_expire(struct global *g)
 {
     size_t count = 0;
     for (struct lost **at = &g->lost; *at;) {
@@ -237,7 +237,7 @@ static void lost_expire(struct global *g)
 }
 
 /* Records the notice that node `a` has lost node `b`. Returns false if that notice or a later one is known. */
-static bool lost_is_new(struct global *g, mesh_bytes a, mesh_bytes b, int64_t incarnation, int64_t op)
+static bool global_lost_is_new(struct global *g, mesh_bytes a, mesh_bytes b, int64_t incarnation, int64_t op)
 {
     struct lost *l = g->lost;
     while (l && !(bytes_equal_text(a, l->a) && bytes_equal_text(b, l->b)))
@@ -254,11 +254,11 @@ static bool lost_is_new(struct global *g, mesh_bytes a, mesh_bytes b, int64_t in
     l->incarnation = incarnation;
     l->op = op;
     l->until_ms = g->now_ms + GLOBAL_LOST_MS;
-    lost_expire(g);
+    global_lost_expire(g);
     return true;
 }
 
-static void lost_connection(struct global *g, mesh_term message)
+static void global_lost_connection(struct global *g, mesh_term message)
 {
     mesh_bytes a, b;
     int64_t incarnation, op;
@@ -266,9 +266,9 @@ static void lost_connection(struct global *g, mesh_term message)
         !names_valid_node(a) || !names_valid_node(b))
         return;
     struct peer_state *p = peer_find(g, global_is_self(g, b) ? a : b);
-    if ((p && p->is_mesh) || !lost_prevents_overlap(g) || !lost_is_new(g, a, b, incarnation, op))
+    if ((p && p->is_mesh) || !global_lost_prevents_overlap(g) || !global_lost_is_new(g, a, b, incarnation, op))
         return;
-    lost_multicast(g, a, message);
+    global_lost_multicast(g, a, message);
     if (!p || !(p->known || p->pending))
         return;
     LOCAL_BUF(request);
@@ -277,7 +277,7 @@ static void lost_connection(struct global *g, mesh_term message)
     p->removing = true;
 }
 
-static void lost_remove(struct global *g, mesh_bytes node)
+static void global_lost_remove(struct global *g, mesh_bytes node)
 {
     struct peer_state *p = peer_find(g, node);
     if (!p || !(p->known || p->pending))
@@ -287,7 +287,7 @@ static void lost_remove(struct global *g, mesh_bytes node)
     p->removing = true;
 }
 
-static void lost_fini(struct global *g)
+static void global_lost_fini(struct global *g)
 {
     while (g->lost) {
         struct lost *l = g->lost;
@@ -328,8 +328,8 @@ void global_peer_down(struct global *g, mesh_bytes peer, uint64_t now_ms)
     p->up = false;
     session_node_down(g, peer);
     request_node_down(g, peer);
-    if (lost && !p->is_mesh && lost_prevents_overlap(g))
-        lost_announce(g, peer);
+    if (lost && !p->is_mesh && global_lost_prevents_overlap(g))
+        global_lost_announce(g, peer);
     global_node_down(g, p);
     assert(g->locking != p);
     global_peer_remove(g, p);
@@ -424,9 +424,9 @@ void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64
     else if (mesh_match(message, "{:whereis, _, {~t, _}}", &from) == MESH_OK && service_type(from) == MESH_TYPE_PID)
         lock_whereis(g, peer, message);
     else if (mesh_match(message, "{:remove_connection, ~a}", &node) == MESH_OK)
-        lost_remove(g, node);
+        global_lost_remove(g, node);
     else if (mesh_match(message, "{:lost_connection, _, _, _, _}") == MESH_OK)
-        lost_connection(g, message);
+        global_lost_connection(g, message);
     else if (!session_info(g, p, message))
         global_on_reply(g, p, message);
 }
@@ -454,7 +454,7 @@ void global_tick(struct global *g, uint64_t now_ms)
     g->now_ms = now_ms;
     if (g->idle)
         return;
-    lost_expire(g);
+    global_lost_expire(g);
     if (g->closing)
         return;
     session_tick(g);
@@ -489,7 +489,7 @@ void global_destroy(struct global *g)
     while (g->peers)
         global_peer_remove(g, g->peers);
     hash_table_fini(&g->by_name, NULL);
-    lost_fini(g);
+    global_lost_fini(g);
     free(g);
 }
 

@@ -123,7 +123,7 @@ static void global_request_begin(struct global *g, struct global_request *r)
     r->wake_ms = 0;
     if (!global_request_knows_all_names(g))
         return; /* the next tick tries again */
-    if (!locker_reaches_all(g) || global_request_prepare(g, r) != MESH_OK)
+    if (!global_locker_reaches_all(g) || global_request_prepare(g, r) != MESH_OK)
         global_request_retry(g, r);
     else
         global_request_advance(g, r, multilock_run(g, &r->multilock));

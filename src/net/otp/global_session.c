@@ -22,7 +22,7 @@
 /* ---- starting and ending a session ------------------------------------------------------------------------------- */
 
 /* Schedules the locker's next attempt to take the lock. The delay gives the lockers of other nodes a turn. */
-static void locker_schedule(struct global *g, bool just_synced)
+static void global_locker_schedule(struct global *g, bool just_synced)
 {
     uint64_t known = 0;
     for (const struct peer_state *p = g->peers; p; p = p->next)
@@ -31,12 +31,12 @@ static void locker_schedule(struct global *g, bool just_synced)
     g->locker_due_ms = g->now_ms + (just_synced ? 0 : wait_ms);
 }
 
-static void locker_idle(struct global *g)
+static void global_locker_idle(struct global *g)
 {
     g->locking = NULL;
     g->locker = LOCKER_IDLE;
     multilock_release(g, &g->locker_lock);
-    locker_schedule(g, false);
+    global_locker_schedule(g, false);
 }
 
 void session_clear(struct peer_state *p)
@@ -82,7 +82,7 @@ void session_end(struct global *g, struct peer_state *p)
         session_send_cancel(g, p, p->peer_tag);
     session_clear(p);
     if (g->locking == p)
-        locker_idle(g);
+        global_locker_idle(g);
 }
 
 static void session_restart(struct global *g, struct peer_state *p)
@@ -128,7 +128,7 @@ static void session_init_connect(struct global *g, struct peer_state *p, uint32_
     global_info(g, p, mesh_build(&message, "{:init_connect_ack, ~a, ~i, ~i}", service_self(g->service), tag, p->my_tag),
                 &message);
     if (g->locker == LOCKER_IDLE)
-        locker_schedule(g, false);
+        global_locker_schedule(g, false);
 }
 
 static void session_init_connect_ack(struct global *g, struct peer_state *p, int64_t my_tag, int64_t peer_tag)
@@ -187,7 +187,7 @@ static void session_finish(struct global *g, struct peer_state *p)
     session_end(g, p);
     p->known = p->synced = true;
     global_add_known(g, peer_known);
-    locker_schedule(g, true);
+    global_locker_schedule(g, true);
     mesh_term_release(&peer_known);
 }
 
@@ -253,7 +253,7 @@ static void session_new_nodes(struct global *g, mesh_term ops, mesh_term nodes, 
 /* ---- the locker -------------------------------------------------------------------------------------------------- */
 
 /* Prepares the lock for a session with the peer. It covers the known nodes, this node and, if `active`, the peer. */
-static int locker_prepare(struct global *g, struct peer_state *p, bool active)
+static int global_locker_prepare(struct global *g, struct peer_state *p, bool active)
 {
     LOCAL_BUF(buf);
     LOCAL_BUF(requester);
@@ -267,7 +267,7 @@ static int locker_prepare(struct global *g, struct peer_state *p, bool active)
                  : multilock_start(g, &g->locker_lock, mesh_buf_term(&requester), MULTILOCK_PAIR, active ? p : NULL);
 }
 
-static void locker_send_lock_set(struct global *g, const struct peer_state *p, bool set)
+static void global_locker_send_lock_set(struct global *g, const struct peer_state *p, bool set)
 {
     const mesh_pid pid = service_pid(g->service, g->config.locker);
     LOCAL_BUF(known);
@@ -279,7 +279,7 @@ static void locker_send_lock_set(struct global *g, const struct peer_state *p, b
 }
 
 /* Handles the peer's lock_set message, which says whether its locker got the lock. The state is WAITS_PEER. */
-static void locker_handle_peer_lock(struct global *g, struct peer_state *p)
+static void global_locker_handle_peer_lock(struct global *g, struct peer_state *p)
 {
     assert(g->locker == LOCKER_WAITS_PEER && g->locking == p);
     const enum peer_lock state = p->lock_set;
@@ -287,10 +287,10 @@ static void locker_handle_peer_lock(struct global *g, struct peer_state *p)
     if (state == PEER_LOCK_SET)
         session_locked(g, p);
     else if (state == PEER_LOCK_FAILED)
-        locker_idle(g);
+        global_locker_idle(g);
 }
 
-static void locker_on_lock_result(struct global *g, enum multilock_result result)
+static void global_locker_on_lock_result(struct global *g, enum multilock_result result)
 {
     struct peer_state *p = g->locking;
     if (result == MULTILOCK_PENDING || !p)
@@ -300,21 +300,21 @@ static void locker_on_lock_result(struct global *g, enum multilock_result result
     g->locker_since_ms = g->now_ms;
     if (result == MULTILOCK_FAILED) {
         if (!active)
-            locker_send_lock_set(g, p, false);
-        locker_idle(g);
+            global_locker_send_lock_set(g, p, false);
+        global_locker_idle(g);
         return;
     }
-    locker_send_lock_set(g, p, true);
+    global_locker_send_lock_set(g, p, true);
     if (!active) {
         session_locked(g, p);
         return;
     }
     g->locker = LOCKER_WAITS_PEER;
-    locker_handle_peer_lock(g, p);
+    global_locker_handle_peer_lock(g, p);
 }
 
 /* Returns whether all known nodes are connected. A known node without a connection is being dialled. */
-bool locker_reaches_all(const struct global *g)
+bool global_locker_reaches_all(const struct global *g)
 {
     for (const struct peer_state *p = g->peers; p; p = p->next)
         if (p->known && !p->up)
@@ -324,36 +324,36 @@ bool locker_reaches_all(const struct global *g)
 
 /* Starts locking for a session with a peer. Fails if a known node is unreachable, since that node would never learn of
  * the peer. */
-static void locker_begin(struct global *g, struct peer_state *p, bool active)
+static void global_locker_begin(struct global *g, struct peer_state *p, bool active)
 {
     assert(g->locker == LOCKER_IDLE && g->locking == NULL);
     assert(p->pending && p->peer_locker.len > 0);
     g->locking = p;
     g->locker = active ? LOCKER_ACTIVE : LOCKER_PASSIVE;
     g->locker_since_ms = g->now_ms;
-    if (!locker_reaches_all(g))
-        locker_on_lock_result(g, MULTILOCK_FAILED);
-    else if (locker_prepare(g, p, active) != MESH_OK)
-        locker_idle(g);
+    if (!global_locker_reaches_all(g))
+        global_locker_on_lock_result(g, MULTILOCK_FAILED);
+    else if (global_locker_prepare(g, p, active) != MESH_OK)
+        global_locker_idle(g);
     else
-        locker_on_lock_result(g, multilock_run(g, &g->locker_lock));
+        global_locker_on_lock_result(g, multilock_run(g, &g->locker_lock));
 }
 
 /* If the locker is idle, starts locking for a peer that has reported its own lock as set. */
-static void locker_poll(struct global *g)
+static void global_locker_poll(struct global *g)
 {
     struct peer_state *p = g->has_lock_sets ? g->peers : NULL;
     for (; p && g->locker == LOCKER_IDLE; p = p->next) {
         const enum peer_lock state = p->lock_set;
         p->lock_set = PEER_LOCK_NONE;
         if (state == PEER_LOCK_SET && p->pending)
-            locker_begin(g, p, false);
+            global_locker_begin(g, p, false);
     }
     g->has_lock_sets = p != NULL;
 }
 
 /* Picks a random peer with a pending session. */
-static struct peer_state *locker_pick(struct global *g)
+static struct peer_state *global_locker_pick(struct global *g)
 {
     struct peer_state *picked = NULL;
     uint64_t seen = 0;
@@ -363,37 +363,37 @@ static struct peer_state *locker_pick(struct global *g)
     return picked;
 }
 
-static void locker_on_lock_set(struct global *g, struct peer_state *p, bool set, int64_t tag)
+static void global_locker_on_lock_set(struct global *g, struct peer_state *p, bool set, int64_t tag)
 {
     if (tag != p->my_tag)
         return;
     p->lock_set = set ? PEER_LOCK_SET : PEER_LOCK_FAILED;
     g->has_lock_sets = true;
     if (g->locker == LOCKER_WAITS_PEER && g->locking == p)
-        locker_handle_peer_lock(g, p);
-    locker_poll(g);
+        global_locker_handle_peer_lock(g, p);
+    global_locker_poll(g);
 }
 
-static bool locker_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value)
+static bool global_locker_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value)
 {
     bool yes = false;
     if (!g->locking || ref != g->locker_lock.ref)
         return false;
     mesh_match(value, "~o", &yes);
-    locker_on_lock_result(g, multilock_on_reply(g, &g->locker_lock, node, yes));
-    locker_poll(g);
+    global_locker_on_lock_result(g, multilock_on_reply(g, &g->locker_lock, node, yes));
+    global_locker_poll(g);
     return true;
 }
 
-static void locker_node_down(struct global *g, mesh_bytes node)
+static void global_locker_node_down(struct global *g, mesh_bytes node)
 {
     const enum multilock_result result = multilock_node_down(g, &g->locker_lock, node);
     if (g->locking && g->locker <= LOCKER_PASSIVE)
-        locker_on_lock_result(g, result);
+        global_locker_on_lock_result(g, result);
 }
 
 /* Releases the lock when a step times out. If the lock was fully acquired, also disconnects the waiting peer. */
-static void locker_check_timeout(struct global *g)
+static void global_locker_check_timeout(struct global *g)
 {
     struct peer_state *p = g->locking;
     if (!p || g->now_ms < g->locker_since_ms + GLOBAL_STEP_MS)
@@ -401,24 +401,24 @@ static void locker_check_timeout(struct global *g)
     limit_reached(g->service->limits, LIMIT_GLOBAL);
     if (g->locker <= LOCKER_PASSIVE) {
         multilock_release(g, &g->locker_lock);
-        locker_on_lock_result(g, MULTILOCK_FAILED);
+        global_locker_on_lock_result(g, MULTILOCK_FAILED);
         return;
     }
     g->service->actions->disconnect(g->service->context, mesh_str(p->name));
     session_end(g, p);
 }
 
-static void locker_tick(struct global *g)
+static void global_locker_tick(struct global *g)
 {
-    locker_check_timeout(g);
-    locker_poll(g);
+    global_locker_check_timeout(g);
+    global_locker_poll(g);
     if (g->locker != LOCKER_IDLE || g->now_ms < g->locker_due_ms)
         return;
-    struct peer_state *p = locker_reaches_all(g) && !lock_global_is_set(g) ? locker_pick(g) : NULL;
+    struct peer_state *p = global_locker_reaches_all(g) && !lock_global_is_set(g) ? global_locker_pick(g) : NULL;
     if (p)
-        locker_begin(g, p, true);
+        global_locker_begin(g, p, true);
     else
-        locker_schedule(g, false);
+        global_locker_schedule(g, false);
 }
 
 /* ---- incoming messages ------------------------------------------------------------------------------------------- */
@@ -437,7 +437,7 @@ void session_cast(struct global *g, struct peer_state *p, mesh_term message)
         if (service_type(a) == MESH_TYPE_PID && tag != 0)
             session_init_connect(g, p, version, tag, a);
     } else if (mesh_match(message, "{:lock_set, ~t, ~o, _, ~i}", &a, &set, &tag) == MESH_OK) {
-        locker_on_lock_set(g, p, set, tag);
+        global_locker_on_lock_set(g, p, set, tag);
     } else if (mesh_match(message, "{:exchange, ~a, ~t, _, ~i}", &node, &a, &tag) == MESH_OK) {
         if (tag == p->my_tag && tag != 0)
             session_exchange(g, p, a);
@@ -451,7 +451,7 @@ void session_cast(struct global *g, struct peer_state *p, mesh_term message)
         p->pending = false;
         session_end(g, p);
     }
-    locker_poll(g);
+    global_locker_poll(g);
 }
 
 bool session_info(struct global *g, struct peer_state *p, mesh_term message)
@@ -466,7 +466,7 @@ bool session_info(struct global *g, struct peer_state *p, mesh_term message)
     } else {
         return false;
     }
-    locker_poll(g);
+    global_locker_poll(g);
     return true;
 }
 
@@ -481,14 +481,14 @@ static struct peer_state *session_find_clash(const struct global *g)
 bool session_on_reply(struct global *g, struct peer_state *p, uint64_t ref, mesh_term value)
 {
     const mesh_bytes node = mesh_str(p->name);
-    if (locker_on_reply(g, node, ref, value))
+    if (global_locker_on_reply(g, node, ref, value))
         return true;
     struct peer_state *q = session_find_clash(g);
     if (!q || q->clash_ref != ref || !bytes_equal_text(node, q->clash_node))
         return false;
     if (names_on_clash_reply(g, q, value))
         session_compared(g, q);
-    locker_poll(g);
+    global_locker_poll(g);
     return true;
 }
 
@@ -506,7 +506,7 @@ void session_node_down(struct global *g, mesh_bytes node)
     struct peer_state *p = session_find_clash(g);
     if (p && bytes_equal_text(node, p->clash_node))
         session_on_clash_timeout(g, p);
-    locker_node_down(g, node);
+    global_locker_node_down(g, node);
 }
 
 void session_tick(struct global *g)
@@ -514,5 +514,5 @@ void session_tick(struct global *g)
     struct peer_state *p = session_find_clash(g);
     if (p && g->now_ms >= p->clash_ms + GLOBAL_CLASH_MS)
         session_on_clash_timeout(g, p);
-    locker_tick(g);
+    global_locker_tick(g);
 }

@@ -211,7 +211,7 @@ bool session_info(struct global *g, struct peer_state *p, mesh_term message);
 bool session_on_reply(struct global *g, struct peer_state *p, uint64_t ref, mesh_term value);
 void session_node_down(struct global *g, mesh_bytes node);
 void session_tick(struct global *g);
-bool locker_reaches_all(const struct global *g);
+bool global_locker_reaches_all(const struct global *g);
 
 /* This node's own requests to register and unregister names (global_request.c). */
 void request_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value);
