@@ -18,6 +18,7 @@
 
 #define SQLITE_MAGIC "SQLite format 3"
 #define SQLITE_RESCUE "; run `mesh rescue` to recover the intact data"
+#define SQLITE_IN_USE "in use by another program: stop that program, or choose another file"
 #define SQLITE_NOT_WRITABLE "not writable: check the permissions of the file and its directory"
 
 /* SQLITE_FCNTL_RESERVE_BYTES needs 3.33; Debian 11 has 3.34. */
@@ -77,29 +78,17 @@ static enum store_cause sqlite_cause_of(int code, int error)
 
 int sqlite_describe(const char *path, int code, int error, const char *text, store_reason *why)
 {
-    const char *message = NULL;
-    switch (code & 0xff) {
-    case SQLITE_FULL:
-        message = "the disk is full: free some space";
-        break;
-    case SQLITE_READONLY:
-    case SQLITE_PERM:
-        message = SQLITE_NOT_WRITABLE;
-        break;
-    case SQLITE_CANTOPEN:
-        message = "cannot open or create the file: check that its directory exists and is writable";
-        break;
-    case SQLITE_BUSY:
-    case SQLITE_LOCKED:
-        message = "in use by another program: stop that program, or choose another file";
-        break;
-    case SQLITE_NOTADB:
-    case SQLITE_CORRUPT:
-        message = "the file is damaged" SQLITE_RESCUE;
-        break;
-    default:
-        break;
-    }
+    static const char *const messages[256] = {
+        [SQLITE_FULL] = "the disk is full: free some space",
+        [SQLITE_READONLY] = SQLITE_NOT_WRITABLE,
+        [SQLITE_PERM] = SQLITE_NOT_WRITABLE,
+        [SQLITE_CANTOPEN] = "cannot open or create the file: check that its directory exists and is writable",
+        [SQLITE_BUSY] = SQLITE_IN_USE,
+        [SQLITE_LOCKED] = SQLITE_IN_USE,
+        [SQLITE_NOTADB] = "the file is damaged" SQLITE_RESCUE,
+        [SQLITE_CORRUPT] = "the file is damaged" SQLITE_RESCUE,
+    };
+    const char *message = messages[code & 0xff];
     if (error == EFBIG)
         message = "file size limit exceeded: raise `ulimit -f`";
     if (error == EDQUOT)
