@@ -245,7 +245,7 @@ int file_settle_within(struct file *f, uint32_t timeout_ms, store_reason *why)
     if (merged)
         return MESH_OK;
     if (failure.text[0] != '\0')
-        return store_explain_as(why, failure.cause, "%s", failure.text);
+        return store_relay(why, &failure);
     return store_explain(why, "%s: the journal was not merged: the disk is stalled, or no thread could start",
                          f->database.path);
 }

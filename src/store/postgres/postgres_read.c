@@ -322,10 +322,8 @@ int postgres_read(void *context, struct store_read *const *reads, uint32_t *coun
 {
     struct postgres *p = context;
     const struct postgres_read_form *form = postgres_form_of(p, reads[0]->kind);
-    if (form == NULL) {
-        *why = p->tables.why_not;
-        return MESH_ESYSTEM;
-    }
+    if (form == NULL)
+        return store_relay(why, &p->tables.why_not);
     struct postgres_reads batch = {reads, 0};
     uint32_t positions = 0;
     while (batch.count < *count && positions < POSTGRES_POSITIONS_MAX)

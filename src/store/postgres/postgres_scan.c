@@ -205,10 +205,8 @@ int postgres_count_clients(void *context, struct store_clients *clients, store_r
 {
     store_reason failure = {0};
     PGresult *result = postgres_query(context, postgres_scan_clients, NULL, NULL, &failure);
-    if (result == NULL && postgres_is_outage(&failure)) {
-        *why = failure;
-        return MESH_ESYSTEM;
-    }
+    if (result == NULL && postgres_is_outage(&failure))
+        return store_relay(why, &failure);
     clients->hidden = result == NULL;
     clients->all = result != NULL ? postgres_number(result, 0, 0) : 0;
     clients->nodes = result != NULL ? postgres_number(result, 0, 1) : 0;

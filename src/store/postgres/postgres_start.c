@@ -119,8 +119,7 @@ static int postgres_create(struct postgres *p, enum postgres_condition before, s
             "the tables are incomplete or from an older version of Mesh, and this role cannot upgrade "
             "them: start a node once as the role that owns them (%s)",
             failure.text);
-    *why = failure;
-    return MESH_ESYSTEM;
+    return store_relay(why, &failure);
 }
 
 /* ---- Other stores in the database ---- */
@@ -269,7 +268,7 @@ static int postgres_survey_additions(struct postgres *p, bool *exist, store_reas
     p->tables.has_load_function = p->tables.can_read && postgres_is_true(result, 0, 3);
     const bool failed = result == NULL && postgres_is_transient(p, state);
     pq.clear(result);
-    return failed ? store_explain_as(why, failure.cause, "%s", failure.text) : MESH_OK;
+    return failed ? store_relay(why, &failure) : MESH_OK;
 }
 
 /* Makes one attempt, which may fail because another node was faster. Sets state and *failure if it fails. */
@@ -279,8 +278,7 @@ static int postgres_add_additions(struct postgres *p, bool *exist, char state[6]
     PGresult *result = postgres_change_schema(p, p->conn, postgres_tables_statements, state, failure);
     const bool is_transient = result == NULL && postgres_is_transient(p, state);
     pq.clear(result);
-    return is_transient ? store_explain_as(why, failure->cause, "%s", failure->text)
-                        : postgres_survey_additions(p, exist, why);
+    return is_transient ? store_relay(why, failure) : postgres_survey_additions(p, exist, why);
 }
 
 static void postgres_explain_additions(struct postgres *p, bool exist, const char state[6], const store_reason *failure)
@@ -323,7 +321,7 @@ static int postgres_renew_functions(struct postgres *p, store_reason *why)
     const bool may_renew = result == NULL || postgres_is_true(result, 0, 1); /* with pg_proc hidden, it tries */
     pq.clear(result);
     if (failed)
-        return store_explain_as(why, failure.cause, "%s", failure.text);
+        return store_relay(why, &failure);
     if (!is_old && p->tables.has_load_function)
         return MESH_OK;
     store_reason *why_not = is_old ? &p->findings.old_function : &p->findings.no_load_function;

@@ -21,7 +21,7 @@ static int postgres_list_no_tables(struct postgres *p, store_reason *why)
         return MESH_ESYSTEM;
     const bool has_tables = pq.ntuples(result) > 0;
     pq.clear(result);
-    return has_tables ? store_explain_as(why, p->tables.why_not.cause, "%s", p->tables.why_not.text) : MESH_OK;
+    return has_tables ? store_relay(why, &p->tables.why_not) : MESH_OK;
 }
 
 int postgres_list_tables(void *context, const struct store_id *of, store_summary_fn item, void *item_context,

@@ -38,10 +38,7 @@ static void pq_find(void)
 int pq_load(store_reason *why)
 {
     pthread_once(&pq_once, pq_find);
-    if (pq_missing.text[0] == '\0')
-        return MESH_OK;
-    *why = pq_missing;
-    return MESH_ESYSTEM;
+    return pq_missing.text[0] == '\0' ? MESH_OK : store_relay(why, &pq_missing);
 }
 
 const char *pq_value(const PQconninfoOption *options, const char *keyword)

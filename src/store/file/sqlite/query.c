@@ -86,9 +86,8 @@ int query_end(struct query *q, store_reason *why)
     query_reset(q);
     if (!q->failed)
         return MESH_OK;
-    *why = q->why;
     q->failed = false;
-    return MESH_ESYSTEM;
+    return store_relay(why, &q->why);
 }
 
 void query_fini(struct query *q)

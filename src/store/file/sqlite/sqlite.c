@@ -61,10 +61,7 @@ static void sqlite_find(void)
 int sqlite_load(store_reason *why)
 {
     pthread_once(&sqlite_once, sqlite_find);
-    if (sqlite_missing.text[0] == '\0')
-        return MESH_OK;
-    *why = sqlite_missing;
-    return MESH_ESYSTEM;
+    return sqlite_missing.text[0] == '\0' ? MESH_OK : store_relay(why, &sqlite_missing);
 }
 
 static enum store_cause sqlite_cause_of(int code, int error)
