@@ -118,12 +118,8 @@ struct awaited_save *awaited_save_create(struct store *store, const struct store
     copy->of = store_pack_id(&to, save->of);
     copy->rows = s->rows;
     copy->done = store_awaited_on_done;
-    for (uint32_t i = 0; i < save->row_count; i++) {
-        s->rows[i] = save->rows[i];
-        s->rows[i].name = bytes_pack(&to, save->rows[i].name);
-        if (save->rows[i].value.data != NULL) /* NULL deletes the row */
-            s->rows[i].value = bytes_pack(&to, save->rows[i].value);
-    }
+    for (uint32_t i = 0; i < save->row_count; i++)
+        s->rows[i] = store_pack_row(&to, save->rows[i]);
     completion_init(&s->ended, 1, free, s);
     return s;
 }

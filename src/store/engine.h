@@ -37,6 +37,15 @@ static inline uint64_t store_stored_due_ms(const struct store_row *row)
     return store_parks_part(row->part) && row->due_ms == 0 ? STORE_DUE_PARKED : row->due_ms;
 }
 
+/* Like bytes_pack, for the name and the value. A value whose data is NULL stays so. */
+static inline struct store_row store_pack_row(uint8_t **cursor, struct store_row row)
+{
+    row.name = bytes_pack(cursor, row.name);
+    if (row.value.data != NULL)
+        row.value = bytes_pack(cursor, row.value);
+    return row;
+}
+
 /* Returns a stored row as it was saved. */
 static inline struct store_row store_unpark(const struct store_row *row)
 {

@@ -26,10 +26,7 @@ void store_page_add(struct store_page *page, const struct store_entry *entry)
         return;
     struct store_entry *copy = &page->entries[page->count++];
     copy->of = store_pack_id(&to, *of);
-    copy->row = store_unpark(row);
-    copy->row.name = bytes_pack(&to, row->name);
-    if (row->value.data != NULL)
-        copy->row.value = bytes_pack(&to, row->value);
+    copy->row = store_pack_row(&to, store_unpark(row));
     page->bytes += row->value.len;
 }
 

@@ -41,9 +41,7 @@ struct memory_row *memory_copy_row(struct memory_process *process, const struct 
     struct memory_row *copy = must_calloc(1, sizeof *copy + row->name.len + row->value.len + 1);
     uint8_t *to = (uint8_t *)(copy + 1);
     copy->process = process;
-    copy->row.part = row->part;
-    copy->row.name = bytes_pack(&to, row->name);
-    copy->row.value = bytes_pack(&to, row->value);
+    copy->row = store_pack_row(&to, *row);
     copy->row.due_ms = store_stored_due_ms(row);
     return copy;
 }

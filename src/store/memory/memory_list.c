@@ -235,11 +235,9 @@ static void memory_copy_scanned(struct memory_copy *copy, const struct memory_pr
     if (copy->count == copy->capacity)
         ARRAY_MUST_GROW(copy->all, copy->capacity, 16);
     struct store_scanned *scanned = &copy->all[copy->count++];
-    *scanned = (struct store_scanned){.index = index, .version = process->version, .row = *row};
+    *scanned = (struct store_scanned){.index = index, .version = process->version};
     scanned->of = store_pack_id(&to, *of);
-    scanned->row.name = bytes_pack(&to, row->name);
-    if (row->value.data != NULL)
-        scanned->row.value = bytes_pack(&to, row->value);
+    scanned->row = store_pack_row(&to, *row);
 }
 
 /* Copies the rows of a set from `node` on, while their part is below `end`. Returns the next one. */
