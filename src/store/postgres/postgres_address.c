@@ -146,9 +146,7 @@ int postgres_read_address(struct postgres *p, store_reason *why)
     } else {
         postgres_explain_address(p->where, is_url, wrong, why);
     }
-    if (options != NULL)
-        pq.conninfoFree(options);
-    if (wrong != NULL)
-        pq.freemem(wrong);
+    pq.conninfoFree(options);
+    pq.freemem(wrong);
     return ok ? MESH_OK : MESH_EINVAL;
 }

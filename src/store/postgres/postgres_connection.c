@@ -112,7 +112,8 @@ static void postgres_extend_deadline(struct postgres *p)
     atomic_store_explicit(&p->expired_ms, now_ms, memory_order_relaxed);
 }
 
-int postgres_watch(struct postgres *p, struct postgres_conn *conn, struct postgres_wait *wait, store_reason *why)
+/* The checks of postgres_poll, without its wait. It does not call libpq. */
+static int postgres_watch(struct postgres *p, struct postgres_conn *conn, struct postgres_wait *wait, store_reason *why)
 {
     const uint64_t now_ms = os_now_ms();
     if (now_ms - wait->asked_ms >= p->times.stall_ms) {
@@ -399,13 +400,4 @@ PGresult *postgres_run_script(struct postgres *p, struct postgres_conn *conn, co
     const bool queued = !conn->lost && pq.sendQuery(conn->pq, script) != 0;
     free(script);
     return postgres_flush(p, conn, queued, state, why) == MESH_OK ? postgres_end_run(p, conn, state, why) : NULL;
-}
-
-PGresult *postgres_change_schema(struct postgres *p, struct postgres_conn *conn, const char *statements, char state[6],
-                                 store_reason *why)
-{
-    conn->limit_ms = p->times.silent_ms * POSTGRES_LONG_FACTOR;
-    PGresult *result = postgres_run_script(p, conn, statements, state, why);
-    conn->limit_ms = 0;
-    return result;
 }

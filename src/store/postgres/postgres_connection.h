@@ -64,9 +64,6 @@ int postgres_wait_check(struct postgres *p, const struct postgres_wait *wait, st
 int postgres_poll(struct postgres *p, struct postgres_conn *conn, short events, struct postgres_wait *wait, bool *ready,
                   store_reason *why);
 
-/* The checks of postgres_poll, without its wait. It does not call libpq. */
-int postgres_watch(struct postgres *p, struct postgres_conn *conn, struct postgres_wait *wait, store_reason *why);
-
 /* Sends and receives what it can without blocking. Returns the poll events to wait for, or 0 if the statement has ended
  * or the connection is lost. */
 short postgres_pump(struct postgres_conn *conn);
@@ -97,10 +94,6 @@ void postgres_lift_timeout(struct postgres_conn *conn);
 /* Like postgres_run, for several statements. The result is the last one's, as text. */
 PGresult *postgres_run_script(struct postgres *p, struct postgres_conn *conn, const char *statements, char state[6],
                               store_reason *why);
-
-/* Like postgres_run_script, but the server may be silent for POSTGRES_LONG_FACTOR times as long. */
-PGresult *postgres_change_schema(struct postgres *p, struct postgres_conn *conn, const char *statements, char state[6],
-                                 store_reason *why);
 
 /* ---- The pool ----
  *

@@ -121,11 +121,9 @@ static int postgres_fetch_outcomes(struct postgres *p, const struct postgres_wri
     params_number(&params, w->batch + 1);
     PGresult *result =
         postgres_run(p, p->conn, "SELECT save FROM mesh_refused WHERE writer=$1 AND batch=$2", &params, NULL, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
-    postgres_set_outcomes(result, batch);
-    pq.clear(result);
-    return MESH_OK;
+    if (result != NULL)
+        postgres_set_outcomes(result, batch);
+    return postgres_end_query(result);
 }
 
 /* The store carries on: a process whose saves were lost has a version that the server lacks, so its next save or read

@@ -21,6 +21,15 @@ static PGresult *postgres_ask(struct postgres *p, const char *statements, store_
     return postgres_run_script(p, p->conn, statements, NULL, why);
 }
 
+/* Sends statements for which the server may be silent for long. Returns whether they have succeeded. */
+static bool postgres_change_schema(struct postgres *p, const char *statements, char state[6], store_reason *why)
+{
+    p->conn->limit_ms = p->times.silent_ms * POSTGRES_LONG_FACTOR;
+    PGresult *result = postgres_run_script(p, p->conn, statements, state, why);
+    p->conn->limit_ms = 0;
+    return postgres_end_query(result) == MESH_OK;
+}
+
 /* ---- Row-level security ---- */
 
 /* The store's tables on which row-level security applies to this role, and whether each may hide rows. It hides none
@@ -104,9 +113,7 @@ static int postgres_create(struct postgres *p, enum postgres_condition before, s
 {
     store_reason failure = {0};
     char state[6];
-    PGresult *result = postgres_change_schema(p, p->conn, postgres_schema_statements, state, &failure);
-    const bool created = result != NULL;
-    pq.clear(result);
+    const bool created = postgres_change_schema(p, postgres_schema_statements, state, &failure);
     enum postgres_condition after;
     const int error = postgres_survey(p, &after, why);
     if (after == POSTGRES_CURRENT) /* also after a failure, if a node with more rights was faster */
@@ -217,10 +224,8 @@ static int postgres_prepare_index(struct postgres *p, int which, bool may_create
     if (exists || !may_create)
         return MESH_OK;
     const uint64_t began_ns = clock_now_ns();
-    result = postgres_change_schema(p, p->conn, indexes[which].build, NULL, &index->why_not);
-    index->is_valid = result != NULL;
+    index->is_valid = postgres_change_schema(p, indexes[which].build, NULL, &index->why_not);
     index->build_ms = index->is_valid ? (clock_now_ns() - began_ns) / 1000000 + 1 : 0;
-    pq.clear(result);
     return MESH_OK;
 }
 
@@ -275,10 +280,9 @@ static int postgres_survey_additions(struct postgres *p, bool *exist, store_reas
 static int postgres_add_additions(struct postgres *p, bool *exist, char state[6], store_reason *failure,
                                   store_reason *why)
 {
-    PGresult *result = postgres_change_schema(p, p->conn, postgres_tables_statements, state, failure);
-    const bool is_transient = result == NULL && postgres_is_transient(p, state);
-    pq.clear(result);
-    return is_transient ? store_relay(why, failure) : postgres_survey_additions(p, exist, why);
+    if (!postgres_change_schema(p, postgres_tables_statements, state, failure) && postgres_is_transient(p, state))
+        return store_relay(why, failure);
+    return postgres_survey_additions(p, exist, why);
 }
 
 static void postgres_explain_additions(struct postgres *p, bool exist, const char state[6], const store_reason *failure)

@@ -17,11 +17,9 @@ static PGresult *postgres_query_tables(struct postgres *p, const char *query, co
 static int postgres_list_no_tables(struct postgres *p, store_reason *why)
 {
     PGresult *result = postgres_query(p, "SELECT WHERE " POSTGRES_HAS_TABLES, NULL, NULL, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
     const bool has_tables = pq.ntuples(result) > 0;
-    pq.clear(result);
-    return has_tables ? store_relay(why, &p->tables.why_not) : MESH_OK;
+    const int error = postgres_end_query(result);
+    return has_tables ? store_relay(why, &p->tables.why_not) : error;
 }
 
 int postgres_list_tables(void *context, const struct store_id *of, store_summary_fn item, void *item_context,
