@@ -15,8 +15,9 @@
 
 enum { POSTGRES_QUESTION_BYTES = 768 };
 
-static void postgres_probe_end(struct postgres_probe *probe, const char *state)
+static void postgres_probe_end(struct postgres_probe *probe, const char *state, bool is_rejected)
 {
+    probe->is_rejected = is_rejected;
     snprintf(probe->state, sizeof probe->state, "%s", state);
     postgres_disconnect(probe->conn);
     probe->conn = NULL;
@@ -28,8 +29,7 @@ void postgres_probe_fail(struct postgres_probe *probe, const char *problem)
     const struct postgres_address *address = &probe->server.address;
     snprintf(probe->error, sizeof probe->error, "server%s%.80s%s%s %s\n", address->host[0] != '\0' ? " " : "",
              address->host, address->port[0] != '\0' ? ":" : "", address->port, problem);
-    probe->is_rejected = false;
-    postgres_probe_end(probe, "");
+    postgres_probe_end(probe, "", false);
 }
 
 /* Fails the probe with the error of its connection or statement. */
@@ -37,8 +37,7 @@ static void postgres_probe_relay_error(struct postgres_probe *probe)
 {
     const char *state, *message = postgres_failure(probe->conn, &state);
     snprintf(probe->error, sizeof probe->error, "%s", message);
-    probe->is_rejected = !postgres_is_away(state, message);
-    postgres_probe_end(probe, state);
+    postgres_probe_end(probe, state, !postgres_is_away(state, message));
 }
 
 /* libpq reveals the SQLSTATE of a failed login only in a verbose message: "FATAL:  28P01: text\nLOCATION:  source\n".
@@ -64,8 +63,7 @@ static void postgres_probe_relay_login_error(struct postgres_probe *probe)
         at++;
     }
     probe->error[len] = '\0';
-    probe->is_rejected = !postgres_is_away(state, message);
-    postgres_probe_end(probe, state);
+    postgres_probe_end(probe, state, !postgres_is_away(state, message));
 }
 
 static void postgres_probe_ask(struct postgres_probe *probe, enum postgres_step step, const char *question)
