@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/util/array.h"
+#include "base/util/minmax.h"
 #include "store/engine.h"
 #include "store/file/file.h"
 #include "store/file/unmerged_tables.h"
@@ -66,9 +67,8 @@ static bool file_loading_begin(struct file *f, const struct store_id *of, struct
     bool ok = true;
     file_pin(f, &load->pinned);
     pthread_mutex_lock(&f->lock);
-    for (int i = 0; i < 2 && ok && !load->replaces_table; i++) {
-        const struct unmerged *r = load->pinned.of[i];
-        const struct unmerged_process *p = r != NULL ? unmerged_find(r, of) : NULL;
+    for (int i = 0; i < 2 && load->pinned.of[i] != NULL && ok && !load->replaces_table; i++) {
+        const struct unmerged_process *p = unmerged_find(load->pinned.of[i], of);
         ok = p == NULL || file_loading_add(load, p, newer);
         newer = p;
     }
@@ -167,9 +167,8 @@ static bool file_deliver_unmerged_keys(struct file_keys *keys, uint64_t until_ms
     const struct unmerged_process *newer = NULL;
     bool deleted = false;
     pthread_mutex_lock(&keys->file->lock);
-    for (int i = 0; i < 2 && !deleted; i++) {
-        const struct unmerged_process *p =
-            keys->pinned.of[i] != NULL ? unmerged_find(keys->pinned.of[i], keys->of) : NULL;
+    for (int i = 0; i < 2 && keys->pinned.of[i] != NULL && !deleted; i++) {
+        const struct unmerged_process *p = unmerged_find(keys->pinned.of[i], keys->of);
         const struct unmerged_row *key = p != NULL ? unmerged_next_key(p, NULL) : NULL;
         for (; key != NULL && key->row.due_ms <= until_ms && keys->room > 0; key = unmerged_next_key(p, key)) {
             if (newer != NULL && unmerged_row_of(keys->pinned.of[0], newer, STORE_KEY, key->row.name) != NULL)
@@ -188,8 +187,7 @@ static bool file_deliver_table_key(void *context, const struct store_row *key)
 {
     struct file_keys *keys = context;
     keys->cursor.due_ms = key->due_ms;
-    keys->cursor.name_len =
-        (uint8_t)(key->name.len < sizeof keys->cursor.name ? key->name.len : sizeof keys->cursor.name);
+    keys->cursor.name_len = (uint8_t)min_u64(key->name.len, sizeof keys->cursor.name);
     memcpy(keys->cursor.name, key->name.data, keys->cursor.name_len);
     if (file_is_overridden(keys->file, &keys->pinned, keys->of, key))
         return true;

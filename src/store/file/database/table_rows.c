@@ -9,6 +9,10 @@
 
 enum { TABLE_ROWS_ROW_COST = 32 }; /* of the budget, besides the bytes of key and value */
 
+/* The parameters of DATABASE_ITEMS_IN, and of other statements about a range of a table. */
+#define TABLE_ROWS_IN(number, keys)                                                                                    \
+    QUERY_WITH(query_number(number), query_bytes((keys).from), database_end_bound((keys).to))
+
 /* A range with its own bytes, since those of a row end with the next statement. */
 struct table_rows_range {
     struct store_key_range keys;
@@ -104,8 +108,7 @@ static bool table_rows_find_hole(struct query *q, uint64_t number, mesh_bytes ke
 static uint64_t table_rows_count_stored(struct query *q, uint64_t number, struct store_key_range keys, uint64_t *work)
 {
     const uint64_t count =
-        query_integer(q, "SELECT count(*) FROM items WHERE " DATABASE_ITEMS_IN,
-                      QUERY_WITH(query_number(number), query_bytes(keys.from), database_end_bound(keys.to)));
+        query_integer(q, "SELECT count(*) FROM items WHERE " DATABASE_ITEMS_IN, TABLE_ROWS_IN(number, keys));
     *work += count;
     return count;
 }
@@ -146,7 +149,7 @@ uint64_t table_rows_count(struct query *q, uint64_t number, bool has_holes, stru
 static sqlite3_stmt *table_rows_first(const struct table_rows_cursor *c)
 {
     return query_first(c->query, c->reverse ? TABLE_ROWS_ROWS " DESC" : TABLE_ROWS_ROWS,
-                       QUERY_WITH(query_number(c->number), query_bytes(c->keys.from), database_end_bound(c->keys.to)));
+                       TABLE_ROWS_IN(c->number, c->keys));
 }
 
 /* Takes a row, or else the first one after its hole. */
@@ -238,8 +241,7 @@ static void table_rows_put_hole(struct database *s, uint64_t number, struct stor
 /* Removes the holes that begin in a range. */
 static void table_rows_drop_holes(struct database *s, uint64_t number, struct store_key_range keys)
 {
-    query_first(&s->query, "DELETE FROM holes WHERE number=?1 AND start>=?2 AND start<?3",
-                QUERY_WITH(query_number(number), query_bytes(keys.from), database_end_bound(keys.to)));
+    query_first(&s->query, "DELETE FROM holes WHERE number=?1 AND start>=?2 AND start<?3", TABLE_ROWS_IN(number, keys));
 }
 
 void table_rows_add_hole(struct database *s, uint64_t number, struct store_key_range keys)
@@ -259,8 +261,7 @@ void table_rows_add_hole(struct database *s, uint64_t number, struct store_key_r
 /* Adds a part of a hole, unless it has no rows. */
 static void table_rows_keep_hole(struct database *s, uint64_t number, struct store_key_range hole)
 {
-    if (query_integer(&s->query, "SELECT 1 FROM items WHERE " DATABASE_ITEMS_IN,
-                      QUERY_WITH(query_number(number), query_bytes(hole.from), database_end_bound(hole.to))) != 0)
+    if (query_integer(&s->query, "SELECT 1 FROM items WHERE " DATABASE_ITEMS_IN, TABLE_ROWS_IN(number, hole)) != 0)
         table_rows_put_hole(s, number, hole);
 }
 
@@ -300,9 +301,8 @@ uint64_t table_rows_drop_range(struct database *s, uint64_t number, struct store
     struct query *q = &s->query;
     uint8_t bytes[STORE_TABLE_KEY_MAX + 1];
     uint64_t count = 0;
-    sqlite3_stmt *row =
-        query_first(q, "SELECT key, value FROM items WHERE " DATABASE_ITEMS_IN " ORDER BY key",
-                    QUERY_WITH(query_number(number), query_bytes(keys.from), database_end_bound(keys.to)));
+    sqlite3_stmt *row = query_first(q, "SELECT key, value FROM items WHERE " DATABASE_ITEMS_IN " ORDER BY key",
+                                    TABLE_ROWS_IN(number, keys));
     for (; row != NULL && s->budget > 0; row = query_next(q, row), count++)
         table_rows_release(s, row);
     if (row != NULL && sqlite_bytes(row, 0).len > STORE_TABLE_KEY_MAX) {
