@@ -1,7 +1,7 @@
 /* The list of findings at the top of the Overview. The server derives them (src/gateway/routes/findings/), which can take
  * seconds while a node is silent, so the screen does not wait for them. */
 import {messageOf, queryOne} from "./api.js";
-import {setText, Table} from "./dom.js";
+import {badge, setText, Table} from "./dom.js";
 import {count, linkTo, listed, path, text} from "./values.js";
 
 const PER_KIND_MAX = 3;
@@ -29,7 +29,7 @@ export class Attention {
     running = false;
     /** @type {Table<Finding & {key: string}>} */
     table = new Table("Needs attention", "", (f) => f.key, [
-        {title: "problem", look: "kind", value: (f) => ({text: f.kind, look: `badge ${f.level}`})},
+        {title: "problem", look: "kind", value: (f) => badge(f.kind, f.level)},
         {title: "who", look: "who", value: culpritCell},
         {title: "what", look: "what", value: (f) => text(f.what)},
         {title: "remedy", look: "what quiet", value: (f) => text(f.remedy)},

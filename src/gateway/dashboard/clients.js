@@ -1,6 +1,6 @@
 /* Clients screen: the sockets and joins of each node's gateway, its refusals, and the busiest subjects. */
 import {gather, isUnsupported, queryAll} from "./api.js";
-import {element, Table} from "./dom.js";
+import {element, pair, Table} from "./dom.js";
 import {byName, count, rate, text} from "./values.js";
 
 /** @param {Answer<Vitals>[]} answers */
@@ -38,12 +38,7 @@ export class Clients {
         NODE,
         {title: "requests/s", look: "number", value: (s) => rate(s.per_s)},
     ]);
-    node = element(
-        "div",
-        {},
-        this.gateways.node,
-        element("div", {class: "pair"}, this.refusals.node, this.subjects.node),
-    );
+    node = element("div", {}, this.gateways, pair(this.refusals, this.subjects));
 
     async refresh() {
         const answers = await queryAll("vitals");

@@ -2,33 +2,51 @@
 import {messageOf} from "./api.js";
 import {linkTo, text} from "./values.js";
 
+/** @typedef {Node | string | {node: Node}} Child a widget, such as a Table, stands for its node */
 /** @typedef {Record<string, string | number | boolean | undefined | EventListener>} Attributes */
 /** @typedef {string | {text: string, href?: string, look?: string, colour?: string, share?: number}} Cell
  * look: CSS classes; colour: colour of a marker before the text; share: length of a bar, 0 to 1. */
 
-/** @template {Element} E @param {E} node @param {Attributes} attributes @param {(Node | string)[]} children */
+/** @template {Element} E @param {E} node @param {Attributes} attributes @param {Child[]} children */
 function populate(node, attributes, children) {
     for (const [key, value] of Object.entries(attributes))
         if (typeof value === "function") node.addEventListener(key, value);
         else if (value !== false && value !== undefined) node.setAttribute(key, value === true ? "" : String(value));
-    node.append(...children);
+    node.append(...children.map((child) => (typeof child === "string" || child instanceof Node ? child : child.node)));
     return node;
 }
 
 /** @template {keyof HTMLElementTagNameMap} N
- * @param {N} name @param {Attributes} attributes @param {(Node | string)[]} children */
+ * @param {N} name @param {Attributes} attributes @param {Child[]} children */
 export function element(name, attributes = {}, ...children) {
     return populate(document.createElement(name), attributes, children);
 }
 
-/** @param {string} name @param {Attributes} attributes @param {(Node | string)[]} children */
+/** @param {string} name @param {Attributes} attributes @param {Child[]} children */
 export function svg(name, attributes = {}, ...children) {
     return populate(document.createElementNS("http://www.w3.org/2000/svg", name), attributes, children);
 }
 
-/** @param {string} title @param {(Node | string)[]} children */
+/** @param {string} title @param {Child[]} children */
 export function card(title, ...children) {
     return element("section", {class: "card", "aria-label": title}, element("h2", {}, title), ...children);
+}
+
+/** A row of inputs and buttons. @param {Child[]} children */
+export const controls = (...children) => element("div", {class: "controls"}, ...children);
+
+/** Cards side by side, if the screen is wide enough. @param {Child[]} children */
+export const pair = (...children) => element("div", {class: "pair"}, ...children);
+
+/** A form that calls a function instead of loading a page.
+ * @param {string} look @param {string} button its text @param {() => void} onSubmit @param {Child[]} fields */
+export function formOf(look, button, onSubmit, ...fields) {
+    const form = element("form", {class: look}, ...fields, element("button", {}, button));
+    form.onsubmit = (event) => {
+        event.preventDefault();
+        onSubmit();
+    };
+    return form;
 }
 
 /** Attributes of an input whose text the browser must not complete or correct. */
@@ -60,6 +78,12 @@ function fill(place, value) {
 
 /** @template T @typedef {{title: string, value: (item: T) => Cell, look?: string}} Column
  * look: "number" aligns to the right, "wide" is hidden on narrow screens. */
+
+/** @param {string} words @param {string} level the CSS class that colours it, such as "warn" */
+export const badge = (words, level) => ({text: words, look: `badge ${level}`});
+
+/** @param {string} words @param {number} share */
+export const bar = (words, share) => ({text: words, look: "bar", share});
 
 /** The columns that identify a process. @type {Column<Identity & {node: string}>[]} */
 export const PROCESS_COLUMNS = [
@@ -138,7 +162,7 @@ export class Pager {
     status = element("p", {class: "quiet", role: "status"});
     back = element("button", {click: () => this.turn(false)}, "Previous page");
     forward = element("button", {click: () => this.turn(true)}, "Next page");
-    node = element("div", {class: "controls"}, this.back, this.forward, this.status);
+    node = controls(this.back, this.forward, this.status);
 
     /** @param {(cursor: Binary | undefined) => Promise<{items: T[], next: Binary | null, note: string}>} read
      * @param {Table<T>} table */

@@ -1,6 +1,8 @@
 /* Screen that explains a log message or an error (#explain/MESSAGE/WHY), using the embedded pages of docs/reference/. */
-import {card, element} from "./dom.js";
+import {card, controls, element} from "./dom.js";
 import {text} from "./values.js";
+
+const UNEXPLAINED = "This message comes from a module, or from another version of Mesh.";
 
 /** Returns the last cell of the message's table row. @param {string} manual @param {string} message */
 function lookUp(manual, message) {
@@ -43,23 +45,10 @@ export class Explanation {
             const meaning = lookUp(manual, message);
             return meaning ? [card(message, paragraph(meaning))] : [];
         });
-        if (cards.length === 0)
-            cards.push(
-                card(
-                    "Not in the manual",
-                    paragraph("This message comes from a module, or from another version of Mesh."),
-                ),
-            );
+        if (cards.length === 0) cards.push(card("Not in the manual", paragraph(UNEXPLAINED)));
+        const back = element("button", {click: () => history.back()}, "Back");
         const source = element("a", {href: "page/errors.md"}, "All errors and log messages");
-        this.node.replaceChildren(
-            ...cards,
-            element(
-                "div",
-                {class: "controls"},
-                element("button", {click: () => history.back()}, "Back"),
-                element("p", {}, source),
-            ),
-        );
+        this.node.replaceChildren(...cards, controls(back, element("p", {}, source)));
         return [];
     }
 }

@@ -41,7 +41,7 @@ function addSamples(node, columns) {
 
 export class Hour {
     charts = CHARTS.map((c) => new Chart(c.title, c.format, c.look));
-    node = element("div", {class: "charts"}, ...this.charts.map((chart) => chart.node));
+    node = element("div", {class: "charts"}, ...this.charts);
 
     /** @param {string} only the name of a node, or "" for all */
     async refresh(only) {

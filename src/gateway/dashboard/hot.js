@@ -1,6 +1,6 @@
 /* The ids with the most messages and with the slowest handlers, as the nodes estimate them from samples. */
 import {gather} from "./api.js";
-import {element, keyOfProcess, PROCESS_COLUMNS, Table} from "./dom.js";
+import {keyOfProcess, PROCESS_COLUMNS, pair, Table} from "./dom.js";
 import {duration, linkTo, linkToSearch, rate, text} from "./values.js";
 
 /** @typedef {HotId & {node: string, perSecond: number}} Hot */
@@ -41,7 +41,7 @@ export class HotIds {
         {title: "mean handler", look: "number", value: (p) => duration(p.mean_ns)},
         {title: "messages/s", look: "number wide", value: (p) => rate(p.perSecond)},
     ]);
-    node = element("div", {class: "pair"}, this.mostCalled.node, this.slowest.node);
+    node = pair(this.mostCalled, this.slowest);
 
     /** @param {Answer<ClusterQueries["hot_ids"]>[]} answers @param {number} max */
     show(answers, max) {

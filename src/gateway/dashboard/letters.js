@@ -1,7 +1,7 @@
 /* Letters screen: waiting posts, overdue reminders, dead letters and quarantined ids. Nodes that share a store count
  * the same letters, and all nodes know the same quarantines, so each is shown once. */
 import {gather, queryAll} from "./api.js";
-import {element, PROCESS_COLUMNS, Summary, setText, Table} from "./dom.js";
+import {badge, element, PROCESS_COLUMNS, Summary, setText, Table} from "./dom.js";
 import {count, linkTo, millis, NONE, sum, text, timestamp} from "./values.js";
 
 const KINDS = /** @type {const} */ ([
@@ -10,7 +10,10 @@ const KINDS = /** @type {const} */ ([
     ["dead", "Dead letters", "No message was given up."],
 ]);
 
+const HINT = " retries or drops them, and lifts a quarantine.";
+
 /** @typedef {Letter & {node: string}} Row */
+/** @typedef {Quarantined & {node: string}} Held */
 
 const [ID, MODULE] = PROCESS_COLUMNS;
 
@@ -60,33 +63,15 @@ export class Letters {
     trouble = element("p", {class: "banner", role: "alert"});
     sums = new Summary();
     tables = KINDS.map(([kind, title, empty]) => tableOf(kind, title, empty));
-    /** @type {Table<Quarantined & {node: string}>} */
-    quarantined = new Table(
-        "Quarantined ids",
-        "No id is in quarantine.",
-        (/** @type {Quarantined & {node: string}} */ q) => linkTo(q),
-        [
-            ID,
-            MODULE,
-            {title: "signal", value: (q) => ({text: text(q.signal), look: "badge error"})},
-            {title: "signals", look: "number wide", value: (q) => count(q.signals)},
-            {title: "ends in", look: "number", value: (q) => millis(q.remaining_ms)},
-        ],
-    );
-    node = element(
-        "div",
-        {},
-        this.trouble,
-        this.sums.node,
-        this.quarantined.node,
-        ...this.tables.map((table) => table.node),
-        element(
-            "p",
-            {class: "quiet"},
-            element("code", {}, "mesh letters"),
-            " retries or drops them, and lifts a quarantine.",
-        ),
-    );
+    quarantined = new Table("Quarantined ids", "No id is in quarantine.", (/** @type {Held} */ q) => linkTo(q), [
+        ID,
+        MODULE,
+        {title: "signal", value: (q) => badge(text(q.signal), "error")},
+        {title: "signals", look: "number wide", value: (q) => count(q.signals)},
+        {title: "ends in", look: "number", value: (q) => millis(q.remaining_ms)},
+    ]);
+    hint = element("p", {class: "quiet"}, element("code", {}, "mesh letters"), HINT);
+    node = element("div", {}, this.trouble, this.sums, this.quarantined, ...this.tables, this.hint);
 
     async refresh() {
         const [counts, quarantines] = await Promise.all([queryAll("letter_counts"), queryAll("quarantined")]);

@@ -1,6 +1,6 @@
 /* Log screen (#log/LEVEL/NODE/TEXT). All screens share a cache of log lines, so only new lines are fetched. */
 import {gather, queryAll} from "./api.js";
-import {element, field, setOptions, Table} from "./dom.js";
+import {badge, controls, element, field, setOptions, Table} from "./dom.js";
 import {byName, path, text, timestamp, typed} from "./values.js";
 
 /** @typedef {Line & {node: string}} Logged */
@@ -57,13 +57,7 @@ function explanationOf(line) {
 export function linesTable(title) {
     const table = new Table(title, "No recent log lines.", keyOf, [
         {title: "time", look: "whole", value: (line) => timestamp(line.at_ms)},
-        {
-            title: "level",
-            value: (line) => ({
-                text: text(line.level),
-                look: `badge ${LEVELS.find((level) => level === text(line.level))}`,
-            }),
-        },
+        {title: "level", value: (line) => badge(text(line.level), text(line.level))},
         {title: "node", look: "whole", value: (line) => line.node},
         {title: "message", look: "message", value: (line) => ({text: text(line.message), href: explanationOf(line)})},
         {title: "fields", value: (line) => ({text: text(line.fields), look: "code"})},
@@ -85,18 +79,16 @@ export class Log {
         this.level.value = LEVELS.find((known) => known === level) ?? "debug";
         this.words.value = text(words);
         this.table.empty = "No recent log lines match.";
-        const controls = element(
-            "div",
-            {class: "controls"},
+        const filters = controls(
             field("Down to level", this.level),
             field("Node", this.from),
             field("Containing", this.words),
         );
-        controls.oninput = () => {
+        filters.oninput = () => {
             history.replaceState(null, "", `#log/${path(this.level.value, this.from.value, typed(this.words.value))}`);
             this.show();
         };
-        this.node = element("div", {}, controls, this.table.node);
+        this.node = element("div", {}, filters, this.table);
     }
 
     async refresh() {

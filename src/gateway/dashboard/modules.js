@@ -1,8 +1,8 @@
 /* Modules screen: load, errors and crashes by capability and module, and the builds that the nodes run. */
 import {isUnsupported, queryAll} from "./api.js";
-import {element, PROCESS_COLUMNS, setText, Table} from "./dom.js";
+import {badge, element, PROCESS_COLUMNS, setText, Table} from "./dom.js";
 import {buildsOf, crashGroupsOf, errorsOf, usageOf} from "./usage.js";
-import {count, duration, listed, millis, NONE, path, quantile, rate, sum, text} from "./values.js";
+import {count, duration, faultCell, listed, millis, NONE, path, quantile, rate, sum, text} from "./values.js";
 
 /** @import {Build, Usage} from "./usage.js" */
 
@@ -14,11 +14,6 @@ const NAMES = [
     {title: "module", value: (m) => ({text: m.module, look: "id"})},
     {title: "capability", value: (m) => m.capability || NONE},
 ];
-
-/** @param {number} perSecond */
-function faultCell(perSecond) {
-    return {text: rate(perSecond), look: perSecond > 0 ? "error" : ""};
-}
 
 /** @param {Usage} m */
 function meanOf(m) {
@@ -73,11 +68,11 @@ export class Modules {
             value: (b) => ({text: `${b.version} ${b.build.slice(0, BUILD_DIGITS)}`.trim() || NONE, look: "code"}),
         },
         {title: "nodes", value: (b) => ({text: listed(b.nodes), look: b.differs ? "warn" : ""})},
-        {title: "", value: (b) => (b.differs ? {text: "differs", look: "badge warn"} : "")},
+        {title: "", value: (b) => (b.differs ? badge("differs", "warn") : "")},
         {title: "file", value: (b) => ({text: b.file, look: "code"})},
     ]).stacked();
     unknown = element("p", {class: "quiet"});
-    node = element("div", {}, this.unknown, this.load.node, this.errors.node, this.crashes.node, this.builds.node);
+    node = element("div", {}, this.unknown, this.load, this.errors, this.crashes, this.builds);
 
     async refresh() {
         const [modules, crashes, builds] = await Promise.all([

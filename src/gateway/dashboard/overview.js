@@ -2,11 +2,25 @@
 import {queryAll, queryOne} from "./api.js";
 import {Attention} from "./attention.js";
 import {gatewaysOf} from "./clients.js";
-import {element, Summary, Table} from "./dom.js";
+import {badge, element, Summary, Table} from "./dom.js";
 import {Hour} from "./history.js";
 import {HotIds} from "./hot.js";
-import {buildsOf, recentOf, releaseOf} from "./usage.js";
-import {byName, bytes, count, duration, listed, millis, NONE, path, quantile, rate, sum, text} from "./values.js";
+import {buildsOf, recentOf, releaseOf, timesBetween} from "./usage.js";
+import {
+    byName,
+    bytes,
+    count,
+    duration,
+    faultCell,
+    listed,
+    millis,
+    NONE,
+    path,
+    quantile,
+    rate,
+    sum,
+    text,
+} from "./values.js";
 
 /** @typedef {{calls: number, errors: number, callTimes: Times, handlerTimes: Times}} Work */
 /** @typedef {Answer<Stats> & Work & {replies?: {at: number, stats: Stats}[]}} Row the recent replies, oldest first */
@@ -16,12 +30,6 @@ const CAPABILITIES_SHOWN = 3;
 
 /** @type {Work} */
 const UNKNOWN = {calls: NaN, errors: NaN, callTimes: [], handlerTimes: []};
-
-/** @param {Times} before @param {Times} now @returns {Times} */
-function timesBetween(before = [], now = []) {
-    const was = new Map(before);
-    return now.map(([ns, n]) => [ns, n - (was.get(ns) ?? 0)]);
-}
 
 /** A node of an older version reports no total. @param {Stats} stats */
 function errorsOf(stats) {
@@ -55,11 +63,9 @@ function rowOf(before, now) {
 function stateOf({beam, value, message}, health) {
     if (beam) return {text: "BEAM", look: "badge"};
     if (!value) return {text: message ? "silent" : "gone", look: "badge error"};
-    if (value.health?.drained) return {text: "drained", look: "badge warn"};
-    if (value.health?.draining) return {text: "draining", look: "badge warn"};
-    return health && text(health.state) !== "serving"
-        ? {text: "not ready", look: "badge error"}
-        : {text: "up", look: "badge good"};
+    if (value.health?.drained) return badge("drained", "warn");
+    if (value.health?.draining) return badge("draining", "warn");
+    return health && text(health.state) !== "serving" ? badge("not ready", "error") : badge("up", "good");
 }
 
 /** @param {Row} row */
@@ -82,11 +88,6 @@ function capabilitiesOf(node, capabilities) {
     return listed(names, CAPABILITIES_SHOWN) || NONE;
 }
 
-/** @param {number} errors */
-function errorCell(errors) {
-    return {text: rate(errors), look: errors > 0 ? "error" : ""};
-}
-
 export class Overview {
     /** Includes nodes that left while this screen was open. @type {Map<string, Row>} */
     rows = new Map();
@@ -107,7 +108,7 @@ export class Overview {
         {title: "calls/s", look: "number", value: (n) => rate(n.calls)},
         {title: "call p99", look: "number", value: (n) => duration(quantile(n.callTimes, 0.99))},
         {title: "handler p99", look: "number wide", value: (n) => duration(quantile(n.handlerTimes, 0.99))},
-        {title: "errors/s", look: "number", value: (n) => errorCell(n.errors)},
+        {title: "errors/s", look: "number", value: (n) => faultCell(n.errors)},
         {title: "processes", look: "number", value: (n) => count(n.value?.processes)},
         {title: "shards", look: "number wide", value: (n) => count(n.value?.cluster.held || NaN)},
         {title: "memory", look: "number", value: (n) => bytes(n.value?.health?.memory_bytes)},
@@ -120,8 +121,7 @@ export class Overview {
     constructor([only]) {
         this.only = text(only);
         this.attention = new Attention(this.only);
-        const parts = [this.attention.table, this.sums, this.hour, this.table, this.hot];
-        this.node = element("div", {}, ...parts.map((part) => part.node));
+        this.node = element("div", {}, this.attention.table, this.sums, this.hour, this.table, this.hot);
         if (this.only) this.node.prepend(element("h2", {class: "title"}, this.only));
     }
 
@@ -138,10 +138,7 @@ export class Overview {
         this.health = new Map(health.map(({node, value}) => [node, value]));
         for (const {node, value} of builds) {
             const version = value ? releaseOf(value.version) : "unknown";
-            this.versions.set(
-                node,
-                differing.has(node) ? {text: `${version}, other build`, look: "badge warn"} : version,
-            );
+            this.versions.set(node, differing.has(node) ? badge(`${version}, other build`, "warn") : version);
         }
     }
 
@@ -181,7 +178,7 @@ export class Overview {
             "calls/s": rate(sum(nodes.map((n) => n.calls))),
             "call p50": duration(quantile(times, 0.5)),
             "call p99": duration(quantile(times, 0.99)),
-            "errors/s": errorCell(sum(nodes.map((n) => n.errors))),
+            "errors/s": faultCell(sum(nodes.map((n) => n.errors))),
             processes: count(sum(nodes.map((n) => n.value?.processes ?? NaN))),
             sockets: count(sockets),
         });

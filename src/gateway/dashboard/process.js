@@ -1,7 +1,7 @@
 /* Screen for one process (#process/CAPABILITY/MODULE/ID): its state, tables, pending calls, log and operator
  * actions. */
 import {ApiError, change, gather, messageOf, queryAll, queryOne} from "./api.js";
-import {card, element, Summary, setText, Table} from "./dom.js";
+import {card, controls, element, pair, Summary, setText, Table} from "./dom.js";
 import {calleeOf, callerOf, partyOf} from "./graph.js";
 import {fieldsOf, linesTable, readLog} from "./log.js";
 import {SavedTables} from "./tables.js";
@@ -74,31 +74,11 @@ export class Process {
         const buttons = ACTIONS.map((action) =>
             element("button", {class: action.name, title: action.effect, click: () => this.act(action)}, action.title),
         );
-        const reread = element(
-            "div",
-            {class: "controls"},
-            element("button", {click: this.readAgain}, "Read again"),
-            this.stateNote,
-        );
-        const cards = element(
-            "div",
-            {class: "pair"},
-            card("State", this.state, reread),
-            this.reminders.node,
-            this.saved.tags.node,
-            this.saved.tables.node,
-            this.saved.rows.node,
-            this.waitsFor.node,
-            this.waiters.node,
-        );
-        this.node = element(
-            "div",
-            {},
-            element("div", {class: "controls"}, title, this.status, ...buttons),
-            this.sums.node,
-            cards,
-            this.lines.node,
-        );
+        const reread = controls(element("button", {click: this.readAgain}, "Read again"), this.stateNote);
+        const state = card("State", this.state, reread);
+        const {tags, tables, rows} = this.saved;
+        const cards = pair(state, this.reminders, tags, tables, rows, this.waitsFor, this.waiters);
+        this.node = element("div", {}, controls(title, this.status, ...buttons), this.sums, cards, this.lines);
     }
 
     async refresh() {

@@ -1,7 +1,7 @@
 /* Processes screen (#processes/PREFIX or #processes/CAPABILITY/MODULE/TAG/VALUE): search by id or tag, and the
  * processes that stand out. */
 import {gather, queryAll} from "./api.js";
-import {element, field, keyOfProcess, PROCESS_COLUMNS, Table, TYPED_EXACTLY} from "./dom.js";
+import {badge, bar, element, field, formOf, keyOfProcess, PROCESS_COLUMNS, pair, Table, TYPED_EXACTLY} from "./dom.js";
 import {HotIds} from "./hot.js";
 import {Found, Largest, Tagged} from "./search.js";
 import {bytes, count, millis, path, rate, text, typed} from "./values.js";
@@ -36,11 +36,7 @@ export class Processes {
     /** @type {Table<Busy & {node: string}>} */
     busiest = new Table("Busiest", "No process is busy.", keyOfProcess, [
         ...PROCESS_COLUMNS,
-        {
-            title: "core",
-            look: "number",
-            value: (p) => ({text: `${rate(p.core_permille / 10)} %`, look: "bar", share: p.core_permille / 1000}),
-        },
+        {title: "core", look: "number", value: (p) => bar(`${rate(p.core_permille / 10)} %`, p.core_permille / 1000)},
         {title: "mailbox", look: "number", value: mailboxOf},
     ]);
     /** @type {Table<Busy & {node: string}>} */
@@ -56,7 +52,7 @@ export class Processes {
         {
             title: "last",
             look: "number",
-            value: (p) => (p.backs_off ? {text: "backing off", look: "badge error"} : `${millis(p.ago_ms || 1)} ago`),
+            value: (p) => (p.backs_off ? badge("backing off", "error") : `${millis(p.ago_ms || 1)} ago`),
         },
     ]);
     /** @type {Table<SizedTable & {node: string, store: Binary}>} */
@@ -80,37 +76,14 @@ export class Processes {
         this.wanted = prefix;
         this.id.value = text(prefix);
         this.found.table.node.hidden = true;
-        const form = element(
-            "form",
-            {class: "controls"},
-            field("Id or id prefix", this.id),
-            element("button", {}, "Find"),
-        );
-        form.onsubmit = (event) => {
-            event.preventDefault();
+        const find = () => {
             this.wanted = typed(this.id.value);
             history.replaceState(null, "", `#processes/${path(this.wanted)}`);
             refreshNow();
         };
-        const lists = element(
-            "div",
-            {class: "pair"},
-            this.stuck.node,
-            this.crashing.node,
-            this.busiest.node,
-            new Largest().table.node,
-            this.tables.node,
-        );
-        this.node = element(
-            "div",
-            {},
-            form,
-            this.found.table.node,
-            tagged.form,
-            tagged.table.node,
-            this.hot.node,
-            lists,
-        );
+        const form = formOf("controls", "Find", find, field("Id or id prefix", this.id));
+        const lists = pair(this.stuck, this.crashing, this.busiest, new Largest().table, this.tables);
+        this.node = element("div", {}, form, this.found.table, tagged.form, tagged.table, this.hot, lists);
     }
 
     async search() {

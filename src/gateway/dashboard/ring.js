@@ -1,6 +1,6 @@
 /* Ring screen: the owner of each shard of a capability, handovers in progress, and the effect of removing a node. */
 import {gather, queryAll, queryOne} from "./api.js";
-import {card, element, field, setOptions, setText, svg, Table} from "./dom.js";
+import {bar, card, controls, element, field, pair, setOptions, setText, svg, Table} from "./dom.js";
 import {bytesOf, count, NONE, text} from "./values.js";
 
 /** Returns well-separated colours for any number of nodes. @param {number} index */
@@ -31,11 +31,7 @@ export class Ring {
     shares = new Table("Nodes", "No node has a capability.", (n) => n.name, [
         {title: "node", look: "whole", value: (n) => ({text: n.name, look: "mark", colour: n.colour})},
         {title: "shards", look: "number", value: (n) => count(n.owned)},
-        {
-            title: "share",
-            look: "number wide",
-            value: (n) => ({text: `${(100 * n.share).toFixed(1)} %`, look: "bar", share: n.share}),
-        },
+        {title: "share", look: "number wide", value: (n) => bar(`${(100 * n.share).toFixed(1)} %`, n.share)},
         {title: "would get", look: "number", value: (n) => (n.gains ? `+${count(n.gains)}` : NONE)},
         {title: "would hold", look: "number", value: (n) => count(n.after)},
     ]);
@@ -55,21 +51,13 @@ export class Ring {
                 Math.floor(event.offsetY / side) * this.across + Math.floor(event.offsetX / side);
             this.nameOwner();
         };
-        const controls = element(
-            "div",
-            {class: "controls"},
+        const inputs = controls(
             field("Capability", this.capability),
             field("If this node left", this.leaver),
             field("Shard number", this.shard),
             this.owner,
         );
-        this.node = element(
-            "div",
-            {},
-            controls,
-            card("Shards", this.status, this.map),
-            element("div", {class: "pair"}, this.shares.node, this.moves.node),
-        );
+        this.node = element("div", {}, inputs, card("Shards", this.status, this.map), pair(this.shares, this.moves));
     }
 
     async refresh() {

@@ -1,7 +1,7 @@
 /* Searches by id prefix and by tag, and the list of the largest processes. They scan all processes or read a store, so
  * they run only on request. */
 import {ApiError, describeFailures, gather, messageOf, queryAll, queryOne} from "./api.js";
-import {element, field, Pager, PROCESS_COLUMNS, setText, Table, TYPED_EXACTLY} from "./dom.js";
+import {badge, controls, element, field, formOf, Pager, PROCESS_COLUMNS, setText, Table, TYPED_EXACTLY} from "./dom.js";
 import {byName, bytes, count, linkTo, linkToTagged, NONE, sum, text, typed} from "./values.js";
 
 const FOUND_MAX = 100;
@@ -25,7 +25,7 @@ async function findSaved(prefix) {
 
 /** @param {Hit} hit */
 function stateOf({alive}) {
-    return alive ? {text: "alive", look: "badge good"} : {text: alive === false ? "asleep" : "saved", look: "badge"};
+    return alive ? badge("alive", "good") : {text: alive === false ? "asleep" : "saved", look: "badge"};
 }
 
 export class Found {
@@ -73,25 +73,21 @@ export class Tagged {
         {title: "id", value: (p) => ({text: text(p.id), href: linkTo(p), look: "id"})},
     ]);
     pager = new Pager((cursor) => this.read(cursor), this.table);
-    form = element(
-        "form",
-        {class: "controls fields"},
-        ...this.inputs.map(({title, input}) => field(title, input)),
-        element("button", {}, "Find by tag"),
-    );
+    fields = this.inputs.map(({title, input}) => field(title, input));
+    form = formOf("controls fields", "Find by tag", () => this.submit(), ...this.fields);
 
     /** @param {Binary[]} query */
     constructor(query) {
         this.table.node.hidden = true;
-        this.form.onsubmit = (event) => {
-            event.preventDefault();
-            const [capability, module, name, value] = this.inputs.map(({input}) => typed(input.value));
-            history.replaceState(null, "", linkToTagged({capability, module}, {name, value}));
-            this.search([capability, module, name, value]);
-        };
         if (query.length !== this.inputs.length) return;
         for (const [i, {input}] of this.inputs.entries()) input.value = text(query[i]);
         this.search(query);
+    }
+
+    submit() {
+        const [capability, module, name, value] = this.inputs.map(({input}) => typed(input.value));
+        history.replaceState(null, "", linkToTagged({capability, module}, {name, value}));
+        this.search([capability, module, name, value]);
     }
 
     /** @param {Binary[]} query */
@@ -127,7 +123,7 @@ export class Largest {
     state = "idle";
 
     constructor() {
-        this.table.node.append(element("div", {class: "controls"}, this.button, this.status));
+        this.table.node.append(controls(this.button, this.status));
     }
 
     async toggle() {

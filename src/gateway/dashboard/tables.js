@@ -1,7 +1,7 @@
 /* The saved tags and tables of a process, and a page of one table. A page is read only on request, so that it stays
  * still while the process writes. */
 import {queryOne} from "./api.js";
-import {element, field, Pager, setOptions, setText, Table, TYPED_EXACTLY} from "./dom.js";
+import {element, field, formOf, Pager, setOptions, setText, Table, TYPED_EXACTLY} from "./dom.js";
 import {bytes, count, linkToTagged, text, typed} from "./values.js";
 
 const PAGE_ROWS = 50;
@@ -21,15 +21,11 @@ export class SavedTables {
     choice = element("select", {change: () => this.restart()});
     order = element("select", {change: () => this.begin()});
     from = element("input", TYPED_EXACTLY);
-    tables = new Table(
-        "Tables",
-        "No tables.",
-        (/** @type {{name: Binary, count: number}} */ t) => JSON.stringify(t.name),
-        [
-            {title: "table", value: (t) => text(t.name)},
-            {title: "rows", look: "number", value: (t) => count(t.count)},
-        ],
-    );
+    /** @type {Table<{name: Binary, count: number}>} */
+    tables = new Table("Tables", "No tables.", (t) => JSON.stringify(t.name), [
+        {title: "table", value: (t) => text(t.name)},
+        {title: "rows", look: "number", value: (t) => count(t.count)},
+    ]);
     rows = new Table("Rows", "No rows.", (/** @type {TableRow} */ row) => JSON.stringify(row.key), [
         {title: "key", look: "key", value: (row) => ({text: text(row.key), look: "code value"})},
         {title: "value", value: valueCell},
@@ -48,19 +44,8 @@ export class SavedTables {
             },
         ]);
         setOptions(this.order, ["ascending", "descending"]);
-        const form = element(
-            "form",
-            {class: "controls fields"},
-            field("Table", this.choice),
-            field("Order", this.order),
-            field("From key", this.from),
-            element("button", {}, "Show"),
-        );
-        form.onsubmit = (event) => {
-            event.preventDefault();
-            this.begin();
-        };
-        this.pager.node.before(form);
+        const fields = [field("Table", this.choice), field("Order", this.order), field("From key", this.from)];
+        this.pager.node.before(formOf("controls fields", "Show", () => this.begin(), ...fields));
         this.rows.node.classList.add("across");
         for (const table of [this.tags, this.tables, this.rows]) table.node.hidden = true;
     }

@@ -29,6 +29,12 @@ export function recentOf(earlier = [], at, hasLowerCounters) {
     return kept;
 }
 
+/** @param {Times} before @param {Times} now @returns {Times} */
+export function timesBetween(before = [], now = []) {
+    const was = new Map(before);
+    return now.map(([ns, n]) => [ns, n - (was.get(ns) ?? 0)]);
+}
+
 /** Stores a reply, and returns the one to compare it with.
  * @param {string} node @param {number} at @param {ClusterQueries["modules"]} report */
 function earlierThan(node, at, {count, modules}) {
@@ -54,11 +60,10 @@ function handlersOf(stats) {
  * @param {number} seconds NaN if `was` is unknown @returns {Usage} */
 function addNode(usage, now, was, seconds) {
     const errors = usage?.errors ?? new Map();
-    const [errorsBefore, timesBefore] = [new Map(was?.errors), new Map(was?.handler_times)];
+    const errorsBefore = new Map(was?.errors);
     for (const [name, n] of now.errors)
         errors.set(text(name), added(errors.get(text(name)), n, errorsBefore.get(name) ?? 0, seconds));
-    /** @type {Times} */
-    const times = seconds > 0 ? now.handler_times.map(([ns, n]) => [ns, n - (timesBefore.get(ns) ?? 0)]) : [];
+    const times = seconds > 0 ? timesBetween(was?.handler_times, now.handler_times) : [];
     const counter = (/** @type {CounterName} */ name) => added(usage?.[name], now[name], was?.[name] ?? 0, seconds);
     return {
         calls: counter("calls"),
