@@ -9,44 +9,17 @@
  * 502 to 504 for unavailable nodes and timeouts. */
 static unsigned reply_status(int error)
 {
-    switch (error) {
-    case MESH_OK:
-        return 200;
-    case MESH_EINVAL:
-    case MESH_EBADTERM:
-    case MESH_EBADNAME:
-    case MESH_EBADID:
-    case MESH_ENOTDURABLE:
-        return 400;
-    case MESH_EDENIED:
-        return 403;
-    case MESH_ENOMODULE:
-    case MESH_ENOCAPABILITY:
-    case MESH_ENOROW:
-        return 404;
-    case MESH_ETOOBIG:
-        return 413;
-    case MESH_EBUSY:
-    case MESH_ESUSPENDED:
-    case MESH_ELIMIT:
-    case MESH_EBACKOFF:
-        return 429;
-    case MESH_ENOCLIENTS:
-        return 501;
-    case MESH_ELOST:
-        return 502;
-    case MESH_ESTOPPING:
-    case MESH_ESTOPPED:
-    case MESH_ENOQUORUM:
-    case MESH_ENOMEM:
-    case MESH_EMOVED:
-    case MESH_ENOTSAVED:
-        return 503;
-    case MESH_ETIMEOUT:
-        return 504;
-    default:
-        return 500;
-    }
+    static const uint16_t statuses[] = {
+        [MESH_OK] = 200,         [MESH_EINVAL] = 400,    [MESH_EBADTERM] = 400,
+        [MESH_EBADNAME] = 400,   [MESH_EBADID] = 400,    [MESH_ENOTDURABLE] = 400,
+        [MESH_EDENIED] = 403,    [MESH_ENOMODULE] = 404, [MESH_ENOCAPABILITY] = 404,
+        [MESH_ENOROW] = 404,     [MESH_ETOOBIG] = 413,   [MESH_EBUSY] = 429,
+        [MESH_ESUSPENDED] = 429, [MESH_ELIMIT] = 429,    [MESH_EBACKOFF] = 429,
+        [MESH_ENOCLIENTS] = 501, [MESH_ELOST] = 502,     [MESH_ESTOPPING] = 503,
+        [MESH_ESTOPPED] = 503,   [MESH_ENOQUORUM] = 503, [MESH_ENOMEM] = 503,
+        [MESH_EMOVED] = 503,     [MESH_ENOTSAVED] = 503, [MESH_ETIMEOUT] = 504,
+    };
+    return (size_t)error < sizeof statuses / sizeof *statuses && statuses[error] != 0 ? statuses[error] : 500;
 }
 
 void refusal_make(struct http_refusal *refusal, unsigned status, const char *name, const char *message)
