@@ -64,10 +64,8 @@ static void call_route_call(struct exchange *x, mesh_term payload)
     x->called = true;
     exchange_suspend(x);
     const int rc = call_route_send(x, payload);
-    if (rc == MESH_OK)
-        return;
-    x->error = rc;
-    exchange_resume(x);
+    if (rc != MESH_OK)
+        exchange_resume_with(x, rc);
 }
 
 static void call_route_cast(struct exchange *x, mesh_term payload)

@@ -32,16 +32,20 @@ void exchange_resume(struct exchange *x)
     atomic_fetch_sub_explicit(&server->waiting, 1, memory_order_release);
 }
 
+void exchange_resume_with(struct exchange *x, int error)
+{
+    x->error = error;
+    exchange_resume(x);
+}
+
 void exchange_spawn(struct exchange *x, int (*task)(mesh_node *node, void *exchange))
 {
     struct http_server *server = x->server;
     exchange_suspend(x);
     const int rc = http_serves(http_lock(server)) ? mesh_spawn_service(server->node, task, x, NULL) : MESH_ESTOPPING;
     http_unlock(server);
-    if (rc == MESH_OK)
-        return;
-    x->error = rc;
-    exchange_resume(x);
+    if (rc != MESH_OK)
+        exchange_resume_with(x, rc);
 }
 
 void exchange_drop_body(struct exchange *x)

@@ -130,6 +130,7 @@ void exchange_drop_body(struct exchange *x);
 /* Suspends the exchange until any thread resumes it, exactly once. Its route then runs again. */
 void exchange_suspend(struct exchange *x);
 void exchange_resume(struct exchange *x);
+void exchange_resume_with(struct exchange *x, int error); /* sets x->error first */
 
 /* Suspends the exchange, and passes it to a task of the node, which must resume it. If the task cannot start, sets
  * x->error and resumes the exchange. */

@@ -133,8 +133,7 @@ static void find_route_read(struct exchange *x)
 static int find_route_query(mesh_node *node, void *arg)
 {
     struct exchange *x = arg;
-    x->error = mesh_find(node, &x->find->text.query, &x->find->found);
-    exchange_resume(x);
+    exchange_resume_with(x, mesh_find(node, &x->find->text.query, &x->find->found));
     return MESH_OK;
 }
 

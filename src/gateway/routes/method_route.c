@@ -30,9 +30,7 @@ enum {
 /* Runs on any thread. */
 static void method_route_on_catalog(struct catalog_waiter *waiter, int error)
 {
-    struct exchange *x = container_of(waiter, struct exchange, catalog_waiter);
-    x->error = error;
-    exchange_resume(x);
+    exchange_resume_with(container_of(waiter, struct exchange, catalog_waiter), error);
 }
 
 /* waits: suspends the exchange until there is a new catalog. */
@@ -48,7 +46,7 @@ static void method_route_renew(struct exchange *x, bool waits)
         catalog_cache_renew(server->catalogs, waits ? &x->catalog_waiter : NULL);
     http_unlock(server);
     if (waits && !serves)
-        method_route_on_catalog(&x->catalog_waiter, MESH_ESTOPPING);
+        exchange_resume_with(x, MESH_ESTOPPING);
 }
 
 static bool method_route_has_waited(const struct exchange *x)
@@ -220,8 +218,7 @@ static int method_route_openapi_task(mesh_node *node, void *arg)
 {
     struct exchange *x = arg;
     const int rc = mesh_blocking(node, method_route_write_openapi, x);
-    x->error = rc ? rc : x->error;
-    exchange_resume(x);
+    exchange_resume_with(x, rc ? rc : x->error);
     return MESH_OK;
 }
 
