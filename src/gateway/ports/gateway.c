@@ -48,11 +48,10 @@ struct mesh_gateway {
     sem_t end_of_ticks;
 
     /* The ticker only. */
-    uint64_t rejected;                           /* the connections that have been reported */
-    uint64_t rejected_next_ms, shortage_next_ms; /* the earliest times of the next notices */
     struct gateway_reported {
-        uint64_t count, next_ms;
-    } reported[WS_LIMITS_COUNT], endless_tokens;
+        uint64_t count, next_ms; /* the count that has been reported, and the earliest time of the next notice */
+    } reported[WS_LIMITS_COUNT], endless_tokens, rejected;
+    uint64_t shortage_next_ms;
     struct client_report report;
     const char *skipped_key; /* the last jwt_keyring_skipped */
 
@@ -113,12 +112,9 @@ static void gateway_refresh_keys(mesh_gateway *g, struct public_port *port)
     if (change == SECRET_RELOADED)
         gateway_log(g, MESH_LOG_INFO, "credentials loaded", setting, "%s; keys in use: %zu",
                     port->key_file != NULL ? "reloaded" : "fetched", count);
-    else if (change == SECRET_KEPT && count > 0)
-        gateway_log(g, MESH_LOG_ERROR, "cannot load credentials", setting, "keeping the previous keys: %s",
-                    reason.text);
     else if (change == SECRET_KEPT)
-        gateway_log(g, MESH_LOG_ERROR, "cannot load credentials", setting, "no keys yet, trying again: %s",
-                    reason.text);
+        gateway_log(g, MESH_LOG_ERROR, "cannot load credentials", setting, "%s: %s",
+                    count > 0 ? "keeping the previous keys" : "no keys yet, trying again", reason.text);
     if (skipped != NULL && skipped != g->skipped_key)
         gateway_log(g, MESH_LOG_WARN, "JWT key ignored", setting, "ignoring a key: expected %s", skipped);
     g->skipped_key = skipped;
@@ -141,12 +137,11 @@ static void gateway_report_rejected(mesh_gateway *g)
     for (size_t side = 0; side < GATEWAY_SIDES; side++)
         if (g->servers[side] != NULL)
             rejected += http_rejected_connections(g->servers[side]) + http_evicted_connections(g->servers[side]);
-    if (rejected == g->rejected || os_now_ms() < g->rejected_next_ms)
+    if (rejected == g->rejected.count || os_now_ms() < g->rejected.next_ms)
         return;
     gateway_log(g, MESH_LOG_WARN, "gateway limit reached", NULL,
-                "%" PRIu64 " HTTP connections were rejected: too many open connections", rejected - g->rejected);
-    g->rejected = rejected;
-    g->rejected_next_ms = os_now_ms() + GATEWAY_QUIET_MS;
+                "%" PRIu64 " HTTP connections were rejected: too many open connections", rejected - g->rejected.count);
+    g->rejected = (struct gateway_reported){rejected, os_now_ms() + GATEWAY_QUIET_MS};
 }
 
 static void gateway_report_shortage(mesh_gateway *g)
