@@ -1,6 +1,6 @@
 /* DOM construction helpers and shared widgets. Server data is always inserted as text, never as markup. */
 import {messageOf} from "./api.js";
-import {linkTo, text} from "./values.js";
+import {linkTo, rate, text} from "./values.js";
 
 /** @typedef {Node | string | {node: Node}} Child a widget, such as a Table, stands for its node */
 /** @typedef {Record<string, string | number | boolean | undefined | EventListener>} Attributes */
@@ -84,6 +84,9 @@ export const badge = (words, level) => ({text: words, look: `badge ${level}`});
 
 /** @param {string} words @param {number} share */
 export const bar = (words, share) => ({text: words, look: "bar", share});
+
+/** A rate of failures, which is highlighted unless it is 0. @param {number} perSecond */
+export const faultCell = (perSecond) => ({text: rate(perSecond), look: perSecond > 0 ? "error" : ""});
 
 /** The columns that identify a process. @type {Column<Identity & {node: string}>[]} */
 export const PROCESS_COLUMNS = [

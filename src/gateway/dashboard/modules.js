@@ -1,8 +1,8 @@
 /* Modules screen: load, errors and crashes by capability and module, and the builds that the nodes run. */
 import {isUnsupported, queryAll} from "./api.js";
-import {badge, element, PROCESS_COLUMNS, setText, Table} from "./dom.js";
+import {badge, element, faultCell, PROCESS_COLUMNS, setText, Table} from "./dom.js";
 import {buildsOf, crashGroupsOf, errorsOf, usageOf} from "./usage.js";
-import {count, duration, faultCell, listed, millis, NONE, path, quantile, rate, sum, text} from "./values.js";
+import {count, duration, listed, millis, NONE, path, quantile, rate, sum, text} from "./values.js";
 
 /** @import {Build, Usage} from "./usage.js" */
 

@@ -2,25 +2,11 @@
 import {queryAll, queryOne} from "./api.js";
 import {Attention} from "./attention.js";
 import {gatewaysOf} from "./clients.js";
-import {badge, element, Summary, Table} from "./dom.js";
+import {badge, element, faultCell, Summary, Table} from "./dom.js";
 import {Hour} from "./history.js";
 import {HotIds} from "./hot.js";
 import {buildsOf, recentOf, releaseOf, timesBetween} from "./usage.js";
-import {
-    byName,
-    bytes,
-    count,
-    duration,
-    faultCell,
-    listed,
-    millis,
-    NONE,
-    path,
-    quantile,
-    rate,
-    sum,
-    text,
-} from "./values.js";
+import {byName, bytes, count, duration, listed, millis, NONE, path, quantile, rate, sum, text} from "./values.js";
 
 /** @typedef {{calls: number, errors: number, callTimes: Times, handlerTimes: Times}} Work */
 /** @typedef {Answer<Stats> & Work & {replies?: {at: number, stats: Stats}[]}} Row the recent replies, oldest first */

@@ -106,11 +106,6 @@ export function rate(n = NaN) {
     return n < 100 ? short.format(n) : count(n);
 }
 
-/** A rate of failures, which is highlighted unless it is 0. @param {number} perSecond */
-export function faultCell(perSecond) {
-    return {text: rate(perSecond), look: perSecond > 0 ? "error" : ""};
-}
-
 /** @param {number} n @param {Record<string, number>} units the largest first */
 function scaled(n, units) {
     const unit = Object.entries(units).find(([, size]) => n >= size);
