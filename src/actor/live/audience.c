@@ -183,7 +183,6 @@ static void audience_send_held(struct coroutine *c, struct worker *w, struct aud
         if (e->to != client->hashed.hash && (e->to != 0 || !is_late || e->number < client->first_missed))
             continue;
         const mesh_term payload = {.data = e->bytes + e->name_len, .len = e->payload_len};
-        mesh_buf_clear(&body);
         const int rc = audience_build_event(&body, client->hashed.hash, (mesh_bytes){e->bytes, e->name_len}, payload);
         outlet_send(c, w, client->outlet, rc, &body);
     }

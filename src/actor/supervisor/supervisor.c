@@ -99,13 +99,10 @@ static int supervisor_start_remote(struct mesh_process *self, const struct child
 /* Sets the exit reason that the supervisor uses if this failure is part of its initial start. */
 static void supervisor_set_failure_reason(struct supervisor *s, const char *id, int rc, mesh_term why)
 {
-    mesh_buf_clear(&s->reason);
     if (rc == MESH_EINIT && why.data != NULL)
-        rc = mesh_build(&s->reason, "{:shutdown, {:failed_to_start_child, ~s, ~t}}", id, why);
+        (void)mesh_build(&s->reason, "{:shutdown, {:failed_to_start_child, ~s, ~t}}", id, why);
     else
-        rc = mesh_build(&s->reason, "{:shutdown, {:failed_to_start_child, ~s, ~a}}", id, mesh_error_name(rc));
-    if (rc != MESH_OK)
-        mesh_buf_clear(&s->reason);
+        (void)mesh_build(&s->reason, "{:shutdown, {:failed_to_start_child, ~s, ~a}}", id, mesh_error_name(rc));
 }
 
 /* Skips a failed `init` of a local process, which the runtime has already logged. */
@@ -200,7 +197,6 @@ static void supervisor_start_child(struct mesh_process *self, struct supervisor 
 
 /* ---- Stopping children ---- */
 
-/* Sends the child the exit signal :shutdown. */
 static void supervisor_shut_down(struct mesh_process *self, const struct supervisor *s, uint32_t child)
 {
     const struct supervisor_running *r = &s->running[child];
@@ -255,7 +251,6 @@ static int supervisor_stop_child(struct mesh_process *self, struct supervisor *s
     return supervisor_send_self(self, shutdown_ms, "late", child, r->number, &r->timer);
 }
 
-/* Clears the record of a child that has exited. */
 static void supervisor_clear_child(struct runtime *rt, struct supervisor_running *r)
 {
     timers_cancel(rt, r->timer);
