@@ -208,18 +208,17 @@ static enum fate fetch_handle_news(struct coroutine *c, struct message *m, struc
     transfer_hold(t);
     atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed);
     const enum transfer_news news = transfer_poll(t, &event);
+    const bool is_stale =
+        news != TRANSFER_UNSAVED && c->step != NULL && !fetch_saved_is_current(c->step->gate->rows, t);
     enum fate fate = ACTOR_KEPT;
-    if (news == TRANSFER_UNSAVED || (c->step != NULL && !fetch_saved_is_current(c->step->gate->rows, t))) {
-        if (news != TRANSFER_UNSAVED)
-            owned_remove(c->self.actor, t);
+    if (is_stale)
+        owned_remove(c->self.actor, t);
+    if (is_stale || news == TRANSFER_UNSAVED || news == TRANSFER_NOTHING)
         message_unref(c->self.runtime, c->worker, m);
-    } else if (news == TRANSFER_ENDED) {
+    else if (news == TRANSFER_ENDED)
         fate = fetch_end(c, m, t);
-    } else if (news == TRANSFER_NOTHING) {
-        message_unref(c->self.runtime, c->worker, m);
-    } else {
+    else
         fate = fetch_deliver_news(c, m, t, news == TRANSFER_EVENT ? &event : NULL);
-    }
     transfer_continue(t, c->worker, m);
     transfer_release(t);
     return fate;

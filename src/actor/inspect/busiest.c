@@ -245,8 +245,7 @@ static int busiest_rank(struct runtime *rt, struct busiest_candidates *t, uint64
         if (busiest_describe(rt, &t->at[i], since_ns, now_ns, &all[count]) &&
             (all[count].stuck || busiest_weight_of(&all[count]) > 0))
             count++;
-    if (count > 1)
-        qsort(all, count, sizeof *all, busiest_compare_busy);
+    qsort(all, count, sizeof *all, busiest_compare_busy);
     int rc = busiest_write_list(rt, all, count < MESH_BUSIEST_MAX ? count : MESH_BUSIEST_MAX, busy);
     free(all);
     return rc;

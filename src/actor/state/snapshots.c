@@ -28,7 +28,6 @@ struct snapshot_entry {
     char bytes[];                           /* the capability and the module, each with a NUL, the id and the term */
 };
 
-/* The length of the entry's key. */
 static size_t snapshots_key_bytes(const struct snapshot_entry *k)
 {
     return (size_t)k->capability_len + 1 + k->module_len + 1 + k->id_len;

@@ -100,10 +100,10 @@ static uint64_t supervisor_offer_spec(struct runtime *rt, struct spec *spec, uin
 struct spec *supervisor_take_spec(struct runtime *rt, uint64_t number, uint64_t *parent)
 {
     pthread_mutex_lock(&rt->supervised_lock);
-    struct pending_spec **at = &rt->pending_specs, *h;
+    struct pending_spec **at = &rt->pending_specs;
     while (*at != NULL && (*at)->number != number)
         at = &(*at)->next;
-    h = *at;
+    struct pending_spec *h = *at;
     if (h != NULL)
         *at = h->next;
     pthread_mutex_unlock(&rt->supervised_lock);

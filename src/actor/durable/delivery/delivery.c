@@ -305,11 +305,10 @@ static struct attempts_policy delivery_policy(const struct runtime *rt, const me
 {
     const uint32_t max = is_reminder ? module->reminder_attempts : module->post_attempts;
     const uint32_t delay_ms = is_reminder ? module->reminder_retry_ms : module->post_retry_ms;
-    const struct attempts_policy usual =
-        is_reminder ? (struct attempts_policy){.max = ATTEMPTS_REMINDER_MAX, .delay_ms = ATTEMPTS_REMINDER_DELAY_MS}
-                    : (struct attempts_policy){.max = ATTEMPTS_POST_MAX, .delay_ms = ATTEMPTS_POST_DELAY_MS};
-    return (struct attempts_policy){.max = max != 0 ? max : usual.max,
-                                    .delay_ms = delay_ms != 0 ? delay_ms : usual.delay_ms,
+    const uint32_t usual_max = is_reminder ? ATTEMPTS_REMINDER_MAX : ATTEMPTS_POST_MAX;
+    const uint32_t usual_delay_ms = is_reminder ? ATTEMPTS_REMINDER_DELAY_MS : ATTEMPTS_POST_DELAY_MS;
+    return (struct attempts_policy){.max = max != 0 ? max : usual_max,
+                                    .delay_ms = delay_ms != 0 ? delay_ms : usual_delay_ms,
                                     .suspect_ms = rt->options.quarantine_ms,
                                     .probe_ms = delivery_probe_ms(rt)};
 }

@@ -137,8 +137,7 @@ static uint64_t due_unserved_report(struct due_unserved *unserved, struct runtim
                       log_name("capability", o->of.capability), log_name("module", o->of.module),
                       log_bytes("id", o->of.id));
         }
-        const uint64_t warn_ms = (o->warn_ns - now_ns) / NS_PER_MS + 1;
-        delay_ms = warn_ms < delay_ms ? warn_ms : delay_ms;
+        delay_ms = min_u64(delay_ms, (o->warn_ns - now_ns) / NS_PER_MS + 1);
         o->seen = false;
         at = &o->next;
     }
@@ -244,17 +243,6 @@ static int due_list_page(struct due_query *q, const uint64_t held[STORE_SHARD_WO
 
 /* ---- The backlog ---- */
 
-/* Leaves the overdue work behind a poll's cursor to the listing of the backlog, and moves the poll past it. */
-static void due_skip_backlog(struct due_query *q, uint64_t now_ms)
-{
-    struct due_polls *polls = q->polls;
-    if (polls->backlog.capability == NULL) {
-        polls->backlog.capability = q->at.capability;
-        due_set_cursor(&polls->backlog, &q->at.last);
-    }
-    q->at.last.due_ms = max_u64(q->at.last.due_ms + 1, now_ms - min_u64(now_ms, DUE_RECENT_MS));
-}
-
 /* Lists a page at the cursor of the backlog, and advances that cursor. Clears *owes_page unless the page is empty. */
 static int due_list_backlog_page(struct due_polls *polls, bool *owes_page)
 {
@@ -301,6 +289,18 @@ struct due_poll {
     bool has_skipped, has_failed;
 };
 
+/* Leaves the overdue work behind a poll's cursor to the listing of the backlog, and moves the poll past it. */
+static void due_skip_backlog(struct due_query *q, struct due_poll *o)
+{
+    struct due_polls *polls = q->polls;
+    if (polls->backlog.capability == NULL) {
+        polls->backlog.capability = q->at.capability;
+        due_set_cursor(&polls->backlog, &q->at.last);
+    }
+    q->at.last.due_ms = max_u64(q->at.last.due_ms + 1, o->now_ms - min_u64(o->now_ms, DUE_RECENT_MS));
+    o->has_skipped = true;
+}
+
 /* Schedules the work of a capability that is due soon. */
 static void due_poll_capability(struct due_polls *polls, struct capability *cap, struct due_poll *o)
 {
@@ -313,14 +313,10 @@ static void due_poll_capability(struct due_polls *polls, struct capability *cap,
     mesh_buf_init(&q.at.names);
     int rc = due_list_page(&q, held, until_ms);
     for (; due_has_next_page(&q, rc); rc = due_list_page(&q, held, until_ms))
-        if (q.at.last.due_ms != 0 && q.at.last.due_ms < o->now_ms) {
-            due_skip_backlog(&q, o->now_ms);
-            o->has_skipped = true;
-        }
-    if (q.full) {
-        due_skip_backlog(&q, o->now_ms);
-        o->has_skipped = true;
-    }
+        if (q.at.last.due_ms != 0 && q.at.last.due_ms < o->now_ms)
+            due_skip_backlog(&q, o);
+    if (q.full)
+        due_skip_backlog(&q, o);
     if (q.full || due_after(&q) != NULL || store_is_shared(store))
         q.later_ms = until_ms; /* a listed process hides its later rows, and other nodes may add some */
     else if (rc == MESH_OK)

@@ -288,8 +288,8 @@ static int keys_put(struct gate *g, const struct keys_call *call, mesh_term repl
 
 /* ---- Calls ---- */
 
-/* Fails m, whose handler has not run. With MESH_EBUSY, `limit` is counted and becomes the reason. */
-static void keys_fail(struct coroutine *c, struct message *m, int error, enum limit limit)
+/* Fails m, whose handler has not run. With MESH_EBUSY, `limit` is counted and becomes the reason. Returns false. */
+static bool keys_fail(struct coroutine *c, struct message *m, int error, enum limit limit)
 {
     uint8_t space[MESSAGE_INLINE];
     const mesh_term reason = error == MESH_EBUSY ? process_atom_term(limit_name(limit), space) : (mesh_term){0};
@@ -297,6 +297,7 @@ static void keys_fail(struct coroutine *c, struct message *m, int error, enum li
         limit_reached(c->step->gate->runtime->limits, limit);
     tracing_fail(c, error, reason);
     ticket_fail(c->step->gate->runtime, c->worker, m, error, reason);
+    return false;
 }
 
 /* Handles m, a repeat of the call that `row` records. */
@@ -377,18 +378,12 @@ static bool keys_begin(struct coroutine *c, struct message *m, mesh_term *payloa
     }
     if (rc == MESH_OK)
         rc = keys_check_room(c);
-    if (rc != MESH_OK) {
-        keys_fail(c, m, rc, LIMIT_KEY_BYTES);
-        return false;
-    }
-    if (!keys_waiters_have_room(&keys->waiters, c->worker)) {
-        keys_fail(c, m, MESH_EBUSY, LIMIT_KEY_WAITERS);
-        return false;
-    }
-    if (m->client && !keys_has_allowance(c->step->gate, call.payload)) {
-        keys_fail(c, m, MESH_EBUSY, LIMIT_REFUSED_KEYS);
-        return false;
-    }
+    if (rc != MESH_OK)
+        return keys_fail(c, m, rc, LIMIT_KEY_BYTES);
+    if (!keys_waiters_have_room(&keys->waiters, c->worker))
+        return keys_fail(c, m, MESH_EBUSY, LIMIT_KEY_WAITERS);
+    if (m->client && !keys_has_allowance(c->step->gate, call.payload))
+        return keys_fail(c, m, MESH_EBUSY, LIMIT_REFUSED_KEYS);
     *payload = call.payload;
     return true;
 }

@@ -424,10 +424,10 @@ void posts_reload(struct coroutine *c)
     struct posts *old = c->step->gate->posts;
     if (old == NULL)
         return;
-    c->step->gate->posts = posts_create(old->throttles, old->process);
-    c->step->gate->posts->step = old->step;
-    c->step->gate->posts->saved = old->saved;
-    c->step->gate->posts->reserved = old->reserved;
+    struct posts *p = c->step->gate->posts = posts_create(old->throttles, old->process);
+    p->step = old->step;
+    p->saved = old->saved;
+    p->reserved = old->reserved;
     posts_free(old);
     posts_queue_rows(c, true);
 }
