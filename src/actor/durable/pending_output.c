@@ -14,19 +14,17 @@
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "base/util/bytes.h"
 #include "base/util/siphash.h"
 
 /* Copies bytes to *at and advances it. Returns the copy, or NULL if data is NULL. */
-static const void *output_copy(char **at, const void *data, size_t len)
+static const void *output_copy(uint8_t **at, const void *data, size_t len)
 {
-    char *copy = *at;
-    if (len > 0)
-        memcpy(copy, data, len);
-    *at += len;
+    const void *copy = bytes_pack(at, (mesh_bytes){data, len}).data;
     return data != NULL ? copy : NULL;
 }
 
-static mesh_term output_copy_term(char **at, mesh_term term)
+static mesh_term output_copy_term(uint8_t **at, mesh_term term)
 {
     return (mesh_term){.data = output_copy(at, term.data, term.len), .len = term.len};
 }
@@ -88,7 +86,7 @@ struct output_cast_copy {
     struct pending_output output; /* first */
     mesh_request request;
     struct tracing_copy trace;
-    char bytes[];
+    uint8_t bytes[];
 };
 
 static void output_emit_cast(struct worker *w, struct pending_output *out, int outcome)
@@ -119,7 +117,7 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
     struct output_cast_copy *cast = malloc(bytes);
     if (cast == NULL)
         return MESH_ENOMEM;
-    char *at = cast->bytes;
+    uint8_t *at = cast->bytes;
     cast->output.emit = output_emit_cast;
     cast->trace = tracing_keep(tracing_of(c));
     cast->request = *request;
@@ -140,7 +138,7 @@ struct output_server_copy {
     mesh_pid pid;
     uint64_t from;
     struct tracing_copy trace;
-    char bytes[];
+    uint8_t bytes[];
 };
 
 static void output_send_server_cast(struct worker *w, const struct output_server_copy *s)
@@ -168,7 +166,7 @@ int output_server_cast(struct coroutine *c, const struct call_server *to)
     struct output_server_copy *s = malloc(bytes);
     if (s == NULL)
         return MESH_ENOMEM;
-    char *at = s->bytes;
+    uint8_t *at = s->bytes;
     s->output.emit = output_emit_server_cast;
     s->from = actor_number(c->self.actor);
     s->to = *to;
@@ -191,7 +189,7 @@ struct output_signal_copy {
     struct pending_output output; /* first */
     mesh_pid pid;
     struct signal signal;
-    char bytes[];
+    uint8_t bytes[];
 };
 
 static void output_emit_signal(struct worker *w, struct pending_output *out, int outcome)
@@ -209,7 +207,7 @@ int output_signal(struct coroutine *c, const mesh_pid *pid, const struct signal 
     struct output_signal_copy *s = malloc(bytes);
     if (s == NULL)
         return MESH_ENOMEM;
-    char *at = s->bytes;
+    uint8_t *at = s->bytes;
     s->output.emit = output_emit_signal;
     s->pid = *pid;
     s->signal = *signal;

@@ -214,10 +214,8 @@ bool arrivals_has_module(struct runtime *rt, const char *capability, const char 
     struct arrivals *s = &rt->state->arrivals;
     bool has = false;
     pthread_mutex_lock(&s->lock);
-    for (struct list *link = s->pending.next; link != &s->pending && !has; link = link->next) {
-        const mesh_store_key *key = &container_of(link, struct arrival, pending)->key;
-        has = strcmp(key->module, module) == 0 && strcmp(key->capability, capability) == 0;
-    }
+    LIST_FOR_EACH (const struct arrival, a, &s->pending, pending)
+        has = has || (strcmp(a->key.module, module) == 0 && strcmp(a->key.capability, capability) == 0);
     pthread_mutex_unlock(&s->lock);
     return has;
 }

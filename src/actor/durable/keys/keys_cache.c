@@ -361,7 +361,7 @@ static void keys_expire_cached(struct keys_batch *batch)
     for (const struct store_row *row; batch->rc == MESH_OK && batch->room > 0 && (row = next) != NULL;) {
         next = rows_next(rows, STORE_KEY, row);
         if (row->due_ms > batch->now_ms) {
-            batch->next_ms = row->due_ms < batch->next_ms ? row->due_ms : batch->next_ms;
+            batch->next_ms = min_u64(batch->next_ms, row->due_ms);
             continue;
         }
         batch->room--;

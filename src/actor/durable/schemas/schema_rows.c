@@ -58,8 +58,7 @@ void schema_rows_fini(struct schema_rows *rows)
 
 int schema_rows_list(const struct schema_rows *rows, mesh_buf *out)
 {
-    struct item_list parts;
-    items_init(&parts);
+    LOCAL_ITEMS(parts);
     for (uint32_t i = 0; i < rows->count; i++)
         ITEMS_ADD(&parts, "~t", rows->at[i].part);
     mesh_buf_clear(out);

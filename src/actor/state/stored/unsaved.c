@@ -482,11 +482,9 @@ bool unsaved_has_module(struct runtime *rt, const char *capability, const char *
     struct unsaved *u = &rt->state->unsaved;
     bool has = false;
     pthread_mutex_lock(&u->lock);
-    for (struct list *link = u->by_age.next; link != &u->by_age && !has; link = link->next) {
-        const struct unsaved_entry *e = container_of(link, struct unsaved_entry, aged);
-        has = e->write.snapshot.data != NULL && strcmp(e->key.module, module) == 0 &&
-              strcmp(e->key.capability, capability) == 0;
-    }
+    LIST_FOR_EACH (const struct unsaved_entry, e, &u->by_age, aged)
+        has = has || (e->write.snapshot.data != NULL && strcmp(e->key.module, module) == 0 &&
+                      strcmp(e->key.capability, capability) == 0);
     pthread_mutex_unlock(&u->lock);
     return has;
 }
