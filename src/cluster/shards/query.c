@@ -1,7 +1,6 @@
 /* Read-only queries of the cluster state machine, for routing and inspection. See cluster.h. */
 #include <stdlib.h>
 
-#include "base/util/bytes.h"
 #include "cluster/shards/busy.h"
 #include "cluster/shards/state.h"
 
@@ -96,11 +95,6 @@ bool cluster_get_view(struct cluster *c, mesh_bytes capability, struct cluster_v
     return true;
 }
 
-static int cluster_query_compare(const void *a, const void *b)
-{
-    return bytes_compare(*(const mesh_bytes *)a, *(const mesh_bytes *)b);
-}
-
 uint32_t cluster_nodes(struct cluster *c, mesh_bytes capability, mesh_bytes *names)
 {
     struct cluster_cap *cap = capability_find(c, capability);
@@ -110,7 +104,7 @@ uint32_t cluster_nodes(struct cluster *c, mesh_bytes capability, mesh_bytes *nam
     for (uint32_t i = 0; i < cap->node_count; i++)
         names[i] = member_name(c, cap->nodes[i]);
     if (cap->node_count > 0)
-        qsort(names, cap->node_count, sizeof *names, cluster_query_compare);
+        qsort(names, cap->node_count, sizeof *names, member_compare_names);
     return cap->node_count;
 }
 

@@ -6,7 +6,6 @@
  *
  * Nodes of 0.4 and earlier choose the largest group instead. So that they reach the same result, an excluded node
  * announces the chosen placement to them, and itself as not active. */
-#include "base/util/bytes.h"
 #include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
@@ -23,7 +22,7 @@ static uint64_t seniority_rank(const struct cluster *c, const struct cluster_cap
 static bool seniority_precedes(const struct cluster *c, const struct cluster_cap *cap, uint16_t a, uint16_t b)
 {
     const uint64_t of_a = seniority_rank(c, cap, a), of_b = seniority_rank(c, cap, b);
-    return of_a != of_b ? of_a < of_b : bytes_compare(member_name(c, a), member_name(c, b)) < 0;
+    return of_a != of_b ? of_a < of_b : member_name_precedes(c, a, b);
 }
 
 /* Returns the entry of the C node whose strategy and shard count have been in use longest, or NULL. If `like` is not

@@ -17,7 +17,6 @@
  * found its previous database or that one's standby, with all its commits, does not count stalled peers: otherwise one
  * node that cannot reach the database would stop a healthy one at its next reconnect. When two terms meet, the earlier
  * one wins, because its nodes have not changed their database; but a stalled node counts as outvoted. */
-#include "base/util/bytes.h"
 #include "cluster/shards/state.h"
 
 enum {
@@ -40,11 +39,6 @@ static bool standings_is_outside(const struct cluster_cap *cap)
     return cap->store == cap->own.store && cap->standing.group != cap->group;
 }
 
-static bool standings_name_precedes(const struct cluster *c, uint16_t a, uint16_t b)
-{
-    return bytes_compare(member_name(c, a), member_name(c, b)) < 0;
-}
-
 /* ---- witnesses ---- */
 
 struct standings_witness {
@@ -64,7 +58,7 @@ static struct standings_witness standings_first_witness(const struct cluster *c,
         const struct standings_witness w = {slot, e->standing.term, stamps_is_stalled(c, slot)};
         if (first.slot == NO_MEMBER || (w.stalled != first.stalled ? first.stalled
                                         : w.term != first.term     ? w.term < first.term
-                                                                   : standings_name_precedes(c, slot, first.slot)))
+                                                                   : member_name_precedes(c, slot, first.slot)))
             first = w;
     }
     return first;
@@ -77,7 +71,7 @@ static bool standings_must_defer(const struct cluster *c, const struct cluster_c
         return false;
     if (first.term != cap->standing.term)
         return first.term < cap->standing.term || stamps_is_stalled(c, SELF);
-    return c->members[first.slot].proof.met && standings_name_precedes(c, first.slot, SELF);
+    return c->members[first.slot].proof.met && member_name_precedes(c, first.slot, SELF);
 }
 
 /* Applies the results of the proofs with the proven peers of first's election term, and requests more proofs. After a
@@ -120,8 +114,8 @@ static uint32_t standings_rank(const struct cluster *c, const struct cluster_cap
 {
     uint32_t rank = 0;
     for (uint16_t slot = 1; slot < c->member_count; slot++)
-        rank += standings_peer(c, cap, slot) != NULL && !stamps_is_stalled(c, slot) &&
-                standings_name_precedes(c, slot, SELF);
+        rank +=
+            standings_peer(c, cap, slot) != NULL && !stamps_is_stalled(c, slot) && member_name_precedes(c, slot, SELF);
     return rank;
 }
 

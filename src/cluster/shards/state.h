@@ -8,6 +8,7 @@
 
 #include "base/term/block.h"
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "cluster/shards/cluster.h"
 #include "cluster/shards/message.h"
 #include "cluster/shards/phases.h"
@@ -458,6 +459,17 @@ static inline bool linked(const struct cluster *c, uint16_t slot)
 static inline mesh_bytes member_name(const struct cluster *c, uint16_t slot)
 {
     return (mesh_bytes){c->members[slot].name, c->members[slot].len};
+}
+
+static inline bool member_name_precedes(const struct cluster *c, uint16_t a, uint16_t b)
+{
+    return bytes_compare(member_name(c, a), member_name(c, b)) < 0;
+}
+
+/* qsort's comparison for an array of mesh_bytes, or of structs that begin with one. */
+static inline int member_compare_names(const void *a, const void *b)
+{
+    return bytes_compare(*(const mesh_bytes *)a, *(const mesh_bytes *)b);
 }
 
 static inline mesh_bytes capability_name(const struct cluster_cap *cap)

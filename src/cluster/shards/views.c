@@ -19,7 +19,6 @@
 #include <string.h>
 
 #include "base/placement/ring.h"
-#include "base/util/bytes.h"
 #include "base/util/siphash.h"
 #include "cluster/shards/state.h"
 
@@ -132,7 +131,7 @@ static uint32_t views_add_to_group(const struct cluster *c, struct views_group *
         if (p->shards != e->shards || p->strategy != e->strategy)
             continue;
         p->nodes++;
-        if (bytes_compare(member_name(c, slot), member_name(c, p->lowest)) < 0)
+        if (member_name_precedes(c, slot, p->lowest))
             p->lowest = slot;
         return count;
     }
@@ -147,8 +146,7 @@ static const struct views_group *views_largest(const struct cluster *c, const st
     const struct views_group *best = &groups[0];
     for (uint32_t i = 1; i < count; i++) {
         const struct views_group *p = &groups[i];
-        if (p->nodes > best->nodes ||
-            (p->nodes == best->nodes && bytes_compare(member_name(c, p->lowest), member_name(c, best->lowest)) < 0))
+        if (p->nodes > best->nodes || (p->nodes == best->nodes && member_name_precedes(c, p->lowest, best->lowest)))
             best = p;
     }
     return best;
@@ -258,7 +256,7 @@ static uint16_t views_store_owner(const struct cluster *c, const struct cluster_
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
         if (e != NULL && e->store != 0 && e->store == cap->store &&
-            (lowest == NO_MEMBER || bytes_compare(member_name(c, slot), member_name(c, lowest)) < 0))
+            (lowest == NO_MEMBER || member_name_precedes(c, slot, lowest)))
             lowest = slot;
     }
     return lowest;
@@ -343,7 +341,7 @@ static void views_check_agreement(struct cluster *c, struct cluster_cap *cap, co
         if (e == NULL || views_fits(cap, &c->members[slot], e))
             continue;
         disagree = true;
-        if (outlier == NO_MEMBER || bytes_compare(member_name(c, slot), member_name(c, outlier)) < 0)
+        if (outlier == NO_MEMBER || member_name_precedes(c, slot, outlier))
             outlier = slot;
     }
     if (!disagree && views_is_closed(cap) && best->nodes > 1) { /* C nodes cannot even route calls */
@@ -502,14 +500,9 @@ void views_refresh(struct cluster *c, struct cluster_cap *cap)
 /* ---- the ring ---- */
 
 struct views_named {
-    mesh_bytes name;
+    mesh_bytes name; /* must be first */
     uint16_t slot;
 };
-
-static int views_compare_named(const void *a, const void *b)
-{
-    return bytes_compare(((const struct views_named *)a)->name, ((const struct views_named *)b)->name);
-}
 
 /* Sorts cap->nodes by name, as the ring numbers them, and writes names and weights in that order. */
 static void views_sort_nodes(const struct cluster *c, struct cluster_cap *cap, mesh_bytes *names, uint32_t *weights)
@@ -517,7 +510,7 @@ static void views_sort_nodes(const struct cluster *c, struct cluster_cap *cap, m
     struct views_named *sorted = must_calloc(cap->node_count, sizeof *sorted);
     for (uint32_t i = 0; i < cap->node_count; i++)
         sorted[i] = (struct views_named){member_name(c, cap->nodes[i]), cap->nodes[i]};
-    qsort(sorted, cap->node_count, sizeof *sorted, views_compare_named);
+    qsort(sorted, cap->node_count, sizeof *sorted, member_compare_names);
     for (uint32_t i = 0; i < cap->node_count; i++) {
         cap->nodes[i] = sorted[i].slot;
         names[i] = sorted[i].name;

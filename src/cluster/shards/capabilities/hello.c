@@ -2,7 +2,6 @@
  * this file decides which of two holders keeps a shard (rule 6). */
 #include <assert.h>
 
-#include "base/util/bytes.h"
 #include "cluster/shards/state.h"
 
 static void capabilities_held_shards(const struct cluster_cap *cap, struct shards *set)
@@ -70,7 +69,7 @@ static enum capabilities_outcome capabilities_resolve_hold(struct cluster *c, st
         if (rule_off(c, RULE_CONFLICT))
             return OUTCOME_NONE;
         uint16_t owner = views_owner(c, cap, shard);
-        bool mine = owner == SELF || (owner != slot && bytes_compare(member_name(c, SELF), member_name(c, slot)) < 0);
+        bool mine = owner == SELF || (owner != slot && member_name_precedes(c, SELF, slot));
         if (mine) {
             record->flags |= SHARD_CONTESTED;
             heal_await(c, cap, shard, slot);
@@ -129,7 +128,7 @@ void capabilities_receive_keep(struct cluster *c, struct cluster_cap *cap, const
 {
     LOCAL_SHARDS(lost);
     LOCAL_SHARDS(kept);
-    const bool lower = bytes_compare(member_name(c, slot), member_name(c, SELF)) < 0;
+    const bool lower = member_name_precedes(c, slot, SELF);
     handoff_copy(c, cap, set, slot);
     for (uint32_t i = 0; i < set->count; i++) {
         struct shard_record *record = &cap->records[set->at[i]];
