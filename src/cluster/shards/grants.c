@@ -285,26 +285,20 @@ int grants_receive_claim(struct cluster *c, uint16_t slot, const struct cluster_
     LOCAL_SHARDS(requested);
     struct shards verdicts[VERDICT_COUNT] = {{NULL, 0, 0}};
     struct grants_released_list releases = {NULL, 0};
-    if (total == 0 || total > RING_SHARDS_MAX || seq > UINT32_MAX)
+    if (total == 0 || total > RING_SHARDS_MAX || seq > UINT32_MAX ||
+        shards_read(message_bytes(m, F_SET), (uint32_t)total, &requested) != MESH_OK)
         return MESH_EBADTERM;
-    int error = shards_read(message_bytes(m, F_SET), (uint32_t)total, &requested);
-    struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
-    if (!error && cap != NULL) {
-        views_refresh(c, cap);
-        if (cap->shards != total)
-            cap = NULL; /* the claimer has another shard count */
+    struct cluster_cap *cap = views_find(c, message_bytes(m, F_CAP));
+    if (cap == NULL || cap->shards != total) {
+        verdicts[VERDICT_REFUSED] = requested; /* borrowed */
+        grants_answer(c, NULL, slot, message_bytes(m, F_CAP), (uint32_t)total, (uint32_t)seq, verdicts);
+        return MESH_OK;
     }
-    if (!error && cap != NULL) {
-        views_records(cap);
-        error = grants_read_releases(c, cap, m, &releases);
-    }
-    if (!error && cap != NULL)
+    views_records(cap);
+    const int error = grants_read_releases(c, cap, m, &releases);
+    if (!error) {
         grants_decide_all(c, cap, slot, (uint32_t)seq, &requested, &releases, verdicts);
-    for (uint32_t i = 0; !error && cap == NULL && i < requested.count; i++)
-        shards_push(&verdicts[VERDICT_REFUSED], requested.at[i]);
-    if (!error)
         grants_answer(c, cap, slot, message_bytes(m, F_CAP), (uint32_t)total, (uint32_t)seq, verdicts);
-    if (!error && cap != NULL) {
         pacing_add(c, cap, slot, (uint32_t)seq, &verdicts[VERDICT_QUEUED]);
         action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     }

@@ -671,17 +671,15 @@ static void handoff_demote_foreign(const struct cluster_cap *cap, const struct c
 
 int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
-    struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
     struct items it = message_items(m, F_ITEMS);
     const uint64_t late_ms = message_has(m, F_NOW) ? c->members[slot].late_ms : 0;
     uint32_t arity;
     int error = MESH_OK;
     origin_receive(c, slot, m);
     const bool is_outdated = origin_is_outdated(c, slot, m);
-    if (cap != NULL) {
-        views_refresh(c, cap);
+    struct cluster_cap *cap = views_find(c, message_bytes(m, F_CAP));
+    if (cap != NULL)
         views_records(cap);
-    }
     bool known = cap != NULL && cap->record_count != 0;
     while (known && message_items_next(&it, 4, &arity, &error)) {
         struct cluster_key key = busy_read_key(&it, cap, message_number(m, F_SHARDS), &error);

@@ -77,11 +77,8 @@ bool cluster_routes_uniformly(const struct cluster *c, mesh_bytes capability, ui
 
 bool cluster_get_view(struct cluster *c, mesh_bytes capability, struct cluster_view *view)
 {
-    struct cluster_cap *cap = capability_find(c, capability);
-    if (cap == NULL)
-        return false;
-    views_refresh(c, cap);
-    if (!cap->any)
+    const struct cluster_cap *cap = views_find(c, capability);
+    if (cap == NULL || !cap->any)
         return false;
     bool own = capability_is_registered(cap) && !cap->excluded;
     *view = (struct cluster_view){.strategy = cap->strategy,
@@ -97,10 +94,9 @@ bool cluster_get_view(struct cluster *c, mesh_bytes capability, struct cluster_v
 
 uint32_t cluster_nodes(struct cluster *c, mesh_bytes capability, mesh_bytes *names)
 {
-    struct cluster_cap *cap = capability_find(c, capability);
+    const struct cluster_cap *cap = views_find(c, capability);
     if (cap == NULL)
         return 0;
-    views_refresh(c, cap);
     for (uint32_t i = 0; i < cap->node_count; i++)
         names[i] = member_name(c, cap->nodes[i]);
     if (cap->node_count > 0)

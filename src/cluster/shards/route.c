@@ -75,11 +75,9 @@ static enum cluster_decision cluster_route_follow_busy(struct cluster *c, const 
 static enum cluster_decision cluster_route_decide(struct cluster *c, const struct cluster_request *r, uint16_t *peer,
                                                   int *error)
 {
-    struct cluster_cap *cap = capability_find(c, r->key.capability);
     if (!c->quorum || boot_is_barred(c))
         return cluster_route_refuse(MESH_ENOQUORUM, error);
-    if (cap != NULL)
-        views_refresh(c, cap);
+    struct cluster_cap *cap = views_find(c, r->key.capability);
     if (cap != NULL && cap->any && cap->node_count == 0 && cap->held == 0 && cap->awaits_proof)
         return CLUSTER_WAIT;
     if (cap == NULL || !cap->any || (cap->node_count == 0 && cap->held == 0)) {

@@ -162,10 +162,9 @@ static enum cluster_trust standings_trust(const struct cluster_cap *cap)
 
 enum cluster_trust cluster_trust_of(struct cluster *c, mesh_bytes capability)
 {
-    struct cluster_cap *cap = capability_find(c, capability);
+    const struct cluster_cap *cap = views_find(c, capability);
     if (cap == NULL)
         return CLUSTER_TRUSTED;
-    views_refresh(c, cap);
     const enum cluster_trust trust = standings_trust(cap);
     c->proofs.notifies |= trust != cap->trust; /* notify even if the trust changes back before the next run */
     return trust;

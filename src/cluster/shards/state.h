@@ -605,6 +605,7 @@ void capabilities_receive_keep(struct cluster *c, struct cluster_cap *cap, const
 
 /* views.c: each capability's active nodes, options and ring */
 void views_refresh(struct cluster *c, struct cluster_cap *cap);
+struct cluster_cap *views_find(struct cluster *c, mesh_bytes name); /* capability_find, then views_refresh */
 void views_free_departed(struct cluster *c); /* frees the unneeded records of capabilities that no node has */
 struct ring *views_ring(struct cluster *c, struct cluster_cap *cap); /* builds it if needed; may return NULL */
 /* Returns a member's table entry for the capability; NULL if it has none, or is a peer that is not ready. */
@@ -614,7 +615,7 @@ bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16
 /* Returns whether an excluded node has the chosen strategy and shard count, so that only its store differs. */
 bool views_differs_only_in_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
 uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* NO_MEMBER if there is no ring */
-struct shard_record *views_records(struct cluster_cap *cap);                      /* allocates them if needed */
+void views_records(struct cluster_cap *cap); /* allocates the shard records if needed */
 /* Returns whether the capability has durable processes, and all C nodes would exclude a BEAM node from it. */
 bool views_excludes_beam(const struct cluster *c, const struct cluster_cap *cap);
 void views_peers_changed(struct cluster *c); /* call when a C peer has become ready, or is down */

@@ -31,19 +31,18 @@ struct views_group {
     uint16_t lowest; /* the node with the lowest name */
 };
 
-struct shard_record *views_records(struct cluster_cap *cap)
+void views_records(struct cluster_cap *cap)
 {
-    if (cap->records == NULL && cap->shards > 0) {
-        assert(cap->record_count == 0 && cap->held + cap->claiming + cap->releasing == 0);
-        cap->records = must_calloc(cap->shards, sizeof *cap->records);
-        cap->record_count = cap->shards;
-        for (uint32_t s = 0; s < cap->record_count; s++)
-            cap->records[s] =
-                (struct shard_record){.promise = NO_MEMBER, .flags = cap->unmapped_orphans ? SHARD_ORPHANS : 0};
-        cap->has_orphans = cap->unmapped_orphans;
-        cap->unmapped_orphans = false;
-    }
-    return cap->records;
+    if (cap->records != NULL || cap->shards == 0)
+        return;
+    assert(cap->record_count == 0 && cap->held + cap->claiming + cap->releasing == 0);
+    cap->records = must_calloc(cap->shards, sizeof *cap->records);
+    cap->record_count = cap->shards;
+    for (uint32_t s = 0; s < cap->record_count; s++)
+        cap->records[s] =
+            (struct shard_record){.promise = NO_MEMBER, .flags = cap->unmapped_orphans ? SHARD_ORPHANS : 0};
+    cap->has_orphans = cap->unmapped_orphans;
+    cap->unmapped_orphans = false;
 }
 
 /* Drops the claims, and the waits and promises that refer to the shard records. */
@@ -495,6 +494,14 @@ void views_refresh(struct cluster *c, struct cluster_cap *cap)
     cap->notify = true;
     action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     c->dirty = true;
+}
+
+struct cluster_cap *views_find(struct cluster *c, mesh_bytes name)
+{
+    struct cluster_cap *cap = capability_find(c, name);
+    if (cap != NULL)
+        views_refresh(c, cap);
+    return cap;
 }
 
 /* ---- the ring ---- */

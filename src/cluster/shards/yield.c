@@ -21,10 +21,8 @@ static bool cluster_yield_applies(const struct cluster *c, const struct cluster_
 
 void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards, uint64_t until_ms)
 {
-    struct cluster_cap *cap = capability_find(c, capability);
+    struct cluster_cap *cap = views_find(c, capability);
     LOCAL_SHARDS(given);
-    if (cap != NULL)
-        views_refresh(c, cap);
     if (!cluster_yield_applies(c, cap, shards))
         return;
     views_records(cap);
