@@ -37,9 +37,10 @@ static struct busy *busy_get(const struct cluster_cap *cap, const struct cluster
     return cap->busy != NULL ? *busy_find(cap, key) : NULL;
 }
 
-void busy_add(struct cluster_cap *cap, const struct cluster_key *key, uint16_t source, uint16_t at_node, bool local)
+void busy_add(struct cluster_cap *cap, const struct cluster_key *key, uint16_t source, uint16_t at_node)
 {
-    assert(local == (source == SELF) && key->shard < cap->record_count);
+    const bool local = source == SELF;
+    assert(key->shard < cap->record_count);
     if (cap->busy == NULL)
         cap->busy = must_calloc(BUSY_BUCKETS, sizeof(struct busy *));
     struct busy **at = busy_find(cap, key);
@@ -98,9 +99,8 @@ uint16_t busy_source(const struct cluster_cap *cap, const struct cluster_key *ke
 
 static struct cluster_key busy_key_of(const struct cluster_cap *cap, const struct busy *b)
 {
-    struct cluster_key key = {
+    return (struct cluster_key){
         capability_name(cap), {b->bytes, b->module_len}, {b->bytes + b->module_len, b->id_len}, b->shard};
-    return key;
 }
 
 /* Returns the lowest member slot that is set in the bitmap and is at least `slot`, or NO_MEMBER. */
@@ -261,17 +261,15 @@ void busy_link_down(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
                 b->second_source = NO_MEMBER;
             if (b->local || b->source != peer) {
                 at = &b->next;
-                continue;
-            }
-            if (b->node != peer && is_ready(c, b->node)) {
+            } else if (b->node != peer && is_ready(c, b->node)) {
                 busy_fetch(c, cap, b);
                 at = &b->next;
-                continue;
+            } else {
+                busy_forward(c, cap, b, &busy_cancelled);
+                if (!busy_end(c, cap, at))
+                    at = &b->next;
+                any = true;
             }
-            busy_forward(c, cap, b, &busy_cancelled);
-            if (!busy_end(c, cap, at))
-                at = &b->next;
-            any = true;
         }
     if (any)
         action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
@@ -335,7 +333,7 @@ bool busy_end(struct cluster *c, struct cluster_cap *cap, struct busy **at)
 static void busy_add_remote(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key, uint16_t slot,
                             uint16_t at)
 {
-    busy_add(cap, key, slot, at, false);
+    busy_add(cap, key, slot, at);
     if (cap->records[key->shard].state == SHARD_HELD)
         action_snapshot(c, CLUSTER_BUSY_ELSEWHERE, slot, key, &busy_cancelled);
 }

@@ -28,7 +28,7 @@ extern const struct cluster_state busy_cancelled;
 struct busy **busy_find(const struct cluster_cap *cap, const struct cluster_key *key);
 
 /* Adds a busy process that runs on at_node, unless already listed. `source` is the peer that reported it, or SELF. */
-void busy_add(struct cluster_cap *cap, const struct cluster_key *key, uint16_t source, uint16_t at_node, bool local);
+void busy_add(struct cluster_cap *cap, const struct cluster_key *key, uint16_t source, uint16_t at_node);
 
 /* Forwards a busy process's snapshot to the peers that await it. Returns whether there were any. */
 bool busy_forward(struct cluster *c, struct cluster_cap *cap, struct busy *b, const struct cluster_state *state);

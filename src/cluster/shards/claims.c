@@ -55,6 +55,15 @@ static void claims_send_again(struct claim *claim, struct claim_request *request
     claim->due_ms = 0;
 }
 
+static void claims_withdraw_grant(struct cluster *c, struct claim *claim, struct claim_request *request, uint32_t i)
+{
+    assert(request->answers[i] == ANSWER_GRANTED);
+    request->answers[i] = ANSWER_UNSENT;
+    claim->missing[i]++;
+    claims_send_again(claim, request);
+    c->dirty = true;
+}
+
 static struct claim_request *claims_find_request(struct claim *claim, uint16_t peer)
 {
     for (uint32_t i = 0; i < claim->count; i++)
@@ -239,8 +248,8 @@ static void claims_record_answer(struct cluster_cap *cap, struct claim *claim, s
 /* Handles a peer's answer that it has promised `set` to the peer `other`, for its claim number `seq`. If `other` has
  * since given that claim up, the first peer is asked again. If the claim is newer than the grant that `other` sent us,
  * that grant is void, and `other` is asked again. */
-static void claims_promised_to(struct claim *claim, struct claim_request *request, const struct shards *set,
-                               struct claim_request *other, uint64_t seq)
+static void claims_promised_to(struct cluster *c, struct claim *claim, struct claim_request *request,
+                               const struct shards *set, struct claim_request *other, uint64_t seq)
 {
     if (other == NULL || other == request)
         return;
@@ -249,13 +258,10 @@ static void claims_promised_to(struct claim *claim, struct claim_request *reques
         int32_t i = shards_find(&claim->set, set->at[k]);
         if (i < 0 || claim->status[i] == CLAIM_ENDED || !claims_has_renounced(other, (uint32_t)i))
             continue;
-        if (other->last_claim[i] >= seq) {
+        if (other->last_claim[i] >= seq)
             claims_send_again(claim, request);
-        } else if (other->answers[i] == ANSWER_GRANTED) {
-            other->answers[i] = ANSWER_UNSENT;
-            claims_send_again(claim, other);
-            claim->missing[i]++;
-        }
+        else if (other->answers[i] == ANSWER_GRANTED)
+            claims_withdraw_grant(c, claim, other, (uint32_t)i);
     }
 }
 
@@ -270,7 +276,7 @@ static int claims_read_promised(struct cluster *c, struct cluster_cap *cap, stru
         if (shards_read(item.set, cap->record_count, &set) != MESH_OK)
             return MESH_EBADTERM;
         claims_record_answer(cap, claim, request, &set, ANSWER_PROMISED, (uint32_t)message_number(m, F_MINE));
-        claims_promised_to(claim, request, &set, claims_find_request(claim, member_find(c, item.name)), item.number);
+        claims_promised_to(c, claim, request, &set, claims_find_request(claim, member_find(c, item.name)), item.number);
     }
     return error;
 }
@@ -279,12 +285,10 @@ static int claims_read_answer(struct cluster_cap *cap, struct claim *claim, stru
                               const struct cluster_message *m, enum cluster_field f, enum claim_answer answer)
 {
     LOCAL_SHARDS(set);
-    int error = MESH_OK;
-    if (message_has(m, f))
-        error = shards_read(message_bytes(m, f), cap->record_count, &set);
-    if (!error)
-        claims_record_answer(cap, claim, request, &set, answer, (uint32_t)message_number(m, F_MINE));
-    return error;
+    if (message_has(m, f) && shards_read(message_bytes(m, f), cap->record_count, &set) != MESH_OK)
+        return MESH_EBADTERM;
+    claims_record_answer(cap, claim, request, &set, answer, (uint32_t)message_number(m, F_MINE));
+    return MESH_OK;
 }
 
 /* Sends `hurry` for the shards that their holder has queued for release, if this node has other states of them. The
@@ -429,15 +433,6 @@ void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t si
                     claim->status[i] = CLAIM_DROPPED;
                     claim->changed = c->dirty = true;
                 }
-}
-
-static void claims_withdraw_grant(struct cluster *c, struct claim *claim, struct claim_request *request, uint32_t i)
-{
-    assert(request->answers[i] == ANSWER_GRANTED);
-    request->answers[i] = ANSWER_UNSENT;
-    claim->missing[i]++;
-    claims_send_again(claim, request);
-    c->dirty = true;
 }
 
 /* Asks a peer for a shard again, because snapshots have reached it since its grant. It sends them with its answer. */

@@ -341,6 +341,13 @@ void handoff_store(struct cluster *c, struct cluster_cap *cap, uint16_t from, co
     handoff_flag_orphans(cap, key->shard);
 }
 
+static void handoff_store_queued(struct cluster *c, const struct migration *p)
+{
+    const struct cluster_key key = migration_key(p);
+    const struct cluster_state state = migration_state(c, p);
+    handoff_store(c, p->cap, SELF, &key, &state);
+}
+
 static bool handoff_is_in_set(const struct migration *p, const struct cluster_cap *cap, const struct shards *set)
 {
     return p->cap == cap && !p->is_grant && (set == NULL || shards_find(set, p->shard) >= 0);
@@ -360,9 +367,7 @@ void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct 
             before = p;
             continue;
         }
-        const struct cluster_key key = migration_key(p);
-        const struct cluster_state state = migration_state(c, p);
-        handoff_store(c, cap, SELF, &key, &state);
+        handoff_store_queued(c, p);
         assert(!sent || out->in_flight_bytes >= migration_cost(p));
         out->in_flight_bytes -= sent ? migration_cost(p) : 0;
         handoff_remove(out, before);
@@ -421,7 +426,7 @@ void cluster_busy(struct cluster *c, const struct cluster_key *key)
         limit_reached(c->config.limits, LIMIT_BUSY_PROCESSES);
         return;
     }
-    busy_add(cap, &k, SELF, SELF, true);
+    busy_add(cap, &k, SELF, SELF);
     busy_make_local(cap, *busy_find(cap, &k));
     busy_redirect(c, cap, k.shard, cap->records[k.shard].promise);
 }
@@ -716,12 +721,8 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
 {
     struct handoff *out = &c->members[slot].out;
     while (out->first != NULL) {
-        struct migration *p = out->first;
-        if (!p->is_grant && p->snapshot_len > 0) {
-            const struct cluster_key key = migration_key(p);
-            const struct cluster_state state = migration_state(c, p);
-            handoff_store(c, p->cap, SELF, &key, &state);
-        }
+        if (!out->first->is_grant)
+            handoff_store_queued(c, out->first);
         handoff_remove(out, NULL);
     }
     assert(out->count == 0 && !linked(c, slot));

@@ -644,8 +644,8 @@ void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint6
     backing_link_changed(c, slot);
     members_recount(c);
     struct member *self = &c->members[SELF];
-    if (downs < FLAP_MS && members_damped_until(c, downs) > self->damped_ms)
-        self->damped_ms = members_damped_until(c, downs);
+    if (downs < FLAP_MS)
+        self->damped_ms = max_u64(self->damped_ms, members_damped_until(c, downs));
     members_check_quorum(c);
 }
 

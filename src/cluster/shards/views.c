@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "base/placement/ring.h"
+#include "base/util/minmax.h"
 #include "base/util/siphash.h"
 #include "cluster/shards/state.h"
 
@@ -422,8 +423,7 @@ static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
         cap->nodes[cap->node_count++] = slot;
         bit_set(cap->active, slot);
         view += views_weigh(&c->members[slot], e->weight);
-        if (c->members[slot].damped_ms > cap->damped_ms)
-            cap->damped_ms = c->members[slot].damped_ms;
+        cap->damped_ms = max_u64(cap->damped_ms, c->members[slot].damped_ms);
     }
     if (cap->node_count == 0)
         return 0;
