@@ -123,21 +123,20 @@ static void action_release_foreign(struct membership *m, struct capability *cap,
 static void action_release(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
-    const bool is_here = cap != NULL && a->number == cap->shards; /* if not, the shard has no process here */
-    if (cap != NULL && !is_here)
-        action_release_foreign(m, cap, a->shard, (uint32_t)a->number);
-    pthread_mutex_lock(&m->lock);
-    if (is_here) {
-        m->actions.releasing++;
-        atomic_store_explicit(&m->runtime->state->has_earlier_peer, !cluster_all_support(m->cluster, CLUSTER_BEACONS),
-                              memory_order_relaxed);
-    } else {
+    if (cap == NULL || a->number != cap->shards) { /* the shard has no process here */
+        if (cap != NULL)
+            action_release_foreign(m, cap, a->shard, (uint32_t)a->number);
+        pthread_mutex_lock(&m->lock);
         cluster_released(m->cluster, a->capability, a->shard);
         runner_wake_for_cluster(m);
-    }
-    pthread_mutex_unlock(&m->lock);
-    if (!is_here)
+        pthread_mutex_unlock(&m->lock);
         return;
+    }
+    pthread_mutex_lock(&m->lock);
+    m->actions.releasing++;
+    atomic_store_explicit(&m->runtime->state->has_earlier_peer, !cluster_all_support(m->cluster, CLUSTER_BEACONS),
+                          memory_order_relaxed);
+    pthread_mutex_unlock(&m->lock);
     struct action_releasing *r = must_calloc(1, sizeof *r);
     *r = (struct action_releasing){m, cap, a->shard};
     release_shard(m->runtime, cap, a->shard, &action_releasing_ops, r);

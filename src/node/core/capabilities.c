@@ -119,12 +119,11 @@ static int capabilities_add_one(struct capabilities *caps, const char *name, con
 static int capabilities_may_add(struct capabilities *caps, const char *name, const mesh_capability_options *options,
                                 bool keep)
 {
-    bool found;
     if (caps->membership != NULL && !rights_may_serve_here(caps->membership->node->rights, mesh_str(name)))
         return MESH_EDENIED;
-    struct capability_entry **at = capabilities_find(caps, name, &found);
-    if (found && (*at)->ring != NULL)
-        return keep || capabilities_same_options(&(*at)->options, options) ? MESH_OK : MESH_EEXISTS;
+    const struct capability_entry *live = capabilities_find_live(caps, name);
+    if (live != NULL)
+        return keep || capabilities_same_options(&live->options, options) ? MESH_OK : MESH_EEXISTS;
     const struct capability *earlier = runtime_capability(caps->runtime, name);
     return earlier == NULL || earlier->shards == options->shards ? MESH_OK : MESH_EEXISTS;
 }

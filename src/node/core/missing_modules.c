@@ -6,6 +6,7 @@
 
 #include "actor/runtime/classes.h"
 #include "actor/runtime/hazards/hazards.h"
+#include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
@@ -107,16 +108,12 @@ static void missing_check_entry(struct mesh_node *node, mesh_term entry)
 static int missing_ask_peer(struct mesh_node *node, const char *peer)
 {
     mesh_term entries, entry;
-    uint32_t count = 0;
     LOCAL_BUF(reply);
     const int rc = node->transport.ops->ask(node->transport.context, peer, "modules", mesh_constant("[]"),
                                             MESH_DEFAULT_TIMEOUT_MS, &reply);
-    if (rc == MESH_OK && mesh_match(mesh_buf_term(&reply), "%{modules: ~t}", &entries) == MESH_OK) {
-        mesh_reader r = mesh_reader_of(entries);
-        (void)mesh_read_list(&r, &count);
-        for (uint32_t i = 0; i < count && mesh_read_term(&r, &entry) == MESH_OK; i++)
+    if (rc == MESH_OK && mesh_match(mesh_buf_term(&reply), "%{modules: ~t}", &entries) == MESH_OK)
+        for (struct item_cursor at = items_of(entries); items_next(&at, &entry);)
             missing_check_entry(node, entry);
-    }
     return rc == MESH_ECRASHED ? MESH_OK : rc; /* an old peer lacks the function */
 }
 

@@ -8,7 +8,7 @@
 #include "base/placement/phash2.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
-#include "base/util/bytes.h"
+#include "node/core/calls/relay.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/wire/probe_message.h"
@@ -114,17 +114,14 @@ static void probes_follow_to_server(struct runtime *rt, const struct probe_messa
     deadlock_follow_to(rt, message->server, q);
 }
 
-static void probes_follow(struct runtime *rt, const struct probe_message *message)
+static void probes_follow(struct membership *m, const struct probe_message *message)
 {
-    char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
     struct class *class;
-    bytes_to_text(module, message->module);
-    bytes_to_text(capability, message->capability);
-    if (runtime_class_here(rt, module, capability, &class) != MESH_OK)
+    if (relay_find_class(m, message->module, message->capability, &class) != MESH_OK)
         return;
     struct deadlock_probe *q = must_calloc(1, sizeof *q);
     *q = message->probe;
-    deadlock_follow(rt, class, message->id, q);
+    deadlock_follow(m->runtime, class, message->id, q);
 }
 
 int probes_receive(struct node_link *from, mesh_bytes bytes)
@@ -136,6 +133,6 @@ int probes_receive(struct node_link *from, mesh_bytes bytes)
     if (message.server != 0)
         probes_follow_to_server(from->m->runtime, &message);
     else
-        probes_follow(from->m->runtime, &message);
+        probes_follow(from->m, &message);
     return MESH_OK;
 }

@@ -14,6 +14,7 @@
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/minmax.h"
+#include "cluster/shards/shards.h"
 #include "node/core/calls/relay.h"
 #include "node/core/calls/requests.h"
 #include "node/core/events.h"
@@ -253,7 +254,7 @@ static void recall_drop_overrides(struct membership *m, struct recall_shard *s, 
 
 static bool recall_is_open(const struct recall_shard *s, uint16_t peer)
 {
-    return s != NULL && (s->open[peer / 64] >> peer % 64 & 1) != 0;
+    return s != NULL && bit_get(s->open, peer);
 }
 
 /* Starts a recall from a connected peer: suspends the shard, drops its routes to the peer, and queues `recall`. */
@@ -268,7 +269,7 @@ static void recall_begin(struct membership *m, struct recall_shard *s, uint16_t 
     recall_drop_overrides(m, s, peer);
     if (recall_is_open(s, peer))
         return;
-    s->open[peer / 64] |= UINT64_C(1) << peer % 64;
+    bit_set(s->open, peer);
     s->open_count++;
     s->began_ns = clock_now_ns();
     recall_set_due(m, s, RECALL_WAIT_MS);
@@ -280,7 +281,7 @@ static void recall_end(struct membership *m, struct recall_shard *s, uint16_t pe
 {
     assert(s->open_count > 0);
     assert(s->suspended && recall_is_open(s, peer));
-    s->open[peer / 64] &= ~(UINT64_C(1) << peer % 64);
+    bit_clear(s->open, peer);
     if (--s->open_count > 0)
         return;
     s->rounds = list_is_empty(&s->returned) ? 0 : (uint8_t)(s->rounds + (s->rounds <= RECALL_QUICK_ROUNDS));

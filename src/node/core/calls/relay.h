@@ -46,6 +46,9 @@ int relay_check_room(const struct node_link *link, const struct request *q);
 int relay_forward(struct membership *m, struct worker *w, struct request *q, const struct reservation *res,
                   bool follow);
 
+/* Calls runtime_class_here with names from a message, which are shorter than MESH_NAME_SIZE. */
+int relay_find_class(struct membership *m, mesh_bytes module, mesh_bytes capability, struct class **class);
+
 /* Delivers a peer's request to its local process, which may be started under the shard epoch `permit`. The caller still
  * frees q. MESH_EMOVED: this node does not hold the shard. */
 int relay_serve(struct membership *m, struct worker *w, struct request *q, uint64_t permit);

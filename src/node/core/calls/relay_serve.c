@@ -178,8 +178,7 @@ static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, s
     return rc;
 }
 
-static OFF_PATH int relay_find_class(struct membership *m, mesh_bytes module, mesh_bytes capability,
-                                     struct class **class)
+OFF_PATH int relay_find_class(struct membership *m, mesh_bytes module, mesh_bytes capability, struct class **class)
 {
     char module_name[MESH_NAME_SIZE], capability_name[MESH_NAME_SIZE];
     bytes_to_text(module_name, module);

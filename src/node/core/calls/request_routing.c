@@ -70,11 +70,8 @@ static enum cluster_decision request_query_cluster(struct membership *m, struct 
 /* Asks q's process to reopen its closed mailbox once the waiting requests reach half of a limit. */
 static void request_relieve(struct membership *m, const struct request *q, uint32_t places)
 {
-    struct action_names names;
-    mesh_store_key key;
     struct class *class;
-    if (!action_store_key(&(struct cluster_key){q->capability, q->module, q->id, q->shard}, &names, &key) ||
-        runtime_class_here(m->runtime, key.module, key.capability, &class) != MESH_OK)
+    if (relay_find_class(m, q->module, q->capability, &class) != MESH_OK)
         return;
     if (m->requests.parked_by_hash[q->hash % REQUEST_CELLS] >= min_u64(places, class->max_mailbox) / 2 ||
         m->requests.count >= m->max_requests / 2)
