@@ -68,8 +68,7 @@ static enum cluster_refusal admission_refusal_of(struct junction *j, struct admi
 static void admission_on_barred(struct junction *j, struct admission_summary s, uint64_t now_ms)
 {
     struct admission *a = &j->admission;
-    const bool begins = a->state != CLUSTER_BARRED;
-    if (begins) {
+    if (a->state != CLUSTER_BARRED) {
         a->barred_ms = now_ms;
         a->log_due_ms = 0;
     }

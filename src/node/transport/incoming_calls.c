@@ -302,30 +302,21 @@ static void incoming_run(struct junction_peer *p, struct worker *w, const struct
         peer_release(p);
 }
 
-static void incoming_begin(struct junction_peer *p, struct worker *w, const struct control *request,
-                           const struct erpc_call *call, const struct spawn_function *f)
+/* Enters a call in the table, and sets *token. If there is no room, refuses the call and returns false. */
+static bool incoming_admit(struct junction_peer *p, const struct control *request, const struct erpc_call *call,
+                           uint64_t *token)
 {
     struct incoming_entry *a = incoming_create(request, call);
-    LOCAL_BUF(pid);
-    if (a == NULL || !incoming_insert(&p->incoming, a)) {
-        if (a != NULL)
-            limit_reached(p->junction->node->runtime.limits, LIMIT_INCOMING_CALLS);
-        free(a);
-        LOCAL_BUF(atom);
-        incoming_send_spawn_reply(p, request, 0, 0, mesh_put_atom(&atom, mesh_str("system_limit")), &atom);
-        return;
+    if (a != NULL && incoming_insert(&p->incoming, a)) {
+        *token = a->token;
+        return true;
     }
-    const uint64_t token = a->token; /* the call may be freed as soon as it runs */
-    incoming_send_spawn_reply(p, request, token, CONTROL_SPAWN_MONITORED, incoming_put_pid(p, &pid, token), &pid);
-    incoming_run(p, w, f, call, token);
-}
-
-static void incoming_begin_cast(struct junction_peer *p, struct worker *w, const struct control *request,
-                                const struct erpc_call *call, const struct spawn_function *f)
-{
-    LOCAL_BUF(pid);
-    incoming_send_spawn_reply(p, request, 0, 0, incoming_put_pid(p, &pid, 0), &pid);
-    incoming_run(p, w, f, call, 0);
+    if (a != NULL)
+        limit_reached(p->junction->node->runtime.limits, LIMIT_INCOMING_CALLS);
+    free(a);
+    LOCAL_BUF(atom);
+    incoming_send_spawn_reply(p, request, 0, 0, mesh_put_atom(&atom, mesh_str("system_limit")), &atom);
+    return false;
 }
 
 /* ---- incoming control messages ----------------------------------------------------------------------------------- */
@@ -337,10 +328,13 @@ static bool incoming_handle_spawn(struct junction_peer *p, struct worker *w, con
     if (!erpc_read(request, &call) ||
         !spawn_table_find(callables_table(p->junction->node->callables), call.module, call.function, call.arity, &f))
         return false;
-    if (call.cast)
-        incoming_begin_cast(p, w, request, &call, &f);
-    else
-        incoming_begin(p, w, request, &call, &f);
+    uint64_t token = 0;
+    if (!call.cast && !incoming_admit(p, request, &call, &token))
+        return true;
+    LOCAL_BUF(pid);
+    const int built = incoming_put_pid(p, &pid, token);
+    incoming_send_spawn_reply(p, request, token, call.cast ? 0 : CONTROL_SPAWN_MONITORED, built, &pid);
+    incoming_run(p, w, &f, &call, token);
     return true;
 }
 

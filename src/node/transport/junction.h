@@ -94,8 +94,7 @@ struct junction {
     struct functions *functions;   /* the remotely callable functions; constant after services_begin */
     struct tools *tools;           /* the functions for BEAM tools; constant after services_begin */
     struct elixir *elixir;         /* the state for Elixir Mesh peers, or NULL on a hidden node; set once */
-    struct spawn_function *elixir_table;
-    uint64_t elixir_seen; /* the version of the cluster view that `elixir` was last given */
+    uint64_t elixir_seen;          /* the version of the cluster view that `elixir` was last given */
 
     /* Owned by worker 0, except during startup and shutdown. */
     struct junction_discovery discovery;

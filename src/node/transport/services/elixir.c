@@ -243,12 +243,14 @@ static const struct spawn_function junction_elixir_all[] = {
     {"Elixir.Mesh", "shard_for", 1, junction_elixir_shard_for, NULL},
 };
 
-enum { JUNCTION_ELIXIR_COUNT = sizeof junction_elixir_all / sizeof junction_elixir_all[0] };
+_Static_assert(sizeof junction_elixir_all / sizeof *junction_elixir_all == ELIXIR_FUNCTIONS, "the count must match");
 
-const struct spawn_function *elixir_functions(struct junction *j, size_t *count)
+void elixir_functions(struct junction *j, struct spawn_function table[ELIXIR_FUNCTIONS])
 {
-    *count = JUNCTION_ELIXIR_COUNT;
-    return j->elixir_table;
+    for (size_t i = 0; i < ELIXIR_FUNCTIONS; i++) {
+        table[i] = junction_elixir_all[i];
+        table[i].context = j;
+    }
 }
 
 /* ---- outgoing calls ---------------------------------------------------------------------------------------------- */
@@ -315,17 +317,11 @@ void elixir_begin(struct junction *j)
 {
     const struct elixir_ops ops = {junction_elixir_on_call, junction_elixir_on_capabilities, junction_elixir_forget};
     j->elixir = elixir_create(j->node->runtime.name, &ops, j);
-    j->elixir_table = must_calloc(JUNCTION_ELIXIR_COUNT, sizeof *j->elixir_table);
-    for (size_t i = 0; i < JUNCTION_ELIXIR_COUNT; i++) {
-        j->elixir_table[i] = junction_elixir_all[i];
-        j->elixir_table[i].context = j;
-    }
 }
 
 void elixir_end(struct junction *j)
 {
     elixir_destroy(j->elixir);
-    free(j->elixir_table);
 }
 
 void elixir_up(struct junction_peer *p)

@@ -238,12 +238,12 @@ static void services_put_guards(struct junction *j, struct spawn_function *funct
 /* Concatenates the tables of remotely callable functions. A hidden node has only the tool functions. */
 static struct spawn_function *services_merge_tables(struct junction *j, size_t *count)
 {
-    struct spawn_function children[CHILDREN_FUNCTIONS];
-    size_t counts[4] = {0, 0, j->hidden ? 0 : CHILDREN_FUNCTIONS, 0};
+    struct spawn_function elixir[ELIXIR_FUNCTIONS], children[CHILDREN_FUNCTIONS];
+    size_t counts[4] = {0, j->hidden ? 0 : ELIXIR_FUNCTIONS, j->hidden ? 0 : CHILDREN_FUNCTIONS, 0};
     const struct spawn_function *const tables[4] = {j->hidden ? NULL : functions_table(j->functions, &counts[0]),
-                                                    j->hidden ? NULL : elixir_functions(j, &counts[1]), children,
-                                                    tools_table(j->tools, &counts[3])};
+                                                    elixir, children, tools_table(j->tools, &counts[3])};
     struct spawn_function *all = must_calloc(counts[0] + counts[1] + counts[2] + counts[3], sizeof *all);
+    elixir_functions(j, elixir);
     children_functions(j->functions, children);
     *count = 0;
     for (size_t i = 0; i < 4; i++) {

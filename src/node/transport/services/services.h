@@ -56,7 +56,8 @@ bool rpc_read(uint64_t pid, mesh_term message, bool *ok, mesh_term *value);
 /* elixir.c: compatibility with Mesh 0.1.4. These require services_lock, except the last four, which take it. */
 void elixir_begin(struct junction *j);
 void elixir_end(struct junction *j);
-const struct spawn_function *elixir_functions(struct junction *j, size_t *count);
+enum { ELIXIR_FUNCTIONS = 13 };
+void elixir_functions(struct junction *j, struct spawn_function table[ELIXIR_FUNCTIONS]);
 void elixir_up(struct junction_peer *p);
 void elixir_down(struct junction *j, const char *name);
 void elixir_message(struct junction *j, uint64_t pid, mesh_term message); /* handles a message to a PIDS_ELIXIR pid */
