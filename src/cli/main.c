@@ -52,13 +52,11 @@ static void main_usage(FILE *to)
 static int main_help(const struct command *command)
 {
     char *text = NULL;
-    size_t len = 0, width = SIZE_MAX, height;
+    size_t len = 0;
     FILE *to = text_check_alloc(open_memstream(&text, &len));
     invocation_help(command, to);
     fclose(to);
-    if (terminal_is(stdout))
-        screen_size(&width, &height);
-    text_wrap(text, width, stdout);
+    text_wrap(text, terminal_is(stdout) ? screen_size().width : SIZE_MAX, stdout);
     free(text);
     return command_finish(command, EXIT_DONE);
 }

@@ -210,12 +210,11 @@ void client_announce(const struct client *c)
 
 void client_print(const struct client *c, struct columns *table)
 {
-    size_t width, height;
-    screen_size(&width, &height);
+    const size_t width = terminal_is(stdout) ? screen_size().width : SIZE_MAX;
     if (c->json)
         columns_print_json(table, stdout);
     else
-        columns_print_parts(table, stdout, terminal_colours(stdout), terminal_is(stdout) ? width : SIZE_MAX);
+        columns_print_parts(table, stdout, terminal_colours(stdout), width);
     columns_destroy(table);
 }
 

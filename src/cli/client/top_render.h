@@ -9,6 +9,7 @@
 
 #include "cli/client/busy.h"
 #include "cli/client/client.h"
+#include "cli/text/screen.h"
 #include "gateway/routes/findings/survey.h"
 
 /* The replies from one round of queries. All views list the same nodes in the same order. */
@@ -27,11 +28,6 @@ void top_sample_fini(struct top_sample *sample);
 /* Derives the findings, and sorts the busy processes close to the previous order. Call it once, after all replies have
  * arrived. */
 void top_sample_finish(struct top_sample *now, const struct top_sample *before);
-
-/* Window size in terminal cells. */
-struct size {
-    size_t width, height; /* 0 for unlimited */
-};
 
 /* Prints at most size.height newline-terminated lines of at most size.width cells, omitting empty tables. To fit, it
  * drops columns from the right, truncates long strings, and replaces rows of the longest table with a count. `colour`

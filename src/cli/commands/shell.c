@@ -96,14 +96,13 @@ static void cli_shell_cut_around(const char *line, size_t len, size_t at, size_t
  * repeated unless it was just typed and fits on one row. */
 static void cli_shell_print_error(struct cli_shell *s, const struct shell_diagnostic *diag)
 {
-    size_t at = diag->at < s->len ? diag->at : s->len, begin = at, indent = 4, screen, height;
+    size_t at = diag->at < s->len ? diag->at : s->len, begin = at, indent = 4;
     unsigned line = s->first;
     while (begin > 0 && s->text[begin - 1] != '\n')
         begin--;
     for (size_t i = 0; i < begin; i++)
         line += s->text[i] == '\n';
-    const size_t len = strcspn(s->text + begin, "\n");
-    screen_size(&screen, &height);
+    const size_t len = strcspn(s->text + begin, "\n"), screen = screen_size().width;
     const bool above =
         s->interactive && begin + len + 1 >= s->len && s->prompt + text_width(s->text + begin, len) < screen;
     fflush(stdout);

@@ -181,10 +181,9 @@ static void cli_top_put_title(const struct cli_top *top, const char *error, size
 
 static bool cli_top_draw(const struct cli_top *top, const char *error)
 {
-    struct size size;
+    struct size size = screen_size();
     char *text = NULL;
     size_t len = 0;
-    screen_size(&size.width, &size.height);
     FILE *to = text_check_alloc(open_memstream(&text, &len));
     cli_top_put_title(top, error, size.width, to);
     if (size.height > 2) {

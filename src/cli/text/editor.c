@@ -56,8 +56,7 @@ static void editor_redraw(EditLine *line)
     const LineInfo *typed = el_line(line);
     const size_t before =
         text_width(prompt, strlen(prompt)) + text_width(typed->buffer, (size_t)(typed->cursor - typed->buffer));
-    size_t width, height;
-    screen_size(&width, &height);
+    const size_t width = screen_size().width;
     if (before >= width)
         printf(EDITOR_UP, before / width);
     fputs(EDITOR_CLEAR_BELOW, stdout);
@@ -149,8 +148,8 @@ static unsigned char editor_end_paste(EditLine *line, int key)
 /* Prints the candidates below the line, in column-major order. */
 static void editor_list(const struct shell_candidates *found)
 {
-    size_t screen, height, widest = 0, shown = found->count < EDITOR_LIST_MAX ? found->count : EDITOR_LIST_MAX;
-    screen_size(&screen, &height);
+    size_t widest = 0, shown = found->count < EDITOR_LIST_MAX ? found->count : EDITOR_LIST_MAX;
+    const size_t screen = screen_size().width;
     for (size_t i = 0; i < shown; i++) {
         const size_t width = text_width(found->list[i].label, strlen(found->list[i].label));
         widest = width > widest ? width : widest;

@@ -43,12 +43,11 @@ void screen_end(void)
     (void)tcsetattr(STDIN_FILENO, TCSANOW, &screen_saved_termios);
 }
 
-void screen_size(size_t *width, size_t *height)
+struct size screen_size(void)
 {
     struct winsize size;
     bool known = ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 && size.ws_row > 0;
-    *width = known ? size.ws_col : 80;
-    *height = known ? size.ws_row : 24;
+    return known ? (struct size){size.ws_col, size.ws_row} : (struct size){80, 24};
 }
 
 bool screen_show(const char *text)

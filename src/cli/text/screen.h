@@ -12,8 +12,13 @@
 bool screen_begin(void);
 void screen_end(void);
 
+/* Window size in terminal cells. */
+struct size {
+    size_t width, height; /* 0 for unlimited */
+};
+
 /* Returns the terminal size, or 80 by 24 if it is unknown. */
-void screen_size(size_t *width, size_t *height);
+struct size screen_size(void);
 
 /* Replaces the screen contents with newline-terminated lines. Returns false if the terminal was closed. */
 bool screen_show(const char *text);
