@@ -51,24 +51,10 @@ int client_check_process(const struct client *c, const char *capability, const c
 
 /* ---- Errors ---- */
 
-void client_write(FILE *to, mesh_bytes text)
-{
-    const char *bytes = text.data;
-    size_t n;
-    int width;
-    for (size_t at = 0; at < text.len; at += n) {
-        n = text_next_char(bytes + at, text.len - at, &width);
-        for (size_t i = 0; width < 0 && i < n; i++)
-            fprintf(to, "\\x%02x", (unsigned)(unsigned char)bytes[at + i]);
-        if (width >= 0)
-            fwrite(bytes + at, 1, n, to);
-    }
-}
-
 void client_write_between(FILE *to, const char *before, mesh_bytes text, const char *after)
 {
     fputs(before, to);
-    client_write(to, text);
+    text_write(to, text);
     fputs(after, to);
 }
 

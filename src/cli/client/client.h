@@ -84,9 +84,8 @@ bool client_try_holder(struct client *c, const char *node, const char *function,
 /* Prints a table as text or JSON and destroys it. */
 void client_print(const struct client *c, struct columns *table);
 
-/* Writes untrusted text, escaping control characters as \xHH. */
-void client_write(FILE *to, mesh_bytes text);
-void client_write_between(FILE *to, const char *before, mesh_bytes text, const char *after); /* escapes only text */
+/* Writes untrusted text as text_write does, between two trusted strings. */
+void client_write_between(FILE *to, const char *before, mesh_bytes text, const char *after);
 
 /* CLIENT_ARGS(mesh_buf *buf, pattern, arguments...) builds a term with mesh_build and returns it. It aborts on failure,
  * so it is not for terms of the user, which may be too deep. */

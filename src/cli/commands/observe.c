@@ -15,6 +15,7 @@
 #include "cli/client/client.h"
 #include "cli/client/reports.h"
 #include "cli/commands/invocation.h"
+#include "cli/text/text.h"
 #include "gateway/routes/findings/findings.h"
 #include "gateway/routes/findings/survey.h"
 
@@ -427,7 +428,7 @@ static void cli_doctor_print(mesh_term findings, mesh_term older, size_t nodes)
         (void)mesh_match(item,
                          "%{level: ~b, kind: ~b, who: ~b, what: ~b, remedy: ~b, next: ~b, runbook: ~b, of_kind: ~u}",
                          &level, &kind, &who, &what, &remedy, &next, &runbook, &of_kind);
-        client_write(stdout, level);
+        text_write(stdout, level);
         client_write_between(stdout, ": ", kind, "");
         client_write_between(stdout, ": ", who, "\n");
         client_write_between(stdout, "    ", what, "\n");

@@ -12,6 +12,7 @@
 #include "base/util/os/os_clock.h"
 #include "cli/client/client.h"
 #include "cli/commands/invocation.h"
+#include "cli/text/text.h"
 #include "gateway/routes/admin_client.h"
 
 enum { CLI_RELOAD_CANARY_MS = 10000, CLI_RELOAD_WAIT_MS = 5000, CLI_RELOAD_MAX_MS = 600000, CLI_RELOAD_FILES_MAX = 64 };
@@ -92,7 +93,7 @@ static void cli_reload_add_differences(struct cli_reload *r, const char *node)
         if (mesh_match(one, "%{verdict: \"advice\"}") == MESH_OK || mesh_match(one, "%{text: ~b}", &text) != MESH_OK)
             continue;
         fprintf(stderr, "%smesh reload: ", journal_prefix(MESH_LOG_WARN));
-        client_write(stderr, mesh_str(node));
+        text_write(stderr, mesh_str(node));
         client_write_between(stderr, ": ", text, "\n");
     }
     if (!r->client->json)
@@ -152,7 +153,7 @@ static void cli_reload_warn(const char *node, const struct cli_reload_reply *rep
         if (reply->symbols[i].len == 0)
             continue;
         fprintf(stderr, "%smesh reload: warning: ", journal_prefix(MESH_LOG_WARN));
-        client_write(stderr, mesh_str(node));
+        text_write(stderr, mesh_str(node));
         client_write_between(stderr, ": all versions of ", reply->files[i], " share C++ statics");
         client_write_between(stderr, " such as ", reply->symbols[i], "; build it with -fno-gnu-unique\n");
     }

@@ -143,7 +143,7 @@ static void cli_shell_print(struct cli_shell *s, const mesh_buf *value)
         size_t len = SHOWN_BYTES;
         while (cli_shell_is_continuation((char)text.data[len]))
             len--;
-        client_write(stdout, (mesh_bytes){text.data, len});
+        text_write(stdout, (mesh_bytes){text.data, len});
         printf("…\n(%zu more bytes; redirect the output to see all of it)\n", text.len - len);
     } else {
         client_write_between(stdout, "", mesh_buf_bytes(&text), "\n");

@@ -61,11 +61,10 @@ static struct shown_value shown_list(const struct resolved *r, enum setting whic
     const struct setting_value *v = &s->values[which];
     char *text = NULL, *json = NULL;
     size_t text_len, json_len;
-    FILE *words = open_memstream(&text, &text_len), *array = open_memstream(&json, &json_len);
+    FILE *words = text_check_alloc(open_memstream(&text, &text_len));
+    FILE *array = text_check_alloc(open_memstream(&json, &json_len));
     mesh_term list;
     LOCAL_ITEMS(items);
-    if (words == NULL || array == NULL)
-        abort();
     for (size_t i = 0; i < v->count; i++) {
         char *shown = shown_hide(r, which, v->list[i]);
         fprintf(words, "%s%s", i > 0 ? " " : "", shown);
@@ -165,10 +164,9 @@ static void shown_add_shared(const struct settings *s, const enum setting *which
     for (size_t i = 0; i < count; i++) {
         char *text = NULL;
         size_t len = 0;
-        FILE *to = open_memstream(&text, &len);
-        if (to != NULL)
-            shown_write_shared(s, which[i], to);
-        if (to == NULL || fclose(to) != 0)
+        FILE *to = text_check_alloc(open_memstream(&text, &len));
+        shown_write_shared(s, which[i], to);
+        if (fclose(to) != 0)
             abort();
         char digest[64];
         snprintf(digest, sizeof digest, "a value with the digest %08" PRIx32, mesh_phash2(mesh_str(text), UINT32_MAX));

@@ -68,6 +68,20 @@ size_t text_count_chars(const char *text, size_t len)
     return count;
 }
 
+void text_write(FILE *to, mesh_bytes text)
+{
+    const char *bytes = text.data;
+    size_t n;
+    int width;
+    for (size_t at = 0; at < text.len; at += n) {
+        n = text_next_char(bytes + at, text.len - at, &width);
+        for (size_t i = 0; width < 0 && i < n; i++)
+            fprintf(to, "\\x%02x", (unsigned)(unsigned char)bytes[at + i]);
+        if (width >= 0)
+            fwrite(bytes + at, 1, n, to);
+    }
+}
+
 const char *text_quote(const char *text, size_t len, char *out, size_t size)
 {
     size_t used = 0, n;

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdio.h>
 
+#include <mesh/term.h>
+
 /* Selects UTF-8 regardless of the user's locale. Call it before any function below. */
 void text_use_utf8(void);
 
@@ -18,6 +20,9 @@ size_t text_width(const char *text, size_t len);
 
 /* Counts the bytes that begin a UTF-8 character. */
 size_t text_count_chars(const char *text, size_t len);
+
+/* Writes untrusted text, escaping control characters as \xHH. */
+void text_write(FILE *to, mesh_bytes text);
 
 /* Quotes untrusted bytes, escaping unprintable ones as \xHH and truncating with "...". Returns `out` (size >= 8). */
 const char *text_quote(const char *text, size_t len, char *out, size_t size);

@@ -9,6 +9,7 @@
 #include "base/util/bytes.h"
 #include "cli/client/stores.h"
 #include "cli/commands/invocation.h"
+#include "cli/text/text.h"
 #include "gateway/routes/find_text.h"
 
 static const char cli_ids_description[] =
@@ -57,7 +58,7 @@ struct ids_listing {
 
 static void cli_ids_print_cell(mesh_bytes text, size_t width)
 {
-    client_write(stdout, text);
+    text_write(stdout, text);
     printf("%*s", (int)(text.len < width ? width - text.len + 2 : 2), "");
 }
 

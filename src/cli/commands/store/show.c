@@ -162,7 +162,7 @@ static void show_tables_write_quoted(FILE *to, mesh_bytes word)
     for (size_t i = 0; i <= word.len; i++) {
         if (i < word.len && text[i] != '\'')
             continue;
-        client_write(to, (mesh_bytes){text + begin, i - begin});
+        text_write(to, (mesh_bytes){text + begin, i - begin});
         fputs(i < word.len ? "'\\''" : "'", to);
         begin = i + 1;
     }
