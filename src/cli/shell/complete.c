@@ -114,15 +114,6 @@ static bool complete_is_atom(const struct shell_tree *tree, uint32_t index, cons
     return tree->nodes[index].kind == SHELL_LITERAL && mesh_read_atom_named(&r, name) == MESH_OK;
 }
 
-/* Returns 0 if the node has no children. */
-static uint32_t complete_last_child(const struct shell_tree *tree, const struct shell_node *parent)
-{
-    uint32_t last = parent->first;
-    while (last != 0 && tree->nodes[last].next != 0)
-        last = tree->nodes[last].next;
-    return last;
-}
-
 static enum complete_context complete_context_in_call(const struct shell_tree *tree, const struct shell_node *call)
 {
     const mesh_bytes name = {tree->text + call->at, call->len};
@@ -154,10 +145,9 @@ static enum complete_context complete_context_in_map(const struct shell_tree *tr
         return COMPLETE_VALUE;
     if (map->count % 2 == 0)
         return COMPLETE_KEY;
-    const uint32_t key = complete_last_child(tree, map);
-    return complete_is_atom(tree, key, "module")       ? COMPLETE_MODULE
-           : complete_is_atom(tree, key, "capability") ? COMPLETE_CAPABILITY
-                                                       : COMPLETE_VALUE;
+    return complete_is_atom(tree, map->last, "module")       ? COMPLETE_MODULE
+           : complete_is_atom(tree, map->last, "capability") ? COMPLETE_CAPABILITY
+                                                             : COMPLETE_VALUE;
 }
 
 /* Parses the first len bytes and classifies the position after them. The caller calls shell_tree_fini. */

@@ -109,16 +109,12 @@ static int eval_map(struct evaluation *e, const struct shell_node *node, mesh_bu
     return eval_check(e, error, node);
 }
 
-static int eval_no_function(struct evaluation *e, const struct shell_node *node, mesh_term module, mesh_bytes name)
+static int eval_no_function(struct evaluation *e, const struct shell_node *node, mesh_term module, bool has_others)
 {
     char text[128];
-    mesh_reader r = mesh_reader_of(module);
-    mesh_bytes atom = {NULL, 0};
-    uint32_t arity = node->count - 1;
-    mesh_inspect_text(module, text, sizeof text);
-    bool others = mesh_read_atom(&r, &atom) == MESH_OK && shell_function_find(atom, name, SHELL_ANY_ARITY) != NULL;
-    return shell_fail(e->diag, MESH_EINVAL, node->at, "function %s.%.*s/%u is undefined%s", text, (int)name.len,
-                      (const char *)name.data, arity, others ? ": wrong number of arguments" : "");
+    return shell_fail(e->diag, MESH_EINVAL, node->at, "function %s.%.*s/%u is undefined%s",
+                      mesh_inspect_text(module, text, sizeof text), (int)node->len, eval_text_of(e, node),
+                      node->count - 1, has_others ? ": wrong number of arguments" : "");
 }
 
 static int eval_fail_call(struct evaluation *e, const struct shell_node *node, int error,
@@ -137,11 +133,11 @@ static int eval_call(struct evaluation *e, const struct shell_node *node, mesh_b
     mesh_term module_term = shell_literal(e->tree, module);
     mesh_bytes name = {eval_text_of(e, node), node->len}, atom = {NULL, 0};
     mesh_reader r = mesh_reader_of(module_term);
-    const struct shell_function *f = NULL;
-    if (mesh_read_atom(&r, &atom) == MESH_OK)
-        f = shell_function_find(atom, name, node->count - 1);
+    const bool is_atom = mesh_read_atom(&r, &atom) == MESH_OK;
+    const struct shell_function *f = is_atom ? shell_function_find(atom, name, node->count - 1) : NULL;
     if (f == NULL)
-        return eval_no_function(e, node, module_term, name);
+        return eval_no_function(e, node, module_term,
+                                is_atom && shell_function_find(atom, name, SHELL_ANY_ARITY) != NULL);
     struct shell_call_error why = {0, ""};
     LOCAL_BUF(given);
     LOCAL_BUF(result);

@@ -81,16 +81,15 @@ static int shell_parse_add(struct shell_parser *p, enum shell_kind kind, size_t 
     return MESH_OK;
 }
 
-/* Appends a child to parent. *last tracks the last child, 0 if there is none yet. */
-static void shell_parse_link(struct shell_parser *p, uint32_t parent, uint32_t *last, uint32_t child)
+static void shell_parse_link(struct shell_parser *p, uint32_t parent, uint32_t child)
 {
     struct shell_node *nodes = p->tree->nodes;
-    if (*last == 0)
+    if (nodes[parent].last == 0)
         nodes[parent].first = child;
     else
-        nodes[*last].next = child;
+        nodes[nodes[parent].last].next = child;
     nodes[parent].count++;
-    *last = child;
+    nodes[parent].last = child;
 }
 
 /* ---- Tokens. Each scanner returns a length in bytes, or 0 if the token is absent or unterminated. ---- */
@@ -263,7 +262,7 @@ static int shell_parse_keyword_key(struct shell_parser *p, size_t len, uint32_t 
 /* Parses a list element. A keyword pair becomes {key, value}. */
 static int shell_parse_list_element(struct shell_parser *p, uint32_t *out)
 {
-    uint32_t key = 0, given = 0, last = 0;
+    uint32_t key = 0, given = 0;
     shell_parse_space(p);
     size_t n = shell_parse_keyword_len(p);
     if (n == 0)
@@ -274,14 +273,14 @@ static int shell_parse_list_element(struct shell_parser *p, uint32_t *out)
     if (!error)
         error = shell_parse_value(p, &given);
     if (!error) {
-        shell_parse_link(p, *out, &last, key);
-        shell_parse_link(p, *out, &last, given);
+        shell_parse_link(p, *out, key);
+        shell_parse_link(p, *out, given);
     }
     return error;
 }
 
 /* Parses a map's pair: links its key, and sets *out to its value. */
-static int shell_parse_pair(struct shell_parser *p, uint32_t map, uint32_t *last, uint32_t *out)
+static int shell_parse_pair(struct shell_parser *p, uint32_t map, uint32_t *out)
 {
     uint32_t key = 0;
     shell_parse_space(p);
@@ -289,14 +288,14 @@ static int shell_parse_pair(struct shell_parser *p, uint32_t map, uint32_t *last
     int error = n > 0 ? shell_parse_keyword_key(p, n, &key) : shell_parse_value(p, &key);
     if (error)
         return error;
-    shell_parse_link(p, map, last, key);
+    shell_parse_link(p, map, key);
     if (n == 0 && !shell_parse_accept(p, "=>"))
         return shell_parse_expected(p, "\"=>\"");
     return shell_parse_value(p, out);
 }
 
 /* Parses the elements of a tuple, list, map or call, and consumes the closing bracket. */
-static int shell_parse_elements(struct shell_parser *p, uint32_t parent, uint32_t last, const char *close)
+static int shell_parse_elements(struct shell_parser *p, uint32_t parent, const char *close)
 {
     const bool is_list = close[0] == ']', is_map = p->tree->nodes[parent].kind == SHELL_MAP;
     if (shell_parse_accept(p, close))
@@ -304,11 +303,11 @@ static int shell_parse_elements(struct shell_parser *p, uint32_t parent, uint32_
     for (;;) {
         uint32_t child = 0;
         int error = is_list  ? shell_parse_list_element(p, &child)
-                    : is_map ? shell_parse_pair(p, parent, &last, &child)
+                    : is_map ? shell_parse_pair(p, parent, &child)
                              : shell_parse_value(p, &child);
         if (error)
             return error;
-        shell_parse_link(p, parent, &last, child);
+        shell_parse_link(p, parent, child);
         if (shell_parse_accept(p, close))
             return MESH_OK;
         if (is_list && !p->tree->nodes[parent].has_tail && shell_parse_accept(p, "|")) {
@@ -316,7 +315,7 @@ static int shell_parse_elements(struct shell_parser *p, uint32_t parent, uint32_
             error = shell_parse_value(p, &child);
             if (error)
                 return error;
-            shell_parse_link(p, parent, &last, child);
+            shell_parse_link(p, parent, child);
             return shell_parse_accept(p, close) ? MESH_OK : shell_parse_expected(p, "\"]\"");
         }
         if (!shell_parse_accept(p, ","))
@@ -327,11 +326,11 @@ static int shell_parse_elements(struct shell_parser *p, uint32_t parent, uint32_
 }
 
 /* Calls shell_parse_elements with tree->open set to parent. On error it stays set, for completion. */
-static int shell_parse_inside(struct shell_parser *p, uint32_t parent, uint32_t last, const char *close)
+static int shell_parse_inside(struct shell_parser *p, uint32_t parent, const char *close)
 {
     const uint32_t outer = p->tree->open;
     p->tree->open = parent;
-    int error = shell_parse_elements(p, parent, last, close);
+    int error = shell_parse_elements(p, parent, close);
     if (!error)
         p->tree->open = outer;
     return error;
@@ -353,23 +352,23 @@ static int shell_parse_struct_key(struct shell_parser *p, uint32_t *out)
 /* Parses %{…} or %Name{…}. The percent sign is already consumed. */
 static int shell_parse_map(struct shell_parser *p, uint32_t *out)
 {
-    uint32_t child = 0, last = 0;
+    uint32_t child = 0;
     int error = shell_parse_add(p, SHELL_MAP, p->at - 1, out);
     if (!error && shell_parse_peek(p, 0) >= 'A' && shell_parse_peek(p, 0) <= 'Z') {
         error = shell_parse_struct_key(p, &child);
         if (!error) {
-            shell_parse_link(p, *out, &last, child);
+            shell_parse_link(p, *out, child);
             error = shell_parse_literal(p, shell_parse_alias(p), false, &child);
         }
         if (!error)
-            shell_parse_link(p, *out, &last, child);
+            shell_parse_link(p, *out, child);
     }
     if (error)
         return error;
     if (shell_parse_peek(p, 0) != '{')
         return shell_parse_expected(p, "\"{\"");
     p->at++;
-    return shell_parse_inside(p, *out, last, "}");
+    return shell_parse_inside(p, *out, "}");
 }
 
 /* ---- Values ---- */
@@ -377,7 +376,7 @@ static int shell_parse_map(struct shell_parser *p, uint32_t *out)
 /* If ".function" follows the module in *out, replaces *out with the call. */
 static int shell_parse_maybe_call(struct shell_parser *p, uint32_t *out)
 {
-    uint32_t module = *out, last = 0;
+    uint32_t module = *out;
     if (shell_parse_peek(p, 0) != '.')
         return MESH_OK;
     p->at++;
@@ -388,12 +387,12 @@ static int shell_parse_maybe_call(struct shell_parser *p, uint32_t *out)
     if (error)
         return error;
     p->tree->nodes[*out].len = (uint32_t)n;
-    shell_parse_link(p, *out, &last, module);
+    shell_parse_link(p, *out, module);
     p->at += n;
     if (shell_parse_peek(p, 0) != '(')
         return MESH_OK; /* Elixir allows Node.list without parentheses */
     p->at++;
-    return shell_parse_inside(p, *out, last, ")");
+    return shell_parse_inside(p, *out, ")");
 }
 
 static int shell_parse_atom(struct shell_parser *p, uint32_t *out)
@@ -433,7 +432,7 @@ static int shell_parse_container(struct shell_parser *p, enum shell_kind kind, c
 {
     int error = shell_parse_add(p, kind, p->at, out);
     p->at++;
-    return error ? error : shell_parse_inside(p, *out, 0, close);
+    return error ? error : shell_parse_inside(p, *out, close);
 }
 
 static int shell_parse_value_here(struct shell_parser *p, uint32_t *out)

@@ -27,7 +27,8 @@ struct shell_node {
     enum shell_kind kind;
     uint32_t at, len;     /* source range; a container has only the offset */
     uint32_t term, bytes; /* literals: offset and length of the term in tree.terms */
-    uint32_t first, next; /* first child and next sibling; 0 for none */
+    uint32_t first, last; /* first and last child; 0 for none */
+    uint32_t next;        /* next sibling; 0 for none */
     uint32_t count;       /* number of children */
     bool has_tail;
 };
