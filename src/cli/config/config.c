@@ -495,23 +495,24 @@ static bool config_begin_key(struct config_reader *r, const char *section, enum 
     return true;
 }
 
-/* Parses a section's options. The current event is the mapping's start. */
-static bool config_read_section(struct config_reader *r, const char *section)
+/* Parses a section's options, or the top level if `section` is NULL. The current event is the mapping's start. */
+static bool config_read_keys(struct config_reader *r, const char *section,
+                             bool (*read_value)(struct config_reader *, enum setting))
 {
     enum setting which = SETTING_COUNT;
     while (config_next(r) && r->event.type != YAML_MAPPING_END_EVENT)
-        if (!config_begin_key(r, section, &which) || !config_next(r) || !config_read_value(r, which))
+        if (!config_begin_key(r, section, &which) || !config_next(r) || !read_value(r, which))
             return false;
     return !r->failed;
 }
 
-/* Parses them as an Elixir keyword list, [port: 45892], which YAML reads as a list of mappings. */
+/* Parses a section as an Elixir keyword list, [port: 45892], which YAML reads as a list of mappings. */
 static bool config_read_keywords(struct config_reader *r, enum setting section)
 {
     while (config_next(r) && r->event.type != YAML_SEQUENCE_END_EVENT) {
         if (r->event.type != YAML_MAPPING_START_EVENT)
             return config_unexpected(r, section, "OPTION: VALUE");
-        if (!config_read_section(r, setting_defs[section].key))
+        if (!config_read_keys(r, setting_defs[section].key, config_read_value))
             return false;
     }
     return !r->failed;
@@ -525,28 +526,21 @@ static bool config_is_section(enum setting which)
     return found;
 }
 
-/* Parses the value of a key that switches a section on or off, or has its options. */
-static bool config_read_switch(struct config_reader *r, enum setting which)
+/* Parses a value at the top level. That of a section switches it on or off, or has its options. */
+static bool config_read_top_value(struct config_reader *r, enum setting which)
 {
     bool on;
+    if (!config_is_section(which))
+        return config_read_value(r, which);
     if (r->event.type == YAML_MAPPING_START_EVENT)
-        return settings_put(r->s, which, "true", 4, r->reason) && config_read_section(r, setting_defs[which].key);
+        return settings_put(r->s, which, "true", 4, r->reason) &&
+               config_read_keys(r, setting_defs[which].key, config_read_value);
     if (r->event.type == YAML_SEQUENCE_START_EVENT)
         return settings_put(r->s, which, "true", 4, r->reason) && config_read_keywords(r, which);
     if (!config_is_scalar(r) ||
         (!config_has_variable(r) && !scalar_parse_bool(config_text(r), r->event.data.scalar.length, &on)))
         return config_unexpected(r, which, "true, false, or a mapping with its options");
     return config_put_by(r, which, settings_put);
-}
-
-static bool config_read_top(struct config_reader *r)
-{
-    enum setting which = SETTING_COUNT;
-    while (config_next(r) && r->event.type != YAML_MAPPING_END_EVENT)
-        if (!config_begin_key(r, NULL, &which) || !config_next(r) ||
-            !(config_is_section(which) ? config_read_switch(r, which) : config_read_value(r, which)))
-            return false;
-    return !r->failed;
 }
 
 static bool config_read_stream(struct config_reader *r)
@@ -558,7 +552,7 @@ static bool config_read_stream(struct config_reader *r)
     if (!config_next(r))
         return false;
     if (r->event.type == YAML_MAPPING_START_EVENT) {
-        if (!config_read_top(r))
+        if (!config_read_keys(r, NULL, config_read_top_value))
             return false;
     } else if (!config_is_null(r)) {
         const struct quoted got = config_describe(r);
