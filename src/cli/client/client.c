@@ -33,20 +33,17 @@ void client_fini(struct client *c)
 
 /* ---- Command line ---- */
 
-static int client_check_name(const struct client *c, const char *name)
+/* An absent text, NULL, fits too. */
+static bool client_fits(const char *text, size_t max_bytes)
 {
-    const bool good = name[0] != '\0' && strlen(name) < MESH_NAME_SIZE;
-    return good ? EXIT_DONE : command_usage_error(c->command, "%s", mesh_strerror(MESH_EBADNAME));
+    return text == NULL || (text[0] != '\0' && strlen(text) <= max_bytes);
 }
 
 int client_check_process(const struct client *c, const char *capability, const char *module, const char *id)
 {
-    int code = capability != NULL ? client_check_name(c, capability) : EXIT_DONE;
-    if (code == EXIT_DONE && module != NULL)
-        code = client_check_name(c, module);
-    if (code == EXIT_DONE && id != NULL && (id[0] == '\0' || strlen(id) > MESH_ID_MAX))
-        code = command_usage_error(c->command, "%s", mesh_strerror(MESH_EBADID));
-    return code;
+    if (!client_fits(capability, MESH_NAME_SIZE - 1) || !client_fits(module, MESH_NAME_SIZE - 1))
+        return command_usage_error(c->command, "%s", mesh_strerror(MESH_EBADNAME));
+    return client_fits(id, MESH_ID_MAX) ? EXIT_DONE : command_usage_error(c->command, "%s", mesh_strerror(MESH_EBADID));
 }
 
 /* ---- Errors ---- */

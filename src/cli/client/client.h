@@ -72,7 +72,7 @@ int client_call(struct client *c, const char *node, const char *function, mesh_t
 uint32_t client_work_ms(const struct client *c);
 
 /* Like client_call, but with any timeout and *value initialized. Prints nothing: on failure, returns false and
- * sets `reason`. Callable from any thread and from tasks of the hidden node. */
+ * sets `reason`, which may be NULL. Callable from any thread and from tasks of the hidden node. */
 bool client_try_call(struct client *c, const char *node, const char *function, mesh_term args, uint32_t timeout_ms,
                      mesh_buf *value, mesh_reason *reason);
 

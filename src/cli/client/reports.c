@@ -197,10 +197,9 @@ static void report_put_registered(struct columns *t, const char *node, mesh_term
     size_t count = 0;
     struct item_cursor at = items_of(capabilities);
     for (mesh_term row, nodes, item; items_next(&at, &row);) {
-        if (mesh_match(row, "%{name: ~b, registered_by: ~t}", &name, &nodes) != MESH_OK) {
-            columns_none(t);
-            return;
-        }
+        at.rc = mesh_match(row, "%{name: ~b, registered_by: ~t}", &name, &nodes);
+        if (at.rc != MESH_OK)
+            break;
         for (struct item_cursor by = items_of(nodes); count < ARRAY_LENGTH(names) && items_next(&by, &item);)
             if (mesh_match(item, "~b", &registrant) == MESH_OK && bytes_equal_text(registrant, node))
                 names[count++] = name;

@@ -283,13 +283,12 @@ static struct render_part render_part_of(struct columns *t, size_t width, bool c
 static struct render_part render_nodes_part(const struct top_sample *before, const struct top_sample *now, size_t width,
                                             bool colour)
 {
-    size_t count = RENDER_FIXED + RENDER_FIELDS;
-    struct render_part part = render_part_of(render_table_of_nodes(before, now, count, false), width, colour);
-    while (width > 0 && part.widest > width && count > RENDER_NARROWEST) {
+    for (size_t count = RENDER_FIXED + RENDER_FIELDS;; count--) {
+        const struct render_part part = render_part_of(render_table_of_nodes(before, now, count, false), width, colour);
+        if (width == 0 || part.widest <= width || count == RENDER_NARROWEST)
+            return part;
         free(part.text);
-        part = render_part_of(render_table_of_nodes(before, now, --count, false), width, colour);
     }
-    return part;
 }
 
 /* Prints a part. If rows are omitted, the last line counts them. */

@@ -73,11 +73,10 @@ static void dev_reload_print_differences(struct dev_reload *r, mesh_term reply)
 
 static bool dev_reload_is_stuck(struct client *c)
 {
-    mesh_reason reason;
     mesh_term row;
     bool is_stuck = false;
     LOCAL_BUF(value);
-    if (client_try_call(c, c->target, "busy", client_no_args(), c->timeout_ms, &value, &reason))
+    if (client_try_call(c, c->target, "busy", client_no_args(), c->timeout_ms, &value, NULL))
         for (struct item_cursor at = items_of(mesh_buf_term(&value)); !is_stuck && items_next(&at, &row);)
             is_stuck = mesh_match(row, "%{stuck: true}") == MESH_OK;
     return is_stuck;

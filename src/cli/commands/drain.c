@@ -47,10 +47,9 @@ static int cli_drain_wait_for_end(mesh_node *node, void *arg)
 /* Returns the number of shards left on the target, or `before` if the query fails. */
 static uint64_t cli_drain_remaining(struct client *c, uint64_t before)
 {
-    mesh_reason reason;
     uint64_t held, leaving;
     LOCAL_BUF(value);
-    if (client_try_call(c, c->target, "progress", client_no_args(), c->timeout_ms, &value, &reason) &&
+    if (client_try_call(c, c->target, "progress", client_no_args(), c->timeout_ms, &value, NULL) &&
         mesh_match(mesh_buf_term(&value), "%{held: ~u, leaving: ~u}", &held, &leaving) == MESH_OK)
         before = held + leaving;
     return before;

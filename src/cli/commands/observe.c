@@ -19,6 +19,15 @@
 #include "gateway/routes/findings/findings.h"
 #include "gateway/routes/findings/survey.h"
 
+/* Prints the table of a function's reply, or an error if it is NULL. Returns an exit code. */
+static int cli_observe_print(const struct client *c, const char *function, struct columns *table)
+{
+    if (table == NULL)
+        return client_bad_reply(c, function);
+    client_print(c, table);
+    return EXIT_DONE;
+}
+
 /* ---- mesh nodes: the nodes of a cluster and their states ---- */
 
 static const char cli_nodes_description[] =
@@ -56,10 +65,7 @@ static int cli_nodes_run(struct invocation *in)
     struct columns *t = table_nodes(&in->view, &health, &probe, mesh_buf_term(&capabilities));
     view_fini(&probe);
     view_fini(&health);
-    if (t == NULL)
-        return client_bad_reply(c, "info");
-    client_print(c, t);
-    return view_report_failures(&in->view, c);
+    return cli_observe_print(c, "info", t) == EXIT_DONE ? view_report_failures(&in->view, c) : EXIT_FAILED;
 }
 
 const struct command command_nodes = {"nodes",
@@ -132,13 +138,8 @@ static int cli_capabilities_run(struct invocation *in)
     const uint32_t timeout_ms = (uint32_t)min_u64(c->timeout_ms, CLI_CAPABILITIES_COMPARE_MS);
     const struct admin_request request = client_request(c, "capabilities", client_no_args(), timeout_ms);
     view_call(&in->view, &request);
-    struct columns *t = cli_capabilities_compare(mesh_buf_term(&own), &in->view, &compared) == MESH_OK
-                            ? table_capabilities(mesh_buf_term(&compared))
-                            : NULL;
-    if (t == NULL)
-        return client_bad_reply(c, "capabilities");
-    client_print(c, t);
-    return EXIT_DONE;
+    const bool is_read = cli_capabilities_compare(mesh_buf_term(&own), &in->view, &compared) == MESH_OK;
+    return cli_observe_print(c, "capabilities", is_read ? table_capabilities(mesh_buf_term(&compared)) : NULL);
 }
 
 const struct command command_capabilities = {"capabilities",
@@ -161,12 +162,11 @@ static const char cli_ring_description[] =
 /* Returns the number of shards that would move if `node` left, or -1 if unknown, as for the only node. */
 static int64_t cli_ring_moved_without(struct client *c, const char *capability, mesh_bytes node)
 {
-    mesh_reason reason;
     int64_t moved = -1;
     LOCAL_BUF(args);
     LOCAL_BUF(value);
     if (client_try_call(c, c->target, "leave", CLIENT_ARGS(&args, "[~s, ~b]", capability, node), c->timeout_ms, &value,
-                        &reason))
+                        NULL))
         (void)mesh_match(mesh_buf_term(&value), "%{moved: ~i}", &moved);
     return moved;
 }
@@ -196,10 +196,8 @@ static int cli_ring_show_leave(struct client *c, const char *capability, const c
     snprintf(name, sizeof name, "%s%s", node, host != NULL ? host : "");
     if (client_call(c, c->target, "leave", CLIENT_ARGS(&args, "[~s, ~s]", capability, name), &reply) != EXIT_DONE)
         return EXIT_FAILED;
-    struct columns *t = table_leave(mesh_buf_term(&reply));
-    if (t == NULL)
-        return client_bad_reply(c, "leave");
-    client_print(c, t);
+    if (cli_observe_print(c, "leave", table_leave(mesh_buf_term(&reply))) != EXIT_DONE)
+        return EXIT_FAILED;
     if (!c->json && mesh_match(mesh_buf_term(&reply), "%{moved: ~u, least: ~u}", &moved, &least) == MESH_OK)
         printf("\n%" PRIu32 " shards would move; the minimum is %" PRIu32 "\n", moved, least);
     return EXIT_DONE;
@@ -214,11 +212,7 @@ static int cli_ring_run(struct invocation *in)
     LOCAL_BUF(reply);
     if (client_call(c, c->target, "ring", CLIENT_ARGS(&args, "[~s]", in->words[0]), &reply) != EXIT_DONE)
         return EXIT_FAILED;
-    struct columns *t = cli_ring_with_moved(c, in->words[0], mesh_buf_term(&reply));
-    if (t == NULL)
-        return client_bad_reply(c, "ring");
-    client_print(c, t);
-    return EXIT_DONE;
+    return cli_observe_print(c, "ring", cli_ring_with_moved(c, in->words[0], mesh_buf_term(&reply)));
 }
 
 const struct command command_ring = {"ring",
@@ -301,9 +295,8 @@ static int cli_ps_run(struct invocation *in)
     uint64_t omitted = 0;
     view_query(&in->view, c, function, client_no_args());
     struct columns *t = busy ? cli_ps_table_busy(&in->view, c->json) : table_waits(&in->view, 0, &omitted);
-    if (t == NULL)
-        return client_bad_reply(c, function);
-    client_print(c, t);
+    if (cli_observe_print(c, function, t) != EXIT_DONE)
+        return EXIT_FAILED;
     const int code = view_report_failures(&in->view, c);
     if (omitted > 0)
         fprintf(stderr, "mesh ps: %" PRIu64 " more waiting processes are not shown\n", omitted);

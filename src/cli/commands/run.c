@@ -295,8 +295,7 @@ static int cli_run_start_gateway(mesh_node *node, const struct settings *s, mesh
     if ((options.gateway.http == NULL && options.gateway.public_address == NULL) ||
         mesh_gateway_start(node, &options.gateway, gateway, &reason) == MESH_OK)
         return EXIT_DONE;
-    notice_print(MESH_LOG_ERROR, command_run.name, "%s", reason.text);
-    return EXIT_FAILED;
+    return start_fail(&command_run, "", reason.text);
 }
 
 /* Raises the soft limit on open files to the hard limit. The usual default is too low for a server. */

@@ -66,14 +66,13 @@ static bool cli_top_fail_over(struct cli_top *top, mesh_buf *info)
     const struct view *known = &top->now->survey.info;
     struct client *c = top->client;
     char failed[MESH_NAME_SIZE];
-    mesh_reason reason;
     memcpy(failed, c->target, sizeof failed);
     for (size_t i = 0; i < known->count; i++) {
         const struct view_node *s = &known->nodes[i];
         if (s->beam || !s->answered || strcmp(s->name, failed) == 0)
             continue;
         memcpy(c->target, s->name, sizeof c->target);
-        if (client_try_call(c, c->target, "info", client_no_args(), c->timeout_ms, info, &reason))
+        if (client_try_call(c, c->target, "info", client_no_args(), c->timeout_ms, info, NULL))
             return true;
     }
     memcpy(c->target, failed, sizeof failed);
@@ -97,8 +96,8 @@ static bool cli_top_poll(struct cli_top *top)
     survey_take(&next->survey, &request);
     view_copy_nodes(&next->moves, &next->survey.stats);
     view_query(&next->moves, c, "moves", client_no_args());
-    mesh_reason reason; /* ignored: the target's row shows the failure after the next poll */
-    if (!client_try_call(c, c->target, "capabilities", client_no_args(), c->timeout_ms, &next->capabilities, &reason))
+    /* The target's row shows a failure after the next poll. */
+    if (!client_try_call(c, c->target, "capabilities", client_no_args(), c->timeout_ms, &next->capabilities, NULL))
         mesh_buf_clear(&next->capabilities);
     return true;
 }

@@ -78,13 +78,12 @@ static char *history_read_last(int fd, size_t max, size_t *len)
         free(text);
         return NULL;
     }
-    text[*len] = '\0';
-    const char *whole = begin > 0 ? memchr(text, '\n', *len) : NULL;
     if (begin > 0) {
+        const char *whole = memchr(text, '\n', *len);
         *len = whole != NULL ? *len - (size_t)(whole + 1 - text) : 0;
         memmove(text, whole != NULL ? whole + 1 : text, *len);
-        text[*len] = '\0';
     }
+    text[*len] = '\0';
     return text;
 }
 
