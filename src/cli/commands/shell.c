@@ -253,7 +253,6 @@ static bool cli_shell_append(struct cli_shell *s, const char *line, size_t len)
 
 /* ---- Input ---- */
 
-/* Searches for a whole word. */
 static bool cli_shell_has_word(const char *text, const char *word)
 {
     const size_t len = strlen(word);

@@ -20,7 +20,6 @@ static const struct {
 };
 enum { HELP_MODULES = sizeof help_modules / sizeof *help_modules };
 
-/* Prints indented, word-wrapped text. */
 static void help_put_text(const char *text)
 {
     char line[512];

@@ -19,8 +19,8 @@ struct interrupt_call {
     mesh_buf given, value;
     struct shell_call_error call_error;
     int error;
-    int done;              /* eventfd, readable once the result is complete */
-    _Atomic bool complete; /* the result is complete */
+    int done; /* eventfd, readable once the result is complete */
+    _Atomic bool complete;
     _Atomic bool released; /* set by the first of the two owners to release this */
 };
 

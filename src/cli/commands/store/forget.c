@@ -30,7 +30,6 @@ struct cli_forget {
 static const struct flag cli_forget_flags[] = {
     {"yes", NULL, "confirm forgetting a whole module", FLAG_FIELD(struct cli_forget, deletes)}, {0}};
 
-/* Forgets one process. */
 static int cli_forget_request(const struct cli_forget *f, mesh_bytes id, mesh_buf *reply)
 {
     LOCAL_BUF(buf);
