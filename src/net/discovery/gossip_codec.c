@@ -110,15 +110,14 @@ static bool gossip_codec_read_atom(const uint8_t **at, const uint8_t *end, char 
     return true;
 }
 
-static enum gossip_verdict gossip_codec_decode_plain(const uint8_t *at, size_t len, char name[NAME_MAX_BYTES + 1])
+static enum gossip_verdict gossip_codec_decode_plain(mesh_bytes text, char name[NAME_MAX_BYTES + 1])
 {
-    const uint8_t *end = at + len;
     struct head map;
     mesh_bytes atom;
     char scratch[HEAD_ATOM_SCRATCH];
-    if (len < PREFIX_BYTES || memcmp(at, gossip_codec_prefix, PREFIX_BYTES) != 0)
+    if (!bytes_have_prefix(text, gossip_codec_prefix))
         return GOSSIP_FOREIGN;
-    at += PREFIX_BYTES;
+    const uint8_t *at = (const uint8_t *)text.data + PREFIX_BYTES, *end = (const uint8_t *)text.data + text.len;
     if (at == end || *at != TAG_VERSION)
         return GOSSIP_BADTERM;
     if (head_read(at + 1, end, &map) != MESH_OK || map.type != MESH_TYPE_MAP || map.count != 1)
@@ -140,10 +139,8 @@ enum gossip_verdict gossip_decode(struct gossip_codec *c, mesh_bytes packet, cha
     size_t len = 0;
     if (packet.len > GOSSIP_PACKET_MAX_BYTES)
         return GOSSIP_LONG;
-    if (packet.len == 0)
-        return c->decrypt == NULL ? GOSSIP_FOREIGN : GOSSIP_UNDECIPHERED;
     if (c->decrypt == NULL)
-        return gossip_codec_decode_plain(packet.data, packet.len, name);
-    return gossip_codec_decrypt(c, packet, plain, &len) ? gossip_codec_decode_plain(plain, len, name)
+        return gossip_codec_decode_plain(packet, name);
+    return gossip_codec_decrypt(c, packet, plain, &len) ? gossip_codec_decode_plain((mesh_bytes){plain, len}, name)
                                                         : GOSSIP_UNDECIPHERED;
 }

@@ -33,48 +33,41 @@ enum control_element {
 enum { ELEMENTS_MAX = 6, OPERATION_MAX = 37, ALTACT_SIG_SEND = 37 };
 
 struct control_shape {
-    uint8_t elements[ELEMENTS_MAX]; /* the enum control_element of each element; CONTROL_END after the last */
-    uint8_t kind;                   /* enum control_kind */
-    bool known;
+    uint8_t kind; /* enum control_kind */
     bool message;
+    uint8_t elements[ELEMENTS_MAX]; /* enum control_element, up to CONTROL_END; an unknown operation has none */
 };
 
-#define CONTROL_SHAPE(kind, message, ...)                                                                              \
-    {                                                                                                                  \
-        {__VA_ARGS__}, kind, true, message                                                                             \
-    }
-
 static const struct control_shape control_shapes[OPERATION_MAX + 1] = {
-    [1] = CONTROL_SHAPE(CONTROL_LINK, false, FROM_PEER, CONTROL_TO),
-    [2] = CONTROL_SHAPE(CONTROL_SEND, true, CONTROL_ANY, CONTROL_TO),
-    [3] = CONTROL_SHAPE(CONTROL_EXIT, false, CONTROL_FROM, CONTROL_TO, CONTROL_REASON),
-    [4] = CONTROL_SHAPE(CONTROL_UNLINK_OLD, false, FROM_PEER, CONTROL_TO),
-    [6] = CONTROL_SHAPE(CONTROL_SEND_NAME, true, CONTROL_FROM, CONTROL_ANY, TO_NAME),
-    [7] = CONTROL_SHAPE(CONTROL_GROUP_LEADER, false, CONTROL_FROM, CONTROL_TO),
-    [8] = CONTROL_SHAPE(CONTROL_EXIT2, false, CONTROL_FROM, CONTROL_TO, CONTROL_REASON),
-    [12] = CONTROL_SHAPE(CONTROL_SEND, true, CONTROL_ANY, CONTROL_TO, CONTROL_ANY),
-    [13] = CONTROL_SHAPE(CONTROL_EXIT, false, CONTROL_FROM, CONTROL_TO, CONTROL_ANY, CONTROL_REASON),
-    [16] = CONTROL_SHAPE(CONTROL_SEND_NAME, true, CONTROL_FROM, CONTROL_ANY, TO_NAME, CONTROL_TOKEN),
-    [18] = CONTROL_SHAPE(CONTROL_EXIT2, false, CONTROL_FROM, CONTROL_TO, CONTROL_ANY, CONTROL_REASON),
-    [19] = CONTROL_SHAPE(CONTROL_MONITOR, false, FROM_PEER, TO_ANY, CONTROL_REF),
-    [20] = CONTROL_SHAPE(CONTROL_DEMONITOR, false, FROM_PEER, TO_ANY, CONTROL_REF),
-    [21] = CONTROL_SHAPE(CONTROL_DOWN, false, FROM_ANY, CONTROL_TO, CONTROL_REF, CONTROL_REASON),
-    [22] = CONTROL_SHAPE(CONTROL_SEND, true, CONTROL_FROM, CONTROL_TO),
-    [23] = CONTROL_SHAPE(CONTROL_SEND, true, CONTROL_FROM, CONTROL_TO, CONTROL_TOKEN),
-    [24] = CONTROL_SHAPE(CONTROL_EXIT, true, CONTROL_FROM, CONTROL_TO),
-    [25] = CONTROL_SHAPE(CONTROL_EXIT, true, CONTROL_FROM, CONTROL_TO, CONTROL_ANY),
-    [26] = CONTROL_SHAPE(CONTROL_EXIT2, true, CONTROL_FROM, CONTROL_TO),
-    [27] = CONTROL_SHAPE(CONTROL_EXIT2, true, CONTROL_FROM, CONTROL_TO, CONTROL_ANY),
-    [28] = CONTROL_SHAPE(CONTROL_DOWN, true, FROM_ANY, CONTROL_TO, CONTROL_REF),
-    [29] = CONTROL_SHAPE(CONTROL_SPAWN, true, CONTROL_REF, FROM_PEER, CONTROL_LEADER, CONTROL_MFA, CONTROL_OPTIONS),
-    [30] = CONTROL_SHAPE(CONTROL_SPAWN, true, CONTROL_REF, FROM_PEER, CONTROL_LEADER, CONTROL_MFA, CONTROL_OPTIONS,
-                         CONTROL_ANY),
-    [31] = CONTROL_SHAPE(CONTROL_SPAWN_REPLY, false, CONTROL_REF, CONTROL_TO, SPAWN_FLAGS, CONTROL_RESULT),
-    [32] = CONTROL_SHAPE(CONTROL_SPAWN_REPLY, false, CONTROL_REF, CONTROL_TO, SPAWN_FLAGS, CONTROL_RESULT, CONTROL_ANY),
-    [33] = CONTROL_SHAPE(CONTROL_SEND_ALIAS, true, CONTROL_FROM, TO_ALIAS),
-    [34] = CONTROL_SHAPE(CONTROL_SEND_ALIAS, true, CONTROL_FROM, TO_ALIAS, CONTROL_ANY),
-    [35] = CONTROL_SHAPE(CONTROL_UNLINK, false, CONTROL_ID, FROM_PEER, CONTROL_TO),
-    [36] = CONTROL_SHAPE(CONTROL_UNLINK_ACK, false, CONTROL_ID, FROM_PEER, CONTROL_TO),
+    [1] = {CONTROL_LINK, false, {FROM_PEER, CONTROL_TO}},
+    [2] = {CONTROL_SEND, true, {CONTROL_ANY, CONTROL_TO}},
+    [3] = {CONTROL_EXIT, false, {CONTROL_FROM, CONTROL_TO, CONTROL_REASON}},
+    [4] = {CONTROL_UNLINK_OLD, false, {FROM_PEER, CONTROL_TO}},
+    [6] = {CONTROL_SEND_NAME, true, {CONTROL_FROM, CONTROL_ANY, TO_NAME}},
+    [7] = {CONTROL_GROUP_LEADER, false, {CONTROL_FROM, CONTROL_TO}},
+    [8] = {CONTROL_EXIT2, false, {CONTROL_FROM, CONTROL_TO, CONTROL_REASON}},
+    [12] = {CONTROL_SEND, true, {CONTROL_ANY, CONTROL_TO, CONTROL_ANY}},
+    [13] = {CONTROL_EXIT, false, {CONTROL_FROM, CONTROL_TO, CONTROL_ANY, CONTROL_REASON}},
+    [16] = {CONTROL_SEND_NAME, true, {CONTROL_FROM, CONTROL_ANY, TO_NAME, CONTROL_TOKEN}},
+    [18] = {CONTROL_EXIT2, false, {CONTROL_FROM, CONTROL_TO, CONTROL_ANY, CONTROL_REASON}},
+    [19] = {CONTROL_MONITOR, false, {FROM_PEER, TO_ANY, CONTROL_REF}},
+    [20] = {CONTROL_DEMONITOR, false, {FROM_PEER, TO_ANY, CONTROL_REF}},
+    [21] = {CONTROL_DOWN, false, {FROM_ANY, CONTROL_TO, CONTROL_REF, CONTROL_REASON}},
+    [22] = {CONTROL_SEND, true, {CONTROL_FROM, CONTROL_TO}},
+    [23] = {CONTROL_SEND, true, {CONTROL_FROM, CONTROL_TO, CONTROL_TOKEN}},
+    [24] = {CONTROL_EXIT, true, {CONTROL_FROM, CONTROL_TO}},
+    [25] = {CONTROL_EXIT, true, {CONTROL_FROM, CONTROL_TO, CONTROL_ANY}},
+    [26] = {CONTROL_EXIT2, true, {CONTROL_FROM, CONTROL_TO}},
+    [27] = {CONTROL_EXIT2, true, {CONTROL_FROM, CONTROL_TO, CONTROL_ANY}},
+    [28] = {CONTROL_DOWN, true, {FROM_ANY, CONTROL_TO, CONTROL_REF}},
+    [29] = {CONTROL_SPAWN, true, {CONTROL_REF, FROM_PEER, CONTROL_LEADER, CONTROL_MFA, CONTROL_OPTIONS}},
+    [30] = {CONTROL_SPAWN, true, {CONTROL_REF, FROM_PEER, CONTROL_LEADER, CONTROL_MFA, CONTROL_OPTIONS, CONTROL_ANY}},
+    [31] = {CONTROL_SPAWN_REPLY, false, {CONTROL_REF, CONTROL_TO, SPAWN_FLAGS, CONTROL_RESULT}},
+    [32] = {CONTROL_SPAWN_REPLY, false, {CONTROL_REF, CONTROL_TO, SPAWN_FLAGS, CONTROL_RESULT, CONTROL_ANY}},
+    [33] = {CONTROL_SEND_ALIAS, true, {CONTROL_FROM, TO_ALIAS}},
+    [34] = {CONTROL_SEND_ALIAS, true, {CONTROL_FROM, TO_ALIAS, CONTROL_ANY}},
+    [35] = {CONTROL_UNLINK, false, {CONTROL_ID, FROM_PEER, CONTROL_TO}},
+    [36] = {CONTROL_UNLINK_ACK, false, {CONTROL_ID, FROM_PEER, CONTROL_TO}},
 };
 
 /* The flags of ALTACT_SIG_SEND (operation 37), which determine its shape. Flag 1 asks for priority, and is ignored. */
@@ -307,7 +300,7 @@ static enum refusal control_read_tuple(struct control_parser *in, struct control
         *message = true;
         return control_read_altact(in, arity - 1, c);
     }
-    if (op > OPERATION_MAX || !control_shapes[op].known)
+    if (op > OPERATION_MAX || control_shapes[op].elements[0] == CONTROL_END)
         return REFUSAL_OPERATION;
     c->kind = control_shapes[op].kind;
     *message = control_shapes[op].message;

@@ -5,19 +5,20 @@
 #include "base/term/wire.h"
 #include "net/distribution/codec/flags.h"
 
-static int control_put_op(mesh_buf *out, uint32_t arity, uint32_t op)
+/* Starts a tuple of `arity` elements with the operation and the terms. An empty term gives MESH_EINVAL. */
+static int control_put_start(mesh_buf *out, uint32_t arity, uint32_t op, const mesh_term *terms, uint32_t count)
 {
     int error = mesh_put_tuple(out, arity);
-    return error ? error : mesh_put_uint(out, op);
-}
-
-/* Encodes a tuple of the operation and the terms. An empty term gives MESH_EINVAL. */
-static int control_put_terms(mesh_buf *out, uint32_t op, const mesh_term *terms, uint32_t count)
-{
-    int error = control_put_op(out, 1 + count, op);
+    if (!error)
+        error = mesh_put_uint(out, op);
     for (uint32_t i = 0; i < count && !error; i++)
         error = mesh_put_term(out, terms[i]);
     return error;
+}
+
+static int control_put_terms(mesh_buf *out, uint32_t op, const mesh_term *terms, uint32_t count)
+{
+    return control_put_start(out, 1 + count, op, terms, count);
 }
 
 /* The empty atom, which fills the obsolete cookie element of a send (operations 2, 6 and 16). */
@@ -26,22 +27,18 @@ static const mesh_term control_put_unused = {(const uint8_t[]){TAG_SMALL_ATOM_UT
 /* Encodes a send with the trace context as its token: operation 16 to a name, or 23 to a pid. */
 static int control_put_send_traced(mesh_buf *out, const struct control *c)
 {
-    const bool named = c->kind == CONTROL_SEND_NAME;
-    int error = named ? control_put_op(out, 5, 16) : control_put_op(out, 4, 23);
-    if (!error)
-        error = mesh_put_term(out, c->from);
-    if (!error && named)
-        error = mesh_put_term(out, control_put_unused);
-    if (!error)
-        error = mesh_put_term(out, c->to);
+    const int error = c->kind == CONTROL_SEND_NAME
+                          ? control_put_start(out, 5, 16, (const mesh_term[]){c->from, control_put_unused, c->to}, 3)
+                          : control_put_start(out, 4, 23, (const mesh_term[]){c->from, c->to}, 2);
     return error ? error : mesh_put_binary(out, traceparent_bytes(c->trace));
 }
 
-static int control_put_unlink(mesh_buf *out, const struct control *c, uint32_t op)
+/* Encodes {Operation, Number, From, To}. The number is an unlink's id or a set of flags, and must not be 0. */
+static int control_put_numbered(mesh_buf *out, const struct control *c, uint32_t op, uint64_t number)
 {
-    int error = c->id == 0 ? MESH_EINVAL : control_put_op(out, 4, op);
+    int error = number == 0 ? MESH_EINVAL : control_put_start(out, 4, op, NULL, 0);
     if (!error)
-        error = mesh_put_uint(out, c->id);
+        error = mesh_put_uint(out, number);
     if (!error)
         error = mesh_put_term(out, c->from);
     return error ? error : mesh_put_term(out, c->to);
@@ -68,10 +65,7 @@ static bool control_put_is_pid(mesh_term term)
 
 static int control_put_spawn(mesh_buf *out, const struct control *c)
 {
-    const mesh_term terms[] = {c->ref, c->from, c->leader};
-    int error = control_put_op(out, 6, 29);
-    for (int i = 0; i < 3 && !error; i++)
-        error = mesh_put_term(out, terms[i]);
+    int error = control_put_start(out, 6, 29, (const mesh_term[]){c->ref, c->from, c->leader}, 3);
     if (!error)
         error = mesh_put_tuple(out, 3);
     if (!error)
@@ -85,11 +79,7 @@ static int control_put_spawn(mesh_buf *out, const struct control *c)
 
 static int control_put_spawn_reply(mesh_buf *out, const struct control *c)
 {
-    int error = control_put_op(out, 5, 31);
-    if (!error)
-        error = mesh_put_term(out, c->ref);
-    if (!error)
-        error = mesh_put_term(out, c->to);
+    int error = control_put_start(out, 5, 31, (const mesh_term[]){c->ref, c->to}, 2);
     if (!error)
         error = mesh_put_uint(out, c->flags);
     return error ? error : mesh_put_term(out, c->result);
@@ -101,12 +91,7 @@ static int control_put_send_alias(mesh_buf *out, const struct control *c, uint64
     enum { CONTROL_PUT_TO_ALIAS = 4 };
     if (!(flags & DIST_ALTACT_SIG))
         return flags & DIST_ALIAS ? control_put_terms(out, 33, (const mesh_term[]){c->from, c->to}, 2) : MESH_EINVAL;
-    int error = control_put_op(out, 4, 37);
-    if (!error)
-        error = mesh_put_uint(out, CONTROL_PUT_TO_ALIAS);
-    if (!error)
-        error = mesh_put_term(out, c->from);
-    return error ? error : mesh_put_term(out, c->to);
+    return control_put_numbered(out, c, 37, CONTROL_PUT_TO_ALIAS);
 }
 
 static int control_put_tuple(mesh_buf *out, const struct control *c, uint64_t flags)
@@ -127,9 +112,9 @@ static int control_put_tuple(mesh_buf *out, const struct control *c, uint64_t fl
     case CONTROL_LINK:
         return control_put_terms(out, 1, pair, 2);
     case CONTROL_UNLINK:
-        return control_put_unlink(out, c, 35);
+        return control_put_numbered(out, c, 35, c->id);
     case CONTROL_UNLINK_ACK:
-        return control_put_unlink(out, c, 36);
+        return control_put_numbered(out, c, 36, c->id);
     case CONTROL_EXIT:
         return control_put_reason(out, c, flags, 3, 24);
     case CONTROL_EXIT2:

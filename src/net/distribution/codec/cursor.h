@@ -18,8 +18,7 @@ struct cursor {
 static inline struct cursor cursor_of(mesh_bytes bytes)
 {
     const uint8_t *data = bytes.data;
-    struct cursor c = {data, bytes.len ? data + bytes.len : data, false};
-    return c;
+    return (struct cursor){data, bytes.len ? data + bytes.len : data, false};
 }
 
 static inline size_t cursor_left(const struct cursor *c)
@@ -66,16 +65,13 @@ static inline uint64_t cursor_u64(struct cursor *c)
 /* Consumes n bytes; returns an empty view if fewer remain. */
 static inline mesh_bytes cursor_bytes(struct cursor *c, size_t n)
 {
-    mesh_bytes b = {cursor_take(c, n), n};
-    if (!b.data)
-        b.len = 0;
-    return b;
+    const uint8_t *p = cursor_take(c, n);
+    return (mesh_bytes){p, p ? n : 0};
 }
 
 static inline mesh_bytes cursor_rest(const struct cursor *c)
 {
-    mesh_bytes b = {c->at, cursor_left(c)};
-    return b;
+    return (mesh_bytes){c->at, cursor_left(c)};
 }
 
 #endif

@@ -196,19 +196,15 @@ static enum frame_event frame_complete(struct frame_reader *reader, struct frame
 {
     struct frame_unfinished whole = frame_remove(reader, u);
     const mesh_bytes body = {whole.block != NULL ? whole.block->bytes : NULL, whole.len};
-    enum frame_event event;
     if (whole.refs == NULL && whole.skipped == REFUSAL_NONE)
         return frame_deliver(reader, buffer_pool_trim(whole.block, whole.len), whole.len, out);
-    if (whole.skipped == REFUSAL_NONE) {
-        event = frame_deliver_expanded(reader, body, whole.refs, out);
-    } else {
-        event = frame_skip(reader, body, whole.size, whole.refs, whole.skipped, out);
-        if (whole.refs == NULL && whole.block != NULL) { /* out->body points into the block */
-            out->block = reader->delivered = whole.block;
-            return event;
-        }
-    }
-    frame_release(reader, &whole.block);
+    const enum frame_event event = whole.skipped == REFUSAL_NONE
+                                       ? frame_deliver_expanded(reader, body, whole.refs, out)
+                                       : frame_skip(reader, body, whole.size, whole.refs, whole.skipped, out);
+    if (whole.refs == NULL && whole.block != NULL) /* out->body points into the block */
+        out->block = reader->delivered = whole.block;
+    else
+        frame_release(reader, &whole.block);
     return event;
 }
 
@@ -463,11 +459,10 @@ static enum frame_event frame_fill(struct frame_reader *reader, mesh_bytes *in, 
     reader->dropped = reader->packet_len - stored;
     enum frame_event event = frame_parse_packet(reader, (mesh_bytes){block->bytes, stored}, out);
     reader->dropped = 0;
-    if ((event == FRAME_MESSAGE || event == FRAME_SKIPPED) && !out->block) {
+    if ((event == FRAME_MESSAGE || event == FRAME_SKIPPED) && !out->block)
         out->block = reader->delivered = block;
-        return event;
-    }
-    block_release(block);
+    else
+        block_release(block);
     return event;
 }
 
@@ -571,8 +566,7 @@ static mesh_bytes frame_part_of(mesh_bytes bytes, size_t start, size_t from, siz
     size_t end = start + bytes.len;
     from = from < start ? start : from > end ? end : from;
     to = to < from ? from : to > end ? end : to;
-    mesh_bytes part = {to > from ? (const uint8_t *)bytes.data + (from - start) : NULL, to - from};
-    return part;
+    return (mesh_bytes){to > from ? (const uint8_t *)bytes.data + (from - start) : NULL, to - from};
 }
 
 mesh_bytes frame_end_packet(bool intended)

@@ -161,17 +161,7 @@ static void handshake_start(struct handshake *h, const struct handshake_config *
                             uint64_t now_ms)
 {
     assert(names_valid_node(config->name));
-    h->config = config;
-    h->why = REFUSAL_NONE;
-    h->assigns_name = h->any_name = h->old_cookie = false;
-    h->old_cookie_creation = 0;
-    h->peer_standing = HANDSHAKE_UNSTATED;
-    h->challenge = challenge;
-    h->deadline_ms = now_ms + HANDSHAKE_TIMEOUT_MS;
-    h->peer[0] = '\0';
-    h->peer_flags = h->flags = 0;
-    h->peer_creation = 0;
-    h->in_len = h->out_len = 0;
+    *h = (struct handshake){.config = config, .challenge = challenge, .deadline_ms = now_ms + HANDSHAKE_TIMEOUT_MS};
 }
 
 static enum handshake_standing handshake_standing_of(uint64_t flags)
@@ -234,7 +224,6 @@ static bool handshake_reflected(const struct handshake *h, uint32_t challenge)
 void handshake_accept(struct handshake *h, const struct handshake_config *config, uint32_t challenge, uint64_t now_ms)
 {
     handshake_start(h, config, challenge, now_ms);
-    h->dialling = false;
     h->state = HANDSHAKE_AWAITS_NAME;
 }
 
@@ -349,8 +338,7 @@ enum handshake_event handshake_answer(struct handshake *h, enum handshake_status
 /* Returns the text of a status message, or NULL data for any other message. */
 static mesh_bytes handshake_status_text(struct cursor c)
 {
-    mesh_bytes none = {NULL, 0};
-    return cursor_u8(&c) == 's' ? cursor_rest(&c) : none;
+    return cursor_u8(&c) == 's' ? cursor_rest(&c) : (mesh_bytes){NULL, 0};
 }
 
 static enum handshake_event handshake_on_confirmation(struct handshake *h, struct cursor c)
@@ -515,24 +503,14 @@ static enum handshake_event handshake_on_message(struct handshake *h, mesh_bytes
     }
 }
 
-/* Returns the event that is still pending if the handshake waits for its caller or has ended, else HANDSHAKE_MORE. */
-static enum handshake_event handshake_pending_event(const struct handshake *h)
-{
-    switch (h->state) {
-    case HANDSHAKE_AWAITS_ANSWER:
-        return HANDSHAKE_NAMED;
-    case HANDSHAKE_AWAITS_DECISION:
-        return HANDSHAKE_MUST_CONFIRM;
-    case HANDSHAKE_AWAITS_FINISH:
-        return HANDSHAKE_AUTHENTICATED;
-    case HANDSHAKE_ENDED:
-        return HANDSHAKE_DONE;
-    case HANDSHAKE_BROKEN:
-        return HANDSHAKE_FAILED;
-    default:
-        return HANDSHAKE_MORE;
-    }
-}
+/* The event that is still pending if the handshake waits for its caller or has ended, else HANDSHAKE_MORE. */
+static const enum handshake_event handshake_pending_events[HANDSHAKE_BROKEN + 1] = {
+    [HANDSHAKE_AWAITS_ANSWER] = HANDSHAKE_NAMED,
+    [HANDSHAKE_AWAITS_DECISION] = HANDSHAKE_MUST_CONFIRM,
+    [HANDSHAKE_AWAITS_FINISH] = HANDSHAKE_AUTHENTICATED,
+    [HANDSHAKE_ENDED] = HANDSHAKE_DONE,
+    [HANDSHAKE_BROKEN] = HANDSHAKE_FAILED,
+};
 
 enum handshake_event handshake_tick(struct handshake *h, uint64_t now_ms)
 {
@@ -592,7 +570,7 @@ enum handshake_event handshake_feed(struct handshake *h, mesh_bytes *in, uint64_
     const size_t head = handshake_length_bytes(h);
     if (handshake_tick(h, now_ms) == HANDSHAKE_FAILED)
         return HANDSHAKE_FAILED;
-    enum handshake_event event = handshake_pending_event(h);
+    enum handshake_event event = handshake_pending_events[h->state];
     if (event != HANDSHAKE_MORE || in->len == 0)
         return event;
     if (h->config->transport == HANDSHAKE_NOT_PLAIN && !h->dialling)
