@@ -574,11 +574,8 @@ static void attempt_on_ready(uv_poll_t *poll, int status, int events)
     if (s->stage == ATTEMPT_DETECTING && !attempt_detect_transport(s))
         return;
     const int error = events & UV_WRITABLE ? attempt_write_out(s) : 0;
-    if (error != 0) {
-        attempt_fail(s, error, NET_HANDSHAKE, channel_refusal(&s->channel));
-        return;
-    }
-    ssize_t n = channel_read(&s->channel, buffer, s->channel.tls != NULL ? NET_READ_BYTES : ATTEMPT_READ_BYTES);
+    const size_t size = s->channel.tls != NULL ? NET_READ_BYTES : ATTEMPT_READ_BYTES;
+    const ssize_t n = error != 0 ? error : channel_read(&s->channel, buffer, size);
     if (n == -EAGAIN) {
         attempt_retry_output(s);
         return;

@@ -6,7 +6,6 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "actor/runtime/scheduler/thread_slot.h"
@@ -287,15 +286,13 @@ static int net_resolve_options(struct net_options *o, mesh_reason *detail)
 static int net_open_listener(const struct net_options *o, int *fd, mesh_reason *detail)
 {
     union socket_address address;
-    char subject[96];
     if (o->listen != NULL && !socket_parse(o->listen, o->port, &address))
         return reason_set(detail, MESH_EINVAL, "listen: expected an address: %s", o->listen);
     *fd = o->listen != NULL ? socket_listen(&address) : socket_listen_all(o->port);
     if (*fd >= 0)
         return MESH_OK;
-    snprintf(subject, sizeof subject, "cannot listen on %s%sport %u", o->listen != NULL ? o->listen : "",
-             o->listen != NULL ? " " : "", (unsigned)o->port);
-    return reason_set(detail, MESH_ESYSTEM, "%s: %s", subject, descriptors_explain(*fd).text);
+    return reason_set(detail, MESH_ESYSTEM, "cannot listen on %s%sport %u: %s", o->listen != NULL ? o->listen : "",
+                      o->listen != NULL ? " " : "", (unsigned)o->port, descriptors_explain(*fd).text);
 }
 
 static int net_read_credentials(const struct net_options *o, struct logger *logger, struct credentials **out,
@@ -359,17 +356,15 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
 
 static int net_explain(const struct net *net, int error, mesh_reason *detail)
 {
-    char subject[320];
+    static const char no_loopback[] =
+        "this machine has no loopback address, and the node cannot run an epmd of its own";
     if (error == -ECANCELED)
         return net->refused;
     if (error == -EEXIST)
         return reason_set(detail, MESH_EEXISTS, "the name %s: already registered with epmd by another node",
                           net->options.name);
-    snprintf(subject, sizeof subject, "cannot register with epmd, port %u", (unsigned)net->options.epmd_port);
-    if (error == -ENETDOWN)
-        return reason_set(detail, MESH_ESYSTEM, "%s: %s", subject,
-                          "this machine has no loopback address, and the node cannot run an epmd of its own");
-    return reason_set(detail, MESH_ESYSTEM, "%s: %s", subject, descriptors_explain(error).text);
+    return reason_set(detail, MESH_ESYSTEM, "cannot register with epmd, port %u: %s", (unsigned)net->options.epmd_port,
+                      error == -ENETDOWN ? no_loopback : descriptors_explain(error).text);
 }
 
 int net_create(struct runtime *rt, const struct net_options *options, const struct net_ops *ops, void *context,

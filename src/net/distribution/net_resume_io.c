@@ -29,6 +29,7 @@ enum {
 /* A message about a link's connection, which the link's worker and worker 0 send each other. */
 struct resume_notice {
     struct poll_callback deferred;
+    void (*handle)(const struct resume_notice *notice);
     struct net_link *link; /* the link that the notice is about; holds a reference */
     uint64_t connection, received, heard_ms;
     enum net_end_reason why;
@@ -186,20 +187,23 @@ bool resume_redial_due(struct net *net, uint64_t now_ms)
 
 /* ---- notices ----------------------------------------------------------------------------------------------------- */
 
-static void resume_post(struct worker *to, void (*run)(struct worker *, struct poll_callback *),
-                        struct resume_notice notice)
+static void resume_run_notice(struct worker *w, struct poll_callback *e)
+{
+    struct resume_notice *notice = (struct resume_notice *)e;
+    (void)w;
+    notice->handle(notice);
+    net_link_release(notice->link);
+    free(notice);
+}
+
+static void resume_post(struct worker *to, void (*handle)(const struct resume_notice *), struct resume_notice notice)
 {
     struct resume_notice *copy = must_calloc(1, sizeof *copy);
     *copy = notice;
-    copy->deferred.run = run;
+    copy->deferred.run = resume_run_notice;
+    copy->handle = handle;
     net_link_hold(copy->link);
     worker_defer_to_poll(to, &copy->deferred);
-}
-
-static void resume_free_notice(struct resume_notice *notice)
-{
-    net_link_release(notice->link);
-    free(notice);
 }
 
 static bool resume_is_current(const struct resume_notice *notice)
@@ -208,11 +212,9 @@ static bool resume_is_current(const struct resume_notice *notice)
     return notice->connection == link->assigned_conn && attempt_find_link(link->net, link->conn) != NULL;
 }
 
-static void resume_on_broken(struct worker *w, struct poll_callback *e)
+static void resume_on_broken(const struct resume_notice *notice)
 {
-    struct resume_notice *notice = (struct resume_notice *)e;
     struct net_link *link = notice->link;
-    (void)w;
     if (resume_is_current(notice)) {
         link_set_resume_phase(link, RESUME_BROKEN);
         link->noticed_ms = clock_now_ms();
@@ -222,7 +224,6 @@ static void resume_on_broken(struct worker *w, struct poll_callback *e)
         resume_dial(link);
         net_start_deadline_timer(link->net);
     }
-    resume_free_notice(notice);
 }
 
 void resume_notify_broken(struct net_link *link, enum net_end_reason why)
@@ -235,15 +236,12 @@ void resume_notify_broken(struct net_link *link, enum net_end_reason why)
                                        .relayed = link->relayed});
 }
 
-static void resume_on_stalled(struct worker *w, struct poll_callback *e)
+static void resume_on_stalled(const struct resume_notice *notice)
 {
-    struct resume_notice *notice = (struct resume_notice *)e;
-    (void)w;
     if (resume_is_current(notice)) {
         notice->link->stalled_ms = notice->heard_ms;
         net_start_deadline_timer(notice->link->net);
     }
-    resume_free_notice(notice);
 }
 
 void resume_notify_stalled(struct net_link *link)
@@ -253,12 +251,9 @@ void resume_notify_stalled(struct net_link *link)
 }
 
 /* Runs on the link's worker after the peer has answered a probe, and replaces the stalled connection. */
-static void resume_on_reachable(struct worker *w, struct poll_callback *e)
+static void resume_on_reachable(const struct resume_notice *notice)
 {
-    struct resume_notice *notice = (struct resume_notice *)e;
-    (void)w;
     link_retire(notice->link, notice->heard_ms);
-    resume_free_notice(notice);
 }
 
 static void resume_on_probe_answered(const struct attempt *s)

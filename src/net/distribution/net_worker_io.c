@@ -7,6 +7,7 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
+#include "base/util/minmax.h"
 #include "net/distribution/codec/flags.h"
 #include "net/distribution/net_io.h"
 
@@ -50,11 +51,8 @@ static void net_worker_tick_link(struct net_link *link, uint64_t now_ms)
  * may still be in the socket. */
 static bool net_worker_link_is_silent(struct net_link *link, uint64_t now_ms)
 {
-    if (now_ms - link->received_ms < net_worker_silence_ms(link))
-        return false;
-    if (link_read_some(link))
-        return false;
-    return link->phase != LINK_ENDED;
+    return now_ms - link->received_ms >= net_worker_silence_ms(link) && !link_read_some(link) &&
+           link->phase != LINK_ENDED;
 }
 
 /* Whether a link has missed a tick and a new connection may help, because TCP's growing waits between retransmissions
@@ -93,10 +91,8 @@ static void net_worker_discount_pause(struct net_worker *part, uint64_t now_ms)
     if (!late)
         return;
     part->woken_ms = now_ms;
-    LIST_FOR_EACH (struct net_link, link, &part->links, in_part) {
-        const uint64_t received_ms = link->received_ms + late_ms - net_worker_interval_ms(part);
-        link->received_ms = received_ms < now_ms ? received_ms : now_ms;
-    }
+    LIST_FOR_EACH (struct net_link, link, &part->links, in_part)
+        link->received_ms = min_u64(link->received_ms + late_ms - net_worker_interval_ms(part), now_ms);
 }
 
 static void net_worker_on_tick(uv_timer_t *timer);

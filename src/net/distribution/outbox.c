@@ -223,13 +223,10 @@ static OFF_PATH int outbox_put_large(struct outbox *o, const struct outbox_messa
     struct outbox_item *item = malloc(sizeof *item + copied);
     if (item == NULL)
         return MESH_ENOMEM;
-    mesh_bytes control = {item->bytes, m->control.len}, message = m->message;
-    uint8_t *end = bytes_put(item->bytes, m->control.data, m->control.len);
+    uint8_t *end = item->bytes;
+    const mesh_bytes control = bytes_pack(&end, m->control);
+    const mesh_bytes message = m->block ? m->message : bytes_pack(&end, m->message);
     item->block = m->block ? block_hold(m->block) : NULL;
-    if (m->block == NULL) {
-        message.data = end;
-        bytes_put(end, m->message.data, m->message.len);
-    }
     item->large = true;
     item->raw = item->marked = item->piece = false;
     item->atoms = NULL;
