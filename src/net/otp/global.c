@@ -222,12 +222,12 @@ static void global_lost_announce(struct global *g, mesh_bytes node)
         global_lost_multicast(g, node, mesh_buf_term(&message));
 }
 
-static void global_lost_expire(struct global *g)
+static void global_lost_expire(struct global *g, uint64_t now_ms)
 {
     size_t count = 0;
     for (struct lost **at = &g->lost; *at;) {
         struct lost *l = *at;
-        if (l->until_ms <= g->now_ms || ++count > GLOBAL_LOST_MAX) {
+        if (l->until_ms <= now_ms || ++count > GLOBAL_LOST_MAX) {
             *at = l->next;
             free(l);
         } else {
@@ -254,7 +254,7 @@ static bool global_lost_is_new(struct global *g, mesh_bytes a, mesh_bytes b, int
     l->incarnation = incarnation;
     l->op = op;
     l->until_ms = g->now_ms + GLOBAL_LOST_MS;
-    global_lost_expire(g);
+    global_lost_expire(g, g->now_ms);
     return true;
 }
 
@@ -285,15 +285,6 @@ static void global_lost_remove(struct global *g, mesh_bytes node)
     g->service->actions->disconnect(g->service->context, node);
     global_node_down(g, p);
     p->removing = true;
-}
-
-static void global_lost_fini(struct global *g)
-{
-    while (g->lost) {
-        struct lost *l = g->lost;
-        g->lost = l->next;
-        free(l);
-    }
 }
 
 /* ---- events ------------------------------------------------------------------------------------------------------ */
@@ -335,55 +326,51 @@ void global_peer_down(struct global *g, mesh_bytes peer, uint64_t now_ms)
     global_peer_remove(g, p);
 }
 
-/* Handles a register or unregister request from the process that holds the lock. Returns false for any other. */
-static bool global_change_names(struct global *g, const struct service_call *call, mesh_buf *value, int *built)
+/* Handles a register or unregister request from the process that holds the lock. MESH_ENOMATCH: any other request. */
+static int global_change_names(struct global *g, const struct service_call *call, mesh_buf *value)
 {
     mesh_term name, pid, method;
     if (mesh_match(call->request, "{:unregister, ~t}", &name) == MESH_OK) {
         name_delete(g, name);
-        *built = mesh_build(value, ":ok");
-        return true;
+        return mesh_build(value, ":ok");
     }
     if (mesh_match(call->request, "{:register, ~t, ~t, ~t}", &name, &pid, &method) != MESH_OK &&
         mesh_match(call->request, "{:register_ext, ~t, ~t, ~t, _}", &name, &pid, &method) != MESH_OK)
-        return false;
+        return MESH_ENOMATCH;
     if (lock_is_still_set(g, call->from, (mesh_term){NULL, 0, NULL}))
         name_insert(g, name, pid, method);
     else
         name_delete(g, name);
-    *built = mesh_build(value, ":yes");
-    return true;
+    return mesh_build(value, ":yes");
 }
 
-/* Handles a gen_call to the server, and encodes the reply into value. Returns false for an unknown request. */
-static bool global_on_request(struct global *g, const struct service_call *call, mesh_buf *value, int *built)
+/* Handles a gen_call to the server, and encodes the reply into value. Returns MESH_ENOMATCH for an unknown request. */
+static int global_on_request(struct global *g, const struct service_call *call, mesh_buf *value)
 {
     mesh_term id;
-    if (mesh_match(call->request, "{:set_lock, ~t}", &id) == MESH_OK) {
-        *built = mesh_put_bool(value, lock_set(g, id, call->from));
-    } else if (mesh_match(call->request, "{:del_lock, ~t}", &id) == MESH_OK) {
+    if (mesh_match(call->request, "{:set_lock, ~t}", &id) == MESH_OK)
+        return mesh_put_bool(value, lock_set(g, id, call->from));
+    if (mesh_match(call->request, "{:del_lock, ~t}", &id) == MESH_OK) {
         lock_del(g, id, call->from);
-        *built = mesh_put_bool(value, true);
-    } else if (mesh_match(call->request, ":get_known") == MESH_OK) {
-        *built = global_put_nodes(g, value, NODES_KNOWN);
-    } else if (mesh_match(call->request, ":get_synced") == MESH_OK) {
-        *built = global_put_nodes(g, value, NODES_SYNCED);
-    } else if (mesh_match(call->request, ":get_protocol_version") == MESH_OK) {
-        *built = mesh_put_int(value, GLOBAL_VERSION);
-    } else if (mesh_match(call->request, ":get_names_ext") == MESH_OK) {
-        *built = mesh_put_empty(value);
-    } else {
-        return global_is_member(g, service_node(call->from)) && global_change_names(g, call, value, built);
+        return mesh_put_bool(value, true);
     }
-    return true;
+    if (mesh_match(call->request, ":get_known") == MESH_OK)
+        return global_put_nodes(g, value, NODES_KNOWN);
+    if (mesh_match(call->request, ":get_synced") == MESH_OK)
+        return global_put_nodes(g, value, NODES_SYNCED);
+    if (mesh_match(call->request, ":get_protocol_version") == MESH_OK)
+        return mesh_put_int(value, GLOBAL_VERSION);
+    if (mesh_match(call->request, ":get_names_ext") == MESH_OK)
+        return mesh_put_empty(value);
+    return global_is_member(g, service_node(call->from)) ? global_change_names(g, call, value) : MESH_ENOMATCH;
 }
 
 static void global_on_call(struct global *g, mesh_bytes peer, const struct service_call *call)
 {
-    int built = MESH_OK;
     LOCAL_BUF(value);
     /* Accept calls only from the peer's own processes. This connection's end would not release a third node's lock. */
-    if (bytes_equal(peer, service_node(call->from)) && global_on_request(g, call, &value, &built))
+    const int built = bytes_equal(peer, service_node(call->from)) ? global_on_request(g, call, &value) : MESH_ENOMATCH;
+    if (built != MESH_ENOMATCH)
         service_reply(g->service, peer, g->config.server, call, built, &value);
 }
 
@@ -454,7 +441,7 @@ void global_tick(struct global *g, uint64_t now_ms)
     g->now_ms = now_ms;
     if (g->idle)
         return;
-    global_lost_expire(g);
+    global_lost_expire(g, g->now_ms);
     if (g->closing)
         return;
     session_tick(g);
@@ -489,7 +476,7 @@ void global_destroy(struct global *g)
     while (g->peers)
         global_peer_remove(g, g->peers);
     hash_table_fini(&g->by_name, NULL);
-    global_lost_fini(g);
+    global_lost_expire(g, UINT64_MAX);
     free(g);
 }
 

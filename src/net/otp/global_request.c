@@ -27,11 +27,11 @@ static void global_request_remove(struct global *g, struct global_request **at)
     global_request_free(r);
 }
 
-/* Schedules a retry after a random delay. As in OTP, its bound starts at 1/8 s and doubles up to 8 s. */
+/* Releases any lock, and retries after a random delay. As in OTP, its bound starts at 1/8 s and doubles up to 8 s. */
 static void global_request_retry(struct global *g, struct global_request *r)
 {
     static const struct retry_policy retry = {.first_ms = 125, .max_ms = 8000};
-    assert(r->multilock.step == MULTILOCK_IDLE);
+    multilock_release(g, &r->multilock);
     r->wake_ms = g->now_ms + 1 + global_random(g, retry_delay_ms(&retry, ++r->tries, 0));
 }
 
@@ -84,7 +84,6 @@ static void global_request_change(struct global *g, struct global_request *r)
 {
     int built;
     if (!global_request_covers(g, &r->multilock)) {
-        multilock_release(g, &r->multilock);
         global_request_retry(g, r);
         return;
     }
@@ -215,12 +214,10 @@ void request_tick(struct global *g)
     struct global_request *r = global_request_running(g);
     if (r && g->now_ms >= r->multilock.since_ms + GLOBAL_STEP_MS) {
         limit_reached(g->service->limits, LIMIT_GLOBAL);
-        if (r->multilock.step == MULTILOCK_BROADCAST) { /* the change is made; only unresponsive nodes lack it */
+        if (r->multilock.step == MULTILOCK_BROADCAST) /* the change is made; only unresponsive nodes lack it */
             global_request_end_change(g, r, true);
-        } else {
-            multilock_release(g, &r->multilock);
+        else
             global_request_retry(g, r);
-        }
     }
     global_request_run(g);
 }

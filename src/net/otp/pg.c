@@ -345,32 +345,30 @@ static void pg_on_discover(struct pg *pg, struct pg_peer *p, const mesh_pid *pro
         pg_discover(pg, p);
 }
 
+static bool pg_is_of_peer(const struct pg_peer *p, const mesh_pid *pid)
+{
+    return pid->number != 0 && strcmp(pid->node, p->name) == 0;
+}
+
 void pg_message(struct pg *pg, mesh_bytes peer, mesh_term message)
 {
     struct pg_peer *p = pg_peer_find(pg, peer);
-    mesh_pid from = {.number = 0};
+    mesh_pid from;
     mesh_term a, b;
-    enum { DISCOVER, SYNC, JOIN, LEAVE, OTHER } kind = OTHER;
-    if (mesh_match(message, "{:discover, ~p}", &from) == MESH_OK ||
-        mesh_match(message, "{:discover, ~p, ~t}", &from, &a) == MESH_OK)
-        kind = DISCOVER;
-    else if (mesh_match(message, "{:\"$gen_cast\", {:sync, ~p, ~t}}", &from, &a) == MESH_OK)
-        kind = SYNC;
-    else if (mesh_match(message, "{:join, ~p, ~t, ~t}", &from, &a, &b) == MESH_OK)
-        kind = JOIN;
-    else if (mesh_match(message, "{:leave, ~p, ~t, ~t}", &from, &a, &b) == MESH_OK)
-        kind = LEAVE;
-    const bool known = p != NULL && strcmp(from.node, p->name) == 0 &&
-                       (kind == DISCOVER || kind == SYNC || mesh_pid_equal(&p->process, &from));
-    if (!known || kind == OTHER || from.number == 0)
+    if (p == NULL)
         return;
-    if (kind == DISCOVER)
+    if ((mesh_match(message, "{:discover, ~p}", &from) == MESH_OK ||
+         mesh_match(message, "{:discover, ~p, ~t}", &from, &a) == MESH_OK) &&
+        pg_is_of_peer(p, &from))
         pg_on_discover(pg, p, &from);
-    else if (kind == SYNC)
+    else if (mesh_match(message, "{:\"$gen_cast\", {:sync, ~p, ~t}}", &from, &a) == MESH_OK && pg_is_of_peer(p, &from))
         pg_on_sync(pg, p, &from, a);
-    else if (kind == JOIN)
+    else if (p->process.number == 0)
+        return; /* joins and leaves count only from the known scope process */
+    else if (mesh_match(message, "{:join, ~p, ~t, ~t}", &from, &a, &b) == MESH_OK && mesh_pid_equal(&p->process, &from))
         pg_change_all(pg, p, a, b, true);
-    else
+    else if (mesh_match(message, "{:leave, ~p, ~t, ~t}", &from, &a, &b) == MESH_OK &&
+             mesh_pid_equal(&p->process, &from))
         pg_on_leave(pg, p, a, b);
 }
 

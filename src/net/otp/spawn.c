@@ -393,11 +393,10 @@ static bool spawn_read_target(const struct control *request, struct spawn_job *j
     } else if (spawn_is_function(request, "erpc", "execute_cast", 3)) {
         good = mesh_match(request->message, "[~a, ~a, ~t]", &job->module, &job->function, &job->args) == MESH_OK;
     } else {
-        uint32_t count;
         job->module = request->module;
         job->function = request->function;
         job->args = request->message;
-        good = service_list_length(request->message, &count) && count == request->arity;
+        return service_list_length(job->args, &job->arity) && job->arity == request->arity;
     }
     return good && service_list_length(job->args, &job->arity);
 }

@@ -56,18 +56,16 @@ int spawn_table_add(struct spawn_table *t, const struct spawn_function *function
 {
     struct spawn_entry **added = must_calloc(count + 1, sizeof *added);
     size_t n = 0;
-    int rc = MESH_OK;
     for (size_t i = 0; i < count; i++)
         added[i] = spawn_table_entry_of(&functions[i]);
     spin_lock(&t->lock);
-    for (; n < count && rc == MESH_OK; n++) {
+    for (; n < count; n++) {
         const struct spawn_entry *e = added[n];
-        if (spawn_table_look_up(t, e->hashed.hash, e->module, e->name, e->function.arity) != NULL) {
-            rc = MESH_EEXISTS;
+        if (spawn_table_look_up(t, e->hashed.hash, e->module, e->name, e->function.arity) != NULL)
             break;
-        }
         hash_table_must_add(&t->entries, &added[n]->hashed);
     }
+    const int rc = n == count ? MESH_OK : MESH_EEXISTS;
     while (rc != MESH_OK && n > 0)
         hash_table_remove(&t->entries, &added[--n]->hashed);
     spin_unlock(&t->lock);
