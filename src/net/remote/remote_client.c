@@ -240,25 +240,6 @@ static int remote_client_send_cast(struct remote *f, const struct call_server *t
 
 /* Registers a call and sends it. It is sent from the private copy `sent`, because another thread may free the
  * registered call at any moment. */
-static int remote_add_and_send(struct remote *f, struct outgoing_call *a, struct outgoing_call *sent, uint64_t *number)
-{
-    int rc = remote_client_add(f, a, &sent->number);
-    if (rc != MESH_OK) {
-        free(a);
-        return rc;
-    }
-    rc = remote_client_send_call(f, sent);
-    if (rc == MESH_OK) {
-        *number = sent->number;
-        return MESH_OK;
-    }
-    a = remote_client_remove(f, sent->number, (mesh_bytes){NULL, 0});
-    if (a == NULL) /* another thread has already completed the call */
-        return MESH_OK;
-    free(a);
-    return rc;
-}
-
 static int remote_start_call(struct remote *f, const struct call_server *to, uint64_t from, struct message *m,
                              mesh_term name, uint64_t *number)
 {
@@ -267,10 +248,15 @@ static int remote_start_call(struct remote *f, const struct call_server *to, uin
         return MESH_EBUSY;
     struct outgoing_call *a = remote_create_outgoing(from, m, peer, name),
                          *sent = remote_create_outgoing(from, m, peer, name);
-    int rc = MESH_ENOMEM;
-    if (a != NULL && sent != NULL)
-        rc = remote_add_and_send(f, a, sent, number);
-    else
+    int rc = a != NULL && sent != NULL ? remote_client_add(f, a, &sent->number) : MESH_ENOMEM;
+    if (rc == MESH_OK) {
+        rc = remote_client_send_call(f, sent);
+        if (rc == MESH_OK)
+            *number = sent->number;
+        else if (remote_client_remove(f, sent->number, (mesh_bytes){NULL, 0}) == NULL)
+            rc = MESH_OK; /* another thread has already completed the call */
+    }
+    if (rc != MESH_OK)
         free(a);
     free(sent);
     return rc;

@@ -249,15 +249,14 @@ static int remote_send_relation(struct remote *f, enum control_kind kind, const 
     return rc;
 }
 
-static int remote_start_monitor(struct remote *f, struct proxy *s, const struct signal *signal)
+/* Records a new monitor or link, and sends the control message that creates it. */
+static int remote_start_relation(struct remote *f, enum control_kind kind, const struct remote_relation *key)
 {
-    const struct remote_relation key = {
-        .kind = RELATION_MONITOR_OUT, .local = signal->from, .ref = signal->ref, .proxy = s};
     struct remote_relation *rel;
-    int rc = remote_relation_add(f, &key, &rel);
+    int rc = remote_relation_add(f, key, &rel);
     if (rc != MESH_OK)
         return rc;
-    rc = remote_send_relation(f, CONTROL_MONITOR, rel, true);
+    rc = remote_send_relation(f, kind, rel, true);
     if (rc != MESH_OK)
         remote_relation_remove(f, rel);
     return rc;
@@ -269,17 +268,10 @@ static int remote_start_link(struct remote *f, struct proxy *s, const struct sig
 {
     const struct remote_relation key = {.kind = RELATION_LINK, .active = true, .local = signal->from, .proxy = s};
     struct remote_relation *rel = remote_relation_find(f, &key);
-    bool created = rel == NULL;
-    if (!created && rel->active)
-        return MESH_OK;
-    int rc = created ? remote_relation_add(f, &key, &rel) : MESH_OK;
-    if (rc != MESH_OK)
-        return rc;
-    rc = remote_send_relation(f, CONTROL_LINK, rel, true);
-    if (rc == MESH_OK)
-        rel->active = true;
-    else if (created)
-        remote_relation_remove(f, rel);
+    if (rel == NULL)
+        return remote_start_relation(f, CONTROL_LINK, &key);
+    const int rc = rel->active ? MESH_OK : remote_send_relation(f, CONTROL_LINK, rel, true);
+    rel->active = rc == MESH_OK;
     return rc;
 }
 
@@ -290,7 +282,10 @@ static int remote_hook_relate(void *context, const mesh_pid *pid, const struct s
     pthread_mutex_lock(&f->lock);
     int rc = remote_proxy_get(f, pid, &s);
     if (rc == MESH_OK) {
-        rc = signal->kind == MESSAGE_LINK ? remote_start_link(f, s, signal) : remote_start_monitor(f, s, signal);
+        const struct remote_relation monitor = {
+            .kind = RELATION_MONITOR_OUT, .local = signal->from, .ref = signal->ref, .proxy = s};
+        rc = signal->kind == MESSAGE_LINK ? remote_start_link(f, s, signal)
+                                          : remote_start_relation(f, CONTROL_MONITOR, &monitor);
         if (rc == MESH_OK)
             *number = s->number;
         remote_proxy_release(f, s);
