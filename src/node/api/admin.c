@@ -68,14 +68,10 @@ static void api_admin_serve(void *arg)
 
 int mesh_epmd_run(const mesh_epmd_options *options, mesh_reason *reason)
 {
-    mesh_epmd_options o = {.size = sizeof o};
     struct api_epmd_runner r = {.io = NULL};
-    if (options != NULL && options->size != sizeof o)
+    if (options != NULL && (options->size != sizeof *options || options->log_level > MESH_LOG_DEBUG))
         return MESH_EINVAL;
-    if (options != NULL)
-        o = *options;
-    if (o.log_level > MESH_LOG_DEBUG)
-        return MESH_EINVAL;
+    const mesh_epmd_options o = options != NULL ? *options : (mesh_epmd_options){0};
     log_init(&r.logger, o.log_level ? o.log_level : MESH_LOG_INFO, o.log, o.log_context);
     r.options = (struct epmd_io_options){o.address, o.port ? o.port : EPMD_PORT, &r.logger, api_admin_stop, &r};
     threads_call(api_admin_serve, &r);

@@ -300,10 +300,9 @@ int mesh_cluster_stats_read(mesh_node *node, mesh_cluster_stats *stats)
     if (j == NULL || stats == NULL ||
         (stats->size != sizeof *stats && stats->size != first && stats->size != second && stats->size != third))
         return check_error(node);
-    const size_t size = stats->size;
     mesh_cluster_stats all;
     junction_stats(j, &all);
-    all.size = size;
-    memcpy(stats, &all, size);
+    all.size = stats->size;
+    memcpy(stats, &all, all.size);
     return MESH_OK;
 }

@@ -294,6 +294,12 @@ static int cpp_build_tagged(mesh_buf *buf, const char *tag, mesh_term detail)
     return detail.len > 0 ? mesh_build(buf, "{~a, ~t}", tag, detail) : mesh_build(buf, "{~a, nil}", tag);
 }
 
+/* Maps the result of a reply: it is no error that the caller has timed out. */
+static int cpp_replied(int rc)
+{
+    return rc == MESH_EREPLIED ? MESH_OK : rc;
+}
+
 int mesh_cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reason)
 {
     if (call == NULL && mesh_attempt(self) != 0)
@@ -305,10 +311,8 @@ int mesh_cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reason)
         return MESH_OK;
     }
     LOCAL_BUF(reply);
-    int rc = cpp_build_tagged(&reply, "error", reason);
-    if (rc == MESH_OK)
-        rc = mesh_reply(*call, mesh_buf_term(&reply));
-    return rc == MESH_EREPLIED ? MESH_OK : rc; /* the caller has timed out */
+    const int rc = cpp_build_tagged(&reply, "error", reason);
+    return rc ? rc : cpp_replied(mesh_reply(*call, mesh_buf_term(&reply)));
 }
 
 int mesh_cpp_refuse_with_status(mesh_process *self, const mesh_from *call, int status, mesh_term reason)
@@ -444,12 +448,6 @@ bool mesh_cpp_is_left(mesh_term message)
     mesh_term who;
     mesh_client ignored;
     return mesh_match(message, "{:left, ~t}", &who) == MESH_OK && mesh_client_read(who, &ignored) == MESH_OK;
-}
-
-/* Maps the result of a reply: it is no error that the caller has timed out. */
-static int cpp_replied(int rc)
-{
-    return rc == MESH_EREPLIED ? MESH_OK : rc;
 }
 
 /* Replies {:ok, Value}. If the value is known to be valid, the reply is not validated again. */

@@ -74,15 +74,19 @@ static bool api_durable_may_remind(mesh_process *self, const char *name, mesh_te
     return false;
 }
 
-int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
+static int api_durable_check_reminder(mesh_process *self, const char *function, const char *name, bool has_schedule,
+                                      mesh_term message)
 {
     int rc = api_durable_check(self);
-    if (rc == MESH_OK && (at_ms >= API_DURABLE_LAST_MS || every_ms >= API_DURABLE_LAST_MS))
-        rc = MESH_EINVAL;
     if (rc == MESH_OK)
-        rc = check_name(name);
-    if (rc == MESH_OK)
-        rc = check_term_argument(self->runtime, "mesh_remind", "message", message);
+        rc = has_schedule ? check_name(name) : MESH_EINVAL;
+    return rc ? rc : check_term_argument(self->runtime, function, "message", message);
+}
+
+int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
+{
+    const bool has_schedule = at_ms < API_DURABLE_LAST_MS && every_ms < API_DURABLE_LAST_MS;
+    int rc = api_durable_check_reminder(self, __func__, name, has_schedule, message);
     if (rc == MESH_OK && every_ms == 0 && at_ms >= API_DURABLE_DELAY_MIN_MS && at_ms < API_DURABLE_DELAY_MAX_MS)
         hazard_report(self->coroutine, HAZARD_REMINDER_IN_1970, name);
     if (rc == MESH_OK && api_durable_may_remind(self, name, message, &rc))
@@ -92,13 +96,8 @@ int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t e
 
 int mesh_remind_every(mesh_process *self, const char *name, uint64_t every_ms, mesh_term message)
 {
-    int rc = api_durable_check(self);
-    if (rc == MESH_OK && (every_ms == 0 || every_ms >= API_DURABLE_LAST_MS - mesh_now_ms()))
-        rc = MESH_EINVAL;
-    if (rc == MESH_OK)
-        rc = check_name(name);
-    if (rc == MESH_OK)
-        rc = check_term_argument(self->runtime, "mesh_remind_every", "message", message);
+    const bool has_schedule = every_ms > 0 && every_ms < API_DURABLE_LAST_MS - mesh_now_ms();
+    int rc = api_durable_check_reminder(self, __func__, name, has_schedule, message);
     if (rc == MESH_OK && api_durable_may_remind(self, name, message, &rc))
         rc = reminders_set_every(self->coroutine, mesh_str(name), every_ms, message);
     return diagnosis_effect_result(__func__, rc);
@@ -106,11 +105,7 @@ int mesh_remind_every(mesh_process *self, const char *name, uint64_t every_ms, m
 
 int mesh_remind_cron(mesh_process *self, const char *name, const char *expression, const char *zone, mesh_term message)
 {
-    int rc = api_durable_check(self);
-    if (rc == MESH_OK)
-        rc = expression != NULL && zone != NULL ? check_name(name) : MESH_EINVAL;
-    if (rc == MESH_OK)
-        rc = check_term_argument(self->runtime, "mesh_remind_cron", "message", message);
+    int rc = api_durable_check_reminder(self, __func__, name, expression != NULL && zone != NULL, message);
     if (rc == MESH_OK && api_durable_may_remind(self, name, message, &rc))
         rc = reminders_set_cron(self->coroutine, mesh_str(name), mesh_str(expression), mesh_str(zone), message);
     return diagnosis_effect_result(__func__, rc);

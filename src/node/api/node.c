@@ -156,17 +156,18 @@ int mesh_register_module(mesh_node *node, const mesh_module *module)
 
 /* ---- Capabilities ---- */
 
+static const mesh_capability_options api_node_defaults = {
+    .size = sizeof api_node_defaults, .shards = MESH_DEFAULT_SHARDS, .weight = 1};
+
 static int api_node_fill_defaults(const mesh_capability_options *given, mesh_capability_options *o)
 {
-    *o = (mesh_capability_options){.size = sizeof *o};
     if (given != NULL && given->size != sizeof *o)
         return MESH_EINVAL;
-    if (given != NULL)
-        *o = *given;
+    *o = given != NULL ? *given : api_node_defaults;
     if (o->shards == 0)
-        o->shards = MESH_DEFAULT_SHARDS;
+        o->shards = api_node_defaults.shards;
     if (o->weight == 0)
-        o->weight = 1;
+        o->weight = api_node_defaults.weight;
     bool custom = o->strategy == MESH_CUSTOM;
     if (o->strategy > MESH_CUSTOM || o->shards > API_NODE_SHARDS_MAX || o->weight > API_NODE_WEIGHT_MAX ||
         custom != (o->place != NULL))
@@ -206,11 +207,8 @@ int mesh_register_capability(mesh_node *node, const char *name, const mesh_capab
 
 int mesh_register_capabilities(mesh_node *node, const char *const *names, size_t count)
 {
-    mesh_capability_options o;
-    int rc = api_node_check_new_names(node, names, count);
-    if (rc == MESH_OK)
-        rc = api_node_fill_defaults(NULL, &o);
-    return rc == MESH_OK ? capabilities_add(&node->capabilities, names, count, &o, false) : rc;
+    const int rc = api_node_check_new_names(node, names, count);
+    return rc == MESH_OK ? capabilities_add(&node->capabilities, names, count, &api_node_defaults, false) : rc;
 }
 
 /* An operation that waits for processes to end. It blocks, so a handler runs it on a helper thread. */
@@ -234,9 +232,7 @@ static void api_node_set(void *arg)
 {
     struct api_capability_change *c = arg;
     mesh_names *current = NULL;
-    mesh_capability_options o;
-    api_node_fill_defaults(NULL, &o);
-    c->rc = capabilities_add(&c->node->capabilities, c->names, c->count, &o, true);
+    c->rc = capabilities_add(&c->node->capabilities, c->names, c->count, &api_node_defaults, true);
     if (c->rc == MESH_OK)
         c->rc = capabilities_names(&c->node->capabilities, &current);
     for (size_t i = 0; c->rc == MESH_OK && i < current->count; i++)

@@ -55,12 +55,12 @@ int plugin_reject_module(const struct plugin_table *p, size_t at, int error, str
     return error;
 }
 
-static bool plugin_lists(const struct plugin_table *table, const mesh_module *module)
+bool plugin_lists(const mesh_module *const *modules, size_t count, const mesh_module *module)
 {
     size_t at = 0;
-    while (at < table->count && table->modules[at] != module)
+    while (at < count && modules[at] != module)
         at++;
-    return at < table->count;
+    return at < count;
 }
 
 int plugin_table_read(const mesh_node *node, const struct plugin_image *image, struct plugin_table *table,
@@ -78,7 +78,7 @@ int plugin_table_read(const mesh_node *node, const struct plugin_image *image, s
         if (error != MESH_OK)
             return error;
         for (size_t at = 0; entries[i] != NULL && at < entries[i]->count; at++)
-            if (entries[i] != &in_c || !plugin_lists(table, in_c.modules[at]))
+            if (entries[i] != &in_c || !plugin_lists(table->modules, table->count, in_c.modules[at]))
                 table->modules[table->count++] = entries[i]->modules[at];
     }
     if (table->count == 0)

@@ -123,15 +123,6 @@ static int plugin_reload_check_added(const struct plugin_reload *r, struct canar
     return MESH_OK;
 }
 
-/* Appends a module unless it is listed, as it is when two paths lead to one file. */
-static void plugin_reload_append(const mesh_module **modules, size_t *count, const mesh_module *module)
-{
-    for (size_t i = 0; i < *count; i++)
-        if (modules[i] == module)
-            return;
-    modules[(*count)++] = module;
-}
-
 /* Replaces the modules, including those of unchanged files, so that processes which have refused them try again. */
 static int plugin_reload_replace(const struct plugin_reload *r, mesh_reason *reason)
 {
@@ -143,7 +134,8 @@ static int plugin_reload_replace(const struct plugin_reload *r, mesh_reason *rea
     const mesh_module **modules = must_calloc(total, sizeof(const mesh_module *));
     for (size_t i = 0; i < r->count; i++)
         for (size_t at = 0; at < r->files[i].after.count; at++)
-            plugin_reload_append(modules, &count, r->files[i].after.modules[at]);
+            if (!plugin_lists(modules, count, r->files[i].after.modules[at])) /* two paths may lead to one file */
+                modules[count++] = r->files[i].after.modules[at];
     const int rc = mesh_replace_modules_with(r->node, modules, count, r->options, reason);
     free(modules);
     return rc;

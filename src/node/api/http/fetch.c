@@ -77,6 +77,8 @@ static uint64_t api_fetch_or(uint32_t given, uint64_t otherwise)
 static struct fetch_record api_fetch_record(const struct coroutine *c, const mesh_fetch_request *r)
 {
     const mesh_term message = r->message.data != NULL ? r->message : term_nil();
+    const mesh_term start_message = r->start_message.data != NULL ? r->start_message : message;
+    const mesh_term event_message = r->event_message.data != NULL ? r->event_message : message;
     const bool is_stream = r->stream != MESH_FETCH_WHOLE;
     const uint64_t timeout_ms = api_fetch_or(r->timeout_ms, is_stream ? FETCH_STREAM_TIMEOUT_MS : FETCH_TIMEOUT_MS);
     const char *method = r->body.data != NULL ? "POST" : "GET";
@@ -89,12 +91,8 @@ static struct fetch_record api_fetch_record(const struct coroutine *c, const mes
         .body = r->body.data != NULL ? r->body : mesh_str(""),
         .trace = tracing_of(c) != NULL ? (mesh_bytes){tracing_of(c), sizeof(mesh_trace)} : mesh_str(""),
         .message = message,
-        .start_message = !is_stream                      ? term_nil()
-                         : r->start_message.data != NULL ? r->start_message
-                                                         : message,
-        .event_message = !is_stream                      ? term_nil()
-                         : r->event_message.data != NULL ? r->event_message
-                                                         : message,
+        .start_message = is_stream ? start_message : term_nil(),
+        .event_message = is_stream ? event_message : term_nil(),
         .attempt_message = r->attempt_message,
         .stream = r->stream,
         .max_attempts = api_fetch_or(r->attempts, FETCH_ATTEMPTS),
