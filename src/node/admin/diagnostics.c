@@ -22,7 +22,7 @@
 #include "node/assembly/stats_history.h"
 #include "node/assembly/vitals.h"
 
-/* ---- health ---- */
+/* ---- Condition and statistics ---- */
 
 enum spawn_outcome admin_health(struct functions *f, mesh_term args, mesh_buf *result)
 {
@@ -41,8 +41,6 @@ enum spawn_outcome admin_health(struct functions *f, mesh_term args, mesh_buf *r
                          s.old_cookie_links);
 }
 
-/* ---- vitals and history ---- */
-
 enum spawn_outcome admin_vitals(struct functions *f, mesh_term args, mesh_buf *result)
 {
     (void)args;
@@ -60,7 +58,7 @@ enum spawn_outcome admin_history(struct functions *f, mesh_term args, mesh_buf *
     return outcome_of(stats_history_put(f->node->history, seconds, result), result);
 }
 
-/* ---- log ---- */
+/* ---- Recent log lines and crashes ---- */
 
 static void diagnostics_add_line(void *context, const struct log_tail_line *line)
 {
@@ -83,8 +81,6 @@ enum spawn_outcome admin_log(struct functions *f, mesh_term args, mesh_buf *resu
     return outcome_of(items_finish(&lines, result), result);
 }
 
-/* ---- crashing ---- */
-
 enum spawn_outcome admin_crashing(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct runtime *rt = &f->node->runtime;
@@ -106,7 +102,7 @@ enum spawn_outcome admin_crashing(struct functions *f, mesh_term args, mesh_buf 
     return outcome_of(items_finish(&crashes, result), result);
 }
 
-/* ---- ask ---- */
+/* ---- Reports of peers ---- */
 
 enum spawn_outcome admin_ask(struct functions *f, mesh_term args, mesh_buf *result)
 {
@@ -128,7 +124,7 @@ enum spawn_outcome admin_ask(struct functions *f, mesh_term args, mesh_buf *resu
     return OUTCOME_BUILD(result, "{~i, ~t}", rc, value.len > 0 ? mesh_buf_term(&value) : term_nil());
 }
 
-/* ---- waits ---- */
+/* ---- Load by process ---- */
 
 static int diagnostics_compare_waits(const void *a, const void *b)
 {
@@ -173,8 +169,6 @@ enum spawn_outcome admin_waits(struct functions *f, mesh_term args, mesh_buf *re
     return outcome_of(rc, result);
 }
 
-/* ---- busy ---- */
-
 static int diagnostics_build_busy(mesh_buf *out, const mesh_busy_process *p)
 {
     LOCAL_BUF(capability);
@@ -202,8 +196,6 @@ enum spawn_outcome admin_busy(struct functions *f, mesh_term args, mesh_buf *res
     free(busy);
     return outcome_of(items_finish(&items, result), result);
 }
-
-/* ---- hot_ids ---- */
 
 static int diagnostics_put_ids(struct runtime *rt, const struct hot_id_list *list, mesh_buf *out)
 {
@@ -236,7 +228,7 @@ enum spawn_outcome admin_hot_ids(struct functions *f, mesh_term args, mesh_buf *
     return outcome_of(rc, result);
 }
 
-/* ---- modules ---- */
+/* ---- Load and failures by module ---- */
 
 static int diagnostics_put_errors(const mesh_module_stats *s, mesh_buf *out)
 {
@@ -308,7 +300,7 @@ enum spawn_outcome admin_modules(struct functions *f, mesh_term args, mesh_buf *
     return outcome_of(rc, result);
 }
 
-/* ---- crashes ---- */
+/* ---- Crash groups and builds ---- */
 
 static void diagnostics_add_crashes(void *context, const struct crash_group *g)
 {
@@ -325,8 +317,6 @@ enum spawn_outcome admin_crashes(struct functions *f, mesh_term args, mesh_buf *
     crash_groups_each(f->node->runtime.crash_groups, diagnostics_add_crashes, &items);
     return outcome_of(items_finish(&items, result), result);
 }
-
-/* ---- builds ---- */
 
 enum spawn_outcome admin_builds(struct functions *f, mesh_term args, mesh_buf *result)
 {

@@ -26,7 +26,7 @@
 #include "node/storage/find_query.h"
 #include "store/store.h"
 
-/* ---- backup ---- */
+/* ---- The whole store ---- */
 
 enum spawn_outcome admin_backup(struct functions *f, mesh_term args, mesh_buf *result)
 {
@@ -39,8 +39,6 @@ enum spawn_outcome admin_backup(struct functions *f, mesh_term args, mesh_buf *r
     const int rc = store_copy(f->store, to.text, &why);
     return rc == MESH_OK ? OUTCOME_BUILD(result, ":ok") : outcome_failed(rc, why.text, result);
 }
-
-/* ---- accept ---- */
 
 enum spawn_outcome admin_accept(struct functions *f, mesh_term args, mesh_buf *result)
 {
@@ -65,7 +63,7 @@ enum spawn_outcome admin_accept(struct functions *f, mesh_term args, mesh_buf *r
     return outcome_node(functions_name(f), result);
 }
 
-/* ---- show ---- */
+/* ---- Showing a process ---- */
 
 struct persistence_state {
     mesh_buf term; /* empty if there is no saved state */
@@ -218,16 +216,14 @@ enum spawn_outcome admin_show(struct functions *f, mesh_term args, mesh_buf *res
     if (!arguments_process(args, &p))
         return outcome_badarg(result);
     const int rc = f->node != NULL ? view_home(f->node, &p, owner) : MESH_OK;
-    if (f->node == NULL || (rc == MESH_ENOCAPABILITY && f->store != NULL))
-        return persistence_show(f, &p, rc, result);
-    if (rc != MESH_OK)
+    if (rc != MESH_OK && (rc != MESH_ENOCAPABILITY || f->store == NULL))
         return outcome_failed(rc, NULL, result);
-    if (strcmp(owner, f->node->runtime.name) != 0)
+    if (rc == MESH_OK && f->node != NULL && strcmp(owner, f->node->runtime.name) != 0)
         return outcome_node(owner, result);
-    return persistence_show(f, &p, MESH_OK, result);
+    return persistence_show(f, &p, rc, result);
 }
 
-/* ---- forget ---- */
+/* ---- Forgetting a process ---- */
 
 #define PERSISTENCE_RETRY_NS UINT64_C(20000000)
 
@@ -316,7 +312,7 @@ enum spawn_outcome admin_forget(struct functions *f, mesh_term args, mesh_buf *r
     return rc == MESH_OK ? outcome_node(owner, result) : outcome_failed(rc, NULL, result);
 }
 
-/* ---- ids ---- */
+/* ---- Listing processes by id or tag ---- */
 
 static void persistence_on_id(void *context, const struct store_id *of)
 {
@@ -374,8 +370,6 @@ enum spawn_outcome admin_ids(struct functions *f, mesh_term args, mesh_buf *resu
     return rc == MESH_OK ? OUTCOME_BUILD(result, "{:ok, %{node: ~s, ids: ~t}}", functions_name(f), list)
                          : outcome_failed(rc, NULL, result);
 }
-
-/* ---- tagged ---- */
 
 /* owner: as from persistence_find_store. It may be of release 0.3 and compare bytes, so a query by value takes the
  * route of mesh_find where that can answer it. */

@@ -41,7 +41,7 @@ static enum spawn_outcome process_control_dispatch(struct functions *f, mesh_ter
     return act(rt, &p, number != 0 && process_scan_inspect(rt, number, &seen) ? &seen : NULL, result);
 }
 
-/* ---- look ---- */
+/* ---- Live processes ---- */
 
 static enum spawn_outcome process_control_inspect(struct runtime *rt, const struct process_argument *p,
                                                   const struct process_scan_entry *seen, mesh_buf *result)
@@ -57,8 +57,6 @@ enum spawn_outcome admin_look(struct functions *f, mesh_term args, mesh_buf *res
 {
     return process_control_dispatch(f, args, process_control_inspect, result);
 }
-
-/* ---- stop ---- */
 
 static enum spawn_outcome process_control_stop(struct runtime *rt, const struct process_argument *p,
                                                const struct process_scan_entry *seen, mesh_buf *result)
@@ -83,8 +81,6 @@ enum spawn_outcome admin_stop(struct functions *f, mesh_term args, mesh_buf *res
 {
     return process_control_dispatch(f, args, process_control_stop, result);
 }
-
-/* ---- sleep ---- */
 
 /* Passivates like an idle timeout. A process that was used since the inspection declines, and the request is retried.
  * Only an idle process gets a request, so that requests do not pile up in its mailbox. */
@@ -120,7 +116,7 @@ enum spawn_outcome admin_sleep(struct functions *f, mesh_term args, mesh_buf *re
     return process_control_dispatch(f, args, process_control_sleep, result);
 }
 
-/* ---- activate ---- */
+/* ---- Activation ---- */
 
 enum { PROCESS_RETRY_MS = 20, PROCESS_PASSIVATE_MS = 100 };
 

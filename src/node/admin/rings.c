@@ -5,6 +5,7 @@
 #include "base/placement/ring.h"
 #include "base/term/items.h"
 #include "base/util/alloc.h"
+#include "base/util/load.h"
 #include "base/util/reason.h"
 #include "node/admin/jobs.h"
 #include "node/admin/view.h"
@@ -16,16 +17,14 @@
 static enum spawn_outcome rings_put_ring(const struct ring *ring, const struct cluster_view *view, mesh_buf *result)
 {
     const uint32_t shards = ring_shards(ring);
-    uint8_t *owners = must_calloc(shards, 2), *at = owners;
+    uint8_t *owners = must_calloc(shards, 2);
     mesh_term list;
     LOCAL_ITEMS(nodes);
     for (size_t i = 0; i < ring_nodes(ring); i++)
         ITEMS_ADD(&nodes, "%{name: ~b, weight: ~u, owned: ~u}", ring_name(ring, i), ring_weight(ring, i),
                   ring_owned(ring, i));
-    for (uint32_t s = 0; s < shards; s++) {
-        *at++ = (uint8_t)(ring_owner(ring, s) >> 8);
-        *at++ = (uint8_t)ring_owner(ring, s);
-    }
+    for (uint32_t s = 0; s < shards; s++)
+        store_be16(owners + 2 * (size_t)s, (uint16_t)ring_owner(ring, s));
     int rc = items_list(&nodes, &list);
     rc = rc ? rc
             : mesh_build(result, "%{shards: ~u, strategy: ~a, disagree: ~o, nodes: ~t, owners: ~b}", shards,

@@ -83,10 +83,8 @@ static void saved_tables_on_summary(void *context, const struct store_summary *i
         return;
     LOCAL_BUF(text);
     const int rc = saved_tables_format_key(item->value, &text);
-    if (rc == MESH_OK)
-        ITEMS_ADD(&s->tags, "%{name: ~b, value: ~b}", item->name, mesh_buf_bytes(&text));
-    else
-        items_add_built(&s->tags, rc);
+    items_add_built(&s->tags,
+                    rc ? rc : mesh_build(&s->tags.one, "%{name: ~b, value: ~b}", item->name, mesh_buf_bytes(&text)));
 }
 
 int saved_tables_list(struct store *store, const struct store_id *of, struct saved_tables *s)
@@ -239,20 +237,18 @@ static int saved_tables_show_page(struct functions *f, const struct table_argume
 static enum spawn_outcome saved_tables_reply(struct functions *f, const struct table_argument *a, int if_absent,
                                              mesh_buf *result)
 {
-    const char *text = NULL;
     if (f->store == NULL)
         return outcome_no_store(result);
     if (store_cannot_read_tables(f->store) != NULL) /* its loads omit the generation, so any table would look empty */
         return outcome_failed(MESH_ENOSTORE, store_cannot_read_tables(f->store), result);
     LOCAL_BUF(from);
     int rc = a->from.data != NULL ? mesh_key_parse(a->from, &from) : MESH_OK;
-    if (rc == MESH_OK) {
-        rc = saved_tables_show_page(f, a, a->from.data != NULL ? &from : NULL, if_absent, result);
-    } else if (rc != MESH_ENOMEM) {
-        text = "expected a key of at most 1,024 bytes: a string, a number, an atom, or a tuple of those";
-    }
-    text = rc == MESH_ETIMEOUT ? SAVED_TABLES_UNCONFIRMED : text;
-    return rc == MESH_OK ? outcome_of(rc, result) : outcome_failed(rc, text, result);
+    if (rc != MESH_OK && rc != MESH_ENOMEM)
+        return outcome_failed(
+            rc, "expected a key of at most 1,024 bytes: a string, a number, an atom, or a tuple of those", result);
+    rc = rc ? rc : saved_tables_show_page(f, a, a->from.data != NULL ? &from : NULL, if_absent, result);
+    return rc == MESH_OK ? SPAWN_RETURN
+                         : outcome_failed(rc, rc == MESH_ETIMEOUT ? SAVED_TABLES_UNCONFIRMED : NULL, result);
 }
 
 /* Runs on the node that serves the process; other nodes redirect to it. */
@@ -263,13 +259,11 @@ enum spawn_outcome admin_table(struct functions *f, mesh_term args, mesh_buf *re
     if (!arguments_table(args, &a))
         return outcome_badarg(result);
     const int rc = f->node != NULL ? view_home(f->node, &a.process, owner) : MESH_OK;
-    if (f->node == NULL || (rc == MESH_ENOCAPABILITY && f->store != NULL))
-        return saved_tables_reply(f, &a, rc, result);
-    if (rc != MESH_OK)
+    if (rc != MESH_OK && (rc != MESH_ENOCAPABILITY || f->store == NULL))
         return outcome_failed(rc, NULL, result);
-    if (strcmp(owner, f->node->runtime.name) != 0)
+    if (rc == MESH_OK && f->node != NULL && strcmp(owner, f->node->runtime.name) != 0)
         return outcome_node(owner, result);
-    return saved_tables_reply(f, &a, MESH_OK, result);
+    return saved_tables_reply(f, &a, rc, result);
 }
 
 /* ---- The largest tables ---- */
