@@ -16,6 +16,7 @@
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/load.h"
+#include "base/util/minmax.h"
 #include "node/storage/quarantine_message.h"
 #include "store/system_rows.h"
 
@@ -63,8 +64,7 @@ void quarantine_rows_decode(mesh_bytes value, struct quarantine_time time, struc
     mesh_term list;
     bool valid = mesh_term_check(value.data, value.len, NULL, NULL) == MESH_OK &&
                  mesh_match(term, "{~u, ~t}", &wall_ms, &list) == MESH_OK;
-    uint64_t elapsed_ms = time.wall_ms > wall_ms ? time.wall_ms - wall_ms : 0;
-    elapsed_ms = elapsed_ms < QUARANTINE_ELAPSED_MAX_MS ? elapsed_ms : QUARANTINE_ELAPSED_MAX_MS;
+    const uint64_t elapsed_ms = time.wall_ms > wall_ms ? min_u64(time.wall_ms - wall_ms, QUARANTINE_ELAPSED_MAX_MS) : 0;
     valid = valid && quarantine_rows_decode_list(list, time.now_ms - (int64_t)elapsed_ms, time.now_ms, rows);
     rows->is_postdated = wall_ms > time.wall_ms;
     rows->is_invalid = !valid;
@@ -115,15 +115,12 @@ void quarantine_rows_fini(struct quarantine_rows *rows)
 static int quarantine_rows_encode(const struct quarantine_table *table, mesh_buf *out)
 {
     const struct quarantine_time time = quarantine_now();
-    LOCAL_BUF(record);
+    LOCAL_ITEMS(records);
+    for (uint32_t i = 0; i < table->count; i++)
+        items_add_built(&records, quarantine_message_write_record(table->records[i], time.now_ms, &records.one));
     int rc = mesh_put_tuple(out, 2);
-    rc = rc == MESH_OK ? mesh_put_uint(out, time.wall_ms) : rc;
-    rc = rc == MESH_OK ? mesh_put_list(out, table->count) : rc;
-    for (uint32_t i = 0; i < table->count && rc == MESH_OK; i++) {
-        rc = quarantine_message_write_record(table->records[i], time.now_ms, &record);
-        rc = rc == MESH_OK ? mesh_put_term(out, mesh_buf_term(&record)) : rc;
-    }
-    return rc == MESH_OK ? mesh_put_empty(out) : rc;
+    rc = rc ? rc : mesh_put_uint(out, time.wall_ms);
+    return rc ? rc : items_finish(&records, out);
 }
 
 static struct store_row quarantine_rows_of_holder(const struct quarantine_holder *holder,
