@@ -47,10 +47,9 @@ static enum spawn_outcome dashboard_capabilities(const struct tool_call *q, mesh
 
 static int dashboard_put_usage(const struct tool_call *q, mesh_buf *out)
 {
-    struct tool_memory m;
     uint64_t in = 0, sent = 0;
     LOCAL_BUF(memory);
-    tool_read_memory(q->node, &m);
+    const struct tool_memory m = tool_read_memory(q->node);
     q->sources->traffic(q->sources->context, &in, &sent);
     int rc = mesh_build(&memory, "%{total: ~u, process: ~u, atom: 0, binary: 0, code: ~u, ets: ~u, other: ~u}", m.total,
                         m.processes, m.code, m.snapshots, m.total - m.processes - m.code - m.snapshots);
@@ -405,8 +404,7 @@ static enum spawn_outcome dashboard_applications(const struct tool_call *q, mesh
 /* [PreviousState]. */
 static enum spawn_outcome dashboard_allocators(const struct tool_call *q, mesh_buf *result)
 {
-    struct tool_memory m;
-    tool_read_memory(q->node, &m);
+    const struct tool_memory m = tool_read_memory(q->node);
     return OUTCOME_BUILD(result,
                          "{[%{name: :total, block_size: ~u, carrier_size: ~u, max_carrier_size: ~u}, "
                          "%{name: :processes, block_size: ~u, carrier_size: ~u, max_carrier_size: ~u}, "

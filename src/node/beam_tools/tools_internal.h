@@ -82,7 +82,7 @@ enum spawn_outcome tool_whereis(const struct tool_call *q, const char *missing, 
 struct tool_memory {
     uint64_t total, processes, code, snapshots; /* total includes the others */
 };
-void tool_read_memory(struct mesh_node *node, struct tool_memory *memory);
+struct tool_memory tool_read_memory(struct mesh_node *node);
 
 uint64_t tool_uptime_ms(const struct mesh_node *node);
 uint64_t tool_queued(struct mesh_node *node); /* processes that wait for a worker */

@@ -28,10 +28,9 @@ static void observer_add_info(const struct tool_call *q, mesh_term key, mesh_ter
 
 static enum spawn_outcome observer_sys_info(const struct tool_call *q, mesh_buf *result)
 {
-    struct tool_memory m;
     uint64_t in = 0, sent = 0;
     mesh_term item;
-    tool_read_memory(q->node, &m);
+    const struct tool_memory m = tool_read_memory(q->node);
     q->sources->traffic(q->sources->context, &in, &sent);
     LOCAL_ITEMS(list);
     ITEMS_ADD(&list, "{:uptime, ~u}", tool_uptime_ms(q->node));

@@ -30,21 +30,21 @@ static uint64_t tool_part_of(uint64_t *left, uint64_t part)
     return taken;
 }
 
-void tool_read_memory(struct mesh_node *node, struct tool_memory *memory)
+struct tool_memory tool_read_memory(struct mesh_node *node)
 {
     struct runtime *rt = &node->runtime;
     const struct os_memory process = os_memory_read();
     uint64_t left = process.resident_bytes;
-    memory->total = left;
-    memory->processes = tool_part_of(&left, slab_chunk_bytes(&rt->cells));
-    memory->snapshots = tool_part_of(&left, atomic_load_explicit(&rt->state->snapshots.bytes, memory_order_relaxed));
-    memory->code = tool_part_of(&left, process.code_bytes);
+    struct tool_memory memory = {.total = left};
+    memory.processes = tool_part_of(&left, slab_chunk_bytes(&rt->cells));
+    memory.snapshots = tool_part_of(&left, atomic_load_explicit(&rt->state->snapshots.bytes, memory_order_relaxed));
+    memory.code = tool_part_of(&left, process.code_bytes);
+    return memory;
 }
 
 int tool_put_memory(const struct tool_call *q, mesh_buf *out)
 {
-    struct tool_memory m;
-    tool_read_memory(q->node, &m);
+    const struct tool_memory m = tool_read_memory(q->node);
     return mesh_build(out,
                       "[{:total, ~u}, {:processes, ~u}, {:processes_used, ~u}, {:system, ~u}, {:atom, 0}, "
                       "{:atom_used, 0}, {:binary, 0}, {:code, ~u}, {:ets, ~u}]",
@@ -231,8 +231,7 @@ static int tool_put_architecture(mesh_buf *out)
 /* Reports two allocators: processes, and all other memory. observer divides by their sizes, so neither may be 0. */
 static int tool_put_allocators(struct mesh_node *node, mesh_buf *out)
 {
-    struct tool_memory m;
-    tool_read_memory(node, &m);
+    const struct tool_memory m = tool_read_memory(node);
     const char *const names[] = {"processes", "program"};
     const uint64_t sizes[] = {m.processes + m.snapshots + 1, m.total - m.processes - m.snapshots + 1};
     LOCAL_ITEMS(list);
