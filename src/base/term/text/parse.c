@@ -388,21 +388,18 @@ static int parse_put_element(struct term_parser *p)
     return error ? error : parse_put_value(p);
 }
 
-/* Consumes the commas, arrows, bars and closing brackets after a value. Sets *done when the outermost term ends. */
-static int parse_separators(struct term_parser *p, bool *done)
+/* Consumes the commas, arrows, bars and closing brackets after a value. */
+static int parse_separators(struct term_parser *p)
 {
     for (;;) {
         struct parse_frame *f = parse_top(p);
         scan_space(&p->s);
-        if (!f) {
-            *done = true;
+        if (!f)
             return MESH_OK;
-        }
         if (f->kind == PARSE_FRAME_SET &&
             mesh_put_empty(p->out) != MESH_OK) /* a set element is a key with the value [] */
             return MESH_ENOMEM;
-        bool key = f->kind == PARSE_FRAME_MAP && f->expected <= EXPECT_NEXT;
-        if (key) {
+        if (f->kind == PARSE_FRAME_MAP && f->expected <= EXPECT_NEXT) { /* the value was a key */
             if (!scan_word(&p->s, "=>"))
                 return MESH_EINVAL;
             f->expected = EXPECT_VALUE;
@@ -436,8 +433,7 @@ static bool parse_is_empty_container(struct term_parser *p)
 
 static int parse_term(struct term_parser *p)
 {
-    bool done = false;
-    while (!done) {
+    do {
         int error;
         scan_space(&p->s);
         p->needs_value = false;
@@ -448,10 +444,10 @@ static int parse_term(struct term_parser *p)
             error = parse_put_element(p);
         }
         if (!error && !p->needs_value)
-            error = parse_separators(p, &done);
+            error = parse_separators(p);
         if (error)
             return error;
-    }
+    } while (p->depth > 0);
     return p->s.at == p->s.len ? MESH_OK : MESH_EINVAL;
 }
 
