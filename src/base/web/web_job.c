@@ -154,7 +154,6 @@ static size_t web_job_on_line(const char *data, size_t size, size_t count, void 
         if (status >= 200)
             web_job_report_head(job, (unsigned)status);
         mesh_buf_fini(&job->head);
-        mesh_buf_init(&job->head);
         return job->end.error == WEB_OK ? len : 0;
     }
     if (line.data != data && job->head.len > 0) /* a folded line (RFC 9112, section 5.2) */
