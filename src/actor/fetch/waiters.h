@@ -48,7 +48,6 @@ struct transfer *waiters_take_orphan(struct fetches *f, struct actor *a);
 /* Offers the places of a ticket to the next waiters. Only this function needs fetches->lock to be held. */
 void waiters_pass_on(struct fetches *f, struct lanes_ticket *claim);
 
-/* Whether a process is a waiter. */
 bool waiters_has(struct fetches *f, struct actor *a);
 
 /* Members of struct fetch_hooks. */

@@ -18,7 +18,6 @@ int hook_terms_put_request(mesh_buf *out, const mesh_hook_request *request);
 /* Whether a valid term is a request. Only then is *r set. */
 bool hook_terms_read_request(mesh_term term, mesh_hook_request *r);
 
-/* Interprets the reply to a request. */
 mesh_hook_outcome hook_terms_read_reply(mesh_term reply);
 
 #endif

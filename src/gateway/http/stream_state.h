@@ -41,7 +41,6 @@ void stream_wait_for(struct stream *s, int events);
 /* Sends as much output as the kernel takes, and calls `sent` if that was all. */
 void stream_flush(struct stream *s);
 
-/* Releases the queued blocks. */
 void stream_free_queue(struct stream *s);
 
 #endif
