@@ -102,17 +102,27 @@ void service_send_name(const struct service *s, mesh_bytes peer, uint64_t from, 
     service_send(s, peer, from, mesh_buf_term(&atom), built, message);
 }
 
+static bool service_is_from_pid(int matched, const struct service_call *call, struct service_call *out)
+{
+    if (matched != MESH_OK || service_type(call->from) != MESH_TYPE_PID)
+        return false;
+    *out = *call;
+    return true;
+}
+
 bool service_is_call(mesh_term message, struct service_call *out)
 {
-    const int rc = mesh_match(message, "{:\"$gen_call\", {~t, ~t}, ~t}", &out->from, &out->tag, &out->request);
-    out->request.owner = message.owner;
-    return rc == MESH_OK && service_type(out->from) == MESH_TYPE_PID;
+    struct service_call call;
+    int rc = mesh_match(message, "{:\"$gen_call\", {~t, ~t}, ~t}", &call.from, &call.tag, &call.request);
+    call.request.owner = message.owner;
+    return service_is_from_pid(rc, &call, out);
 }
 
 bool service_is_system(mesh_term message, struct service_call *out)
 {
-    const int rc = mesh_match(message, "{:system, {~t, ~t}, ~t}", &out->from, &out->tag, &out->request);
-    return rc == MESH_OK && service_type(out->from) == MESH_TYPE_PID;
+    struct service_call call;
+    int rc = mesh_match(message, "{:system, {~t, ~t}, ~t}", &call.from, &call.tag, &call.request);
+    return service_is_from_pid(rc, &call, out);
 }
 
 /* Returns the alias in the call's tag, or an empty term. */

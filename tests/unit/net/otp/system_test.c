@@ -71,6 +71,18 @@ TEST(net_kernel_accepts_is_auth)
     fabric_fini(&p.f);
 }
 
+TEST(a_malformed_call_leaves_the_output_unchanged)
+{
+    const struct service_call empty = {.from = {0}};
+    struct service_call call = empty;
+    mesh_buf m;
+    assert_false(service_is_call(parse_new(&m, "{:\"$gen_call\", {:no_pid, 1}, :ping}"), &call));
+    assert_memory_equal(&call, &empty, sizeof call);
+    assert_false(service_is_system(parse_into(&m, "{:system, {:no_pid, 1}, :get_state}"), &call));
+    assert_memory_equal(&call, &empty, sizeof call);
+    mesh_buf_fini(&m);
+}
+
 TEST(rex_reports_its_features)
 {
     struct pair p;
