@@ -56,13 +56,25 @@ void columns_destroy(struct columns *t)
 
 /* ---- Cells ---- */
 
+/* Computes the cell's escaped text and display width. */
 static void columns_escape(struct columns_cell *cell)
 {
-    size_t len = 0;
-    FILE *to = text_check_alloc(open_memstream(&cell->escaped, &len));
-    text_write(to, (mesh_bytes){cell->text, cell->len});
-    fclose(to);
-    cell->width = text_width(text_check_alloc(cell->escaped), len);
+    size_t used = 0, n;
+    int width;
+    cell->escaped = must_malloc(4 * cell->len + 1);
+    for (size_t at = 0; at < cell->len; at += n) {
+        n = text_next_char(cell->text + at, cell->len - at, &width);
+        for (size_t i = 0; width < 0 && i < n; i++) {
+            used += (size_t)snprintf(cell->escaped + used, 5, "\\x%02x", (unsigned)(unsigned char)cell->text[at + i]);
+            cell->width += 4;
+        }
+        if (width < 0)
+            continue;
+        memcpy(cell->escaped + used, cell->text + at, n);
+        used += n;
+        cell->width += (size_t)width;
+    }
+    cell->escaped[used] = '\0';
 }
 
 static struct columns_cell *columns_add(struct columns *t, mesh_bytes text, bool number)
