@@ -198,9 +198,15 @@ static inline char *actor_id(struct actor *a)
     return (char *)a + a->class->id_at;
 }
 
+/* Whether any of these flags is set. Relaxed. */
+static ON_PATH bool actor_has_flag(const struct actor *a, unsigned flags)
+{
+    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & flags) != 0;
+}
+
 static inline bool actor_is_member(const struct actor *a)
 {
-    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_MEMBER) != 0;
+    return actor_has_flag(a, ACTOR_MEMBER);
 }
 
 static ON_PATH bool actor_has_fact(const struct actor *a, enum actor_fact fact)

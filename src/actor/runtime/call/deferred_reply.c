@@ -254,7 +254,7 @@ static void deferred_fail_abandoned(struct runtime *rt, struct worker *w, struct
 void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a)
 {
     struct deferred_filter late = {.now_ns = w->now_ns, .next_ns = UINT64_MAX};
-    late.all = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0;
+    late.all = actor_has_flag(a, ACTOR_SUPERSEDED);
     deferred_fail_abandoned(rt, w, a, &late);
     deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.unmonitored = true});
     if (late.next_ns < late.now_ns + DEFERRED_CHECK_NS)

@@ -154,8 +154,7 @@ int offer_cast_wait(struct runtime *rt, const mesh_request *request)
 int offer_admit(struct runtime *rt, struct actor *a, struct message *offer)
 {
     const uint32_t queued = actor_queued(a), max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
-    if (queued < max - max / OFFER_BATCHES ||
-        (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0)
+    if (queued < max - max / OFFER_BATCHES || actor_has_flag(a, ACTOR_CLOSED))
         return MESH_ENOPROCESS; /* the mailbox has room or is closed, so the sender retries at once */
     if (queued >= (uint64_t)max + rt->options.max_suspended)
         return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);

@@ -103,7 +103,7 @@ void losses_check_end(struct coroutine *c, const struct process_ending *e)
     const struct actor *a = c->self.actor;
     const struct process_requests *requests = &c->self.requests;
     const char *occasion = ending_rules[e->cause].occasion;
-    const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
+    const bool has_checkpoint = actor_has_flag(a, ACTOR_SAVED);
     losses_check_spare_state(c);
     /* In a test, check a timed-out call now: the test usually ends before the call expires, and no other thread can
      * reply to it. */

@@ -88,8 +88,7 @@ static bool backlog_is_repeatable(const struct actor *a, const struct message *m
 {
     if (m->kind != MESSAGE_EXIT)
         return m->kind == MESSAGE_MONITOR || m->kind == MESSAGE_LINK;
-    const bool traps = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0;
-    return !m->by_link && (m->code == EXIT_NORMAL || (m->code == EXIT_PLAIN && traps));
+    return !m->by_link && (m->code == EXIT_NORMAL || (m->code == EXIT_PLAIN && actor_has_flag(a, ACTOR_TRAPS)));
 }
 
 int backlog_admit_signal(struct runtime *rt, const struct actor *a, const struct message *m)

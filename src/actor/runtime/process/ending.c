@@ -73,7 +73,7 @@ bool ending_excuses(const struct coroutine *c, int rc)
         return false;
     if (rc == MESH_ETIMEOUT) /* only a closing capability explains a timeout: it delays the timers that send replies */
         return capability_is_closing(a->class->capability);
-    if (ending_is_near(rt, a) || (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0)
+    if (ending_is_near(rt, a) || actor_has_flag(a, ACTOR_ENDING))
         return true;
     return (rc == MESH_ESTOPPING || rc == MESH_ENOCAPABILITY) && runtime_is_leaving(rt) &&
            !a->class->capability->supervised; /* the callee is ending because this node leaves */
@@ -101,7 +101,7 @@ void ending_account_state(struct coroutine *c, enum ending_cause cause)
     struct actor *a = c->self.actor;
     const struct module *module = actor_module(a);
     const enum ending_state outcome = ending_rules[cause].state;
-    const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
+    const bool has_checkpoint = actor_has_flag(a, ACTOR_SAVED);
     if (a->class->durable || a->class->capability->supervised || actor_is_tentative(a) || module->ops.state_size == 0 ||
         module->has_spare_state || (outcome == ENDING_DROPS && has_checkpoint))
         c->self.is_settled = true;

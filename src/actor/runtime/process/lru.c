@@ -152,7 +152,7 @@ bool lru_remove(struct lru *lru, struct actor *a)
     spin_lock(&lru->lock);
     if (!atomic_exchange_explicit(&lru->unlisted[a->slot], false, memory_order_seq_cst))
         lru_unlink(lru, a->slot);
-    const bool evicting = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_EVICTING) != 0;
+    const bool evicting = actor_has_flag(a, ACTOR_EVICTING);
     assert(!evicting || lru->evicting > 0);
     lru->evicting -= evicting;
     spin_unlock(&lru->lock);
@@ -162,7 +162,7 @@ bool lru_remove(struct lru *lru, struct actor *a)
 static bool lru_is_idle(struct actor *a)
 {
     return atomic_load_explicit(&a->inbox, memory_order_seq_cst) == INBOX_IDLE && !actor_has_listeners(a) &&
-           !actor_has_deferred(a) && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_EVICTING) == 0;
+           !actor_has_deferred(a) && !actor_has_flag(a, ACTOR_EVICTING);
 }
 
 /* If a process is busy, sets its `unlisted` flag, so that it rejoins the lists once idle, and returns true. */

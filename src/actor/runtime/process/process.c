@@ -351,8 +351,8 @@ void process_put_back(struct coroutine *c, struct actor *a, struct message *m)
  * handler of an unsupervised process. An unstarted process in another node's shard is exempt: it only forwards. */
 static OFF_PATH bool process_needs_lease(struct actor *a, const struct message *m)
 {
-    const bool is_superseded = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0;
-    const bool runs_handler = message_has_trait(m, NEEDS_LEASE) && !(m->kind == MESSAGE_FETCH && is_superseded);
+    const bool runs_handler =
+        message_has_trait(m, NEEDS_LEASE) && !(m->kind == MESSAGE_FETCH && actor_has_flag(a, ACTOR_SUPERSEDED));
     if (!runs_handler || m->conflict || a->class->capability->supervised)
         return false;
     return !actor_is_fresh(a) || shard_is_held(a->class->capability, a->shard);
@@ -363,7 +363,7 @@ static OFF_PATH enum fate process_handle_unleased(struct worker *w, struct corou
                                                   struct message *m)
 {
     struct runtime *rt = w->runtime;
-    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) == 0) {
+    if (!actor_has_flag(a, ACTOR_SUPERSEDED)) {
         process_put_back(c, a, m);
         return lease_stall(rt, a, w->now_ns) ? ACTOR_GONE : ACTOR_KEPT;
     }

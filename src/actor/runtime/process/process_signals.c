@@ -86,8 +86,7 @@ static enum fate process_passivate(struct runtime *rt, struct worker *w, struct 
     struct wait_group *d = m->done_context;
     bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->last_use;
     message_unref(rt, w, m);
-    const bool has_timed_out =
-        d == NULL && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_EVICTING) == 0;
+    const bool has_timed_out = d == NULL && !actor_has_flag(a, ACTOR_EVICTING);
     if (used || !process_is_idle(rt, a, has_timed_out) || !process_save_idle(c, a, d)) {
         if ((atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_EVICTING, memory_order_relaxed) & ACTOR_EVICTING) !=
             0)
@@ -103,7 +102,7 @@ static enum fate process_passivate(struct runtime *rt, struct worker *w, struct 
 /* Postpones the move request m until the deferred replies and queued requests are done. Returns whether it did. */
 static bool process_postpones_release(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
-    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0)
+    if (actor_has_flag(a, ACTOR_SUPERSEDED))
         return false; /* no handler will run to send the replies */
     if (deferred_reply_delay_release(rt, w, a, m))
         return true;
@@ -154,7 +153,7 @@ enum ending_cause process_exit_cause(const struct actor *a, const struct message
 
 static bool process_ends_by(const struct actor *a, const struct message *signal)
 {
-    const bool traps = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0;
+    const bool traps = actor_has_flag(a, ACTOR_TRAPS);
     const bool is_linked = a->relations != NULL && relation_has(&a->relations->links, signal->from, 0);
     return signal->interrupts || (!traps && is_linked && process_exit_cause(a, signal) == ENDING_LINK_ENDED);
 }
@@ -177,9 +176,8 @@ mesh_term process_exit_reason(const struct message *m, uint8_t space[MESSAGE_INL
 static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                      struct message *m)
 {
-    uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
     bool linked = !m->by_link || (a->relations != NULL && relation_remove(&a->relations->links, m->from, 0));
-    bool traps = linked && (flags & ACTOR_TRAPS) != 0, obeys = traps && process_is_of_parent(a, m);
+    bool traps = linked && actor_has_flag(a, ACTOR_TRAPS), obeys = traps && process_is_of_parent(a, m);
     bool is_info = traps && !obeys && m->code != EXIT_KILL && m->code != EXIT_PARENT;
     bool ends = linked && !is_info && (obeys || m->code != EXIT_NORMAL);
     if (m->interrupts && m->code != EXIT_KILL) /* clear the interruption, so that the process can make calls again */

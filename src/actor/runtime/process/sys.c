@@ -64,8 +64,7 @@ static int sys_build_relations(const struct mesh_process *self, mesh_buf *out)
     const struct relations *relations = self->actor->relations != NULL ? self->actor->relations : &none;
     int rc = mesh_put_tuple(out, 5);
     rc = rc ? rc : mesh_put_atom(out, mesh_str("ok"));
-    rc = rc ? rc
-            : mesh_put_bool(out, (atomic_load_explicit(&self->actor->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0);
+    rc = rc ? rc : mesh_put_bool(out, actor_has_flag(self->actor, ACTOR_TRAPS));
     rc = rc ? rc : sys_put_relations(&relations->links, out);
     rc = rc ? rc : sys_put_relations(&relations->watching, out);
     return rc ? rc : sys_put_relations(&relations->watchers, out);

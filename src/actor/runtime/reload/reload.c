@@ -82,7 +82,7 @@ static int reload_try_snapshot(struct coroutine *c, struct module_version *v)
 int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term snapshot)
 {
     struct actor *a = c->self.actor;
-    const bool traps = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0;
+    const bool traps = actor_has_flag(a, ACTOR_TRAPS);
     struct reload_speculation spec;
     assert(instance_of(a)->state == NULL);
     reload_begin_speculation(c, &spec);
@@ -176,7 +176,7 @@ static bool reload_is_due(struct runtime *rt, const struct actor *a)
     const struct version_use *use = &instance_of(a)->use;
     const struct module_version *newest = versions_newest(m);
     return use->runs != newest && use->runs != NULL && use->refused != newest && versions_can_switch(m) &&
-           (atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_ENDING | ACTOR_SUPERSEDED)) == 0 &&
+           !actor_has_flag(a, ACTOR_ENDING | ACTOR_SUPERSEDED) &&
            !atomic_load_explicit(&rt->stopping, memory_order_relaxed) && !crash_has_happened(rt);
 }
 

@@ -32,7 +32,7 @@ bool route_is_alive(struct runtime *rt, uint64_t number)
     const struct actor *a = route_lock_actor(rt, number, &stripe);
     if (a == NULL)
         return false;
-    bool ended = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDED) != 0;
+    const bool ended = actor_has_flag(a, ACTOR_ENDED);
     id_table_unlock(stripe);
     return !ended;
 }
@@ -66,7 +66,7 @@ static bool route_is_interrupting(const struct message *m)
 
 static bool route_exit_interrupts(const struct actor *a, const struct message *m)
 {
-    const bool traps = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0;
+    const bool traps = actor_has_flag(a, ACTOR_TRAPS);
     return m->code == EXIT_PLAIN ? !traps && process_exit_cause(a, m) != ENDING_LINK_ENDED : m->code != EXIT_NORMAL;
 }
 
@@ -101,9 +101,8 @@ static bool route_any_is_interrupting(const struct actor *a, const struct messag
 void route_end_interruption(struct runtime *rt, struct actor *a)
 {
     struct id_table_stripe *stripe;
-    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) == 0 ||
-        coroutine_here()->ending != NULL || route_any_is_interrupting(a, a->pending) ||
-        route_lock_actor(rt, actor_number(a), &stripe) == NULL)
+    if (!actor_has_flag(a, ACTOR_ENDING) || coroutine_here()->ending != NULL ||
+        route_any_is_interrupting(a, a->pending) || route_lock_actor(rt, actor_number(a), &stripe) == NULL)
         return;
     if (!actor_is_overdue(a) && !route_any_is_interrupting(a, atomic_load_explicit(&a->inbox, memory_order_relaxed)))
         atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_ENDING, memory_order_relaxed);
@@ -117,8 +116,8 @@ bool route_mark_overdue(struct runtime *rt, uint64_t number)
     if (a == NULL)
         return false;
     /* Skip a process that has not started or has ended: it may never get the MESSAGE_RELEASE that would end it. */
-    const bool marks = (atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_FRESH | ACTOR_ENDED)) == 0 &&
-                       !actor_is_overdue(a) && !shard_is_held(a->class->capability, a->shard);
+    const bool marks = !actor_has_flag(a, ACTOR_FRESH | ACTOR_ENDED) && !actor_is_overdue(a) &&
+                       !shard_is_held(a->class->capability, a->shard);
     if (marks) /* the flags are relaxed: worker_defer publishes them to the workers that interrupt the waits */
         atomic_fetch_or_explicit(&a->flags, ACTOR_OVERDUE, memory_order_relaxed);
     id_table_unlock(stripe);

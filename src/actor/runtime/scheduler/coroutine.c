@@ -487,8 +487,7 @@ static void coroutine_interrupt_delivered(struct worker *w, struct deferred *p)
     /* Another worker may have reused c. A relaxed load suffices, as only w sets c->worker to w or changes it from w. */
     struct actor *a = __atomic_load_n(&c->worker, __ATOMIC_RELAXED) == w && c->armed ? c->self.actor : NULL;
     /* Check again: the coroutine may be in another wait by now, or the process may trap exits. */
-    if (a != NULL && actor_number(a) == m->pid &&
-        (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0)
+    if (a != NULL && actor_number(a) == m->pid && actor_has_flag(a, ACTOR_ENDING))
         coroutine_stop_waiting(w, c);
     message_put(&w->runtime->messages, &w->messages, m);
 }
