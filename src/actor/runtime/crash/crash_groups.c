@@ -174,8 +174,6 @@ struct crash_groups *crash_groups_create(void)
 
 void crash_groups_destroy(struct crash_groups *groups)
 {
-    if (groups == NULL)
-        return;
     for (uint32_t i = 0; i < groups->count; i++) {
         free((void *)groups->at[i]->id.data);
         free(groups->at[i]);

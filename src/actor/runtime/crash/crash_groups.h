@@ -29,7 +29,6 @@ struct crash_group {
 };
 
 struct crash_groups *crash_groups_create(void);
-/* Frees the table. NULL is allowed. */
 void crash_groups_destroy(struct crash_groups *groups);
 
 /* Counts a crash. The node must have the class's module and capability. reason is a printed term of 1 to

@@ -49,7 +49,7 @@ struct state_pins *state_pins_create(void)
 
 void state_pins_destroy(struct state_pins *pins)
 {
-    for (size_t i = 0; pins != NULL && i < STATE_PINS_STRIPES; i++) {
+    for (size_t i = 0; i < STATE_PINS_STRIPES; i++) {
         assert(pins->stripes[i].table.count == 0);
         hash_table_fini(&pins->stripes[i].table, NULL);
     }

@@ -64,8 +64,6 @@ struct absent_table *absent_create(void)
 
 void absent_destroy(struct absent_table *table)
 {
-    if (table == NULL)
-        return;
     for (uint32_t i = 0; i < table->count; i++)
         free(table->slots[i]);
     for (uint32_t i = 0; i < ABSENT_ERRORS_MAX; i++)

@@ -19,7 +19,7 @@ struct runtime;
 struct worker;
 
 struct absent_table *absent_create(void);
-/* Frees the table, after the last absent class was released. NULL is allowed. */
+/* Frees the table, after the last absent class was released. */
 void absent_destroy(struct absent_table *table);
 
 /* The names in a request. module and capability are their local definitions; at least one is NULL. */
