@@ -257,11 +257,9 @@ void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a
     late.all = actor_has_flag(a, ACTOR_SUPERSEDED);
     deferred_fail_abandoned(rt, w, a, &late);
     deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.unmonitored = true});
-    if (late.next_ns < late.now_ns + DEFERRED_CHECK_NS)
-        late.next_ns = late.now_ns + DEFERRED_CHECK_NS;
     a->relations->check_pending = false;
     if (late.next_ns != UINT64_MAX)
-        deferred_schedule_check(w, a, late.next_ns);
+        deferred_schedule_check(w, a, max_u64(late.next_ns, late.now_ns + DEFERRED_CHECK_NS));
 }
 
 static bool deferred_are_few(struct runtime *rt, const struct actor *a)

@@ -9,6 +9,7 @@
 
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
+#include "base/util/minmax.h"
 #include "base/util/pages.h"
 
 enum { POOL_SLAB_BYTES = MESSAGE_BATCH * sizeof(struct message), POOL_SLABS = REGION_BYTES / POOL_SLAB_BYTES };
@@ -210,14 +211,12 @@ static void message_pool_release(struct message_pool *pool, struct message_regio
     uint64_t first_ticket = 0;
     for (size_t i = 0; i < (size_t)count * MESSAGE_BATCH; i++) {
         const uint64_t ticket = atomic_load_explicit(&messages[i].ticket, memory_order_relaxed);
-        if (ticket >= first_ticket)
-            first_ticket = ticket / TICKET_STEP * TICKET_STEP + TICKET_STEP;
+        first_ticket = max_u64(first_ticket, ticket / TICKET_STEP * TICKET_STEP + TICKET_STEP);
     }
     /* A failure is harmless: the messages stay as they are, with closed tickets. */
     (void)madvise(messages, (size_t)count * POOL_SLAB_BYTES, MADV_DONTNEED);
     spin_lock(&pool->lock);
-    if (first_ticket > region->first_ticket)
-        region->first_ticket = first_ticket;
+    region->first_ticket = max_u64(region->first_ticket, first_ticket);
     for (uint32_t slab = first; slab < first + count; slab++) {
         pool->resident -= region->resident[slab] ? MESSAGE_BATCH : 0;
         region->resident[slab] = false;

@@ -201,8 +201,7 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
     struct worker *w = worker_enter();
     coroutine_note_effect(coroutine_here());
     struct worker *own = w != NULL && w->runtime == rt ? w : NULL;
-    struct message_cache *cache = own != NULL ? &own->messages : NULL;
-    struct message *m = message_get(&rt->messages, cache);
+    struct message *m = message_get(&rt->messages, worker_messages(own));
     int rc = m == NULL ? MESH_ENOMEM : payload_set(&m->body, m->inline_body, term);
     if (rc == MESH_OK && delay.repeats)
         rc = timers_create_series(m);
@@ -214,7 +213,7 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
         backlog_charge_payload(rt, m);
         timers_start(rt, own, number, m, clock_now_ns() + delay.ms * 1000000, timer);
     } else if (m != NULL) {
-        message_put(&rt->messages, cache, m);
+        message_put(&rt->messages, worker_messages(own), m);
     }
     worker_leave(w);
     return rc;

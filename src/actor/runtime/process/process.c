@@ -106,9 +106,8 @@ int process_run_client_call(struct coroutine *c, struct actor *a, struct message
 
 bool process_reason_is_normal(mesh_term reason)
 {
-    mesh_term any;
     return mesh_match(reason, ":normal") == MESH_OK || mesh_match(reason, ":shutdown") == MESH_OK ||
-           mesh_match(reason, "{:shutdown, ~t}", &any) == MESH_OK;
+           mesh_match(reason, "{:shutdown, _}") == MESH_OK;
 }
 
 static OFF_PATH int process_note_failure(struct coroutine *c, const struct message *m, const mesh_term *term, int rc)

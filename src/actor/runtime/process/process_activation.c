@@ -277,12 +277,9 @@ static void process_notify_exit(struct runtime *rt, struct worker *w, struct act
 
 struct message *process_take_mailbox(struct actor *a)
 {
-    struct message *list = NULL, **tail = &list;
-    for (struct message *m; (m = actor_next(a)) != NULL;) {
-        *tail = m;
-        tail = (struct message **)&m->item.next;
-    }
-    *tail = NULL;
+    struct message *list, **tail = &list;
+    while ((*tail = actor_next(a)) != NULL)
+        tail = (struct message **)&(*tail)->item.next;
     return list;
 }
 

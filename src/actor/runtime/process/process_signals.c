@@ -245,12 +245,8 @@ void process_take_relations(struct runtime *rt, struct worker *w, struct actor *
     if (!actor_has_fact(a, ACTOR_MAY_RELATE))
         return;
     actor_set_fact(a, ACTOR_MAY_RELATE, false);
-    struct message *arrived = actor_take(a);
-    for (struct message **at = &a->pending; *at != NULL || arrived != NULL;) {
-        if (*at == NULL) {
-            *at = arrived;
-            arrived = NULL;
-        }
+    actor_take_all(a);
+    for (struct message **at = &a->pending; *at != NULL;) {
         struct message *m = *at;
         if (!process_apply_queued(rt, w, a, m, fails_calls)) {
             at = (struct message **)&m->item.next;

@@ -104,8 +104,7 @@ void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request)
     } else if (mesh_match(request, "{:terminate, ~t}", &reason) == MESH_OK) {
         rc = process_set_reason(self, reason);
         self->requests.stop = rc == MESH_OK;
-        if (rc == MESH_OK)
-            rc = mesh_put_atom(&reply, mesh_str("ok"));
+        rc = rc ? rc : mesh_put_atom(&reply, mesh_str("ok"));
     } else {
         rc = mesh_build(&reply, "{:error, {:unknown_system_msg, ~t}}", request);
     }

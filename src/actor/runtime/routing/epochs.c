@@ -10,6 +10,7 @@
 #include "actor/runtime/runtime.h"
 #include "base/util/clock.h"
 #include "base/util/log/log.h"
+#include "base/util/minmax.h"
 
 enum { EPOCHS_LOGGED_MS = 1000 };
 
@@ -76,10 +77,9 @@ uint64_t epochs_token(const struct runtime *rt, const struct actor *a)
 {
     struct local_shard *local = actor_shard(a);
     spin_lock(&local->lock);
-    const uint64_t token = local->token > local->epoch ? local->token : local->epoch;
+    const uint64_t token = max_u64(local->token, local->epoch);
     spin_unlock(&local->lock);
-    const uint64_t min = atomic_load_explicit(&rt->min_token, memory_order_relaxed);
-    return token > min ? token : min;
+    return max_u64(token, atomic_load_explicit(&rt->min_token, memory_order_relaxed));
 }
 
 void epochs_raise_token(struct runtime *rt, const struct actor *a, uint64_t token)
@@ -88,8 +88,7 @@ void epochs_raise_token(struct runtime *rt, const struct actor *a, uint64_t toke
     struct local_shard *local = actor_shard(a);
     epochs_observe(rt, token); /* so that the epoch of the shard's next hold exceeds the token */
     spin_lock(&local->lock);
-    if (local->token < token)
-        local->token = token;
+    local->token = max_u64(local->token, token);
     spin_unlock(&local->lock);
 }
 

@@ -38,11 +38,9 @@ static void watchdog_note_handler(struct thread_slot *thread)
     atomic_store_explicit(&thread->late_since_ns, thread->watched_since_ns, memory_order_relaxed);
     thread->stuck_module = a != NULL ? a->class->module->ops.name : NULL;
     thread->stuck_class = a != NULL ? class_index_of(a->class) : 0;
-    thread->stuck_id_len = 0;
-    if (a != NULL) {
-        thread->stuck_id_len = (uint8_t)(a->id_len < sizeof thread->stuck_id ? a->id_len : sizeof thread->stuck_id);
+    thread->stuck_id_len = a != NULL ? (uint8_t)min_u64(a->id_len, sizeof thread->stuck_id) : 0;
+    if (a != NULL)
         memcpy(thread->stuck_id, actor_id(a), thread->stuck_id_len);
-    }
 }
 
 uint64_t watchdog_note_takeover(struct watchdog *dog, const struct worker *w)
