@@ -1,7 +1,6 @@
 /* Saves of the reserved process that has the system rows: see system_rows.h. */
 #include "store/system_rows.h"
 
-#include "store/edit.h"
 #include "store/engine.h"
 #include "store/front.h"
 

@@ -24,7 +24,6 @@
 #include "base/util/threads/simulation.h"
 #include "base/web/web_address.h"
 #include "base/web/web_curl.h"
-#include "base/web/web_url.h"
 
 /* ---- One secret ----
  *

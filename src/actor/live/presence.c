@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "actor/live/audience.h"
 #include "actor/live/clients.h"
 #include "actor/live/outlet.h"
 #include "actor/runtime/actor_module.h"

@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/placement/phash2.h"
 #include "base/term/local_buf.h"

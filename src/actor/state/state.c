@@ -17,7 +17,6 @@
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/merge.h"
-#include "actor/state/release.h"
 #include "actor/state/stored/awake_beacon.h"
 #include "actor/state/stored/store_adapter.h"
 #include "base/term/local_buf.h"

@@ -7,7 +7,6 @@
 
 #include "base/json/print.h"
 #include "base/term/items.h"
-#include "cli/client/busy.h"
 #include "cli/client/reports.h"
 #include "cli/text/text.h"
 #include "gateway/routes/findings/findings.h"

@@ -9,7 +9,6 @@
 
 #include "base/util/alloc.h"
 #include "base/util/utf8.h"
-#include "cli/client/client.h"
 #include "cli/config/flags.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"

@@ -15,7 +15,6 @@
 #include "cli/commands/shell.h"
 #include "cli/commands/start.h"
 #include "cli/shell/eval.h"
-#include "cli/shell/functions.h"
 #include "cli/text/editor.h"
 #include "cli/text/history.h"
 #include "cli/text/notice.h"

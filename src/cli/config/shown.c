@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include <mesh/admin.h>
-#include <mesh/term.h>
 
 #include "base/json/print.h"
 #include "base/term/items.h"

@@ -7,7 +7,6 @@
 
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
-#include "cli/shell/functions.h"
 
 struct evaluation {
     struct shell_session *session;

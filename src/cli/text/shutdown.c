@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <semaphore.h>
-#include <signal.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <time.h>

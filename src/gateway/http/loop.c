@@ -2,7 +2,6 @@
 #include "gateway/http/loop.h"
 
 #include <sched.h>
-#include <stdlib.h>
 
 #include "base/util/container_of.h"
 #include "base/util/os/os_clock.h"

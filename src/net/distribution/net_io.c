@@ -9,7 +9,6 @@
 #include <stdlib.h>
 
 #include "actor/runtime/scheduler/thread_slot.h"
-#include "actor/runtime/scheduler/worker.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"

@@ -18,7 +18,6 @@
 #include "base/util/load.h"
 #include "base/util/minmax.h"
 #include "node/storage/quarantine_message.h"
-#include "store/system_rows.h"
 
 #define QUARANTINE_ROWS_NAME "records"
 #define QUARANTINE_UNCLEAN_NAME "unclean"

@@ -9,7 +9,6 @@
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
-#include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "base/util/threads/wait.h"
 #include "net/distribution/sockets/socket_io.h"

@@ -12,7 +12,6 @@
 #include "base/util/load.h"
 #include "base/util/random.h"
 #include "base/util/siphash.h"
-#include "store/engine.h"
 #include "store/postgres/postgres_fence.h"
 #include "store/postgres/postgres_tables.h"
 

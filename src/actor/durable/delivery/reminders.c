@@ -9,7 +9,6 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
-#include "actor/runtime/actor.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/runtime.h"

@@ -23,7 +23,6 @@
 #include "base/util/hot_path.h"
 #include "base/util/threads/shortage.h"
 
-struct actor;
 struct process_ending;
 struct reload_speculation;
 struct route;

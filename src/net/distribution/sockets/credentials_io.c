@@ -15,8 +15,6 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
-#include <mesh/error.h>
-
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"

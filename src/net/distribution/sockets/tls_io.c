@@ -18,7 +18,6 @@
 #include <openssl/x509v3.h>
 
 #include <mesh/error.h>
-#include <mesh/term.h>
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"

@@ -8,7 +8,6 @@
 #include "base/util/hot_path.h"
 #include "base/util/load.h"
 #include "store/engine.h"
-#include "store/file/database/database.h"
 #include "store/file/unmerged.h"
 #include "store/file/unmerged_tables.h"
 #include "store/tag_key.h"
