@@ -11,7 +11,7 @@
  * Links return one by one, and a peer routes to this node as soon as it has its hello. The other holder of a shard may
  * still be unlinked then. So a node that *rejoins* parks the requests for its capabilities until it is linked to its
  * peers' peers (rule 3), whose hellos name the shards to merge. After claim_ms it continues as in any partial
- * partition, in time for the parked calls not to be refused. */
+ * partition, but this wait is no reason to refuse a call (partial_may_block). */
 #include <assert.h>
 
 #include "cluster/shards/state.h"
@@ -48,9 +48,10 @@ void heal_begin_rejoin(struct cluster *c, uint16_t peer)
     if (c->rejoin_ms != 0 || c->config.majority_of != 0 || rule_off(c, RULE_HEAL) || knows_its_peers ||
         !heal_was_cut_off(c, m->down_ms))
         return;
-    c->rejoin_ms = c->now_ms + c->config.claim_ms;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         const struct cluster_cap *cap = c->capabilities[i];
+        if (cap->held > 0) /* a node without shards, such as a starting one, has no stale state */
+            c->rejoin_ms = c->now_ms + c->config.claim_ms;
         for (uint32_t s = 0; s < cap->record_count; s++)
             if (cap->records[s].state == SHARD_HELD)
                 action_shard(c, CLUSTER_PAUSE, cap, s, cap->records[s].epoch);
@@ -66,6 +67,7 @@ void heal_check_rejoin(struct cluster *c)
         return;
     }
     c->rejoin_ms = 0;
+    c->rejoined_ms = c->now_ms;
     for (uint32_t i = 0; i < c->capability_count; i++)
         action_shard(c, CLUSTER_WAKE, c->capabilities[i], CLUSTER_ALL, 0);
 }

@@ -6,6 +6,7 @@
  *
  * Every node of a partial partition has a peer whose digest differs from its own, so no message is needed to detect
  * one. Digests also differ for a moment whenever a node joins or fails; hence the delays below. */
+#include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
 enum {
@@ -55,7 +56,8 @@ static bool partial_servers_agree(const struct cluster *c, const struct cluster_
 bool partial_may_block(const struct cluster *c, const struct cluster_request *r)
 {
     const struct cluster_cap *cap = capability_find(c, r->key.capability);
-    if (!c->partitioned || cap == NULL || c->now_ms < c->progress_ms + c->config.claim_ms / 2)
+    const uint64_t progress_ms = c->rejoin_ms != 0 ? c->now_ms : max_u64(c->progress_ms, c->rejoined_ms);
+    if (!c->partitioned || cap == NULL || c->now_ms < progress_ms + c->config.claim_ms / 2)
         return false;
     /* A missing link of this node matters only if it serves the capability, or if it forwards a peer's request. */
     if (c->unlinked_count > 0 && (capability_is_registered(cap) || r->from != SELF))

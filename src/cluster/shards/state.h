@@ -398,6 +398,7 @@ struct cluster {
     uint64_t partitioned_ms;   /* when the latest partition began */
     uint64_t healed_ms;        /* when the partition ends, if none of its causes remains */
     uint64_t rejoin_ms;        /* until when requests may wait for more links to return (heal.c); 0: they do not */
+    uint64_t rejoined_ms;      /* when that wait last ended */
 
     struct block *links;   /* cached `list` message, which many peers may request */
     uint64_t links_digest; /* this node's digest at the time when `links` was encoded */

@@ -323,6 +323,65 @@ TEST(a_start_after_a_kill_delays_no_call)
     }
 }
 
+static int find_held_id(mesh_node *node)
+{
+    struct capability *cap = runtime_capability(&node->runtime, "math");
+    for (int id = 0; id < IDS; id++) {
+        char name[16];
+        snprintf(name, sizeof name, "id%d", id);
+        if (shard_is_held(cap, phash2_range(mesh_str(name), cap->shards)))
+            return id;
+    }
+    fail();
+    return -1;
+}
+
+/* Node c reaches a, but not b. It forwards a call to a at once, unless it has held shards of its own before. */
+TEST(a_starting_node_forwards_calls_while_it_lacks_a_link)
+{
+    for (int held = 0; held < 2; held++) {
+        begin(&counter);
+        mesh_node *late = new_node((mesh_node_options){.name = "c@test"});
+        assert_int_equal(mesh_register_module(late, &counter), MESH_OK);
+        assert_true(wires_join(world_wires(world_here(__func__)), late));
+        mesh_test_cut(late, nodes[1]);
+        if (!held)
+            mesh_test_advance(1);
+        serve(late, MESH_DEFAULT_SHARDS);
+        mesh_test_advance(1);
+        const uint64_t began_ms = mesh_test_now_ms();
+        assert_int_equal(add(late, find_held_id(nodes[0]), 1), 1);
+        assert_in_range(mesh_test_now_ms() - began_ms, 0, held ? CLUSTER_CLAIM_MS : 0);
+        mesh_test_end();
+    }
+}
+
+/* Leaves two clients linked to a alone, which is a partial partition. */
+static void split_cut_clients(const struct split *s, mesh_node *const clients[2])
+{
+    mesh_test_cut(clients[0], clients[1]);
+    for (int i = 0; i < 2; i++)
+        for (int j = 1; j < s->count; j++)
+            mesh_test_cut(clients[i], s->all[j]);
+}
+
+TEST(a_partial_partition_refuses_no_call_that_waits_for_links)
+{
+    const struct split s = split_begin("abb", true);
+    mesh_node *const clients[2] = {new_node((mesh_node_options){.name = "x@test"}),
+                                   new_node((mesh_node_options){.name = "y@test"})};
+    for (int i = 0; i < 2; i++)
+        assert_true(wires_join(world_wires(world_here(__func__)), clients[i]));
+    split_cut_clients(&s, clients);
+    mesh_test_advance(MOVED_MS);
+    mesh_test_heal();
+    split_cut(&s, true);
+    split_cut_clients(&s, clients);
+    mesh_test_advance(1);
+    add(s.all[0], find_held_id(s.all[0]), 0);
+    mesh_test_end();
+}
+
 /* Node a resumes after its links have ended, and reaches c a second before b. */
 TEST(a_resumed_node_waits_until_it_has_met_the_other_holder)
 {
