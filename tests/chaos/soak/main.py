@@ -21,12 +21,11 @@ from urllib.parse import parse_qs, urlsplit
 import growth
 from churn import SHORTEST_RUN_S, Churn
 from load import Load, Violation
-from machines import Node, enter_private_network, run, until
+from machines import Node, enter_private_network, launch, run, until
 
 SAMPLE_S = 7  # shares no period with the peers
 REPORT_EVERY = 43  # samples, which is five minutes
 WHOLE_CHATS = 0.8  # the least share of chats without a lost join
-FENCES = 2  # rows of mesh_writers for a node. Those of a killed node stay for a year, in case it was only frozen.
 SETTLE_S = 300  # for the last reminders, posts and keys
 
 
@@ -71,6 +70,11 @@ class Soak:
         self.samples: list[growth.Sample] = []
         self.unreached: list[str] = []  # the bounds that the first half has not reached
 
+    def start_epmd(self, node: Node) -> None:
+        """A node would start one as a daemon, which outlives the run."""
+        launch(self.args.folder / "epmd.log", *node.enter, self.args.mesh, "epmd")
+        until("epmd listens", lambda: run(*node.enter, "ss", "-Hlt", "sport = 4369"))
+
     # ---- Measurements ----
 
     def query(self, statement: str) -> list[list[str]]:
@@ -80,7 +84,7 @@ class Soak:
         tables = [name for name, in self.query("SELECT tablename FROM pg_tables WHERE tablename LIKE 'mesh%'")]
         counts = self.query(" UNION ALL ".join(f"SELECT '{name}', count(*) FROM {name}" for name in sorted(tables)))
         rows = {name: int(count) for name, count in counts}
-        rows["mesh_writers"] -= FENCES * self.churn.counts["worker died"]
+        rows["mesh_writers"] -= self.churn.counts["worker died"]  # the fence of a killed node stays for a year
         return rows
 
     def database_cpu_s(self) -> float:
@@ -144,9 +148,10 @@ class Soak:
 
     def play(self) -> list[str]:
         """Returns the violations. One in the load or the churn ends the run at once."""
-        for node in (*self.nodes, self.guest):
+        for node in (*self.nodes, self.worker, self.guest):
             node.install(self.args.builds)
             node.log.write_text("")
+            self.start_epmd(node)
         for node in self.nodes:
             node.start(self.nodes)
         self.churn.await_ring(len(self.nodes))
