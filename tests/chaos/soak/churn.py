@@ -43,9 +43,10 @@ class Churn:
 
         def is_ready() -> bool:
             peer.assert_running()
-            return "is ready" in peer.log.read_text()
+            log = peer.log.read_text()
+            return "is ready" in log and all(f'"connected","peer":"{node.name}"' in log for node in self.nodes)
 
-        until(f"{peer.name} is ready", is_ready, 0.02)
+        until(f"{peer.name} is ready and linked to all nodes", is_ready, 0.02)
 
     def end(self, peer: Node, kind: str, dies: bool) -> None:
         peer.end(SIGKILL if dies else SIGTERM)
