@@ -1,5 +1,5 @@
 /* The file store's scan (scan.h), on the caller's thread. The journal is merged first, so the scan reads the table
- * alone, in its key order and in one transaction. */
+ * alone, in its key order and in one transaction. Also has the read-only engine that scans a cleanly closed store. */
 #include <stdlib.h>
 #include <unistd.h>
 
