@@ -325,12 +325,6 @@ void ws_sweep(struct ws_server *server)
         ws_server_order(server, WS_ORDER_SWEEP, 0);
 }
 
-void ws_advance(struct ws_server *server, uint32_t ms)
-{
-    atomic_fetch_add_explicit(&server->ahead_ms, ms, memory_order_relaxed);
-    ws_sweep(server);
-}
-
 /* Waits until a counter is 0, or until a time of os_now_ms. Returns true in the first case. */
 static bool ws_server_await(const atomic_size_t *count, uint64_t end_ms)
 {

@@ -109,9 +109,6 @@ enum { WS_SOCKETS_PER_LOOP = 2048 };
  * the thread that calls http_sweep. */
 void ws_sweep(struct ws_server *server);
 
-/* For tests: moves the sockets' clock ahead, and sweeps. */
-void ws_advance(struct ws_server *server, uint32_t ms);
-
 /* Refuses new sockets, and closes the open ones in batches, so that their clients do not all reconnect at once. A
  * socket gets the replies to its pending calls first. Returns when all are closed, or after timeout_ms. */
 void ws_drain(struct ws_server *server, uint32_t timeout_ms);

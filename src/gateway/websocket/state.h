@@ -44,7 +44,7 @@ struct ws_server {
     _Atomic enum ws_subjects subjects;
     atomic_size_t hub_count, queued_bytes; /* the sum of the hubs' reported_bytes */
     _Atomic uint64_t reached[WS_LIMITS_COUNT], expired, opened;
-    _Atomic uint64_t ahead_ms;
+    _Atomic uint64_t ahead_ms; /* added to the sockets' clock; only tests change it */
 
     atomic_size_t closing_hubs; /* a hub's release decrement pairs with the load in ws_close */
 

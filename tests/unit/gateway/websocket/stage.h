@@ -21,6 +21,13 @@ enum { HOUR_MS = 3600000, ANY_RATE = 10000000 };
 
 static struct ws_server *sockets;
 
+/* Moves the sockets' clock ahead, and sweeps. */
+static inline void ws_advance(struct ws_server *server, uint32_t ms)
+{
+    atomic_fetch_add_explicit(&server->ahead_ms, ms, memory_order_relaxed);
+    ws_sweep(server);
+}
+
 /* ---- The room ---- */
 
 struct room {
