@@ -16,7 +16,6 @@
 #include "base/util/os/os_clock.h"
 #include "net/groups/groups.h"
 #include "node/beam/beam.h"
-#include "node/core/calls/probes.h"
 #include "node/core/calls/recalls.h"
 #include "node/core/calls/relay.h"
 #include "node/core/calls/request_routing.h"

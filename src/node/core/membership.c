@@ -17,7 +17,6 @@
 #include "base/util/siphash.h"
 #include "base/util/threads/wait.h"
 #include "node/beam/beam.h"
-#include "node/core/calls/probes.h"
 #include "node/core/calls/relay.h"
 #include "node/core/calls/request_routing.h"
 #include "node/core/events.h"

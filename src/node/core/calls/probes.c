@@ -1,6 +1,8 @@
-/* Sending and receiving of the probes that detect deadlocked calls across C nodes. */
-#include "node/core/calls/probes.h"
-
+/* Forwarding of deadlock probes between C nodes, when a chain of waiting calls (actor/runtime/call/deadlock.h) crosses
+ * nodes.
+ *
+ * A probe is routed to the callee's node like a request. If a request would have to wait for its shard, the probe is
+ * dropped instead, because its sender probes again. */
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/routing/route.h"

@@ -1,4 +1,5 @@
 /* Exchange of requests and replies with other C nodes: sending calls and casts, serving those of peers, and replying.
+ * Deadlock probes follow the calls (probes.c).
  *
  * A sent call waits in the peer's pending-call table until its reply, its deadline or the end of the link. If it came
  * from another peer, the reply is relayed there under that peer's call number, so two unconnected nodes can call each
@@ -19,6 +20,8 @@
 #include "node/core/wire/envelope.h"
 
 struct block;
+struct class;
+struct deadlock_probe;
 struct membership;
 struct message;
 struct node_link;
@@ -95,6 +98,15 @@ void relay_end(struct membership *m, struct worker *w, struct request *q, int er
 
 /* Handles a peer's `reply` or `moved`. Ignores it if the call has ended. */
 void relay_handle_reply(struct node_link *from, struct worker *w, const struct envelope *e);
+
+/* ---- probes.c ---- */
+
+/* Runtime hooks that send a deadlock probe to a remote callee, addressed by id (probes_send) or by pid. */
+void probes_send(void *context, const struct class *class, mesh_bytes id, const struct deadlock_probe *q);
+void probes_send_to_server(void *context, const struct route *r, const struct deadlock_probe *q);
+
+/* Handles a peer's message if it is a probe. Returns the errors of probe_message_read, such as MESH_ENOMATCH. */
+int probes_receive(struct node_link *from, mesh_bytes bytes);
 
 /* ---- for relay.c and relay_serve.c ---- */
 
