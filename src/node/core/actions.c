@@ -1,6 +1,6 @@
-/* Handlers for the actions of the cluster state machine: they apply shard moves to the runtime, and report the
- * runtime's progress back to the cluster. Actions run on the runner task. */
-#include "node/core/actions.h"
+/* Execution of the cluster state machine's actions (struct cluster_action) on this node: holding and releasing shards,
+ * sending messages and logging. Snapshots that arrive go to adoption.c. Runs on the runner task (runner.h). */
+#include "node/core/runner.h"
 
 #include <assert.h>
 #include <stdlib.h>

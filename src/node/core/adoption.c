@@ -13,9 +13,9 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
-#include "node/core/actions.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
+#include "node/core/runner.h"
 
 static mesh_bytes adoption_sender(const struct membership *m, const struct node_link *link)
 {

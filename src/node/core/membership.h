@@ -33,7 +33,6 @@
 #include "actor/runtime/scheduler/background.h"
 #include "base/util/list.h"
 #include "cluster/shards/cluster.h"
-#include "node/core/actions.h"
 #include "node/core/calls/pending_calls.h"
 #include "node/core/calls/recalls.h"
 #include "node/core/calls/reply_batch.h"
