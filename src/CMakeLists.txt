@@ -117,7 +117,5 @@ if(NOT PROJECT_IS_TOP_LEVEL) # the library is all that another project takes
 endif()
 
 add_subdirectory(gateway)
-add_subdirectory(gateway/websocket)
-add_subdirectory(gateway/ports)
 add_subdirectory(cli/shell)
 add_subdirectory(cli)

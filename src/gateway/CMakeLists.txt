@@ -1,4 +1,4 @@
-# The HTTP server. It uses only the public API, and is the only part that needs llhttp and jansson.
+# The HTTP server, its WebSockets and its ports. They use only the public API, and they alone need llhttp and jansson.
 include(${PROJECT_SOURCE_DIR}/cmake/llhttp.cmake)
 mesh_require(JANSSON jansson>=2.13)
 mesh_require(CRYPTO libcrypto>=3.0) # for the keys of tokens
@@ -56,6 +56,30 @@ add_library(mesh_http STATIC
     http/stream_output.c
     http/subjects.c
     http/tokens.c
+    websocket/channel.c
+    websocket/frame.c
+    websocket/handshake.c
+    websocket/hub.c
+    websocket/message.c
+    websocket/private_route.c
+    websocket/room.c
+    websocket/server.c
+    websocket/socket.c
+    ports/address_rule.c
+    ports/client_report.c
+    ports/exposure.c
+    ports/gateway.c
+    ports/hook_route.c
+    ports/hook_rule.c
+    ports/jwt.c
+    ports/jwt_claims.c
+    ports/jwt_keys.c
+    ports/jwt_keyring.c
+    ports/jwt_options.c
+    ports/oidc.c
+    ports/oidc_provider.c
+    ports/public_port.c
+    ports/public_route.c
     ${CMAKE_CURRENT_BINARY_DIR}/embedded_dashboard.c)
 mesh_unit(mesh_http)
 target_include_directories(mesh_http PUBLIC ${PROJECT_SOURCE_DIR}/include PRIVATE ${PROJECT_SOURCE_DIR}/src)
