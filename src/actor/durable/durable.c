@@ -11,7 +11,6 @@
 #include "actor/durable/delivery/reminders.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/keys/keys.h"
-#include "actor/durable/pending_output.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/rows.h"

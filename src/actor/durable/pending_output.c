@@ -1,5 +1,7 @@
-/* Copies of a durable step's casts and signals. Each is one allocation that ends with its variable-length data. */
-#include "actor/durable/pending_output.h"
+/* Pending output of a durable process: its casts and signals are copied into its gate (gate.h), and sent when their
+ * step is saved. They are dropped silently if the receiver is gone by then, and with a count if its mailbox or link is
+ * full. Each copy is one allocation that ends with its variable-length data. */
+#include "actor/durable/step.h"
 
 #include <stdlib.h>
 #include <string.h>

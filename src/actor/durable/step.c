@@ -7,7 +7,6 @@
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
-#include "actor/durable/pending_output.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schemas.h"

@@ -24,11 +24,16 @@
 
 #include <stdbool.h>
 
+#include <mesh/call.h>
+
 #include "actor/durable/gate.h"
 #include "actor/runtime/running_step.h"
 #include "actor/runtime/scheduler/coroutine.h"
 
+struct call_server;
 struct dispatch;
+struct runtime;
+struct signal;
 
 /* Opens *s for the message m of the process on c, which has a gate. *begun must live as long. False: the activation is
  * stale, and the step must fail with STEP_STALE. */
@@ -64,6 +69,22 @@ int step_end(struct step *s);
 /* Ends a step without its save: see step_failure.c. The cause may be a general one, such as STEP_CRASH. Consumes m,
  * which is NULL if step_end has failed. The step is closed, unless it was undone in place. */
 enum fate step_fail(struct step *s, enum step_cause cause, struct message *m, int error);
+
+/* ---- pending_output.c: casts and signals that wait for the save of their step ----
+ *
+ * The process's handler calls these functions, in a step. It may be an overrunning handler. */
+
+/* Implements mesh_cast. w: the running worker or NULL. Errors: those of runtime_class, and MESH_ENOMEM. */
+int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request);
+
+/* Implements a cast to a server. Errors: MESH_ENOMEM. */
+int output_server_cast(struct coroutine *c, const struct call_server *to);
+
+/* Implements mesh_send and mesh_exit, to a local or remote pid. Errors: MESH_ENOMEM. */
+int output_signal(struct coroutine *c, const mesh_pid *pid, const struct signal *signal);
+
+/* Whether a finished step may have unsent output for the receiver of a call, which must then wait for it. */
+bool output_may_precede(const struct gate *g, const struct dispatch *call);
 
 /* ---- For step_failure.c ---- */
 

@@ -13,7 +13,6 @@
 #include "actor/durable/tables/tables.h"
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/ticket.h"
-#include "actor/runtime/process/bad_value.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"

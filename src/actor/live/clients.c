@@ -8,7 +8,6 @@
 #include "actor/live/endpoint.h"
 #include "actor/live/presence.h"
 #include "actor/live/serve.h"
-#include "actor/live/turns.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/head.h"

@@ -1,9 +1,15 @@
-/* The terms of hooks: see hook_terms.h. */
-#include "actor/live/hook_terms.h"
+/* The terms of hooks (mesh/http.h).
+ *
+ *     request   {:"$hook", %{method: _, path: _, query: _, route: _, headers: _, body: _}}
+ *     reply     {:http, status, headers, body}, with or without {:ok, _} around it; or a refusal of mesh/clients.h
+ *
+ * A request is a client's call, so it is watched like a public request (serve.c). Its tag cannot name a C++ method.
+ * It differs from {:request, _, _, _}, which a node of an earlier release would pass to a handler: such a node fails
+ * every other call of a client with MESH_EBADTERM. */
+#include "actor/live/clients.h"
 
 #include <mesh/pattern.h>
 
-#include "actor/live/clients.h"
 #include "base/term/local_buf.h"
 #include "base/web/web_url.h"
 

@@ -1,11 +1,18 @@
-/* Turns for the clients of a process that has fallen behind: see turns.h. */
-#include "actor/live/turns.h"
+/* Turns for the clients of a process that has fallen behind, so that one subject's flood does not make the calls of
+ * all others time out. The anonymous clients count as one subject.
+ *
+ * Each subject's first few calls keep their places in the mailbox, and its further ones move behind those of the other
+ * subjects. A subject's calls keep their order. A call only moves back, as if its client had
+ * sent it later, and never behind a signal that ends its join or its process.
+ *
+ * A subject has a share of requests at each gateway, and together those can exceed a mailbox. So in the last quarter of
+ * a mailbox, each subject has a *ration* of requests per second. */
+#include "actor/live/serve.h"
 
 #include <stdlib.h>
 
 #include "actor/live/audience.h"
 #include "actor/live/clients.h"
-#include "actor/live/hook_terms.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"

@@ -44,7 +44,7 @@ struct module {
     bool is_plain;    /* a typed method may take the fast path: no state values need copying, and guard_states is off */
     /* Set by crash_limit_repeats to skip a callback that keeps crashing. Relaxed: a stale read costs one more crash. */
     atomic_bool skips_snapshot, skips_terminate;
-    atomic_bool has_checked_members;  /* the state was checked for unlisted members (hazards/unlisted.h). Relaxed */
+    atomic_bool has_checked_members;  /* the state was checked for unlisted members (hazards/unlisted.c). Relaxed */
     _Atomic uint64_t held_results;    /* counts unreleased call results, to report leaks. Relaxed: read after a stop */
     struct module_versions *versions; /* the versions that `ops` forwards to; NULL unless reloadable (versions.h) */
     struct schema_build *schemas;     /* the schemas of the types that the module saves; NULL if none are checked */
@@ -134,9 +134,9 @@ enum actor_flags {
     ACTOR_CLOSED = 2048,      /* the process is about to move, so the mailbox refuses new requests (route_admit) */
     ACTOR_AWAITED = 4096,     /* the closed mailbox has refused a request; call routing.reopened when it reopens */
     ACTOR_STALLED = 8192,     /* the process is in no run queue until the node's lease is renewed (lease.h) */
-    ACTOR_SUPERSEDED = 16384, /* the process runs no more handlers, and forwards its requests (lease.h, overdue.h) */
+    ACTOR_SUPERSEDED = 16384, /* the process runs no more handlers, and forwards its requests (lease.h, overdue.c) */
     ACTOR_TRAPS = 32768,      /* exit signals become infos */
-    ACTOR_OVERDUE = ACTOR_ENDING | ACTOR_SUPERSEDED, /* a drain has interrupted the process (overdue.h) */
+    ACTOR_OVERDUE = ACTOR_ENDING | ACTOR_SUPERSEDED, /* a drain has interrupted the process (overdue.c) */
 };
 
 enum actor_fact {

@@ -162,7 +162,7 @@ struct runtime {
     struct limits *limits;           /* counts how often each limit was reached (base/util/log/limits.h) */
     struct log_limit log_bad_values; /* limits the warnings about handlers that fail on a client's invalid input */
     struct log_limit log_unanswered; /* limits the warnings about handlers' calls that time out */
-    struct log_limit log_overdue;    /* limits the warnings about processes that delay a move or a reload (overdue.h) */
+    struct log_limit log_overdue;    /* limits the warnings about processes that delay a move or a reload (overdue.c) */
     struct log_limit log_cycles;     /* limits the reports of deadlocks */
     struct log_limit log_crashes, log_errors; /* limit the other warnings, and the errors, about single processes */
     struct log_limit log_refusals, log_tasks; /* limit the reports of refused messages, and of failed C++ tasks */

@@ -11,7 +11,6 @@
 
 #include <mesh/trace.h>
 
-#include "actor/trace/pairs.h"
 #include "actor/trace/spans.h"
 
 enum {
@@ -21,6 +20,22 @@ enum {
     TRACE_WAITING_MAX = 1 << 20,
     TRACE_BATCH_MAX = 8192, /* keeps a request below the 20 MiB that collectors accept */
 };
+
+/* ---- pairs.c: the lists of key=value pairs in OpenTelemetry's variables ---- */
+
+/* Both strings point into the list. A NULL key marks an entry without a key or "=", or with an invalid escape. */
+struct trace_pair {
+    const char *key, *value;
+};
+
+/* Decodes a list in place, and skips its empty entries. Stores the first `max` entries, and returns the number of all.
+ * An escaped NUL is invalid. */
+size_t trace_pairs_split(char *list, struct trace_pair *pairs, size_t max);
+
+/* Removes the white space around a string in place, and returns its new beginning. */
+char *trace_trim(char *text);
+
+/* ---- The settings ---- */
 
 /* How the path of the URL is completed. */
 enum trace_path {

@@ -5,7 +5,7 @@
 
 #include <mesh/term.h>
 
-#include "actor/trace/pairs.h"
+#include "actor/trace/config.h"
 #include "actor/trace/spans.h"
 
 /* Origin of the spans. No string has more than TRACE_ATTRIBUTE_BYTES. */

@@ -17,7 +17,7 @@
 #include "base/json/convert.h"
 #include "base/json/cursor.h"
 #include "base/term/local_buf.h"
-#include "base/term/text/decimal.h"
+#include "base/term/text/number.h"
 #include "base/util/load.h"
 #include "base/util/reason.h"
 #include "base/util/utf8.h"

@@ -1,4 +1,6 @@
-/* The placement strategy `capped`: each shard, from 0 up, goes to the nearest node that is below its cap.
+/* The placement strategy `capped` (weighted rendezvous hashing with a cap): each shard, from 0 up, goes to the nearest
+ * node that is below its cap. docs/internals/protocol.md defines it and its building blocks. They are part of the
+ * protocol, and must never change.
  *
  * Distance is weighted rendezvous hashing: the logarithm of a pseudo-random score, divided by the node's weight. Each
  * node is nearest with a probability proportional to its weight, and a node that joins or leaves moves no shard between
@@ -14,7 +16,6 @@
 
 #include <mesh/error.h>
 
-#include "base/placement/capped.h"
 #include "base/placement/ring.h"
 #include "base/util/random.h"
 #include "base/util/siphash.h"

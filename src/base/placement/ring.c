@@ -8,7 +8,6 @@
 
 #include <mesh/error.h>
 
-#include "base/placement/capped.h"
 #include "base/placement/ring.h"
 #include "base/util/bytes.h"
 

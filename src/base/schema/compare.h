@@ -2,7 +2,6 @@
 #ifndef BASE_SCHEMA_COMPARE_H
 #define BASE_SCHEMA_COMPARE_H
 
-#include "base/schema/fit.h"
 #include "base/schema/part.h"
 #include "base/util/hash_table.h"
 #include "base/util/reason.h"

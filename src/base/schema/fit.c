@@ -1,5 +1,8 @@
-/* The rules for a pair of types: see fit.h. */
-#include "base/schema/fit.h"
+/* Decides whether one type can read the terms that another has written, ignoring their elements and fields. These rules
+ * mirror the codecs of mesh/cpp/, base/term/fields/read.c and base/term/key.c.
+ *
+ * Elixir's forms, such as a keyword list for a struct, do not count, because saved data is not read in them. */
+#include "base/schema/part.h"
 
 #include <float.h>
 #include <inttypes.h>

@@ -9,7 +9,6 @@
 
 #include <stdlib.h>
 
-#include "base/schema/fit.h"
 #include "base/term/fields/method.h"
 #include "base/term/items.h"
 #include "base/util/alloc.h"

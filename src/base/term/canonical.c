@@ -1,9 +1,13 @@
-/* Rewrites terms into their canonical encoding, in which equal terms have equal bytes. Pure, and without recursion.
+/* The canonical encoding of terms: two terms get the same bytes if and only if they are equal (mesh_term_equal). It
+ * must never change, because stores hold hashes of it (actor/durable/keys/keys.h).
+ *
+ * It is what the mesh_put functions write, with each list under a single header and each map sorted by key. Pure, and
+ * without recursion.
  *
  * One pass rewrites all terms in their given order. Sorting a map by moving its entries would copy an inner map once
  * for each level around it. So the output is divided into linked spans, which begin at each map entry and at each map's
  * end. Sorting a map only relinks its spans, and one last copy follows the links. */
-#include "base/term/canonical.h"
+#include "base/term/equality.h"
 
 #include <stdlib.h>
 

@@ -16,7 +16,7 @@
 #include "cli/client/client.h"
 #include "cli/commands/invocation.h"
 #include "cli/config/dev_folder.h"
-#include "cli/config/env.h"
+#include "cli/config/sources.h"
 #include "cli/dev/build.h"
 #include "cli/dev/libraries.h"
 #include "cli/dev/node.h"

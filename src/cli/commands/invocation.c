@@ -9,7 +9,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/utf8.h"
-#include "cli/config/flags.h"
+#include "cli/config/sources.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
 

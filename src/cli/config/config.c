@@ -1,6 +1,21 @@
-/* Single-pass parser over libyaml's events. The grammar has a fixed depth, so each level has its own function and
- * nothing recurses. Deeper nesting is rejected where it starts. */
-#include "cli/config/config.h"
+/* Parser for the YAML configuration file, whose keys are defined in setting_defs.
+ *
+ *    name: game@127.0.0.1
+ *    modules: [./game.so]
+ *    capabilities:
+ *      - game
+ *      - name: chat
+ *        weight: 2
+ *    gossip:
+ *      secret: s3cret
+ *
+ * It uses libyaml's events, so that each value is validated with its line number by the same code as flags. libcyaml is
+ * unsuitable: it reports line numbers only in its log (the wrong line for a duplicate key), accepts "80" and 0x10 as
+ * numbers, and truncates strings at a NUL. Tags, anchors, aliases and multiple documents are rejected.
+ *
+ * It makes a single pass. The grammar has a fixed depth, so each level has its own function and nothing recurses.
+ * Deeper nesting is rejected where it starts. */
+#include "cli/config/sources.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -15,7 +30,6 @@
 #include "base/util/bytes.h"
 #include "base/util/os/os_file.h"
 #include "base/util/reason.h"
-#include "cli/config/env.h"
 #include "cli/config/outside.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/util/reason.h"
-#include "cli/config/config.h"
+#include "cli/config/sources.h"
 
 #define DEV_FOLDER_LOCK DEV_FOLDER "/lock"
 #define DEV_FOLDER_DRAFT DEV_FOLDER_SETTINGS ".tmp" /* has the name and the cookie until the first node starts */

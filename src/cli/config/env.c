@@ -1,5 +1,8 @@
-/* Reading of MESH_* variables, and expansion of ${NAME} in configuration values. */
-#include "cli/config/env.h"
+/* Environment variables in settings.
+ *
+ * Each setting has a variable, MESH_ plus its key in upper case (MESH_MAX_MAILBOX, MESH_GOSSIP_PORT). Values in the
+ * configuration file can also refer to any variable: cookie: ${MESH_COOKIE}. */
+#include "cli/config/sources.h"
 
 #include <ctype.h>
 #include <stdlib.h>

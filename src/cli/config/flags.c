@@ -1,5 +1,5 @@
 /* Command-line flags for node settings, driven by setting_defs. */
-#include "cli/config/flags.h"
+#include "cli/config/sources.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -11,13 +11,12 @@
 #include "base/util/alloc.h"
 #include "base/util/os/journal.h"
 #include "base/util/reason.h"
-#include "cli/config/config.h"
-#include "cli/config/env.h"
 #include "cli/config/options.h"
+#include "cli/config/sources.h"
 #include "cli/text/secrets.h"
 #include "gateway/http/tokens.h"
+#include "gateway/ports/jwt.h"
 #include "gateway/ports/jwt_keyring.h"
-#include "gateway/ports/jwt_options.h"
 
 void resolved_fini(struct resolved *r)
 {

@@ -1,5 +1,5 @@
-/* The values of settings for people to read: see shown.h. */
-#include "cli/config/shown.h"
+/* The values of settings as `mesh check-config` prints them and `mesh run` logs and reports them, without secrets. */
+#include "cli/config/resolve.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -18,7 +18,7 @@
 
 #include "base/util/os/os_clock.h"
 #include "cli/config/dev_folder.h"
-#include "cli/config/env.h"
+#include "cli/config/sources.h"
 #include "cli/dev/build.h"
 #include "cli/text/text.h"
 #include "gateway/http/listen_address.h"

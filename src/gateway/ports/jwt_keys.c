@@ -19,7 +19,6 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/reason.h"
-#include "gateway/ports/jwt_claims.h"
 
 /* The functions below that return a string return NULL, or else a description of the expected input. */
 

@@ -1,5 +1,5 @@
-/* Checking and copying of the options for tokens: see jwt_options.h. */
-#include "gateway/ports/jwt_options.h"
+/* The gateway's options for tokens. The gateway and `mesh check-config` check them with the same code. */
+#include "gateway/ports/jwt.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -12,8 +12,8 @@
 #include "gateway/http/connection.h"
 #include "gateway/ports/exposure.h"
 #include "gateway/ports/hook_rule.h"
+#include "gateway/ports/jwt.h"
 #include "gateway/ports/jwt_keyring.h"
-#include "gateway/ports/jwt_options.h"
 #include "gateway/ports/oidc_provider.h"
 #include "gateway/websocket/server.h"
 

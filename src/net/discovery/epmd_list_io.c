@@ -2,7 +2,7 @@
 #include "base/util/alloc.h"
 #include "base/util/reason.h"
 #include "net/discovery/driver_io.h"
-#include "net/discovery/epmd_list.h"
+#include "net/discovery/epmd_sources.h"
 #include "net/distribution/codec/names.h"
 
 #define EPMD_HOSTS_MAX 1024u

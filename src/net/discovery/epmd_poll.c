@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
-#include "net/discovery/epmd_poll.h"
+#include "net/discovery/epmd_sources.h"
 #include "net/discovery/poller.h"
 #include "net/distribution/epmd/epmd.h"
 

@@ -16,7 +16,7 @@
 #include "base/util/os/os_file.h"
 #include "base/util/reason.h"
 #include "net/discovery/driver_io.h"
-#include "net/discovery/epmd_poll.h"
+#include "net/discovery/epmd_sources.h"
 #include "net/distribution/codec/names.h"
 #include "net/distribution/epmd/epmd_query_io.h"
 

@@ -1,9 +1,15 @@
-/* Parser of .hosts.erlang, a list of hosts that each end with a dot. It counts lines for error messages. */
+/* Parser of the file .hosts.erlang, which lists hosts as Erlang terms, each ended by a dot. No I/O.
+ *
+ *    'db1.example.com'.      % in single or double quotes
+ *    localhost.              % or a bare atom: a lowercase letter, then letters, digits, _ and @
+ *
+ * Whitespace and % comments separate tokens, and must follow a dot unless the file ends there. A host may contain only
+ * letters, digits and - . _ : so Erlang's escape sequences are rejected. It counts lines for error messages. */
 #include <string.h>
 
 #include <mesh/error.h>
 
-#include "net/discovery/hosts_file.h"
+#include "net/discovery/epmd_sources.h"
 
 #include "base/util/bytes.h"
 #include "base/util/utf8.h"

@@ -8,8 +8,8 @@
 #include "base/util/container_of.h"
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
+#include "net/distribution/codec/control.h"
 #include "net/distribution/codec/flags.h"
-#include "net/distribution/codec/truncated.h"
 #include "net/distribution/net_io.h"
 
 enum {

@@ -1,5 +1,11 @@
-/* Parser for erpc requests. Spawn options are compared as bytes, because a BEAM always encodes them the same way. */
-#include "net/otp/erpc.h"
+/* Fast path for the usual encoding of erpc and rpc requests (spawn.c handles the other forms and the replies):
+ *
+ *    call    29 {ReqId, From, Leader, {erpc, execute_call, 4}, [monitor]}    [Res, M, F, Args]
+ *    cast    29 {ReqId, From, Leader, {erpc, execute_cast, 3}, []}           [M, F, Args]
+ *
+ * Parses a request without decoding its arguments, and encodes the outcome. Spawn options are compared as bytes,
+ * because a BEAM always encodes them the same way. */
+#include "net/otp/spawn.h"
 
 #include "base/util/bytes.h"
 

@@ -21,8 +21,13 @@
 #ifndef NET_OTP_SPAWN_H
 #define NET_OTP_SPAWN_H
 
+#include <stddef.h>
+
+#include <mesh/bytes.h>
+
+#include "base/util/hash_table.h"
+#include "base/util/threads/lock.h"
 #include "net/otp/service.h"
-#include "net/otp/spawn_table.h"
 
 #define SPAWN_PER_PEER_MAX 4096 /* the most deferred calls of one peer; more fail with system_limit */
 
@@ -77,6 +82,31 @@ struct spawn_function {
     void *context;
 };
 
+/* ---- spawn_table.c: the functions that other nodes may call, keyed by module, name and arity ----
+ *
+ * A thread that has looked a function up may still run it after its removal. Thread-safe: the table has its own leaf
+ * lock. */
+
+struct spawn_table {
+    struct spin lock;
+    struct hash_table entries;
+};
+
+/* Frees the entries. A table needs no initialization, since a zeroed struct is an empty one. */
+void spawn_table_fini(struct spawn_table *table);
+
+/* Adds all functions or none. Copies the structs but not their strings. MESH_EEXISTS: a function is a duplicate. */
+int spawn_table_add(struct spawn_table *table, const struct spawn_function *functions, size_t count);
+
+/* Removes a function, which must be in the table. Its strings may be freed afterwards. */
+void spawn_table_remove(struct spawn_table *table, mesh_bytes module, mesh_bytes function, uint32_t arity);
+
+/* Copies a function to *out, or returns false if there is none. The names in *out last until it is removed. */
+bool spawn_table_find(struct spawn_table *table, mesh_bytes module, mesh_bytes function, uint32_t arity,
+                      struct spawn_function *out);
+
+/* ---- spawn.c: the server ---- */
+
 struct spawn_job;  /* a deferred call */
 struct spawn_peer; /* a peer with deferred calls */
 
@@ -123,5 +153,24 @@ bool spawn_abandon(struct spawn *spawn, mesh_bytes peer, uint64_t pid, mesh_term
 
 /* Drops the deferred calls of a disconnected peer. */
 void spawn_peer_down(struct spawn *spawn, mesh_bytes peer);
+
+/* ---- erpc.c: the fast path for the usual encoding of erpc and rpc requests. Stateless and thread-safe ---- */
+
+/* A parsed request. The fields point into the message. */
+struct erpc_call {
+    bool cast;
+    mesh_term res; /* the term that the caller of a call expects as the first element of the outcome */
+    mesh_bytes module, function;
+    mesh_term args; /* the function's arguments, as a proper list */
+    uint32_t arity;
+};
+
+/* Parses a CONTROL_SPAWN from control_read. Returns false and leaves out unchanged if the request has another form or
+ * is malformed; spawn_request handles those. */
+bool erpc_read(const struct control *request, struct erpc_call *out);
+
+/* Appends the exit reason that carries a call's outcome. stack is unused for SPAWN_RETURN, SPAWN_THROW and SPAWN_EXIT.
+ * Returns the errors of mesh_buf_reserve. */
+int erpc_encode_outcome(mesh_buf *out, mesh_term res, enum spawn_outcome outcome, mesh_term result, mesh_term stack);
 
 #endif

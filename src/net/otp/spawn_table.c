@@ -1,5 +1,5 @@
 /* Hash table of remotely callable functions. Only local code adds keys, so the hash needs no secret. */
-#include "net/otp/spawn_table.h"
+#include "net/otp/spawn.h"
 
 #include <stdlib.h>
 
@@ -8,7 +8,6 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"
-#include "net/otp/spawn.h"
 
 struct spawn_entry {
     struct hash_node hashed;

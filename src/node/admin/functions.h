@@ -34,7 +34,7 @@
  *    vitals()                   recent errors, lost peers, resources and reports: node/assembly/vitals.h
  *    ask(Node, Function, Args, TimeoutMs)
  *                               calls a function of a linked peer: {Error, Value} as from mesh_rpc, or :unlinked
- *    history(Seconds)           statistics of up to the last hour: node/assembly/stats_history.h
+ *    history(Seconds)           statistics of up to the last hour: node/assembly/stats_history.c
  *    log(Seconds)               [%{number, at_ms, level, message, fields}]: log_tail.h. 0: all retained lines
  *    crashing()                 [%{capability, module, id, crashes, ago_ms, backs_off}]: recently crashed ids
  *    crashes()                  [%{module, pattern, crashes, capability, id, reason, ago_ms}]: crashes since the start,

@@ -5,7 +5,6 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/hazards/diagnosis.h"
-#include "actor/runtime/hazards/unlisted.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"

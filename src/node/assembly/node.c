@@ -20,7 +20,6 @@
 #include "base/util/log/log.h"
 #include "net/groups/groups.h"
 #include "net/remote/remote.h"
-#include "node/assembly/stats_history.h"
 #include "node/assembly/vitals.h"
 #include "node/core/handover.h"
 #include "node/core/leaving.h"

@@ -25,7 +25,7 @@ int node_read_stats(struct mesh_node *node, const char *capability, const char *
 /* Implements mesh_trace_export. Returns the errors of exporter_start, or MESH_EEXISTS if the node exports already. */
 int node_export(struct mesh_node *node, const mesh_trace_options *options, mesh_reason *why);
 
-/* Takes the samples that are due for stats_history.h and vitals.h. now_ns is from clock_now_ns. */
+/* Takes the samples that are due for stats_history.c and vitals.h. now_ns is from clock_now_ns. */
 void node_tick(struct mesh_node *node, uint64_t now_ns);
 
 /* Stops and frees a node. On MESH_ESTUCK a handler has not returned: nothing is freed, and the call may be repeated.

@@ -1,5 +1,13 @@
-/* Ring buffer with the last hour of a node's statistics, sampled every ten seconds. Thread-safe. */
-#include "node/assembly/stats_history.h"
+/* History of a node's statistics: a sample every ten seconds for the last hour, so that a dashboard can show the time
+ * before it was opened. mesh_admin:history(Seconds), with 1 to 3600, returns lists of equal length, oldest first:
+ *
+ *    %{now_ms, at_ms: [...], span_ms: [...], calls: [...], errors: [...], call_p50_ns: [...], call_p99_ns: [...],
+ *      handler_p99_ns: [...], processes: [...], memory_bytes: [...], unsaved: [...]}
+ *
+ * at_ms is Unix time. The next six cover the interval since the previous sample: errors is as in
+ * module_stats_total_errors, and percentiles are 0 without calls. The last three are gauges; unsaved counts
+ * states that the store has not committed. Later versions may add keys. */
+#include "node/assembly/vitals.h"
 
 #include <pthread.h>
 #include <stdlib.h>

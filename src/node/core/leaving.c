@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "actor/runtime/routing/closing.h"
-#include "actor/runtime/routing/overdue.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/minmax.h"

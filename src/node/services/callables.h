@@ -8,7 +8,7 @@
 
 #include <mesh/cluster.h>
 
-#include "net/otp/spawn_table.h"
+#include "net/otp/spawn.h"
 
 enum { CALLABLES_MAX = 4096, CALLABLES_OPEN_MAX = 65536 };
 

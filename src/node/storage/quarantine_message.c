@@ -1,5 +1,6 @@
-/* Encoder and decoder of quarantine records: see quarantine_message.h. */
-#include "node/storage/quarantine_message.h"
+/* The encoding of a quarantine record, between C nodes (the `quarantine` message of docs/internals/protocol.md) and in
+ * a store. */
+#include "node/storage/quarantine_rows.h"
 
 #include <mesh/node.h>
 #include <mesh/pattern.h>

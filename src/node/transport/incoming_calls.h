@@ -6,7 +6,7 @@
  * thread that completes it. Each peer has a table of these calls, indexed by the pid sent to the caller. A demonitor or
  * a disconnect removes calls, and their outcomes are then discarded.
  *
- * Requests that erpc.h cannot parse, and calls to other functions, are left to the services. */
+ * Requests that erpc.c cannot parse, and calls to other functions, are left to the services. */
 #ifndef NODE_TRANSPORT_INCOMING_CALLS_H
 #define NODE_TRANSPORT_INCOMING_CALLS_H
 

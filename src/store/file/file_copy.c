@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "store/file/database/database_merge.h"
+#include "store/file/database/database.h"
 #include "store/file/directory.h"
 #include "store/file/file.h"
 #include "store/file/file_set.h"

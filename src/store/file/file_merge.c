@@ -19,7 +19,7 @@
 #include "base/util/minmax.h"
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
-#include "store/file/database/database_merge.h"
+#include "store/file/database/database.h"
 #include "store/file/file.h"
 #include "store/file/sqlite/sqlite.h"
 #include "store/front.h"

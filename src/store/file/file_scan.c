@@ -5,7 +5,7 @@
 
 #include "base/util/alloc.h"
 #include "store/engine.h"
-#include "store/file/database/database_merge.h"
+#include "store/file/database/database.h"
 #include "store/file/file.h"
 #include "store/file/file_set.h"
 #include "store/file/sqlite/sqlite.h"

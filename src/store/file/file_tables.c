@@ -3,7 +3,7 @@
 
 #include "base/util/bytes.h"
 #include "base/util/load.h"
-#include "store/file/database/database_merge.h"
+#include "store/file/database/database.h"
 #include "store/file/file_view.h"
 #include "store/file/sqlite/sqlite.h"
 

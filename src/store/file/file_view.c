@@ -2,7 +2,7 @@
 #include "store/file/file_view.h"
 
 #include "base/util/bytes.h"
-#include "store/file/database/database_merge.h"
+#include "store/file/database/database.h"
 
 /* A query that has passed so many superseded rows asks for a merge, which spares the next one that work. */
 enum { FILE_VIEW_WASTE_MAX = 1024, FILE_VIEW_COUNTED_PER_WASTE = 8 };

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cli/config/config.h"
+#include "cli/config/sources.h"
 #include "cli/text/text.h"
 #include "fuzz/fuzz.h"
 

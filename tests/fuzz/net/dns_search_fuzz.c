@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "fuzz/fuzz.h"
-#include "net/discovery/dns/dns_search.h"
+#include "net/discovery/dns/dns.h"
 
 static void check(struct dns_search_sources sources)
 {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "net/otp/erpc.h"
+#include "net/otp/spawn.h"
 #include "node/admin/arguments.h"
 
 enum erpc_fate { ERPC_REFUSED, ERPC_LEFT, ERPC_CALL, ERPC_REQUEST };

@@ -6,7 +6,7 @@
 #include <mesh/error.h>
 
 #include "fuzz/fuzz.h"
-#include "net/discovery/hosts_file.h"
+#include "net/discovery/epmd_sources.h"
 
 static void check_again(const mesh_bytes *hosts, size_t count)
 {

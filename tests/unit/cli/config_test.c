@@ -3,7 +3,7 @@
 
 #include <unistd.h>
 
-#include "cli/config/config.h"
+#include "cli/config/sources.h"
 #include "cli/text/text.h"
 
 static const char sound[] = "# all kinds of values\n"

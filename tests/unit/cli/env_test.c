@@ -1,7 +1,7 @@
 /* Tests of settings from environment variables, and of ${NAME} expansion. */
 #include "support/check.h"
 
-#include "cli/config/env.h"
+#include "cli/config/sources.h"
 #include "cli/text/text.h"
 
 static void set(const char *name, const char *value)

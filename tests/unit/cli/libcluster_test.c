@@ -2,10 +2,8 @@
  * refused with its cause. */
 #include "support/check.h"
 
-#include "cli/config/config.h"
-#include "cli/config/env.h"
-#include "cli/config/flags.h"
 #include "cli/config/options.h"
+#include "cli/config/sources.h"
 
 static const char *or_none(const char *text)
 {

@@ -2,9 +2,9 @@
 #include "support/check.h"
 
 #include "base/term/local_buf.h"
-#include "cli/config/flags.h"
 #include "cli/config/options.h"
-#include "cli/config/shown.h"
+#include "cli/config/resolve.h"
+#include "cli/config/sources.h"
 #include "cli/text/text.h"
 
 /* Takes all words as flags. The reason of the first that is refused; NULL when none is. */

@@ -3,7 +3,7 @@
  * must equal the arrays too. */
 #include <unistd.h>
 
-#include "store/file/database/database_merge.h"
+#include "store/file/database/database.h"
 #include "store/file/file.h"
 #include "store/file/journal.h"
 #include "support/check.h"

@@ -6,7 +6,7 @@
 #include <mesh.h>
 
 #include "base/util/load.h"
-#include "store/file/database/database_merge.h"
+#include "store/file/database/database.h"
 #include "store/file/file.h"
 #include "store/file/sqlite/sqlite.h"
 #include "store/file/sqlite/vfs.h"

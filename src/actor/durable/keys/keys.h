@@ -13,7 +13,7 @@
  *
  * A repeat needs an equal payload, which may be encoded otherwise: a BEAM orders a map's atoms as it has loaded them.
  * But releases before 0.4 compare the hash of the payload's bytes, and take the rest of the value for the reply. So the
- * row stays as they know it. Unless those bytes are canonical (base/term/canonical.h), it gets a companion, which they
+ * row stays as they know it. Unless those bytes are canonical (base/term/canonical.c), it gets a companion, which they
  * take for an unused key. That is read only if a repeat has other bytes:
  *
  *     name   two NULs, and a hash of the key and of the payload's hash

@@ -16,7 +16,6 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/posts/posts_rows.h"
-#include "actor/durable/posts/posts_send.h"
 #include "actor/durable/posts/posts_throttle.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"

@@ -33,7 +33,9 @@ struct actor;
 struct coroutine;
 struct message;
 struct posts;
+struct posts_view;
 struct runtime;
+struct worker;
 
 enum {
     POSTS_CRASHES = 8,   /* after this many MESH_ECRASHED from an older receiver, the sender takes a post back */
@@ -92,5 +94,23 @@ bool posts_are_waiting(const struct posts *posts);
 bool posts_are_fresh(const struct posts *posts);
 
 void posts_free(struct posts *posts);
+
+/* ---- posts_send.c: the sending of one copy of a post ---- */
+
+struct posts_copy {
+    uint64_t number;
+    uint64_t predecessor; /* 0 unless it is a follower */
+    bool is_first;        /* tells the receiver that no earlier copy can have reached a handler */
+};
+
+/* Needs ownership of the sender a. After MESH_OK exactly one event follows, and after an error none. */
+int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, const struct posts_view *v);
+
+/* Returns the event (posts.h) for a copy that has failed with this error. */
+uint64_t posts_failure_event(struct posts_copy copy, int error);
+
+/* Whether the event says that the receiver is absent or overloaded. The copy has then reached no handler, and the posts
+ * of other senders would fail too. */
+bool posts_is_not_taken(uint64_t event);
 
 #endif

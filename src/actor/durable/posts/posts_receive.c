@@ -8,7 +8,7 @@
  * A reserved post has its tag for a number, and a seventh element: :reserve, which is answered with {:reserved, Nonce};
  * that nonce, to deliver it; or :release, which is answered with :refused.
  *
- * A follower (posts_queues.h) or a first copy (posts_send.h) has three elements after the payload: the nonce or 0, the
+ * A follower (posts_queues.h) or a first copy (posts_send.c) has three elements after the payload: the nonce or 0, the
  * predecessor or 0, and whether it is a first copy. A follower is answered with :skipped if it is not the next post.
  *
  * Posts can be sent again, so they must not hold up callers. The posts that are in the mailbox together form a *round*,

@@ -1,8 +1,7 @@
-/* Sending one copy of a post: see posts_send.h. posts_receive.c has the forms of the message. The completion callbacks
- * run on any thread. */
-#include "actor/durable/posts/posts_send.h"
-
+/* Sends one copy of a post, and turns its outcome into a MESSAGE_POSTS for the sender. posts_receive.c has the forms of
+ * the message. The completion callbacks run on any thread. */
 #include "actor/durable/posts/posts.h"
+
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/incoming.h"

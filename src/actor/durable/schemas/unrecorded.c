@@ -1,6 +1,7 @@
-/* The search for data without a record: see unrecorded.h. No index leads from a table to its processes, so it tries a
- * bounded number of them. Names and rows are copied, because a store's callbacks run under its locks. */
-#include "actor/durable/schemas/unrecorded.h"
+/* Tells a state or table that was never written from one whose data predates the records (schema_rows.h). No index
+ * leads from a table to its processes, so it tries a bounded number of them. Names and rows are copied, because a
+ * store's callbacks run under its locks. */
+#include "actor/durable/schemas/schemas.h"
 
 #include "actor/durable/delivery/letter_rows.h"
 #include "base/term/items.h"

@@ -15,7 +15,7 @@
 #include "actor/durable/tables/overlay_cache.h"
 #include "actor/durable/tables/tables.h"
 #include "actor/durable/tables/tables_load.h"
-#include "actor/runtime/hazards/unlisted.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"

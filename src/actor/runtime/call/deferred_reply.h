@@ -2,7 +2,7 @@
  *
  * A handler may keep a call's mesh_from and reply later. Until then the call is on its process's list. A process with
  * such calls is not passivated, and if it ends they fail with MESH_ENOREPLY. A move or a reload waits for them up to a
- * deadline (overdue.h).
+ * deadline (overdue.c).
  *
  * A reply may depend on a later request, so the mailbox is open while a move waits. But then new calls could keep the
  * list from ever emptying. So if one is deferred in the wait's first second, the mailbox closes for the next two

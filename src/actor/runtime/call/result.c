@@ -8,8 +8,8 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "actor/runtime/typed/pointers.h"
 #include "actor/runtime/typed/scratch.h"
+#include "actor/runtime/typed/typed_state.h"
 #include "base/util/container_of.h"
 #include "base/util/hot_path.h"
 

@@ -1,5 +1,6 @@
-/* The search for members that a saved struct does not list: see unlisted.h. */
-#include "actor/runtime/hazards/unlisted.h"
+/* Finds members that a saved struct's field table does not list. They show as gaps between the listed members that are
+ * larger than padding. A struct compiled before release 0.5 records no alignments, and is not reported. */
+#include "actor/runtime/hazards/diagnosis.h"
 
 #include <stdlib.h>
 #include <string.h>

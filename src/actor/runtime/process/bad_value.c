@@ -1,5 +1,9 @@
-/* Detection of handlers that failed because of a client's value: see bad_value.h. */
-#include "actor/runtime/process/bad_value.h"
+/* Detects that a handler has failed because of a bad value from a client, such as an empty id.
+ *
+ * Such a failure refuses only that message, or one client could crash a process for all others. A durable process
+ * undoes the step, and any other process keeps what the handler has changed. A durable handler can request the same
+ * treatment with mesh_roll_back. */
+#include "actor/runtime/process/callback.h"
 
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/ticket.h"

@@ -2,8 +2,12 @@
 #ifndef ACTOR_RUNTIME_PROCESS_CALLBACK_H
 #define ACTOR_RUNTIME_PROCESS_CALLBACK_H
 
+#include <mesh/term.h>
+
 #include "actor/runtime/running_step.h"
 #include "actor/runtime/scheduler/coroutine.h"
+
+struct message;
 
 /* ---- Running a callback: inside the runtime, on the process's coroutine ---- */
 
@@ -77,5 +81,16 @@ static inline bool callback_is_last(const mesh_process *self)
 
 /* Returns the callback that the calling thread runs for the process `number` of rt, or IN_RUNTIME. Any thread. */
 enum callback callback_of(const struct runtime *rt, uint64_t number);
+
+/* ---- bad_value.c: failures that a client's bad value has caused. These run on the process's coroutine ---- */
+
+/* Whether the error rc may be due to a client's invalid value. rc comes from m's handler or, if m is NULL, from a
+ * step's save. If so, it logs the failure, and the caller must free c->self.reason. If m came from a client or was
+ * rolled back, it also builds the error reply in *refusal. */
+bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal);
+
+/* If bad_value_explains accepts rc, fails only the message m, cancels any requested stop or checkpoint, and returns
+ * true. For non-durable processes only. */
+bool bad_value_fail_message(struct coroutine *c, struct message *m, int rc);
 
 #endif

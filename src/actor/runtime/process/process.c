@@ -16,7 +16,6 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
-#include "actor/runtime/process/bad_value.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/lru.h"
 #include "actor/runtime/process/overload.h"

@@ -15,6 +15,8 @@
 #ifndef ACTOR_RUNTIME_ROUTING_CLOSING_H
 #define ACTOR_RUNTIME_ROUTING_CLOSING_H
 
+#include <mesh/bytes.h>
+
 #include "actor/runtime/actor.h"
 #include "actor/runtime/runtime.h"
 
@@ -52,5 +54,20 @@ struct closing_work {
 /* Scans all processes for remaining work. Also signals the idle processes that have pending fetches, so that they
  * notice a stop and end these fetches. */
 struct closing_work closing_find_work(struct runtime *rt);
+
+/* ---- overdue.c: the deadlines for a process that delays its move or its reload ---- */
+
+/* The deadlines, in multiples of the option drain_ms. */
+enum {
+    OVERDUE_REPLY_DRAINS = 2,   /* how long a move or a reload waits for deferred replies */
+    OVERDUE_HANDLER_DRAINS = 6, /* how long a drain waits for one handler */
+};
+
+/* Interrupts the busy processes whose shard has left for another node, unless they have finished a handler within
+ * patience_ns. Call it repeatedly, to catch waits that begin later. Any thread, without a lock. */
+void overdue_interrupt(struct runtime *rt, uint64_t patience_ns);
+
+/* Logs that a process is overdue. `delays` names what waits for it: "move" or "reload". Any thread, without a lock. */
+void overdue_log(struct runtime *rt, const struct class *class, mesh_bytes id, const char *delays);
 
 #endif

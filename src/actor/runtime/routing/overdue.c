@@ -1,5 +1,10 @@
-/* Interruption of the processes that delay a drain: see overdue.h. Runs on the cluster's runner. */
-#include "actor/runtime/routing/overdue.h"
+/* Overdue processes: the deadlines for a process that delays its move or its reload.
+ *
+ * An overdue process fails its deferred calls (deferred_reply.h). On a draining node it is also interrupted: its
+ * handler's calls return MESH_ESTOPPING, and its queued requests go to the new node. A rebalance interrupts no handler,
+ * since a slow one delays only its own id. A handler that computes or is in mesh_blocking cannot be interrupted.
+ * The interruption runs on the cluster's runner. */
+#include "actor/runtime/routing/closing.h"
 
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/routing/shard.h"

@@ -21,7 +21,7 @@ void route_end_interruption(struct runtime *rt, struct actor *a);
 /* Whether the process is alive. This turns false before any monitor or link is notified of the end. Thread-safe. */
 bool route_is_alive(struct runtime *rt, uint64_t number);
 
-/* Marks a process as overdue (overdue.h), but does not interrupt its wait. Returns false if it is already marked or is
+/* Marks a process as overdue (overdue.c), but does not interrupt its wait. Returns false if it is already marked or is
  * not running, or if this node holds its shard. Thread-safe. */
 bool route_mark_overdue(struct runtime *rt, uint64_t number);
 

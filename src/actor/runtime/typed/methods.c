@@ -14,7 +14,6 @@
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "actor/runtime/typed/pointers.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/containers/arena.h"
 #include "base/json/convert_typed_read.h"

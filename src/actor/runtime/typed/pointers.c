@@ -1,5 +1,8 @@
-/* The checks of the pointers in a state or a result: see pointers.h. */
-#include "actor/runtime/typed/pointers.h"
+/* The checks of the pointers in a state or a result.
+ *
+ * A pointer to a local variable is always detected. A node with guard_states also reports hazards. To detect pointers
+ * to table rows and results that are no longer valid, it keeps a limited number of these until the callback returns. */
+#include "actor/runtime/typed/typed_state.h"
 
 #include <dlfcn.h>
 

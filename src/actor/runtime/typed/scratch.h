@@ -18,7 +18,7 @@ struct scratch {
     int status;               /* the HTTP status of `refusal` */
     int failure;              /* the error of the first post, reminder, table write or broadcast that has failed */
 
-    /* Used only with guard_states, to check the pointers in the state (pointers.h). */
+    /* Used only with guard_states, to check the pointers in the state (pointers.c). */
     const void *block; /* a copy of the pointer that is stored after the state, to detect an overrun of the state */
     bool tracks_views;
     uint32_t view_count;

@@ -12,7 +12,6 @@
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "actor/runtime/typed/pointers.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/term/fields/memory.h"
 #include "base/term/fields/method.h"

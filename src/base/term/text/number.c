@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "base/term/local_buf.h"
-#include "base/term/text/decimal.h"
 #include "base/util/utf8.h"
 
 /* Fallback for decimal_of_double: finds the fewest digits that parse back to value, with snprintf and strtod. For a

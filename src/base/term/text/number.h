@@ -2,6 +2,8 @@
 #ifndef BASE_TERM_TEXT_NUMBER_H
 #define BASE_TERM_TEXT_NUMBER_H
 
+#include <stdint.h>
+
 #include <mesh/term.h>
 
 #define NUMBER_FLOAT_MAX 32
@@ -22,5 +24,30 @@ int number_integer_text(bool negative, mesh_bytes magnitude, mesh_buf *out);
 
 /* Appends the integer term for valid digits of base 10 or 16. Returns MESH_EINVAL if there are too many digits. */
 int number_integer(bool negative, const char *digits, size_t len, unsigned base, mesh_buf *out);
+
+/* ---- decimal.c: between doubles and decimal digits ----
+ *
+ * The results are correctly rounded, as those of strtod and printf are. In rare cases a function returns false, and the
+ * caller falls back on them. Thread-safe. */
+
+/* The number digits × 10^exponent. */
+struct decimal {
+    uint64_t digits;
+    long exponent;
+};
+
+bool decimal_to_double(struct decimal d, double *out);
+
+/* Rounds a positive, finite value to 15, 16 or 17 digits: the fewest that parse back to it. They may end in zeros. */
+bool decimal_of_double(double value, struct decimal *out);
+
+/* Writes the decimal digits of n, at most 20, so that they end at `end`. Returns the address of the first digit. */
+static inline char *decimal_put_digits(char *end, uint64_t n)
+{
+    do
+        *--end = (char)('0' + n % 10);
+    while ((n /= 10) > 0);
+    return end;
+}
 
 #endif

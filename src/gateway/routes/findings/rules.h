@@ -6,7 +6,7 @@
 
 #include "base/term/items.h"
 #include "base/util/bytes.h"
-#include "gateway/routes/findings/survey.h"
+#include "gateway/routes/findings/findings.h"
 
 enum finding_kind {
 #include "gateway/routes/findings/kinds.def"

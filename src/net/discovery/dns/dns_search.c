@@ -1,6 +1,6 @@
-/* Applies the system's search list to a name. It parses resolv.conf itself, because not all versions of c-ares disclose
- * the settings that they have read. */
-#include "net/discovery/dns/dns_search.h"
+/* Expands a relative DNS name with the system's search domains, as resolv.conf(5) describes. It parses resolv.conf
+ * itself, because not all versions of c-ares disclose the settings that they have read. */
+#include "net/discovery/dns/dns.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,6 +1,9 @@
-/* Repair of a truncated message: descends past the complete elements to the truncated one, then closes every open
- * container. */
-#include "net/distribution/codec/truncated.h"
+/* Repair of a truncated message. Only a prefix of an oversized message is kept, which nearly always identifies the
+ * caller. This turns the prefix into a valid control tuple and message: missing, truncated or too deep elements become
+ * a placeholder atom, and maps lose their missing keys. The normal parsers can then find the caller to notify.
+ *
+ * It descends past the complete elements to the truncated one, then closes every open container. */
+#include "net/distribution/codec/control.h"
 
 #include <mesh/error.h>
 

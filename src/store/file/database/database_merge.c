@@ -1,6 +1,6 @@
 /* Merges the journal's commits into the file store's database, in key order and in one transaction, and sweeps its
- * holes. Runs on the merge thread. */
-#include "store/file/database/database_merge.h"
+ * holes. Runs on the merge thread. file.c describes the stored format. */
+#include "store/file/database/database.h"
 
 #include <stdlib.h>
 

@@ -11,7 +11,7 @@
 #include "base/util/array.h"
 #include "base/util/reason.h"
 #include "store/engine.h"
-#include "store/file/database/database_merge.h"
+#include "store/file/database/database.h"
 #include "store/file/directory.h"
 #include "store/file/file.h"
 #include "store/file/file_set.h"

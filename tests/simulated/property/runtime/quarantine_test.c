@@ -6,7 +6,7 @@
 #include "support/check.h"
 
 #include "actor/runtime/crash/quarantine_table.h"
-#include "node/storage/quarantine_message.h"
+#include "node/storage/quarantine_rows.h"
 #include "support/random.h"
 
 enum { REPLICAS = 3, IDS = 3, BUILDS = 2, KEYS = IDS * BUILDS, MESSAGES = 3, STEPS = 150, FIRST_MS = 30000 };

@@ -4,7 +4,6 @@
 
 #include <mesh/error.h>
 
-#include "base/placement/capped.h"
 #include "base/placement/ring.h"
 #include "base/util/random.h"
 #include "base/util/siphash.h"

@@ -1,6 +1,6 @@
 /* Tests of the search list: its sources, their precedence, and the order of the names. */
 
-#include "net/discovery/dns/dns_search.h"
+#include "net/discovery/dns/dns.h"
 #include "support/check.h"
 
 /* expected: the names, joined by spaces. */

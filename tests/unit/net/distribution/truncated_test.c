@@ -1,5 +1,5 @@
 /* Tests of repairing truncated messages: a cut at any byte gives valid terms that still identify the caller. */
-#include "net/distribution/codec/truncated.h"
+#include "net/distribution/codec/control.h"
 
 #include "support/fixtures/terms.h"
 #include "unit/net/distribution/recorded.h"

@@ -1,6 +1,6 @@
 /* Tests of the erpc fast-path parser and of outcome encoding. Each truncated or corrupted request must be rejected,
  * left to the services, or parsed as they would parse it. */
-#include "net/otp/erpc.h"
+#include "net/otp/spawn.h"
 
 #include "fuzz/net/erpc.h"
 #include "support/check.h"

@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "store/file/database/database_merge.h"
+#include "store/file/database/database.h"
 #include "store/file/file.h"
 #include "store/file/sqlite/sqlite.h"
 #include "store/file/sqlite/vfs.h"

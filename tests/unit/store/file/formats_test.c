@@ -13,7 +13,7 @@
 
 #include <mesh.h>
 
-#include "store/file/database/database_merge.h"
+#include "store/file/database/database.h"
 #include "store/file/file.h"
 #include "store/scan.h"
 #include "support/check.h"

@@ -4,7 +4,7 @@
 #include <sqlite3.h>
 #include <unistd.h>
 
-#include "store/file/database/database_merge.h"
+#include "store/file/database/database.h"
 #include "support/check.h"
 #include "support/store/disk.h"
 #include "support/store/folder.h"
