@@ -1,6 +1,5 @@
 """The peers and reloads of the soak test. They are paced so that a node reaches their bounds in the first half."""
 import itertools
-import random
 import subprocess
 import threading
 import time
@@ -35,11 +34,10 @@ class Churn:
     def unreached(self) -> list[str]:
         return [kind for kind, bound in BOUNDS.items() if self.counts[kind] < bound]
 
-    def join(self, peer: Node, name: str) -> None:
-        """The peer is given one address, and has to find the others."""
+    def join(self, peer: Node, name: str, listed: list[Node]) -> None:
         peer.name = f"{name}@{peer.host}"
         peer.log.write_text("")
-        peer.start([random.choice(self.nodes)])
+        peer.start(listed)
 
         def is_ready() -> bool:
             peer.assert_running()
@@ -56,14 +54,14 @@ class Churn:
         """A guest is a member of the cluster without capabilities."""
         visits = BOUNDS["guest left"] * GUEST_DIES_EVERY / (GUEST_DIES_EVERY - 1)
         for number in self.paced(self.bounds_reached_s / visits):
-            self.join(peer, f"guest{number}")
+            self.join(peer, f"guest{number}", self.nodes)
             self.end(peer, "guest", dies=number % GUEST_DIES_EVERY == 0)
 
     def workers(self, peer: Node) -> None:
-        """A worker takes a quarter of the shards, and so leaves or dies with running processes."""
+        """A worker is given one address. It takes a quarter of the shards, and so ends with running processes."""
         for number in self.paced(2 * WORKER_S):
             peer.install(self.builds)
-            self.join(peer, f"worker{number}")
+            self.join(peer, f"worker{number}", [self.nodes[number % len(self.nodes)]])
             self.await_ring(len(self.nodes) + 1)
             self.quiet.wait(WORKER_S)
             self.end(peer, "worker", dies=number % 3 == 2)
