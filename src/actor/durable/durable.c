@@ -128,7 +128,6 @@ static enum fate durable_refuse_step(struct coroutine *c, struct actor *a, struc
     return process_keep_or_remove(c->self.runtime, c->worker, a) == ACTOR_KEPT ? durable_keep_or_end(c, a) : ACTOR_GONE;
 }
 
-/* Handles m in a step. */
 static enum fate durable_run_step(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct step step;

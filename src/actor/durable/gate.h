@@ -132,7 +132,6 @@ struct gate {
     char names[];                          /* capability, module and id */
 };
 
-/* The result of a step. */
 struct gate_step {
     mesh_bytes state;        /* data NULL: unchanged */
     bool deletes;            /* delete the state. A process without a state is deleted with its last row */

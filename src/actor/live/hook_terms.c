@@ -15,8 +15,6 @@
 
 #define HOOK_TERMS_REQUEST "{:\"$hook\", %{method: ~b, path: ~b, query: ~b, route: ~b, headers: ~t, body: ~b}}"
 
-/* ---- Headers ---- */
-
 /* Returns the number of headers, and sets *r to the first. Another term has none, and fails mesh_read_empty. */
 static uint32_t hook_terms_open(mesh_term headers, mesh_reader *r)
 {
@@ -62,8 +60,6 @@ static bool hook_terms_may_send(mesh_term headers)
     }
     return mesh_read_empty(&r) == MESH_OK;
 }
-
-/* ---- Requests and replies ---- */
 
 int hook_terms_put_request(mesh_buf *out, const mesh_hook_request *request)
 {

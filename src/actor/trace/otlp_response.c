@@ -67,7 +67,6 @@ static uint32_t otlp_read_escape(struct otlp_cursor *c)
     return character >= 0xd800 && character <= 0xdfff ? 0xfffd : character;
 }
 
-/* Reads the token that begins with `first`. */
 static void otlp_read_token(struct otlp_cursor *c, int first, struct otlp_token *token)
 {
     uint8_t bytes[4] = {(uint8_t)first};

@@ -33,7 +33,6 @@ struct fair_queue {
 
 void fair_queue_push(struct fair_queue *q, struct fair_item *item);
 
-/* Returns the number of a tenant's items. */
 uint32_t fair_queue_held(struct fair_queue *q, uint64_t tenant);
 
 /* These return the next item, or NULL if the queue is empty. The pop functions also remove it. */

@@ -58,7 +58,6 @@ void *slab_get(struct slab_pool *pool, struct slab_cache *cache, size_t bytes);
 /* Frees a cell and zeroes its state word. bytes is the size passed to slab_get. cache is the worker's, or NULL. */
 void slab_put(struct slab_pool *pool, struct slab_cache *cache, void *cell, size_t bytes);
 
-/* Returns all cached cells to the pool. */
 void slab_cache_flush(struct slab_pool *pool, struct slab_cache *cache);
 
 /* These allocate and free a zeroed array, using calloc above SLAB_MAX_BYTES. Thread-safe. slab_array_get returns NULL

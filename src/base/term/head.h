@@ -94,7 +94,6 @@ static inline bool head_is_atom_name(mesh_bytes name)
            characters <= MESH_ATOM_MAX_CHARS;
 }
 
-/* Validates an atom's encoding and length. */
 static inline bool head_is_valid_atom(const struct head *h)
 {
     if (h->tag == TAG_ATOM || h->tag == TAG_SMALL_ATOM) /* Latin-1: one byte per character */

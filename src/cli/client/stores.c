@@ -106,8 +106,6 @@ int stores_call_holder(struct client *c, const char *function, mesh_term args, m
     return done || code != EXIT_DONE ? code : client_fail(c, reason.text);
 }
 
-/* ---- Letters ---- */
-
 static int stores_build_filter(const struct stores_filter *filter, mesh_buf *out)
 {
     const char *const keys[] = {"capability", "module", "id", "kind"};

@@ -35,7 +35,6 @@ bool identity_cookie_file(const struct settings *s, const char *home, char *path
  * regular file without group or other permissions. The reason for a failure starts with the path. */
 bool cookie_read(const char *path, char cookie[COOKIE_SIZE], mesh_reason *reason);
 
-/* Parses the contents of a cookie file. */
 bool cookie_parse(const char *text, size_t len, char cookie[COOKIE_SIZE], mesh_reason *reason);
 
 #endif

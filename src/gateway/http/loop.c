@@ -144,7 +144,6 @@ bool loops_init(struct loops *all, unsigned max_threads)
     return loops_call_on_new_thread(all, loops_create_next) && all->at[0] != NULL;
 }
 
-/* Starts the next loop. */
 bool loops_start(struct loops *all)
 {
     struct loop **loop = &all->at[all->started];

@@ -222,7 +222,6 @@ void ws_socket_start(void *context, struct stream *stream, mesh_bytes unread);
 void ws_socket_send(struct ws_socket *s, struct stream_block *frame);
 void ws_socket_give(struct ws_socket *s, struct stream_block *frame);
 
-/* Notes that a join of the socket was accepted. */
 void ws_socket_note_join(struct ws_socket *s);
 
 /* Ends all channels and begins the closing handshake, unless it has begun. `reason` is ASCII. */

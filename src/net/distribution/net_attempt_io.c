@@ -479,7 +479,6 @@ static bool attempt_adopt_name(struct attempt *s)
     return true;
 }
 
-/* Processes the buffered input. */
 static void attempt_process_input(struct attempt *s)
 {
     struct net *net = s->net;

@@ -86,7 +86,6 @@ static void resume_on_connected(void *context, int fd, const union socket_addres
 
 static const struct connect_fns resume_connect_fns = {.connected = resume_on_connected, .closed = attempt_release};
 
-/* The attempts in progress to resume a link. */
 struct resume_attempts {
     unsigned unanswered;
     bool connected;

@@ -71,7 +71,6 @@ static inline struct outbox_item *outbox_list_last(const struct outbox_list *lis
     return container_of(list->tail, struct outbox_item, next);
 }
 
-/* Appends all of `from` to `to`. */
 static inline void outbox_list_move(struct outbox_list *to, struct outbox_list *from)
 {
     if (from->first == NULL)

@@ -243,7 +243,6 @@ void pg_peer_down(struct pg *pg, mesh_bytes peer)
     pg_drop_peer(&p->hashed);
 }
 
-/* Forgets the peer's scope process and its members. */
 static void pg_forget_process(struct pg *pg, struct pg_peer *p)
 {
     pg_clear(pg, p);

@@ -74,7 +74,6 @@ void pg_monitored(struct pg *pg, mesh_bytes peer, const struct control *monitor)
 int pg_join(struct pg *pg, mesh_term group, uint64_t number);
 void pg_leave(struct pg *pg, mesh_term group, uint64_t number);
 
-/* Removes an exited process from all groups. */
 void pg_process_exited(struct pg *pg, uint64_t number);
 
 /* pg_is_member returns whether a local process is in any group, and pg_count_groups_of in how many. */
@@ -88,7 +87,6 @@ bool pg_is_settled(const struct pg *pg);
 
 bool pg_has_local_members(const struct pg *pg);
 
-/* Returns whether a group has members. */
 bool pg_has(const struct pg *pg, mesh_term group);
 
 /* Returns whether a peer has members in the group or has not reported its members yet. */

@@ -36,7 +36,6 @@
 
 enum { REMOTE_LOGS_PER_SECOND = 5, REMOTE_LEASE_MS = 1000 };
 
-/* An incoming call in flight. */
 struct incoming_call {
     struct remote *remote;
     uint64_t number;  /* the local pid, as a number, from which the reply is sent */

@@ -64,7 +64,6 @@ struct remote_relation {
     uint8_t bytes[];
 };
 
-/* Outgoing calls that await their replies. */
 struct outgoing_calls {
     struct spin lock; /* guards this struct; no other lock is taken while it is held */
     struct handle_table numbers;

@@ -54,8 +54,6 @@ static bool purge_begin(struct purge *p, mesh_term capability, mesh_term module,
                    : mesh_match(after, "nil") == MESH_OK || mesh_match(after, "~b", &e->of.id) == MESH_OK;
 }
 
-/* ---- saved ---- */
-
 enum spawn_outcome admin_saved(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct purge p = {.keys = false};
@@ -74,8 +72,6 @@ enum spawn_outcome admin_saved(struct functions *f, mesh_term args, mesh_buf *re
     store_page_fini(&p.page);
     return rc == MESH_OK ? SPAWN_RETURN : outcome_of_store(rc, result);
 }
-
-/* ---- purge ---- */
 
 /* Reads the next page of states, or after the last one of keys, and builds the cursor that follows it. */
 static int purge_read_page(struct store *store, struct purge *p, mesh_buf *next)

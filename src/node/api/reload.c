@@ -28,7 +28,6 @@
 
 /* ---- Comparing types ---- */
 
-/* The check of one module. */
 struct reload_check {
     mesh_node *node;
     const mesh_reload_options *options;

@@ -26,8 +26,6 @@ static bool emergency_step(struct mesh_node *node, void (*step)(void *node), enu
     return crash_run_until(&node->runtime, step, node, crash_deadline_ns(&node->runtime, which));
 }
 
-/* ---- Leaving the cluster ---- */
-
 /* Hands the processes to peers. Returns early only on success, if that is pointless, or if a normal stop gave up. */
 static void emergency_hand_over(void *arg)
 {
@@ -74,8 +72,6 @@ static void emergency_leave_cluster(struct mesh_node *node)
                          emergency_step(node, emergency_interrupt, CRASH_INTERRUPTED);
     (void)emergency_step(node, drained ? emergency_finish_calls : emergency_give_up, CRASH_CLOSED);
 }
-
-/* ---- Saving, reporting and flushing ---- */
 
 static void emergency_save(void *arg)
 {

@@ -49,7 +49,6 @@ enum spawn_outcome tool_outcome(int built, mesh_buf *result);
 /* Sends a message, unless `built` is an error, and returns `built`. If the receiver's node is gone, nothing happens. */
 int tool_send(const struct tool_call *q, const mesh_pid *to, const mesh_buf *message, int built);
 
-/* Returns the pid of a local number. */
 mesh_pid tool_pid(const struct tool_call *q, uint64_t number);
 
 /* Appends text as an Erlang charlist. */

@@ -11,7 +11,6 @@
 
 #include "store/store.h"
 
-/* One row of a process. */
 struct records_row {
     struct store_id of;
     struct store_row row; /* a state's value has data NULL if the process has none */

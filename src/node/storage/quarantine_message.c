@@ -12,8 +12,6 @@
 
 #define QUARANTINE_AGE_MAX_MS (UINT64_C(1) << 40) /* long forgotten, and far from overflowing */
 
-/* ---- encoding ---- */
-
 int quarantine_message_write_record(const struct quarantine_record *r, int64_t now_ms, mesh_buf *out)
 {
     const uint64_t age_ms = now_ms > r->since_ms ? (uint64_t)(now_ms - r->since_ms) : 0;
@@ -37,8 +35,6 @@ int quarantine_message_write(const struct quarantine_record *r, int64_t now_ms, 
     int rc = quarantine_message_write_record(r, now_ms, &record);
     return rc ? rc : mesh_build(out, "{:mesh, 1, :quarantine, ~t}", mesh_buf_term(&record));
 }
-
-/* ---- decoding ---- */
 
 /* The name becomes an atom, and appears in logs. */
 static bool quarantine_message_is_signal(mesh_bytes name)

@@ -54,7 +54,6 @@ struct wire_packet {
     uint64_t number, due_ns;
 };
 
-/* One node's end of a link. */
 struct wire_end {
     struct wire_end *next;
     struct wires_node *at;

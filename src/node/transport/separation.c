@@ -15,8 +15,6 @@ enum {
     SEPARATION_TWIN_MS = 30000,    /* a node with the same name counts as gone after this much silence */
 };
 
-/* ---- missing nodes ---- */
-
 /* Whether a listed node without a link should be in the cluster. Gossip and epmd also list other clusters' nodes. */
 static bool separation_is_missing(const struct junction *j, const struct junction_strategy *s,
                                   const struct roster_peer *peer)
@@ -45,8 +43,6 @@ static void separation_list_missing(const struct junction *j, struct item_list *
                       clock_now_ms() - peer->failure.since_ms, peer->failure.why);
     }
 }
-
-/* ---- other causes ---- */
 
 /* Adds a reason why the node is cut off to the report `apart`. Returns whether it is time to log this kind again. */
 static bool separation_report(struct junction *j, struct item_list *apart, enum separation_kind kind, const char *name,

@@ -19,7 +19,6 @@ struct file_layer {
     struct unmerged_node *names, *tags; /* their roots */
 };
 
-/* A row of a walk. */
 struct file_view_row {
     bool exists;
     int layer; /* the number of layers, if it is in the database */

@@ -7,8 +7,6 @@
 #include "base/util/load.h"
 #include "store/tag_key.h"
 
-/* ---- Names ---- */
-
 mesh_bytes unmerged_key_of(mesh_bytes name, mesh_bytes table)
 {
     const uint8_t *separator = (const uint8_t *)name.data + table.len;
@@ -39,8 +37,6 @@ static bool unmerged_is_range(mesh_bytes from, mesh_bytes to)
     return bytes_compare(to, unmerged_name_of(end, table, (mesh_bytes){NULL, 0})) <= 0 &&
            to.len - table.len - 1 <= STORE_TABLE_KEY_MAX + 1;
 }
-
-/* ---- Tags ---- */
 
 /* Keeps r->tagged in step with the tags of the process. */
 static void unmerged_put_tag(struct unmerged *r, const struct unmerged_process *p, mesh_bytes name, mesh_bytes value)
@@ -75,8 +71,6 @@ bool unmerged_supersedes_tag(const struct unmerged *r, uint64_t last, const stru
     return t->first_generation != generation || (t->reset_since != 0 && t->reset_since <= last) ||
            (newer != NULL && newer->since <= last);
 }
-
-/* ---- Saves ---- */
 
 void unmerged_set_generation(struct unmerged *r, struct unmerged_process *p, uint64_t generation)
 {

@@ -85,8 +85,6 @@ bool dead_letters_is_reminder(const struct store_row *row)
             mesh_match(dead.info, "{:fetched, _, _, _}") == MESH_OK);
 }
 
-/* ---- Retries ---- */
-
 uint64_t dead_letters_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row)
 {
     uint64_t next_ms = UINT64_MAX;

@@ -78,7 +78,6 @@ enum fetch_error {
     FETCH_UNAVAILABLE, /* this node cannot send the request */
 };
 
-/* The result of an attempt. */
 struct fetch_result {
     enum fetch_error error;
     const char *detail; /* for FETCH_OK: why a stream is incomplete, or "" */

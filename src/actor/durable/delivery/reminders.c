@@ -19,7 +19,6 @@
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 
-/* A reminder that is due. */
 struct reminders_occurrence {
     const struct store_row *row;
     mesh_term every, message; /* in the row */

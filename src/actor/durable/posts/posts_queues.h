@@ -29,7 +29,6 @@ struct posts_item {
     bool is_untried; /* no copy that has ended can have reached a handler */
 };
 
-/* The posts to one receiver. */
 struct posts_queue {
     struct hash_node hashed;
     struct posts_queue *next; /* in the ready list */

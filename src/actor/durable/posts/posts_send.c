@@ -16,8 +16,6 @@
 
 #define POSTS_TIMEOUT_NS UINT64_C(30000000000) /* an unacknowledged post is then resent */
 
-/* ---- Outcomes ---- */
-
 /* Whether the message has elements that earlier releases reject. */
 static bool posts_is_extended(struct posts_copy copy)
 {
@@ -72,8 +70,6 @@ static void posts_on_extended_completed(void *context, const uint64_t tags[2], i
 {
     posts_report(context, tags, posts_extended_event(error), result);
 }
-
-/* ---- Messages ---- */
 
 static int posts_build_message(struct actor *a, struct posts_copy copy, const struct posts_view *v, mesh_buf *out)
 {

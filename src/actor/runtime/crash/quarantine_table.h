@@ -77,7 +77,6 @@ void quarantine_table_copy(struct quarantine_table *to, const struct quarantine_
 const struct quarantine_record *quarantine_table_find(const struct quarantine_table *t,
                                                       const struct quarantine_key *key, int64_t now_ms);
 
-/* Merges a copy of a record into the table. */
 enum quarantine_change quarantine_table_merge(struct quarantine_table *t, const struct quarantine_record *record,
                                               int64_t now_ms);
 

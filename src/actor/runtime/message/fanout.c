@@ -29,7 +29,6 @@ struct fanout_chunk {
     struct fanout_body *body;
 };
 
-/* One fan-out in progress. */
 struct fanout_sender {
     struct runtime *rt;
     mesh_term message;

@@ -61,8 +61,6 @@ enum discard_cause discard_cause_of(int error)
     }
 }
 
-/* ---- Discarding ---- */
-
 OFF_PATH void discard(struct runtime *rt, const struct worker *w, enum discard_kind kind, enum discard_cause cause)
 {
     assert((discard_rules[cause].kinds >> kind & 1) != 0);
@@ -91,8 +89,6 @@ void discard_log_cast(struct runtime *rt, enum discard_cause cause, mesh_bytes c
                 log_name("capability", capability), log_name("module", module),
                 log_name("error", mesh_str(mesh_error_name(error))));
 }
-
-/* ---- Reading ---- */
 
 static uint64_t discard_count(const struct runtime *rt, enum discard_kind kind, enum discard_cause cause)
 {

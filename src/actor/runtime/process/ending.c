@@ -79,8 +79,6 @@ bool ending_excuses(const struct coroutine *c, int rc)
            !a->class->capability->supervised; /* the callee is ending because this node leaves */
 }
 
-/* ---- Discards ---- */
-
 void ending_discard_state(struct coroutine *c, enum discard_cause cause)
 {
     struct runtime *rt = c->self.runtime;

@@ -24,8 +24,6 @@ static uint64_t epochs_raise(_Atomic uint64_t *word, uint64_t min)
     return before;
 }
 
-/* ---- The clock ---- */
-
 /* Returns the epoch clock's time without its forward jumps. It may be negative if the wall clock started near 1970. */
 static int64_t epochs_own_us(const struct runtime *rt, uint64_t at_ns)
 {
@@ -70,8 +68,6 @@ void epochs_observe_stored(struct runtime *rt, uint64_t epoch)
     log_write(&rt->log, MESH_LOG_WARN, "clock is behind the store; continuing from the stored epoch",
               log_number("ahead_ms", (int64_t)jump_ms));
 }
-
-/* ---- Fencing tokens ---- */
 
 uint64_t epochs_token(const struct runtime *rt, const struct actor *a)
 {

@@ -25,7 +25,6 @@ struct unsaved_index;
 
 #define UNSAVED_MAX_BYTES (UINT64_C(256) << 20)
 
-/* A write to the store. */
 struct unsaved_write {
     uint64_t epoch;
     uint64_t ancestor_hash; /* merge_hash of the stored snapshot that it descends from, or 0 */

@@ -15,7 +15,6 @@ enum {
     CONNECT_RENEW_MS = 2000, /* when to add a fresh socket, since the kernel repeats a SYN ever more slowly after 1 s */
 };
 
-/* A socket that is connecting. */
 struct connect_socket {
     uv_poll_t poll;
     struct connect_target *target;

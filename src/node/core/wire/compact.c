@@ -18,8 +18,6 @@ enum {
 
 _Static_assert(MESH_NAME_SIZE - 1 <= UINT8_MAX, "the length of a name is one byte");
 
-/* ---- encoding ---- */
-
 static ON_PATH uint8_t *compact_put_bytes(uint8_t *to, mesh_bytes bytes)
 {
     copy_bytes(to, bytes.data, bytes.len);
@@ -71,8 +69,6 @@ ON_PATH size_t compact_put_reply(uint8_t to[COMPACT_MAX_BYTES], uint64_t number,
     compact_put_bytes(to + COMPACT_REPLY_BYTES, value);
     return COMPACT_REPLY_BYTES + value.len;
 }
-
-/* ---- decoding ---- */
 
 /* Validates that `bytes` is empty or exactly one term. */
 static ON_PATH int compact_take_term(mesh_bytes bytes, mesh_term *out)

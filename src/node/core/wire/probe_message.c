@@ -8,8 +8,6 @@
 #include "base/term/wire_header.h"
 #include "base/util/bytes.h"
 
-/* ---- encoding ---- */
-
 static int probe_message_put_waits(mesh_buf *out, const struct probe *c)
 {
     return mesh_build(out, "{{~u, ~u, ~u}, {~u, ~u, ~u}, {~u, ~u, ~u}, {~u, ~u, ~u}}", c->at.pid, c->at.call,
@@ -43,8 +41,6 @@ int probe_message_write(const struct probe_message *message, mesh_buf *out)
                            mesh_buf_term(&to), q->hops, (uint32_t)c->stage, c->left, c->steps, c->span, c->node,
                            c->age_us, c->sum, c->counted_sum, mesh_buf_term(&waits), mesh_buf_term(&ring));
 }
-
-/* ---- decoding ---- */
 
 static bool probe_message_read_waits(mesh_term term, struct probe *c)
 {

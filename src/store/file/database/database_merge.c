@@ -128,7 +128,6 @@ static void database_count_rows(struct database *s, uint64_t number, uint64_t ad
         table_rows_put_table(s, &table);
 }
 
-/* The merge of one table. */
 struct database_table_merge {
     const struct unmerged_process *process;
     mesh_bytes name;

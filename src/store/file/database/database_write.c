@@ -62,8 +62,6 @@ bool database_drop_in(struct database *s, const struct database_tree *tree, cons
     return database_replace(s, tree, tree->drop, key, count, 0);
 }
 
-/* ---- The rows of processes ---- */
-
 #define DATABASE_ROW DATABASE_OF " AND part=?4 AND name=?5"
 
 static const struct database_tree database_rows = {
@@ -111,8 +109,6 @@ void database_drop_process(struct database *s, const struct store_id *of)
                 QUERY_WITH(QUERY_ID(of)));
     query_first(&s->query, "DELETE FROM states WHERE " DATABASE_OF, QUERY_WITH(QUERY_ID(of)));
 }
-
-/* ---- Transactions ---- */
 
 void database_begin(struct database *s)
 {
