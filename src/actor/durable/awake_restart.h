@@ -7,7 +7,6 @@
 #define ACTOR_DURABLE_AWAKE_RESTART_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "actor/runtime/process/fate.h"

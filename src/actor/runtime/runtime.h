@@ -10,7 +10,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include <mesh/module.h>
 #include <mesh/node.h>
 #include <mesh/term.h>
 

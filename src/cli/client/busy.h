@@ -3,7 +3,6 @@
 #define CLI_CLIENT_BUSY_H
 
 #include "cli/client/client.h"
-#include "cli/text/columns.h"
 
 /* One process, or all tasks of a node. The fields point into the reply. */
 struct busy_row {

@@ -9,7 +9,6 @@
 #ifndef CLI_CLIENT_CLIENT_H
 #define CLI_CLIENT_CLIENT_H
 
-#include <limits.h>
 #include <pthread.h>
 
 #include <mesh.h>

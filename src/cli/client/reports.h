@@ -5,7 +5,6 @@
 #define CLI_CLIENT_REPORTS_H
 
 #include "cli/client/client.h"
-#include "cli/text/columns.h"
 
 /* Returns a node's state from its replies: "up", or the state of /health. health is nil for an older node. */
 const char *table_state_of(mesh_term info, mesh_term health);

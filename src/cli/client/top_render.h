@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #include "cli/client/busy.h"
-#include "cli/client/client.h"
 #include "cli/text/screen.h"
 #include "gateway/routes/findings/findings.h"
 

@@ -6,8 +6,6 @@
 
 #include <limits.h>
 
-#include <mesh.h>
-
 #include "cli/commands/invocation.h"
 
 /* The flags that are no settings. */

@@ -9,7 +9,6 @@
 #include <uv.h>
 
 #include "base/util/clock.h"
-#include "base/util/log/log.h"
 #include "net/discovery/strategy.h"
 
 struct driver_ops {

@@ -11,7 +11,6 @@
 
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "base/util/clock.h"
 #include "base/util/list.h"
 #include "base/util/os/acceptor.h"
 #include "base/util/os/wait_budget.h"

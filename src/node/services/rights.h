@@ -14,7 +14,6 @@
 #define NODE_SERVICES_RIGHTS_H
 
 #include <stdbool.h>
-#include <stddef.h>
 
 #include <mesh/cluster.h>
 

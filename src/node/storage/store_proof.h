@@ -10,7 +10,6 @@
 #define NODE_STORAGE_STORE_PROOF_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "actor/runtime/scheduler/background.h"

@@ -19,7 +19,6 @@
 #include <mesh/cluster.h>
 
 #include "actor/runtime/scheduler/worker.h"
-#include "base/util/clock.h"
 #include "base/util/log/log.h"
 #include "net/distribution/codec/flags.h"
 #include "net/distribution/net.h"

@@ -9,7 +9,6 @@
 #ifndef ACTOR_RUNTIME_CALL_DEADLOCK_H
 #define ACTOR_RUNTIME_CALL_DEADLOCK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <mesh/bytes.h>

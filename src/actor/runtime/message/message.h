@@ -21,7 +21,6 @@
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
 #include "base/util/hot_path.h"
-#include "base/util/threads/lock.h"
 
 struct actor;
 struct class;

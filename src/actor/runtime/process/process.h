@@ -4,8 +4,6 @@
 
 #include <stdbool.h>
 
-#include <mesh/bytes.h>
-
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/process/ending.h"

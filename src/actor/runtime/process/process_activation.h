@@ -7,7 +7,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include <mesh/bytes.h>
 #include <mesh/log.h>
 
 #include "actor/runtime/message/message.h"

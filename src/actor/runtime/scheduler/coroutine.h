@@ -12,8 +12,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include <mesh/bytes.h>
-
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/running_step.h"

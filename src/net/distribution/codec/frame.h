@@ -37,7 +37,6 @@
 
 #include <mesh/bytes.h>
 
-#include "base/term/block.h"
 #include "net/distribution/codec/atoms_in.h"
 #include "net/distribution/codec/refusal.h"
 

@@ -9,8 +9,6 @@
 #ifndef NODE_CORE_CALLS_REPLY_BATCH_H
 #define NODE_CORE_CALLS_REPLY_BATCH_H
 
-#include <mesh/term.h>
-
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/threads/lock.h"
 

@@ -21,7 +21,6 @@
 #include "actor/runtime/process/discard.h"
 #include "base/containers/wheel.h"
 #include "base/util/list.h"
-#include "base/util/log/log.h"
 #include "node/core/runner.h"
 #include "node/core/wire/envelope.h"
 

@@ -16,8 +16,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include <mesh/term.h>
-
 #include "node/core/wire/envelope.h"
 
 enum compact_kind { COMPACT_CALL = 1, COMPACT_CAST, COMPACT_REPLY };
