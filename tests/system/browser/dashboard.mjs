@@ -211,7 +211,7 @@ await test("the log, by level and node, and explained", async (page) => {
     await page.getByLabel("Down to level").selectOption("warn");
     assert.equal(await page.getByText("how=forget").count(), 0);
     await click(page, "process crashed");
-    await sees(card(page, "process crashed"), "returned an error");
+    await sees(card(page, "process crashed"), "MESH_ECRASHED");
     await click(page, "Back");
     assert.equal(await page.getByLabel("Down to level").inputValue(), "warn");
 });
