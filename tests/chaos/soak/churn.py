@@ -1,5 +1,6 @@
 """The peers and reloads of the soak test. They are paced so that a node reaches their bounds in the first half."""
 import itertools
+import json
 import subprocess
 import threading
 import time
@@ -16,6 +17,17 @@ SHARE_OF_RUN = 0.4  # in which they are to be reached
 SHORTEST_RUN_S = 1800  # a shorter run keeps the pace of this one
 WORKER_S = 20  # a worker serves for this time, and the cluster is without one for as long
 GUEST_DIES_EVERY = 8
+# Killed peers cause the first four, the bounds the next two, and a busy machine the others.
+EXPECTED_WARNINGS = {"cannot connect to node", "partial partition detected", "client refused",
+                     "peer is linked to other nodes but not to this one", "limit reached", "reload failed",
+                     "handler is stuck", "node was paused; probing peers before serving"}
+
+
+def complaints(node: Node) -> list[str]:
+    """Returns the node's unexpected warnings and errors. The line of a rate limit names its text in `message`."""
+    events = [json.loads(line) for line in node.log.read_text().split("\n")[:-1] if line.startswith("{")]
+    return [f"{node.name} has logged {json.dumps(event)}" for event in events
+            if event["level"] in ("warn", "error") and event.get("message", event["msg"]) not in EXPECTED_WARNINGS]
 
 
 class Churn:
@@ -23,6 +35,7 @@ class Churn:
         self.nodes, self.builds, self.quiet = nodes, builds, quiet
         self.bounds_reached_s = max(duration_s, SHORTEST_RUN_S) * SHARE_OF_RUN
         self.counts: Counter[str] = Counter()  # each key has one writer
+        self.complaints: list[str] = []  # of the peers, whose logs are not kept
 
     def paced(self, interval_s: float) -> Iterator[int]:
         began = time.monotonic()
@@ -48,6 +61,7 @@ class Churn:
 
     def end(self, peer: Node, kind: str, dies: bool) -> None:
         peer.end(SIGKILL if dies else SIGTERM)
+        self.complaints += complaints(peer)
         self.counts[f"{kind} {'died' if dies else 'left'}"] += 1
 
     def guests(self, peer: Node) -> None:

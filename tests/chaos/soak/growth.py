@@ -8,8 +8,9 @@ from typing import NamedTuple
 Sample = dict[str, float]
 
 # The median of the last quarter may exceed that of the third by this share plus this amount.
-SLACK = {"memory": (0, 1 << 20), "descriptors": (0, 2), "threads": (0, 2), "rows": (0.03, 30)}
+SLACK = {"memory": (0, 1 << 20), "descriptors": (0, 2), "threads": (0, 2), "rows": (0.05, 5)}
 CPU_SLACK = 0.15
+SLOWDOWN_MAX = 1.2  # of the machine, which adds to that slack
 CONTROL = "generator cpu"  # does the same work for each operation, and so shows how the machine's speed has changed
 
 
@@ -28,7 +29,7 @@ def trends(samples: list[Sample]) -> list[Trend]:
     count = len(samples)
     quarters = samples[count // 2:count * 3 // 4], samples[count * 3 // 4:]
     control_before, control_after = (cpu_per_operation_us(quarter, CONTROL) for quarter in quarters)
-    slowdown = max(1, control_after / control_before)
+    slowdown = min(max(1, control_after / control_before), SLOWDOWN_MAX)
     found = []
     for name in samples[-1]:
         kind = name.split()[-1]

@@ -19,13 +19,14 @@ from signal import SIGTERM
 from urllib.parse import parse_qs, urlsplit
 
 import growth
-from churn import SHORTEST_RUN_S, Churn
+from churn import SHORTEST_RUN_S, Churn, complaints
 from load import Load, Violation
 from machines import Node, enter_private_network, launch, run, until
 
 SAMPLE_S = 7  # shares no period with the peers
 REPORT_EVERY = 43  # samples, which is five minutes
-WHOLE_CHATS = 0.8  # the least share of chats without a lost join
+WHOLE_CHATS = 0.95  # the least share of chats without a lost join
+RETRIES = 0.01  # the most for each operation
 SETTLE_S = 300  # for the last reminders, posts and keys
 
 
@@ -129,11 +130,12 @@ class Soak:
         wrong = self.load.differences() + [f"this is left in the store: {record}" for record in self.leftovers()]
         if self.load.counts["whole chat"] < WHOLE_CHATS * self.load.counts["chat"]:
             wrong.append("too many joins were lost")
+        if self.load.counts["retry"] > RETRIES * self.load.operations():
+            wrong.append("too many calls were retried")
         for node in self.nodes:
             node.end(SIGTERM)
-            errors = [line for line in node.log.read_text().splitlines() if '"level":"error"' in line]
-            wrong += [f"{node.name} has logged {line}" for line in errors[:3]]
-        return wrong
+            wrong += complaints(node)
+        return wrong + self.churn.complaints
 
     def check_growth(self) -> list[str]:
         trends = growth.trends(self.samples)
