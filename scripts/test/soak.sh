@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs missing packages, builds, and runs the soak test of docs/internals/chaos.md.
-#   soak.sh DURATION    such as 30m or 2h
+#   soak.sh DURATION    such as 90m or 2h
 set -eu
 cd "$(dirname "$0")/../.."
 scripts/deps.sh soak

@@ -1,4 +1,4 @@
-"""The peers and reloads of the soak test. They are paced so that a node reaches their bounds in the first half."""
+"""The peers and reloads of the soak test. They are paced so that a node reaches their bounds early."""
 import itertools
 import json
 import subprocess
@@ -13,8 +13,7 @@ from machines import PATIENCE_S, Node, until
 
 # The bounds of docs/reference/limits.md: a node remembers so many names of each kind, and loads so much code.
 BOUNDS = {"guest left": 1024, "guest died": 64, "reload": 500}
-SHARE_OF_RUN = 0.4  # in which they are to be reached
-SHORTEST_RUN_S = 1800  # a shorter run keeps the pace of this one
+BOUNDS_REACHED_S = 480
 WORKER_S = 20  # a worker serves for this time, and the cluster is without one for as long
 GUEST_DIES_EVERY = 8
 # Killed peers cause the first four, the bounds the next two, and a busy machine the others.
@@ -31,9 +30,8 @@ def complaints(node: Node) -> list[str]:
 
 
 class Churn:
-    def __init__(self, nodes: list[Node], builds: list[str], duration_s: float, quiet: threading.Event) -> None:
+    def __init__(self, nodes: list[Node], builds: list[str], quiet: threading.Event) -> None:
         self.nodes, self.builds, self.quiet = nodes, builds, quiet
-        self.bounds_reached_s = max(duration_s, SHORTEST_RUN_S) * SHARE_OF_RUN
         self.counts: Counter[str] = Counter()  # each key has one writer
         self.complaints: list[str] = []  # of the peers, whose logs are not kept
 
@@ -67,7 +65,7 @@ class Churn:
     def guests(self, peer: Node) -> None:
         """A guest is a member of the cluster without capabilities."""
         visits = BOUNDS["guest left"] * GUEST_DIES_EVERY / (GUEST_DIES_EVERY - 1)
-        for number in self.paced(self.bounds_reached_s / visits):
+        for number in self.paced(BOUNDS_REACHED_S / visits):
             self.join(peer, f"guest{number}", self.nodes)
             self.end(peer, "guest", dies=number % GUEST_DIES_EVERY == 0)
 
@@ -86,7 +84,7 @@ class Churn:
 
     def reloads(self) -> None:
         """Beyond its limit, a node must refuse each reload, and keep nothing of it."""
-        for number in self.paced(self.bounds_reached_s / BOUNDS["reload"]):
+        for number in self.paced(BOUNDS_REACHED_S / BOUNDS["reload"]):
             is_allowed = number < BOUNDS["reload"]
             for node in self.nodes:
                 if number <= BOUNDS["reload"]:

@@ -19,10 +19,12 @@ from signal import SIGTERM
 from urllib.parse import parse_qs, urlsplit
 
 import growth
-from churn import SHORTEST_RUN_S, Churn, complaints
+from churn import Churn, complaints
 from load import Load, Violation
 from machines import Node, enter_private_network, launch, run, until
 
+# Resident memory rises for some thousand peers after the bounds are reached, until each arena of malloc has had its peak.
+SHORTEST_RUN_S = 3600
 SAMPLE_S = 7  # shares no period with the peers
 REPORT_EVERY = 43  # samples, which is five minutes
 WHOLE_CHATS = 0.95  # the least share of chats without a lost join
@@ -34,7 +36,7 @@ def parse_duration(text: str) -> int:
     found = re.fullmatch(r"(\d+)([smh])", text)
     seconds = int(found[1]) * {"s": 1, "m": 60, "h": 3600}[found[2]] if found else 0
     if seconds < 120:
-        raise argparse.ArgumentTypeError(f"`{text}` is not a duration of two minutes or more, such as 30m or 2h")
+        raise argparse.ArgumentTypeError(f"`{text}` is not a duration of two minutes or more, such as 90m or 2h")
     return seconds
 
 
@@ -67,7 +69,7 @@ class Soak:
         self.guest = Node(4, args.mesh, args.folder, common, token)
         self.quiet = threading.Event()
         self.load = Load(self.nodes, self.seed)
-        self.churn = Churn(self.nodes, args.builds, args.duration, self.quiet)
+        self.churn = Churn(self.nodes, args.builds, self.quiet)
         self.samples: list[growth.Sample] = []
         self.unreached: list[str] = []  # the bounds that the first half has not reached
 
@@ -143,7 +145,7 @@ class Soak:
         for trend in trends:
             print(f"soak: {trend.name:44}{trend.before:15,.0f}{trend.after:15,.0f}")
         if self.args.duration < SHORTEST_RUN_S:
-            print(f"soak: growth is not judged, since the bounds need a run of {SHORTEST_RUN_S // 60} minutes")
+            print(f"soak: growth is not judged, since that needs a run of {SHORTEST_RUN_S // 60} minutes")
             return []
         return ([f"the first half has not reached the bound of `{kind}`" for kind in self.unreached] +
                 [f"this still grows: {trend.name}" for trend in trends if trend.grows])
