@@ -196,7 +196,7 @@ struct zones_call {
 static void zones_call_run(struct offload *offload)
 {
     struct zones_call *call = container_of(offload, struct zones_call, offload);
-    call->len = zones_follow(call->directory, mesh_str(call->name), call->file);
+    call->len = zones_follow(call->directory, (mesh_bytes){call->name, strlen(call->name)}, call->file);
     call->error = errno;
 }
 

@@ -7,6 +7,7 @@
  * offset `fresh`. Their state words read as zero, like those of all free cells. */
 #include "base/containers/slab.h"
 
+#include <assert.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdlib.h>
@@ -168,6 +169,7 @@ static bool slab_has_fresh(const struct slab_pool *pool, const struct slab_chunk
 static void *slab_take(struct slab_pool *pool, size_t bytes)
 {
     struct slab_chunk *chunk = container_of(pool->open[slab_size_index(bytes)].next, struct slab_chunk, link);
+    assert(chunk->link.prev != NULL);
     void *cell = chunk->free;
     if (cell != NULL) {
         chunk->free = *slab_link_of(pool, cell);

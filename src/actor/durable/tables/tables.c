@@ -23,7 +23,8 @@ enum { TABLES_FIRST_PAGE_ROWS = 32 /* of a scan without a limit */ };
 
 static int tables_refuse(const struct coroutine *c, enum limit limit)
 {
-    return limit_refuse(c->self.runtime->limits, limit, MESH_ELIMIT);
+    limit_reached(c->self.runtime->limits, limit);
+    return MESH_ELIMIT;
 }
 
 int tables_check_step(struct coroutine *c)

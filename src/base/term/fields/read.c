@@ -568,7 +568,7 @@ __attribute__((noinline)) static int fields_read_others(struct fields_map *map, 
             error = fields_no_memory(fault);
     }
     store_be32(kept.data + 1, unknown);
-    if (error == MESH_OK && unknown > 0)
+    if (error == MESH_OK && map->rest != NULL && unknown > 0)
         error = fields_set_term(map->in, !map->copies_rest, mesh_buf_term(&kept), map->rest, fault);
     return error;
 }
