@@ -336,7 +336,7 @@ struct store_health {
 /* Reads a consistent set of counters. Thread-safe. */
 void store_read_health(struct store *store, struct store_health *health);
 
-/* What keeps a store from working. */
+/* The condition that keeps a store from working, if any. */
 enum store_condition {
     STORE_UNTROUBLED,
     STORE_UNREACHABLE, /* the last probe or load of the system rows has failed, and so has the last load */

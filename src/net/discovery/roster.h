@@ -44,7 +44,7 @@ enum {
 
 struct limits;
 
-/* What a failed dial or epmd query proves about the node. Every decision that depends on such a failure uses this one
+/* The verdict on a node after a failed dial or epmd query. Every decision that depends on such a failure uses this one
  * classification.
  *
  *    verdict                  a starting node              an earlier refusal

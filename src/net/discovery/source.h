@@ -9,7 +9,7 @@
 
 #include "net/discovery/roster.h"
 
-/* What a source reports to the owner of its strategy. */
+/* The status that a source reports to the owner of its strategy. */
 struct discovery_status {
     size_t source;        /* the source's index in the roster */
     const char *dns_name; /* the DNS name that the strategy queries; NULL if it does not use DNS */

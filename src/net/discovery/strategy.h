@@ -24,7 +24,7 @@ struct discovery;
 struct logger;
 struct uv_loop_s;
 
-/* What a strategy gets from its owner. */
+/* The environment that an owner provides for a strategy. */
 struct discovery_env {
     struct uv_loop_s *loop; /* must stay valid until the `stopped` callback of discovery_stop */
     struct logger *logger;  /* may be NULL, and then nothing is logged */

@@ -35,7 +35,7 @@ struct tls {
     bool more;            /* the socket may have more input after the last tls_read */
     bool ended;           /* the peer has closed the session, or TLS has failed; the next tls_read reports that */
     enum refusal refusal; /* why TLS failed, or REFUSAL_TLS_ENDED if the connection closed before any data */
-    enum handshake_standing standing; /* what the peer appended to its alert, if it is a C node without TLS */
+    enum handshake_standing standing; /* appended to the alert by the peer, if it is a C node without TLS */
 };
 
 /* Starts TLS as a client of `host`, or as a server if host has NULL data. Returns NULL if out of memory. */
