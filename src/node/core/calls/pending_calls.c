@@ -77,10 +77,10 @@ static OFF_PATH bool pending_grow(struct pending_part *t)
     return true;
 }
 
-/* Frees a large entry array once it is empty. The serial number is not reset, so late replies match no new call. */
-static void pending_shrink(struct pending_part *t)
+/* Frees an empty array of more than `kept` entries. The serial number stays, so late replies match no new call. */
+static void pending_shrink(struct pending_part *t, uint32_t kept)
 {
-    if (t->entry_count <= PENDING_ENTRIES_KEPT || atomic_load_explicit(&t->count, memory_order_relaxed) > 0)
+    if (t->entry_count <= kept || atomic_load_explicit(&t->count, memory_order_relaxed) > 0)
         return;
     free(t->entries);
     t->entries = NULL;
@@ -170,7 +170,7 @@ static struct node_link *pending_close_part(struct pending_part *t, struct list 
             list_append(out, &q->item.in);
     }
     assert(atomic_load_explicit(&t->count, memory_order_relaxed) == 0);
-    pending_shrink(t);
+    pending_shrink(t, 0);
     spin_unlock(&t->lock);
     return link;
 }
@@ -415,7 +415,7 @@ static void pending_collect_part(struct pending_part *t, uint64_t now_ns, struct
             due_ns = deadline_ns;
     }
     t->due_ns = due_ns < now_ns + PENDING_SCAN_NS ? now_ns + PENDING_SCAN_NS : due_ns;
-    pending_shrink(t);
+    pending_shrink(t, PENDING_ENTRIES_KEPT);
 }
 
 void pending_collect_expired(struct pending_calls *calls, uint64_t now_ns, struct list *out)

@@ -53,8 +53,8 @@ static void end(struct fixture *f)
     link_drop(f->link);
     assert_true(list_is_empty(&rest));
     assert_int_equal(released, 1);
-    for (uint32_t i = 0; i < f->table->part_count; i++) /* a burst leaves nothing behind */
-        assert_true(f->table->parts[i].entry_count <= 1024);
+    for (uint32_t i = 0; i < f->table->part_count; i++) /* the slot of a peer that has left keeps no entries */
+        assert_null(f->table->parts[i].entries);
     pending_destroy(f->table);
     free(f->m->runtime->limits);
     free(f->m->runtime);
