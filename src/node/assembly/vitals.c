@@ -34,7 +34,7 @@ struct vitals_rare {
 struct vitals_sample {
     uint64_t at_ns, limits[LIMITS_COUNT];
     struct vitals_rare lost_states, schema_refusals;
-    struct vitals_rare discards[DISCARD_KINDS * DISCARD_CAUSES]; /* indexed as in discard_read */
+    struct vitals_rare discards[(size_t)DISCARD_KINDS * DISCARD_CAUSES]; /* indexed as in discard_read */
     uint64_t calls, slow_calls, commits, commit_ns;
     mesh_trace_stats spans;
     mesh_module_stats_list *modules; /* NULL in the initial sample, taken at the node's start */
