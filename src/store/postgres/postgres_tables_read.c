@@ -109,6 +109,7 @@ static void postgres_fill_tagged(struct params *params, const struct store_tag_q
 {
     const struct store_tag_query *query = first;
     uint8_t key[POSTGRES_KEY_BYTES];
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a search has at least one query */
     postgres_tag_scope(query->capability, query->module, query->tag, key);
     params_array(params, PARAMS_INT8);
     for (; query != NULL; query = query->next.query) {

@@ -1,6 +1,8 @@
 /* Faults for the store in memory: see fake.h. */
 #include "support/store/fake.h"
 
+#include <assert.h>
+
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
@@ -74,6 +76,7 @@ static bool fake_find_poison(struct fake *f, struct store_save *batch)
 static int fake_commit(void *context, struct store_save *batch, bool again, store_reason *why)
 {
     struct fake *f = context;
+    assert(batch != NULL);
     const store_reason reason = f->why != NULL ? *f->why : (store_reason){.text = "the test says so"};
     uint32_t count = 0;
     for (const struct store_save *save = batch; save != NULL; save = save->next)

@@ -82,8 +82,8 @@ int sqlite_describe(const char *path, int code, int error, const char *text, sto
         [SQLITE_CANTOPEN] = "cannot open or create the file: check that its directory exists and is writable",
         [SQLITE_BUSY] = SQLITE_IN_USE,
         [SQLITE_LOCKED] = SQLITE_IN_USE,
-        [SQLITE_NOTADB] = "the file is damaged" SQLITE_RESCUE,
-        [SQLITE_CORRUPT] = "the file is damaged" SQLITE_RESCUE,
+        [SQLITE_NOTADB] = ("the file is damaged" SQLITE_RESCUE),
+        [SQLITE_CORRUPT] = ("the file is damaged" SQLITE_RESCUE),
     };
     const char *message = messages[code & 0xff];
     if (error == EFBIG)

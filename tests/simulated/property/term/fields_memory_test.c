@@ -1,6 +1,7 @@
 /* Whatever a handler assigns to the strings and lists of a state, the state afterwards has those values, each list is
  * independent of the others, and its memory stays in proportion. The model has plain arrays. */
 #include <malloc.h>
+#include <stdio.h>
 
 #include <mesh/actor.h>
 
@@ -92,7 +93,7 @@ static bool change(uint64_t *seed, struct library *l)
         return true;
     case 4:
         l->motto = text;
-        strcpy(model.motto, text);
+        snprintf(model.motto, TEXT_BYTES, "%s", text);
         return true;
     case 5:
         if (shelf->count > 0) { /* the array in an element changes in a later handler */
@@ -104,13 +105,13 @@ static bool change(uint64_t *seed, struct library *l)
         if (shelf->count > 0) {
             strcpy(shelf->items[0].code, "x");
             shelf->items[shelf->count - 1].title = text;
-            strcpy(expected->titles[expected->count - 1], text);
+            snprintf(expected->titles[expected->count - 1], TEXT_BYTES, "%s", text);
         }
         return true;
     default:
         if (shelf->count < BOOKS_MAX) {
             mesh_push(shelf, (struct book){"", text});
-            strcpy(expected->titles[expected->count++], text);
+            snprintf(expected->titles[expected->count++], TEXT_BYTES, "%s", text);
         }
         return true;
     }

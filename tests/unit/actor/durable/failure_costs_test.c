@@ -220,7 +220,8 @@ TEST(a_failure_does_not_end_a_sweep_of_keys)
     const uint32_t usual = keys_cached;
     keys_cached = 64; /* all fit, but a sweep takes four batches */
     fake.on_save = note_expiry;
-    for (uint8_t key = 1; key < keys_cached; key++) {
+    for (uint32_t i = 1; i < keys_cached; i++) {
+        const uint8_t key = (uint8_t)i;
         mesh_result result;
         assert_int_equal(mesh_call_once(node, &to_ledger, (mesh_bytes){&key, 1}, &result), MESH_OK);
         mesh_result_release(&result);

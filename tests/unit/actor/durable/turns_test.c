@@ -174,10 +174,10 @@ static void make_dead_letter(const char *id, const char *script, char *edit, siz
     snprintf(text, sizeof text,
              "[%%{capability: \"Job\", module: \"Job\", id: \"%s\", kind: :dead, in_transit: true}, nil]", id);
     mesh_inspect_text(ask_admin("letters", text, &page), text, sizeof text);
-    const char *ref = NULL; /* of the newest */
+    const char *ref = ""; /* of the newest */
     for (const char *at = text; (at = strstr(at, " ref: ")) != NULL;)
         ref = at += strlen(" ref: ");
-    assert_non_null(ref);
+    assert_string_not_equal(ref, "");
     snprintf(edit, size, "[\"Job\", \"Job\", \"%s\", {:retry, [%.*s]}, false, 5000]", id, (int)strcspn(ref, "}") + 1,
              ref);
 }
@@ -218,7 +218,8 @@ static void start_work(const char *id, const char *edit)
 static uint64_t use_keys(const char *id, int count)
 {
     const mesh_request to = scripted_at("Job", id);
-    for (char key = 'a'; key < 'a' + count; key++) {
+    for (int i = 0; i < count; i++) {
+        const char key = (char)('a' + i);
         mesh_result result;
         assert_int_equal(mesh_call_once(t.node, &to, (mesh_bytes){&key, 1}, &result), MESH_OK);
         mesh_result_release(&result);
