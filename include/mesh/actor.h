@@ -146,7 +146,9 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
     __extension__({                                                                                                    \
         MESH_APPLY_(MESH_CHECK_, (mesh_check_, !MESH_FOLD_(__builtin_strchr(#to, '{') && !__builtin_strchr(#to, '}')), \
             "mesh_invoke(..., " #__VA_ARGS__ "): put parentheses around the compound literal"))                        \
-        MESH_STRICT_ MESH_APPLY_(MESH_NAME_, (method, _call_))(node, to, reply, 0, ##__VA_ARGS__); MESH_LAX_           \
+        MESH_STRICT_ const int mesh_invoked_ =                                                                         \
+            MESH_APPLY_(MESH_NAME_, (method, _call_))(node, to, reply, 0, ##__VA_ARGS__); MESH_LAX_                    \
+        mesh_invoked_;                                                                                                 \
     })
 
 /* mesh_message(method, argument…) takes the place of the pattern and its arguments in mesh_castf, mesh_postf,
