@@ -4,7 +4,6 @@
 
 #include <arpa/inet.h>
 #include <dirent.h>
-#include <linux/filter.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -35,12 +34,12 @@ static inline int cut_reset(int fd)
     return syscall(SYS_connect, fd, &nobody, sizeof nobody) == 0; /* as the kernel does, behind our back */
 }
 
-/* The socket drops every packet that arrives, without an error at the sender. */
+/* An IPv4 socket drops every packet that arrives, without an error at the sender: none has so high a TTL.
+ * A socket filter would need privileges on some kernels. */
 static inline int cut_drop_input(int fd)
 {
-    struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
-    const struct sock_fprog program = {1, &drop};
-    return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program) == 0;
+    const int least_ttl = 255;
+    return setsockopt(fd, IPPROTO_IP, IP_MINTTL, &least_ttl, sizeof least_ttl) == 0;
 }
 
 /* Applies a fault to all connections but those of a port: of the epmd, or 0. Returns how many ends there were. */
