@@ -9,6 +9,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/alloc.h"
+#include "base/util/os/os_clock.h"
 #include "base/util/threads/threads.h"
 
 /* The amounts below which a trim is not worth its time. */
@@ -17,6 +18,9 @@ enum { TRIM_BYTES_MIN = 2 << 20, TRIM_OBJECTS_MIN = 4096 };
 #define TRIM_TURN_NS UINT64_C(1000000000)
 #define TRIM_RETRY_NS UINT64_C(10000000000) /* the retry interval if messages in use keep pages from being freed */
 #define TRIM_NS_PER_TIMER UINT64_C(10000)   /* the pause between scans of the timers, per timer: under 1 % of a core */
+#define TRIM_PAUSE_FACTOR 10000             /* the least pause before a periodic trim, in CPU times of the last trim */
+
+uint64_t trim_period_ns = UINT64_C(60000000000);
 
 /* A poll callback that makes one worker empty its caches. */
 struct trim_callback {
@@ -31,6 +35,7 @@ struct trim {
     /* While a trim runs, the fields below are constant. trim_run's release store pairs with trim_turn's acquire. */
     _Atomic bool running;
     bool frees_memory, frees_timers; /* the resources that the thread's current run must free */
+    uint64_t due_ns;                 /* the time of the next periodic trim; written by trim_run */
 
     uint64_t turn_ns;
     uint64_t ended; /* the number of processes that had ended by the last turn */
@@ -50,6 +55,7 @@ struct trim *trim_create(struct runtime *rt)
 {
     struct trim *trim = must_calloc(1, sizeof *trim + rt->worker_count * sizeof *trim->callbacks);
     trim->rt = rt;
+    trim->due_ns = os_now_ns() + trim_period_ns;
     (void)threads_init(&trim->thread, &(struct threads_options){.name = "mesh-trim", .max = 1}); /* cannot fail */
     for (uint32_t i = 0; i < rt->worker_count; i++)
         trim->callbacks[i].callback.run = trim_on_request;
@@ -81,10 +87,13 @@ static void trim_run(void *arg)
     if (trim->frees_timers)
         timers_drop_orphans(trim->rt);
     if (trim->frees_memory) {
+        const uint64_t cpu_ns = os_clock_ns(CLOCK_THREAD_CPUTIME_ID);
         message_pool_trim(&trim->rt->messages);
 #if defined(__GLIBC__)
         malloc_trim(0); /* without this, glibc returns only the free memory at the end of a heap */
 #endif
+        const uint64_t pause_ns = (os_clock_ns(CLOCK_THREAD_CPUTIME_ID) - cpu_ns) * TRIM_PAUSE_FACTOR;
+        trim->due_ns = os_now_ns() + (pause_ns > trim_period_ns ? pause_ns : trim_period_ns);
     }
     atomic_store_explicit(&trim->running, false, memory_order_release);
 }
@@ -163,7 +172,7 @@ uint64_t trim_turn(struct worker *w)
         return trim->turn_ns;
     const bool messages = trim_has_unused_messages(trim, w->now_ns), bytes = trim_has_fewer_bytes(trim);
     const bool requested = atomic_exchange_explicit(&trim->requested, false, memory_order_relaxed);
-    trim->frees_memory = trim_has_fewer_processes(trim) || messages || bytes || requested;
+    trim->frees_memory = trim_has_fewer_processes(trim) || messages || bytes || requested || w->now_ns >= trim->due_ns;
     trim->frees_timers = trim_may_have_orphans(trim, w->now_ns);
     if (trim->frees_memory || trim->frees_timers)
         trim_start(trim);

@@ -2,8 +2,8 @@
  *
  * Once a second, worker 0 compares the node's current usage with its peak. After a large drop in messages, queued
  * payloads or processes, the workers empty their caches, and a thread releases the free pages of the message pool and
- * of the C library's heap. The same thread frees the timers of processes that have ended. A steady load triggers
- * nothing, and a simulation never trims. */
+ * of the C library's heap. The same thread frees the timers of processes that have ended. Bursts too small to notice
+ * would add up over hours, so a trim also runs periodically. A simulation never trims. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_TRIM_H
 #define ACTOR_RUNTIME_SCHEDULER_TRIM_H
 
@@ -12,6 +12,9 @@
 struct runtime;
 struct trim;
 struct worker;
+
+/* The least time between periodic trims. Only tests change it. */
+extern uint64_t trim_period_ns;
 
 /* Creates the trimming state of a runtime. Call it after the workers are initialized, and free it after worker_fini. */
 struct trim *trim_create(struct runtime *rt);

@@ -5,6 +5,8 @@
 #include <unistd.h>
 
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/scheduler/trim.h"
+#include "base/util/alloc.h"
 #include "base/util/threads/wait.h"
 #include "node/core/node.h"
 
@@ -116,4 +118,27 @@ TEST(the_timers_of_an_ended_process_return_with_their_payloads)
                          peak - (int64_t)(MESSAGES_BYTES + (measures_heap ? MESSAGES * PAYLOAD_BYTES : 0)) / 4 * 3);
     free(top);
     agent_stop(node);
+}
+
+/* The node has no counter for these blocks, as it has none for the peaks of its links and its store. */
+TEST(free_heap_memory_returns_without_a_noticed_burst)
+{
+    enum { BLOCKS = 1000, BLOCK_BYTES = 32 << 10 };
+    static void *volatile blocks[BLOCKS];
+    if (!measures_heap)
+        skip();
+    const uint64_t usual_ns = trim_period_ns;
+    trim_period_ns = 2000000000;
+    mesh_node *node = agent_node(NULL);
+    for (int i = 0; i < BLOCKS; i++)
+        blocks[i] = memset(must_calloc(1, BLOCK_BYTES), 1, BLOCK_BYTES);
+    const int64_t peak = resident_bytes(node);
+    for (int i = 0; i < BLOCKS; i += 2) /* the others keep the heap from shrinking by itself */
+        free(blocks[i]);
+
+    await_resident_below(node, peak - (int64_t)BLOCKS * BLOCK_BYTES / 4);
+    for (int i = 1; i < BLOCKS; i += 2)
+        free(blocks[i]);
+    agent_stop(node);
+    trim_period_ns = usual_ns;
 }
