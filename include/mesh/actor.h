@@ -148,7 +148,7 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
             "mesh_invoke(..., " #__VA_ARGS__ "): put parentheses around the compound literal"))                        \
         MESH_STRICT_ const int mesh_invoked_ =                                                                         \
             MESH_APPLY_(MESH_NAME_, (method, _call_))(node, to, reply, 0, ##__VA_ARGS__); MESH_LAX_                    \
-        mesh_invoked_;                                                                                                 \
+        mesh_invoked_; /* an invalid call as the last statement would cause a second error */                          \
     })
 
 /* mesh_message(method, argument…) takes the place of the pattern and its arguments in mesh_castf, mesh_postf,
