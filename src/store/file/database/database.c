@@ -141,6 +141,7 @@ int database_adapt_connection(const struct database *s, sqlite3 *db)
 static int database_keep_format(struct database *s)
 {
     bool has_stamps = false;
+    (void)sqlite_empty_wal(s->db); /* a second interrupted commit would look like damage (wal.h); a full disk is fine */
     int rc = sqlite_has_stamps(s->db, &has_stamps);
     if (rc == SQLITE_OK && !has_stamps)
         rc = sqlite_run(s->db, "BEGIN IMMEDIATE;" SQLITE_ADD_STAMPS "COMMIT");

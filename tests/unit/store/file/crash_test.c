@@ -9,6 +9,8 @@
 
 #include "store/file/file.h"
 #include "store/file/sqlite/sqlite.h"
+#include "store/file/sqlite/vfs.h"
+#include "store/file/sqlite/wal.h"
 #include "support/check.h"
 #include "support/rounds.h"
 #include "support/store/disk.h"
@@ -229,6 +231,32 @@ TEST(two_torn_commits_are_no_damage)
         struct history second = save_large("short", 'y', LARGE_BYTES / 2);
         crash_once(&second, second.count - 1, draw() + 1);
         history_fini(&second);
+        story[len] = '\0';
+    }
+    history_fini(&first);
+}
+
+static bool writes_bytes(const struct history_step *step, size_t len)
+{
+    return step->kind == HISTORY_WRITE && step->len == len;
+}
+
+/* The first kill may leave frames of a merge, and the second the header of a commit in front of them. */
+TEST(two_interrupted_commits_of_an_older_table_are_no_damage)
+{
+    folder_copy_vector("2-killed.db", "a.db");
+    has_old_saves = keeps_format = true;
+    disk_reset();
+    struct history first = run(0, 1);
+    for (size_t step = first.first + 1; step <= first.count; step++) {
+        if (!writes_bytes(&first.steps[step - 1], VFS_PAGE_BYTES))
+            continue;
+        const size_t len = restart(&first, step, HISTORY_KILL);
+        struct history next = run_after(&first, step, 0);
+        for (size_t second = next.first + 1; second <= next.count; second++)
+            if (writes_bytes(&next.steps[second - 1], WAL_FRAME_BYTES))
+                crash_once(&next, second, HISTORY_KILL);
+        history_fini(&next);
         story[len] = '\0';
     }
     history_fini(&first);
