@@ -185,7 +185,7 @@ uint32_t state_stop_wait_ms(const struct runtime *rt)
     return ms < rt->options.drain_ms ? (uint32_t)ms : rt->options.drain_ms;
 }
 
-uint64_t state_end_stop(struct runtime *rt, bool stopped, uint64_t running)
+uint64_t state_end_stop(struct runtime *rt, bool stopped, uint64_t pending)
 {
     struct store *store = store_of(&rt->state->store);
     struct store_health health = {0};
@@ -197,7 +197,7 @@ uint64_t state_end_stop(struct runtime *rt, bool stopped, uint64_t running)
     }
     if (!stopped)
         atomic_store_explicit(&rt->state->stop_ns, 0, memory_order_relaxed);
-    const uint64_t unsaved = discard_losses(rt, &rt->discards.stop, DISCARD_STATE) + health.waiting + running +
+    const uint64_t unsaved = discard_losses(rt, &rt->discards.stop, DISCARD_STATE) + health.waiting + pending +
                              atomic_load_explicit(&rt->state->unsaved.count, memory_order_relaxed);
     if (unsaved > 0)
         log_write(&rt->log, MESH_LOG_ERROR, "stopping with unsaved changes", log_number("changes", (int64_t)unsaved),

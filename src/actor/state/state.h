@@ -68,10 +68,10 @@ void state_begin_stop(struct runtime *rt);
  * ends just after the database's deadline, because the other nodes are probably waiting for the database too. */
 uint32_t state_stop_wait_ms(const struct runtime *rt);
 
-/* Ends a stop. Returns and logs the number of unsaved changes plus `running`, the number of processes that have the
- * only copy of their state. If all processes have `stopped`, the store's deadline applies until state_close, because
+/* Ends a stop. Returns and logs the number of unsaved changes plus `pending`, the number of states that are still
+ * in a process or in transit. If all processes have `stopped`, the store's deadline applies until state_close, because
  * background jobs may still wait for the store. Otherwise the deadline is lifted now. */
-uint64_t state_end_stop(struct runtime *rt, bool stopped, uint64_t running);
+uint64_t state_end_stop(struct runtime *rt, bool stopped, uint64_t pending);
 
 /* Returns the time of state_begin_stop, or 0 outside a stop. */
 uint64_t state_stop_began_ns(const struct runtime *rt);

@@ -233,6 +233,15 @@ struct cluster_key {
     uint32_t shard;
 };
 
+struct cluster_key_list {
+    struct cluster_key_list *next;
+    struct cluster_key key; /* points into `bytes` */
+    uint8_t bytes[];
+};
+
+/* Lists this node's states that await a peer's acknowledgement or a CLUSTER_ADOPT. The caller frees each entry. */
+struct cluster_key_list *cluster_list_pending_states(const struct cluster *c);
+
 /* Reports, after CLUSTER_RELEASE, that a process is busy (inside a handler). It stays here until it ends. */
 void cluster_busy(struct cluster *c, const struct cluster_key *key);
 

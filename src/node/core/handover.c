@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
@@ -314,7 +315,7 @@ int handover_check(struct membership *m, bool is_forced, mesh_reason *why)
 
 struct handover_losses {
     struct runtime *runtime;
-    uint64_t running;
+    uint64_t pending; /* logged states that may still be saved */
 };
 
 static void handover_log_loss(struct runtime *rt, mesh_bytes capability, mesh_bytes module, mesh_bytes id)
@@ -334,7 +335,20 @@ static void handover_report_running(void *context, const struct shard_member *p)
         return;
     handover_log_loss(losses->runtime, info.class->capability_name, info.class->module_name,
                       (mesh_bytes){id, info.id_len});
-    losses->running++;
+    losses->pending++;
+}
+
+/* Logs the states that the cluster still has. The runner takes them back, but it may lag on a busy node. */
+static void handover_report_moving(struct membership *m, struct handover_losses *losses)
+{
+    pthread_mutex_lock(&m->lock);
+    struct cluster_key_list *entry = cluster_list_pending_states(m->cluster);
+    pthread_mutex_unlock(&m->lock);
+    for (struct cluster_key_list *next; entry != NULL; entry = next, losses->pending++) {
+        handover_log_loss(losses->runtime, entry->key.capability, entry->key.module, entry->key.id);
+        next = entry->next;
+        free(entry);
+    }
 }
 
 static bool handover_has_ended(void *context, const mesh_store_key *key)
@@ -373,10 +387,12 @@ uint64_t handover_report(struct mesh_node *node)
     const bool in_memory = rt->kinds.snapshots->in_memory;
     if (in_memory && (node->membership == NULL || !handover_has_failed(node->membership)))
         return 0;
-    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next) {
+    /* A state passes through these places in this order, so one that moves meanwhile is not missed. */
+    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
         shard_each_remaining(cap, handover_report_running, &losses);
-        if (in_memory) /* shard 0 of 1 selects all of the capability's snapshots */
-            snapshots_take_shard(&rt->state->snapshots, cap->name, 0, 1, &visitor);
-    }
-    return losses.running;
+    if (node->membership != NULL && (in_memory || !crash_has_happened(rt))) /* a crash saves the spare copies */
+        handover_report_moving(node->membership, &losses);
+    for (struct capability *cap = rt->capabilities; in_memory && cap != NULL; cap = cap->next)
+        snapshots_take_shard(&rt->state->snapshots, cap->name, 0, 1, &visitor); /* shard 0 of 1 selects all */
+    return losses.pending;
 }

@@ -14,6 +14,7 @@
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
 #include "support/limits.h"
+#include "support/net/runner.h"
 #include "support/stop.h"
 
 enum { SHARDS = 64, IDS = 40 };
@@ -138,21 +139,6 @@ static int cast_add(mesh_node *node, const char *id)
     const int rc = mesh_cast(node, &r);
     mesh_buf_fini(&message);
     return rc;
-}
-
-/* Holds or releases the runner. While it is held, requests are queued, as during a cluster change. */
-static void hold_runner(mesh_node *node, bool held)
-{
-    struct membership *m = node->membership;
-    pthread_mutex_lock(&m->lock);
-    while (held && m->runner.running)
-        pthread_cond_wait(&m->changed, &m->lock);
-    m->runner.running = held;
-    if (held)
-        routes_close(&m->routes);
-    else
-        runner_wake(m);
-    pthread_mutex_unlock(&m->lock);
 }
 
 /* A cast that exceeds a limit is refused at once, and never dropped after MESH_OK. */
