@@ -500,9 +500,10 @@ static bool elixir_own_is_among(const struct elixir_own *own, const struct elixi
     return false;
 }
 
-void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t count, bool knows_any, uint64_t now_ms)
+void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t count, bool knows_any, uint32_t c_peers,
+                    uint64_t now_ms)
 {
-    bool renamed = false, changed = false;
+    bool renamed = false, changed = c_peers != e->c_peers;
     for (struct elixir_own **at = &e->own, *own; (own = *at) != NULL;) {
         const bool lost = own->active && !elixir_own_is_among(own, views, count);
         renamed |= lost;
@@ -523,6 +524,7 @@ void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t co
     }
     e->present = count;
     e->knows_any = knows_any;
+    e->c_peers = c_peers;
     e->version += renamed;
     e->preparing &= !renamed; /* it begins again */
     if (renamed || changed)

@@ -95,8 +95,10 @@ void elixir_handle_lookup(struct elixir *e, mesh_bytes from, uint64_t now_ms);
 void elixir_handle_registration(struct elixir *e, mesh_bytes from, uint64_t now_ms);
 
 /* Replaces this node's capabilities with a copy of views. Names have at most ELIXIR_NAME_MAX_BYTES. knows_any: some
- * node has a capability, whose shards this one grants by its own view. */
-void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t count, bool knows_any, uint64_t now_ms);
+ * node has a capability, whose shards this one grants by its own view. A change of c_peers, the number of linked C
+ * nodes, is followed by a stop of misplaced actors: a joining node routes by a partial view until it has all links. */
+void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t count, bool knows_any, uint32_t c_peers,
+                    uint64_t now_ms);
 
 /* Delivers a call's return value, or unless ok its error. Unknown numbers are ignored. */
 void elixir_handle_reply(struct elixir *e, uint32_t number, bool ok, mesh_term value, uint64_t now_ms);

@@ -108,7 +108,8 @@ struct elixir {
     uint64_t version;    /* of the list of active names; from 1 */
     uint64_t met_ms;     /* when a peer last connected, or was found to run Elixir Mesh */
     uint64_t delayed_ms; /* since when an announcement has waited for its preparation; or 0 */
-    bool knows_any;      /* see elixir_set_own */
+    uint32_t c_peers;    /* see elixir_set_own */
+    bool knows_any;      /* likewise */
     bool preparing;      /* the calls of the preparation have begun */
     uint64_t changed_ms; /* the last change of any node, view or difference */
     uint32_t last_number;

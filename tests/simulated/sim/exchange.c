@@ -301,7 +301,7 @@ static void exchange_look(struct sim *sim, struct node *n)
     }
     struct cluster_stats stats;
     cluster_read_stats(n->cluster, &stats);
-    elixir_set_own(n->speaker->elixir, views, count, stats.capabilities > 0, sim->now_ms);
+    elixir_set_own(n->speaker->elixir, views, count, stats.capabilities > 0, stats.linked, sim->now_ms);
 }
 
 static void exchange_plan(struct sim *sim, const struct node *n)

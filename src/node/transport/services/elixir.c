@@ -303,7 +303,7 @@ static void junction_elixir_refresh(struct junction *j)
         count += junction_get_view(j, names->name[i], &views[count], &nodes[count]);
     struct membership_stats stats;
     membership_read_stats(j->node->membership, &stats);
-    elixir_set_own(j->elixir, views, count, stats.cluster.capabilities > 0, clock_now_ms());
+    elixir_set_own(j->elixir, views, count, stats.cluster.capabilities > 0, stats.cluster.linked, clock_now_ms());
     while (count > 0)
         free(nodes[--count]);
     free(nodes);

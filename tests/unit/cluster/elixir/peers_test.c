@@ -66,7 +66,7 @@ TEST(probes_begin_with_the_first_capability)
     assert_true(elixir_has_peers(w->elixir));
     world_wait(w, 60000);
     assert_int_equal(w->probes, 0);
-    elixir_set_own(w->elixir, NULL, 0, true, w->now_ms); /* another C node has one */
+    elixir_set_own(w->elixir, NULL, 0, true, 0, w->now_ms); /* another C node has one */
     assert_int_equal(w->probes, 1);
 }
 
@@ -427,13 +427,23 @@ TEST(the_actors_of_an_unregistered_capability_are_stopped)
     world_expect(w, "x: stops; x: syncs; ");
 }
 
+/* Until that node is linked to all others, it can send a call to the wrong Elixir node, which starts the actor. */
+TEST(the_peers_are_settled_after_a_c_node_without_capabilities_has_joined)
+{
+    struct world *w = share(state);
+    w->c_peers++;
+    world_own(w, "g:axy");
+    world_wait(w, 1000);
+    world_expect(w, "y: stops; x: stops; y: syncs; x: syncs; ");
+}
+
 /* The first C node is 0@h, which sorts before this one, and lists itself nowhere. */
 TEST(other_c_nodes_leave_a_repair_to_the_first)
 {
     static const char *const nodes[] = {"0@h", "a@h", "x@h", "y@h"};
     struct world *w = share(state);
     world_peer(w, 'x')->paused[0] = 'g';
-    elixir_set_own(w->elixir, &(struct elixir_view){"g", nodes, 4}, 1, true, w->now_ms);
+    elixir_set_own(w->elixir, &(struct elixir_view){"g", nodes, 4}, 1, true, 0, w->now_ms);
     world_wait(w, STANDBY_MS - 100);
     world_expect(w, "");
     world_wait(w, 1000);

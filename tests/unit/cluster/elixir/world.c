@@ -346,6 +346,6 @@ void world_own(struct world *w, const char *views)
         for (size_t i = 0; i < view[count].count; i++)
             nodes[count][i] = name_of(letters[i], names[count][i]).data;
     }
-    elixir_set_own(w->elixir, view, count, count > 0, w->now_ms);
+    elixir_set_own(w->elixir, view, count, count > 0, w->c_peers, w->now_ms);
     answer_calls(w);
 }

@@ -41,6 +41,7 @@ struct world {
     char heard[80];              /* the last capabilities that a peer was reported with: "x: gm" */
     size_t heard_count, settled; /* calls of those two callbacks */
     uint32_t heard_shards;
+    uint32_t c_peers; /* for world_own */
 };
 
 /* A cmocka set-up and teardown. */
