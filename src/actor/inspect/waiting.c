@@ -11,7 +11,6 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/routing/absent.h"
-#include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"

@@ -31,12 +31,6 @@ const char *ring_strategy_name(enum mesh_strategy which)
     return (size_t)which < sizeof names / sizeof *names ? names[which] : NULL;
 }
 
-/* Compares two names, or two ring entries, which begin with their name. */
-static int ring_compare_names(const void *a, const void *b)
-{
-    return bytes_compare(*(const mesh_bytes *)a, *(const mesh_bytes *)b);
-}
-
 static bool ring_valid(const mesh_bytes *nodes, const uint32_t *weights, size_t count, uint32_t shards)
 {
     if (nodes == NULL || count == 0 || count > RING_NODES_MAX || shards == 0 || shards > RING_SHARDS_MAX)
@@ -106,7 +100,7 @@ int ring_create(enum mesh_strategy which, const mesh_bytes *nodes, const uint32_
         return MESH_ENOMEM;
     for (size_t i = 0; i < count; i++)
         entries[i] = (struct ring_entry){nodes[i], weights != NULL ? weights[i] : 1};
-    qsort(entries, count, sizeof *entries, ring_compare_names);
+    qsort(entries, count, sizeof *entries, bytes_compare_items);
     struct ring *ring = ring_allocate(entries, count, shards);
     free(entries);
     const int error = ring != NULL ? ring_place(ring, which, place, context) : MESH_ENOMEM;
@@ -176,7 +170,7 @@ uint32_t ring_owned(const struct ring *ring, size_t node)
 
 bool ring_find(const struct ring *ring, mesh_bytes name, size_t *node)
 {
-    const mesh_bytes *found = bsearch(&name, ring->names, ring->count, sizeof name, ring_compare_names);
+    const mesh_bytes *found = bsearch(&name, ring->names, ring->count, sizeof name, bytes_compare_items);
     if (found != NULL)
         *node = (size_t)(found - ring->names);
     return found != NULL;

@@ -35,6 +35,18 @@ static inline int bytes_compare(mesh_bytes a, mesh_bytes b)
     return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
 }
 
+/* Whether a key precedes the end of a range. If end.data is NULL, the range has no end. */
+static inline bool bytes_is_before(mesh_bytes key, mesh_bytes end)
+{
+    return end.data == NULL || bytes_compare(key, end) < 0;
+}
+
+/* qsort's comparison for an array of mesh_bytes, or of structs that begin with one. */
+static inline int bytes_compare_items(const void *a, const void *b)
+{
+    return bytes_compare(*(const mesh_bytes *)a, *(const mesh_bytes *)b);
+}
+
 /* qsort's comparison for an array of C strings. */
 static inline int bytes_compare_texts(const void *a, const void *b)
 {

@@ -46,6 +46,12 @@ void hash_table_shrink(struct hash_table *table);
 /* Passes each node to destroy, unless that is NULL, and leaves an empty table. */
 void hash_table_fini(struct hash_table *table, void (*destroy)(struct hash_node *node));
 
+/* Hashes an address. The function is a bijection, so equal hashes mean equal addresses. */
+static inline uint64_t hash_table_hash_address(const void *address)
+{
+    return __builtin_bswap64((uintptr_t)address * UINT64_C(0x9e3779b97f4a7c15));
+}
+
 /* Returns the bucket for a hash. The table's size must not be 0. */
 static inline struct hash_node **hash_table_bucket(const struct hash_table *table, uint64_t hash)
 {

@@ -19,11 +19,6 @@
 
 static int dev_folder_lock_fd = -1;
 
-static bool dev_folder_fail(const char *path, mesh_reason *reason)
-{
-    return reason_fail(reason, "%s: %s", path, strerror(errno));
-}
-
 /* Returns the process that holds the lock, or 0. */
 static pid_t dev_folder_read_pid(int fd)
 {
@@ -36,7 +31,7 @@ static bool dev_folder_write_gitignore(mesh_reason *reason)
 {
     FILE *to = fopen(DEV_FOLDER "/.gitignore", "we");
     const bool written = to != NULL && fputs("*\n", to) >= 0;
-    return (to != NULL && fclose(to) == 0 && written) || dev_folder_fail(DEV_FOLDER "/.gitignore", reason);
+    return (to != NULL && fclose(to) == 0 && written) || reason_fail_errno(reason, DEV_FOLDER "/.gitignore");
 }
 
 bool dev_folder_is_locked(void)
@@ -52,7 +47,7 @@ bool dev_folder_clear(const char *folder, mesh_reason *reason)
     for (const struct dirent *file; ok && (file = readdir(files)) != NULL;)
         ok = file->d_name[0] == '.' || unlinkat(dirfd(files), file->d_name, 0) == 0;
     if (!ok)
-        dev_folder_fail(folder, reason);
+        reason_fail_errno(reason, folder);
     if (files != NULL)
         closedir(files);
     return ok;
@@ -92,19 +87,19 @@ static bool dev_folder_write_draft(const struct resolved *r, uint16_t port, mesh
     const int fd = open(DEV_FOLDER_DRAFT, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     FILE *to = fd >= 0 ? fdopen(fd, "w") : NULL;
     if (to == NULL) {
-        dev_folder_fail(DEV_FOLDER_SETTINGS, reason);
+        reason_fail_errno(reason, DEV_FOLDER_SETTINGS);
         if (fd >= 0)
             close(fd);
         return false;
     }
     dev_folder_put_settings(to, r, port);
-    return fclose(to) == 0 || dev_folder_fail(DEV_FOLDER_SETTINGS, reason);
+    return fclose(to) == 0 || reason_fail_errno(reason, DEV_FOLDER_SETTINGS);
 }
 
 bool dev_folder_write_settings(const struct resolved *r, uint16_t port, mesh_reason *reason)
 {
     return dev_folder_write_draft(r, port, reason) &&
-           (rename(DEV_FOLDER_DRAFT, DEV_FOLDER_SETTINGS) == 0 || dev_folder_fail(DEV_FOLDER_SETTINGS, reason));
+           (rename(DEV_FOLDER_DRAFT, DEV_FOLDER_SETTINGS) == 0 || reason_fail_errno(reason, DEV_FOLDER_SETTINGS));
 }
 
 bool dev_folder_lock(const struct resolved *r, mesh_reason *reason)
@@ -113,10 +108,10 @@ bool dev_folder_lock(const struct resolved *r, mesh_reason *reason)
         close(dev_folder_lock_fd);
     dev_folder_lock_fd = -1;
     if ((mkdir(DEV_FOLDER, 0700) != 0 && errno != EEXIST) || (mkdir(DEV_FOLDER_STORE, 0700) != 0 && errno != EEXIST))
-        return dev_folder_fail(DEV_FOLDER, reason);
+        return reason_fail_errno(reason, DEV_FOLDER);
     const int fd = open(DEV_FOLDER_LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0)
-        return dev_folder_fail(DEV_FOLDER_LOCK, reason);
+        return reason_fail_errno(reason, DEV_FOLDER_LOCK);
     if (fcntl(fd, F_SETLK, &(struct flock){.l_type = F_WRLCK}) == 0) {
         dev_folder_lock_fd = fd;
         (void)unlink(DEV_FOLDER_SETTINGS);
@@ -125,7 +120,7 @@ bool dev_folder_lock(const struct resolved *r, mesh_reason *reason)
     if (errno == EAGAIN || errno == EACCES)
         reason_fail(reason, "already running in this folder, as process %ld", (long)dev_folder_read_pid(fd));
     else
-        dev_folder_fail(DEV_FOLDER_LOCK, reason);
+        reason_fail_errno(reason, DEV_FOLDER_LOCK);
     close(fd);
     return false;
 }

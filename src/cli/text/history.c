@@ -24,11 +24,6 @@ bool history_path(char *path, size_t size)
     return len > 0 && (size_t)len < size;
 }
 
-static bool history_fail(const char *path, mesh_reason *reason)
-{
-    return reason_fail(reason, "%s: %s", path, strerror(errno));
-}
-
 /* Creates the parent directories with mode 0700. Errors surface when the file is opened. */
 static void history_make_folders(const char *path)
 {
@@ -92,9 +87,9 @@ bool history_load(const char *path, void (*visit)(void *context, const char *lin
     size_t len;
     int fd = history_open_locked(path, false);
     if (fd < 0)
-        return errno == 0 || errno == ENOENT || history_fail(path, reason);
+        return errno == 0 || errno == ENOENT || reason_fail_errno(reason, path);
     char *text = history_read_last(fd, HISTORY_MAX_BYTES, &len);
-    const bool done = text != NULL || history_fail(path, reason);
+    const bool done = text != NULL || reason_fail_errno(reason, path);
     close(fd);
     for (char *line = text, *end; line != NULL && (end = strchr(line, '\n')) != NULL; line = end + 1) {
         *end = '\0';
@@ -142,8 +137,8 @@ bool history_add(const char *path, const char *line, mesh_reason *reason)
         return true;
     int fd = history_open_locked(path, true);
     if (fd < 0)
-        return errno == 0 || history_fail(path, reason);
-    const bool added = history_append(fd, line, len) || history_fail(path, reason);
+        return errno == 0 || reason_fail_errno(reason, path);
+    const bool added = history_append(fd, line, len) || reason_fail_errno(reason, path);
     close(fd);
     return added;
 }

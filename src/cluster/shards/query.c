@@ -100,7 +100,7 @@ uint32_t cluster_nodes(struct cluster *c, mesh_bytes capability, mesh_bytes *nam
     for (uint32_t i = 0; i < cap->node_count; i++)
         names[i] = member_name(c, cap->nodes[i]);
     if (cap->node_count > 0)
-        qsort(names, cap->node_count, sizeof *names, member_compare_names);
+        qsort(names, cap->node_count, sizeof *names, bytes_compare_items);
     return cap->node_count;
 }
 

@@ -467,12 +467,6 @@ static inline bool member_name_precedes(const struct cluster *c, uint16_t a, uin
     return bytes_compare(member_name(c, a), member_name(c, b)) < 0;
 }
 
-/* qsort's comparison for an array of mesh_bytes, or of structs that begin with one. */
-static inline int member_compare_names(const void *a, const void *b)
-{
-    return bytes_compare(*(const mesh_bytes *)a, *(const mesh_bytes *)b);
-}
-
 static inline mesh_bytes capability_name(const struct cluster_cap *cap)
 {
     return (mesh_bytes){cap->name, cap->len};

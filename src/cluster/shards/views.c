@@ -517,7 +517,7 @@ static void views_sort_nodes(const struct cluster *c, struct cluster_cap *cap, m
     struct views_named *sorted = must_calloc(cap->node_count, sizeof *sorted);
     for (uint32_t i = 0; i < cap->node_count; i++)
         sorted[i] = (struct views_named){member_name(c, cap->nodes[i]), cap->nodes[i]};
-    qsort(sorted, cap->node_count, sizeof *sorted, member_compare_names);
+    qsort(sorted, cap->node_count, sizeof *sorted, bytes_compare_items);
     for (uint32_t i = 0; i < cap->node_count; i++) {
         cap->nodes[i] = sorted[i].slot;
         names[i] = sorted[i].name;

@@ -65,7 +65,7 @@ static struct overlay_entry *overlay_extend_run(const struct overlay_entry *e, s
     if (next == NULL || next->point != OVERLAY_ABSENT || !(reverse ? next : e)->gap_empty)
         return NULL;
     const bool is_within =
-        reverse ? bytes_compare(overlay_key(e), keys.from) > 0 : overlay_is_before(overlay_key(e), keys.to);
+        reverse ? bytes_compare(overlay_key(e), keys.from) > 0 : bytes_is_before(overlay_key(e), keys.to);
     return is_within ? next : NULL;
 }
 
@@ -374,7 +374,7 @@ static enum overlay_outcome overlay_seek_forward(struct overlay *o, struct overl
         overlay_touch(o, e);
         e = overlay_next(e);
     }
-    for (; e != NULL && overlay_is_before(overlay_key(e), keys->to); e = overlay_next(e)) {
+    for (; e != NULL && bytes_is_before(overlay_key(e), keys->to); e = overlay_next(e)) {
         overlay_touch(o, e);
         *row = e;
         keys->from = overlay_key(e);
@@ -383,7 +383,7 @@ static enum overlay_outcome overlay_seek_forward(struct overlay *o, struct overl
         e = overlay_skip_run(e, *keys, false);
         keys->from = overlay_successor(e);
         if (!e->gap_empty)
-            return overlay_is_before(keys->from, keys->to) ? OVERLAY_MISS : OVERLAY_END;
+            return bytes_is_before(keys->from, keys->to) ? OVERLAY_MISS : OVERLAY_END;
     }
     return OVERLAY_END;
 }
@@ -392,8 +392,8 @@ static enum overlay_outcome overlay_seek_backward(struct overlay *o, struct over
                                                   struct store_key_range *keys, struct overlay_entry **row)
 {
     struct overlay_entry *e = *row != NULL ? overlay_previous(*row) : overlay_last_before(t, keys->to);
-    for (; overlay_is_before(keys->from, keys->to); e = overlay_previous(e)) {
-        if (e == NULL || (!e->gap_empty && overlay_is_before(overlay_successor(e), keys->to)))
+    for (; bytes_is_before(keys->from, keys->to); e = overlay_previous(e)) {
+        if (e == NULL || (!e->gap_empty && bytes_is_before(overlay_successor(e), keys->to)))
             return OVERLAY_MISS;
         overlay_touch(o, e);
         if (bytes_compare(overlay_key(e), keys->from) < 0)
@@ -412,7 +412,7 @@ enum overlay_outcome overlay_seek(struct overlay *o, struct overlay_table *t, st
                                   bool reverse, struct overlay_entry **row)
 {
     o->is_recent = true;
-    if (!overlay_is_before(keys->from, keys->to))
+    if (!bytes_is_before(keys->from, keys->to))
         return OVERLAY_END;
     if (*row != NULL && !(*row)->in_set)
         *row = NULL;
@@ -453,7 +453,7 @@ void overlay_fill(struct overlay *o, struct overlay_table *t, struct store_key_r
     if (previous != NULL && previous->point != OVERLAY_UNKNOWN &&
         bytes_equal(overlay_successor(previous), overlay_key(e)))
         previous->gap_empty = true;
-    const bool covers_last_gap = overlay_is_before(overlay_successor(last), keys.to);
+    const bool covers_last_gap = bytes_is_before(overlay_successor(last), keys.to);
     if (covers_last_gap && !last->gap_empty && keys.to.data != NULL)
         (void)overlay_split(o, t, keys.to);
     for (struct overlay_entry *next; e != NULL; e = next) {

@@ -170,12 +170,6 @@ static inline struct overlay_entry *overlay_entry_in(struct list *link)
     return container_of(link, struct overlay_entry, link);
 }
 
-/* Whether a key precedes the end of a range. end.data NULL: the end of the table. */
-static inline bool overlay_is_before(mesh_bytes key, mesh_bytes end)
-{
-    return end.data == NULL || bytes_compare(key, end) < 0;
-}
-
 /* ---- overlay.c ---- */
 
 /* generation: the stored one, or 0. These two need no lock. overlay_free ignores NULL. */

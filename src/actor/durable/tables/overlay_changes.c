@@ -92,10 +92,10 @@ void overlay_resolve_doubt(struct overlay *o, struct overlay_table *t, const str
     struct overlay_entry *doubt = overlay_entry_in(t->doubts.next);
     struct store_key_range rest = overlay_range_of(doubt);
     LIST_FOR_EACH (struct overlay_entry, row, rows, link) {
-        t->count -= overlay_is_before(overlay_key(row), rest.to);
+        t->count -= bytes_is_before(overlay_key(row), rest.to);
         rest.from = overlay_successor(row);
     }
-    if (!list_is_empty(rows) && overlay_is_before(rest.from, rest.to))
+    if (!list_is_empty(rows) && bytes_is_before(rest.from, rest.to))
         overlay_insert_doubt(t, doubt->link.next, rest.from, rest.to, true);
     if (t->has_count)
         overlay_free_doubt(t, doubt);
@@ -177,7 +177,7 @@ static void overlay_clear(struct overlay *o, struct overlay_table *t, mesh_bytes
         next = overlay_next(e);
         const struct store_key_range rest = {e->point == OVERLAY_UNKNOWN ? overlay_key(e) : overlay_successor(e),
                                              next != NULL ? overlay_key(next) : (mesh_bytes){0}};
-        if (!e->gap_empty && overlay_is_before(rest.from, rest.to))
+        if (!e->gap_empty && bytes_is_before(rest.from, rest.to))
             overlay_add_doubt(o, t, rest.from, rest.to, true);
         t->count -= e->point == OVERLAY_ROW;
         overlay_replace(o, e);
@@ -220,7 +220,7 @@ uint32_t overlay_join_ranges(struct store_key_range *ranges, uint32_t count)
         struct store_key_range *last = joined > 0 ? &ranges[joined - 1] : NULL;
         if (last == NULL || (last->to.data != NULL && bytes_compare(last->to, ranges[i].from) < 0))
             ranges[joined++] = ranges[i];
-        else if (last->to.data != NULL && overlay_is_before(last->to, ranges[i].to))
+        else if (last->to.data != NULL && bytes_is_before(last->to, ranges[i].to))
             last->to = ranges[i].to;
     }
     return joined;

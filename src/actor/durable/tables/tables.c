@@ -73,7 +73,7 @@ static void tables_set_range(struct tables_reader *r, const mesh_range *range)
     const mesh_bytes end = tables_end_of_prefix(prefix, r->to);
     if (keys.from.data == NULL || bytes_compare(keys.from, prefix) < 0)
         keys.from = prefix;
-    if (end.data != NULL && overlay_is_before(end, keys.to))
+    if (end.data != NULL && bytes_is_before(end, keys.to))
         keys.to = end;
     tables_set_keys(r, keys);
     r->reverse = range->reverse;
@@ -122,7 +122,7 @@ int tables_delete_range(struct coroutine *c, mesh_bytes table, const mesh_range 
 {
     struct tables_reader r;
     tables_set_range(&r, range);
-    if (!overlay_is_before(r.keys.from, r.keys.to))
+    if (!bytes_is_before(r.keys.from, r.keys.to))
         return MESH_OK;
     return tables_change(c, table, NULL, overlay_create_entry(r.keys.from, r.keys.to), true);
 }

@@ -2,8 +2,6 @@
  * on the coroutine of the process. */
 #include "actor/runtime/process/process.h"
 
-#include <string.h>
-
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"

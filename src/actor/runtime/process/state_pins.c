@@ -56,20 +56,14 @@ void state_pins_destroy(struct state_pins *pins)
     free(pins);
 }
 
-/* Hashes a state's address. The function is a bijection, so equal hashes mean the same state. */
-static uint64_t state_pins_hash(const void *state)
-{
-    return __builtin_bswap64((uintptr_t)state * UINT64_C(0x9e3779b97f4a7c15));
-}
-
 static struct state_pins_stripe *state_pins_stripe_of(struct runtime *rt, const void *state)
 {
-    return &rt->pins->stripes[(state_pins_hash(state) >> 24) % STATE_PINS_STRIPES];
+    return &rt->pins->stripes[(hash_table_hash_address(state) >> 24) % STATE_PINS_STRIPES];
 }
 
 static struct state_pin *state_pins_find(const struct state_pins_stripe *stripe, const void *state)
 {
-    return (struct state_pin *)hash_table_find(&stripe->table, state_pins_hash(state));
+    return (struct state_pin *)hash_table_find(&stripe->table, hash_table_hash_address(state));
 }
 
 /* ---- Tasks and completions ---- */
@@ -99,7 +93,7 @@ struct state_pin *state_pins_hold(struct runtime *rt)
     spin_lock(&stripe->lock);
     if (pin == NULL && (pin = state_pins_find(stripe, state)) == NULL) {
         pin = must_calloc(1, sizeof *pin);
-        pin->hashed.hash = state_pins_hash(state);
+        pin->hashed.hash = hash_table_hash_address(state);
         pin->state = state;
         hash_table_must_add(&stripe->table, &pin->hashed);
         atomic_store_explicit(&stripe->is_used, true, memory_order_relaxed);

@@ -31,17 +31,11 @@ static size_t fields_round_up(size_t size, size_t multiple)
 static struct hash_table fields_owned_table;
 static struct spin fields_owned_lock; /* leaf lock for fields_owned_table */
 
-/* Hashes an address. The function is a bijection, so equal hashes mean equal addresses. */
-static uint64_t fields_owned_hash(const void *address)
-{
-    return __builtin_bswap64((uintptr_t)address * UINT64_C(0x9e3779b97f4a7c15));
-}
-
 static void *fields_allocate_owned(size_t size)
 {
     void *value = must_malloc(size);
     struct hash_node *entry = must_calloc(1, sizeof *entry);
-    entry->hash = fields_owned_hash(value);
+    entry->hash = hash_table_hash_address(value);
     spin_lock(&fields_owned_lock);
     hash_table_must_add(&fields_owned_table, entry);
     spin_unlock(&fields_owned_lock);
@@ -52,7 +46,7 @@ static void *fields_allocate_owned(size_t size)
 static bool fields_disown(const void *address)
 {
     spin_lock(&fields_owned_lock);
-    struct hash_node *entry = hash_table_find(&fields_owned_table, fields_owned_hash(address));
+    struct hash_node *entry = hash_table_find(&fields_owned_table, hash_table_hash_address(address));
     if (entry != NULL)
         hash_table_remove(&fields_owned_table, entry);
     spin_unlock(&fields_owned_lock);

@@ -34,7 +34,7 @@ static bool secret_read_from(int fd, const char *path, enum secret_access rule, 
 {
     struct stat s;
     if (fd < 0 || fstat(fd, &s) != 0)
-        return reason_fail(&r->failure, "%s: %s", path, strerror(errno));
+        return reason_fail_errno(&r->failure, path);
     if (!S_ISREG(s.st_mode))
         return reason_fail(&r->failure, "%s: expected a regular file", path);
     const mode_t forbidden = rule == SECRET_OWNER_OR_MOUNTED && s.st_uid == 0 && geteuid() != 0 ? 037 : 077;
@@ -43,7 +43,7 @@ static bool secret_read_from(int fd, const char *path, enum secret_access rule, 
                     (unsigned)s.st_mode & 07777, path);
     const ssize_t len = os_file_read_fd(fd, r->bytes, sizeof r->bytes);
     if (len < 0)
-        return reason_fail(&r->failure, "%s: %s", path, strerror(errno));
+        return reason_fail_errno(&r->failure, path);
     r->len = (size_t)len;
     return len <= SECRET_FILE_MAX_BYTES ||
            reason_fail(&r->failure, "%s: expected at most %d bytes", path, SECRET_FILE_MAX_BYTES);

@@ -361,8 +361,3 @@ int epmd_io_start(uv_loop_t *loop, const struct epmd_io_options *options, struct
     *out = io;
     return 0;
 }
-
-uint16_t epmd_io_port(const struct epmd_io *io)
-{
-    return io->server.port;
-}

@@ -29,8 +29,6 @@ struct epmd_io_options {
  * too many, and UV_EADDRINUSE if another epmd runs. After an error no socket is open. */
 int epmd_io_start(uv_loop_t *loop, const struct epmd_io_options *options, struct epmd_io **out);
 
-uint16_t epmd_io_port(const struct epmd_io *io);
-
 /* Opens a local connection to the server without TCP. Returns a non-blocking socket, or a negative errno. */
 int epmd_io_connect(struct epmd_io *io);
 

@@ -189,11 +189,6 @@ int database_sweep_all(struct database *s, store_reason *why);
 /* Returns the end of a range as a parameter. If its data is NULL, that is a key after all others. */
 struct query_value database_end_bound(mesh_bytes end);
 
-static inline bool database_is_before(mesh_bytes key, mesh_bytes end)
-{
-    return end.data == NULL || bytes_compare(key, end) < 0;
-}
-
 /* Lets the statements of a connection work with a table of format 2. Returns an SQLite code. */
 int database_adapt_connection(const struct database *s, struct sqlite3 *db);
 

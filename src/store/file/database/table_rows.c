@@ -119,10 +119,10 @@ static uint64_t table_rows_count_parts(struct query *q, uint64_t number, struct 
 {
     uint8_t end[STORE_TABLE_KEY_MAX + 1];
     uint64_t count = 0;
-    for (struct store_key_range hole; database_is_before(keys.from, keys.to) &&
+    for (struct store_key_range hole; bytes_is_before(keys.from, keys.to) &&
                                       table_rows_find_hole(q, number, keys.to, true, &hole) &&
-                                      database_is_before(keys.from, hole.to);) {
-        if (in_holes || (hole.to.data != NULL && database_is_before(hole.to, keys.to)))
+                                      bytes_is_before(keys.from, hole.to);) {
+        if (in_holes || (hole.to.data != NULL && bytes_is_before(hole.to, keys.to)))
             count +=
                 table_rows_count_stored(q, number, in_holes ? hole : (struct store_key_range){hole.to, keys.to}, work);
         uint8_t *to = end;
@@ -158,7 +158,7 @@ static void table_rows_arrive(struct table_rows_cursor *c, sqlite3_stmt *row)
     for (struct store_key_range hole; (c->row = row) != NULL; row = table_rows_first(c)) {
         c->key = sqlite_bytes(row, 0);
         if (!c->has_holes || !table_rows_find_hole(c->query, c->number, c->key, false, &hole) ||
-            !database_is_before(c->key, hole.to))
+            !bytes_is_before(c->key, hole.to))
             return;
         if (!c->reverse && hole.to.data == NULL)
             break;
@@ -252,7 +252,7 @@ void table_rows_add_hole(struct database *s, uint64_t number, struct store_key_r
         (old.to.data == NULL || bytes_compare(keys.from, old.to) <= 0))
         keys.from = table_rows_copy_bound(wider.from, old.from);
     if (keys.to.data != NULL && table_rows_find_hole(&s->query, number, keys.to, false, &old) &&
-        database_is_before(keys.to, old.to))
+        bytes_is_before(keys.to, old.to))
         keys.to = table_rows_copy_bound(wider.to, old.to);
     table_rows_drop_holes(s, number, keys);
     table_rows_put_hole(s, number, keys);
@@ -270,7 +270,7 @@ void table_rows_uncover(struct database *s, uint64_t number, mesh_bytes key)
     struct table_rows_range hole;
     struct store_key_range found;
     uint8_t successor[STORE_TABLE_KEY_MAX + 1];
-    if (!table_rows_find_hole(&s->query, number, key, false, &found) || !database_is_before(key, found.to))
+    if (!table_rows_find_hole(&s->query, number, key, false, &found) || !bytes_is_before(key, found.to))
         return;
     table_rows_copy_range(&hole, found);
     *bytes_put(successor, key.data, key.len) = 0;

@@ -24,7 +24,9 @@ struct server {
 static void count_event(void *context, const mesh_log_event *event)
 {
     struct server *s = context;
-    if (strcmp(event->message, "node registered with epmd") == 0)
+    if (strcmp(event->message, "epmd listening") == 0)
+        s->port = (uint16_t)event->fields[0].number;
+    else if (strcmp(event->message, "node registered with epmd") == 0)
         atomic_fetch_add(&s->registered, 1);
     else if (strcmp(event->message, "node unregistered from epmd") == 0)
         atomic_fetch_add(&s->gone, 1);
@@ -66,7 +68,6 @@ static void start(struct server *s, const char *addresses)
     const struct epmd_io_options options = {
         .addresses = addresses, .logger = &s->logger, .killed = on_killed, .context = s};
     assert_int_equal(epmd_io_start(&s->loop, &options, &s->io), 0);
-    s->port = epmd_io_port(s->io);
     assert_int_not_equal(s->port, 0);
     assert_int_equal(uv_async_init(&s->loop, &s->stop, on_stop), 0);
     s->stop.data = s;
