@@ -170,32 +170,22 @@ bool cluster_next(struct cluster *c, struct cluster_action *action)
     return true;
 }
 
-static void action_list_state(struct cluster_key_list **list, struct cluster_key key, struct cluster_state state)
+static void action_list_state(struct item_list *keys, struct cluster_key key, struct cluster_state state)
 {
-    if (state.snapshot.len == 0 || state.stateless)
-        return;
-    struct cluster_key_list *entry = must_malloc(sizeof *entry + key.capability.len + key.module.len + key.id.len);
-    uint8_t *at = entry->bytes;
-    key.capability = bytes_pack(&at, key.capability);
-    key.module = bytes_pack(&at, key.module);
-    key.id = bytes_pack(&at, key.id);
-    entry->key = key;
-    entry->next = *list;
-    *list = entry;
+    if (state.snapshot.len > 0 && !state.stateless)
+        ITEMS_ADD(keys, "{~b, ~b, ~b}", key.capability, key.module, key.id);
 }
 
-struct cluster_key_list *cluster_list_pending_states(const struct cluster *c)
+void cluster_list_pending_states(const struct cluster *c, struct item_list *keys)
 {
-    struct cluster_key_list *list = NULL;
     for (uint16_t slot = 1; slot < c->member_count; slot++)
         for (const struct migration *p = c->members[slot].out.first; p != NULL; p = p->next)
             if (!p->is_grant)
-                action_list_state(&list, migration_key(p), migration_state(c, p));
-    for (const struct action_queued *a = c->current != NULL ? c->current : c->first; a != NULL;
-         a = a == c->current ? c->first : a->next)
+                action_list_state(keys, migration_key(p), migration_state(c, p));
+    const struct action_queued *a = c->current != NULL ? c->current : c->first; /* `current` may be unfinished */
+    for (; a != NULL; a = a == c->current ? c->first : a->next)
         if (a->is.kind == CLUSTER_ADOPT && a->is.peer == SELF)
-            action_list_state(&list, a->is.key, a->is.state);
-    return list;
+            action_list_state(keys, a->is.key, a->is.state);
 }
 
 void actions_fini(struct cluster *c)

@@ -26,6 +26,7 @@
 #include <mesh/placement.h>
 
 #include "base/term/block.h"
+#include "base/term/items.h"
 #include "cluster/shards/rings.h"
 
 #define CLUSTER_MEMBERS_MAX RING_NODES_MAX /* this node and its peers */
@@ -233,14 +234,8 @@ struct cluster_key {
     uint32_t shard;
 };
 
-struct cluster_key_list {
-    struct cluster_key_list *next;
-    struct cluster_key key; /* points into `bytes` */
-    uint8_t bytes[];
-};
-
-/* Lists this node's states that await a peer's acknowledgement or a CLUSTER_ADOPT. The caller frees each entry. */
-struct cluster_key_list *cluster_list_pending_states(const struct cluster *c);
+/* Adds {Capability, Module, Id} for each state of this node that awaits an acknowledgement or a CLUSTER_ADOPT. */
+void cluster_list_pending_states(const struct cluster *c, struct item_list *keys);
 
 /* Reports, after CLUSTER_RELEASE, that a process is busy (inside a handler). It stays here until it ends. */
 void cluster_busy(struct cluster *c, const struct cluster_key *key);

@@ -4,7 +4,6 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
@@ -341,14 +340,18 @@ static void handover_report_running(void *context, const struct shard_member *p)
 /* Logs the states that the cluster still has. The runner takes them back, but it may lag on a busy node. */
 static void handover_report_moving(struct membership *m, struct handover_losses *losses)
 {
+    LOCAL_ITEMS(keys);
+    mesh_term list, key;
+    mesh_bytes capability, module, id;
     pthread_mutex_lock(&m->lock);
-    struct cluster_key_list *entry = cluster_list_pending_states(m->cluster);
+    cluster_list_pending_states(m->cluster, &keys);
     pthread_mutex_unlock(&m->lock);
-    for (struct cluster_key_list *next; entry != NULL; entry = next, losses->pending++) {
-        handover_log_loss(losses->runtime, entry->key.capability, entry->key.module, entry->key.id);
-        next = entry->next;
-        free(entry);
-    }
+    losses->pending += keys.count;
+    if (items_list(&keys, &list) != MESH_OK)
+        return;
+    for (struct item_cursor at = items_of(list); items_next(&at, &key);)
+        if (mesh_match(key, "{~b, ~b, ~b}", &capability, &module, &id) == MESH_OK)
+            handover_log_loss(losses->runtime, capability, module, id);
 }
 
 static bool handover_has_ended(void *context, const mesh_store_key *key)
