@@ -75,7 +75,7 @@ enum { HANDOVER_BUSY_SIZE = 192 }; /* commands show 256 bytes of an error's text
 const char *handover_name_busy(struct runtime *rt, char text[HANDOVER_BUSY_SIZE]);
 
 /* Logs the states that will be lost with the node, although a peer or the store should have received them. Returns how
- * many of them are running or moving, and may still be saved. state_end_stop counts the others. */
+ * many of them are running or moving, and may still be saved; one that moves meanwhile can count twice. */
 uint64_t handover_report(struct mesh_node *node);
 
 #endif

@@ -16,19 +16,14 @@
 
 enum { IDS = 3 };
 
-static struct gate snapshots = GATE_INIT, release = GATE_INIT;
-static mesh_node *peer;
+static struct gate begun = GATE_INIT, peer_is_locked = GATE_INIT, release = GATE_INIT;
+static atomic_int snapshots;
 
 /* The last snapshot blocks. The earlier ones stay unacknowledged, because the peer's membership is locked. */
 static int snapshot_or_block(mesh_process *self, const void *state, mesh_buf *out)
 {
-    gate_add(&snapshots);
-    if (gate_count(&snapshots) == 1)
-        pthread_mutex_lock(&peer->membership->lock);
-    if (gate_count(&snapshots) == IDS) {
-        gate_await(&release, 1);
-        pthread_mutex_unlock(&peer->membership->lock);
-    }
+    gate_add(&begun);
+    gate_await(++snapshots == IDS ? &release : &peer_is_locked, 1);
     return snapshot_int64(self, state, out);
 }
 
@@ -63,7 +58,7 @@ static void assert_stop_names_all(mesh_node *node)
 TEST(a_stuck_stop_names_the_states_in_transit)
 {
     nodes_begin();
-    mesh_node *a = start_with_one_worker(), *b = peer = nodes_start("b@127.0.0.1", NULL, NULL);
+    mesh_node *a = start_with_one_worker(), *b = nodes_start("b@127.0.0.1", NULL, NULL);
     assert_int_equal(mesh_register_module(a, &room), MESH_OK);
     assert_int_equal(mesh_register_module(b, &room), MESH_OK);
     serve_shards(a, "rooms", 1);
@@ -78,11 +73,16 @@ TEST(a_stuck_stop_names_the_states_in_transit)
     }
     nodes_connect(a, b);
     serve_shards(b, "rooms", 1);
-    for (const uint64_t until_ms = os_now_ms() + PATIENCE_MS; !membership_has_taker(a->membership, "rooms");
-         usleep(1000))
+    const uint64_t until_ms = os_now_ms() + PATIENCE_MS;
+    for (; !membership_has_taker(a->membership, "rooms"); usleep(1000))
         assert_true(os_now_ms() < until_ms);
     assert_int_equal(mesh_drain(a, 0), MESH_ETIMEOUT);
-    gate_await(&snapshots, IDS);
+    gate_await(&begun, 1);
+    pthread_mutex_lock(&b->membership->lock);
+    gate_add(&peer_is_locked);
+    for (; runtime_live(&a->runtime) > 1; usleep(1000))
+        assert_true(os_now_ms() < until_ms);
+    gate_await(&begun, IDS);
     hold_runner(a, true);
     assert_stop_names_all(a);
 
@@ -92,6 +92,7 @@ TEST(a_stuck_stop_names_the_states_in_transit)
     pthread_mutex_unlock(&a->membership->lock);
     assert_stop_names_all(a);
 
+    pthread_mutex_unlock(&b->membership->lock);
     gate_add(&release);
     hold_runner(a, false);
     stop_with_retries(a);
