@@ -254,6 +254,9 @@ void nodes_stop_all(void);
 /* Returns the sum of the losses in mesh_discard_read, on the running nodes from this index on. */
 uint64_t nodes_count_losses(size_t first);
 
+/* Whether the peer or the joiner has counted a cast as `full_mailbox`. */
+bool nodes_report_full_mailbox(void);
+
 /* ---- play.c ---- */
 
 /* Plays a case. If it breaks a promise, prints that with the command that replays it, and returns false. */

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { SMALL_THREADS = 4, STUCK_DRAIN_MS = 100 };
 
@@ -177,6 +178,17 @@ uint64_t nodes_count_losses(size_t first)
                        discard.kind, discard.cause);
         }
     return losses;
+}
+
+bool nodes_report_full_mailbox(void)
+{
+    bool found = false;
+    mesh_discard discard;
+    for (size_t n = NODE_PEER; n <= NODE_JOINER; n++)
+        for (size_t i = 0; run.nodes[n] != NULL && mesh_discard_read(run.nodes[n], i, &discard) == MESH_OK; i++)
+            found |=
+                discard.count > 0 && strcmp(discard.kind, "cast") == 0 && strcmp(discard.cause, "full_mailbox") == 0;
+    return found;
 }
 
 /* ---- A stuck stop ---- */

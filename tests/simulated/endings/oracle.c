@@ -262,6 +262,13 @@ static uint64_t count_reported(void)
     return run.result + (run.is[LINK] == THROUGH_LINK ? nodes_count_losses(NODE_PEER) : 0);
 }
 
+/* A stream overfills a small mailbox on purpose. The casts that move with the process must all arrive. But one new
+ * cast can reach the other node at the same instant, and a full mailbox drops and counts it like any remote cast. */
+static uint64_t count_overflow(void)
+{
+    return run.is[WORK] == STREAM && run.is[LIMITS] == SMALL_LIMITS && nodes_report_full_mailbox();
+}
+
 const char *oracle_check_losses(void)
 {
     struct losses losses = {.are_possible = run.failed_calls > 0};
@@ -279,7 +286,7 @@ const char *oracle_check_losses(void)
                    "a drain succeeded although no node took its states");
         losses.are_possible = true;
     }
-    if ((uint64_t)losses.certain > count_reported())
+    if ((uint64_t)losses.certain > count_reported() + count_overflow())
         return losses.example;
     if (losses.certain == 0 && !losses.are_possible && run.result + run.later_result > 0)
         return "a stop or drain that lost nothing reports a loss";
