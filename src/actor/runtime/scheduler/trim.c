@@ -9,6 +9,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/alloc.h"
+#include "base/util/minmax.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/threads/threads.h"
 
@@ -93,7 +94,7 @@ static void trim_run(void *arg)
         malloc_trim(0); /* without this, glibc returns only the free memory at the end of a heap */
 #endif
         const uint64_t pause_ns = (os_clock_ns(CLOCK_THREAD_CPUTIME_ID) - cpu_ns) * TRIM_PAUSE_FACTOR;
-        trim->due_ns = os_now_ns() + (pause_ns > trim_period_ns ? pause_ns : trim_period_ns);
+        trim->due_ns = os_now_ns() + max_u64(pause_ns, trim_period_ns);
     }
     atomic_store_explicit(&trim->running, false, memory_order_release);
 }
