@@ -220,13 +220,20 @@ struct stack *stack_pool_get(struct stack_pool *pool)
     return stack;
 }
 
+/* Releases all pages of a free stack. Under a memory limit, the stack is mapped anew as inaccessible, because after a
+ * mere mprotect it would still count against the limit. */
+static void stack_release(const struct stack_pool *pool, const struct stack *stack)
+{
+    if (!pool->closes_clean || stack_reserve(stack->low - pool->guard_bytes, stack_stride(pool)) == MAP_FAILED)
+        (void)madvise(stack->low, pool->size_bytes, MADV_DONTNEED);
+}
+
 void stack_pool_put(struct stack_pool *pool, struct stack *stack)
 {
     pthread_mutex_lock(&pool->lock);
     assert(pool->live > 0 && stack->index < pool->carved);
     bool keep = pool->cached_count < pool->max_cached;
     if (keep) {
-        stack->trimmed = false;
         stack_push(&pool->cached, stack);
         pool->cached_count++;
         pool->live--;
@@ -235,10 +242,7 @@ void stack_pool_put(struct stack_pool *pool, struct stack *stack)
     if (keep)
         return;
 
-    /* Releases the stack's pages; no other thread has it, so no lock is needed. Under a memory limit, the stack is
-     * mapped anew as inaccessible, because after a mere mprotect it would still count against the limit. */
-    if (!pool->closes_clean || stack_reserve(stack->low - pool->guard_bytes, stack_stride(pool)) == MAP_FAILED)
-        (void)madvise(stack->low, pool->size_bytes, MADV_DONTNEED);
+    stack_release(pool, stack); /* no other thread has it, so no lock is needed */
     pthread_mutex_lock(&pool->lock);
     stack_push(&pool->clean, stack);
     pool->live--;
@@ -254,9 +258,9 @@ void stack_trim(const struct stack_pool *pool, const struct stack *stack)
 void stack_pool_trim(struct stack_pool *pool)
 {
     pthread_mutex_lock(&pool->lock);
-    for (struct stack *s = pool->cached; s != NULL && !s->trimmed; s = s->next) { /* newer, untrimmed ones are first */
-        stack_trim(pool, s);
-        s->trimmed = true;
+    for (; pool->cached_count > 0; pool->cached_count--) {
+        stack_release(pool, pool->cached);
+        stack_push(&pool->clean, stack_pop(&pool->cached));
     }
     pthread_mutex_unlock(&pool->lock);
 }

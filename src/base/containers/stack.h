@@ -21,14 +21,13 @@ enum {
     STACK_DEFAULT_MAX_CACHED = 256,
 };
 
-/* A stack grows down from top to low; the guard is directly below low. All fields are constant except the last two,
- * which belong to the pool. */
+/* A stack grows down from top to low; the guard is directly below low. All fields are constant except next, which
+ * belongs to the pool. */
 struct stack {
     char *low;    /* first usable byte, page aligned */
     char *top;    /* one past the last usable byte, 64-byte aligned */
     size_t index; /* the stack's number in the pool: 0, 1, 2 … in the order of first use */
     struct stack *next;
-    bool trimmed; /* stack_trim has run since the stack was cached */
 };
 
 struct stack_options {
@@ -87,7 +86,7 @@ void stack_pool_put(struct stack_pool *pool, struct stack *stack);
 /* Releases the pages of a stack that the caller owns, except the top STACK_WARM_BYTES. No frame may lie below that. */
 void stack_trim(const struct stack_pool *pool, const struct stack *stack);
 
-/* Releases the lower pages of each stack that was cached since the last call (stack_trim). Thread-safe. */
+/* Releases all pages of the cached stacks. Thread-safe. */
 void stack_pool_trim(struct stack_pool *pool);
 
 /* Copies the pool's counts, which are consistent with each other. Thread-safe. */

@@ -17,7 +17,6 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/watchdog.h"
 #include "base/containers/context.h"
-#include "base/containers/stack.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
 #include "base/util/log/limits.h"
@@ -53,8 +52,7 @@ static bool worker_has_runnable(struct worker *w)
 /* Returns how many coroutines a worker may cache. The node's limit leaves room for these on top of max_suspended. */
 static uint32_t worker_cache_share(const struct runtime *rt)
 {
-    const uint32_t share = 1 + rt->options.max_threads / rt->worker_count;
-    return share < CACHE_RETAINED_MAX ? share : CACHE_RETAINED_MAX;
+    return (uint32_t)min_u64(1 + rt->options.max_threads / rt->worker_count, CACHE_RETAINED_MAX);
 }
 
 /* Shrinks the worker's cache of coroutines once three quarters of the node's limit are in use. Only a worker that never
@@ -62,17 +60,16 @@ static uint32_t worker_cache_share(const struct runtime *rt)
 static OFF_PATH void worker_return_surplus(struct worker *w)
 {
     struct runtime *rt = w->runtime;
-    struct stack_stats stacks;
     if (w->cached <= worker_cache_share(rt))
         return;
-    stack_pool_stats(&rt->stacks, &stacks);
-    if (stacks.live > rt->coroutine_max - rt->coroutine_max / 4)
+    if (atomic_load_explicit(&rt->coroutines_live, memory_order_relaxed) > rt->coroutine_max - rt->coroutine_max / 4)
         coroutine_cache_trim(w, worker_cache_share(rt));
 }
 
 void worker_trim(struct worker *w)
 {
-    coroutine_cache_trim(w, worker_cache_share(w->runtime));
+    coroutine_cache_trim(w, 1); /* else each stack keeps the pages of its deepest call for ever */
+    coroutine_trim_stacks(w);
     message_cache_flush(&w->runtime->messages, &w->messages);
     slab_cache_flush(&w->runtime->cells, &w->cells);
     runq_trim(&w->queue);

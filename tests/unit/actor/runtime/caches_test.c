@@ -1,5 +1,5 @@
 /* Tests that cached coroutines, which count against the node's limit, cause no refusals before max_suspended handlers
- * wait, whether the workers sleep or not, and that they do not keep a deep handler's pages. */
+ * wait, whether the workers sleep or not, and that they do not keep their pages for ever. */
 #include "support/agent.h"
 
 #include <sched.h>
@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/scheduler/trim.h"
 #include "node/core/node.h"
 
 struct burst {
@@ -80,6 +81,27 @@ TEST(a_busy_worker_returns_its_surplus)
     await_room_for_max_suspended(&node->runtime);
     burst.over = true;
     gate_await(&burst.ended, 1);
+    agent_stop(node);
+}
+
+TEST(a_trim_leaves_each_worker_one_idle_stack)
+{
+    enum { WORKERS = 4 };
+    static struct burst bursts[WORKERS];
+    mesh_node *node = agent_node(&(mesh_node_options){.workers = WORKERS});
+    for (int i = 0; i < WORKERS; i++) {
+        bursts[i] = (struct burst){.deferred.run = burst_run, .size = 100, .done = GATE_INIT, .ended = GATE_INIT};
+        worker_defer_to_poll(&node->runtime.workers[i], &bursts[i].deferred);
+        gate_await(&bursts[i].ended, 1);
+    }
+    trim_request(&node->runtime);
+    struct stack_stats stacks;
+    const uint64_t until = now_ms() + PATIENCE_MS;
+    do {
+        assert_true(now_ms() < until);
+        sched_yield();
+        stack_pool_stats(&node->runtime.stacks, &stacks);
+    } while (stacks.live + stacks.cached > WORKERS);
     agent_stop(node);
 }
 

@@ -174,7 +174,7 @@ TEST(a_large_frame_does_not_step_over_the_guard)
     }
 }
 
-TEST(a_trim_keeps_only_the_top_of_a_cached_stack)
+TEST(a_trim_releases_a_cached_stack)
 {
     struct stack_pool pool;
     assert_int_equal(stack_pool_init(&pool, NULL), MESH_OK);
@@ -186,8 +186,10 @@ TEST(a_trim_keeps_only_the_top_of_a_cached_stack)
         assert_int_equal(s->low[0], 7); /* it is in use */
         stack_pool_put(&pool, s);
         stack_pool_trim(&pool);
+        assert_true(stack_pool_get(&pool) == s);
         assert_int_equal(s->low[0], 0);
-        assert_int_equal(s->top[-1], 7);
+        assert_int_equal(s->top[-1], 0);
+        stack_pool_put(&pool, s);
     }
     stack_pool_fini(&pool);
 }
