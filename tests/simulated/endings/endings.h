@@ -155,7 +155,8 @@ struct group {
     struct record of[ROLES];
     _Atomic int accepted; /* casts and reminders for the subject */
     _Atomic int begun, running, uses, first_error;
-    _Atomic int excused; /* casts whose failure is no loss */
+    _Atomic int late_missing; /* casts of the stream that were sent after the subject had ended, and not handled */
+    _Atomic int excused;      /* casts whose failure is no loss */
     _Atomic bool was_interrupted, may_have_lost_cast, has_crashed_marked, has_crashed_unmarked;
 };
 

@@ -207,6 +207,14 @@ static const char *check_state(const struct group *group, enum role role, const 
     return NULL;
 }
 
+/* A stream overfills a small mailbox on purpose. The casts that move with the process must all arrive. But one later
+ * cast can reach the other node at the same instant, and a full mailbox drops and counts it like any remote cast. */
+static bool has_overflowed(const struct group *group)
+{
+    return run.is[LIMITS] == SMALL_LIMITS && run.is[LINK] != THROUGH_LINK && capability_leaves() &&
+           group->late_missing > 0 && nodes_report_full_mailbox();
+}
+
 static const char *check_casts(const struct group *group, const struct tally tallies[ROLES], struct losses *l)
 {
     const struct record *subject = &group->of[SUBJECT];
@@ -219,7 +227,7 @@ static const char *check_casts(const struct group *group, const struct tally tal
         return describe(group, "a reminder is lost");
     /* The mailbox of an unmarked process is dropped with its crash. */
     if (!group->has_crashed_unmarked)
-        add_losses(l, group, missing - group->excused, "a lost cast is not reported");
+        add_losses(l, group, missing - group->excused - has_overflowed(group), "a lost cast is not reported");
     add_losses(l, group, tallies[SUBJECT].sent - count_effects(group, TARGET, &tallies[TARGET]),
                "a lost cast to a target is not reported");
     l->are_possible |=
@@ -262,13 +270,6 @@ static uint64_t count_reported(void)
     return run.result + (run.is[LINK] == THROUGH_LINK ? nodes_count_losses(NODE_PEER) : 0);
 }
 
-/* A stream overfills a small mailbox on purpose. The casts that move with the process must all arrive. But one new
- * cast can reach the other node at the same instant, and a full mailbox drops and counts it like any remote cast. */
-static uint64_t count_overflow(void)
-{
-    return run.is[WORK] == STREAM && run.is[LIMITS] == SMALL_LIMITS && nodes_report_full_mailbox();
-}
-
 const char *oracle_check_losses(void)
 {
     struct losses losses = {.are_possible = run.failed_calls > 0};
@@ -286,7 +287,7 @@ const char *oracle_check_losses(void)
                    "a drain succeeded although no node took its states");
         losses.are_possible = true;
     }
-    if ((uint64_t)losses.certain > count_reported() + count_overflow())
+    if ((uint64_t)losses.certain > count_reported())
         return losses.example;
     if (losses.certain == 0 && !losses.are_possible && run.result + run.later_result > 0)
         return "a stop or drain that lost nothing reports a loss";
