@@ -8,6 +8,7 @@
 
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/trim.h"
+#include "base/util/threads/wait.h"
 #include "node/core/node.h"
 
 struct burst {
@@ -99,9 +100,10 @@ TEST(a_trim_leaves_each_worker_one_idle_stack)
     const uint64_t until = now_ms() + PATIENCE_MS;
     do {
         assert_true(now_ms() < until);
-        sched_yield();
+        wait_ns(20000000);
         stack_pool_stats(&node->runtime.stacks, &stacks);
     } while (stacks.live + stacks.cached > WORKERS);
+    assert_int_equal(stacks.live, WORKERS);
     agent_stop(node);
 }
 
