@@ -12,7 +12,7 @@
  * which address bits 6–11 select. To spread them over the TLB's sets too, the tops are an odd number of pages apart.
  *
  * A free stack is either cached (it keeps its pages) or clean (its pages were released). Address space is kept until
- * stack_pool_fini. Only the rare stack_pool_trim releases pages under the lock.
+ * stack_pool_fini. Only stack_pool_trim releases pages under the lock, for at most max_cached stacks.
  *
  * Where writable memory is limited, even untouched pages count, so a clean stack is also made inaccessible. Elsewhere
  * that is not worth the system calls and the split mappings. */
