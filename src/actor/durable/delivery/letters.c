@@ -1,5 +1,4 @@
-/* Listing of letters: joins a page of rows with their attempt rows. See letters.h. Runs on any thread that may block.
- */
+/* Lists letters: joins a page of rows with their attempt rows. See letters.h. Runs on any thread that may block. */
 #include "actor/durable/delivery/letters.h"
 
 #include <inttypes.h>

@@ -103,8 +103,7 @@ enum fate keys_expire(struct step *s, struct message *m, const struct store_row 
 /* Whether keys_expire will continue after a save. Needs ownership of the process, but no step. */
 bool keys_are_expiring(const struct gate *g);
 
-/* Call this in a step that deletes the state. If it turns out that the store has no keys, the process is deleted too.
- */
+/* Call this in a step that deletes the state. If the store proves to have no keys, the process is deleted too. */
 void keys_on_forget(struct gate *g);
 
 /* Deletes the keys of a tentative process that has refused all its clients, unless it has made a post. */
