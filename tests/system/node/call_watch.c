@@ -46,7 +46,6 @@ static const unsigned harmless[] = {
     SYS_sched_getaffinity,
     SYS_getpriority,
     SYS_setpriority,
-    SYS_sched_setscheduler,
     SYS_prctl,
     SYS_prlimit64,
     SYS_getrusage,

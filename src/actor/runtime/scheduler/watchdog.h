@@ -8,7 +8,7 @@
  *
  * Each overrunning thread that computes makes workers wait longer for a CPU, until links miss their heartbeats. So if a
  * takeover finds that a worker has not polled for WATCHDOG_STARVED_NS, the overrunning threads beyond the number of
- * CPUs count as *surplus*. They get the lowest priority, which is irreversible, so they exit after their handlers. A
+ * CPUs count as *surplus*. They get a lower priority, which is irreversible, so they exit after their handlers. A
  * thread that keeps calling the runtime is exempt, because it would stall the workers if preempted with a lock held.
  *
  * Under a CPU quota, priorities have little effect. So while threads are surplus, a worker that has not polled for

@@ -6,7 +6,6 @@
 #include "base/util/threads/threads.h"
 
 #include <errno.h>
-#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -32,6 +31,7 @@ struct threads_thread {
 enum { THREADS_GUARD_BYTES = (1024 + 64) * 1024 };
 
 static _Thread_local bool threads_runs_worker, threads_is_retiring;
+static _Atomic int threads_lowered_nice = THREADS_LOWEST_NICE; /* the value that threads_lower has set last */
 
 /* Not inlined: a coroutine may resume on another thread, so the address of a thread-local must not be cached. */
 __attribute__((noinline)) bool threads_is_worker(void)
@@ -44,12 +44,13 @@ __attribute__((noinline)) void threads_set_worker(bool is_worker)
     threads_runs_worker = is_worker;
 }
 
-/* Sets both the highest nice value and SCHED_IDLE. With the nice value alone, hundreds of lowered threads could still
- * occupy a core for seconds. Errors are ignored, because a sandbox may refuse either call. */
+/* The step is moderate on purpose. Under a CPU quota, a crowd of threads with a step of 19, or with SCHED_IDLE, makes
+ * Linux leave normal threads waiting for up to 10 s. Errors are ignored, because a sandbox may refuse the calls. */
 void threads_lower(pid_t tid)
 {
-    (void)setpriority(PRIO_PROCESS, (id_t)tid, THREADS_LOWEST_NICE);
-    (void)sched_setscheduler(tid, SCHED_IDLE, &(struct sched_param){0});
+    const int nice = getpriority(PRIO_PROCESS, (id_t)tid) + THREADS_NICE_STEP;
+    threads_lowered_nice = nice < THREADS_LOWEST_NICE ? nice : THREADS_LOWEST_NICE;
+    (void)setpriority(PRIO_PROCESS, (id_t)tid, nice); /* Linux caps the value */
 }
 
 void threads_retire(void)
@@ -146,8 +147,8 @@ static void *threads_main(void *arg)
     self->id = pthread_self();
     if (pool->name[0] != '\0')
         pthread_setname_np(self->id, pool->name);
-    if (pool->nice != THREADS_LOWEST_NICE && getpriority(PRIO_PROCESS, 0) == THREADS_LOWEST_NICE)
-        threads_retire(); /* this thread has inherited the lowest priority from its creator, so it is not reused */
+    if (pool->nice < threads_lowered_nice && getpriority(PRIO_PROCESS, 0) >= threads_lowered_nice)
+        threads_retire(); /* this thread has inherited a lowered priority from its creator, so it is not reused */
 
     pthread_mutex_lock(&pool->lock);
     do {

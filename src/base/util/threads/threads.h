@@ -14,7 +14,7 @@
 
 #include "base/util/threads/shortage.h"
 
-enum { THREADS_NAME_BYTES = 16, THREADS_DEFAULT_IDLE_MS = 10000, THREADS_LOWEST_NICE = 19 };
+enum { THREADS_NAME_BYTES = 16, THREADS_DEFAULT_IDLE_MS = 10000, THREADS_LOWEST_NICE = 19, THREADS_NICE_STEP = 10 };
 
 struct threads_options {
     const char *name;   /* thread name, copied and cut to 15 bytes; NULL to inherit */
@@ -62,8 +62,8 @@ MUST_CHECK int threads_run(struct threads *pool, void (*fn)(void *arg), void *ar
  * can be created. */
 void threads_call(void (*fn)(void *arg), void *arg);
 
-/* Gives a thread the lowest priority, permanently. A pool thread that it later creates inherits that priority, and
- * therefore exits after its first job. */
+/* Raises a thread's nice value permanently by THREADS_NICE_STEP, at most to THREADS_LOWEST_NICE. A pool thread that it
+ * later creates inherits that priority, and therefore exits after its first job. */
 void threads_lower(pid_t tid);
 
 /* Makes the calling pool thread exit after its job. */

@@ -4,6 +4,8 @@
 #include <semaphore.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include <mesh/error.h>
 
@@ -171,6 +173,32 @@ TEST(a_job_of_a_stopping_pool_gets_no_thread)
     assert_int_equal(threads_run(&pool, run_late, &nested), MESH_OK);
     threads_fini(&pool);
     assert_int_equal(nested.result, MESH_ESTOPPED);
+}
+
+static void do_nothing(void *arg)
+{
+    (void)arg;
+}
+
+static void lower_and_run(void *arg)
+{
+    struct nested *nested = arg;
+    threads_lower(gettid());
+    nested->result = threads_run(nested->pool, do_nothing, NULL);
+}
+
+TEST(a_thread_that_inherits_a_lowered_priority_is_not_reused)
+{
+    if (getpriority(PRIO_PROCESS, 0) == THREADS_LOWEST_NICE)
+        skip();
+    struct threads pool;
+    struct threads_options options = {.max = 2, .keep = 2};
+    assert_int_equal(threads_init(&pool, &options), MESH_OK);
+    struct nested nested = {.pool = &pool};
+    assert_int_equal(threads_run(&pool, lower_and_run, &nested), MESH_OK);
+    wait_for(&pool, 1, 1); /* only the creator is left */
+    assert_int_equal(nested.result, MESH_OK);
+    threads_fini(&pool);
 }
 
 TEST(bad_options_are_refused)

@@ -253,7 +253,9 @@ TEST(test_surplus_thread_is_lowered_and_exits)
         start_computer(&all[i], i, i <= COMPUTES ? (enum habit)i : SLEEPS);
     AWAIT(node->runtime.watchdog.blocked_ns > WATCHDOG_STARVED_NS + WATCHDOG_TAKE_NS);
     all[spares - 1].must_end = true;
-    AWAIT(nice_of(&all[COMPUTES]) == THREADS_LOWEST_NICE && sched_getscheduler(all[COMPUTES].tid) == SCHED_IDLE);
+    AWAIT(nice_of(&all[COMPUTES]) != usual);
+    assert_int_equal(nice_of(&all[COMPUTES]), usual < 10 ? usual + 10 : 19);
+    assert_int_equal(sched_getscheduler(all[COMPUTES].tid), sched_getscheduler(0));
     assert_int_equal(nice_of(&all[SLEEPS]), usual);
     assert_int_equal(nice_of(&all[CALLS_RUNTIME]), usual);
     for (unsigned i = 0; i <= spares; i++)
