@@ -46,11 +46,12 @@ static void watchdog_note_handler(struct thread_slot *thread)
 uint64_t watchdog_note_takeover(struct watchdog *dog, const struct worker *w)
 {
     const uint64_t polled_ns = atomic_load_explicit(&w->busy_ns, memory_order_relaxed), now_ns = clock_now_ns();
-    if (polled_ns != 0 && now_ns >= polled_ns + WATCHDOG_STARVED_NS)
+    const bool is_paced = atomic_load_explicit(&dog->has_surplus, memory_order_relaxed);
+    const uint64_t waited_ns = polled_ns != 0 && now_ns > polled_ns ? now_ns - polled_ns : 0;
+    if (waited_ns >= (is_paced ? WATCHDOG_STILL_STARVED_NS : WATCHDOG_STARVED_NS))
         atomic_store_explicit(&dog->starved_until_ns, now_ns + WATCHDOG_STARVED_FOR_NS, memory_order_relaxed);
-    if (!atomic_load_explicit(&dog->has_surplus, memory_order_relaxed))
-        return 0;
-    return min_u64(WATCHDOG_PACE_NS * dog->runtime->worker_count / dog->cpus, WATCHDOG_PACE_MAX_NS);
+    const uint64_t pace_ns = max_u64(WATCHDOG_PACE_NS, 2 * waited_ns);
+    return is_paced ? min_u64(pace_ns * dog->runtime->worker_count / dog->cpus, WATCHDOG_PACE_MAX_NS) : 0;
 }
 
 /* Whether the overrunning threads seen so far in this check outnumber the CPUs, while a worker has recently starved. */
@@ -78,7 +79,6 @@ static void watchdog_lower_if_due(struct thread_slot *thread)
 /* Gives a slot's worker to another thread, if the slot's thread is in user code and has still not polled. */
 static void watchdog_take(struct runtime *rt, struct thread_slot *thread)
 {
-    struct worker *w = thread->worker;
     atomic_store_explicit(&thread->taken, SLOT_CONTENDED, memory_order_seq_cst);
     perturb();
     bool sure = watchdog_barrier_everywhere() &&
@@ -87,7 +87,7 @@ static void watchdog_take(struct runtime *rt, struct thread_slot *thread)
                 atomic_load_explicit(&thread->turn, memory_order_relaxed) == thread->watched_turn;
     if (sure)
         watchdog_note_handler(thread);
-    const bool taken = sure && threads_run(&rt->worker_threads, worker_run, w) == MESH_OK;
+    const bool taken = sure && threads_run(&rt->worker_threads, worker_run, thread->worker) == MESH_OK;
     if (taken && thread->stuck_module != NULL) { /* only handlers get a lower priority: a task may hold a node's lock */
         atomic_store_explicit(&thread->has_entered, true, memory_order_relaxed);
         atomic_store_explicit(&thread->priority, SLOT_LOWERABLE, memory_order_relaxed);
@@ -132,8 +132,7 @@ static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint6
 {
     if (!atomic_load_explicit(&thread->occupied, memory_order_acquire))
         return false;
-    uint32_t taken = atomic_load_explicit(&thread->taken, memory_order_acquire);
-    if (taken == SLOT_TAKEN) {
+    if (atomic_load_explicit(&thread->taken, memory_order_acquire) == SLOT_TAKEN) {
         rt->watchdog.overrunning++;
         if (watchdog_has_surplus(&rt->watchdog))
             watchdog_lower_if_due(thread);

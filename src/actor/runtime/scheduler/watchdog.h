@@ -11,9 +11,10 @@
  * CPUs count as *surplus*. They get a lower priority, which is irreversible, so they exit after their handlers. A
  * thread that keeps calling the runtime is exempt, because it would stall the workers if preempted with a lock held.
  *
- * Under a CPU quota, priorities have little effect. So while threads are surplus, a worker that has not polled for
+ * Under a CPU quota, that is not enough. So while threads are surplus, a worker that has not polled for
  * WATCHDOG_PACE_NS is taken over at once, and its new thread only polls for a while before it starts the next handler.
- * That keeps the links' heartbeats going, and slows the growth of the surplus. */
+ * This *pacing* keeps the links' heartbeats going, and slows the growth of the surplus, the more so the longer the
+ * worker has waited. It ends after WATCHDOG_STARVED_FOR_NS without a wait of WATCHDOG_STILL_STARVED_NS. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_WATCHDOG_H
 #define ACTOR_RUNTIME_SCHEDULER_WATCHDOG_H
 
@@ -31,9 +32,10 @@ struct worker;
 #define WATCHDOG_TAKE_NS UINT64_C(5000000)
 #define WATCHDOG_PAUSED_NS UINT64_C(50000000) /* a longer gap between turns means that the program was paused */
 #define WATCHDOG_STARVED_NS UINT64_C(500000000)
+#define WATCHDOG_STILL_STARVED_NS UINT64_C(100000000) /* lower, because pacing itself shortens the waits */
 #define WATCHDOG_STARVED_FOR_NS UINT64_C(10000000000) /* how long a worker counts as recently starved */
-#define WATCHDOG_PACE_NS UINT64_C(200000000)          /* the time between takeovers, per CPU, on overloaded CPUs */
-#define WATCHDOG_PACE_MAX_NS UINT64_C(800000000)
+#define WATCHDOG_PACE_NS UINT64_C(200000000)          /* the least time between paced takeovers, per CPU */
+#define WATCHDOG_PACE_MAX_NS UINT64_C(2000000000)
 #define WATCHDOG_COMPUTED_NS UINT64_C(3000000) /* CPU time outside the runtime before a priority is lowered */
 #define WATCHDOG_IDLE_TURNS 5                  /* the idle turns after which the watchdog sleeps until woken */
 

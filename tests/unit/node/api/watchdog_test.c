@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "actor/runtime/scheduler/worker.h"
+#include "base/util/clock.h"
 #include "base/util/threads/cpus.h"
 #include "base/util/threads/wait.h"
 #include "node/core/node.h"
@@ -263,6 +264,33 @@ TEST(test_surplus_thread_is_lowered_and_exits)
     AWAIT(tgkill(getpid(), all[COMPUTES].tid, 0) != 0);
     restart(&node_options);
     free(all);
+}
+
+/* A long wait starts pacing, which keeps waits short. So a short wait must renew it, or the crowd grows in bursts. */
+TEST(test_short_wait_renews_pacing)
+{
+    static struct worker w;
+    struct watchdog dog = {.runtime = &node->runtime, .cpus = 1, .has_surplus = true};
+    w.busy_ns = clock_now_ns() + (uint64_t)PATIENCE_MS * 1000000; /* the worker has not waited */
+    assert_true(watchdog_note_takeover(&dog, &w) > 0);
+    assert_int_equal(dog.starved_until_ns, 0);
+    w.busy_ns = clock_now_ns() - 100000000;
+    assert_true(watchdog_note_takeover(&dog, &w) > 0);
+    assert_true(dog.starved_until_ns > w.busy_ns + WATCHDOG_STARVED_FOR_NS);
+
+    dog = (struct watchdog){.runtime = &node->runtime, .cpus = 1}; /* the same wait does not start pacing */
+    assert_int_equal(watchdog_note_takeover(&dog, &w), 0);
+    assert_true(dog.starved_until_ns == 0 || clock_now_ns() >= w.busy_ns + WATCHDOG_STARVED_NS);
+}
+
+TEST(test_pace_grows_with_the_wait_up_to_a_limit)
+{
+    static struct worker w;
+    struct watchdog dog = {.runtime = &node->runtime, .cpus = 1, .has_surplus = true};
+    w.busy_ns = clock_now_ns() - 600000000;
+    assert_in_range(watchdog_note_takeover(&dog, &w), 1200000000, WATCHDOG_PACE_MAX_NS);
+    w.busy_ns = clock_now_ns() - WATCHDOG_PACE_MAX_NS;
+    assert_int_equal(watchdog_note_takeover(&dog, &w), WATCHDOG_PACE_MAX_NS);
 }
 
 int main(void)
