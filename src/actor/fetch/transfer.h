@@ -209,8 +209,7 @@ void transfer_count_in(struct transfer *t, uint32_t *responses);
 /* Interrupts and releases a transfer that has no process. NULL is allowed. */
 void transfer_abandon(struct transfer *t);
 
-/* Passes a transfer to another activation, or with 0 to none. Only the former can fail, with MESH_ENOMEM. Owner only.
- */
+/* Passes a transfer to another activation, which may fail with MESH_ENOMEM, or with 0 to none. Owner only. */
 int transfer_set_process(struct transfer *t, uint64_t process);
 
 enum transfer_news { TRANSFER_NOTHING, TRANSFER_UNSAVED, TRANSFER_STARTED, TRANSFER_EVENT, TRANSFER_ENDED };

@@ -210,8 +210,7 @@ static bool cli_run_await_nodes(mesh_node *node, uint32_t count)
     return true;
 }
 
-/* Waits for the peers of --wait-for, with a notice because the log stays silent meanwhile. Returns false on a signal.
- */
+/* Waits for the peers of --wait-for, with a notice because the log is silent meanwhile. Returns false on a signal. */
 static bool cli_run_await_peers(mesh_node *node, const struct resolved *r)
 {
     const uint32_t others = settings_u32(&r->settings, SETTING_WAIT_FOR);

@@ -58,8 +58,7 @@ struct groups {
 
 #define GROUPS_PUBSUB "Elixir.Phoenix.PubSub"
 
-/* Finds or starts a scope. Returns NULL if there are too many in use. Requires the lock, and may evict another scope.
- */
+/* Finds or starts a scope. Returns NULL if too many are in use. Requires the lock, and may evict another scope. */
 struct scope *scope_get(struct groups *g, const char *name);
 
 void publish_fini(struct groups *g);

@@ -29,8 +29,7 @@ struct quarantine_store;
 
 void quarantine_store_destroy(struct quarantine_store *s);
 
-/* Loads the records, before the node runs user code. If the store cannot be read, that is repeated in the background.
- */
+/* Loads the records, before the node runs user code. If the store cannot be read, it retries in the background. */
 void quarantine_store_start(struct quarantine_store *s);
 
 /* Ends the background work, and deletes the node's holder rows. Call it when the node's processes have ended. */

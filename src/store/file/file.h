@@ -78,8 +78,7 @@ struct file_pinned {
     struct unmerged_lists lists[2];
 };
 
-/* Resolves symbolic links, so that a file has only one journal name. The file need not exist. May return MESH_EINVAL.
- */
+/* Resolves symbolic links, so that a file has one journal name. The file need not exist. May return MESH_EINVAL. */
 int file_resolve(const char *where, char path[PATH_MAX], store_reason *why);
 
 /* Whether `name` resolves to the path `source`. A copy must not use such a name, because creating a database removes

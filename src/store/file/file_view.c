@@ -128,8 +128,7 @@ static bool file_view_is_passed(const struct file_view *view, struct file_view_r
     return row.exists && !unmerged_is_ahead(bound, row.name, view->reverse);
 }
 
-/* The next stored row is usually the one that is wanted. Otherwise a range was deleted, and the cursor seeks its end.
- */
+/* The next stored row is usually the wanted one. Otherwise a range was deleted, and the cursor seeks its end. */
 static struct file_view_row file_view_next_stored(struct file_view *view, struct unmerged_bound bound)
 {
     struct file_view_row row = {.exists = false};
