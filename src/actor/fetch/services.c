@@ -272,14 +272,14 @@ static int services_name_entry(struct services_entry *e, const char *name, mesh_
 
 int services_add_secret(struct services *s, const char *name, const char *path, mesh_bytes value, mesh_reason *why)
 {
-    struct services_entry *e = services_find(&s->secrets, mesh_str(name));
-    if (e != NULL && path == NULL)
-        return services_secret_replace(e->secret, value, why);
-    e = must_calloc(1, sizeof *e);
+    struct services_entry *e = must_calloc(1, sizeof *e);
     int rc = services_name_entry(e, name, why);
     if (rc == MESH_OK)
         rc = services_secret_create(name, path, value, &e->secret, why);
-    return services_insert(&s->secrets, e, rc, why);
+    rc = services_insert(&s->secrets, e, rc, path != NULL ? why : NULL);
+    if (rc == MESH_EEXISTS && path == NULL) /* only the insertion can tell, as another thread may add the name too */
+        rc = services_secret_replace(services_find(&s->secrets, mesh_str(name))->secret, value, why);
+    return rc;
 }
 
 int services_read_secret(struct services *s, const char *name, mesh_buf *value)
