@@ -109,8 +109,9 @@ static void dev_node_add_defaults(struct dev_node *n)
 
 /* ---- Ports ---- */
 
-/* Returns the port to which a listener could bind, or 0 with errno set. */
-static uint16_t dev_node_try_bind(const char *address)
+/* Returns the port to which a listener could bind, or 0 with errno set. If `kept` is given, it receives the socket.
+ * Until the caller closes that, Linux assigns the port to no other socket, but a node can listen on it. */
+static uint16_t dev_node_try_bind(const char *address, int *kept)
 {
     struct listen_address at;
     socklen_t len = sizeof at.address;
@@ -122,7 +123,10 @@ static uint16_t dev_node_try_bind(const char *address)
     const bool bound = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0 &&
                        bind(fd, &at.address.any, len) == 0 && getsockname(fd, &at.address.any, &len) == 0;
     const int why = errno;
-    close(fd);
+    if (kept != NULL)
+        *kept = fd;
+    else
+        close(fd);
     errno = why;
     return bound ? ntohs(at.address.v4.sin_port) : 0; /* IPv6 has it in the same place */
 }
@@ -132,7 +136,7 @@ static bool dev_node_is_free(const struct dev_node *n, unsigned port)
     const char *of_public = settings_text(&n->resolved->settings, SETTING_PUBLIC);
     char address[32];
     snprintf(address, sizeof address, DEV_NODE_HOST ":%u", port);
-    return (of_public == NULL || dev_node_try_bind(of_public) != port) && dev_node_try_bind(address) != 0;
+    return (of_public == NULL || dev_node_try_bind(of_public, NULL) != port) && dev_node_try_bind(address, NULL) != 0;
 }
 
 /* Binds a datagram socket to an abstract name, which vanishes with it. Returns -1 if the name is taken. */
@@ -186,7 +190,7 @@ int dev_node_configure(struct dev_node *n)
 bool dev_node_can_listen(const struct dev_node *n)
 {
     const char *http = settings_text(&n->resolved->settings, SETTING_HTTP);
-    if (n->chooses_http || dev_node_try_bind(http) != 0)
+    if (n->chooses_http || dev_node_try_bind(http, NULL) != 0)
         return true;
     fprintf(stderr, "mesh dev: --http: cannot listen on %s: %s\n", http, strerror(errno));
     return false;
@@ -334,21 +338,23 @@ bool dev_node_can_load(const struct dev_node *n, const struct dev_words *modules
 bool dev_node_start(struct dev_node *n, const struct dev_words *modules)
 {
     const struct settings *s = &n->resolved->settings;
-    const uint16_t port =
-        n->chooses_port ? dev_node_try_bind(DEV_NODE_HOST ":0") : (uint16_t)settings_u32(s, SETTING_PORT);
     mesh_reason reason;
-    int notify;
+    int notify = -1, reservation = -1;
     if (n->chooses_http && !dev_node_choose_http(n))
         return false;
-    if (!dev_folder_write_settings(n->resolved, settings_on(s, SETTING_NO_EPMD) ? port : 0, &reason)) {
+    const uint16_t port =
+        n->chooses_port ? dev_node_try_bind(DEV_NODE_HOST ":0", &reservation) : (uint16_t)settings_u32(s, SETTING_PORT);
+    pid_t child = -1;
+    if (dev_folder_write_settings(n->resolved, settings_on(s, SETTING_NO_EPMD) ? port : 0, &reason))
+        child = dev_node_fork(&notify);
+    else
         fprintf(stderr, "mesh dev: %s\n", reason.text);
-        return false;
-    }
-    const pid_t child = dev_node_fork(&notify);
     if (child == 0)
         dev_node_exec(n, modules, port);
     n->pid = child > 0 ? child : 0;
     const bool ready = child > 0 && dev_node_await_ready(&n->pid, "the node", notify, DEV_NODE_START_MS);
+    if (reservation >= 0)
+        close(reservation);
     if (ready)
         n->was_killed = false;
     else

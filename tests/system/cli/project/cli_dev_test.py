@@ -52,6 +52,22 @@ OVERRUN = "((volatile char *)c)[sizeof *c] = 1;"
 # The declaration of a member and its only use, as the template has them, and with a type too small for a saved value.
 WIDE, NARROW = ("mesh_bytes last;", "c->last = who.subject;"), ("char last[2];", "(void)who.subject;")
 UNIQUE = r'__asm__(".pushsection .data\n.globl price\n.type price, %gnu_unique_object\nprice: .byte 0\n.popsection");'
+# Asks for the node's port after `mesh dev` has chosen it and before the node listens, as another program might.
+TAKES_PORT = r"""
+#include <netinet/in.h>
+#include <stdio.h>
+__attribute__((constructor)) static void take_port(int argc, char **argv)
+{
+    unsigned short port;
+    for (int i = 0; i < argc; i++) {
+        if (sscanf(argv[i], "--port=%hu", &port) != 1)
+            continue;
+        struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(port)};
+        const int rc = bind(socket(AF_INET, SOCK_STREAM, 0), (struct sockaddr *)&at, sizeof at);
+        fprintf(stderr, "the port was %s\n", rc == 0 ? "free" : "reserved");
+    }
+}
+"""
 
 
 def wait_until(condition: Callable[[], object]) -> None:
@@ -479,6 +495,16 @@ def reaches_its_node_through_another_epmd() -> None:
     dev.stop(signal.SIGTERM)
 
 
+def reserves_the_port_of_its_node() -> None:
+    original = SOURCE.read_text()
+    SOURCE.write_text(original + TAKES_PORT)
+    dev = Dev()
+    assert dev.expect("^the port was (.*)")[1] == "reserved"
+    dev.expect("^mesh dev: ready")
+    dev.stop(signal.SIGTERM)
+    SOURCE.write_text(original)
+
+
 def reports_a_node_that_it_kills() -> None:
     dev = Dev()
     dev.expect("^mesh dev: ready")
@@ -523,6 +549,7 @@ with temporary_folder(suffix=" with spaces") as folder, temporary_folder() as to
             runs_a_cmake_project()
             shows_differences_at_its_start()
             reaches_its_node_through_another_epmd()
+            reserves_the_port_of_its_node()
             reports_a_node_that_it_kills()
         else:
             refuses_bad_input()
