@@ -258,6 +258,19 @@ static void start_merge(struct file *f)
     pthread_mutex_unlock(&f->lock);
 }
 
+/* Overwrites a state of 1000 bytes that has been saved so many times before. */
+static void save_padded(struct store *store, uint64_t times)
+{
+    static const char value[1000] = "";
+    struct store_step s = {.row = {.part = STORE_STATE, .value = {value, sizeof value}}};
+    s.save = (struct store_save){.of = step_id("padded"),
+                                 .expected = step_version(times),
+                                 .version = step_version(times + 1),
+                                 .rows = &s.row,
+                                 .row_count = 1};
+    save_all(store, &s, 1);
+}
+
 TEST(the_journal_is_bounded_while_a_merge_hangs)
 {
     enum { LIMIT = 1 << 20, ROUND_BYTES = 50000 };
@@ -272,8 +285,11 @@ TEST(the_journal_is_bounded_while_a_merge_hangs)
     uint64_t round = 0;
     save_again(store, round++);
     start_merge(f);
-    while (f->written < UINT64_C(5) * LIMIT && file_throttle(f, &why) == MESH_OK)
+    while (f->written < 4 * LIMIT - ROUND_BYTES / 2)
         save_again(store, round++);
+    /* Single saves follow, because a round may form two commits, of which only the first fits. */
+    for (uint64_t n = 0; f->written < UINT64_C(5) * LIMIT && file_throttle(f, &why) == MESH_OK; n++)
+        save_padded(store, n);
     assert_in_range(f->written, 4 * LIMIT, 4 * LIMIT + 2 * ROUND_BYTES);
     sql.close(other);
     for (const time_t until = time(NULL) + LONG_MS / 1000;
