@@ -1,4 +1,4 @@
-/* Stress test: two threads set the same new secrets. The later call for a name must replace the value, and not fail. */
+/* Stress test: no call fails when two threads set the same new secrets. */
 #include <pthread.h>
 
 #include "actor/fetch/services.h"
