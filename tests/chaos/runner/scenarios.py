@@ -9,7 +9,7 @@ OUT = '"$MESH_TEST_EVIDENCE"'
 OWN = f"{OUT}/files"  # for a scenario that first deletes the logs in its folder
 WORKERS = "tests/support/workers.sh"
 PYTHON = '"$(command -v python3)" -B'
-RELEASES = {"0_2": "0.2", "0_3": "0.3", "0_4": "0.4", "0_5": "0.5"}  # by their part of a job's name
+RELEASES = {"0_2": "0.2", "0_3": "0.3", "0_4": "0.4", "0_5": "0.5", "0_6": "0.6"}  # by their part of a job's name
 
 # A load is about twice what the scenario uses on average, which leaves room for its bursts.
 LIGHT, USUAL, HEAVY, BURSTY = 50, 66, 100, 200
@@ -44,7 +44,8 @@ def release_builds() -> list[Job]:
 def upgrades() -> list[Job]:
     """Runs nodes of earlier releases beside those of this build."""
     scripts = [("tables", "0_2"), ("hooks", "0_3"), ("outside", "0_3"), ("types", "0_3"), ("posts", "0_3"),
-               ("awake", "0_4"), ("types", "0_4"), ("posts", "0_4"), ("types", "0_5"), ("posts", "0_5")]
+               ("awake", "0_4"), ("types", "0_4"), ("posts", "0_4"), ("types", "0_5"), ("posts", "0_5"),
+               ("types", "0_6"), ("posts", "0_6")]
     scripts += [("schema", release) for release in RELEASES]
     return [Job(f"upgrade.{name}_{release}", f"release={RELEASES[release]} tests/chaos/upgrade/{name}.sh {MESH}", LIGHT,
                 needs=(f"build.{release}",)) for name, release in scripts]

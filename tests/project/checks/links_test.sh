@@ -41,7 +41,7 @@ fi
 
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-for release in 0.4 0.5; do
+for release in 0.4 0.5 0.6; do
     commit=$(scripts/test/release-commit.sh $release)
     if ! git cat-file -e "$commit" 2>/dev/null; then
         echo "skipped: the links of release $release, which the history lacks"

@@ -40,7 +40,7 @@ request() {
     echo "find_package(mesh $2 REQUIRED PATHS $libdir/cmake NO_DEFAULT_PATH)" >>CMakeLists.txt
     run "$1" cmake -S . -B user -G Ninja
 }
-for version in 0.1 0.3 0.4 0.5 "${release%.*}" "$release EXACT"; do request 0 "$version"; done
+for version in 0.1 0.3 0.4 0.5 0.6 "${release%.*}" "$release EXACT"; do request 0 "$version"; done
 request 1 "$(echo "$release" | awk -F . '{ print $1 "." $2 + 1 }')"
 has_error "version: $release"
 
