@@ -34,7 +34,7 @@ grep -rhoE 'docs/[a-z/-]+\.md' src include deploy examples docs/man | sort -u | 
     [ -f "$page" ] || fail "the sources name $page, which does not exist"
 done
 commits=$(awk '!/^#/ { printf "%s|", substr($2, 1, 7) }' releases.txt)
-if grep -rnIE "$commits"'[Cc]ommits? `?[0-9a-f]{7}\b' ./*.md .ci bench cmake deploy docs examples include scripts \
+if grep -rnIE "$commits"'[Cc]ommits? `?[0-9a-f]{7,40}\b' ./*.md .ci bench cmake deploy docs examples include scripts \
     src tests; then
     fail "only releases.txt names commits; other files name releases"
 fi
