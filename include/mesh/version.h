@@ -8,9 +8,9 @@
 extern "C" {
 #endif
 
-/* The release that these headers belong to. The headers of releases before 0.4 define none of these macros. */
+/* The release that these headers belong to. */
 #define MESH_VERSION_MAJOR 0
-#define MESH_VERSION_MINOR 6
+#define MESH_VERSION_MINOR 7
 #define MESH_VERSION_PATCH 0
 
 /* The same as one number for #if: release 1.2.3 would be 1002003. */
