@@ -47,6 +47,7 @@ if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 
 endif()
 
 include(cmake/flags.cmake)
+include(cmake/exports.cmake)
 find_package(Threads REQUIRED)
 include(cmake/require.cmake)
 mesh_require(UV libuv>=1.42)

@@ -130,7 +130,7 @@ install: ## Install the built files under PREFIX=/usr/local
 uninstall: ## Remove the installed files from PREFIX
 	@PREFIX="$(PREFIX)" DESTDIR="$(DESTDIR)" scripts/package/install.sh uninstall
 
-deb: ## Make the Debian packages libmesh0, libmesh-dev and mesh, in build/deb/
+deb: ## Make the Debian packages libmesh1, libmesh-dev and mesh, in build/deb/
 	@scripts/deps.sh packages
 	@TARGET=programs scripts/build.sh release
 	@scripts/package/deb.sh build/release build/deb

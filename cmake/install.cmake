@@ -88,8 +88,8 @@ if(NOT MESH_LLHTTP_SOURCES STREQUAL "/usr/share/llhttp")
 endif()
 if(MESH_LLHTTP_SOURCES)
     install(FILES ${llhttp_license} DESTINATION ${documents} RENAME LICENSE.llhttp COMPONENT program OPTIONAL)
-    install(FILES ${llhttp_license} DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/libmesh0 RENAME LICENSE.llhttp
-        COMPONENT runtime EXCLUDE_FROM_ALL OPTIONAL)
+    install(FILES ${llhttp_license} DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/libmesh${MESH_SOVERSION}
+        RENAME LICENSE.llhttp COMPONENT runtime EXCLUDE_FROM_ALL OPTIONAL)
 endif()
 
 if(EXISTS /etc/debian_version AND NOT CMAKE_CROSSCOMPILING)

@@ -1,7 +1,8 @@
-# The Debian packages of `make deb`, built by CPack from the components of install.cmake: libmesh0 (the shared libraries,
+# The Debian packages of `make deb`, built by CPack from the components of install.cmake: libmesh1 (the shared libraries,
 # named after their SONAME), libmesh-dev and mesh. dpkg-shlibdeps determines their dependencies. DEBFULLNAME and DEBEMAIL
 # name the maintainer, as in Debian's own tools.
 set(revision 1)
+set(libraries libmesh${MESH_SOVERSION})
 set(maintainer "Mesh developers <root@localhost>")
 if(DEFINED ENV{DEBFULLNAME} AND DEFINED ENV{DEBEMAIL})
     set(maintainer "$ENV{DEBFULLNAME} <$ENV{DEBEMAIL}>")
@@ -18,7 +19,7 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_RELEASE ${revision})
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
-set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY >=) # cmake/exports.cmake: what is there stays
+set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY >=) # a later release with the same soname serves too
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 
 set(about "Mesh is a C library for virtual actors: a program registers
@@ -66,7 +67,7 @@ License: Apache-2.0
     set(CPACK_DEBIAN_${upper}_DESCRIPTION "${about}\n\nThis package has ${content}." PARENT_SCOPE)
 endfunction()
 
-mesh_package(runtime libmesh0 libs "the shared libraries")
+mesh_package(runtime ${libraries} libs "the shared libraries")
 mesh_package(development libmesh-dev libdevel
     "the headers, the static library, and what\npkg-config and CMake find them by")
 mesh_package(program mesh net "the program, which runs nodes and asks\nrunning ones, its systemd units, and the manual")
@@ -87,7 +88,7 @@ set(CPACK_DEBIAN_PROGRAM_PACKAGE_RECOMMENDS "ca-certificates, tzdata")
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_RECOMMENDS "libsqlite3-0, tzdata")
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_SUGGESTS "libpq5, libcurl4")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
-    "libmesh0 (= ${PROJECT_VERSION}-${revision}), libuv1-dev, libssl-dev, libc-ares-dev") # Requires.private of mesh.pc
+    "${libraries} (= ${PROJECT_VERSION}-${revision}), libuv1-dev, libssl-dev, libc-ares-dev") # Requires.private of mesh.pc
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SUGGESTS mesh)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SHLIBDEPS OFF)
 include(CPack)

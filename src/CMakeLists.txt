@@ -92,7 +92,6 @@ add_library(mesh_static STATIC $<TARGET_OBJECTS:mesh_objects>)
 set_target_properties(mesh_static PROPERTIES OUTPUT_NAME mesh)
 add_library(mesh_shared SHARED $<TARGET_OBJECTS:mesh_objects>)
 set_target_properties(mesh_shared PROPERTIES OUTPUT_NAME mesh)
-include(${PROJECT_SOURCE_DIR}/cmake/exports.cmake)
 mesh_export(mesh_shared)
 target_link_options(mesh_shared PRIVATE -Wl,-z,nodelete) # the thread of a host lookup may outlive its node
 set(needed PkgConfig::UV PkgConfig::SSL PkgConfig::CARES Threads::Threads ${CMAKE_DL_LIBS} m)

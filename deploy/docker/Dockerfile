@@ -19,7 +19,7 @@ RUN apt-get update \
     && rm -rf /tmp/packages /var/lib/apt/lists/*
 
 FROM debian:bookworm-slim
-COPY --from=build /src/build/deb/libmesh0_*.deb /src/build/deb/mesh_*.deb /tmp/packages/
+COPY --from=build /src/build/deb/libmesh1_*.deb /src/build/deb/mesh_*.deb /tmp/packages/
 # The data folder belongs to group 0, which Docker and OpenShift give to a uid that the image does not know.
 RUN groupadd --gid 10001 mesh \
     && useradd --uid 10001 --gid mesh --home-dir /var/lib/mesh --shell /usr/sbin/nologin --no-log-init mesh \

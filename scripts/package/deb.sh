@@ -1,5 +1,5 @@
 #!/bin/sh
-# Creates the Debian packages libmesh0, libmesh-dev and mesh from an existing build.
+# Creates the Debian packages libmesh1, libmesh-dev and mesh from an existing build.
 #   deb.sh BUILD-FOLDER OUTPUT-FOLDER
 set -eu
 [ $# = 2 ] || {

@@ -64,9 +64,9 @@ tell_loader() {
 
 # Says what to do if the loader or pkg-config does not search the libraries' folder, such as /usr/local/lib64 on RHEL.
 advise_paths() {
-    libdir=$(sed -n 's|/libmesh\.so\.0$||p' "$list")
-    if ! PATH="$PATH:/sbin" ldconfig -p | sed -n 's/.*libmesh\.so\.0 .* => //p' | xargs -r realpath -q |
-        grep -qxF "$(realpath "$libdir/libmesh.so.0")"; then
+    libdir=$(sed -n 's|/libmesh\.so\.1$||p' "$list")
+    if ! PATH="$PATH:/sbin" ldconfig -p | sed -n 's/.*libmesh\.so\.1 .* => //p' | xargs -r realpath -q |
+        grep -qxF "$(realpath "$libdir/libmesh.so.1")"; then
         echo "For programs that link libmesh, put $libdir into LD_LIBRARY_PATH, or run:"
         echo "  echo $libdir | sudo tee /etc/ld.so.conf.d/mesh.conf && sudo ldconfig"
     fi

@@ -15,7 +15,7 @@ sed -nE 's/^    ([a-z-]+\.md): (.*)/[\1](\2)/p' docs/site/mkdocs.yml >"$dir/page
 
 sed -nE 's/^    X\((\w+),.*/MESH_\1/p' include/mesh/error.h >"$dir/names"
 [ "$(wc -l <"$dir/names")" -ge 30 ]
-grep -h '^mesh_' src/exports.txt src/gateway/exports.txt | grep -v '_compiled$' >>"$dir/names" # internal, says mesh/pattern.h
+grep -hv '_compiled$' src/exports.txt src/gateway/exports.txt >>"$dir/names" # internal, says mesh/pattern.h
 grep -oE '\[`\w+`\]\([^)]*#\w+\)' "$dir/pages/reference/index.md" | sed -E 's/^\[`(\w+).*/\1/' | sort -u >"$dir/made"
 missing=$(sort "$dir/names" | comm -23 - "$dir/made")
 [ -z "$missing" ] || {

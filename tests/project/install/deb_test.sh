@@ -97,7 +97,7 @@ listing() {
 listing >"$dir/before"
 inside sh -c 'dpkg --install /debs/*.deb' >"$dir/log" 2>&1 || fail "dpkg --install: $(cat "$dir/log")"
 [ -z "$(inside dpkg --audit)" ] || fail "dpkg --audit: $(inside dpkg --audit)"
-inside dpkg --verify libmesh0 libmesh-dev mesh || fail "dpkg --verify"
+inside dpkg --verify libmesh1 libmesh-dev mesh || fail "dpkg --verify"
 inside id mesh >/dev/null || fail "the user mesh is missing"
 inside ls /etc/mesh /usr/lib/systemd/system/mesh@.service >/dev/null || fail "the node cannot run as a service"
 for library in libsqlite3-0 libpq5 libcurl4; do
@@ -126,9 +126,9 @@ gcc -std=c11 "$dir/readme.c" -I"$clean/usr/include" -L"$libdir" $flags -o "$clea
 inside /tmp/readme | diff "$dir/readme.txt" - || fail "the first program of the README prints something else"
 rm "$clean/tmp/counter" "$clean/tmp/readme" "$clean/tmp/mesh.yml"
 
-# Without libmesh0 there is no libmesh-dev.
-! inside dpkg --purge libmesh0 >"$dir/log" 2>&1 || fail "libmesh0 can be removed though libmesh-dev needs it"
-inside dpkg --purge libmesh-dev libmesh0 mesh >"$dir/log" 2>&1 || fail "dpkg --purge: $(cat "$dir/log")"
+# Without libmesh1 there is no libmesh-dev.
+! inside dpkg --purge libmesh1 >"$dir/log" 2>&1 || fail "libmesh1 can be removed though libmesh-dev needs it"
+inside dpkg --purge libmesh-dev libmesh1 mesh >"$dir/log" 2>&1 || fail "dpkg --purge: $(cat "$dir/log")"
 ! grep -i warning "$dir/log" || fail "dpkg --purge complains"
 listing | diff -u "$dir/before" - || fail "something is left, or missing"
 inside ldconfig -p >"$dir/log"

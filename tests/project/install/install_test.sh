@@ -31,7 +31,7 @@ listing >installed
 "$root/scripts/package/install.sh" install "$build" >/dev/null # over itself
 listing | diff -u installed - || fail "installed twice it is not the same"
 prefix="$DESTDIR$PREFIX"
-libdir=$(dirname "$(find "$prefix" -name 'libmesh.so.0')")
+libdir=$(dirname "$(find "$prefix" -name 'libmesh.so.1')")
 ! grep -rlF -e "$root" -e "$DESTDIR" "$libdir/cmake" "$libdir/pkgconfig" "$prefix/share/mesh" ||
     fail "a path of the build is installed"
 
@@ -52,7 +52,7 @@ for compiler in "gcc -std=c11" "clang -std=c11" "g++ -std=c++17 -x c++" "clang++
     program="by-${compiler%% *}"
     # shellcheck disable=SC2086 # lists of words
     $compiler $warnings "$outside/counter.c" $flags -o "$program" || fail "$compiler"
-    readelf -d "$program" | grep -q 'NEEDED.*\[libmesh\.so\.0\]' || fail "$program is not linked with libmesh.so.0"
+    readelf -d "$program" | grep -q 'NEEDED.*\[libmesh\.so\.1\]' || fail "$program is not linked with libmesh.so.1"
     readelf -V "$program" | grep -q 'Name: MESH_0\.1' || fail "$program needs no version of the symbols"
     check "$program"
 done

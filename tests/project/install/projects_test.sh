@@ -6,7 +6,7 @@
 root=$(cd "$(dirname "$0")/../../.." && pwd)
 . "$root/tests/support/lib.sh"
 run 0 cmake --install "$1" --prefix "$dir/prefix"
-libdir=$(dirname "$(find "$dir/prefix" -name libmesh.so.0)")
+libdir=$(dirname "$(find "$dir/prefix" -name libmesh.so.1)")
 warnings="-Wall -Wextra $("$root/scripts/check/tested.sh" --werror)"
 ERL_EPMD_PORT=$("$root/tests/support/free_ports.pl" 1 $$)
 unset MESH

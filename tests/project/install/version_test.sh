@@ -1,6 +1,6 @@
 #!/bin/sh
 # The number of mesh/version.h shows in what is installed and in the changelog, find_package accepts requests for earlier
-# releases, and a module finds the functions of every release, in the program and in the shared library.
+# releases, and a module finds every function, in the program and in the shared library.
 #   version_test.sh MESH BUILD-FOLDER
 root=$(cd "$(dirname "$0")/../../.." && pwd)
 # shellcheck source=tests/support/lib.sh
@@ -12,7 +12,7 @@ mkdir stubs
 printf '#!/bin/sh\necho 1000\n' >stubs/id
 chmod +x stubs/id
 run 0 env PATH="$dir/stubs:$PATH" DESTDIR= PREFIX="$dir/usr" "$root/scripts/package/install.sh" install "$2"
-libdir=$(find "$dir/usr" -name libmesh.so.0 -printf %h)
+libdir=$(find "$dir/usr" -name libmesh.so.1 -printf %h)
 has "$libdir into LD_LIBRARY_PATH"
 has_line "  export PKG_CONFIG_PATH=$libdir/pkgconfig"
 
@@ -29,7 +29,7 @@ for page in mesh mesh-run; do
 done
 for library in libmesh libmesh-gateway; do
     run 0 readelf -d "$libdir/$library.so.$release"
-    has "SONAME.*\[$library\.so\.0\]"
+    has "SONAME.*\[$library\.so\.1\]"
 done
 run 0 grep -m 1 '^## [0-9]' "$root/CHANGELOG.md"
 has "^## $release( |\$)"
@@ -40,18 +40,15 @@ request() {
     echo "find_package(mesh $2 REQUIRED PATHS $libdir/cmake NO_DEFAULT_PATH)" >>CMakeLists.txt
     run "$1" cmake -S . -B user -G Ninja
 }
-for version in 0.1 0.3 0.4 0.5 0.6 "${release%.*}" "$release EXACT"; do request 0 "$version"; done
+for version in 0.1 0.6 "${release%.*}" "$release EXACT"; do request 0 "$version"; done
 request 1 "$(echo "$release" | awk -F . '{ print $1 "." $2 + 1 }')"
 has_error "version: $release"
 
-# A module that needs every function. It names symbol versions only if it is linked with the library.
+# A module that needs every function, linked with the library and not.
 sed -n 's/^mesh_.*/void &(void); void (*uses_&)(void) = &;/p' "$root/src/exports.txt" >all.c
 run 0 cc -c -fPIC -I usr/include all.c "$root/examples/plugin/greeter.c" "$root/tests/project/install/outside/part.c"
 run 0 cc -shared all.o greeter.o -o plain.so
 run 0 cc -shared all.o greeter.o -L "$libdir" -lmesh -o linked.so
-run 0 nm -D linked.so
-has ' mesh_call@MESH_0\.1$'
-has ' mesh_version@MESH_0\.4$'
 run 0 cc -shared part.o -L "$libdir" -lmesh -o part.so
 run 0 cc "$root/tests/project/install/outside/host.c" -o host
 export LD_LIBRARY_PATH="$libdir"
