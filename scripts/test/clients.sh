@@ -5,7 +5,7 @@
 #   clients.sh websocket [WORDS]    tries the corners of RFC 6455 with `ws`, directly and through nginx
 #   clients.sh phoenix [WORDS]      uses channels with `phoenix` in Node.js and in Chromium, in the same two ways
 #   clients.sh libraries [WORDS]    uses examples/chat with each client of docs/reference/clients.md
-#   clients.sh cluster [WORDS]      joins rooms on unusual nodes; OLD_MESH names the program of release 0.2
+#   clients.sh cluster [WORDS]      joins rooms on unusual nodes
 #   clients.sh oidc                 logs in with `oidc-provider`, through a rotation of its keys and outages
 #   clients.sh manual               runs the JavaScript of docs/live.md
 #   clients.sh chat                 uses the page and presence of examples/chat; SCREENSHOTS=FOLDER keeps pictures

@@ -2,7 +2,6 @@
 
 The provider's fault, a timeout, a kill, a partition and the deadline of a stop or a move are causes. The end of an
 activation is one only for a stream, or if the process then moves. A join, a drain or a reload is none by itself.
-Release 0.4 promises less: it cuts all requests of an activation that ends, and gives a move the time of a stop.
 """
 import re
 from collections import Counter
@@ -65,15 +64,14 @@ class Causes:
     def of_loss(self, fetch: Fetch, send: Send, next_host: str) -> str:
         """Returns why a node may have cut a request or lost its response, or "". next_host: where the fetch went on."""
         period = send.began - SLACK_S, send.ended + (0 if send.is_cut else SAVE_S)
-        is_brittle = send.streams or send.is_of_old_release
         has_moved = next_host != send.host and bool(self.during("move", *period))
         has_crashed = self.has_crashed(fetch, send.host, period[0], period[1] + SLACK_S)
         causes = {
             "kill": self.during("kill", *period, send.host),
             "partition": self.during("split", *period) or (has_moved and self.during("kill", *period)),
             "deadline of a stop": self.is_overdue("stop", send, send.host),
-            "deadline of a move": is_brittle and self.is_overdue("move", send),
-            "crash of a stream, or on 0.4": is_brittle and has_crashed,
+            "deadline of a move": send.streams and self.is_overdue("move", send),
+            "crash of a stream": send.streams and has_crashed,
             "crash during a move": has_moved and has_crashed}
         return next((cause for cause, holds in causes.items() if holds), "")
 
@@ -107,8 +105,7 @@ class Causes:
         if fetch.outcome is None or fetch.outcome.attempts <= len(sends):
             return
         unsent, period = fetch.outcome.attempts - len(sends), (fetch.began - SLACK_S, fetch.outcome.at)
-        is_brittle = fetch.streams or 0 in (fetch.build, fetch.outcome.build)
-        crashes = sum(is_brittle or self.has_moved_before_send(e, sends, fetch.outcome)
+        crashes = sum(fetch.streams or self.has_moved_before_send(e, sends, fetch.outcome)
                       for e in self.exits if e.process == fetch.process and period[0] <= e.at <= period[1])
         losses = len(self.during("kill", *period)) + crashes
         if unsent <= losses or any(self.during(k, *period) for k in ("nginx", "split")):

@@ -144,8 +144,8 @@ def count_fetches(fetches: dict[str, Fetch], sends: dict[str, list[Send]]) -> di
         if outcome is not None:
             outcomes[str(outcome.status or outcome.error)] += 1
             kinds.update({"ended in another build": outcome.build != fetch.build,
-                          "saved by 0.4, ended here": fetch.build == 0 < outcome.build,
-                          "saved here, ended by 0.4": outcome.build == 0 < fetch.build})
+                          "saved on the old release, ended here": fetch.build == 0 < outcome.build,
+                          "saved here, ended on the old release": outcome.build == 0 < fetch.build})
         elif fetch.rows[-1][0] == "cancel":
             outcomes["cancelled after a send" if name in sends else "cancelled unsent"] += 1
     return {"fetches": kinds, "sends": Counter(s.answer for own in sends.values() for s in own), "outcomes": outcomes}

@@ -1,16 +1,15 @@
 """The scenario `fetches`: durable processes on three nodes call an unreliable provider, while the nodes fail.
 
-    main.py [--brief] [--from OLD_MESH OLD_BUILD] MESH FIRST_BUILD SECOND_BUILD FOLDER POSTGRESQL_URL
+    main.py [--brief] [--from MESH BUILD] MESH FIRST_BUILD SECOND_BUILD FOLDER POSTGRESQL_URL
 
 MESH_TEST_SEED decides the faults, the jobs and the provider's answers. The verdict comes from an export of the store,
-so no call prompts a process to finish its fetches. With --from, the nodes begin with release 0.4, and are upgraded
-in turn.
+so no call prompts a process to finish its fetches. With --from, the nodes begin with the previous release, and are
+upgraded in turn.
 """
 import argparse
 import itertools
 import os
 import random
-import re
 import secrets
 import sys
 import threading
@@ -49,7 +48,7 @@ REQUIRED = {
 }
 REQUIRED_IN_UPGRADE = {
     "faults": ["upgrade", "kill", "drain", "kill_all"],
-    "fetches": ["saved by 0.4, ended here", "saved here, ended by 0.4", "signed, held by 0.4, sent here"],
+    "fetches": ["saved on the old release, ended here", "saved here, ended on the old release", "signed again"],
 }
 
 
@@ -263,12 +262,11 @@ class Scenario:
                 self.inject(fault, self.random.choice(self.nodes))
 
     def play_upgrade(self) -> None:
-        """Processes move both ways. Release 0.4 postpones a signed fetch by an hour, which the operator cuts short."""
+        """Processes move both ways."""
         first, second, third = self.nodes
         for fault, node in [("upgrade", first), ("drain", first), ("drain", second), ("kill", third),
                             ("upgrade", second), ("drain", second), ("upgrade", third)]:
             self.inject(fault, node)
-        first.command("letters", "--retry", "--all", "--kind", "fetch", "--node", first.name)
 
     def play(self) -> None:
         self.nginx.start()
@@ -292,11 +290,6 @@ class Scenario:
         for node in self.nodes:
             node.end(SIGTERM)
 
-    def find_held(self) -> set[str]:
-        """Returns the fetches that a node could not read."""
-        logs = "".join(node.log.read_text() for node in self.nodes)
-        return set(re.findall(r'fetch="(\w+)" why="the row is unreadable"', logs))
-
     def write_history(self) -> None:
         lines = [*self.faults, *(f"{name} {send}" for name, sends in self.provider.sends.items() for send in sends)]
         (self.folder / "history.txt").write_text("".join(f"{line}\n" for line in lines))
@@ -317,8 +310,6 @@ class Scenario:
         causes = Causes(self.faults, exits)
         self.violations += causes.check(fetches, self.provider.sends)
         self.counts.update(judge.count_fetches(fetches, self.provider.sends), causes=causes.counts)
-        self.counts["fetches"]["signed, held by 0.4, sent here"] = sum(
-            name in self.provider.sends and fetches[name].is_signed for name in self.find_held() & fetches.keys())
         required = REQUIRED_IN_UPGRADE if self.args.old else REQUIRED
         self.violations += [f"{group}: `{kind}` has not occurred" for group, kinds in required.items() for kind in kinds
                             if self.counts[group][kind] == 0]

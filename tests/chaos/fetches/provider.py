@@ -55,7 +55,6 @@ class Send:
     tokens: list[str] = field(repr=False)  # of the complete response; no other send has them
     signature: str
     host: str  # of the node
-    is_of_old_release: bool
     streams: bool
     began: float
     ended: float  # when the last part of the response was written, or the node had gone
@@ -93,8 +92,7 @@ class Handler(BaseHTTPRequestHandler):
             answer = "long" if int(job) == LONG_JOB else answer
             tokens = [f"{name}.{number}.{i}" for i in range(TOKENS)]
             send = Send(self.headers.get("Idempotency-Key", ""), secrets, answer, tokens,
-                        self.headers.get("X-Signature", ""), node, self.headers["User-Agent"].startswith("mesh/0.4."),
-                        form == "stream", time.time(), time.time())
+                        self.headers.get("X-Signature", ""), node, form == "stream", time.time(), time.time())
             self.server.sends[name].append(send)
             self.server.open[node] += 1
         try:

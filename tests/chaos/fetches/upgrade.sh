@@ -1,12 +1,12 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # the sourced files, which set program, dir and old
-# Plays the scenario `fetches` while its nodes are upgraded from release 0.4.
-#   upgrade.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/0.4
+# Plays the scenario `fetches` while its nodes are upgraded from the previous release.
+#   upgrade.sh MESH
 . "$(dirname "$0")/../../support/lib.sh"
-. "$(dirname "$0")/../../support/release.sh"
 root=$(cd "$(dirname "$0")/../../.." && pwd)
+. "$root/tests/support/release.sh"
 built="$(dirname "$program")/chaos"
-if [ $# = 1 ]; then install_release 0.4; else old="$2"; fi
+install_release "$release"
 
 run 0 cc -shared -fPIC -D FETCHER_BUILD=0 -I "$old/include" "$root/tests/chaos/modules/fetcher.c" -o "$dir/fetcher_0.so"
 PYTHONPATH="$root/tests/support/net" "$built/with_database" "$(command -v python3)" -B \

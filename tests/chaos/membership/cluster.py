@@ -40,9 +40,8 @@ class Kit:
     def mesh(self, is_old: bool) -> Path:
         return self.folder / ("old" if is_old else "mesh")
 
-    @property
-    def module(self) -> Path:
-        return self.folder / "witness.so"
+    def module(self, is_old: bool) -> Path:
+        return self.mesh(is_old).with_suffix(".so")
 
     @property
     def token(self) -> Path:
@@ -133,10 +132,10 @@ class Member:
     def start(self) -> None:
         site = self.cluster.site
         command = [*self.machine.enter, *site.kit.as_user, str(site.kit.mesh(self.is_old)), "run",
-                   f"--name={self.name}", "--cookie=mesh", f"--module={site.kit.module}",
+                   f"--name={self.name}", "--cookie=mesh", f"--module={site.kit.module(self.is_old)}",
                    "--capability=game,shards=256", f"--workers={site.workers}", f"--http=0.0.0.0:{self.http_port}",
                    f"--http-token-file={site.kit.token}", *self.cluster.discovery_flags(self), *self.flags]
-        tell(f"{self} starts as {self.name}" + " with the earlier release" * self.is_old)
+        tell(f"{self} starts as {self.name}" + " with the previous release" * self.is_old)
         with self.log.open("ab") as log:
             out = self.log_reader.writer if self.log_reader else log.fileno()
             self.process = subprocess.Popen(command, stdout=out, stderr=out, cwd=site.files)
@@ -170,13 +169,12 @@ class Member:
 
 
 class Cluster:
-    """In the mixed mode, two nodes of the earlier release and a BEAM node join the `size` nodes of this build."""
+    """In the mixed mode, two nodes of the previous release and a BEAM node join the `size` nodes of this build."""
 
     def __init__(self, site: Site, way: Way, size: int = 3, service: str = "mesh") -> None:
         self.site, self.way, self.service = site, way, service
         self.is_mixed = site.kit.is_mixed
         self.hosts_file = site.files / f"{service}.hosts.erlang"
-        self.has_bare_srv = self.is_mixed or b" 0.5." in run(site.kit.mesh(is_old=False), "--version")
         self.machines: list[Host] = []
         self.members = [Member(self, index, self.new_machine(), is_old=index >= size)
                         for index in range(size + 2 * self.is_mixed)]
@@ -191,16 +189,14 @@ class Cluster:
     def publish(self) -> None:
         """Lists the members in DNS and in the hosts file."""
         pods = {member.host_name: member.machine.address for member in self.members}
-        self.site.dns.publish(self.service, pods, LINK_PORT, self.has_bare_srv)
+        self.site.dns.publish(self.service, pods, LINK_PORT)
         self.hosts_file.write_text("".join(f"'{member.host}'.\n" for member in self.members))
 
     def listed_by(self, member: Member) -> list[Member]:
         return [self.members[index] for index in self.way.listed(member.index, len(self.members))]
 
     def discovery_flags(self, member: Member) -> list[str]:
-        is_bare = member.is_old or (self.has_bare_srv and not self.is_mixed)
-        values = {"service": self.service, "srv": self.service if is_bare else f"_dist._tcp.{self.service}",
-                  "hosts_file": self.hosts_file}
+        values = {"service": self.service, "hosts_file": self.hosts_file}
         flags = [flag.format(peer=peer.name, **values) for flag in self.way.flags for peer in self.listed_by(member)]
         return [*dict.fromkeys(flags), f"--port={LINK_PORT + member.index * self.way.is_local}",
                 *["--no-epmd"] * (not self.way.has_epmd)]

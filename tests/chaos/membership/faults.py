@@ -1,7 +1,6 @@
 """The faults of the environment: the other axis of the matrix. Each returns when it has ended.
 
-Faults hit the nodes of this build, since those of an earlier release keep their own defects. Such nodes also end a
-link early, and let a twin replace it, so beside them a short outage or a twin excuses as much as a partition.
+Faults hit the nodes of this build, since those of the previous release keep their own defects.
 """
 import contextlib
 import re
@@ -60,7 +59,7 @@ class Stage:
 
     def after_outage(self, seconds: float) -> Excuse:
         """The excuse for an outage of all links of the victim."""
-        return self.partition if seconds >= SILENCE_S or self.cluster.is_mixed else Excuse()
+        return self.partition if seconds >= SILENCE_S else Excuse()
 
     # ---- Cuts ----
 
@@ -146,13 +145,12 @@ class Stage:
         return Excuse(lost=[self.victim])
 
     def start_in_cut(self) -> Excuse:
-        """A node of an earlier release dials too rarely to keep the victim from serving alone."""
         partner = self.choose_pair()
         self.end([self.victim], SIGTERM)
         with self.cut([partner.machine]), lasting(6):
             self.victim.start()
         listed = self.cluster.listed_by
-        would_answer = any(peer in listed(self.victim) or (self.victim in listed(peer) and not peer.is_old)
+        would_answer = any(peer in listed(self.victim) or self.victim in listed(peer)
                            for peer in self.cluster.members if peer not in (self.victim, partner))
         return Excuse(has_strangers=True) if would_answer else Excuse(self.cluster.members, [self.victim], True)
 
@@ -255,7 +253,7 @@ class Stage:
         twin.start()
         time.sleep(8)
         self.end([twin], SIGKILL)
-        return self.after_outage(0)
+        return Excuse()
 
 
 def always(way: Way) -> bool:

@@ -39,10 +39,11 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--seed", type=int, default=int(os.environ.get("MESH_TEST_SEED") or 0))
     parser.add_argument("--parallel", type=int, default=20, metavar="N")
     parser.add_argument("--untimed", action="store_true", help=f"adds {UNTIMED_SLACK_S} s to each deadline")
-    parser.add_argument("--old", metavar="MESH", help="adds two nodes of this earlier release, and a BEAM node")
+    parser.add_argument("--old", nargs=2, metavar=("MESH", "MODULE"),
+                        help="adds two nodes of the previous release, and a BEAM node")
     parser.add_argument("--keep", action="store_true", help="also keeps the logs of the cases that pass")
     parser.add_argument("mesh")
-    parser.add_argument("module", help="modules/witness.c, built for the earliest release that runs")
+    parser.add_argument("module", help="modules/witness.c")
     parser.add_argument("folder", type=lambda text: Path(text).resolve())
     return parser.parse_args()
 
@@ -62,8 +63,8 @@ def choose_cases(args: argparse.Namespace) -> list[str]:
 def fill_kit(kit: Kit, args: argparse.Namespace) -> None:
     """The nodes run as `nobody`, unless that user cannot run the program."""
     kit.folder.chmod(0o755)
-    for source, copy in (args.mesh, kit.mesh(False)), (args.old, kit.mesh(True)), (args.module, kit.module):
-        if source:
+    for is_old, sources in (False, [args.mesh, args.module]), (True, args.old or []):
+        for source, copy in zip(sources, [kit.mesh(is_old), kit.module(is_old)]):
             shutil.copy(source, copy)
             copy.chmod(0o755)
     kit.token.touch(0o600)

@@ -42,12 +42,12 @@ class NameServers:
             server.bind((address, 53))
             threading.Thread(target=self.serve, args=(server, address), daemon=True).start()
 
-    def publish(self, service: str, pods: dict[str, str], port: int, has_bare_srv: bool) -> None:
-        """`pods` maps host names to addresses. CoreDNS also has SRV records under the bare name, which 0.5 needs."""
+    def publish(self, service: str, pods: dict[str, str], port: int) -> None:
+        """`pods` maps host names to addresses."""
         name = f"{service}.{DOMAIN}"
         targets = [(SRV, struct.pack("!HHH", 0, 100, port) + encode_name(host)) for host in pods]
         zone = {host: [address_record(address)] for host, address in pods.items()}
-        zone[name] = [*map(address_record, pods.values()), *(targets if has_bare_srv else [])]
+        zone[name] = [*map(address_record, pods.values())]
         zone[f"_dist._tcp.{name}"] = targets
         self.zones = self.zones | {service: zone}
 

@@ -15,8 +15,8 @@
  *
  * Each attempt of a signed fetch gets a header with its key and number. A crash is printed, since no row survives it.
  *
- * FETCHER_BUILD distinguishes the two builds that the nodes reload, and is 0 for release 0.4, which cannot sign. The
- * state is constant. */
+ * FETCHER_BUILD distinguishes the two builds that the nodes reload, and is 0 for the previous release. The state
+ * is constant. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -68,15 +68,12 @@ static int fetcher_start(mesh_process *self, const struct fetcher_order *order, 
                                   .attempts = order->attempts,
                                   .retry_ms = 200,
                                   .silence_ms = 2000};
-#if FETCHER_BUILD > 0
     request.attempt_message = order->signs ? mesh_constant(":sign") : (mesh_term){0};
-#endif
     error = error ? error : mesh_fetch(self, name, &request, NULL);
     mesh_buf_fini(&twist);
     return error ? error
                  : FETCHER_NOTE(self, "[\"start\", ~b, ~u, ~i, ~b, ~o, ~o, ~u]", mesh_str(name), order->attempts,
-                                FETCHER_BUILD, order->twist, order->streams, order->signs && FETCHER_BUILD > 0,
-                                mesh_now_ms());
+                                FETCHER_BUILD, order->twist, order->streams, order->signs, mesh_now_ms());
 }
 
 static int fetcher_cancel(mesh_process *self, const char *name)
@@ -131,7 +128,6 @@ static int fetcher_handle_outcome(mesh_process *self, mesh_term message)
     return error;
 }
 
-#if FETCHER_BUILD > 0
 static int fetcher_sign(mesh_process *self, uint32_t number, mesh_bytes key)
 {
     char signature[96];
@@ -139,7 +135,6 @@ static int fetcher_sign(mesh_process *self, uint32_t number, mesh_bytes key)
              number);
     return mesh_attempt_header(self, "X-Signature", signature);
 }
-#endif
 
 static int fetcher_handle_info(mesh_process *self, void *state, mesh_term message)
 {
@@ -150,10 +145,8 @@ static int fetcher_handle_info(mesh_process *self, void *state, mesh_term messag
         return FETCHER_NOTE(self, "[\"attempt\", ~b, ~u]", name, attempt);
     if (mesh_match(message, "{:fetch_event, ~b, %{data: ~b}, _}", &name, &data) == MESH_OK)
         return FETCHER_NOTE(self, "[\"event\", ~b, ~b]", name, data);
-#if FETCHER_BUILD > 0
     if (mesh_match(message, "{:fetch_attempt, _, %{number: ~u, key: ~b}, :sign}", &attempt, &data) == MESH_OK)
         return fetcher_sign(self, attempt, data);
-#endif
     return fetcher_handle_outcome(self, message);
 }
 

@@ -1,6 +1,6 @@
 /* The process of the scenario `restarts`. The stations a7, b7 and c7 form lane 7. On each tick, a station casts to the
  * next one and calls it, and that one passes on both. Each counts what it sends and receives, and returns the errors of
- * its API calls, as the manual's examples do. It compiles with the headers of release 0.4.
+ * its API calls, as the manual's examples do.
  *
  * A call ["order", n] is answered with the counts and the node's name:
  *

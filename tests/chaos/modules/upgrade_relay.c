@@ -1,5 +1,5 @@
-/* The module of upgrade/posts.sh. It compiles with the headers of release 0.3. The processes 1 to RELAYS post
- * numbered messages to each other, and a receiver always fails on every POISON-th one.
+/* The module of upgrade/posts.sh. The processes 1 to RELAYS post numbered messages to each other, and a receiver
+ * always fails on every POISON-th one.
  *
  *    {:burst, N}  posts N messages to each process
  *    :report      returns {Sent, Handled, Returned, Misordered}

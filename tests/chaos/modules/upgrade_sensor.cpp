@@ -1,5 +1,5 @@
-// The module of upgrade/types.sh. It also compiles with the headers of release 0.3. FINER_KEY changes the unit of its
-// table's key, but no method's type: its start would record that, and the next build would rightly warn.
+// The module of upgrade/types.sh. FINER_KEY changes the unit of its table's key, but no method's type: its start would
+// record that, and the next build would rightly warn.
 #include <mesh.hpp>
 
 #ifdef FINER_KEY
@@ -36,7 +36,5 @@ struct sensor {
 };
 MESH_FIELDS(sensor, count);
 MESH_METHODS(sensor, record, has, prune, host);
-#ifdef MESH_TABLES
 MESH_TABLES(sensor, readings);
-#endif
 MESH_ACTOR(sensor, "Sensor", mesh::durable);

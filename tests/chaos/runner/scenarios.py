@@ -9,7 +9,7 @@ OUT = '"$MESH_TEST_EVIDENCE"'
 OWN = f"{OUT}/files"  # for a scenario that first deletes the logs in its folder
 WORKERS = "tests/support/workers.sh"
 PYTHON = '"$(command -v python3)" -B'
-RELEASES = {"0_2": "0.2", "0_3": "0.3", "0_4": "0.4", "0_5": "0.5", "0_6": "0.6"}  # by their part of a job's name
+OLD = ("build.previous",)  # what a job needs to run nodes of the previous release
 
 # A load is about twice what the scenario uses on average, which leaves room for its bursts.
 LIGHT, USUAL, HEAVY, BURSTY = 50, 66, 100, 200
@@ -37,27 +37,22 @@ def banks(brief: bool) -> list[Job]:
 
 
 def release_builds() -> list[Job]:
-    sourced = f"set -- {MESH}; root=$PWD; . tests/support/lib.sh; . tests/support/release.sh"
-    return [Job(f"build.{name}", f"{sourced}; install_release {release}") for name, release in RELEASES.items()]
+    return [Job("build.previous", "tests/chaos/upgrade/build.sh")]
 
 
 def upgrades() -> list[Job]:
-    """Runs nodes of earlier releases beside those of this build."""
-    scripts = [("tables", "0_2"), ("hooks", "0_3"), ("outside", "0_3"), ("types", "0_3"), ("posts", "0_3"),
-               ("awake", "0_4"), ("types", "0_4"), ("posts", "0_4"), ("types", "0_5"), ("posts", "0_5"),
-               ("types", "0_6"), ("posts", "0_6")]
-    scripts += [("schema", release) for release in RELEASES]
-    return [Job(f"upgrade.{name}_{release}", f"release={RELEASES[release]} tests/chaos/upgrade/{name}.sh {MESH}", LIGHT,
-                needs=(f"build.{release}",)) for name, release in scripts]
+    """Runs nodes of the previous release beside those of this build."""
+    return [Job(f"upgrade.{name}", f"tests/chaos/upgrade/{name}.sh {MESH}", LIGHT, needs=OLD)
+            for name in ("types", "posts", "schema")]
 
 
 def memberships(is_brief: bool, is_untimed: bool) -> list[Job]:
-    """Plays the matrix with two seeds, and once more beside older nodes."""
+    """Plays the matrix with two seeds, and once more beside nodes of the previous release."""
     flags = "--sample 40 " * is_brief + "--untimed " * is_untimed
     main = f"{PYTHON} tests/chaos/membership/main.py {flags}{MESH} {BUILT}/witness.so {OUT}"
     return [Job("membership.first", main, HEAVY),
             Job("membership.second", f"{main} --seed $((${{MESH_TEST_SEED:-0}} + 1000))", HEAVY),
-            Job("membership.mixed", f"tests/chaos/membership/mixed.sh {MESH} {flags}", BURSTY, needs=("build.0_5",))]
+            Job("membership.mixed", f"tests/chaos/membership/mixed.sh {MESH} {flags}", BURSTY, needs=OLD)]
 
 
 def others(brief: str, flags: str) -> list[Job]:
@@ -74,7 +69,7 @@ def others(brief: str, flags: str) -> list[Job]:
         Job("fetches.faults", f"{WORKERS} chaos.fetches {database} {PYTHON} tests/chaos/fetches/main.py {brief} {MESH} "
             f"{BUILT}/fetcher_1.so {BUILT}/fetcher_2.so {OWN}", HEAVY),
         Job("fetches.upgrade", f"{WORKERS} chaos.fetches_upgrade tests/chaos/fetches/upgrade.sh {MESH}", HEAVY,
-            needs=("build.0_4",)),
+            needs=OLD),
         Job("servers.installed", servers, HEAVY),
         Job("servers.trixie", f"tests/chaos/servers/trixie.sh {servers}", HEAVY),
         Job("live", f"scripts/test/npm.sh clients; MESH={MESH} ROOM={BUILT}/live_room.so {WORKERS} chaos.live "

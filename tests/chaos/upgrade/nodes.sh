@@ -1,23 +1,21 @@
 # shellcheck shell=sh disable=SC2154 # the test sets root, capability and store
-# A node `old` of release 0.3 and a node `new` of this build. Source it after lib.sh and release.sh. The test's second
-# argument, if any, is where that release is installed. $release selects another.
-release=${release:-0.3}
-if [ $# = 1 ]; then install_release "$release"; else old="$2"; fi
+# A node `old` of the previous release and a node `new` of this build. Source it after lib.sh and release.sh.
+install_release "$release"
 old_program="$old/bin/mesh"
 
-ERL_EPMD_PORT=$("$root/tests/support/free_ports.pl" 1 $$)
-ERL_EPMD_ADDRESS=127.0.0.1
-HOME="$dir"
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME
+use_private_epmd
+export HOME="$dir"
 
-program_of() { case "$1" in old*) echo "$old_program" ;; *) echo "$program" ;; esac }
-# start old|new MODULE [FLAG…]: starts a node of that release with $capability and $store, which may be empty.
+program_of() { if [ "$1" = old ]; then echo "$old_program"; else echo "$program"; fi; }
+other_than() { if [ "$1" = old ]; then echo new; else echo old; fi; }
+# start old|new MODULE [FLAG…]: starts a node of that release with $capability, $store and its build of the module.
 start() {
     node="$1" module="$2"
     shift 2
     : >"$dir/$node.out"
-    "$(program_of "$node")" run --cookie mesh --name "$node@127.0.0.1" --listen 127.0.0.1 --module "$dir/$module.so" \
-        --capability "$capability" ${store:+--store "$store"} "$@" >"$dir/$node.out" 2>"$dir/$node.err" &
+    "$(program_of "$node")" run --cookie mesh --name "$node@127.0.0.1" --listen 127.0.0.1 \
+        --module "$dir/$node/$module.so" --capability "$capability" --store "$store" "$@" \
+        >"$dir/$node.out" 2>"$dir/$node.err" &
     echo $! >"$dir/$node.pid"
     await grep -q 'is ready' "$dir/$node.out"
 }

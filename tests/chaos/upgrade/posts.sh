@@ -1,19 +1,17 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2034,SC2154 # the sourced files, which set program, dir, old and postgres_url
-# Bursts of posts between this build and release 0.3, which has no window of posts. Senders and receivers move between
-# the two in the middle of each burst, and every post must be handled or returned once, in order.
-#   posts.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/0.3
-# $release selects a later release.
+# Bursts of posts between this build and the previous release. Senders and receivers move between the two in the middle
+# of each burst, and every post must be handled or returned once, in order.
+#   posts.sh MESH
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
-. "$(dirname "$0")/../../support/release.sh"
 root=$(cd "$(dirname "$0")/../../.." && pwd)
+. "$root/tests/support/release.sh"
 . "$root/tests/chaos/upgrade/nodes.sh"
-run 0 cc -shared -fPIC -I "$old/include" "$root/tests/chaos/modules/upgrade_relay.c" -o "$dir/relay.so"
+compile_for_both relay upgrade_relay.c
 start_postgres
 capability=relay store="$postgres_url" ids=$(seq 1 8) posts=200
 
-other_than() { if [ "$1" = old ]; then echo new; else echo old; fi; }
 # A post that was running at a kill waits for a quarantine.
 join() { start "$1" relay --connect "$(other_than "$1")@127.0.0.1" --quarantine-ms 1000; }
 both_serve() {

@@ -1,18 +1,17 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2034,SC2154 # the sourced files, which set program, dir, old and postgres_url
-# Exchanges typed modules, stores and exports with release 0.3, which knows no records of types, and runs beside it.
-#   types.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/0.3
-# $release selects a later release.
+# Exchanges the stores and exports of a typed module with the previous release, and runs beside it. The records of types
+# must protect the data whichever release has written them.
+#   types.sh MESH
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
-. "$(dirname "$0")/../../support/release.sh"
 root=$(cd "$(dirname "$0")/../../.." && pwd)
+. "$root/tests/support/release.sh"
 . "$root/tests/chaos/upgrade/nodes.sh"
 
-compile() { run 0 c++ -std=c++17 -shared -fPIC "$root/tests/chaos/modules/upgrade_sensor.cpp" "$@"; }
-compile -I "$old/include" -o "$dir/old.so"
-compile -I "$root/include" -o "$dir/new.so"
-compile -I "$root/include" -D FINER_KEY -o "$dir/finer.so"
+compile_for_both sensor upgrade_sensor.cpp
+run 0 c++ -std=c++17 -shared -fPIC -I "$root/include" -D FINER_KEY "$root/tests/chaos/modules/upgrade_sensor.cpp" \
+    -o "$dir/new/finer.so"
 
 capability=iot
 stop_without_complaint() {
@@ -35,9 +34,9 @@ finds_all() {
     run 0 ask "$1" ids iot --module Sensor --tag "uptime=$2"
     [ "$(grep -c Sensor "$dir/out")" = 8 ] || fail "the $1 node does not find every sensor by $2"
 }
-# serve old|new MODULE
+# serve old|new
 serve() {
-    start "$1" "$2"
+    start "$1" sensor
     record_all "$1"
     stop_without_complaint "$1"
 }
@@ -51,21 +50,20 @@ refuses_finer_key() {
     stop new
 }
 has_records() {
-    run 0 "$program" check "$dir/new.so" --store "$store"
-    "$program" check "$dir/finer.so" --store "$store" --json >"$dir/out" 2>"$dir/err" && fail "another key passes"
+    run 0 "$program" check "$dir/new/sensor.so" --store "$store"
+    "$program" check "$dir/new/finer.so" --store "$store" --json >"$dir/out" 2>"$dir/err" && fail "another key passes"
     has '"differences": ?\[[^]]*"misreads"'
 }
 
-# A store and a module of the old release work unchanged, and its rows are protected although they have no record.
+# A store of the old release works unchanged, and its records protect its rows.
 store="$dir/first.db"
-serve old old
+serve old
 refuses_finer_key
-serve new old
-serve new new
+serve new
 has_records
 
-# After a roll-back, the old release skips the records, and keeps them in the store and in its backups.
-start old old
+# After a roll-back, the old release keeps the records in the store and in its backups.
+start old sensor
 record_all old
 run 0 ask old backup "$dir/backup.db"
 stop_without_complaint old
@@ -73,7 +71,7 @@ has_records
 store="$dir/backup.db"
 has_records
 refuses_finer_key
-serve new new
+serve new
 
 # Each release imports what the other exports from a store with records.
 run 0 "$program" export "$dir/new.jsonl" --store "$store"
@@ -81,7 +79,7 @@ run 0 "$old_program" export "$dir/old.jsonl" --store "$store"
 exported=$count
 store="$dir/imported.db"
 run 0 "$old_program" import "$dir/new.jsonl" --store "$store"
-serve old old
+serve old
 start_postgres
 store="$postgres_url" count=$exported
 run 0 "$program" import "$dir/old.jsonl" --store "$store"
@@ -92,9 +90,9 @@ both_serve() {
     for id in $ids; do hosts="$hosts $(ask old call iot Sensor "$id" :host)"; done
     case "$hosts" in *old*new* | *new*old*) ;; *) return 1 ;; esac
 }
-start old old
+start old sensor
 record_all old
-start new new --connect old@127.0.0.1
+start new sensor --connect old@127.0.0.1
 await both_serve
 record_all old
 record_all new
@@ -102,8 +100,8 @@ finds_all new "{$((count * 30)), :minute}"
 stop_without_complaint new
 record_all old
 stop_without_complaint old
-serve old old
+serve old
 has_records
 refuses_finer_key
-serve new new
-echo "upgrade: modules, stores and exports of release $release work, and it keeps the records of types"
+serve new
+echo "upgrade: stores and exports of release $release work, and it keeps the records of types"

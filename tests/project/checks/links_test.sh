@@ -1,7 +1,7 @@
 #!/bin/sh
-# Checks that the documents' links resolve, also those into the users' pages of earlier releases, that the contributors'
-# pages have no hidden anchors, that every page is listed in its index, that the pages which sources name exist, that
-# only releases.txt names commits, and that scripts/docs/links.awk finds broken links.
+# Checks that the documents' links resolve, also those into the users' pages of the previous release, that the
+# contributors' pages have no hidden anchors, that every page is listed in its index, that the pages which sources name
+# exist, that only releases.txt names commits, and that scripts/docs/links.awk finds broken links.
 set -eu
 export LC_ALL=C # links.awk goes through bytes
 cd "$(dirname "$0")/../../.."
@@ -41,18 +41,20 @@ fi
 
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-for release in 0.4 0.5 0.6; do
-    commit=$(scripts/test/release-commit.sh $release)
-    if ! git cat-file -e "$commit" 2>/dev/null; then
-        echo "skipped: the links of release $release, which the history lacks"
-        continue
-    fi
+# The previous release has kept the addresses of those before it. Only the sections on nodes that cannot join this
+# release's clusters end with their subject, since no page could answer a reader who follows such a link.
+ended='docs/reference/(compatibility|upgrades)\.md#(nodes-of-[0-9]|which-release-do-i-have)'
+release=$(scripts/test/previous-release.sh)
+commit=$(scripts/test/release-commit.sh "$release")
+if git cat-file -e "$commit" 2>/dev/null; then
     mkdir "$dir/$release"
     git archive "$commit" README.md docs ':!docs/internals' | tar -x -C "$dir/$release"
     (cd "$dir/$release" && awk -v anchors=1 -f "$OLDPWD/$links" README.md docs/*.md docs/*/*.md) >"$dir/links"
     [ -s "$dir/links" ] || fail "release $release has no headings"
-    awk -f "$links" - "$@" <"$dir/links"
-done
+    grep -vE "$ended" "$dir/links" | awk -f "$links" - "$@"
+else
+    echo "skipped: the links of release $release, which the history lacks"
+fi
 
 mkdir "$dir/docs"
 printf '# A, the `b`\n## Two\n## Two\n[a](docs/b.md#c) [b](#two-1) [c](#a-the-b) [d](https://example.com/#x) `[e](f)`\n' >"$dir/a.md"

@@ -1,5 +1,4 @@
-/* A durable module with a fetch and a cron reminder. Each info is a line on standard output.
- * With OLD it builds against release 0.3, which has neither. */
+/* A durable module with a fetch and a cron reminder. Each info is a line on standard output. */
 #include <mesh.h>
 #include <stdio.h>
 
@@ -15,7 +14,6 @@ static void payer_say(mesh_process *self, const char *what)
     fflush(stdout);
 }
 
-#ifndef OLD
 /* Only an operator ends the delay of its retry. */
 static int payer_pay(mesh_process *self)
 {
@@ -29,7 +27,6 @@ static int payer_pay(mesh_process *self)
                                         .retry_ms = 3600000};
     return mesh_fetch(self, "pay", &request, NULL);
 }
-#endif
 
 static int payer_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
@@ -39,12 +36,10 @@ static int payer_call(mesh_process *self, void *state, mesh_from from, mesh_term
         rc = mesh_forget(self);
     if (mesh_match(message, ":remind") == MESH_OK)
         rc = mesh_remindf(self, "later", mesh_now_ms() + 3000, 0, "nil");
-#ifndef OLD
     if (mesh_match(message, ":pay") == MESH_OK)
         rc = payer_pay(self);
     if (mesh_match(message, ":subscribe") == MESH_OK)
         rc = mesh_remind_cronf(self, "bill", "0 9 29 2 *", "UTC", "nil");
-#endif
     return rc ? rc : mesh_replyf(from, "[~i, ~i]", p->paid, p->billed);
 }
 

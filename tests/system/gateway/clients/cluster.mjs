@@ -1,5 +1,5 @@
-/* Tests live clients whose room is on an unusual node: one that a handler has crashed, one behind access rules, an
- * Elixir node, and one of release 0.2, if OLD_MESH names its program.
+/* Tests live clients whose room is on an unusual node: one that a handler has crashed, one behind access rules, and an
+ * Elixir node.
  *   cluster.mjs [WORDS]    only the tests whose names contain WORDS */
 import {strict as assert} from "node:assert";
 import {execFileSync, spawnSync} from "node:child_process";
@@ -95,15 +95,6 @@ else {
             true = Node.connect(:"gateway@127.0.0.1"); Mesh.register_capabilities([:live]); Process.sleep(:infinity)`;
         const flags = ["--erl", "-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}"];
         nodes.push(start("elixir", ["--name", "e@127.0.0.1", "--cookie", "mesh", ...flags, "-e", code], "SIGKILL"));
-        await isRefused("MESH_ENOCLIENTS", 501);
-    });
-}
-
-if (!process.env.OLD_MESH) console.log("skipped: a node of release 0.2, since OLD_MESH is not set");
-else {
-    await withGateway("a room on a node of release 0.2 is refused", [], async (nodes) => {
-        const flags = ["--name", "old@127.0.0.1", "--cookie", "mesh", "--capability", "live", ...PEER];
-        nodes.push(start(process.env.OLD_MESH, ["run", ...flags], "SIGKILL"));
         await isRefused("MESH_ENOCLIENTS", 501);
     });
 }

@@ -1,6 +1,5 @@
 /* Tests presence with the rooms of examples/chat, two gateways, and enough clients for each gateway to share one state
- * among them. Later tests depend on earlier ones. OTHER_MESH names another program, such as that of release 0.3, for
- * the second gateway. */
+ * among them. Later tests depend on earlier ones. */
 import {strict as assert} from "node:assert";
 import {finish, fromNpm, home, httpPort, proxyPort, publicPort, startNode, test, token, until} from "./live_stage.mjs";
 
@@ -13,7 +12,6 @@ const open = (port) => ["--public", `127.0.0.1:${port}`, "--public-module", "cha
 const key = ["--jwt-key-file", `${home}/jwt.key`];
 const rooms = ["--module", "build/clients/chat.so", "--capability", "chat", "--store", `${home}/chat.db`];
 await startNode("rooms", ...rooms, ...open(publicPort), ...key, "--http", `127.0.0.1:${httpPort}`);
-process.env.MESH = process.env.OTHER_MESH ?? process.env.MESH;
 const gateway = await startNode("other", "--connect", "rooms@127.0.0.1", "--wait-for", "1", ...open(proxyPort), ...key);
 
 let errors = 0;
