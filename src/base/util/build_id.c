@@ -11,6 +11,8 @@
 #include <unistd.h>
 
 #include "base/util/alloc.h"
+#include "base/util/minmax.h"
+#include "base/util/quote.h"
 
 #define BUILD_ID_FNV_BASIS UINT64_C(0xcbf29ce484222325)
 #define BUILD_ID_FNV_PRIME UINT64_C(0x100000001b3)
@@ -20,7 +22,8 @@ struct build_id_search {
     struct build *build;
 };
 
-/* Adds bytes to an FNV-1a hash. ASan is off here, because hashing a whole segment also reads ASan's red zones. */
+/* Adds bytes to an FNV-1a hash. The result is part of the key of a quarantine record, which nodes store and exchange,
+ * so the function must not change. ASan is off here, because hashing a whole segment also reads ASan's red zones. */
 __attribute__((no_sanitize_address)) static uint64_t build_id_hash(uint64_t hash, const uint8_t *bytes, size_t len)
 {
     for (size_t i = 0; i < len; i++)
@@ -54,8 +57,7 @@ static bool build_id_read_note(const struct dl_phdr_info *object, const Elf64_Ph
             return false;
         if (note.n_type == NT_GNU_BUILD_ID && note.n_namesz == 4 && memcmp(notes + name_at, "GNU", 4) == 0) {
             build->hash = build_id_hash(BUILD_ID_FNV_BASIS, notes + value_at, note.n_descsz);
-            for (size_t i = 0; i < note.n_descsz && i < BUILD_ID_MAX; i++)
-                snprintf(build->id + 2 * i, 3, "%02x", notes[value_at + i]);
+            build->id[quote_hex(notes + value_at, min_u64(note.n_descsz, BUILD_ID_MAX), build->id).len] = '\0';
             return true;
         }
         at = (value_at + note.n_descsz + mask) & ~mask;

@@ -61,15 +61,14 @@ static void columns_escape(struct columns_cell *cell)
 {
     size_t used = 0, n;
     int width;
-    cell->escaped = must_malloc(4 * cell->len + 1);
+    cell->escaped = must_malloc(TEXT_ESCAPE_BYTES * cell->len + 1);
     for (size_t at = 0; at < cell->len; at += n) {
         n = text_next_char(cell->text + at, cell->len - at, &width);
-        for (size_t i = 0; width < 0 && i < n; i++) {
-            used += (size_t)snprintf(cell->escaped + used, 5, "\\x%02x", (unsigned)(unsigned char)cell->text[at + i]);
-            cell->width += 4;
-        }
-        if (width < 0)
+        if (width < 0) {
+            used += text_escape(cell->text + at, n, cell->escaped + used);
+            cell->width += TEXT_ESCAPE_BYTES * n;
             continue;
+        }
         memcpy(cell->escaped + used, cell->text + at, n);
         used += n;
         cell->width += (size_t)width;

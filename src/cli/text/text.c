@@ -1,6 +1,8 @@
 /* Text utilities for the `mesh` program: quoting, word wrapping and spelling suggestions. */
 #include "cli/text/text.h"
 
+#include <assert.h>
+#include <limits.h>
 #include <locale.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -9,6 +11,7 @@
 #include <wchar.h>
 
 #include "base/util/minmax.h"
+#include "base/util/quote.h"
 #include "base/util/utf8.h"
 
 void *text_check_alloc(void *memory)
@@ -22,10 +25,12 @@ void *text_check_alloc(void *memory)
 
 bool text_random_hex(char *out, size_t size)
 {
-    if (getrandom(out, size, 0) != (ssize_t)size)
+    uint8_t bytes[TEXT_RANDOM_MAX_SIZE / 2];
+    assert(size > 0 && size <= TEXT_RANDOM_MAX_SIZE);
+    if (getrandom(bytes, size / 2, 0) != (ssize_t)(size / 2))
         return false;
-    for (size_t i = 0; i < size; i++)
-        out[i] = "0123456789abcdef"[out[i] & 15];
+    quote_hex(bytes, size / 2, out);
+    explicit_bzero(bytes, sizeof bytes);
     out[size - 1] = '\0';
     return true;
 }
@@ -67,17 +72,25 @@ size_t text_count_chars(const char *text, size_t len)
     return count;
 }
 
+size_t text_escape(const char *bytes, size_t len, char *out)
+{
+    for (size_t i = 0; i < len; i++)
+        quote_hex((const uint8_t *)bytes + i, 1, mempcpy(out + TEXT_ESCAPE_BYTES * i, "\\x", 2));
+    return TEXT_ESCAPE_BYTES * len;
+}
+
 void text_write(FILE *to, mesh_bytes text)
 {
     const char *bytes = text.data;
+    char escaped[TEXT_ESCAPE_BYTES * MB_LEN_MAX];
     size_t n;
     int width;
     for (size_t at = 0; at < text.len; at += n) {
         n = text_next_char(bytes + at, text.len - at, &width);
-        for (size_t i = 0; width < 0 && i < n; i++)
-            fprintf(to, "\\x%02x", (unsigned)(unsigned char)bytes[at + i]);
         if (width >= 0)
             fwrite(bytes + at, 1, n, to);
+        else
+            fwrite(escaped, 1, text_escape(bytes + at, n, escaped), to);
     }
 }
 
@@ -88,18 +101,16 @@ const char *text_quote(const char *text, size_t len, char *out, size_t size)
     out[used++] = '"';
     for (size_t at = 0; at < len; at += n) {
         n = text_next_char(text + at, len - at, &width);
-        if (used + 4 * n + sizeof "...\"" > size) {
+        if (used + TEXT_ESCAPE_BYTES * n + sizeof "...\"" > size) {
             memcpy(out + used, "...", 3);
             used += 3;
             break;
         }
         if (width >= 0 && (text[at] == '"' || text[at] == '\\'))
             out[used++] = '\\';
-        for (size_t i = 0; i < n; i++)
-            if (width >= 0)
-                out[used++] = text[at + i];
-            else
-                used += (size_t)snprintf(out + used, size - used, "\\x%02x", (unsigned)(unsigned char)text[at + i]);
+        if (width >= 0)
+            memcpy(out + used, text + at, n);
+        used += width >= 0 ? n : text_escape(text + at, n, out + used);
     }
     out[used++] = '"';
     out[used] = '\0';

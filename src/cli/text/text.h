@@ -21,6 +21,11 @@ size_t text_width(const char *text, size_t len);
 /* Counts the bytes that begin a UTF-8 character. */
 size_t text_count_chars(const char *text, size_t len);
 
+enum { TEXT_ESCAPE_BYTES = 4 };
+
+/* Writes each byte as \xHH, without a NUL. Returns the length, which is TEXT_ESCAPE_BYTES * len. */
+size_t text_escape(const char *bytes, size_t len, char *out);
+
 /* Writes untrusted text, escaping control characters as \xHH. */
 void text_write(FILE *to, mesh_bytes text);
 
@@ -47,7 +52,9 @@ void suggestion_init(struct suggestion *suggestion, const char *word);
 /* `candidate` must outlive the suggestion. */
 void suggestion_consider(struct suggestion *suggestion, const char *candidate);
 
-/* Fills `out` with size - 1 random hexadecimal digits and a NUL, for a secret. size: at most 256. */
+enum { TEXT_RANDOM_MAX_SIZE = 256 };
+
+/* Fills `out` with size - 1 random hexadecimal digits and a NUL, for a secret. size: 1 to TEXT_RANDOM_MAX_SIZE. */
 bool text_random_hex(char *out, size_t size);
 
 /* Returns the result of an allocation, or aborts if it is NULL. */
