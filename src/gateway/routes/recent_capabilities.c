@@ -1,17 +1,16 @@
 /* A set-associative cache of name hashes. Two threads that add at once may lose an entry, until it is added again. */
 #include "gateway/routes/recent_capabilities.h"
 
-#include <stddef.h>
+#include <string.h>
+
+#include "base/util/siphash.h"
 
 enum { RECENT_CAPABILITIES_WAYS = 8 };
 
-/* FNV-1a, folded. Only names that the cluster has are added, so clients cannot choose collisions. */
+/* Only names that the cluster has are added, so clients cannot choose collisions, and the hash needs no secret key. */
 static uint32_t recent_capabilities_hash(const char *name)
 {
-    uint64_t hash = UINT64_C(14695981039346656037);
-    for (; *name != '\0'; name++)
-        hash = (hash ^ (unsigned char)*name) * UINT64_C(1099511628211);
-    return (uint32_t)(hash >> 32 ^ hash) | UINT32_C(1) << 31;
+    return (uint32_t)siphash13((struct siphash_key){0, 0}, name, strlen(name)) | UINT32_C(1) << 31;
 }
 
 /* Returns the index of the hash's slot, or else of the oldest slot of its set, and that slot's content. */

@@ -14,6 +14,7 @@
 #include "base/util/container_of.h"
 #include "base/util/defs/defaults.h"
 #include "base/util/reason.h"
+#include "base/util/siphash.h"
 #include "base/util/threads/descriptors.h"
 #include "net/distribution/codec/flags.h"
 
@@ -45,11 +46,8 @@ const char *net_reason_text(const struct net_reason *reason)
 
 uint32_t net_hash(mesh_bytes name)
 {
-    uint32_t h = 2166136261u; /* FNV-1a: spreading names over workers needs no secret key */
-    const uint8_t *p = name.data;
-    for (size_t i = 0; i < name.len; i++)
-        h = (h ^ p[i]) * 16777619u;
-    return h ^ h >> 15;
+    /* Spreading names over workers needs no secret key. */
+    return (uint32_t)siphash13((struct siphash_key){0, 0}, name.data, name.len);
 }
 
 void net_refused(struct net *net, mesh_bytes peer, enum refusal refusal)

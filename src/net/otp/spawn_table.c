@@ -8,6 +8,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"
+#include "base/util/siphash.h"
 
 struct spawn_entry {
     struct hash_node hashed;
@@ -15,19 +16,10 @@ struct spawn_entry {
     struct spawn_function function;
 };
 
-/* Adds bytes to an FNV-1a hash. */
-static uint32_t spawn_table_hash_bytes(uint32_t hash, mesh_bytes bytes)
+static uint64_t spawn_table_hash_of(mesh_bytes module, mesh_bytes name, uint32_t arity)
 {
-    const uint8_t *data = bytes.data;
-    for (size_t i = 0; i < bytes.len; i++)
-        hash = (hash ^ data[i]) * 16777619U;
-    return hash;
-}
-
-static uint32_t spawn_table_hash_of(mesh_bytes module, mesh_bytes name, uint32_t arity)
-{
-    const uint32_t hash = spawn_table_hash_bytes(spawn_table_hash_bytes(2166136261U ^ arity, module), name);
-    return hash ^ hash >> 15;
+    const uint64_t of_module = siphash13((struct siphash_key){0, 0}, module.data, module.len);
+    return siphash13((struct siphash_key){of_module, arity}, name.data, name.len);
 }
 
 static struct spawn_entry *spawn_table_look_up(const struct spawn_table *t, uint64_t hash, mesh_bytes module,
@@ -76,7 +68,7 @@ int spawn_table_add(struct spawn_table *t, const struct spawn_function *function
 
 void spawn_table_remove(struct spawn_table *t, mesh_bytes module, mesh_bytes function, uint32_t arity)
 {
-    const uint32_t hash = spawn_table_hash_of(module, function, arity);
+    const uint64_t hash = spawn_table_hash_of(module, function, arity);
     spin_lock(&t->lock);
     struct spawn_entry *e = spawn_table_look_up(t, hash, module, function, arity);
     hash_table_remove(&t->entries, &e->hashed);
@@ -87,7 +79,7 @@ void spawn_table_remove(struct spawn_table *t, mesh_bytes module, mesh_bytes fun
 bool spawn_table_find(struct spawn_table *t, mesh_bytes module, mesh_bytes function, uint32_t arity,
                       struct spawn_function *out)
 {
-    const uint32_t hash = spawn_table_hash_of(module, function, arity);
+    const uint64_t hash = spawn_table_hash_of(module, function, arity);
     spin_lock(&t->lock);
     const struct spawn_entry *e = spawn_table_look_up(t, hash, module, function, arity);
     if (e != NULL)
