@@ -28,7 +28,8 @@ struct otlp_response {
     char message[OTLP_MESSAGE_BYTES]; /* its beginning: any bytes, without a NUL */
 };
 
-/* Read untrusted bytes in linear time. Of a truncated or malformed body, they return what precedes the fault. */
+/* Read untrusted bytes in linear time. Truncated or malformed JSON gives all zero; of such Protocol Buffers, the
+ * result has what precedes the fault. */
 struct otlp_response otlp_read_json(mesh_bytes body);
 struct otlp_response otlp_read_protobuf(mesh_bytes body);
 

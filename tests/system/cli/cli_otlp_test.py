@@ -90,14 +90,17 @@ def a_partial_success_is_counted_and_logged() -> None:
     with started(f"--otlp {collector.url} --otlp-header Key:sesame --otlp-header Tenant:a,b", {}) as node:
         collector.script = [
             Response(200, body=b'{"partialSuccess":{"rejectedSpans":"9","errorMessage":"sesame is over quota"}}'),
-            Response(200, body=b'{"partialSuccess":{"errorMessage":"upgrade soon' + b" " * (2 << 20) + b'"}}'),
+            Response(200, body=b'{"partialSuccess":{"errorMessage":"upgrade soon' + b" " * 100_000 + b'"}}'),
+            Response(200, body=b'{"partialSuccess":{"errorMessage":"too long' + b" " * (2 << 20) + b'"}}'),
         ]
         make_span(node)
         node.await_metric("mesh_trace_spans_rejected_total 1")
         node.await_metric("mesh_trace_spans_dropped_total 1")
         make_span(node)
         node.await_metric("mesh_trace_spans_sent_total 1")
-        assert [(r.headers["Key"], r.headers["Tenant"]) for r in collector.requests] == [("sesame", "a,b")] * 2
+        make_span(node)
+        node.await_metric("mesh_trace_spans_sent_total 2")
+        assert [(r.headers["Key"], r.headers["Tenant"]) for r in collector.requests] == [("sesame", "a,b")] * 3
         rejection = {"level": "warn", "rejected": 1, "why": "****** is over quota"}
         assert node.logged("collector rejected spans") == [rejection]
         assert node.logged("collector accepted spans with a warning")[0]["why"].startswith("upgrade soon")

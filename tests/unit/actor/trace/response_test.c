@@ -31,23 +31,25 @@ TEST(json_is_read)
         {"{\"partialSuccess\":{\"errorMessage\":\"\\\"}\\u00e4\\n\\\\\",\"rejectedSpans\":1}}", 1, "\"}\xc3\xa4\n\\"},
         {"{\"a\":{\"partialSuccess\":{\"rejectedSpans\":1}},\"rejectedSpans\":2}", 0, ""},
         {"{\"partialSuccess\":{\"new\":[{\"rejectedSpans\":9}],\"rejectedSpans\":5}}", 5, ""},
-        {"{\"partialSuccess\":{\"rejectedSpans\":6,\"errorMessage\":\"cut", 6, "cut"},
+        {"{\"partialSuccess\":{\"rejectedSpans\":6,\"errorMessage\":\"cut", 0, ""},
+        {"{\"partialSuccess\":{\"rejectedSpans\":\"6x\",\"errorMessage\":\"\\ud83d\\ude00\"}}", 0, "\U0001F600"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         expect(otlp_read_json(mesh_str(cases[i].body)), cases[i].rejected, cases[i].message);
-    assert_true(otlp_read_json(BYTES("{\"partialSuccess\":{\"rejectedSpans\":18446744073709551616}}")).rejected >
+    assert_true(otlp_read_json(BYTES("{\"partialSuccess\":{\"rejectedSpans\":9223372036854775807}}")).rejected >
                 TRACE_BATCH_MAX);
 }
 
 TEST(deep_nesting_and_long_strings_are_bounded)
 {
     enum { SIZE = 100000 };
-    static const char head[] = "{\"partialSuccess\":{\"errorMessage\":\"";
+    static const char head[] = "{\"partialSuccess\":{\"errorMessage\":\"", tail[] = "\"}}";
     char *body = malloc(SIZE);
     assert_non_null(body);
     memset(body, '[', SIZE);
     expect(otlp_read_json((mesh_bytes){body, SIZE}), 0, "");
     memcpy(body, head, sizeof head - 1);
+    memcpy(body + SIZE - sizeof tail + 1, tail, sizeof tail - 1);
     assert_int_equal(otlp_read_json((mesh_bytes){body, SIZE}).message_len, OTLP_MESSAGE_BYTES);
     free(body);
 }
