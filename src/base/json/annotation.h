@@ -1,7 +1,7 @@
 /* Marks an atom, so that the HTTP status of mesh::refuse reaches a typed route of the gateway, but no other caller.
  *
  * An *annotated* atom is a short atom in the encoding for long atoms, which neither Mesh nor a BEAM writes. It equals
- * the usual atom, so handlers and earlier releases see no difference, and it passes between nodes without a new field.
+ * the usual atom, so handlers see no difference, and it passes between nodes without a new field.
  *
  *    a typed route's call       annotates the method's name
  *    the same with a key        has an annotated nil as init_arg instead, because keys compare the bytes of a payload

@@ -8,7 +8,6 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
-#include "base/util/reason.h"
 
 static bool stores_read_reply(const struct view_node *node, mesh_bytes *label, bool *has_module)
 {
@@ -20,9 +19,7 @@ static void stores_add(struct stores *stores, const struct view_node *node)
 {
     struct stores_store found = {.node = node->name}, *store = stores->all;
     if (!stores_read_reply(node, &found.label, &found.has_module)) {
-        const bool is_older = admin_client_is_undefined(mesh_buf_term(&node->value));
-        stores->older += is_older;
-        stores->silent += !node->beam && !is_older;
+        stores->silent += !node->beam;
         return;
     }
     stores->any_node = stores->any_node != NULL ? stores->any_node : node->name;
@@ -62,13 +59,9 @@ void stores_fini(struct stores *stores)
 
 int stores_report(const struct stores *stores, const struct client *c)
 {
-    for (const struct view_node *n = stores->view.nodes; n < stores->view.nodes + stores->view.count; n++) {
-        mesh_reason why = n->why;
-        if (admin_client_is_undefined(mesh_buf_term(&n->value)))
-            reason_fail(&why, "%s has an older version: its store is left out, unless a newer node shares it", n->name);
+    for (const struct view_node *n = stores->view.nodes; n < stores->view.nodes + stores->view.count; n++)
         if (!n->beam && !n->answered)
-            (void)client_fail(c, why.text);
-    }
+            (void)client_fail(c, n->why.text);
     return stores->silent > 0 ? EXIT_FAILED : EXIT_DONE;
 }
 

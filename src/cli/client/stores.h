@@ -16,8 +16,7 @@ struct stores {
     struct stores_store *all;
     size_t count;
     const char *any_node; /* one that has replied */
-    size_t older;         /* nodes of a version that lacks these functions */
-    size_t silent;        /* nodes that failed otherwise */
+    size_t silent;        /* C nodes that have failed to reply */
 };
 
 /* Asks all nodes. capability and module may both be NULL. Fails only if no node replies; stores_report names the
@@ -28,7 +27,7 @@ void stores_fini(struct stores *stores);
 /* Names the nodes whose stores are unknown. Returns EXIT_FAILED if one is silent. */
 int stores_report(const struct stores *stores, const struct client *c);
 
-/* Returns the node's name, valid until stores_fini, if it has this store and the current functions; else NULL. */
+/* Returns the node's name, valid until stores_fini, if it has this store; else NULL. */
 const char *stores_member(const struct stores *stores, const struct stores_store *store, mesh_bytes node);
 
 /* Like client_call to the target, but follows redirects (client_try_holder). If no node has the capability, it also

@@ -94,8 +94,7 @@ uint64_t render_latency(mesh_term before, mesh_term now, unsigned percent)
 /* ---- Node table ---- */
 
 struct render_stats {
-    uint64_t processes, suspended, calls, casts, timeouts, busy, refused, crashes;
-    uint64_t errors; /* for a node that reports no total: timeouts + busy + refused + crashes */
+    uint64_t processes, suspended, calls, casts, timeouts, busy, refused, crashes, errors;
     mesh_term call_times;
     uint64_t call_p50_ns, call_p99_ns; /* since the previous sample; set by render_table_of_nodes */
     uint64_t held, claiming, leaving, parked;
@@ -104,19 +103,15 @@ struct render_stats {
 static bool render_decode_stats(const struct view_node *s, struct render_stats *n)
 {
     const mesh_term stats = mesh_buf_term(&s->value);
-    bool known =
-        s->answered &&
-        mesh_match(stats,
-                   "%{processes: ~u, suspended: ~u, calls: ~u, casts: ~u, timeouts: ~u, busy: ~u, refused: ~u, "
-                   "crashes: ~u}",
-                   &n->processes, &n->suspended, &n->calls, &n->casts, &n->timeouts, &n->busy, &n->refused,
-                   &n->crashes) == MESH_OK &&
-        mesh_match(stats, "%{call_times: ~t}", &n->call_times) == MESH_OK &&
-        mesh_match(stats, "%{cluster: %{held: ~u, claiming: ~u, leaving: ~u, parked: ~u}}", &n->held, &n->claiming,
-                   &n->leaving, &n->parked) == MESH_OK;
-    if (known && mesh_match(stats, "%{errors: ~u}", &n->errors) != MESH_OK)
-        n->errors = n->timeouts + n->busy + n->refused + n->crashes;
-    return known;
+    return s->answered &&
+           mesh_match(stats,
+                      "%{processes: ~u, suspended: ~u, calls: ~u, casts: ~u, timeouts: ~u, busy: ~u, refused: ~u, "
+                      "crashes: ~u, errors: ~u}",
+                      &n->processes, &n->suspended, &n->calls, &n->casts, &n->timeouts, &n->busy, &n->refused,
+                      &n->crashes, &n->errors) == MESH_OK &&
+           mesh_match(stats, "%{call_times: ~t}", &n->call_times) == MESH_OK &&
+           mesh_match(stats, "%{cluster: %{held: ~u, claiming: ~u, leaving: ~u, parked: ~u}}", &n->held, &n->claiming,
+                      &n->leaving, &n->parked) == MESH_OK;
 }
 
 static const char *render_state_of(const struct survey *s, size_t i, bool known)

@@ -113,7 +113,7 @@ static int cli_call(struct client *c, const struct cli_call_args *m)
     LOCAL_BUF(value);
     int rc = mesh_build(&args, "[~s, ~s, ~s, ~t, ~t, ~u]", m->words[CLI_CALL_CAPABILITY], m->words[CLI_CALL_MODULE],
                         m->words[CLI_CALL_ID], m->payload, m->init_arg, c->timeout_ms);
-    if (rc == MESH_OK && m->key != NULL) /* a separate arity, which nodes without key support lack */
+    if (rc == MESH_OK && m->key != NULL)
         rc = mesh_build(&args, "[~s, ~s, ~s, ~t, ~t, ~u, ~s]", m->words[CLI_CALL_CAPABILITY], m->words[CLI_CALL_MODULE],
                         m->words[CLI_CALL_ID], m->payload, m->init_arg, c->timeout_ms, m->key);
     if (rc != MESH_OK)

@@ -10,7 +10,7 @@
 static const char cli_describe_description[] =
     "Prints each module with its fields, its methods and their types. With FILE, describes the modules of that\n"
     "shared object, which it loads and so runs, and needs no cluster. --json prints OpenAPI 3.1, like\n"
-    "/openapi.json. BEAM nodes and nodes of earlier releases describe no modules.\n";
+    "/openapi.json. BEAM nodes describe no modules.\n";
 
 static void cli_describe_text(const char *before, const char *text, const char *after)
 {
@@ -132,8 +132,7 @@ static int cli_describe_show(const struct client *c, mesh_node *node, const char
     int code = rc == MESH_OK ? cli_describe_print(c, catalog, is_file)
                              : client_fail(c, refusal.status != 0 ? refusal.message.text : mesh_strerror(rc));
     if (catalog->undescribed > 0)
-        fprintf(stderr,
-                "mesh describe: BEAM nodes and earlier releases describe no modules (%" PRIu32 " of the nodes)\n",
+        fprintf(stderr, "mesh describe: BEAM nodes describe no modules (%" PRIu32 " of the nodes)\n",
                 catalog->undescribed);
     if (catalog->missing.text[0] != '\0')
         code = client_fail(c, catalog->missing.text);

@@ -28,8 +28,6 @@ static const char cli_reload_description[] =
     "Changes to the types of saved data are listed on stderr. A build that would misread such data is refused.\n\n"
     "For this command, --timeout-ms is the time that the files may take to load, and defaults to 10000.\n";
 
-static const char cli_reload_cannot_check[] = "this version of Mesh cannot compare types, which --strict requires";
-
 struct cli_reload {
     struct client *client;
     bool all, only_reloadable, status, strict;
@@ -170,16 +168,12 @@ static int cli_reload_fail_call(struct cli_reload *r, const char *node, mesh_ter
         *why = (mesh_reason){"the node keeps the old code, because the new types do not fit the saved data"};
     else if (mesh_match(value, "{:error, %{text: ~b}}", &text) == MESH_OK)
         snprintf(why->text, sizeof why->text, "%.*s", (int)text.len, (const char *)text.data);
-    else if (admin_client_is_undefined(value))
-        snprintf(why->text, sizeof why->text, "%s",
-                 r->strict ? cli_reload_cannot_check : "this version of Mesh cannot reload");
-    else
+    else if (!admin_client_is_undefined(value)) /* a BEAM node lacks the function, so it has not reloaded */
         return cli_reload_fail(r, node, "unknown", NULL, why->text);
     return cli_reload_fail(r, node, "failed", NULL, why->text);
 }
 
-/* Checks that a node is still well after it has run the new code for a moment. Its handlers may crash, and a node of an
- * earlier release does not even report a crash during a switch. */
+/* Checks that a node is still well after it has run the new code for a moment. Its handlers may crash. */
 static int cli_reload_watch(struct cli_reload *r, const char *node)
 {
     mesh_reason why;
@@ -245,10 +239,6 @@ static enum cli_reload_kind cli_reload_classify(const struct cli_reload *r, cons
     *why = node->beam ? "it is a BEAM node" : node->why.text;
     if (node->beam)
         return CLI_RELOAD_SKIPPED;
-    if (admin_client_is_undefined(mesh_buf_term(&node->value))) {
-        *why = "this version of Mesh cannot reload; --only-reloadable skips it";
-        return skips ? CLI_RELOAD_SKIPPED : CLI_RELOAD_OBSTACLE;
-    }
     if (!node->answered)
         return CLI_RELOAD_OBSTACLE;
     if (r->status || !cli_reload_read(mesh_buf_term(&node->value), &reply))
@@ -257,9 +247,6 @@ static enum cli_reload_kind cli_reload_classify(const struct cli_reload *r, cons
         *why = "it has no module files";
         return CLI_RELOAD_SKIPPED;
     }
-    *why = cli_reload_cannot_check;
-    if (reply.reloadable && r->strict && mesh_match(mesh_buf_term(&node->value), "{:ok, %{differences: _}}") != MESH_OK)
-        return CLI_RELOAD_OBSTACLE;
     *why = "the node is not reloadable; --only-reloadable skips it";
     return reply.reloadable ? CLI_RELOAD_READY : skips ? CLI_RELOAD_SKIPPED : CLI_RELOAD_OBSTACLE;
 }

@@ -59,7 +59,7 @@ bool head_number(const char *text, uint32_t max, uint32_t *number);
 /* Parses Mesh-Timeout-Ms: digits only, 1 to HEAD_MAX_TIMEOUT_MS. An absent header is valid and yields 0. */
 bool head_timeout(const char *value, uint32_t *ms);
 
-/* Parses an Idempotency-Key that is present. Its quotes and trailing spaces stay, since earlier releases stored them;
+/* Parses an Idempotency-Key that is present. Its quotes and trailing spaces stay, since stored keys have them;
  * the process takes such spellings for one key (mesh/call.h). */
 bool head_key(const char *value, mesh_bytes *key);
 

@@ -79,7 +79,7 @@ static void add_node(struct top_sample *sample, const char *name, unsigned calls
     char stats[700];
     snprintf(stats, sizeof stats,
              "%%{processes: 12, suspended: 1, calls: %u, casts: 7, timeouts: 0, busy: 0, refused: 0, crashes: 0, "
-             "call_times: [{15999, %u}, {99000, %u}], "
+             "errors: 0, call_times: [{15999, %u}, {99000, %u}], "
              "cluster: %%{held: 2048, claiming: 5, leaving: 6, parked: 2}}",
              calls, calls, calls / 20);
     add(&sample->survey.info, name, false, "%{draining: true, drained: false}", at_ns);
@@ -259,32 +259,27 @@ TEST(long_ids_are_truncated)
     top_sample_fini(&now);
 }
 
-/* A node of an older version reports no total. */
 TEST(errors_are_the_total_that_a_node_reports)
 {
-    static const char *const changes[][2] = {{"timeouts: 1, errors: 1", "timeouts: 3, errors: 15"},
-                                             {"timeouts: 1", "timeouts: 3"}};
-    static const char *const rates[] = {"\"errors_per_s\": 7.0,", "\"errors_per_s\": 1.0,"};
-    for (size_t i = 0; i < 2; i++) {
-        struct top_sample samples[2];
-        for (size_t s = 0; s < 2; s++) {
-            char stats[300];
-            snprintf(stats, sizeof stats,
-                     "%%{processes: 0, suspended: 0, calls: 0, casts: 0, %s, busy: 0, refused: 0, crashes: 0, "
-                     "call_times: [], cluster: %%{held: 0, claiming: 0, leaving: 0, parked: 0}}",
-                     changes[i][s]);
-            begin(&samples[s], 1);
-            add_node(&samples[s], "a@h", 0, (1 + 2 * s) * SECOND, NO_WAITS, "[]", "[]");
-            mesh_buf_fini(&samples[s].survey.stats.nodes[0].value);
-            parse_new(&samples[s].survey.stats.nodes[0].value, stats);
-        }
-        top_sample_finish(&samples[1], &samples[0]);
-        char *text = print(&samples[0], &samples[1], (struct size){0, 0}, false, true);
-        assert_non_null(strstr(text, rates[i]));
-        free(text);
-        top_sample_fini(&samples[0]);
-        top_sample_fini(&samples[1]);
+    static const char *const counts[] = {"timeouts: 1, errors: 1", "timeouts: 3, errors: 15"};
+    struct top_sample samples[2];
+    for (size_t s = 0; s < 2; s++) {
+        char stats[300];
+        snprintf(stats, sizeof stats,
+                 "%%{processes: 0, suspended: 0, calls: 0, casts: 0, %s, busy: 0, refused: 0, crashes: 0, "
+                 "call_times: [], cluster: %%{held: 0, claiming: 0, leaving: 0, parked: 0}}",
+                 counts[s]);
+        begin(&samples[s], 1);
+        add_node(&samples[s], "a@h", 0, (1 + 2 * s) * SECOND, NO_WAITS, "[]", "[]");
+        mesh_buf_fini(&samples[s].survey.stats.nodes[0].value);
+        parse_new(&samples[s].survey.stats.nodes[0].value, stats);
     }
+    top_sample_finish(&samples[1], &samples[0]);
+    char *text = print(&samples[0], &samples[1], (struct size){0, 0}, false, true);
+    assert_non_null(strstr(text, "\"errors_per_s\": 7.0,"));
+    free(text);
+    top_sample_fini(&samples[0]);
+    top_sample_fini(&samples[1]);
 }
 
 TEST(json_has_all_fields)

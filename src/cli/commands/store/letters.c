@@ -43,9 +43,7 @@ struct cli_letters {
 
 static const struct flag cli_letters_flags[] = {
     {"kind", "KIND", "select only this kind", FLAG_FIELD(struct cli_letters, filter.kind)},
-    {"all", NULL,
-     "also select the posts and fetches that may only be in transit (default with --store, with NAME, and if a node "
-     "has an older version)",
+    {"all", NULL, "also select the posts and fetches that may only be in transit (default with --store and with NAME)",
      FLAG_FIELD(struct cli_letters, filter.in_transit)},
     {"limit", "N", "select at most N (default: 1000, or 1000000 for an action)", FLAG_FIELD(struct cli_letters, limit),
      .max = CLI_LETTERS_MAX},
@@ -133,7 +131,6 @@ static int cli_letters_select(struct cli_letters *s)
 {
     const bool only_quarantines = s->filter.kind != NULL && strcmp(s->filter.kind, "quarantine") == 0;
     int code = stores_report(&s->stores, s->client);
-    s->filter.in_transit = s->filter.in_transit || s->stores.older > 0; /* they record no delays */
     if ((only_quarantines || (s->filter.kind == NULL && s->action == CLI_LETTERS_LIST)) &&
         cli_letters_select_quarantines(s) != EXIT_DONE)
         code = EXIT_FAILED;
@@ -156,7 +153,7 @@ static int cli_letters_compare(const void *a, const void *b)
     return order != 0 ? order : bytes_compare(x->id, y->id);
 }
 
-/* Sends an edit to the node that runs the process. If that is an older one, or has another store, the node that has
+/* Sends an edit to the node that runs the process. If that one is silent, or has another store, the node that has
  * listed the letter edits the stored rows. On success, *outcomes points into *reply. */
 static int cli_letters_send(const struct cli_letters *s, const struct stores_store *store, const mesh_bytes process[3],
                             mesh_term edit, mesh_buf *reply, mesh_term *outcomes)

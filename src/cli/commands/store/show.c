@@ -83,7 +83,7 @@ static struct show_tables_list show_tables_read_list(mesh_term maps, const char 
     return list;
 }
 
-/* Returns false if the reply has no lists, because the process has neither tables nor tags, or the node is older.
+/* Returns false if the reply has no lists, because the process has neither tables nor tags.
  * After true, the caller nests or prints both, which frees them. */
 static bool show_tables_read(mesh_term reply, struct show_tables_list *tags, struct show_tables_list *tables)
 {
@@ -316,7 +316,7 @@ static int cli_show_print(const struct client *c, const struct cli_show_process 
                               "tags", "tables",  "tag_count", "table_count", NULL};
     static const char *const of_fetch[] = {"fetch", "method", "server", "status", "reason", "attempts"};
     struct show_tables_list tags, tables;
-    mesh_term state, maps = mesh_constant("[]"); /* an older node lists no fetches */
+    mesh_term state, maps = mesh_constant("[]");
     LOCAL_BUF(text);
     const bool known = mesh_match(process->states, "[~t]", &state) == MESH_OK;
     int rc = known ? mesh_inspect(state, &text) : MESH_OK;
