@@ -4,11 +4,9 @@
  * that of a secret. A node has few entries, and a lookup is linear. */
 #include "actor/fetch/services.h"
 
-#include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include <openssl/evp.h>
 
@@ -18,10 +16,12 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/log/log.h"
+#include "base/util/os/os_file.h"
 #include "base/util/os/secret_file.h"
 #include "base/util/os/wait_budget.h"
 #include "base/util/reason.h"
 #include "base/util/threads/simulation.h"
+#include "base/util/utf8.h"
 #include "base/web/web_address.h"
 #include "base/web/web_curl.h"
 
@@ -72,17 +72,16 @@ static int services_secret_adopt(struct secret *s, mesh_bytes value, mesh_reason
 static int services_secret_load(struct secret *s, struct secret_reading *r, mesh_reason *why)
 {
     const mesh_bytes all = {r->bytes, r->len};
-    const size_t start = bytes_have_prefix(all, "\xEF\xBB\xBF") ? 3 : 0;
-    size_t end = r->len;
-    while (end > start && (r->bytes[end - 1] == '\n' || r->bytes[end - 1] == '\r'))
-        end--;
+    mesh_bytes value = utf8_skip_mark(all);
+    for (const char *at = value.data; value.len > 0 && (at[value.len - 1] == '\n' || at[value.len - 1] == '\r');)
+        value.len--;
     int rc;
     if (r->failure.text[0] != '\0')
         rc = reason_set(why, MESH_ENOSECRET, "%s", r->failure.text);
     else if (bytes_have_prefix(all, "\xFF\xFE") || bytes_have_prefix(all, "\xFE\xFF"))
         rc = reason_set(why, MESH_ENOSECRET, "%s is UTF-16; save it as UTF-8", s->path);
     else
-        rc = services_secret_adopt(s, (mesh_bytes){r->bytes + start, end - start}, why);
+        rc = services_secret_adopt(s, value, why);
     secret_reading_destroy(r);
     s->reread_ms = clock_now_ms() + SECRET_REREAD_MS;
     return rc;
@@ -353,9 +352,9 @@ static int services_check_options(const mesh_service_options *o, mesh_reason *wh
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         if (files[i] != NULL && strcmp(url.scheme, "https") != 0)
             return reason_set(why, MESH_EINVAL, "TLS files require an https:// URL");
-        if (files[i] != NULL && access(files[i], R_OK) != 0)
-            return reason_set(why, MESH_EINVAL, "%s: %s",
-                              files[i] != o->ca_file ? secret_shown_path(files[i]) : files[i], strerror(errno));
+        if (files[i] != NULL &&
+            !os_file_check_text(files[i], files[i] != o->ca_file ? secret_shown_path(files[i]) : files[i], why))
+            return MESH_EINVAL;
     }
     return MESH_OK;
 }

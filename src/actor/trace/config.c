@@ -1,14 +1,13 @@
 /* The options and defaults of span export: see config.h. */
 #include "actor/trace/config.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <unistd.h>
 
 #include "base/util/alloc.h"
 #include "base/util/defs/defaults.h"
+#include "base/util/os/os_file.h"
 #include "base/util/os/secret_file.h"
 #include "base/util/reason.h"
 #include "base/web/web_url.h"
@@ -155,10 +154,11 @@ static const char *trace_config_take_options(const mesh_trace_options *o, struct
 static bool trace_config_can_read_files(const mesh_trace_options *o, mesh_reason *why)
 {
     const char *const files[] = {o->ca_file, o->cert_file, o->key_file};
+    mesh_reason problem;
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
-        if (files[i] != NULL && access(files[i], R_OK) != 0)
-            return reason_fail(why, "expected a readable file at %.300s: %s",
-                               files[i] != o->ca_file ? secret_shown_path(files[i]) : files[i], strerror(errno));
+        if (files[i] != NULL &&
+            !os_file_check_text(files[i], files[i] != o->ca_file ? secret_shown_path(files[i]) : files[i], &problem))
+            return reason_fail(why, "expected a readable file at %s", problem.text);
     return true;
 }
 

@@ -2,15 +2,14 @@
  *
  * Sources: "Environment Variable Specification" and "OpenTelemetry Protocol Exporter" of the OpenTelemetry
  * specification. Unlike there, the endpoint has no default, and without one no other variable is read. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <unistd.h>
 
 #include "actor/trace/config.h"
 #include "base/util/alloc.h"
+#include "base/util/os/os_file.h"
 
 struct otel {
     const mesh_trace_options *options;
@@ -133,13 +132,11 @@ static bool otel_take_headers(struct otel *o, char *value)
 
 static bool otel_take_file(struct otel *o, const char *path, char **file)
 {
-    char why[128];
-    if (access(path, R_OK) == 0) {
-        *file = must_strdup(path);
-        return true;
-    }
-    snprintf(why, sizeof why, "expected the path of a readable file: %s", strerror(errno)); /* the value may be a key */
-    return otel_warn(o, why);
+    mesh_reason why;
+    if (!os_file_check_text(path, "the file", &why)) /* the path is not shown, because the value may be a key */
+        return otel_warn(o, why.text);
+    *file = must_strdup(path);
+    return true;
 }
 
 static bool otel_take_ca(struct otel *o, char *value)

@@ -1,6 +1,7 @@
 /* Strict UTF-8 decoding and encoding: see utf8.h. */
 #include "base/util/utf8.h"
 
+#include "base/util/bytes.h"
 #include "base/util/load.h"
 
 /* Decodes a character whose first byte is not ASCII. The subtractions remove the UTF-8 marker bits of each byte. */
@@ -100,4 +101,29 @@ bool utf8_parse_port(const char *text, size_t len, uint16_t *port)
         return false;
     *port = (uint16_t)number;
     return true;
+}
+
+mesh_bytes utf8_skip_mark(mesh_bytes bytes)
+{
+    return bytes_have_prefix(bytes, "\xEF\xBB\xBF") ? (mesh_bytes){(const char *)bytes.data + 3, bytes.len - 3} : bytes;
+}
+
+size_t utf8_span_text(mesh_bytes bytes, size_t *line)
+{
+    const uint8_t *text = bytes.data;
+    size_t at = 0;
+    uint32_t c;
+    for (size_t n; at < bytes.len && (n = utf8_read(text + at, bytes.len - at, &c)) > 0 && c != 0; at += n)
+        *line += c == '\n';
+    return at;
+}
+
+bool utf8_take_text(mesh_bytes *contents, size_t *line)
+{
+    size_t reached = 1;
+    *contents = utf8_skip_mark(*contents);
+    const bool is_text = utf8_span_text(*contents, &reached) == contents->len;
+    if (!is_text && line != NULL)
+        *line = reached;
+    return is_text;
 }

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include <mesh/bytes.h>
+
 /* Decodes one character. Returns its length (1 to 4), or 0 if the bytes are invalid. */
 size_t utf8_read(const uint8_t *text, size_t len, uint32_t *character);
 
@@ -24,6 +26,21 @@ bool utf8_parse_digits(const char *text, size_t len, uint64_t *out);
 
 /* Parses a number from 0 to 65535 that has at most five digits. */
 bool utf8_parse_port(const char *text, size_t len, uint16_t *port);
+
+/* ---- The text of a user's file: UTF-8 without NUL, which may begin with a byte order mark ---- */
+
+/* The reason for refusing anything else. It follows the name of the file and the line. */
+#define UTF8_REFUSAL "the text is not UTF-8"
+
+/* Returns the bytes after a leading byte order mark, or all of them if there is none. */
+mesh_bytes utf8_skip_mark(mesh_bytes bytes);
+
+/* Returns how many of the leading bytes are text, and adds their line feeds to *line. */
+size_t utf8_span_text(mesh_bytes bytes, size_t *line);
+
+/* Removes the byte order mark from a file's contents. Returns false if they are not text, and then sets *line to the
+ * line of the first invalid byte. line may be NULL. */
+bool utf8_take_text(mesh_bytes *contents, size_t *line);
 
 /* ---- Character classes, which ignore the locale, unlike those of <ctype.h> ---- */
 

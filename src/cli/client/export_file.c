@@ -9,6 +9,7 @@
 
 #include "base/json/convert.h"
 #include "base/util/reason.h"
+#include "base/util/utf8.h"
 
 #define EXPORT_FILE_FORMAT "mesh-export"
 #define EXPORT_FILE_IF_EDITED "; if you have filtered or edited it, add --edited"
@@ -55,35 +56,6 @@ static bool export_reader_fail(struct export_reader *r, const char *text)
     return reason_fail(&r->why, "line %" PRIu64 ": %s", r->line, text);
 }
 
-static bool export_reader_starts(const mesh_buf *text, const char *prefix, size_t len)
-{
-    return text->len >= len && memcmp(text->data, prefix, len) == 0;
-}
-
-/* Recognizes the files that are mistaken for an export. Returns NULL for any other. */
-static const char *export_reader_identify(const mesh_buf *text)
-{
-    static const struct {
-        const char *magic, *what;
-    } known[] = {
-        {"\x1f\x8b", "it is compressed with gzip: use gzip -dc FILE | mesh import"},
-        {"\x28\xb5\x2f\xfd", "it is compressed with zstd: use zstd -dc FILE | mesh import"},
-        {"\xfd"
-         "7zXZ",
-         "it is compressed with xz: use xz -dc FILE | mesh import"},
-        {"BZh", "it is compressed with bzip2: use bzip2 -dc FILE | mesh import"},
-        {"PK\x03\x04", "it is a zip archive: unpack it first"},
-        {"SQLite format 3", "it is a store or a backup, not an export: use mesh export --store FILE | mesh import"},
-        {"PGDMP", "it is from pg_dump, not an export: use pg_restore"},
-    };
-    for (size_t i = 0; i < sizeof known / sizeof *known; i++)
-        if (export_reader_starts(text, known[i].magic, strlen(known[i].magic)))
-            return known[i].what;
-    const bool is_utf16 = export_reader_starts(text, "\xff\xfe", 2) || export_reader_starts(text, "\xfe\xff", 2) ||
-                          export_reader_starts(text, "{\0", 2) || export_reader_starts(text, "\0{", 2);
-    return is_utf16 ? "it is in UTF-16: save it as UTF-8, or use iconv -f UTF-16 -t UTF-8" : NULL;
-}
-
 /* Reads a line without its line feed. *last receives the terminator: a line feed or EOF. */
 static bool export_reader_read_line(struct export_reader *r, int *last)
 {
@@ -99,21 +71,23 @@ static bool export_reader_read_line(struct export_reader *r, int *last)
     r->bytes += text->len + 1;
     if (ferror(r->from))
         return reason_fail(&r->why, "%s", strerror(errno));
-    const char *what = r->line == 1 ? export_reader_identify(text) : NULL;
-    if (what != NULL)
-        return reason_fail(&r->why, "%s", what);
     return fits || reason_fail(&r->why, "line %" PRIu64 ": longer than %d MiB, or out of memory", r->line,
                                CONVERT_EXACT_MAX_BYTES >> 20);
 }
 
-/* Returns the line without a byte order mark, and without the blanks at its end. */
+/* Returns the line without the blanks at its end. */
 static mesh_bytes export_reader_trim(const mesh_buf *text)
 {
-    const size_t begin = export_reader_starts(text, "\xef\xbb\xbf", 3) ? 3 : 0;
     size_t end = text->len;
-    while (end > begin && (text->data[end - 1] == ' ' || text->data[end - 1] == '\t' || text->data[end - 1] == '\r'))
+    while (end > 0 && (text->data[end - 1] == ' ' || text->data[end - 1] == '\t' || text->data[end - 1] == '\r'))
         end--;
-    return (mesh_bytes){text->data + begin, end - begin};
+    return (mesh_bytes){text->data, end};
+}
+
+/* Returns the hint for an invalid line that is not empty. */
+static const char *export_reader_hint_cut(mesh_bytes json, bool is_last)
+{
+    return is_last && ((const char *)json.data)[json.len - 1] != '}' ? "; the input seems to be cut short" : "";
 }
 
 static bool export_reader_parse(struct export_reader *r, mesh_bytes json, bool is_last)
@@ -129,8 +103,7 @@ static bool export_reader_parse(struct export_reader *r, mesh_bytes json, bool i
         return export_reader_fail(r, "the lines end with a carriage return alone: convert them with tr '\\r' '\\n'");
     const bool has_column = strncmp(why.text, position, strlen(position)) == 0;
     return reason_fail(&r->why, "line %" PRIu64 "%s %s%s", r->line, has_column ? "," : ":",
-                       why.text + (has_column ? strlen(position) : 0),
-                       is_last && text[json.len - 1] != '}' ? "; the input seems to be cut short" : "");
+                       why.text + (has_column ? strlen(position) : 0), export_reader_hint_cut(json, is_last));
 }
 
 /* ---- The frame ---- */
@@ -213,7 +186,10 @@ int export_reader_next(void *context, mesh_term *record, uint64_t *line)
     while (ok && record->len == 0 && !feof(r->from)) {
         int last = EOF;
         ok = export_reader_read_line(r, &last);
-        const mesh_bytes json = export_reader_trim(&r->text);
+        mesh_bytes json = export_reader_trim(&r->text);
+        if (ok && !utf8_take_text(&json, NULL)) /* any line may begin a file, since files may be concatenated */
+            ok = reason_fail(&r->why, "line %" PRIu64 ": " UTF8_REFUSAL "%s", r->line,
+                             export_reader_hint_cut(json, last == EOF && r->has_content));
         if (ok && json.len > 0) {
             r->has_content = true;
             ok = export_reader_parse(r, json, last == EOF) && export_reader_on_line(r, record);

@@ -12,6 +12,8 @@
 
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/os/os_file.h"
+#include "base/util/utf8.h"
 #include "cli/commands/shell.h"
 #include "cli/commands/start.h"
 #include "cli/shell/eval.h"
@@ -325,14 +327,17 @@ static ssize_t cli_shell_next_line(struct cli_shell *s, const char **line)
 /* Runs until `exit`, the end of input or a shutdown signal. */
 static int cli_shell_loop(struct cli_shell *s)
 {
-    const char *line;
+    const char *line = "";
     ssize_t n;
     bool end = false;
     while (!end && (n = cli_shell_next_line(s, &line)) >= 0 && shutdown_signal() == 0) {
+        mesh_bytes text = {line, (size_t)n};
         s->line++;
+        if (!s->interactive && !utf8_take_text(&text, NULL))
+            return command_fail(&command_shell, "standard input:%u: " UTF8_REFUSAL, s->line);
         if (n == 0) {
             s->len = 0;
-        } else if (cli_shell_append(s, line, (size_t)n) &&
+        } else if (cli_shell_append(s, text.data, text.len) &&
                    (cli_shell_handle_builtin(s, &end) || cli_shell_evaluate(s, false))) {
             cli_shell_save_history(s);
             s->len = 0;
@@ -495,6 +500,8 @@ static int cli_shell_run(struct invocation *in)
     mesh_store *store = NULL;
     mesh_reason reason;
     const char *where = settings_text(&r->settings, SETTING_STORE);
+    if (!os_file_check_text_fd(STDIN_FILENO, "standard input", &reason)) /* before any line of a script has run */
+        return command_fail(&command_shell, "%s", reason.text);
     if (where != NULL && mesh_store_open(where, &store, &reason) != MESH_OK)
         return start_fail(&command_shell, "--store", reason.text);
     mesh_node_options options = start_options(r, store);

@@ -16,6 +16,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "base/util/os/os_file.h"
 #include "base/util/reason.h"
 
 enum { CERTIFICATE_NAMES_MAX_BYTES = 1024, CERTIFICATE_SERIAL_BITS = 127, CERTIFICATE_AUTHORITY_DAYS = 3650 };
@@ -216,6 +217,9 @@ static X509 *certificate_of_hosts(const struct certificate_request *request, EVP
 bool certificate_make(const struct certificate_request *request, const char *cert_path, const char *key_path,
                       mesh_reason *reason)
 {
+    if (!os_file_check_text(request->authority_cert, request->authority_cert, reason) ||
+        !os_file_check_text(request->authority_key, request->authority_key, reason))
+        return false;
     X509 *issuer = certificate_read(request->authority_cert), *certificate = NULL;
     bool encrypted = false;
     EVP_PKEY *issuer_key = certificate_read_key(request->authority_key, &encrypted), *key = EVP_EC_gen("P-256");

@@ -30,6 +30,7 @@
 #include "base/util/bytes.h"
 #include "base/util/os/os_file.h"
 #include "base/util/reason.h"
+#include "base/util/utf8.h"
 #include "cli/config/outside.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
@@ -119,8 +120,6 @@ static bool config_fail_syntax(struct config_reader *r)
     size_t line = p->problem_mark.line + 1;
     if (p->error == YAML_SCANNER_ERROR && p->context != NULL && strcmp(p->context, "while scanning a simple key") == 0)
         return config_fail_text(r, p->context_mark.line);
-    if (p->error == YAML_READER_ERROR && p->problem_value == 0 && p->problem_offset < 2)
-        return config_fail_in(r, 1, "expected UTF-8, got UTF-16 without a byte order mark");
     if (p->error == YAML_READER_ERROR) {
         line = 1;
         const char *bytes = r->text.data;
@@ -581,9 +580,12 @@ static bool config_read_stream(struct config_reader *r)
 
 bool config_parse(struct settings *s, const char *name, mesh_bytes text, mesh_reason *reason)
 {
-    struct config_reader r = {.s = s, .name = name, .text = text, .reason = reason};
+    size_t line;
     if (text.len > CONFIG_MAX_BYTES)
         return reason_fail(reason, "%s: expected at most %u bytes, got %zu", name, CONFIG_MAX_BYTES, text.len);
+    if (!utf8_take_text(&text, &line)) /* libyaml would also accept UTF-16 */
+        return reason_fail(reason, "%s:%zu: " UTF8_REFUSAL, name, line);
+    struct config_reader r = {.s = s, .name = name, .text = text, .reason = reason};
     if (yaml_parser_initialize(&r.parser) != 1)
         return reason_fail(reason, "%s: out of memory", name);
     yaml_parser_set_input_string(&r.parser, text.len ? text.data : (const unsigned char *)"", text.len);

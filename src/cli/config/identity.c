@@ -14,6 +14,7 @@
 #include "base/util/os/loopback.h"
 #include "base/util/os/secret_file.h"
 #include "base/util/reason.h"
+#include "base/util/utf8.h"
 
 /* ---- Names ---- */
 
@@ -159,8 +160,6 @@ bool cookie_parse(const char *text, size_t len, char cookie[COOKIE_SIZE], mesh_r
     size_t n = 0;
     while (n < len && text[n] >= ' ' && text[n] <= '~')
         n++;
-    if (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
-        return reason_fail(reason, "expected one line of printable ASCII as the cookie, got a byte order mark");
     for (size_t i = n; i < len; i++)
         if (text[i] != '\n' && text[i] != '\r' && text[i] != ' ')
             return reason_fail(
@@ -178,8 +177,12 @@ bool cookie_parse(const char *text, size_t len, char cookie[COOKIE_SIZE], mesh_r
 bool cookie_read(const char *path, char cookie[COOKIE_SIZE], mesh_reason *reason)
 {
     struct secret_reading *r = secret_read(path, SECRET_OWNER);
+    mesh_bytes text = {r->bytes, r->len};
+    size_t line;
     bool ok = secret_reading_is_private(r, reason);
-    if (ok && !cookie_parse(r->bytes, r->len, cookie, reason))
+    if (ok && !utf8_take_text(&text, &line))
+        ok = reason_fail(reason, "%.300s:%zu: " UTF8_REFUSAL, path, line);
+    if (ok && !cookie_parse(text.data, text.len, cookie, reason))
         ok = reason_fail(reason, "%.300s:1: %.200s", path, reason->text);
     secret_reading_destroy(r);
     return ok;

@@ -12,6 +12,7 @@
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
 #include "base/util/reason.h"
+#include "base/util/utf8.h"
 
 enum { TOKENS_GUESSABLE_LENGTH = 16 };
 
@@ -41,44 +42,19 @@ static void tokens_wipe(void *memory, size_t size)
 
 /* ---- Parsing ---- */
 
-/* A file's characters: bytes, or the code units of UTF-16, which Windows PowerShell writes. */
-struct tokens_text {
-    const uint8_t *bytes;
-    size_t len; /* in characters */
-    enum { TOKENS_BYTES, TOKENS_UTF16_LE, TOKENS_UTF16_BE } encoding;
-};
-
-static struct tokens_text tokens_text_of(mesh_bytes file)
-{
-    const uint8_t *p = file.data;
-    if (file.len >= 3 && memcmp(p, "\xef\xbb\xbf", 3) == 0)
-        return (struct tokens_text){p + 3, file.len - 3, TOKENS_BYTES};
-    if (file.len >= 2 && file.len % 2 == 0 && (memcmp(p, "\xff\xfe", 2) == 0 || memcmp(p, "\xfe\xff", 2) == 0))
-        return (struct tokens_text){p + 2, file.len / 2 - 1, p[0] == 0xff ? TOKENS_UTF16_LE : TOKENS_UTF16_BE};
-    return (struct tokens_text){p, file.len, TOKENS_BYTES};
-}
-
-static unsigned tokens_char_at(struct tokens_text text, size_t i)
-{
-    if (text.encoding == TOKENS_BYTES)
-        return text.bytes[i];
-    const unsigned first = text.bytes[2 * i], second = text.bytes[2 * i + 1];
-    return text.encoding == TOKENS_UTF16_LE ? second << 8 | first : first << 8 | second;
-}
-
-static bool tokens_is_blank(unsigned c)
+static bool tokens_is_blank(char c)
 {
     return c == ' ' || c == '\t';
 }
 
 /* Adds the token in the characters from `begin` to `end`, if there is one. */
-static bool tokens_add_line(struct tokens_set *set, struct tokens_text text, size_t begin, size_t end,
-                            mesh_reason *reason)
+static bool tokens_add_line(struct tokens_set *set, mesh_bytes file, size_t begin, size_t end, mesh_reason *reason)
 {
+    const char *text = file.data;
     size_t from = begin;
-    while (from < end && tokens_is_blank(tokens_char_at(text, from)))
+    while (from < end && tokens_is_blank(text[from]))
         from++;
-    while (end > from && tokens_is_blank(tokens_char_at(text, end - 1)))
+    while (end > from && tokens_is_blank(text[end - 1]))
         end--;
     if (from == end)
         return true;
@@ -87,17 +63,15 @@ static bool tokens_add_line(struct tokens_set *set, struct tokens_text text, siz
     if (set->count == TOKENS_MAX)
         return reason_fail(reason, "expected at most %d tokens", TOKENS_MAX);
     struct tokens_entry *entry = &set->entries[set->count++];
-    for (size_t i = from; i < end; i++) {
-        const unsigned c = tokens_char_at(text, i);
-        if (c < ' ' || c > '~')
+    for (size_t i = from; i < end; i++)
+        if (text[i] < ' ' || text[i] > '~')
             return reason_fail(reason, "expected printable ASCII as the token, got another character in column %zu",
                                i - begin + 1);
-        entry->text[i - from] = (char)c;
-    }
+    memcpy(entry->text, text + from, end - from);
     const size_t indent = end - begin <= TOKENS_LENGTH_MAX ? from - begin : 0;
     memset(entry->indented, ' ', indent);
     memcpy(entry->indented + indent, entry->text, end - from);
-    set->unterminated = end == text.len;
+    set->unterminated = end == file.len;
     return true;
 }
 
@@ -110,14 +84,15 @@ static bool tokens_has_comment(const struct tokens_set *set)
 /* Fills a zeroed set. On failure, *line is where the fault was noticed. */
 static bool tokens_parse_set(mesh_bytes file, struct tokens_set *set, size_t *line, mesh_reason *reason)
 {
-    const struct tokens_text text = tokens_text_of(file);
     size_t begin = 0;
     *line = 1;
-    for (size_t i = 0; i <= text.len; i++) {
-        const unsigned c = i < text.len ? tokens_char_at(text, i) : '\n';
+    if (!utf8_take_text(&file, line))
+        return reason_fail(reason, UTF8_REFUSAL);
+    for (size_t i = 0; i <= file.len; i++) {
+        const int c = i < file.len ? ((const uint8_t *)file.data)[i] : '\n';
         if (c != '\n' && c != '\r')
             continue;
-        if (!tokens_add_line(set, text, begin, i, reason))
+        if (!tokens_add_line(set, file, begin, i, reason))
             return false;
         if (tokens_has_comment(set)) {
             *line = set->entries[0].text[0] == '#' ? 1 : *line;
@@ -244,7 +219,7 @@ bool tokens_accept(struct tokens *tokens, const char *authorization)
         return false;
     const char *token = authorization + sizeof scheme - 1;
     size_t len = strlen(token);
-    while (len > 0 && tokens_is_blank((unsigned char)token[len - 1]))
+    while (len > 0 && tokens_is_blank(token[len - 1]))
         len--;
     if (len > TOKENS_LENGTH_MAX)
         return false;

@@ -1,6 +1,6 @@
 /* The bearer tokens of one role, from a file that is read again when it changes. Independent of the HTTP server.
  *
- * A file has one token per line. Blanks around a token, empty lines, any line ending and a byte order mark are ignored.
+ * A file is text (utf8.h), with one token per line. Blanks around a token, empty lines and any line ending are ignored.
  * The set is never empty: a file that is missing, invalid or possibly half written leaves the previous tokens in use.
  *
  * Any thread may call tokens_accept. One thread calls the other functions. A failed allocation aborts. No reason

@@ -19,6 +19,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/reason.h"
+#include "base/util/utf8.h"
 
 /* The functions below that return a string return NULL, or else a description of the expected input. */
 
@@ -360,9 +361,14 @@ static struct jwt_keys *jwt_keys_finish(struct jwt_keys *keys, const char *expec
 
 struct jwt_keys *jwt_keys_parse(mesh_bytes text, mesh_reason *reason)
 {
+    size_t line;
+    if (!utf8_take_text(&text, &line)) {
+        reason_fail(reason, "line %zu: " UTF8_REFUSAL, line);
+        return NULL;
+    }
     struct jwt_keys *keys = must_calloc(1, sizeof *keys);
     const char *begin = text.len > 0 ? text.data : "";
-    text = jwt_keys_trim(begin + (bytes_have_prefix(text, "\xef\xbb\xbf") ? 3 : 0), begin + text.len);
+    text = jwt_keys_trim(begin, begin + text.len);
     const char *expected = bytes_have_prefix(text, "{") || bytes_have_prefix(text, "[") ? jwt_keys_read_json(keys, text)
                            : memmem(text.data, text.len, "-----", 5) != NULL            ? jwt_keys_read_pem(keys, text)
                                                                              : jwt_keys_read_secrets(keys, text);

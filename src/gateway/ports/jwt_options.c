@@ -1,18 +1,17 @@
 /* The gateway's options for tokens. The gateway and `mesh check-config` check them with the same code. */
 #include "gateway/ports/jwt.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/util/alloc.h"
+#include "base/util/os/os_file.h"
 #include "base/util/reason.h"
 #include "gateway/ports/address_rule.h"
 #include "gateway/ports/exposure.h"
 #include "gateway/ports/oidc.h"
 
-/* If all modules are anonymous, an issuer alone admits no tokens, as in release 0.3. */
+/* If all modules are anonymous, an issuer alone admits no tokens. */
 bool jwt_options_have_provider(const mesh_gateway_options *o)
 {
     size_t index;
@@ -36,7 +35,7 @@ static bool jwt_options_check_ca(const mesh_gateway_options *o, mesh_reason *rea
 {
     if (!jwt_options_have_provider(o))
         return reason_fail(reason, "requires keys from jwt-issuer or jwt-key-url");
-    return access(o->jwt_ca_file, R_OK) == 0 || reason_fail(reason, "%.300s: %s", o->jwt_ca_file, strerror(errno));
+    return os_file_check_text(o->jwt_ca_file, o->jwt_ca_file, reason);
 }
 
 static const char *jwt_options_check_claim(const mesh_gateway_options *o, const char *claim)

@@ -15,6 +15,7 @@
 #include "base/util/os/loopback.h"
 #include "base/util/os/os_file.h"
 #include "base/util/reason.h"
+#include "base/util/utf8.h"
 #include "net/discovery/driver_io.h"
 #include "net/discovery/epmd_sources.h"
 #include "net/distribution/codec/names.h"
@@ -164,6 +165,8 @@ static int epmd_poll_io_parse_hosts(const char *path, mesh_bytes text, mesh_byte
 {
     size_t line = 0;
     const char *expected = NULL;
+    if (!utf8_take_text(&text, &line))
+        return reason_set(reason, MESH_EINVAL, "erlang_hosts: %s:%zu: " UTF8_REFUSAL, path, line);
     int error = hosts_file_parse(text, hosts, count, &line, &expected);
     return error ? reason_set(reason, error, "erlang_hosts: %s:%zu: expected %s", path, line, expected) : MESH_OK;
 }

@@ -30,6 +30,7 @@ mesh_script_test(cli_store_wait cli_store_wait_test.sh mesh account SLOW_IN rele
 mesh_script_test(cli_tags_file cli_tags_test.sh mesh mailer account ARGS file SLOW_IN tsan)
 mesh_script_test(cli_tags_postgres cli_tags_test.sh mesh mailer account ARGS postgres SLOW_IN tsan)
 mesh_script_test(cli_targets project/cli_targets_test.py mesh ARGS ${PROJECT_SOURCE_DIR} SLOW_IN asan tsan)
+mesh_script_test(cli_text_files cli_text_files_test.py mesh SLOW_IN asan tsan)
 mesh_script_test(cli_tls cli_tls_test.sh mesh SLOW_IN release tsan)
 mesh_script_test(cli_top cli_top_test.sh mesh greeter SLOW_IN asan tsan)
 mesh_script_test(cli_traces cli_traces_test.py mesh courier SLOW_IN release tsan)

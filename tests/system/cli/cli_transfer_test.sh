@@ -149,7 +149,7 @@ says 'line 1: the export has version 2'
 run 1 sh -c "cat all.jsonl | TMPDIR=missing '$program' import --store cut.db --overwrite"
 says 'cannot write a temporary file in missing: No such file'
 run 1 sh -c "gzip -c all.jsonl | '$program' import --store cut.db"
-has_error 'it is compressed with gzip'
+has_error 'standard input: line 1: the text is not UTF-8'
 [ ! -e cut.db ] || fail "a bad file has created a store"
 run 0 "$program" import cut.jsonl --store cut.db --edited --dry-run
 has_error '^warning: cut.jsonl: line [0-9]+: an export lacks its "end" line'

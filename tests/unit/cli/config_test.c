@@ -137,26 +137,6 @@ TEST(other_spellings_are_read)
     settings_fini(&s);
 }
 
-/* As Notepad saves what it calls Unicode. */
-TEST(utf_16_with_a_bom_is_accepted)
-{
-    for (int big = 0; big < 2; big++) {
-        char text[2 * sizeof sound];
-        size_t len = 0;
-        struct settings s;
-        mesh_reason reason;
-        text[len++] = big ? '\xfe' : '\xff';
-        text[len++] = big ? '\xff' : '\xfe';
-        for (const char *c = sound; *c; c++) {
-            text[len++] = big ? '\0' : *c;
-            text[len++] = big ? *c : '\0';
-        }
-        assert_true(parse(&s, text, len, &reason));
-        check_sound(&s);
-        settings_fini(&s);
-    }
-}
-
 TEST(an_empty_file_sets_nothing)
 {
     static const char *const texts[] = {"", "\n", "# a comment\n", "---\n", "---\n...\n", "~\n", "{}\n"};
@@ -261,9 +241,9 @@ static const struct fault faults[] = {
     {"connect: [\u2018a@b\u2019]\n", 0, "f.yml:1: expected \" or ' around a string, got typographic quotes"},
     {"drain-ms: 5.000\n", 0,
      "f.yml:1: drain-ms: expected a duration such as 30s, or milliseconds from 1 to 2147483647, got \"5.000\""},
-    {"p\0o\0r\0t\0:\0 \0001\0", 14, "f.yml:1: expected UTF-8, got UTF-16 without a byte order mark"},
-    {"port: 1\r\n\0\n", 11, "f.yml:2: invalid YAML: control characters are not allowed"},
-    {"port: 1\nname: \xff\n", 0, "f.yml:2: invalid YAML: invalid leading UTF-8 octet"},
+    {"p\0o\0r\0t\0:\0 \0001\0", 14, "f.yml:1: the text is not UTF-8"},
+    {"port: 1\r\n\1\n", 11, "f.yml:2: invalid YAML: control characters are not allowed"},
+    {"port: 1\nname: \xff\n", 0, "f.yml:2: the text is not UTF-8"},
 };
 
 TEST(errors_have_a_line_and_a_message)

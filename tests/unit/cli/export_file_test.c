@@ -81,7 +81,7 @@ TEST(other_input_is_refused_with_its_cause)
     refuses("{\n  \"kind\": \"state\"\n}\n", true, "line 1: expected JSON Lines");
     refuses("[" RECORD "]\n", true, "line 1: expected JSON Lines");
     refuses(HEADER "\r" RECORD "\r", false, "line 1: the lines end with a carriage return");
-    refuses("\x1f\x8b\x08", true, "it is compressed with gzip");
-    refuses("\xff\xfe{", true, "it is in UTF-16");
-    refuses("SQLite format 3", false, "it is a store or a backup");
+    refuses("\x1f\x8b\x08", true, "line 1: the text is not UTF-8");
+    refuses(HEADER "\n{\"a\":\"\xe4\"}\n", true, "line 2: the text is not UTF-8");
+    refuses(HEADER "\n{\"a\":\"\xc3", true, "line 2: the text is not UTF-8; the input seems to be cut short");
 }

@@ -19,6 +19,7 @@
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"
 #include "base/util/os/offload.h"
+#include "base/util/os/os_file.h"
 #include "base/util/os/secret_file.h"
 #include "base/util/reason.h"
 #include "net/distribution/codec/names.h"
@@ -157,6 +158,9 @@ static int credentials_load_key(const struct credentials_check *c, SSL_CTX *cont
 /* Returns a new context with the contents of the files, or NULL. */
 static SSL_CTX *credentials_load(const struct credentials_check *c, int64_t now_s, mesh_reason *error)
 {
+    for (int i = 0; i < CREDENTIALS_FILES; i++)
+        if (!os_file_check_text(c->paths[i], c->paths[i], error))
+            return NULL;
     ERR_clear_error();
     SSL_CTX *context = credentials_make_context();
     int rc = context != NULL ? credentials_load_certificate(c, context, now_s, error)

@@ -63,9 +63,6 @@ TEST(files_are_read_as_people_save_them)
         BYTES("\xef\xbb\xbf"
               "a b\r\nc"),
         BYTES("\n \n\ta b \n\n  c\t\n \n"),
-        BYTES("\xff\xfe"
-              "a\0 \0b\0\r\0\n\0c\0"),
-        BYTES("\xfe\xff\0a\0 \0b\0\n\0c"),
     };
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
         struct tokens *tokens = tokens_parse(files[i], &reason);
@@ -101,6 +98,7 @@ TEST(errors_name_the_line_but_no_token)
     const char *const cases[][2] = {
         {" \r\n", "file:1: expected a token, got an empty file"},
         {"one\r\ntwo\xc2\xa0\n", "file:2: expected printable ASCII as the token, got another character in column 4"},
+        {"one\ntw\xf6\n", "file:2: the text is not UTF-8"},
         {"# for the shop\none\n", "file:1: expected only tokens, got a line that begins with #; delete it"},
         {"one\n#two\nthree\n", "file:2: expected only tokens, got a line that begins with #; delete it"},
         {many, "file:65: expected at most 64 tokens"},
