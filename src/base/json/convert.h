@@ -98,9 +98,8 @@ int convert_read_client_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reas
 int convert_read_document(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
 /* Parses JSON with the plain mapping, as the first step of convert_read and convert_read_exact. It also rejects
- * integers beyond int64_t, lone surrogates and NUL in keys. The caller limits the size, and writes the reason for
- * MESH_ETOOBIG. Other reasons name the offending token, and have hints for common mistakes. */
-int convert_read_strict(mesh_bytes json, size_t max_elements, mesh_buf *out, mesh_reason *reason);
+ * integers beyond int64_t, lone surrogates and NUL in keys. */
+int convert_read_strict(mesh_bytes json, size_t max_bytes, size_t max_elements, mesh_buf *out, mesh_reason *reason);
 
 /* Appends a term of the plain mapping, with the members of each object sorted by name. Recurses to its depth. */
 int convert_sort_plain(mesh_term term, mesh_buf *out);

@@ -6,7 +6,6 @@
  * That pass is also the term's validation, so the result is marked as valid (out->sound). The keys of an object are
  * compared by their hashes, and only if two may be equal does mesh_term_check decide. */
 #include <assert.h>
-#include <ctype.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,6 +23,8 @@
 
 enum { CONVERT_PLAIN_HEADER_BYTES = 5, CONVERT_PLAIN_MAX_EXPONENT = 100000000, CONVERT_PLAIN_SHOWN_BYTES = 20 };
 enum { CONVERT_PLAIN_EXACT_DIGITS = 19 /* this many digits always fit uint64_t, and 18 fit int64_t */ };
+
+#define CONVERT_PLAIN_REPEATED_KEY "expected each key of an object once"
 
 enum convert_plain_place { CONVERT_PLAIN_VALUE, CONVERT_PLAIN_KEY, CONVERT_PLAIN_AFTER };
 
@@ -47,18 +48,25 @@ struct convert_plain {
     } open[CONVERT_MAX_DEPTH];
 };
 
-/* Sets the error text, with a line and column: those of the next byte, or in strict mode of the last character read. */
+/* Sets the error text, with the line and column of the next character. */
 __attribute__((cold, format(printf, 3, 4))) static int convert_plain_fail(const struct convert_plain *p, int error,
                                                                           const char *format, ...)
 {
     char text[160];
-    size_t line = 1, column = 0;
+    size_t line = 1, column = 1;
     REASON_FORMAT(text, format);
     for (const uint8_t *at = p->begin; at < p->at; at++) {
         line += *at == '\n';
-        column = *at == '\n' ? 0 : column + (!p->is_strict || (*at & 0xC0) != 0x80);
+        column = *at == '\n' ? 1 : column + ((*at & 0xC0) != 0x80);
     }
-    return reason_set(p->reason, error, CONVERT_LINE("%zu") "column %zu: %s", line, column + !p->is_strict, text);
+    return reason_set(p->reason, error, CONVERT_LINE("%zu") "column %zu: %s", line, column, text);
+}
+
+/* Reports invalid JSON at the beginning of a token that has been consumed. */
+static int convert_plain_reject(struct convert_plain *p, const uint8_t *token, const char *text)
+{
+    p->at = token;
+    return convert_plain_fail(p, MESH_EBADTERM, "%s", text);
 }
 
 /* Returns the next byte, or -1 at the end. */
@@ -88,14 +96,6 @@ static ON_PATH bool convert_plain_accept_word(struct convert_plain *p, const cha
     const bool found = (size_t)(p->end - p->at) >= len && memcmp(p->at, word, len) == 0;
     p->at += found ? len : 0;
     return found;
-}
-
-/* Consumes one character. Returns false at the end, and at invalid UTF-8. */
-static bool convert_plain_skip_character(struct convert_plain *p)
-{
-    const size_t len = utf8_read(p->at, (size_t)(p->end - p->at), &(uint32_t){0});
-    p->at += len;
-    return len > 0;
 }
 
 static bool convert_plain_is_letter(int c)
@@ -132,17 +132,6 @@ static int convert_plain_put_character(mesh_buf *out, uint32_t c)
     return rc;
 }
 
-/* Reports an invalid escape. The position is that of the backslash or, if p->is_strict, of the wrong character. */
-static int convert_plain_bad_escape(struct convert_plain *p)
-{
-    if (p->is_strict && convert_plain_accept(p, '\\')) {
-        for (const bool is_unit = convert_plain_accept(p, 'u'); is_unit && isxdigit(convert_plain_peek(p));)
-            p->at++;
-        (void)convert_plain_skip_character(p);
-    }
-    return convert_plain_fail(p, MESH_EBADTERM, "expected \\\\ for a \\ in a string");
-}
-
 /* Decodes one escape in a string. A lone surrogate, which JavaScript writes when a string was cut inside an emoji,
  * becomes U+FFFD as in TextEncoder, unless p->is_strict. */
 static int convert_plain_escape(struct convert_plain *p)
@@ -153,9 +142,10 @@ static int convert_plain_escape(struct convert_plain *p)
         p->at += 2;
         return cursor_put_byte(p->out, values[p->at[-1]]);
     }
+    const uint8_t *begin = p->at;
     const long unit = convert_plain_code_unit(p);
     if (unit < 0)
-        return convert_plain_bad_escape(p);
+        return convert_plain_reject(p, begin, "expected \\\\ for a \\ in a string");
     if (unit < 0xD800 || unit > 0xDFFF)
         return convert_plain_put_character(p->out, (uint32_t)unit);
     const uint8_t *after = p->at;
@@ -163,7 +153,7 @@ static int convert_plain_escape(struct convert_plain *p)
     if (low >= 0xDC00 && low <= 0xDFFF)
         return convert_plain_put_character(p->out, (uint32_t)(0x10000 + ((unit - 0xD800) << 10) + (low - 0xDC00)));
     p->at = after;
-    return p->is_strict ? convert_plain_fail(p, MESH_EBADTERM, "invalid Unicode '\\u%04lX'", (unsigned long)unit)
+    return p->is_strict ? convert_plain_reject(p, begin, "expected both halves of a Unicode surrogate pair")
                         : convert_plain_put_character(p->out, 0xFFFD);
 }
 
@@ -172,11 +162,8 @@ static ON_PATH int convert_plain_run(struct convert_plain *p, mesh_bytes *run)
 {
     bool is_ascii;
     *run = (mesh_bytes){p->at, cursor_unescaped_len(p->at, (size_t)(p->end - p->at), &is_ascii)};
-    if (!is_ascii && !convert_is_utf8(*run)) {
-        while (p->is_strict && convert_plain_skip_character(p))
-            ;
-        return convert_plain_fail(p, MESH_EBADTERM, "expected UTF-8");
-    }
+    if (!is_ascii && !convert_is_utf8(*run))
+        return convert_plain_reject(p, p->at + utf8_span_text(*run, &(size_t){0}), "expected UTF-8");
     p->at += run->len;
     return MESH_OK;
 }
@@ -185,11 +172,7 @@ static int convert_plain_unterminated(const struct convert_plain *p)
 {
     if (p->at == p->end)
         return convert_plain_fail(p, MESH_EBADTERM, "expected a \" at the end of the string");
-    if (!p->is_strict)
-        return convert_plain_fail(p, MESH_EBADTERM,
-                                  "expected an escape, such as \\n, for a control character in a string");
-    return *p->at == '\n' ? convert_plain_fail(p, MESH_EBADTERM, "expected \\n for a newline in a string")
-                          : convert_plain_fail(p, MESH_EBADTERM, "control character 0x%x", (unsigned)*p->at);
+    return convert_plain_fail(p, MESH_EBADTERM, "expected an escape, such as \\n, for a control character in a string");
 }
 
 /* Reads the rest of a string, from its first escape on, and appends it to the binary whose header is at header_at. */
@@ -249,8 +232,7 @@ static OFF_PATH int convert_plain_float(struct convert_plain *p, bool negative, 
     rc = rc ? rc : mesh_buf_append(&text, tail, (size_t)len + 1);
     const double value = rc == MESH_OK ? strtod((const char *)text.data, NULL) : 0;
     if (isinf(value))
-        return convert_plain_fail(p, MESH_EBADTERM,
-                                  p->is_strict ? "real number overflow" : "expected a number that fits a double");
+        return convert_plain_reject(p, (const uint8_t *)whole.data - negative, "expected a number that fits a double");
     return rc ? rc : mesh_put_float(p->out, negative ? -value : value);
 }
 
@@ -259,6 +241,7 @@ static OFF_PATH int convert_plain_fraction(struct convert_plain *p, bool negativ
 {
     uint64_t n, places = 0;
     double value;
+    const uint8_t *begin = (const uint8_t *)whole.data - negative;
     const bool has_part = convert_plain_accept(p, '.');
     const mesh_bytes part = convert_plain_digits(p, &digits);
     const bool has_power = convert_plain_accept(p, 'e') || convert_plain_accept(p, 'E');
@@ -267,12 +250,11 @@ static OFF_PATH int convert_plain_fraction(struct convert_plain *p, bool negativ
     const uint64_t max = negative ? UINT64_C(1) << 63 : p->is_strict ? INT64_MAX : UINT64_MAX;
     if (whole.len == 0 || (whole.len > 1 && *(const char *)whole.data == '0') || (has_part && part.len == 0) ||
         (has_power && power.len == 0))
-        return p->is_strict ? MESH_ENOMATCH
-                            : convert_plain_fail(p, MESH_EBADTERM, "expected a number such as 12, 0.5 or 1e3");
+        return convert_plain_reject(p, begin, "expected a number such as 12, 0.5 or 1e3");
     if (!has_part && !has_power && utf8_parse_digits(whole.data, whole.len, &n) && n <= max)
         return negative && n > 0 ? mesh_put_int(p->out, -(int64_t)(n - 1) - 1) : mesh_put_uint(p->out, n);
     if (!has_part && !has_power && p->is_strict)
-        return convert_plain_fail(p, MESH_EBADTERM, "an integer beyond 64 bits is written as {\"$term\": \"...\"}");
+        return convert_plain_reject(p, begin, "an integer beyond 64 bits is written as {\"$term\": \"...\"}");
     if (has_power && (!utf8_parse_digits(power.data, power.len, &places) || places > CONVERT_PLAIN_MAX_EXPONENT))
         places = CONVERT_PLAIN_MAX_EXPONENT;
     const long exponent = divides ? -(long)places : (long)places;
@@ -282,7 +264,6 @@ static OFF_PATH int convert_plain_fraction(struct convert_plain *p, bool negativ
     return convert_plain_float(p, negative, whole, part, exponent);
 }
 
-/* Reads a number. If p->is_strict, a malformed one returns MESH_ENOMATCH without setting the reason. */
 static ON_PATH int convert_plain_number(struct convert_plain *p)
 {
     uint64_t n = 0;
@@ -311,52 +292,42 @@ static const char *convert_plain_hint(const char *token, enum convert_plain_plac
         return "";
     if (first == '\'' || strncmp(token, "\u201c", 2) == 0)
         return "; strings need \"double quotes\"";
-    if (first != '\0' && strchr("+-.0123456789", first) != NULL)
+    if (first == '+' || first == '.')
         return "; numbers are written as 12, 0.5 or 1e3";
     return convert_plain_is_letter(first) ? "; the only JSON literals are true, false and null" : "";
 }
 
-/* Consumes a string, a number, a word or one character. If it returns MESH_EBADTERM, it has set the reason. */
-static int convert_plain_skip_token(struct convert_plain *p)
-{
-    const int c = convert_plain_peek(p);
-    if (convert_plain_accept(p, '"'))
-        return convert_plain_string(p);
-    if (c == '-' || (c >= '0' && c <= '9'))
-        return convert_plain_number(p);
-    if (!convert_plain_skip_character(p) && c >= 0)
-        return convert_plain_fail(p, MESH_EBADTERM, "expected UTF-8");
-    while (convert_plain_is_letter(c) && convert_plain_is_letter(convert_plain_peek(p)))
-        p->at++;
-    return MESH_OK;
-}
-
-/* Reports that the next token is unexpected. If p->is_strict, the reason quotes the token if it is short and ASCII. */
-static OFF_PATH int convert_plain_unexpected(struct convert_plain *p, enum convert_plain_place place,
+/* Reports that the next token is unexpected. The reason quotes the beginning of a word, or one ASCII character. */
+static OFF_PATH int convert_plain_unexpected(const struct convert_plain *p, enum convert_plain_place place,
                                              const char *expected)
 {
-    const uint8_t *begin = p->at;
     char token[CONVERT_PLAIN_SHOWN_BYTES + 1] = "";
-    bool is_ascii = true;
-    if (p->is_strict && convert_plain_skip_token(p) == MESH_EBADTERM)
-        return MESH_EBADTERM;
-    if (p->at == begin || *begin == '\0' || p->at - begin > CONVERT_PLAIN_SHOWN_BYTES)
-        return convert_plain_fail(p, MESH_EBADTERM, "expected %s", expected);
-    for (size_t i = 0; begin + i < p->at; i++) {
-        token[i] = (char)begin[i];
-        is_ascii = is_ascii && begin[i] >= ' ' && begin[i] < 0x7F;
-    }
-    p->at = is_ascii ? begin + 1 : p->at;
+    const size_t left = (size_t)(p->end - p->at);
+    uint32_t first = 0;
+    size_t len = utf8_read(p->at, left, &first);
+    if (first == 0)
+        return convert_plain_fail(p, MESH_EBADTERM, "expected %s", left > 0 ? "UTF-8" : expected);
+    while (len < left && len < CONVERT_PLAIN_SHOWN_BYTES && utf8_is_ascii_alnum((char)p->at[len - 1]) &&
+           utf8_is_ascii_alnum((char)p->at[len]))
+        len++;
+    memcpy(token, p->at, len);
     return convert_plain_fail(p, MESH_EBADTERM, "expected %s, got %s%s", expected,
-                              is_ascii ? token : "another character", convert_plain_hint(token, place));
+                              first >= ' ' && first < 0x7F ? token : "another character",
+                              convert_plain_hint(token, place));
 }
 
 /* ---- Containers ---- */
+
+static int convert_plain_too_many(const struct convert_plain *p)
+{
+    return convert_plain_fail(p, MESH_ETOOBIG, "expected at most %zu elements", p->max_elements);
+}
 
 static int convert_plain_key(struct convert_plain *p)
 {
     p->elements++;
     convert_plain_skip_blanks(p);
+    const uint8_t *begin = p->at;
     if (!convert_plain_accept(p, '"'))
         return convert_plain_unexpected(p, CONVERT_PLAIN_KEY, "a key in \"double quotes\"");
     const size_t name_at = p->out->len + CONVERT_PLAIN_HEADER_BYTES;
@@ -364,9 +335,9 @@ static int convert_plain_key(struct convert_plain *p)
     if (rc != MESH_OK)
         return rc;
     if (p->is_strict && memchr(p->out->data + name_at, '\0', p->out->len - name_at) != NULL)
-        return convert_plain_fail(p, MESH_EBADTERM, "NUL byte in object key not supported");
+        return convert_plain_reject(p, begin, "expected a key without NUL");
     if (name_at == p->repeated_at + CONVERT_PLAIN_HEADER_BYTES)
-        return convert_plain_fail(p, MESH_EBADTERM, "duplicate object key");
+        return convert_plain_reject(p, begin, CONVERT_PLAIN_REPEATED_KEY);
     convert_plain_skip_blanks(p);
     if (!convert_plain_accept(p, ':'))
         return convert_plain_unexpected(p, CONVERT_PLAIN_AFTER, "a : after the key");
@@ -382,8 +353,8 @@ static int convert_plain_open(struct convert_plain *p, bool is_object)
                                   p->depth == CONVERT_MAX_DEPTH ? CONVERT_MAX_DEPTH : CONVERT_CLIENT_DEPTH);
     convert_plain_skip_blanks(p);
     if (convert_plain_accept(p, is_object ? '}' : ']')) {
-        if (p->is_strict && ++p->elements > p->max_elements) /* counted twice, to agree with convert_read.c */
-            return MESH_ETOOBIG;
+        if (p->is_strict && ++p->elements > p->max_elements) /* counted twice, as by convert_fits_exact */
+            return convert_plain_too_many(p);
         return is_object ? cursor_put_header(p->out, TAG_MAP, 0) : cursor_put_byte(p->out, TAG_NIL);
     }
     p->open[p->depth++] = (struct convert_plain_container){(uint32_t)p->out->len, 0, is_object};
@@ -413,14 +384,16 @@ static ON_PATH int convert_plain_advance(struct convert_plain *p)
     return rc;
 }
 
-/* Reads true, false or null. Returns MESH_ENOMATCH, without setting the reason, if none of them is next. */
+/* Reads true, false or null. */
 static int convert_plain_literal(struct convert_plain *p, int first)
 {
-    if (!convert_plain_accept_word(p, "true") && !convert_plain_accept_word(p, "false") &&
-        !convert_plain_accept_word(p, "null"))
-        return MESH_ENOMATCH;
-    if (p->is_strict && convert_plain_is_letter(convert_plain_peek(p)))
-        return MESH_ENOMATCH;
+    const uint8_t *begin = p->at;
+    if ((!convert_plain_accept_word(p, "true") && !convert_plain_accept_word(p, "false") &&
+         !convert_plain_accept_word(p, "null")) ||
+        convert_plain_is_letter(convert_plain_peek(p))) {
+        p->at = begin;
+        return convert_plain_unexpected(p, CONVERT_PLAIN_VALUE, "a value");
+    }
     return cursor_put_atom(p->out, first == 'n'   ? mesh_str("nil")
                                    : first == 't' ? mesh_str("true")
                                                   : mesh_str("false"));
@@ -430,22 +403,12 @@ static ON_PATH int convert_plain_value(struct convert_plain *p)
 {
     const int c = convert_plain_skip_blanks(p);
     if (++p->elements > p->max_elements)
-        return convert_plain_fail(p, MESH_ETOOBIG, "expected at most %zu elements", p->max_elements);
+        return convert_plain_too_many(p);
     if (convert_plain_accept(p, '"'))
         return convert_plain_string(p);
     if (convert_plain_accept(p, '[') || convert_plain_accept(p, '{'))
         return convert_plain_open(p, c == '{');
-    const uint8_t *begin = p->at;
-    const int rc = c == '-' || (c >= '0' && c <= '9') ? convert_plain_number(p) : convert_plain_literal(p, c);
-    if (rc == MESH_ENOMATCH) {
-        const bool is_cut_array = p->is_strict && c < 0 && p->depth > 0 && !p->open[p->depth - 1].is_object;
-        p->at = begin;
-        return convert_plain_unexpected(p, CONVERT_PLAIN_VALUE,
-                                        is_cut_array ? "a comma or ] after the value" : "a value");
-    }
-    if (p->is_strict) /* for compatibility, a NUL after a number or literal is skipped */
-        (void)convert_plain_accept(p, '\0');
-    return rc;
+    return c == '-' || (c >= '0' && c <= '9') ? convert_plain_number(p) : convert_plain_literal(p, c);
 }
 
 static int convert_plain_values(struct convert_plain *p)
@@ -464,7 +427,7 @@ static int convert_plain_values(struct convert_plain *p)
     return rc;
 }
 
-/* Fails if an object has a duplicate key. In strict mode, it parses the text again to find that key's position. */
+/* Fails if an object has a duplicate key. It parses the text again to find that key's position. */
 static int convert_plain_check_keys(struct convert_plain *p)
 {
     size_t map_at = 0;
@@ -472,9 +435,9 @@ static int convert_plain_check_keys(struct convert_plain *p)
     if (rc != MESH_EBADTERM)
         return rc;
     const mesh_term map = {p->out->data + map_at, p->out->len - map_at, NULL};
-    const uint8_t *key = p->is_strict ? convert_find_repeated_key(mesh_reader_of(map)) : NULL;
+    const uint8_t *key = convert_find_repeated_key(mesh_reader_of(map));
     if (key == NULL)
-        return convert_plain_fail(p, rc, "expected each key of an object once");
+        return convert_plain_fail(p, rc, CONVERT_PLAIN_REPEATED_KEY);
     p->repeated_at = (size_t)(key - p->out->data);
     p->at = p->begin;
     (void)convert_plain_values(p);
@@ -485,8 +448,7 @@ static int convert_plain_document(struct convert_plain *p, size_t max_bytes)
 {
     if ((size_t)(p->end - p->at) > max_bytes)
         return convert_plain_fail(p, MESH_ETOOBIG, "expected at most %zu bytes of JSON", max_bytes);
-    if (convert_plain_accept_word(p, "\xef\xbb\xbf") && p->is_strict) /* columns do not count a byte order mark */
-        p->begin = p->at;
+    p->begin = p->at = utf8_skip_mark((mesh_bytes){p->at, (size_t)(p->end - p->at)}).data;
     const int rc = convert_plain_values(p);
     return rc == MESH_OK && p->may_repeat_keys ? convert_plain_check_keys(p) : rc;
 }
@@ -536,9 +498,9 @@ int convert_read_document(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
     return convert_plain_read_within(json, max, out, reason);
 }
 
-int convert_read_strict(mesh_bytes json, size_t max_elements, mesh_buf *out, mesh_reason *reason)
+int convert_read_strict(mesh_bytes json, size_t max_bytes, size_t max_elements, mesh_buf *out, mesh_reason *reason)
 {
-    const struct convert_plain_limits max = {SIZE_MAX, CONVERT_MAX_DEPTH, max_elements, true};
+    const struct convert_plain_limits max = {max_bytes, CONVERT_MAX_DEPTH, max_elements, true};
     return convert_plain_read_within(json, max, out, reason);
 }
 

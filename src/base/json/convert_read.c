@@ -1,7 +1,6 @@
 /* JSON-to-term decoder; convert.h defines the mapping.
  *
- * The text is read with the plain mapping first (convert_plain.c), and that term is translated. If reading fails, a
- * scan tells whether a limit was exceeded. That scan counts delimiters, and may overcount in invalid JSON. */
+ * The text is read with the plain mapping first (convert_plain.c), and that term is translated. */
 #include "base/json/convert.h"
 
 #include <stdlib.h>
@@ -31,14 +30,13 @@ static size_t convert_read_skip_string(const char *text, size_t len, size_t at)
     return at < len ? at + 1 : len;
 }
 
-static int convert_read_check_bounds(mesh_bytes json, bool exact, mesh_reason *reason)
+/* It counts delimiters, so the text must be valid JSON. */
+bool convert_fits_exact(mesh_bytes json)
 {
     const char *text = json.data;
-    const size_t max_bytes = exact ? CONVERT_EXACT_MAX_BYTES : CONVERT_MAX_BYTES;
-    const size_t max_elements = exact ? CONVERT_EXACT_MAX_ELEMENTS : CONVERT_MAX_ELEMENTS;
     size_t elements = 1, depth = 0;
-    if (json.len > max_bytes)
-        return reason_set(reason, MESH_ETOOBIG, "expected at most %zu bytes of JSON, got %zu", max_bytes, json.len);
+    if (json.len > CONVERT_EXACT_MAX_BYTES)
+        return false;
     for (size_t at = 0; at < json.len;) {
         char c = text[at];
         if (c == '[' || c == '{')
@@ -46,18 +44,11 @@ static int convert_read_check_bounds(mesh_bytes json, bool exact, mesh_reason *r
         else if ((c == ']' || c == '}') && depth > 0)
             depth--;
         elements += c == '[' || c == '{' || c == ',' || c == ':';
-        if (depth > CONVERT_MAX_DEPTH)
-            return reason_set(reason, MESH_ETOOBIG, "byte %zu: deeper than %d levels", at, CONVERT_MAX_DEPTH);
-        if (elements > max_elements)
-            return reason_set(reason, MESH_ETOOBIG, "byte %zu: more than %zu elements", at, max_elements);
+        if (depth > CONVERT_MAX_DEPTH || elements > CONVERT_EXACT_MAX_ELEMENTS)
+            return false;
         at = c == '"' ? convert_read_skip_string(text, json.len, at) : at + 1;
     }
-    return MESH_OK;
-}
-
-bool convert_fits_exact(mesh_bytes json)
-{
-    return convert_read_check_bounds(json, true, NULL) == MESH_OK;
+    return true;
 }
 
 /* ---- Special objects ---- */
@@ -268,14 +259,6 @@ static int convert_read_value(const struct convert_reader *r)
 
 /* ---- Documents ---- */
 
-/* Detects UTF-16, as saved on Windows: a byte order mark, or an ASCII character paired with a zero byte. */
-static bool convert_read_is_utf16(mesh_bytes json)
-{
-    const uint8_t *at = json.data;
-    return json.len >= 2 &&
-           ((at[0] == 0) != (at[1] == 0) || memcmp(at, "\xff\xfe", 2) == 0 || memcmp(at, "\xfe\xff", 2) == 0);
-}
-
 static int convert_read_translate(const mesh_buf *plain, bool exact, mesh_buf *out, mesh_reason *reason)
 {
     mesh_reader in = mesh_reader_of(mesh_buf_term(plain));
@@ -298,12 +281,8 @@ static int convert_read_with(mesh_bytes json, bool exact, bool *reordered, mesh_
 {
     LOCAL_BUF(plain);
     mesh_buf_clear(out);
-    int rc = json.len > (exact ? CONVERT_EXACT_MAX_BYTES : CONVERT_MAX_BYTES) ? MESH_ETOOBIG : MESH_OK;
-    if (rc == MESH_OK && convert_read_is_utf16(json))
-        rc = reason_set(reason, MESH_EBADTERM, "line 1, column 1: expected UTF-8, got UTF-16");
-    rc = rc ? rc : convert_read_strict(json, exact ? CONVERT_EXACT_MAX_ELEMENTS : CONVERT_MAX_ELEMENTS, &plain, reason);
-    if (rc != MESH_OK && convert_read_check_bounds(json, exact, reason) != MESH_OK)
-        rc = MESH_ETOOBIG;
+    int rc = convert_read_strict(json, exact ? CONVERT_EXACT_MAX_BYTES : CONVERT_MAX_BYTES,
+                                 exact ? CONVERT_EXACT_MAX_ELEMENTS : CONVERT_MAX_ELEMENTS, &plain, reason);
     if (rc == MESH_OK)
         rc = reordered != NULL ? convert_read_translate_sorted(&plain, reordered, out, reason)
                                : convert_read_translate(&plain, exact, out, reason);

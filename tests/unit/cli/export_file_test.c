@@ -76,7 +76,7 @@ TEST(other_input_is_refused_with_its_cause)
     refuses("{\"kind\":\"header\",\"format\":\"mesh-export\",\"version\":1,\"new\":1}\n", true,
             "line 1: expected a header with only");
     refuses(HEADER "\n{\"kind\":\"end\",\"records\":0,\"new\":1}\n", true, "line 2: expected an end with only");
-    refuses(HEADER "\n\n{\"a\":1,\"a\":2}\n", false, "line 3, column 10: duplicate object key");
+    refuses(HEADER "\n\n{\"a\":1,\"a\":2}\n", false, "line 3, column 8: expected each key");
     refuses(HEADER "\n{\"a\":{\"$base64\":\"*\"}}\n", false, "line 2: $base64: expected base64");
     refuses("{\n  \"kind\": \"state\"\n}\n", true, "line 1: expected JSON Lines");
     refuses("[" RECORD "]\n", true, "line 1: expected JSON Lines");

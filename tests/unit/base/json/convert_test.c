@@ -193,16 +193,17 @@ TEST(pids_are_text)
 
 TEST(invalid_json_is_rejected_with_its_position)
 {
-    refuses("", "line 1, column 0: ");
-    refuses("[1,\n 2", "line 2, column 2: ");
-    refuses("[1] 2", "line 1, ");
-    refuses("{\"a\":1,\"a\":2}", "duplicate");
-    refuses("[{\"b\":1,\"a\":{\"b\":2},\n\"\\u0062\":3,\"a\":4,\"b\":5}]", "line 2, column 8: duplicate object key");
-    refuses("\xef\xbb\xbf[\"\xc3\xa9\" \"b\"]", "column 6: expected a comma or ] after the value, got \"b\"");
+    refuses("", "line 1, column 1: expected a value");
+    refuses("[1,\n 2", "line 2, column 3: expected a comma or ]");
+    refuses("[1] 2", "line 1, column 5: ");
+    refuses("{\"a\":1,\"a\":2}", "column 8: expected each key of an object once");
+    refuses("[{\"b\":1,\"a\":{\"b\":2},\n\"\\u0062\":3,\"a\":4,\"b\":5}]", "line 2, column 1: expected each key");
+    refuses("\xef\xbb\xbf[\"\xc3\xa9\" \"b\"]", "column 6: expected a comma or ] after the value, got \"");
     refuses("[nullable]", "column 2: expected a value, got nullable");
-    refuses("[1.]", "column 2: expected a value, got 1.; numbers");
-    refuses("\"a\tb\"", "column 2: control character 0x9");
-    refuses("[1 \xff]", "column 3: expected UTF-8");
+    refuses("[-1.]", "column 2: expected a number such as");
+    refuses("\"a\tb\"", "column 3: expected an escape");
+    refuses("[1 \xff]", "column 4: expected UTF-8");
+    refuses("\"\xc3\xa9z\xff\"", "column 4: expected UTF-8");
     refuses("nul", "line 1");
     refuses("NaN", "line 1");
     refuses("[01]", "line 1");
@@ -214,12 +215,23 @@ TEST(invalid_json_is_rejected_with_its_position)
     refuses("-9223372036854775809", "$term");
     refuses("\"\\ud83d\"", "Unicode");
     refuses("{\"a\":1,\"$tuple\":[]}", "a key begins with $");
-    reads_bytes("12", sizeof "12", "12");
-    refuses("-9223372036854775809", "$term");
-    refuses("1e999", "real");
+    refuses_bytes("12", sizeof "12", MESH_EBADTERM, "column 3: ");
+    refuses_bytes("[true\0]", 7, MESH_EBADTERM, "column 6: ");
+    refuses("[-1e999]", "column 2: expected a number that fits a double");
 }
 
-/* Common mistakes, such as the syntax of other languages, get a specific hint. */
+static void plain_refuses(mesh_bytes json, int error, const char *why)
+{
+    mesh_buf out;
+    mesh_reason reason;
+    mesh_buf_init(&out);
+    assert_int_equal(convert_read_plain(json, &out, &reason), error);
+    assert_int_equal(out.len, 0);
+    assert_contains(reason.text, why);
+    mesh_buf_fini(&out);
+}
+
+/* Common mistakes, such as the syntax of other languages, get a specific hint, which is the same in both mappings. */
 TEST(common_mistakes_get_a_hint)
 {
     static const char *const all[][2] = {
@@ -238,25 +250,27 @@ TEST(common_mistakes_get_a_hint)
         {"[1 2]", "expected a comma or ] after the value, got 2"},
         {"{\"a\" 1}", "expected a : after the key, got 1"},
         {"{}{}", "column 3: expected nothing after the value, got {"},
-        {"[\"a\nb\"]", "expected \\n for a newline in a string"},
+        {"[\"a\nb\"]", "expected an escape, such as \\n, for a control character"},
         {"[\"C:\\data\"]", "expected \\\\ for a \\ in a string"},
         {"[\"a", "expected a \" at the end of the string"},
         {"a=1&b=2", "column 1: expected a value, got a; the only JSON literals"},
         {"```json\n1\n```", "line 1, column 1: expected a value, got `"},
     };
-    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         refuses(all[i][0], all[i][1]);
-    refuses_bytes("\xff\xfe[\0]\0", 6, MESH_EBADTERM, "expected UTF-8, got UTF-16");
-    refuses_bytes("[\0]\0", 4, MESH_EBADTERM, "expected UTF-8, got UTF-16");
-    refuses_bytes("\0[\0]", 4, MESH_EBADTERM, "expected UTF-8, got UTF-16");
+        plain_refuses(mesh_str(all[i][0]), MESH_EBADTERM, all[i][1]);
+    }
+    refuses_bytes("\xff\xfe[\0]\0", 6, MESH_EBADTERM, "expected UTF-8");
+    refuses_bytes("[\0]\0", 4, MESH_EBADTERM, "expected UTF-8");
+    refuses_bytes("\0[\0]", 4, MESH_EBADTERM, "expected UTF-8");
 }
 
-TEST(bounds_are_reported_first)
+TEST(bounds_are_reported)
 {
     char *text = calloc(1, CONVERT_MAX_BYTES + 1);
     assert_non_null(text);
     memset(text, '[', CONVERT_MAX_DEPTH + 1);
-    refuses_bytes(text, CONVERT_MAX_DEPTH + 1, MESH_ETOOBIG, "deeper than 512");
+    refuses_bytes(text, CONVERT_MAX_DEPTH + 1, MESH_ETOOBIG, "at most 512 levels");
     memset(text + CONVERT_MAX_DEPTH, ']', CONVERT_MAX_DEPTH);
     refuses_bytes(text, 2 * CONVERT_MAX_DEPTH - 1, MESH_EBADTERM, "line 1");
     memset(text, '[', CONVERT_MAX_BYTES);
@@ -344,17 +358,6 @@ static void plain(const char *json, const char *term, const char *again)
     assert_string_equal((const char *)got.data, again != NULL ? again : json);
     mesh_buf_fini(&wanted);
     mesh_buf_fini(&got);
-}
-
-static void plain_refuses(mesh_bytes json, int error, const char *why)
-{
-    mesh_buf out;
-    mesh_reason reason;
-    mesh_buf_init(&out);
-    assert_int_equal(convert_read_plain(json, &out, &reason), error);
-    assert_int_equal(out.len, 0);
-    assert_contains(reason.text, why);
-    mesh_buf_fini(&out);
 }
 
 TEST(plain_json_has_no_special_strings_or_keys)

@@ -78,8 +78,8 @@ TEST(a_bad_document_is_named_and_changes_nothing)
 {
     static const char *const cases[][2] = {
         {"", "line 1, column 1: expected a value"},
-        {"{\n\"rate\": 1,}", "line 2, column 11: expected a key in \"double quotes\""},
-        {"{\"x\": 1, \"x\": 2}", "line 1, column 17: expected each key of an object once"},
+        {"{\n\"rate\": 1,}", "line 2, column 11: expected a key in \"double quotes\", got }; is there an extra comma?"},
+        {"{\"x\": 1, \"x\": 2}", "line 1, column 10: expected each key of an object once"},
         {"{\"note\": \"\xff\"}", "line 1, column 11: expected UTF-8"},
         {"null", "expected an object, got null"},
         {"{\"note\": \"n\", \"lines\": [{}, {\"sku\": 1}]}", "lines[1].sku: expected a string, got 1"},

@@ -120,7 +120,8 @@ void errors_name_the_place()
                "choices[0].delta.content: expected a string, got 5");
     CHECK_TEXT(echo<choice>(R"({"finish_reason": "new"})"),
                R"(finish_reason: expected one of "stop", "length", got "new")");
-    CHECK_TEXT(echo<chunk>("[DONE]"), "line 1, column 2: expected a value");
+    CHECK_TEXT(echo<chunk>("[DONE]"),
+               "line 1, column 2: expected a value, got DONE; the only JSON literals are true, false and null");
     CHECK_TEXT(echo<tree>(R"({"numbered": {"1": "stop", "1.0": "stop"}})"),
                "two keys of an object have the same value, or it is too large");
 }
