@@ -19,7 +19,7 @@ add_executable(mesh_bench baselines/bare_table.c baselines/yardsticks.c cluster/
     durable/read_only.c durable/remind.c durable/store_memory.c durable/store_node.c
     durable/table_process.c durable/tables.c durable/tag_find.c local/calls.c local/crash.c local/idle.c local/latency.c
     support/main.c)
-# These use internal interfaces: the ring, the store's, and the declarations of libpq.
+# These use internal interfaces: the ring, the store's, and the loader of libpq.
 set_source_files_properties(cluster/ring_1000.c baselines/bare_table.c durable/tables.c durable/tag_find.c
     PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_SOURCE_DIR}/src)
 set(conditions conditions/fetches.c conditions/growth.c conditions/herd.c conditions/instructions.c conditions/ledger.c
@@ -28,7 +28,7 @@ set(conditions conditions/fetches.c conditions/growth.c conditions/herd.c condit
 target_sources(mesh_bench PRIVATE ${conditions})
 set_source_files_properties(${conditions} PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_SOURCE_DIR}/src)
 target_include_directories(mesh_bench PRIVATE ${PROJECT_SOURCE_DIR}/tests)
-target_link_libraries(mesh_bench PRIVATE mesh_bench_kit mesh_static mesh_flags sqlite3 m)
+target_link_libraries(mesh_bench PRIVATE mesh_bench_kit mesh_static mesh_flags m)
 
 # Both languages, each as users have it.
 add_executable(mesh_bench_cpp local/cpp_calls.cpp)

@@ -82,13 +82,13 @@ foreach(script postinst prerm postrm)
     list(APPEND CPACK_DEBIAN_PROGRAM_PACKAGE_CONTROL_EXTRA ${CMAKE_BINARY_DIR}/packages/${script})
 endforeach()
 install(DIRECTORY DESTINATION /etc/mesh COMPONENT program EXCLUDE_FROM_ALL)
-# dpkg-shlibdeps does not see the libraries that are loaded for stores, traces and identity providers. passwd has useradd.
-set(CPACK_DEBIAN_PROGRAM_PACKAGE_DEPENDS "libsqlite3-0, libpq5, libcurl4, passwd")
+# dpkg-shlibdeps does not see the libraries that are loaded at first use. passwd has useradd.
+set(CPACK_DEBIAN_PROGRAM_PACKAGE_DEPENDS "libpq5 (>= 14), libcurl4 (>= 7.76), passwd")
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_RECOMMENDS "ca-certificates, tzdata")
-set(CPACK_DEBIAN_RUNTIME_PACKAGE_RECOMMENDS "libsqlite3-0, tzdata")
+set(CPACK_DEBIAN_RUNTIME_PACKAGE_RECOMMENDS tzdata)
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_SUGGESTS "libpq5, libcurl4")
-set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
-    "${libraries} (= ${PROJECT_VERSION}-${revision}), libuv1-dev, libssl-dev, libc-ares-dev") # Requires.private of mesh.pc
+set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS # Requires.private of mesh.pc
+    "${libraries} (= ${PROJECT_VERSION}-${revision}), libuv1-dev, libssl-dev, libc-ares-dev, libsqlite3-dev, zlib1g-dev")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SUGGESTS mesh)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SHLIBDEPS OFF)
 include(CPack)

@@ -6,9 +6,9 @@ set -eu
 
 # valgrind: by its header the library tells it of stacks; without it all else is the same
 build="build-essential cmake ninja-build pkg-config libuv1-dev libssl-dev libc-ares-dev libyaml-dev
-    libedit-dev libllhttp-dev libjansson-dev libsqlite3-dev valgrind"
+    libedit-dev libllhttp-dev libjansson-dev libsqlite3-dev zlib1g-dev libcurl4-openssl-dev libpq-dev valgrind"
 build_tools="cc c++ cmake ninja pkg-config"
-build_libs="libuv libcrypto libcares yaml-0.1 libedit jansson sqlite3"
+build_libs="libuv libcrypto libcares yaml-0.1 libedit jansson sqlite3 zlib libcurl libpq"
 # The build can also use llhttp's sources, from node-llhttp or from the user, or another library (cmake/llhttp.cmake).
 if [ -e /usr/share/llhttp/llhttp.c ] || [ -e "$(dirname "$0")/../build/llhttp/src/llhttp.c" ] ||
     pkg-config --atleast-version=8.1 libllhttp 2>/dev/null; then
@@ -31,9 +31,7 @@ linter_tools="clang clang++ clang-format clang-tidy ctags shellcheck mypy pyflak
 # dnsmasq-base: a DNS server for tests of discovery; it brings no service
 # tzdata: the time zones in which cron times are compared with Python's
 # postgresql, pgbouncer: servers that the tests of stores start for themselves
-# libcurl4-openssl-dev, libpq-dev, zlib1g-dev: the headers with which our own declarations are compared
-tests="$quick $linters llvm lld dnsmasq-base erlang-crypto curl jq libcurl4 postgresql libpq5 pgbouncer tzdata
-    libcurl4-openssl-dev libpq-dev zlib1g-dev"
+tests="$quick $linters llvm lld dnsmasq-base erlang-crypto curl jq postgresql pgbouncer tzdata"
 test_tools="$linter_tools curl jq gcc g++ dnsmasq"
 
 # libboost-context-dev: the switch of bench/baselines/floor.c
@@ -60,12 +58,11 @@ browser_tools="chromium $javascript_tools"
 manual="mandoc"
 
 # The network namespaces of the scenarios.
-# libmicrohttpd-dev: release 0.2, which the scenario upgrade builds
-chaos="iproute2 nftables python3 postgresql libpq5 pgbouncer libmicrohttpd-dev"
+chaos="iproute2 nftables python3 postgresql pgbouncer"
 chaos_tools="ip nft nsenter python3 setpriv ss unshare"
 
 # What the scenarios `fetches`, `servers` and `restarts` need besides.
-scenarios="debian-archive-keyring libcurl4 nginx-light openssl python3-uvicorn"
+scenarios="debian-archive-keyring nginx-light openssl python3-uvicorn"
 scenario_tools="chrt nginx openssl pg_dump tc"
 
 # What runs the nodes in Elixir.
@@ -105,13 +102,8 @@ beam)
     tools="$build_tools $beam_tools"
     libs="$build_libs"
     ;;
-chat)
+chat | agent)
     wanted="$build python3"
-    tools="$build_tools python3"
-    libs="$build_libs"
-    ;;
-agent)
-    wanted="$build python3 libcurl4"
     tools="$build_tools python3"
     libs="$build_libs"
     ;;
@@ -147,7 +139,7 @@ deploy)
     libs="$build_libs"
     ;;
 kubernetes)
-    wanted="$build debian-archive-keyring iproute2 libpq5 libseccomp2 nftables openssl postgresql python3"
+    wanted="$build debian-archive-keyring iproute2 libseccomp2 nftables openssl postgresql python3"
     tools="$build_tools dpkg ip nft openssl python3 setpriv"
     libs="$build_libs"
     ;;
@@ -192,8 +184,10 @@ advise_dnf() {
         libllhttp-dev) rpms="$rpms llhttp-devel" ;;
         libjansson-dev) rpms="$rpms jansson-devel" ;;
         libsqlite3-dev) rpms="$rpms sqlite-devel" ;;
+        zlib1g-dev) rpms="$rpms zlib-devel" ;;
+        libcurl4-openssl-dev) rpms="$rpms libcurl-devel" ;;
+        libpq-dev) rpms="$rpms libpq-devel" ;;
         valgrind) rpms="$rpms valgrind-devel" ;;
-        libcurl4) rpms="$rpms libcurl" ;;
         libcmocka-dev) rpms="$rpms libcmocka-devel libasan libubsan perl" ;;
         cmake | ninja-build | python3) rpms="$rpms $package" ;;
         *) others="$others $package" ;;

@@ -45,10 +45,12 @@ endfunction()
 mesh_unit(mesh_helpers)
 
 target_include_directories(mesh_objects PUBLIC ${PROJECT_SOURCE_DIR}/include PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
-target_compile_definitions(mesh_objects PRIVATE MESH_BUILDING
+target_compile_definitions(mesh_objects PRIVATE MESH_BUILDING ZLIB_CONST
     CARES_NO_DEPRECATED) # what is used of c-ares is in all its versions
-target_link_libraries(mesh_objects PRIVATE mesh_flags PUBLIC PkgConfig::UV PkgConfig::SSL PkgConfig::CARES
-    Threads::Threads)
+# cmake/archive.cmake, the files of pkg-config and cmake/packages.cmake list these too.
+set(needed PkgConfig::UV PkgConfig::SSL PkgConfig::CARES PkgConfig::SQLITE3 PkgConfig::LIBZ Threads::Threads
+    ${CMAKE_DL_LIBS} m)
+target_link_libraries(mesh_objects PRIVATE mesh_flags PUBLIC ${needed})
 
 # From the lowest part up: scripts/check/layers.sh has the rule.
 add_subdirectory(base/util)
@@ -94,7 +96,6 @@ add_library(mesh_shared SHARED $<TARGET_OBJECTS:mesh_objects>)
 set_target_properties(mesh_shared PROPERTIES OUTPUT_NAME mesh)
 mesh_export(mesh_shared)
 target_link_options(mesh_shared PRIVATE -Wl,-z,nodelete) # the thread of a host lookup may outlive its node
-set(needed PkgConfig::UV PkgConfig::SSL PkgConfig::CARES Threads::Threads ${CMAKE_DL_LIBS} m)
 target_link_libraries(mesh_static PUBLIC ${needed} PRIVATE mesh_flags)
 target_link_libraries(mesh_shared PRIVATE ${needed} mesh_flags) # public headers include nothing of theirs
 target_include_directories(mesh_static PUBLIC ${PROJECT_SOURCE_DIR}/include)

@@ -105,7 +105,7 @@ static void bare_postgres_connect(const char *where)
 static void bare_postgres_run(const char *statement)
 {
     PGresult *result = pq.exec(bare_conn, statement);
-    if (pq.resultStatus(result) != PQ_COMMAND_OK)
+    if (pq.resultStatus(result) != PGRES_COMMAND_OK)
         bench_die("PostgreSQL: %s", pq.errorMessage(bare_conn));
     pq.clear(result);
 }

@@ -22,8 +22,8 @@ struct client {
 static void statement_run(PGconn *conn, const char *statement)
 {
     PGresult *result = pq.exec(conn, statement);
-    const int status = pq.resultStatus(result);
-    if (status != PQ_COMMAND_OK && status != PQ_TUPLES_OK)
+    const ExecStatusType status = pq.resultStatus(result);
+    if (status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK)
         bench_die("%s", pq.errorMessage(conn));
     pq.clear(result);
 }

@@ -200,8 +200,8 @@ static void bare_run(struct bare_loop *b, uint32_t at_once, uint32_t total)
         for (int i = 0; i < count; i++)
             (void)libcurl.multi_socket_action(b->multi, events[i].data.fd,
                                               events[i].events & EPOLLOUT ? CURL_POLL_OUT : CURL_POLL_IN, &left);
-        for (const struct web_curl_message *m; (m = libcurl.multi_info_read(b->multi, &left)) != NULL;) {
-            void *easy = m->easy;
+        for (const CURLMsg *m; (m = libcurl.multi_info_read(b->multi, &left)) != NULL;) {
+            void *easy = m->easy_handle;
             (void)libcurl.multi_remove_handle(b->multi, easy);
             if (++ended + at_once <= total)
                 (void)libcurl.multi_add_handle(b->multi, easy);

@@ -108,7 +108,7 @@ static double dump_growth(struct bench_store_node *b, uint32_t first_id, uint32_
     const char *const keys[] = {"dbname", NULL}, *const values[] = {b->file, NULL};
     PGconn *dump = pq.connectdbParams(keys, values, 1);
     PGresult *begun = pq.exec(dump, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1");
-    if (pq.resultStatus(begun) != PQ_TUPLES_OK)
+    if (pq.resultStatus(begun) != PGRES_TUPLES_OK)
         bench_die("taking a snapshot: %s", pq.errorMessage(dump));
     pq.clear(begun);
     const double few = commit_pages(b, first_id, commits);

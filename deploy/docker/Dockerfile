@@ -24,8 +24,7 @@ COPY --from=build /src/build/deb/libmesh1_*.deb /src/build/deb/mesh_*.deb /tmp/p
 RUN groupadd --gid 10001 mesh \
     && useradd --uid 10001 --gid mesh --home-dir /var/lib/mesh --shell /usr/sbin/nologin --no-log-init mesh \
     && apt-get update \
-    && apt-get install -y --no-install-recommends /tmp/packages/*.deb libsqlite3-0 libpq5 libcurl4 ca-certificates \
-        tzdata \
+    && apt-get install -y --no-install-recommends /tmp/packages/*.deb libpq5 libcurl4 ca-certificates tzdata \
     && rm -rf /tmp/packages /var/lib/apt/lists/* \
     && install -d -m 755 /etc/mesh /modules \
     && install -d -m 770 -o mesh -g 0 /var/lib/mesh

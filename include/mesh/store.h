@@ -21,11 +21,11 @@
 extern "C" {
 #endif
 
-/* Opens a SQLite or PostgreSQL store, for use in mesh_node_options. The database library is loaded on first use.
- * Thread-safe. Blocks while it recovers from an unclean shutdown, usually for under a second.
+/* Opens a SQLite or PostgreSQL store, for use in mesh_node_options. Thread-safe. Blocks while it recovers from
+ * an unclean shutdown, usually for under a second.
  *
- * A file path selects SQLite 3.34 or newer (libsqlite3.so.0). The file is created if missing, together with a second
- * one whose name ends in ".journal". Only one program can have them open at a time.
+ * A file path selects SQLite 3.34 or newer. The file is created if missing, together with a second one whose name
+ * ends in ".journal". Only one program can have them open at a time.
  *
  * A libpq URL, postgresql://USER@HOST/DATABASE, or libpq's keywords, "host=HOST dbname=DATABASE", select a PostgreSQL
  * database (libpq.so.5), which the nodes of a cluster can share, also through a pooler such as pgbouncer. Its tables,

@@ -6,7 +6,8 @@
 set -eu
 cd "$(dirname "$0")/../.."
 packages="libuv1 libuv1-dev libssl3 libssl-dev libc-ares2 libc-ares-dev libyaml-0-2 libyaml-dev libcmocka0 libcmocka-dev
-    libjansson4 libjansson-dev libedit2 libedit-dev libbsd0 libmd0 libtinfo6 libsqlite3-0 libsqlite3-dev"
+    libjansson4 libjansson-dev libedit2 libedit-dev libbsd0 libmd0 libtinfo6 libsqlite3-0 libsqlite3-dev
+    zlib1g zlib1g-dev libcurl4-openssl-dev libpq-dev"
 sysroot="$PWD/build/aarch64-sysroot"
 apt="$PWD/build/aarch64-apt"
 
@@ -34,6 +35,8 @@ CONF
     # shellcheck disable=SC2086 # a list of words
     (cd "$apt/debs" && apt-get download -qq $packages)
     for deb in "$apt"/debs/*.deb; do dpkg -x "$deb" "$sysroot"; done
+    # Only the headers of libcurl are used, so pkg-config must not look for the libraries that it depends on.
+    sed -i '/^Requires/d' "$sysroot/usr/lib/aarch64-linux-gnu/pkgconfig/libcurl.pc"
     echo "$packages" >"$sysroot/.complete"
     rm -rf "$apt"
 }

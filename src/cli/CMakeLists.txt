@@ -86,7 +86,6 @@ target_include_directories(mesh_cli PUBLIC ${PROJECT_SOURCE_DIR}/include)
 target_link_libraries(mesh_cli PUBLIC mesh_terminal mesh_http mesh_shell PkgConfig::YAML PkgConfig::EDIT PkgConfig::SSL PRIVATE mesh_flags)
 
 add_executable(mesh main.c $<TARGET_OBJECTS:mesh_objects>)
-target_link_libraries(mesh PRIVATE mesh_cli mesh_flags PkgConfig::UV PkgConfig::SSL PkgConfig::CARES
-    Threads::Threads m ${CMAKE_DL_LIBS})
+target_link_libraries(mesh PRIVATE mesh_cli mesh_flags ${needed})
 set_target_properties(mesh PROPERTIES ENABLE_EXPORTS ON RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 add_dependencies(programs mesh)

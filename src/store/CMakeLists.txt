@@ -73,7 +73,3 @@ mesh_sources(
     tag_key.c
     file/sqlite/vfs.c
     file/sqlite/wal.c)
-
-# Only the header is needed: the library is loaded when the first store is opened (sqlite.h).
-pkg_check_modules(SQLITE REQUIRED sqlite3)
-target_include_directories(mesh_objects SYSTEM PRIVATE ${SQLITE_INCLUDE_DIRS})

@@ -236,7 +236,7 @@ static int address_check_file_store(const char *where, store_reason *why)
 {
     static const char *const suffixes[] = {"", JOURNAL_SUFFIX, "-wal", JOURNAL_SUFFIX "-wal"};
     char path[PATH_MAX], name[PATH_MAX + sizeof JOURNAL_SUFFIX "-wal"];
-    if (sqlite_load(why) != MESH_OK || file_resolve(where, path, why) != MESH_OK)
+    if (sqlite_init(why) != MESH_OK || file_resolve(where, path, why) != MESH_OK)
         return MESH_EINVAL;
     for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
         snprintf(name, sizeof name, "%s%s", path, suffixes[i]);

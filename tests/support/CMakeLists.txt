@@ -29,7 +29,6 @@ mesh_test_library(test_support STATIC
     store/steps.c)
 
 # A fault-injecting disk between SQLite and its files, and the history that such a store must keep.
-pkg_check_modules(SQLITE3 REQUIRED IMPORTED_TARGET GLOBAL sqlite3)
 mesh_test_library(faulty_disk OBJECT store/disk.c store/history.c)
 target_link_libraries(faulty_disk PUBLIC PkgConfig::SQLITE3)
 target_compile_options(faulty_disk PRIVATE -O2) # the long forms compute checksums of gigabytes

@@ -134,7 +134,7 @@ static PGconn *database_connect(struct database *d, enum database_route way, boo
 {
     const char *const keys[] = {"dbname", NULL}, *const values[] = {database_name(d->folder, way), NULL};
     PGconn *conn = pq.connectdbParams(keys, values, 1);
-    if (pq.status(conn) == PQ_CONNECTION_OK)
+    if (pq.status(conn) == CONNECTION_OK)
         return conn;
     if (loud)
         fputs(pq.errorMessage(conn), stderr);
@@ -148,8 +148,8 @@ const char *database_query(struct database *d, const char *statements)
     if (conn == NULL)
         return NULL;
     PGresult *result = pq.exec(conn, statements);
-    const int status = pq.resultStatus(result);
-    const bool ok = status == PQ_COMMAND_OK || status == PQ_TUPLES_OK;
+    const ExecStatusType status = pq.resultStatus(result);
+    const bool ok = status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK;
     if (!ok)
         fputs(pq.resultErrorMessage(result), stderr);
     snprintf(d->answer, sizeof d->answer, "%s", ok && pq.ntuples(result) > 0 ? pq.getvalue(result, 0, 0) : "");

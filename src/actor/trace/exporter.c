@@ -6,14 +6,13 @@
 #include "actor/trace/exporter.h"
 
 #include <assert.h>
-#include <dlfcn.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <mesh/version.h>
+#include <zlib.h>
 
 #include "actor/trace/config.h"
 #include "actor/trace/otlp.h"
@@ -21,7 +20,6 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
-#include "base/util/load.h"
 #include "base/util/log/log.h"
 #include "base/util/minmax.h"
 #include "base/util/reason.h"
@@ -84,60 +82,24 @@ static bool exporter_is_late(void *exporter)
     return clock_now_ns() >= exporter_deadline_ns(exporter);
 }
 
-/* ---- Compression ----
- *
- * zlib, which libcurl needs anyway, is loaded on demand like it. Its one-call interface, whose ABI has no struct,
- * writes the zlib format (RFC 1950). gzip (RFC 1952) has the same deflate stream between another header and trailer. */
+/* ---- Compression ---- */
 
-enum { GZIP_ZLIB_HEADER = 2, GZIP_ZLIB_TRAILER = 4, GZIP_LEVEL = 1 };
+enum { GZIP_WINDOW_BITS = MAX_WBITS + 16, GZIP_MEMORY_LEVEL = 8 }; /* adding 16 selects the gzip format */
 
-/* Immutable once loaded. */
-static struct {
-    unsigned long (*bound)(unsigned long len);
-    int (*compress)(uint8_t *to, unsigned long *to_len, const uint8_t *from, unsigned long len, int level);
-    unsigned long (*crc)(unsigned long crc, const uint8_t *data, unsigned len);
-} exporter_zlib;
-
-static bool exporter_has_zlib;
-
-static bool exporter_find_symbol(void *library, const char *name, void *place)
-{
-    void *function = dlsym(library, name);
-    memcpy(place, &function, sizeof function);
-    return function != NULL;
-}
-
-static void exporter_open_zlib(void)
-{
-    void *library = dlopen("libz.so.1", RTLD_NOW | RTLD_LOCAL);
-    exporter_has_zlib = library != NULL && exporter_find_symbol(library, "compressBound", &exporter_zlib.bound) &&
-                        exporter_find_symbol(library, "compress2", &exporter_zlib.compress) &&
-                        exporter_find_symbol(library, "crc32", &exporter_zlib.crc);
-}
-
-/* Returns whether libz.so.1 is there. Thread-safe. */
-static bool exporter_load_zlib(void)
-{
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    pthread_once(&once, exporter_open_zlib);
-    return exporter_has_zlib;
-}
-
-/* Replaces the content of a buffer by its gzip form. Requires exporter_load_zlib. Errors: MESH_ENOMEM. */
+/* Replaces the content of a buffer by its gzip form. Errors: MESH_ENOMEM. */
 static int exporter_compress(mesh_buf *buf)
 {
-    static const uint8_t header[] = {0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3}; /* deflate, no name or time, Unix */
-    unsigned long len = exporter_zlib.bound(buf->len);
-    uint8_t *packed = malloc(len), trailer[8];
-    if (packed == NULL || exporter_zlib.compress(packed, &len, buf->data, buf->len, GZIP_LEVEL) != 0) {
-        free(packed);
+    z_stream z = {.next_in = buf->data, .avail_in = (uInt)buf->len};
+    if (deflateInit2(&z, Z_BEST_SPEED, Z_DEFLATED, GZIP_WINDOW_BITS, GZIP_MEMORY_LEVEL, Z_DEFAULT_STRATEGY) != Z_OK)
         return MESH_ENOMEM;
+    z.avail_out = (uInt)deflateBound(&z, buf->len);
+    uint8_t *packed = z.next_out = malloc(z.avail_out);
+    int rc = packed != NULL && deflate(&z, Z_FINISH) == Z_STREAM_END ? MESH_OK : MESH_ENOMEM;
+    if (rc == MESH_OK) {
+        mesh_buf_clear(buf);
+        rc = mesh_buf_append(buf, packed, z.total_out);
     }
-    store_le64(trailer, exporter_zlib.crc(0, buf->data, (unsigned)buf->len) | (uint64_t)buf->len << 32);
-    mesh_buf_clear(buf);
-    int rc = mesh_buf_append(buf, header, sizeof header);
-    rc = rc ? rc : mesh_buf_append(buf, packed + GZIP_ZLIB_HEADER, len - GZIP_ZLIB_HEADER - GZIP_ZLIB_TRAILER);
-    rc = rc ? rc : mesh_buf_append(buf, trailer, sizeof trailer);
+    (void)deflateEnd(&z);
     free(packed);
     return rc;
 }
@@ -170,15 +132,13 @@ static bool exporter_set_headers(struct exporter *e)
     return added;
 }
 
-/* Prepares the requests, without connecting. MESH_EINVAL (the URL) and MESH_ESYSTEM (a library is missing) fill why;
+/* Prepares the requests, without connecting. MESH_EINVAL (the URL) and MESH_ESYSTEM (libcurl is missing) fill why;
  * MESH_ENOMEM does not. */
 static int exporter_create_client(struct exporter *e, mesh_reason *why)
 {
     const struct trace_config *config = &e->config;
     if (!web_client_load())
         return reason_set(why, MESH_ESYSTEM, "traces need " WEB_CLIENT_LIBRARY);
-    if (config->compression == MESH_TRACE_GZIP && !exporter_load_zlib())
-        return reason_set(why, MESH_ESYSTEM, "gzip needs libz.so.1: install Debian's zlib1g or its equivalent");
     char *url = exporter_complete_url(config->url, config->path);
     const struct web_options options = {.url = url,
                                         .agent =

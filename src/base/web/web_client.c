@@ -27,7 +27,7 @@ static size_t web_client_on_body(const char *data, size_t size, size_t count, vo
     return mesh_buf_append(&c->body, data, len) == MESH_OK ? len : 0;
 }
 
-static int web_client_on_progress(void *client, int64_t to_get, int64_t got, int64_t to_send, int64_t sent)
+static int web_client_on_progress(void *client, curl_off_t to_get, curl_off_t got, curl_off_t to_send, curl_off_t sent)
 {
     const struct web_client *c = client;
     (void)to_get, (void)got, (void)to_send, (void)sent;
@@ -56,7 +56,7 @@ int web_client_create(const struct web_options *options, struct web_client **cli
     struct web_client *c = must_malloc(sizeof *c);
     *c = (struct web_client){.easy = libcurl.easy_init(), .options = *options};
     mesh_buf_init(&c->body);
-    void *url = libcurl.url();
+    CURLU *url = libcurl.url();
     /* Suppressing the Expect header keeps libcurl from waiting for "100 Continue" before a large body. */
     const bool is_set = url != NULL && c->easy != NULL && web_client_set_options(c, options) &&
                         web_client_add_header(c, "Expect", NULL);
@@ -86,7 +86,7 @@ static struct web_response web_client_send(struct web_client *c)
     const char *type = NULL;
     long status = 0;
     mesh_buf_clear(&c->body);
-    const int code = libcurl.easy_perform(c->easy);
+    const CURLcode code = libcurl.easy_perform(c->easy);
     (void)libcurl.easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &status);
     (void)libcurl.easy_getinfo(c->easy, CURLINFO_CONTENT_TYPE, &type);
     return (struct web_response){.outcome = code == 0                            ? WEB_COMPLETE

@@ -6,8 +6,8 @@
 
 #include <mesh/term.h>
 
-/* Names the missing library, for the end of an error message. */
-#define WEB_CLIENT_LIBRARY "libcurl.so.4: install Debian's libcurl4 or its equivalent"
+/* Names the library that is missing or too old, for the end of an error message. */
+#define WEB_CLIENT_LIBRARY "libcurl.so.4, version 7.76 or later: install Debian's libcurl4 or its equivalent"
 
 struct web_client;
 

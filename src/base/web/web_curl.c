@@ -9,6 +9,8 @@
 #include "base/term/local_buf.h"
 #include "base/util/minmax.h"
 
+enum { WEB_CURL_OLDEST = CURL_VERSION_BITS(7, 76, 0) }; /* that of RHEL 9; WEB_CLIENT_LIBRARY names it */
+
 struct web_curl libcurl;
 static pthread_once_t web_curl_once = PTHREAD_ONCE_INIT;
 static bool web_curl_is_loaded;
@@ -23,15 +25,12 @@ bool web_curl_find(const char *name, void *place)
 static void web_curl_open(void)
 {
     libcurl.handle = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
-#define FIND(name) web_curl_find("curl_" #name, &libcurl.name)
-    web_curl_is_loaded = libcurl.handle != NULL && FIND(global_init) && FIND(easy_init) && FIND(easy_setopt) &&
-                         FIND(easy_perform) && FIND(easy_pause) && FIND(easy_getinfo) && FIND(easy_strerror) &&
-                         FIND(easy_cleanup) && FIND(multi_init) && FIND(multi_setopt) && FIND(multi_add_handle) &&
-                         FIND(multi_remove_handle) && FIND(multi_socket_action) && FIND(multi_info_read) &&
-                         FIND(multi_cleanup) && FIND(share_init) && FIND(share_setopt) && FIND(share_cleanup) &&
-                         FIND(slist_append) && FIND(slist_free_all) && FIND(url) && FIND(url_set) &&
-                         FIND(url_cleanup) && libcurl.global_init(CURL_GLOBAL_DEFAULT) == 0;
-#undef FIND
+    bool is_found = libcurl.handle != NULL;
+#define WEB_CURL_FIND(name) is_found = is_found && web_curl_find("curl_" #name, &libcurl.name);
+    WEB_CURL_FUNCTIONS(WEB_CURL_FIND)
+#undef WEB_CURL_FIND
+    web_curl_is_loaded = is_found && libcurl.version_info(CURLVERSION_NOW)->version_num >= WEB_CURL_OLDEST &&
+                         libcurl.global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
 }
 
 bool web_curl_load(void)
@@ -73,12 +72,12 @@ bool web_curl_add_header(void *easy, struct curl_slist **list, mesh_bytes name, 
 
 uint64_t web_curl_retry_after_ms(void *easy)
 {
-    int64_t seconds = 0; /* libcurl also converts a date to seconds */
+    curl_off_t seconds = 0; /* libcurl also converts a date to seconds */
     (void)libcurl.easy_getinfo(easy, CURLINFO_RETRY_AFTER, &seconds);
     return seconds > 0 ? min_u64((uint64_t)seconds, INT32_MAX) * 1000 : 0;
 }
 
-bool web_curl_is_connection_error(int code)
+bool web_curl_is_connection_error(CURLcode code)
 {
     return code == CURLE_COULDNT_RESOLVE_PROXY || code == CURLE_COULDNT_RESOLVE_HOST || code == CURLE_COULDNT_CONNECT ||
            code == CURLE_HTTP2 || code == CURLE_OPERATION_TIMEDOUT || code == CURLE_SSL_CONNECT_ERROR ||
@@ -86,7 +85,7 @@ bool web_curl_is_connection_error(int code)
            code == CURLE_HTTP2_STREAM;
 }
 
-bool web_curl_is_certificate_error(int code)
+bool web_curl_is_certificate_error(CURLcode code)
 {
     return code == CURLE_SSL_CERTPROBLEM || code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
 }

@@ -200,13 +200,7 @@ static void web_engine_end_lookup(struct web_job *job, const char *failure)
     list_init(&job->waiters); /* a no-op that tells the static analyser that the list is empty */
 }
 
-struct web_curl_address {
-    int family, type, protocol;
-    unsigned len;
-    struct sockaddr_in6 v6; /* holds a sockaddr_in instead if the family is AF_INET */
-};
-
-static int web_engine_on_connect(void *context, int purpose, const struct web_curl_address *to)
+static int web_engine_on_connect(void *context, curlsocktype purpose, const struct curl_sockaddr *to)
 {
     struct web_job *job = context;
     (void)purpose;
@@ -219,10 +213,11 @@ static int web_engine_on_connect(void *context, int purpose, const struct web_cu
     }
     wheel_add(&job->engine->wheel, &job->timer, job->engine->now_ns); /* runs web_engine_try_next_address */
     struct web_address address = {{[10] = 0xff, 0xff}};
+    const char *bytes = (const char *)to + offsetof(struct curl_sockaddr, addr); /* it has addrlen bytes */
     if (to->family == AF_INET)
-        memcpy(address.bytes + 12, (const char *)&to->v6 + offsetof(struct sockaddr_in, sin_addr), 4);
+        memcpy(address.bytes + 12, bytes + offsetof(struct sockaddr_in, sin_addr), 4);
     else if (to->family == AF_INET6)
-        memcpy(address.bytes, &to->v6.sin6_addr, 16);
+        memcpy(address.bytes, bytes + offsetof(struct sockaddr_in6, sin6_addr), 16);
     const struct web_route *route = &job->transfer->request.route;
     if (route->is_untrusted && !web_address_is_allowed(&address, route->allowed)) {
         job->has_refused_address = true;
@@ -231,7 +226,7 @@ static int web_engine_on_connect(void *context, int purpose, const struct web_cu
     job->has_socket = true;
     job->is_refused = false; /* a GOAWAY on the previous, idle connection may have set the flag */
     job->served = 0;
-    return socket(to->family, to->type | SOCK_CLOEXEC, to->protocol);
+    return socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
 }
 
 /* ---- The life of a job ---- */
@@ -301,7 +296,7 @@ static bool web_engine_discard_if_closed(struct web_engine *e, struct web_job *j
     return true;
 }
 
-static void web_engine_end(struct web_engine *e, struct web_job *job, int code)
+static void web_engine_end(struct web_engine *e, struct web_job *job, CURLcode code)
 {
     struct web_transfer *t = job->transfer;
     pthread_mutex_lock(&e->lock);
@@ -333,10 +328,10 @@ static void web_engine_drive(struct web_multi *multi, int fd, int events)
     if (fd == CURL_SOCKET_TIMEOUT)
         multi->due_ns = UINT64_MAX;
     (void)libcurl.multi_socket_action(multi->handle, fd, events, &count);
-    for (const struct web_curl_message *m; (m = libcurl.multi_info_read(multi->handle, &count)) != NULL;) {
+    for (const CURLMsg *m; (m = libcurl.multi_info_read(multi->handle, &count)) != NULL;) {
         struct web_job *job;
-        (void)libcurl.easy_getinfo(m->easy, CURLINFO_PRIVATE, &job);
-        web_engine_end_lookup(job, job->is_resolving ? libcurl.easy_strerror(m->result) : NULL);
+        (void)libcurl.easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &job);
+        web_engine_end_lookup(job, job->is_resolving ? libcurl.easy_strerror(m->data.result) : NULL);
         if (job->transfer == NULL) {
             web_engine_discard(multi->engine, job);
         } else if (job->is_refused && job->head_bytes == 0 && job->refusals++ < WEB_REFUSALS_MAX) {
@@ -345,7 +340,7 @@ static void web_engine_drive(struct web_multi *multi, int fd, int events)
             job->end = (struct web_end){.detail = ""};
             web_engine_resume(multi->engine, job->transfer);
         } else {
-            web_engine_end(multi->engine, job, m->result);
+            web_engine_end(multi->engine, job, m->data.result);
         }
     }
 }
@@ -412,7 +407,7 @@ static void web_engine_begin(struct web_engine *e, struct web_job *job)
 static void web_engine_serve(struct web_engine *e, struct web_job *job)
 {
     const bool is_new = job->all.next == NULL, resumes = job->is_paused;
-    int code = is_new && !web_engine_make_key(job) ? CURLE_OUT_OF_MEMORY : 0;
+    CURLcode code = is_new && !web_engine_make_key(job) ? CURLE_OUT_OF_MEMORY : CURLE_OK;
     if (is_new) {
         list_append(&e->all, &job->all);
         job->deadline_ns = e->now_ns + (uint64_t)job->transfer->request.timeout_ms * NS_PER_MS;
@@ -464,7 +459,7 @@ static void web_engine_expire(struct web_engine *e, struct web_job *job)
         const bool is_late = job->deadline_ns <= e->now_ns;
         web_job_fail(job, WEB_ERROR_TIMEOUT,
                      is_late ? "the transfer took too long" : "the server was silent for too long");
-        web_engine_end(e, job, 0);
+        web_engine_end(e, job, CURLE_OK);
     }
 }
 

@@ -1,13 +1,14 @@
 /* The request and the response of one transfer, on the engine's thread.
  *
- * libcurl decompresses all that it has read, even during a pause, so this file decompresses responses itself, with the
- * zlib that libcurl has loaded. */
+ * libcurl decompresses all that it has read, even during a pause, so this file decompresses responses itself. */
 #include "base/web/web_job.h"
 
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+
+#include <zlib.h>
 
 #include "base/term/items.h"
 #include "base/util/alloc.h"
@@ -18,20 +19,11 @@
 #include "base/web/web_text.h"
 #include "base/web/web_url.h"
 
-enum { WEB_Z_STREAM_END = 1, WEB_Z_BUF_ERROR = -5, WEB_Z_GZIP_OR_ZLIB = 15 + 32 };
-enum { WEB_EXPECT_BYTES = 1024 }; /* libcurl never waits for "100 Continue" before a body up to this size */
+enum { WEB_GZIP_OR_ZLIB = MAX_WBITS + 32 }; /* the window bits with which inflate accepts both formats */
+enum { WEB_EXPECT_BYTES = 1024 };           /* libcurl never waits for "100 Continue" before a body up to this size */
 
 struct web_inflater {
-    struct { /* zlib's z_stream */
-        const void *next_in;
-        unsigned avail_in;
-        unsigned long total_in;
-        void *next_out;
-        unsigned avail_out;
-        unsigned long total_out, others[8];
-    } z;
-    int (*init)(void *z, int window, const char *version, int size), (*run)(void *z, int flush);
-    int (*reset)(void *z), (*end)(void *z);
+    z_stream z;
     bool has_ended;
     size_t consumed; /* input bytes already inflated, which libcurl passes again after a pause */
     size_t out_len;  /* bytes in `out` that are not delivered yet */
@@ -50,14 +42,12 @@ size_t web_job_fail(struct web_job *job, enum web_error error, const char *detai
 static void web_job_begin_inflating(struct web_job *job)
 {
     struct web_inflater *f = must_calloc(1, sizeof *f);
-    if (web_curl_find("inflateInit2_", &f->init) && web_curl_find("inflate", &f->run) &&
-        web_curl_find("inflateReset", &f->reset) && web_curl_find("inflateEnd", &f->end) &&
-        f->init(&f->z, WEB_Z_GZIP_OR_ZLIB, "1", sizeof f->z) == 0) {
+    if (inflateInit2(&f->z, WEB_GZIP_OR_ZLIB) == Z_OK) {
         job->inflater = f;
         return;
     }
     free(f);
-    web_job_fail(job, WEB_ERROR_BROKEN, "the response is compressed, and zlib is not available");
+    web_job_fail(job, WEB_ERROR_BROKEN, "no memory to decompress the response");
 }
 
 /* Passes bytes of the body to on_data. Returns len, or the value that makes libcurl pause or end the transfer. */
@@ -74,7 +64,7 @@ static size_t web_job_inflate(struct web_job *job, const char *data, size_t len)
     struct web_inflater *f = job->inflater;
     const size_t skipped = min_u64(f->consumed, len);
     f->consumed -= skipped;
-    f->z.next_in = data + skipped;
+    f->z.next_in = (const uint8_t *)data + skipped;
     f->z.avail_in = (unsigned)(len - skipped);
     do {
         const size_t taken = web_job_deliver(job, f->out, f->out_len);
@@ -83,13 +73,13 @@ static size_t web_job_inflate(struct web_job *job, const char *data, size_t len)
             return taken;
         }
         if (f->has_ended && f->z.avail_in > 0) /* a gzip body may consist of several concatenated streams */
-            (void)f->reset(&f->z);
+            (void)inflateReset(&f->z);
         f->z.next_out = f->out;
         f->z.avail_out = sizeof f->out;
-        const int rc = f->run(&f->z, 0);
-        if (rc != 0 && rc != WEB_Z_STREAM_END && rc != WEB_Z_BUF_ERROR)
+        const int rc = inflate(&f->z, Z_NO_FLUSH);
+        if (rc != Z_OK && rc != Z_STREAM_END && rc != Z_BUF_ERROR)
             return web_job_fail(job, WEB_ERROR_BROKEN, "the compressed body is malformed");
-        f->has_ended = rc == WEB_Z_STREAM_END;
+        f->has_ended = rc == Z_STREAM_END;
         f->out_len = sizeof f->out - f->z.avail_out;
     } while (f->out_len > 0 || f->z.avail_in > 0);
     return len;
@@ -168,7 +158,7 @@ static size_t web_job_on_line(const char *data, size_t size, size_t count, void 
 /* Scans libcurl's log for an HTTP/2 request that the server has not processed (RFC 9113, section 8.7), which libcurl
  * reports nowhere else. If the log's wording changes, such a transfer fails instead of being repeated. A GOAWAY names
  * the last processed stream, and this request's stream is 2 * served + 1. */
-static int web_job_on_log(void *easy, int kind, const char *text, size_t len, void *context)
+static int web_job_on_log(void *easy, curl_infotype kind, const char *text, size_t len, void *context)
 {
     struct web_job *job = context;
     char line[64];
@@ -185,13 +175,16 @@ static int web_job_on_log(void *easy, int kind, const char *text, size_t len, vo
 
 static bool web_job_create_handle(struct web_job *job, const char *agent)
 {
-    static const int numbers[][2] = {{CURLOPT_PROTOCOLS, CURLPROTO_HTTP | CURLPROTO_HTTPS},
-                                     {CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1},
-                                     {CURLOPT_DISALLOW_USERNAME_IN_URL, 1},
-                                     {CURLOPT_PATH_AS_IS, 1},
-                                     {CURLOPT_SUPPRESS_CONNECT_HEADERS, 1},
-                                     {CURLOPT_HTTP_CONTENT_DECODING, 0},
-                                     {CURLOPT_UPLOAD_BUFFERSIZE, 16 << 10}};
+    static const struct {
+        CURLoption option;
+        long value;
+    } numbers[] = {{CURLOPT_PROTOCOLS, CURLPROTO_HTTP | CURLPROTO_HTTPS},
+                   {CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1},
+                   {CURLOPT_DISALLOW_USERNAME_IN_URL, 1},
+                   {CURLOPT_PATH_AS_IS, 1},
+                   {CURLOPT_SUPPRESS_CONNECT_HEADERS, 1},
+                   {CURLOPT_HTTP_CONTENT_DECODING, 0},
+                   {CURLOPT_UPLOAD_BUFFERSIZE, 16 << 10}};
     const struct web_route *r = &job->transfer->request.route;
     void *easy = job->easy = libcurl.easy_init();
     job->share = libcurl.share_init();
@@ -204,7 +197,7 @@ static bool web_job_create_handle(struct web_job *job, const char *agent)
                   libcurl.easy_setopt(easy, CURLOPT_HEADERFUNCTION, web_job_on_line) == 0 &&
                   libcurl.easy_setopt(easy, CURLOPT_WRITEFUNCTION, web_job_on_body) == 0;
     for (size_t i = 0; is_set && i < sizeof numbers / sizeof numbers[0]; i++)
-        is_set = libcurl.easy_setopt(easy, numbers[i][0], (long)numbers[i][1]) == 0;
+        is_set = libcurl.easy_setopt(easy, numbers[i].option, numbers[i].value) == 0;
     if (!is_set || strncasecmp(job->transfer->request.url, "https:", 6) != 0)
         return is_set;
     web_trust_attach(easy);
@@ -222,9 +215,9 @@ static bool web_job_create_handle(struct web_job *job, const char *agent)
 
 bool web_job_prepare(struct web_job *job, const char *agent)
 {
-    static const int contexts[] = {CURLOPT_PRIVATE,      CURLOPT_HEADERDATA,     CURLOPT_WRITEDATA,
-                                   CURLOPT_SSL_CTX_DATA, CURLOPT_OPENSOCKETDATA, CURLOPT_RESOLVER_START_DATA,
-                                   CURLOPT_DEBUGDATA};
+    static const CURLoption contexts[] = {CURLOPT_PRIVATE,      CURLOPT_HEADERDATA,     CURLOPT_WRITEDATA,
+                                          CURLOPT_SSL_CTX_DATA, CURLOPT_OPENSOCKETDATA, CURLOPT_RESOLVER_START_DATA,
+                                          CURLOPT_DEBUGDATA};
     static const char *const with_length[] = {"POST", "PUT", "PATCH"}; /* these send a Content-Length even if it is 0 */
     const struct web_request *r = &job->transfer->request;
     if (job->easy == NULL && !web_job_create_handle(job, agent))
@@ -269,7 +262,7 @@ static void web_job_write_proxy_details(void)
                  status);
 }
 
-static size_t web_job_explain(struct web_job *job, int code)
+static size_t web_job_explain(struct web_job *job, CURLcode code)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     long status = 0;
@@ -292,7 +285,7 @@ static size_t web_job_explain(struct web_job *job, int code)
                         libcurl.easy_strerror(code));
 }
 
-void web_job_conclude(struct web_job *job, int code)
+void web_job_conclude(struct web_job *job, CURLcode code)
 {
     struct web_inflater *f = job->inflater;
     if (atomic_load_explicit(&job->is_cancelled, memory_order_relaxed))
@@ -300,7 +293,7 @@ void web_job_conclude(struct web_job *job, int code)
     if (job->end.error == WEB_OK && (code != 0 || !job->has_head || (f != NULL && f->z.total_in > 0 && !f->has_ended)))
         web_job_explain(job, code);
     if (f != NULL)
-        (void)f->end(&f->z);
+        (void)inflateEnd(&f->z);
     free(f);
     mesh_buf_fini(&job->head);
 }

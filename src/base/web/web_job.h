@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 
 #include "base/containers/wheel.h"
+#include "base/web/web_curl.h"
 #include "base/web/web_engine.h"
 
 struct web_job {
@@ -39,7 +40,7 @@ size_t web_job_fail(struct web_job *job, enum web_error error, const char *detai
 bool web_job_has_sent(const struct web_job *job);
 
 /* Completes job->end from libcurl's result, and frees the state of the response. */
-void web_job_conclude(struct web_job *job, int code);
+void web_job_conclude(struct web_job *job, CURLcode code);
 
 /* Makes a new libcurl handle use the shared cache of CA certificates, if libcurl and Mesh use the same OpenSSL. */
 void web_trust_attach(void *easy);

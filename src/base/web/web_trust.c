@@ -48,7 +48,7 @@ static X509_STORE *web_trust_find(const char *file)
     return t->store;
 }
 
-static int web_trust_on_context(void *easy, void *context, void *job)
+static CURLcode web_trust_on_context(void *easy, void *context, void *job)
 {
     const char *file = ((struct web_job *)job)->transfer->request.route.ca_file;
     (void)easy;
@@ -57,7 +57,7 @@ static int web_trust_on_context(void *easy, void *context, void *job)
     X509_STORE *store = web_trust_find(file != NULL ? file : "");
     const bool is_set = store != NULL && SSL_CTX_set1_verify_cert_store(context, store) == 1;
     pthread_mutex_unlock(&web_trust_lock);
-    return is_set ? 0 : CURLE_SSL_CACERT_BADFILE;
+    return is_set ? CURLE_OK : CURLE_SSL_CACERT_BADFILE;
 }
 
 void web_trust_attach(void *easy)

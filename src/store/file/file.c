@@ -138,7 +138,7 @@ int file_resolve(const char *where, char path[PATH_MAX], store_reason *why)
         return store_refuse(
             why, S_ISDIR(s.st_mode) ? "%s is a directory: name a file in it" : "%s is not a regular file", where);
     if (found && (strlen(strrchr(path, '/') + 1) + FILE_SUFFIX_BYTES > NAME_MAX ||
-                  strlen(path) + FILE_SUFFIX_BYTES >= (size_t)sql.vfs_find(NULL)->mxPathname)) {
+                  strlen(path) + FILE_SUFFIX_BYTES >= (size_t)sqlite3_vfs_find(NULL)->mxPathname)) {
         found = false;
         errno = ENAMETOOLONG;
     }
@@ -343,7 +343,7 @@ static struct file *file_create(void)
 static int file_open_from(const char *where, uint32_t oldest, void **context, store_reason *why)
 {
     char path[PATH_MAX];
-    int error = sqlite_load(why);
+    int error = sqlite_init(why);
     if (error == MESH_OK)
         error = file_resolve(where, path, why);
     if (error)

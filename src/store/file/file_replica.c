@@ -25,7 +25,7 @@ enum { FILE_REPLICA_LAST = sizeof file_replica_suffixes / sizeof *file_replica_s
  * has open. A file that shrinks or vanishes meanwhile is no error. Sets errno on failure. */
 static bool file_replica_read(const char *path, off_t size, FILE *out)
 {
-    sqlite3_vfs *plain = sql.vfs_find(NULL);
+    sqlite3_vfs *plain = sqlite3_vfs_find(NULL);
     sqlite3_file *in = must_calloc(1, (size_t)plain->szOsFile);
     uint8_t *chunk = must_calloc(1, FILE_REPLICA_CHUNK_BYTES);
     int rc = plain->xOpen(plain, path, in, SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READONLY, &(int){0});
@@ -84,7 +84,7 @@ static int file_replica_copy(const char *path, const char *copy, store_reason *w
 
 int file_replicate(const char *path, const char *copy, store_reason *why)
 {
-    if (sqlite_load(why) != MESH_OK)
+    if (sqlite_init(why) != MESH_OK)
         return MESH_ESYSTEM;
     char journal[PATH_MAX + 32];
     snprintf(journal, sizeof journal, "%s" JOURNAL_SUFFIX, copy);

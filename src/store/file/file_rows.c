@@ -55,7 +55,7 @@ static void file_rows_visit(struct file_rows *list, sqlite3_stmt *rows)
     const struct store_range *range = list->range;
     const struct store_entry key = {
         {range->like.capability, sqlite_bytes(rows, 0), sqlite_bytes(rows, 1)},
-        {.part = range->part, .name = sqlite_bytes(rows, 2), .due_ms = (uint64_t)sql.column_int64(rows, 3)}};
+        {.part = range->part, .name = sqlite_bytes(rows, 2), .due_ms = (uint64_t)sqlite3_column_int64(rows, 3)}};
     if (!file_rows_matches(range, &key))
         return;
     pthread_mutex_lock(&list->file->lock);

@@ -134,7 +134,7 @@ static bool file_closed_connect(struct database *s)
     for (const char *at = s->path; *at != '\0'; at++) /* a path may contain '?', '#' and '%' */
         len += (size_t)snprintf(uri + len, sizeof uri - len, "%%%02x", (uint8_t)*at);
     snprintf(uri + len, sizeof uri - len, "?immutable=1");
-    if (sql.open_v2(uri, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, VFS_NAME) != SQLITE_OK ||
+    if (sqlite3_open_v2(uri, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, VFS_NAME) != SQLITE_OK ||
         sqlite_query_number(s->db, "PRAGMA user_version", &format) != SQLITE_OK)
         return false;
     s->format = (uint32_t)format;
@@ -144,7 +144,7 @@ static bool file_closed_connect(struct database *s)
 static void file_closed_close(void *context)
 {
     struct file_closed *f = context;
-    sql.close(f->database.db);
+    sqlite3_close(f->database.db);
     if (f->set != NULL)
         file_set_close(f->set);
     free(f);
@@ -152,7 +152,7 @@ static void file_closed_close(void *context)
 
 static int file_closed_open(const char *where, void **context, store_reason *why)
 {
-    int error = sqlite_load(why);
+    int error = sqlite_init(why);
     if (error)
         return error;
     struct file_closed *f = must_calloc(1, sizeof *f);

@@ -1,5 +1,5 @@
 /* Inspection of a file store's files before SQLite opens them: do they belong to one moment of one store? It changes no
- * file. file.c describes the stored format. Call sqlite_load first. */
+ * file. file.c describes the stored format. Call sqlite_init first. */
 #ifndef STORE_FILE_FILE_SET_H
 #define STORE_FILE_FILE_SET_H
 

@@ -34,7 +34,7 @@ int journal_report_open(const char *path, store_reason *why)
 /* Fills why from SQLite's last error, and closes the journal. */
 static int journal_fail(struct journal *j, store_reason *why)
 {
-    const int code = sql.extended_errcode(j->db) & 0xff;
+    const int code = sqlite3_extended_errcode(j->db) & 0xff;
     if (code == SQLITE_BUSY || code == SQLITE_LOCKED)
         journal_report_open(j->path, why);
     else
@@ -50,7 +50,7 @@ size_t journal_preallocate_bytes = 32 + JOURNAL_WAL_FRAMES * (24 + VFS_PAGE_BYTE
 static int journal_checkpoint(struct journal *j)
 {
     int frames = 0, moved = 0;
-    const int rc = sql.wal_checkpoint_v2(j->db, NULL, SQLITE_CHECKPOINT_PASSIVE, &frames, &moved);
+    const int rc = sqlite3_wal_checkpoint_v2(j->db, NULL, SQLITE_CHECKPOINT_PASSIVE, &frames, &moved);
     j->is_checkpointed = rc == SQLITE_OK && moved == frames;
     return rc;
 }
@@ -74,7 +74,7 @@ static int journal_require_wal(const struct journal *j, bool required, bool sync
     int rc = vfs_set_checked(file, SQLITE_STORE_PAGE, required);
     if (rc == SQLITE_OK && sync)
         rc = file->pMethods->xSync(file, SQLITE_SYNC_NORMAL);
-    return rc == SQLITE_OK ? MESH_OK : sqlite_describe(j->path, rc, errno, sql.errstr(rc), why);
+    return rc == SQLITE_OK ? MESH_OK : sqlite_describe(j->path, rc, errno, sqlite3_errstr(rc), why);
 }
 
 static int journal_empty_wal(struct journal *j, store_reason *why)
@@ -93,7 +93,7 @@ static void journal_preallocate(const struct journal *j)
     static const char zeros[65536];
     sqlite3_file *wal = NULL;
     sqlite3_int64 size = 0;
-    if (sql.file_control(j->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK || wal->pMethods == NULL ||
+    if (sqlite3_file_control(j->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK || wal->pMethods == NULL ||
         wal->pMethods->xFileSize(wal, &size) != SQLITE_OK || wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL) != SQLITE_OK)
         return;
     int rc = SQLITE_OK;
@@ -129,7 +129,7 @@ int journal_open(struct journal *j, const char *path, uint64_t *store, store_rea
     error = sqlite_identify(sqlite_main_file(j->db), j->path, JOURNAL_APPLICATION, JOURNAL_FORMAT, why);
     uint64_t tables = 0;
     /* The first transaction takes the lock for good. Only journal_close decides whether the -wal file is removed. */
-    if (error == MESH_OK && (sql.db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL) != SQLITE_OK ||
+    if (error == MESH_OK && (sqlite3_db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL) != SQLITE_OK ||
                              sqlite_run(j->db, JOURNAL_SETTINGS "BEGIN EXCLUSIVE; COMMIT") != SQLITE_OK ||
                              sqlite_query_number(j->db, "SELECT count(*) FROM sqlite_schema", &tables) != SQLITE_OK))
         return journal_fail(j, why);
@@ -161,9 +161,9 @@ int journal_create(struct journal *j, const struct database *table, store_reason
 /* Makes a new version of the `store` row. Returns an SQLite code. */
 static int journal_stamp(struct journal *j, uint64_t merged)
 {
-    sql.bind_int64(j->stamp, 1, (sqlite3_int64)merged);
-    sql.bind_int64(j->stamp, 2, (sqlite3_int64)j->run);
-    sql.bind_int64(j->stamp, 3, (sqlite3_int64)j->next_run);
+    sqlite3_bind_int64(j->stamp, 1, (sqlite3_int64)merged);
+    sqlite3_bind_int64(j->stamp, 2, (sqlite3_int64)j->run);
+    sqlite3_bind_int64(j->stamp, 3, (sqlite3_int64)j->next_run);
     return sqlite_finish(j->stamp);
 }
 
@@ -194,7 +194,7 @@ int journal_start(struct journal *j, const struct database *table, store_reason 
     journal_preallocate(j);
     if (sqlite_prepare(j->db, "UPDATE store SET merged=?1, run=?2, next_run=?3, " SQLITE_STAMP, &j->stamp) != SQLITE_OK)
         return sqlite_explain(j->db, j->path, why);
-    sql.wal_hook(j->db, journal_after_commit, j);
+    sqlite3_wal_hook(j->db, journal_after_commit, j);
     j->run = table->run;
     return MESH_OK;
 }
@@ -239,11 +239,11 @@ void journal_close(struct journal *j, bool clean)
 {
     if (j->db == NULL)
         return;
-    sql.db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, !clean, NULL);
-    sql.finalize(j->put);
-    sql.finalize(j->drop);
-    sql.finalize(j->stamp);
-    sql.close(j->db);
+    sqlite3_db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, !clean, NULL);
+    sqlite3_finalize(j->put);
+    sqlite3_finalize(j->drop);
+    sqlite3_finalize(j->stamp);
+    sqlite3_close(j->db);
     j->db = NULL;
 }
 
@@ -259,21 +259,21 @@ int journal_read(struct journal *j, uint64_t after, journal_commit_fn commit, vo
     sqlite3_stmt *rows = NULL;
     int error = MESH_OK, rc = sqlite_prepare(j->db, "SELECT n, saves FROM commits WHERE n>? ORDER BY n", &rows);
     if (rc == SQLITE_OK)
-        rc = sql.bind_int64(rows, 1, (sqlite3_int64)after);
-    while (rc == SQLITE_OK && error == MESH_OK && (rc = sql.step(rows)) == SQLITE_ROW) {
-        error = commit(context, (uint64_t)sql.column_int64(rows, 0), sqlite_bytes(rows, 1), why);
+        rc = sqlite3_bind_int64(rows, 1, (sqlite3_int64)after);
+    while (rc == SQLITE_OK && error == MESH_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW) {
+        error = commit(context, (uint64_t)sqlite3_column_int64(rows, 0), sqlite_bytes(rows, 1), why);
         rc = SQLITE_OK;
     }
     if (error == MESH_OK && rc != SQLITE_DONE)
         error = sqlite_explain(j->db, j->path, why);
-    sql.finalize(rows);
+    sqlite3_finalize(rows);
     return error;
 }
 
 size_t journal_max_bytes(const struct journal *j)
 {
     enum { JOURNAL_ROW_HEAD_BYTES = 32 };
-    return (size_t)sql.limit(j->db, SQLITE_LIMIT_LENGTH, -1) - JOURNAL_ROW_HEAD_BYTES;
+    return (size_t)sqlite3_limit(j->db, SQLITE_LIMIT_LENGTH, -1) - JOURNAL_ROW_HEAD_BYTES;
 }
 
 /* Appends a commit and trims old ones in one transaction. Returns an SQLite code. */
@@ -285,11 +285,11 @@ static int journal_write(struct journal *j, uint64_t number, mesh_bytes commit, 
     if (rc == SQLITE_OK && stamps)
         rc = journal_stamp(j, merged);
     if (rc == SQLITE_OK && drop_below > j->first) {
-        sql.bind_int64(j->drop, 1, (sqlite3_int64)drop_below);
+        sqlite3_bind_int64(j->drop, 1, (sqlite3_int64)drop_below);
         rc = sqlite_finish(j->drop);
     }
     if (rc == SQLITE_OK) {
-        sql.bind_int64(j->put, 1, (sqlite3_int64)number);
+        sqlite3_bind_int64(j->put, 1, (sqlite3_int64)number);
         rc = sqlite_bind(j->put, 2, commit);
     }
     if (rc == SQLITE_OK)

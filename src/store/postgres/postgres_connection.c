@@ -45,7 +45,8 @@ void postgres_sleep(pthread_cond_t *changed, pthread_mutex_t *lock, uint64_t unt
 static void postgres_on_notice(void *arg, const PGresult *notice)
 {
     struct postgres_conn *conn = arg;
-    const char *severity = pq.resultErrorField(notice, PQ_SEVERITY), *file = pq.resultErrorField(notice, PQ_SOURCE);
+    const char *severity = pq.resultErrorField(notice, PG_DIAG_SEVERITY_NONLOCALIZED),
+               *file = pq.resultErrorField(notice, PG_DIAG_SOURCE_FILE);
     if ((severity == NULL || strcmp(severity, "WARNING") == 0) && (file == NULL || strstr(file, "syncrep") != NULL))
         conn->unconfirmed = true;
 }
@@ -157,8 +158,8 @@ uint64_t postgres_number(const PGresult *result, int row, int column)
 
 static bool postgres_is_success(const PGresult *result)
 {
-    const int status = result != NULL ? pq.resultStatus(result) : -1;
-    return status == PQ_TUPLES_OK || status == PQ_COMMAND_OK;
+    const ExecStatusType status = result != NULL ? pq.resultStatus(result) : PGRES_FATAL_ERROR;
+    return status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK;
 }
 
 /* Takes the results that have arrived, and returns whether they were the last. The server sends rows before it commits,
@@ -168,14 +169,14 @@ static bool postgres_collect(struct postgres_conn *conn)
     while (pq.isBusy(conn->pq) == 0) {
         PGresult *next = pq.getResult(conn->pq);
         if (next == NULL) {
-            const bool is_active = pq.transactionStatus(conn->pq) == PQ_TRANSACTION_ACTIVE;
+            const bool is_active = pq.transactionStatus(conn->pq) == PQTRANS_ACTIVE;
             if (is_active && conn->is_pipelined) /* only one of its statements has ended */
                 continue;
-            conn->lost = conn->lost || conn->result == NULL || pq.status(conn->pq) != PQ_CONNECTION_OK || is_active ||
+            conn->lost = conn->lost || conn->result == NULL || pq.status(conn->pq) != CONNECTION_OK || is_active ||
                          conn->is_pipelined;
             return true;
         }
-        if (conn->is_pipelined && pq.resultStatus(next) == PQ_PIPELINE_SYNC) {
+        if (conn->is_pipelined && pq.resultStatus(next) == PGRES_PIPELINE_SYNC) {
             pq.clear(next);
             conn->is_pipelined = pq.exitPipelineMode(conn->pq) == 0;
             continue;
@@ -210,7 +211,7 @@ bool postgres_has_succeeded(const struct postgres_conn *conn)
 const char *postgres_failure(const struct postgres_conn *conn, const char **state)
 {
     const bool has_error = conn->result != NULL && !postgres_is_success(conn->result);
-    const char *code = has_error ? pq.resultErrorField(conn->result, PQ_SQLSTATE) : NULL;
+    const char *code = has_error ? pq.resultErrorField(conn->result, PG_DIAG_SQLSTATE) : NULL;
     *state = code != NULL ? code : "";
     return has_error ? pq.resultErrorMessage(conn->result) : pq.errorMessage(conn->pq);
 }
@@ -329,7 +330,7 @@ static int postgres_flush(struct postgres *p, struct postgres_conn *conn, bool q
 void postgres_lift_timeout(struct postgres_conn *conn)
 {
     static const char statement[] = "SELECT set_config('statement_timeout', '0', true)";
-    conn->is_pipelined = !conn->lost && pq.enterPipelineMode != NULL && pq.enterPipelineMode(conn->pq) != 0;
+    conn->is_pipelined = !conn->lost && pq.enterPipelineMode(conn->pq) != 0;
     if (conn->is_pipelined && pq.sendQueryParams(conn->pq, statement, 0, NULL, NULL, NULL, NULL, 1) == 0)
         conn->lost = true;
 }

@@ -88,7 +88,7 @@ int postgres_begin_run(struct postgres *p, struct postgres_conn *conn, const cha
 PGresult *postgres_end_run(struct postgres *p, struct postgres_conn *conn, char state[6], store_reason *why);
 
 /* Exempts the next statement from statement_timeout. The setting is part of that statement's transaction, so it works
- * behind a pooler too. Does nothing with a libpq before 14. */
+ * behind a pooler too. */
 void postgres_lift_timeout(struct postgres_conn *conn);
 
 /* Like postgres_run, for several statements. The result is the last one's, as text. */

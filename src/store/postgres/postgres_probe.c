@@ -236,7 +236,7 @@ void postgres_probe_start(struct postgres_probe *probe)
         return;
     }
     probe->conn = postgres_adopt(started);
-    if (pq.status(started) == PQ_CONNECTION_BAD)
+    if (pq.status(started) == CONNECTION_BAD)
         postgres_probe_relay_error(probe);
 }
 
@@ -249,12 +249,12 @@ void postgres_probe_continue(struct postgres_probe *probe)
             postgres_on_answer(probe);
         return;
     }
-    pq.setErrorVerbosity(probe->conn->pq, PQ_ERRORS_VERBOSE);
-    const int progress = pq.connectPoll(probe->conn->pq);
-    pq.setErrorVerbosity(probe->conn->pq, PQ_ERRORS_DEFAULT);
-    if (progress == PQ_POLLING_READING || progress == PQ_POLLING_WRITING)
-        probe->events = progress == PQ_POLLING_READING ? POLLIN : POLLOUT;
-    else if (progress == PQ_POLLING_OK && pq.setnonblocking(probe->conn->pq, 1) == 0)
+    pq.setErrorVerbosity(probe->conn->pq, PQERRORS_VERBOSE);
+    const PostgresPollingStatusType progress = pq.connectPoll(probe->conn->pq);
+    pq.setErrorVerbosity(probe->conn->pq, PQERRORS_DEFAULT);
+    if (progress == PGRES_POLLING_READING || progress == PGRES_POLLING_WRITING)
+        probe->events = progress == PGRES_POLLING_READING ? POLLIN : POLLOUT;
+    else if (progress == PGRES_POLLING_OK && pq.setnonblocking(probe->conn->pq, 1) == 0)
         postgres_ask_role(probe);
     else
         postgres_probe_relay_login_error(probe);

@@ -3,7 +3,6 @@
 
 #include <dlfcn.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <string.h>
 
 struct pq_functions pq;
@@ -18,20 +17,20 @@ static void pq_find(void)
         store_explain(&pq_missing, "a PostgreSQL store needs libpq.so.5: install Debian's libpq5 or its equivalent");
         return;
     }
-#define PQ_FIND(name, type) {"PQ" #name, &pq.name, false},
-#define PQ_TRY(name) {"PQ" #name, &pq.name, true},
+#define PQ_FIND(name) {"PQ" #name, &pq.name},
     const struct {
         const char *name;
         void *place;
-        bool is_optional;
-    } functions[] = {PQ_FUNCTIONS(PQ_FIND) PQ_TRY(enterPipelineMode) PQ_TRY(pipelineSync) PQ_TRY(exitPipelineMode)};
+    } functions[] = {PQ_FUNCTIONS(PQ_FIND)};
 #undef PQ_FIND
-#undef PQ_TRY
     for (size_t i = 0; i < sizeof functions / sizeof *functions; i++) {
         void *function = dlsym(library, functions[i].name);
         memcpy(functions[i].place, &function, sizeof function);
-        if (function == NULL && !functions[i].is_optional)
-            store_explain(&pq_missing, "libpq.so.5 lacks %s: install a newer one", functions[i].name);
+        if (function == NULL) { /* the newest are those of the pipeline mode, from version 14 */
+            store_explain(&pq_missing, "libpq.so.5 is too old, as it lacks %s: install version 14 or later",
+                          functions[i].name);
+            return;
+        }
     }
 }
 

@@ -4,7 +4,8 @@ function(mesh_check name)
     mesh_add_test(layers ${name} ${ARGN})
 endfunction()
 
-list(TRANSFORM UV_INCLUDE_DIRS PREPEND -I OUTPUT_VARIABLE uv_includes)
+set(includes ${UV_INCLUDE_DIRS} ${LIBCURL_INCLUDE_DIRS} ${LIBPQ_INCLUDE_DIRS})
+list(TRANSFORM includes PREPEND -I)
 set(scripts ${PROJECT_SOURCE_DIR}/scripts)
 
 mesh_check(includes ${scripts}/check/layers.sh QUICK)
@@ -15,8 +16,7 @@ endif()
 mesh_check(names ${scripts}/check/names.sh)
 mesh_check(tidy ${scripts}/check/tidy.sh --recent 6) # make lint reads all files
 mesh_check(includes_selftest ${CMAKE_CURRENT_SOURCE_DIR}/layers_test.sh)
-mesh_check(headers ${scripts}/check/headers.sh ${uv_includes} -idirafter ${MESH_LLHTTP_INCLUDE} LABELS long untimed)
-mesh_check(abi ${CMAKE_CURRENT_SOURCE_DIR}/abi_test.sh)
+mesh_check(headers ${scripts}/check/headers.sh ${includes} -idirafter ${MESH_LLHTTP_INCLUDE} LABELS long untimed)
 mesh_check(c_macros ${CMAKE_CURRENT_SOURCE_DIR}/c_macros_test.sh)
 mesh_check(actor_errors ${CMAKE_CURRENT_SOURCE_DIR}/actor_errors_test.py ${PROJECT_SOURCE_DIR}/include gcc clang)
 mesh_check(cpp_refused ${CMAKE_CURRENT_SOURCE_DIR}/cpp_refused_test.sh)
@@ -43,7 +43,7 @@ endforeach()
 # One test for each document that may hold code. Guides are played in a folder of their own, as their readers would.
 set(guides README.md docs/elixir.md docs/http.md docs/live.md docs/operate.md docs/install.md docs/tutorial.md
     docs/stores.md docs/query.md docs/changes.md docs/from-elixir.md)
-foreach(library UV SSL CARES)
+foreach(library UV SSL CARES SQLITE3 LIBZ)
     get_target_property(of_library PkgConfig::${library} INTERFACE_LINK_LIBRARIES)
     list(APPEND needed_libraries ${of_library})
 endforeach()

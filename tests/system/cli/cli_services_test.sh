@@ -132,10 +132,3 @@ never_shown --http "127.0.0.1:$port" --http-token-file s3cret
 never_shown --public "127.0.0.1:$port" --public-module M --jwt-key-file s3cret
 run 1 "$program" token ada --create-key --jwt-key-file a/s3cret+b==
 hides_secret
-
-# ---- Without libcurl
-
-mkdir broken
-: >broken/libcurl.so.4
-run 1 env LD_LIBRARY_PATH="$dir/broken" "$program" run --service a,url=http://a.test
-has_error '^mesh run: --service: fetches need libcurl.so.4'

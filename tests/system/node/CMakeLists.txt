@@ -32,3 +32,4 @@ elseif(NOT MESH_PRESET STREQUAL "tsan") # the program has one thread
 endif()
 
 mesh_test(system fetches fetches_test.c)
+mesh_script_test(libraries libraries_test.sh mesh SLOW_IN release tsan)

@@ -21,7 +21,7 @@ mesh_test(unit store_rescue file/rescue_test.c DETERMINISTIC)
 mesh_test(unit store_sets file/sets_test.c file/workload.c UNTIMED NOT_UNDER thread SLOW_IN release
     LIBRARIES faulty_disk)
 mesh_test(unit store_size file/size_test.c RELEASE_ONLY # sanitizers have memory of their own
-    STATIC WRAP memcmp SLOW_IN release coverage LIBRARIES PkgConfig::SQLITE3)
+    STATIC WRAP memcmp SLOW_IN release coverage)
 
 mesh_test(unit store_failover postgres/failover_test.c NOT_UNDER address)
 mesh_test(unit store_postgres_faults postgres/postgres_faults_test.c postgres/pq_faults.c NOT_UNDER thread)

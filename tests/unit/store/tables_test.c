@@ -287,7 +287,7 @@ static void edit_database(const char *statements)
     sqlite3 *db;
     assert_int_equal(sqlite_open(folder_path("a.db"), SQLITE_OPEN_READWRITE, &db, &(store_reason){0}), MESH_OK);
     assert_int_equal(sqlite_run(db, statements), SQLITE_OK);
-    sql.close(db);
+    sqlite3_close(db);
 }
 
 enum { SMALL_ROWS = 100, LARGE_ROWS = 10, HOLE_ROWS = 5, LIVE_ROWS = SMALL_ROWS + LARGE_ROWS - HOLE_ROWS };

@@ -123,7 +123,7 @@ static int database_connect(struct database *s, store_reason *why)
 static void database_disconnect(struct database *s)
 {
     query_fini(&s->query);
-    sql.close(s->db);
+    sqlite3_close(s->db);
     s->db = NULL;
 }
 
@@ -171,7 +171,7 @@ static size_t database_upgrade_row(struct database *to, sqlite3_stmt *from)
     struct store_row row;
     uint16_t shard;
     database_read_row(from, &of, &version, &row, &shard);
-    database_put_summed_row(to, &of, version, &row, shard, sql.column_int64(from, 5));
+    database_put_summed_row(to, &of, version, &row, shard, sqlite3_column_int64(from, 5));
     return DATABASE_UPGRADE_ROW_BYTES + of.capability.len + of.module.len + of.id.len + row.name.len + row.value.len;
 }
 
@@ -320,7 +320,7 @@ void database_close(struct database *s)
 void database_abandon(struct database *s)
 {
     if (s->db != NULL)
-        sql.db_config(s->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+        sqlite3_db_config(s->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     database_close(s);
 }
 
@@ -330,14 +330,14 @@ int database_copy(struct database *s, const char *to, store_reason *why)
     int error = sqlite_open(to, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, &copy, why);
     if (error == MESH_OK) {
         struct database_reader *from = database_get_reader(s); /* works even if the files were deleted */
-        sqlite3_backup *backup = sql.backup_init(copy, "main", from->db, "main");
-        const int rc = backup != NULL ? sql.backup_step(backup, -1) : SQLITE_ERROR;
-        if ((backup != NULL && sql.backup_finish(backup) != SQLITE_OK) || rc != SQLITE_DONE)
+        sqlite3_backup *backup = sqlite3_backup_init(copy, "main", from->db, "main");
+        const int rc = backup != NULL ? sqlite3_backup_step(backup, -1) : SQLITE_ERROR;
+        if ((backup != NULL && sqlite3_backup_finish(backup) != SQLITE_OK) || rc != SQLITE_DONE)
             error = sqlite_explain(copy, rc == SQLITE_IOERR_DATA ? s->path : to, why); /* damage is in the source */
         database_put_reader(s, from);
     }
     if (error == MESH_OK && sqlite_run(copy, "UPDATE store SET id=abs(random() / 2) + 1") != SQLITE_OK)
         error = sqlite_explain(copy, to, why);
-    sql.close(copy);
+    sqlite3_close(copy);
     return error;
 }

@@ -42,13 +42,13 @@ int64_t database_checksum(const struct store_id *of, struct store_version versio
 bool database_read_row(sqlite3_stmt *rows, const struct store_id *of, struct store_version *version,
                        struct store_row *row, uint16_t *shard)
 {
-    *row = (struct store_row){.part = (uint8_t)sql.column_int64(rows, 0),
+    *row = (struct store_row){.part = (uint8_t)sqlite3_column_int64(rows, 0),
                               .name = sqlite_bytes(rows, 1),
                               .value = query_bytes_or_null_at(rows, 2),
-                              .due_ms = (uint64_t)sql.column_int64(rows, 6)};
-    *shard = (uint16_t)sql.column_int64(rows, 7);
-    *version = (struct store_version){(uint64_t)sql.column_int64(rows, 3), (uint64_t)sql.column_int64(rows, 4)};
-    return sql.column_int64(rows, 5) == database_checksum(of, *version, row, *shard);
+                              .due_ms = (uint64_t)sqlite3_column_int64(rows, 6)};
+    *shard = (uint16_t)sqlite3_column_int64(rows, 7);
+    *version = (struct store_version){(uint64_t)sqlite3_column_int64(rows, 3), (uint64_t)sqlite3_column_int64(rows, 4)};
+    return sqlite3_column_int64(rows, 5) == database_checksum(of, *version, row, *shard);
 }
 
 #define DATABASE_ROWS "SELECT " DATABASE_COLUMNS " FROM states WHERE " DATABASE_OF
@@ -97,7 +97,7 @@ struct query_value database_end_bound(mesh_bytes end)
 void database_free_reader(struct database_reader *reader)
 {
     query_fini(&reader->query);
-    sql.close(reader->db);
+    sqlite3_close(reader->db);
     free(reader);
 }
 
@@ -281,10 +281,10 @@ int database_list_due(struct database *s, const struct store_due *from, uint64_t
                                                 query_number(STORE_POST)));
     for (; rows != NULL; rows = query_next(&reader->query, rows)) {
         const struct store_due due = {{from->of.capability, sqlite_bytes(rows, 0), sqlite_bytes(rows, 1)},
-                                      (uint64_t)sql.column_int64(rows, 2)};
+                                      (uint64_t)sqlite3_column_int64(rows, 2)};
         const struct store_row found = {
-            .part = (uint8_t)sql.column_int64(rows, 4), .name = sqlite_bytes(rows, 5), .due_ms = due.due_ms};
-        if (!row(context, &due, &found, (uint16_t)sql.column_int64(rows, 3)))
+            .part = (uint8_t)sqlite3_column_int64(rows, 4), .name = sqlite_bytes(rows, 5), .due_ms = due.due_ms};
+        if (!row(context, &due, &found, (uint16_t)sqlite3_column_int64(rows, 3)))
             break;
     }
     return database_end_read(s, reader, why);
@@ -365,7 +365,7 @@ int database_list_keys(struct database *s, const struct store_id *of, database_k
         QUERY_WITH(QUERY_ID(of)));
     for (; rows != NULL; rows = query_next(&reader->query, rows)) {
         const struct store_row row = {
-            .part = STORE_KEY, .name = sqlite_bytes(rows, 0), .value.len = (size_t)sql.column_int64(rows, 1)};
+            .part = STORE_KEY, .name = sqlite_bytes(rows, 0), .value.len = (size_t)sqlite3_column_int64(rows, 1)};
         if (!key(context, &row))
             break;
     }

@@ -16,15 +16,15 @@ enum { DATABASE_SMALL_BYTES = 512 }; /* of a value; not a part of the format */
 static void database_note_replaced(sqlite3_context *context, int count, sqlite3_value **values)
 {
     (void)count;
-    struct database *s = sql.user_data(context);
+    struct database *s = sqlite3_user_data(context);
     s->replaced = true;
-    s->replaced_large = sql.value_type(values[0]) == SQLITE_INTEGER ? (uint64_t)sql.value_int64(values[0]) : 0;
-    sql.result_int(context, 1);
+    s->replaced_large = sqlite3_value_type(values[0]) == SQLITE_INTEGER ? (uint64_t)sqlite3_value_int64(values[0]) : 0;
+    sqlite3_result_int(context, 1);
 }
 
 int database_add_functions(struct database *s)
 {
-    return sql.create_function(s->db, "replaces", 1, SQLITE_UTF8, s, database_note_replaced, NULL, NULL);
+    return sqlite3_create_function(s->db, "replaces", 1, SQLITE_UTF8, s, database_note_replaced, NULL, NULL);
 }
 
 void database_note_progress(struct database *s)
@@ -51,7 +51,7 @@ bool database_put_in(struct database *s, const struct database_tree *tree, struc
     uint64_t large = 0;
     if (columns[tree->value_column].bytes.len > DATABASE_SMALL_BYTES && s->format == DATABASE_FORMAT) {
         query_first(&s->query, tree->put_large, columns, count);
-        large = (uint64_t)sql.last_insert_rowid(s->db);
+        large = (uint64_t)sqlite3_last_insert_rowid(s->db);
         columns[tree->value_column] = query_number(large);
     }
     return database_replace(s, tree, tree->put, columns, count, large);
@@ -122,7 +122,7 @@ int database_checkpoint(struct database *s)
 {
     int frames = 0, moved = 0;
     const int rc = database_renew_readers(s)
-                       ? sql.wal_checkpoint_v2(s->db, NULL, SQLITE_CHECKPOINT_PASSIVE, &frames, &moved)
+                       ? sqlite3_wal_checkpoint_v2(s->db, NULL, SQLITE_CHECKPOINT_PASSIVE, &frames, &moved)
                        : SQLITE_BUSY;
     if (rc == SQLITE_OK && moved == frames && database_renew_readers(s))
         sqlite_empty_wal(s->db);

@@ -74,7 +74,7 @@ bool table_rows_find_table(struct query *q, uint64_t number, struct table_rows_t
                                        sqlite_bytes(row, 3),
                                        query_number_at(row, 4),
                                        query_number_at(row, 5)};
-    if (sql.column_int64(row, 6) != table_rows_table_checksum(table))
+    if (sqlite3_column_int64(row, 6) != table_rows_table_checksum(table))
         query_report_damage(q);
     return !q->failed;
 }
@@ -97,7 +97,7 @@ static bool table_rows_find_hole(struct query *q, uint64_t number, mesh_bytes ke
     if (row == NULL)
         return false;
     *hole = (struct store_key_range){sqlite_bytes(row, 0), query_bytes_or_null_at(row, 1)};
-    if (sql.column_int64(row, 2) != table_rows_hole_checksum(number, *hole) ||
+    if (sqlite3_column_int64(row, 2) != table_rows_hole_checksum(number, *hole) ||
         hole->from.len > STORE_TABLE_KEY_MAX + 1 || hole->to.len > STORE_TABLE_KEY_MAX + 1)
         query_report_damage(q);
     return !q->failed;
@@ -183,7 +183,7 @@ mesh_bytes table_rows_value(const struct table_rows_cursor *cursor)
 {
     struct query *q = cursor->query;
     mesh_bytes value = {NULL, 0};
-    if (sql.column_type(cursor->row, 1) == SQLITE_INTEGER) {
+    if (sqlite3_column_type(cursor->row, 1) == SQLITE_INTEGER) {
         if (cursor->only_lengths)
             return (mesh_bytes){"", query_integer(q, "SELECT length(value) FROM large_items WHERE n=?1",
                                                   QUERY_WITH(query_number(query_number_at(cursor->row, 1))))};
@@ -193,7 +193,7 @@ mesh_bytes table_rows_value(const struct table_rows_cursor *cursor)
     } else {
         value = sqlite_bytes(cursor->row, 1);
     }
-    if (sql.column_int64(cursor->row, 2) != table_rows_checksum(cursor->number, cursor->key, value))
+    if (sqlite3_column_int64(cursor->row, 2) != table_rows_checksum(cursor->number, cursor->key, value))
         query_report_damage(q);
     return q->failed ? (mesh_bytes){NULL, 0} : value;
 }
@@ -285,7 +285,7 @@ void table_rows_uncover(struct database *s, uint64_t number, mesh_bytes key)
 static void table_rows_release(struct database *s, sqlite3_stmt *row)
 {
     uint64_t cost = TABLE_ROWS_ROW_COST + sqlite_bytes(row, 0).len;
-    if (sql.column_type(row, 1) == SQLITE_INTEGER) {
+    if (sqlite3_column_type(row, 1) == SQLITE_INTEGER) {
         const struct query_value n = query_number(query_number_at(row, 1));
         cost += query_integer(&s->query, "SELECT length(value) FROM large_items WHERE n=?1", &n, 1);
         query_first(&s->query, table_rows_tree.drop_large, &n, 1);

@@ -38,7 +38,7 @@ static int image_open_main(struct image *image, int wait_ms, store_reason *why)
     const int error = image_find_file(image->path, &exists, why);
     if (error || !exists)
         return error;
-    sqlite3_vfs *plain = sql.vfs_find(NULL);
+    sqlite3_vfs *plain = sqlite3_vfs_find(NULL);
     sqlite3_file *file = image->main = must_calloc(1, (size_t)plain->szOsFile);
     sqlite3_int64 size = 0;
     int rc = plain->xOpen(plain, image->path, file, SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READONLY, &(int){0});

@@ -2,7 +2,7 @@
  *
  * SQLite cannot look at a database without changing it. It rolls back whatever -journal file lies beside it, applies
  * whatever -wal file, and gives up at the first damaged page. An image creates and changes nothing, and any of its
- * files may be missing or damaged. Call sqlite_load first. Not thread-safe. */
+ * files may be missing or damaged. Call sqlite_init first. Not thread-safe. */
 #ifndef STORE_FILE_RESCUE_IMAGE_H
 #define STORE_FILE_RESCUE_IMAGE_H
 

@@ -430,7 +430,7 @@ static int rescue_run(const char *from, const char *to, struct store_rescued *fo
     char path[PATH_MAX], part[PATH_MAX];
     struct rescue r = {.found = found, .why = why};
     *found = (struct store_rescued){0};
-    int error = sqlite_load(why);
+    int error = sqlite_init(why);
     if (error == MESH_OK)
         error = file_resolve(from, path, why);
     if (error == MESH_OK)

@@ -36,8 +36,8 @@ static sqlite3_stmt *query_prepare(struct query *q, const char *text)
 static int query_bind(sqlite3_stmt *statement, int index, const struct query_value *value)
 {
     return value->kind == QUERY_BYTES    ? sqlite_bind(statement, index, value->bytes)
-           : value->kind == QUERY_NUMBER ? sql.bind_int64(statement, index, (sqlite3_int64)value->number)
-                                         : sql.bind_null(statement, index);
+           : value->kind == QUERY_NUMBER ? sqlite3_bind_int64(statement, index, (sqlite3_int64)value->number)
+                                         : sqlite3_bind_null(statement, index);
 }
 
 sqlite3_stmt *query_first(struct query *q, const char *text, const struct query_value *values, size_t count)
@@ -45,7 +45,7 @@ sqlite3_stmt *query_first(struct query *q, const char *text, const struct query_
     sqlite3_stmt *statement = q->failed ? NULL : query_prepare(q, text);
     if (statement == NULL)
         return NULL;
-    sql.reset(statement);
+    sqlite3_reset(statement);
     for (size_t i = 0; i < count; i++)
         if (query_bind(statement, (int)i + 1, &values[i]) != SQLITE_OK)
             query_note_failure(q);
@@ -54,7 +54,7 @@ sqlite3_stmt *query_first(struct query *q, const char *text, const struct query_
 
 sqlite3_stmt *query_next(struct query *q, sqlite3_stmt *rows)
 {
-    const int rc = q->failed ? SQLITE_DONE : sql.step(rows);
+    const int rc = q->failed ? SQLITE_DONE : sqlite3_step(rows);
     if (rc != SQLITE_ROW && rc != SQLITE_DONE)
         query_note_failure(q);
     return rc == SQLITE_ROW ? rows : NULL;
@@ -64,14 +64,14 @@ uint64_t query_integer(struct query *q, const char *text, const struct query_val
 {
     sqlite3_stmt *row = query_first(q, text, values, count);
     const uint64_t number = row != NULL ? query_number_at(row, 0) : 0;
-    sql.reset(row);
+    sqlite3_reset(row);
     return number;
 }
 
 static void query_reset(struct query *q)
 {
     for (unsigned i = 0; i < q->count; i++)
-        sql.reset(q->statements[i]);
+        sqlite3_reset(q->statements[i]);
 }
 
 void query_script(struct query *q, const char *statements)
@@ -93,15 +93,15 @@ int query_end(struct query *q, store_reason *why)
 void query_fini(struct query *q)
 {
     while (q->count > 0)
-        sql.finalize(q->statements[--q->count]);
+        sqlite3_finalize(q->statements[--q->count]);
 }
 
 uint64_t query_number_at(sqlite3_stmt *row, int column)
 {
-    return (uint64_t)sql.column_int64(row, column);
+    return (uint64_t)sqlite3_column_int64(row, column);
 }
 
 mesh_bytes query_bytes_or_null_at(sqlite3_stmt *row, int column)
 {
-    return sql.column_type(row, column) != SQLITE_NULL ? sqlite_bytes(row, column) : (mesh_bytes){NULL, 0};
+    return sqlite3_column_type(row, column) != SQLITE_NULL ? sqlite_bytes(row, column) : (mesh_bytes){NULL, 0};
 }

@@ -1,8 +1,6 @@
-/* SQLite support for the file store: loading the library, error messages, header checks, and making an opened database
- * durable. */
+/* SQLite support for the file store: error messages, header checks, and making an opened database durable. */
 #include "store/file/sqlite/sqlite.h"
 
-#include <dlfcn.h>
 #include <errno.h>
 #include <limits.h>
 #include <pthread.h>
@@ -21,47 +19,25 @@
 #define SQLITE_IN_USE "in use by another program: stop that program, or choose another file"
 #define SQLITE_NOT_WRITABLE "not writable: check the permissions of the file and its directory"
 
-/* SQLITE_FCNTL_RESERVE_BYTES needs 3.33; Debian 11 has 3.34. */
+/* SQLITE_FCNTL_RESERVE_BYTES needs 3.33, and an older library would ignore it. RHEL 9 has 3.34. */
 enum { SQLITE_OLDEST = 3034000 };
 
-struct sqlite sql;
-
 static pthread_once_t sqlite_once = PTHREAD_ONCE_INIT;
-static store_reason sqlite_missing; /* "" if loading succeeded */
+static store_reason sqlite_failure; /* "" if sqlite_set_up has succeeded */
 
-static void sqlite_find(void)
+static void sqlite_set_up(void)
 {
-    static const char remedy[] = "install Debian's libsqlite3-0 or its equivalent";
-    void *library = dlopen("libsqlite3.so.0", RTLD_NOW | RTLD_LOCAL);
-    if (library == NULL) {
-        const char *why = dlerror();
-        store_explain(&sqlite_missing, "a file store needs SQLite (%s): %s", why != NULL ? why : "", remedy);
-        return;
-    }
-#define SQLITE_FIND(name) {"sqlite3_" #name, &sql.name},
-    const struct {
-        const char *name;
-        void *place;
-    } functions[] = {SQLITE_FUNCTIONS(SQLITE_FIND)};
-#undef SQLITE_FIND
-    for (size_t i = 0; i < sizeof functions / sizeof *functions; i++) {
-        void *function = dlsym(library, functions[i].name);
-        memcpy(functions[i].place, &function, sizeof function);
-        if (function == NULL) {
-            store_explain(&sqlite_missing, "the SQLite library lacks %s: %s", functions[i].name, remedy);
-            return;
-        }
-    }
-    if (sql.libversion_number() < SQLITE_OLDEST)
-        store_explain(&sqlite_missing, "SQLite is %s, and a store needs 3.34 or newer: %s", sql.libversion(), remedy);
+    if (sqlite3_libversion_number() < SQLITE_OLDEST)
+        store_explain(&sqlite_failure, "SQLite is %s, and a file store needs 3.34 or later: install a newer one",
+                      sqlite3_libversion());
     else if (vfs_register_checksums() != SQLITE_OK)
-        store_explain(&sqlite_missing, "SQLite has no VFS for this system");
+        store_explain(&sqlite_failure, "SQLite has no VFS for this system");
 }
 
-int sqlite_load(store_reason *why)
+int sqlite_init(store_reason *why)
 {
-    pthread_once(&sqlite_once, sqlite_find);
-    return sqlite_missing.text[0] == '\0' ? MESH_OK : store_relay(why, &sqlite_missing);
+    pthread_once(&sqlite_once, sqlite_set_up);
+    return sqlite_failure.text[0] == '\0' ? MESH_OK : store_relay(why, &sqlite_failure);
 }
 
 static enum store_cause sqlite_cause_of(int code, int error)
@@ -103,7 +79,7 @@ int sqlite_explain(sqlite3 *db, const char *path, store_reason *why)
 {
     if (db == NULL)
         return sqlite_describe(path, SQLITE_NOMEM, 0, "no memory", why);
-    return sqlite_describe(path, sql.extended_errcode(db), sql.system_errno(db), sql.errmsg(db), why);
+    return sqlite_describe(path, sqlite3_extended_errcode(db), sqlite3_system_errno(db), sqlite3_errmsg(db), why);
 }
 
 int sqlite_report_damage(const char *path, store_reason *why)
@@ -116,17 +92,17 @@ int sqlite_open(const char *path, int flags, sqlite3 **db, store_reason *why)
     int reserved = VFS_SUM_BYTES;
     char name[PATH_MAX + 32];
     snprintf(name, sizeof name, "%s%s", path[0] == '/' ? "" : "./", path); /* SQLite may take "file:x" for a URI */
-    int rc = sql.open_v2(name, db, flags | SQLITE_OPEN_NOMUTEX, VFS_NAME);
+    int rc = sqlite3_open_v2(name, db, flags | SQLITE_OPEN_NOMUTEX, VFS_NAME);
     if (rc == SQLITE_OK)
-        rc = sql.file_control(*db, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
-    const bool read_only = rc == SQLITE_OK && sql.db_readonly(*db, "main") != 0;
+        rc = sqlite3_file_control(*db, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
+    const bool read_only = rc == SQLITE_OK && sqlite3_db_readonly(*db, "main") != 0;
     if (rc == SQLITE_OK && !read_only)
         return MESH_OK;
     if (read_only)
         store_explain(why, "%s: " SQLITE_NOT_WRITABLE, path);
     else
         sqlite_explain(*db, path, why);
-    sql.close(*db);
+    sqlite3_close(*db);
     *db = NULL;
     return MESH_ESYSTEM;
 }
@@ -151,7 +127,7 @@ static bool sqlite_read_head(sqlite3_file *file, uint8_t head[SQLITE_HEAD_BYTES]
 sqlite3_file *sqlite_main_file(sqlite3 *db)
 {
     sqlite3_file *file = NULL;
-    return sql.file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file) == SQLITE_OK ? file : NULL;
+    return sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file) == SQLITE_OK ? file : NULL;
 }
 
 bool sqlite_head_uses_wal(const uint8_t *head)
@@ -221,7 +197,7 @@ static int sqlite_sync_rollback_file(const char *path, store_reason *why)
     snprintf(name, sizeof name, "%s-journal", path);
     if (access(name, F_OK) != 0)
         return MESH_OK;
-    sqlite3_vfs *plain = sql.vfs_find(NULL);
+    sqlite3_vfs *plain = sqlite3_vfs_find(NULL);
     sqlite3_file *file = must_calloc(1, (size_t)plain->szOsFile);
     errno = 0;
     int rc = plain->xOpen(plain, name, file, SQLITE_OPEN_MAIN_JOURNAL | SQLITE_OPEN_READWRITE, &(int){0});
@@ -229,7 +205,7 @@ static int sqlite_sync_rollback_file(const char *path, store_reason *why)
         rc = sqlite_rewrite(file);
     if (rc == SQLITE_OK)
         rc = file->pMethods->xSync(file, SQLITE_SYNC_NORMAL);
-    const int error = rc == SQLITE_OK ? MESH_OK : sqlite_describe(name, rc, errno, sql.errstr(rc), why);
+    const int error = rc == SQLITE_OK ? MESH_OK : sqlite_describe(name, rc, errno, sqlite3_errstr(rc), why);
     if (file->pMethods != NULL)
         file->pMethods->xClose(file);
     free(file);
@@ -258,7 +234,7 @@ static int sqlite_enter_wal_mode(sqlite3 *db, const char *path, store_reason *wh
 static int sqlite_sync_files(sqlite3 *db)
 {
     sqlite3_file *file = sqlite_main_file(db), *wal = NULL;
-    if (file == NULL || sql.file_control(db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
+    if (file == NULL || sqlite3_file_control(db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
         wal->pMethods == NULL)
         return SQLITE_CANTOPEN;
     int rc = sqlite_rewrite(wal);
@@ -276,33 +252,33 @@ int sqlite_make_durable(sqlite3 *db, const char *path, store_reason *why)
         return sqlite_explain(db, path, why);
     errno = 0;
     const int rc = sqlite_sync_files(db);
-    error = rc == SQLITE_OK ? directory_sync(path, why) : sqlite_describe(path, rc, errno, sql.errstr(rc), why);
+    error = rc == SQLITE_OK ? directory_sync(path, why) : sqlite_describe(path, rc, errno, sqlite3_errstr(rc), why);
     sqlite_run(db, "ROLLBACK");
     return error;
 }
 
 int sqlite_empty_wal(sqlite3 *db)
 {
-    return sql.wal_checkpoint_v2(db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+    return sqlite3_wal_checkpoint_v2(db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
 }
 
 int sqlite_has_stamps(sqlite3 *db, bool *found)
 {
     sqlite3_stmt *query = NULL;
     const int rc = sqlite_prepare(db, "SELECT stamp FROM store", &query);
-    sql.finalize(query);
+    sqlite3_finalize(query);
     *found = rc == SQLITE_OK;
     return rc == SQLITE_ERROR ? SQLITE_OK : rc;
 }
 
 int sqlite_run(sqlite3 *db, const char *statements)
 {
-    return sql.exec(db, statements, NULL, NULL, NULL);
+    return sqlite3_exec(db, statements, NULL, NULL, NULL);
 }
 
 int sqlite_prepare(sqlite3 *db, const char *statement, sqlite3_stmt **prepared)
 {
-    return sql.prepare_v2(db, statement, -1, prepared, NULL);
+    return sqlite3_prepare_v2(db, statement, -1, prepared, NULL);
 }
 
 int sqlite_query_number(sqlite3 *db, const char *query, uint64_t *number)
@@ -310,26 +286,26 @@ int sqlite_query_number(sqlite3 *db, const char *query, uint64_t *number)
     sqlite3_stmt *statement = NULL;
     int rc = sqlite_prepare(db, query, &statement);
     *number = 0;
-    if (rc == SQLITE_OK && (rc = sql.step(statement)) == SQLITE_ROW)
-        *number = (uint64_t)sql.column_int64(statement, 0);
-    sql.finalize(statement);
+    if (rc == SQLITE_OK && (rc = sqlite3_step(statement)) == SQLITE_ROW)
+        *number = (uint64_t)sqlite3_column_int64(statement, 0);
+    sqlite3_finalize(statement);
     return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
 int sqlite_finish(sqlite3_stmt *statement)
 {
-    const int rc = sql.step(statement);
-    const int end = sql.reset(statement);
+    const int rc = sqlite3_step(statement);
+    const int end = sqlite3_reset(statement);
     return rc == SQLITE_DONE || rc == SQLITE_ROW ? SQLITE_OK : end != SQLITE_OK ? end : rc;
 }
 
 int sqlite_bind(sqlite3_stmt *statement, int index, mesh_bytes bytes)
 {
-    return sql.bind_blob(statement, index, bytes.len > 0 ? bytes.data : "", (int)bytes.len, SQLITE_STATIC);
+    return sqlite3_bind_blob(statement, index, bytes.len > 0 ? bytes.data : "", (int)bytes.len, SQLITE_STATIC);
 }
 
 mesh_bytes sqlite_bytes(sqlite3_stmt *statement, int column)
 {
-    const void *data = sql.column_blob(statement, column);
-    return (mesh_bytes){data != NULL ? data : "", (size_t)sql.column_bytes(statement, column)};
+    const void *data = sqlite3_column_blob(statement, column);
+    return (mesh_bytes){data != NULL ? data : "", (size_t)sqlite3_column_bytes(statement, column)};
 }

@@ -1,6 +1,5 @@
-/* Run-time binding to SQLite, and helpers for the file store. The library is loaded when the first file store is opened
- * and never unloaded, so other programs do not need it. Functions with `why` return MESH_OK or MESH_ESYSTEM; the others
- * return SQLite codes. */
+/* The file store's helpers for SQLite. Functions with `why` return MESH_OK or MESH_ESYSTEM; the others return SQLite
+ * codes. */
 #ifndef STORE_FILE_SQLITE_SQLITE_H
 #define STORE_FILE_SQLITE_SQLITE_H
 
@@ -12,58 +11,8 @@
 
 #include "store/reason.h"
 
-#define SQLITE_FUNCTIONS(X)                                                                                            \
-    X(backup_finish)                                                                                                   \
-    X(backup_init)                                                                                                     \
-    X(backup_step)                                                                                                     \
-    X(bind_blob)                                                                                                       \
-    X(bind_int64)                                                                                                      \
-    X(bind_null)                                                                                                       \
-    X(close)                                                                                                           \
-    X(column_blob)                                                                                                     \
-    X(column_bytes)                                                                                                    \
-    X(column_int64)                                                                                                    \
-    X(column_type)                                                                                                     \
-    X(create_function)                                                                                                 \
-    X(database_file_object)                                                                                            \
-    X(db_config)                                                                                                       \
-    X(db_readonly)                                                                                                     \
-    X(errmsg)                                                                                                          \
-    X(errstr)                                                                                                          \
-    X(exec)                                                                                                            \
-    X(extended_errcode)                                                                                                \
-    X(file_control)                                                                                                    \
-    X(finalize)                                                                                                        \
-    X(last_insert_rowid)                                                                                               \
-    X(libversion)                                                                                                      \
-    X(libversion_number)                                                                                               \
-    X(limit)                                                                                                           \
-    X(open_v2)                                                                                                         \
-    X(prepare_v2)                                                                                                      \
-    X(reset)                                                                                                           \
-    X(result_int)                                                                                                      \
-    X(step)                                                                                                            \
-    X(system_errno)                                                                                                    \
-    X(user_data)                                                                                                       \
-    X(value_int64)                                                                                                     \
-    X(value_type)                                                                                                      \
-    X(vfs_find)                                                                                                        \
-    X(vfs_register)                                                                                                    \
-    X(wal_checkpoint_v2)                                                                                               \
-    X(wal_hook)
-
-/* sql.open_v2 is sqlite3_open_v2, and so on. */
-struct sqlite {
-#define SQLITE_MEMBER(name) __typeof__(sqlite3_##name) *(name);
-    SQLITE_FUNCTIONS(SQLITE_MEMBER)
-#undef SQLITE_MEMBER
-};
-
-/* Filled by sqlite_load, then immutable. */
-extern struct sqlite sql;
-
-/* Thread-safe. Fails if the library is missing or too old. */
-int sqlite_load(store_reason *why);
+/* Registers the VFS of vfs.h, once per program. Thread-safe. Fails if the SQLite library is too old. */
+int sqlite_init(store_reason *why);
 
 /* Opens a database for writing, with page checksums (vfs.h). flags are those of sqlite3_open_v2. */
 int sqlite_open(const char *path, int flags, sqlite3 **db, store_reason *why);

@@ -276,7 +276,7 @@ static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int
         NULL};
     (void)self;
     const bool is_paced_wal =
-        (flags & SQLITE_OPEN_WAL) != 0 && ((struct vfs_file *)sql.database_file_object(name))->is_paced;
+        (flags & SQLITE_OPEN_WAL) != 0 && ((struct vfs_file *)sqlite3_database_file_object(name))->is_paced;
     if ((flags & SQLITE_OPEN_MAIN_DB) == 0 && !is_paced_wal)
         return vfs_below->xOpen(vfs_below, name, file, flags, out_flags);
     struct vfs_file *own = (struct vfs_file *)file;
@@ -294,7 +294,7 @@ static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int
 /* The other methods are those of the default VFS, and get its pAppData. */
 int vfs_register_checksums(void)
 {
-    vfs_below = sql.vfs_find(NULL);
+    vfs_below = sqlite3_vfs_find(NULL);
     if (vfs_below == NULL)
         return SQLITE_ERROR;
     vfs = *vfs_below;
@@ -302,5 +302,5 @@ int vfs_register_checksums(void)
     vfs.szOsFile += (int)sizeof(struct vfs_file);
     vfs.zName = VFS_NAME;
     vfs.xOpen = vfs_open;
-    return sql.vfs_register(&vfs, 0);
+    return sqlite3_vfs_register(&vfs, 0);
 }

@@ -270,7 +270,7 @@ static void run_sql(const char *name, const char *statements)
     store_reason why = {0};
     assert_int_equal(sqlite_open(folder_path(name), SQLITE_OPEN_READWRITE, &db, &why), MESH_OK);
     assert_int_equal(sqlite_run(db, statements), SQLITE_OK);
-    sql.close(db);
+    sqlite3_close(db);
 }
 
 /* Earlier versions, if killed during the creation, went on to use a database without a -wal file. */

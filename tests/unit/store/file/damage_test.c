@@ -339,9 +339,9 @@ static void run_sql(const char *name, const char *statements)
 {
     sqlite3 *db = NULL;
     assert_int_equal(sqlite_open(folder_path(name), SQLITE_OPEN_READWRITE, &db, &(store_reason){0}), MESH_OK);
-    assert_int_equal(sql.db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL), SQLITE_OK);
     assert_int_equal(sqlite_run(db, statements), SQLITE_OK);
-    sql.close(db);
+    sqlite3_close(db);
 }
 
 static uint64_t count_damaged_commits(void)
@@ -397,10 +397,10 @@ static void edit_database(const char *name, const char *statements)
 {
     sqlite3 *db;
     store_reason why = {0};
-    assert_int_equal(sqlite_load(&why), MESH_OK);
+    assert_int_equal(sqlite_init(&why), MESH_OK);
     assert_int_equal(sqlite_open(folder_path(name), SQLITE_OPEN_READWRITE, &db, &why), MESH_OK);
     assert_int_equal(sqlite_run(db, statements), SQLITE_OK);
-    sql.close(db);
+    sqlite3_close(db);
 }
 
 static int ignore_scanned(void *context, const struct store_scanned *scanned)
@@ -563,7 +563,7 @@ TEST(a_read_of_any_size_verifies_its_pages)
     uint8_t pages[DAMAGED + PAGE], part[2 * PAGE];
     sqlite3 *db = NULL;
     make_store(SAVES);
-    assert_int_equal(sqlite_load(&(store_reason){0}), MESH_OK);
+    assert_int_equal(sqlite_init(&(store_reason){0}), MESH_OK);
     assert_int_equal(sqlite_open(folder_path("a.db"), SQLITE_OPEN_READWRITE, &db, &(store_reason){0}), MESH_OK);
     sqlite3_file *file = sqlite_main_file(db);
     for (int at = 0; at <= DAMAGED; at += PAGE)
@@ -576,7 +576,7 @@ TEST(a_read_of_any_size_verifies_its_pages)
         assert_int_equal(file->pMethods->xRead(file, part, reads[i].len, reads[i].offset), SQLITE_OK);
         assert_memory_equal(part, pages + reads[i].offset, (size_t)reads[i].len);
     }
-    sql.close(db);
+    sqlite3_close(db);
 }
 
 TEST(a_backup_names_the_damaged_store)

@@ -531,7 +531,7 @@ static void a_save_that_is_too_large_fails_alone(void **state)
     mesh_reason why;
     (void)state;
     struct store *store = open_file();
-    sql.limit(((struct file *)store->context)->journal.db, SQLITE_LIMIT_LENGTH, 1000);
+    sqlite3_limit(((struct file *)store->context)->journal.db, SQLITE_LIMIT_LENGTH, 1000);
     for (int i = 0; i < 100; i++) {
         char id[16];
         snprintf(id, sizeof id, "%d", i);
@@ -571,7 +571,7 @@ static void a_merge_needs_no_temporary_directory(void **state)
     step_save(store, &(struct store_save){.of = step_id("a"), .version = {1, 1}, .rows = rows, .row_count = 1000},
               MESH_OK);
     store_close(store, LONG_MS);
-    sqlite3_vfs *vfs = sql.vfs_find(VFS_NAME);
+    sqlite3_vfs *vfs = sqlite3_vfs_find(VFS_NAME);
     open_in_vfs = vfs->xOpen;
     vfs->xOpen = open_unless_temporary;
     store = open_file();

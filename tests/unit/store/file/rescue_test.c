@@ -199,9 +199,9 @@ TEST(rows_outside_damaged_pages_are_rescued)
 TEST(commits_outside_damaged_pages_are_rescued)
 {
     sqlite3 *db = NULL; /* moves all pages to the main file */
-    assert_int_equal(sql.open_v2(folder_path("killed.db.journal"), &db, SQLITE_OPEN_READWRITE, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_open_v2(folder_path("killed.db.journal"), &db, SQLITE_OPEN_READWRITE, NULL), SQLITE_OK);
     assert_int_equal(sqlite_run(db, "PRAGMA integrity_check"), SQLITE_OK);
-    sql.close(db);
+    sqlite3_close(db);
     destroy_pages("killed.db", "a.db.journal");
 }
 
@@ -215,7 +215,7 @@ TEST(deleted_rows_do_not_return)
                                     "DELETE FROM states WHERE id>=CAST('050' AS BLOB);"
                                     "DELETE FROM large_states WHERE id>=CAST('050' AS BLOB)"),
                      SQLITE_OK);
-    sql.close(db);
+    sqlite3_close(db);
     destroy_page("table.db", DATABASE_ROOT_STATES - 1, 0, hit);
     assert_true(rescue("table.db", found) > 0);
     for (int n = 0; n < ROWS; n++)

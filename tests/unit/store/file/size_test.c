@@ -291,7 +291,7 @@ TEST(the_journal_is_bounded_while_a_merge_hangs)
     for (uint64_t n = 0; f->written < UINT64_C(5) * LIMIT && file_throttle(f, &why) == MESH_OK; n++)
         save_padded(store, n);
     assert_in_range(f->written, 4 * LIMIT, 4 * LIMIT + 2 * ROUND_BYTES);
-    sql.close(other);
+    sqlite3_close(other);
     for (const time_t until = time(NULL) + LONG_MS / 1000;
          file_throttle(f, &why) != MESH_OK;) /* until the merge ends */
         assert_true(time(NULL) <= until);
@@ -316,7 +316,7 @@ TEST(a_stop_saves_while_a_merge_hangs)
     assert_int_equal(file_throttle(store->context, &why), MESH_OK);
     assert_int_equal(step_do(store, "a", 3, "four"), MESH_OK);
     store_end_stop(store);
-    sql.close(other);
+    sqlite3_close(other);
     store_close(store, LONG_MS);
 }
 

@@ -418,7 +418,7 @@ static PGconn *control;
 static void execute(const char *statements)
 {
     PGresult *result = pq.exec(control, statements);
-    if (pq.resultStatus(result) != PQ_COMMAND_OK)
+    if (pq.resultStatus(result) != PGRES_COMMAND_OK)
         fail_msg("%s", pq.errorMessage(control));
     pq.clear(result);
 }

@@ -14,10 +14,10 @@
 
 #include "store/postgres/pq.h"
 
-enum { PQ_FAULTS_WAIT_MS = 100000, PQ_FAULTS_FATAL_ERROR = 7, PQ_FAULTS_STATEMENT_BYTES = 1 << 16 };
+enum { PQ_FAULTS_WAIT_MS = 100000, PQ_FAULTS_STATEMENT_BYTES = 1 << 16 };
 
 static struct pq_functions real;
-static PGresult *(*make_result)(PGconn *conn, int status);
+static __typeof__(PQmakeEmptyPGresult) *make_result;
 static struct pq_plan plan;
 static _Atomic unsigned calls;
 static const char *_Atomic failed;
@@ -223,7 +223,7 @@ static PGresult *pq_rule_getResult(PGconn *conn)
         if (plan.fault == PQ_FAULT_BEFORE)
             break_connection(conn);
         real.clear(result);
-        result = make_result(conn, PQ_FAULTS_FATAL_ERROR);
+        result = make_result(conn, PGRES_FATAL_ERROR);
     }
     results += result != NULL;
     return result;
@@ -248,7 +248,7 @@ static PGconn *pq_rule_connectStartParams(const char *const *keys, const char *c
     return conn;
 }
 
-static int pq_rule_connectPoll(PGconn *conn)
+static PostgresPollingStatusType pq_rule_connectPoll(PGconn *conn)
 {
     if (is_due("connectPoll", false))
         cut(conn);
@@ -294,6 +294,11 @@ static void pq_rule_clear(PGresult *result)
 #define pq_rule_getlength real.getlength
 #define pq_rule_getisnull real.getisnull
 
+/* These change the mode of a connection, or queue a marker. A broken connection shows in the calls that follow. */
+#define pq_rule_enterPipelineMode real.enterPipelineMode
+#define pq_rule_pipelineSync real.pipelineSync
+#define pq_rule_exitPipelineMode real.exitPipelineMode
+
 /* These wait without a deadline, so a store must not call them. */
 #define pq_rule_connectdbParams NULL
 #define pq_rule_exec NULL
@@ -314,7 +319,7 @@ void pq_faults_begin(const struct pq_plan *given)
     connections = results = 0;
     armed = loses_commit = false;
     real = pq;
-#define PQ_WRAP(name, type) pq.name = pq_rule_##name;
+#define PQ_WRAP(name) pq.name = pq_rule_##name;
     PQ_FUNCTIONS(PQ_WRAP)
 #undef PQ_WRAP
 }
