@@ -7,8 +7,8 @@
 #   BUILD=FOLDER    an existing build to make the packages and the pods' image from; by default build/release is built
 #   SCENARIOS=REGEX selects among the scenarios of the part kubernetes
 #
-# build/deploy/ keeps the Debian roots, the packages of release 0.3 and the programs of Kubernetes for the next run.
-# `make clean` removes them.
+# build/deploy/ keeps the Debian roots, the packages of the previous release and the programs of Kubernetes for the next
+# run. `make clean` removes them.
 set -eu
 cd "$(dirname "$0")/../.."
 [ $# -gt 0 ] || set -- packages image devcontainer oldest kubernetes

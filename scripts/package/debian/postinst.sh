@@ -14,7 +14,7 @@ fi
 systemctl --system daemon-reload || true
 running=$(systemctl show --property=Id --value --state=active 'mesh@*.service') || true
 for unit in $running; do
-    echo "$unit runs the previous program until you restart it."
+    echo "$unit runs the previous program until you restart it. For a new minor release, rebuild its modules first."
 done
 for unit in /etc/systemd/system/mesh@.service /etc/systemd/system/mesh-epmd.service; do
     if [ -f "$unit" ] && [ ! -L "$unit" ]; then

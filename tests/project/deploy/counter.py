@@ -73,9 +73,6 @@ def check_counter(url: str, address: str, total: int) -> None:
 
     writer.send("2", "add", {"value": 1})
     name, payload = writer.receive()
-    if name == "phx_reply" and payload["status"] == "error":  # the templates of 0.3 take only a bare number
-        writer.send("3", "add", 1)
-        name, payload = writer.receive()
     assert name != "phx_reply" or payload["status"] == "ok", payload
     received = dict([(name, payload), writer.receive()])  # the reply and the event, in any order
     assert received["phx_reply"]["status"] == "ok" and received["changed"]["total"] == total + 1, received

@@ -7,21 +7,22 @@
 # shellcheck source=tests/project/deploy/machines.sh
 . "$sources/tests/project/deploy/machines.sh"
 build=$(realpath "${BUILD:-$sources/build/release}")
+previous=$("$sources/scripts/test/previous-release.sh")
 
 # ---- Helpers ----
 
-# Builds the packages of release 0.3 once, without optimization to save time.
+# Builds the packages of the previous release once, without optimization to save time.
 old_packages() {
-    [ ! -d "$kept/0.3" ] || return 0
-    step "Building the packages of release 0.3"
-    old="$dir/0.3"
+    [ ! -d "$kept/$previous" ] || return 0
+    step "Building the packages of release $previous"
+    old="$dir/$previous"
     mkdir "$old"
-    quietly git -C "$sources" archive --output "$old.tar" "$("$sources/scripts/test/release-commit.sh" 0.3)"
+    quietly git -C "$sources" archive --output "$old.tar" "$("$sources/scripts/test/release-commit.sh" "$previous")"
     tar -x -C "$old" -f "$old.tar"
     quietly cmake -S "$old" --preset release -D MESH_TESTS=OFF -D MESH_WERROR=OFF -D CMAKE_C_FLAGS_RELWITHDEBINFO=-DNDEBUG
     quietly cmake --build "$old/build/release" --target mesh mesh_gateway mesh_archive mesh_man
-    quietly "$old/scripts/deb.sh" "$old/build/release" "$old/build/deb"
-    mv "$old/build/deb" "$kept/0.3"
+    quietly "$old/scripts/package/deb.sh" "$old/build/release" "$old/build/deb"
+    mv "$old/build/deb" "$kept/$previous"
 }
 
 # Boots a new machine with the user tester, who has sudo and the packages.
@@ -112,24 +113,29 @@ case_lint() {
 
 case_upgrade() {
     old_packages
-    step "Release 0.3, with its units copied by hand"
+    step "Release $previous, with copies of its units in /etc"
     start old
-    cp -r "$kept/0.3" "$dir/old/home/tester/"
-    run old "sudo apt-get install --yes ./0.3/*.deb
-        sudo adduser --system --group --no-create-home mesh
-        sudo mkdir /etc/mesh
-        sudo cp /usr/share/doc/mesh/deploy/systemd/*.service /etc/systemd/system/"
+    cp -r "$kept/$previous" "$dir/old/home/tester/"
+    run old "sudo apt-get install --yes ./$previous/*.deb
+        sudo cp /usr/lib/systemd/system/mesh*.service /etc/systemd/system/"
     single_node old
+    run old "make -C votes test"
     run old "sudo systemctl enable --now mesh-epmd mesh@votes"
     counts old
 
-    step "The upgrade restarts nothing, and keeps the units, the module's binary and its state"
+    step "The upgrade restarts nothing, and keeps the units and the library of the previous release"
     pid=$(property old MainPID)
     run old "$(page install)"
     has "mesh@votes.service runs the previous program"
     has "/etc/systemd/system/mesh@.service takes precedence"
     [ "$(property old MainPID)" = "$pid" ] || fail "the upgrade has restarted the node"
     counts old
+    run old "cd votes; ./votes_test"
+
+    step "The module is refused until it is rebuilt, and then finds its state"
+    run old "if timeout 60 mesh run --module /opt/votes/votes.so --capability votes; then false; fi"
+    has "[Rr]ebuild"
+    run old "make -C votes clean; make -C votes test; sudo install votes/votes.so /opt/votes/votes.so"
     run old "sudo systemctl restart mesh@votes"
     run old "sudo cmp /proc/$(property old MainPID)/exe /usr/bin/mesh"
     counts old
@@ -260,6 +266,6 @@ case_prefixes() {
 [ $# -gt 0 ] || set -- lint upgrade guide prefixes
 # The tools of the cases, and the packages' dependencies. deb_test.sh checks that the declared ones suffice.
 machine_root sudo curl gcc libc6-dev make cmake pkg-config postgresql nginx \
-    libuv1-dev libssl-dev libc-ares-dev libyaml-0-2 libedit2 libjansson4 libsqlite3-0 libpq5 libcurl4
+    libuv1-dev libssl-dev libc-ares-dev libsqlite3-dev zlib1g-dev libyaml-0-2 libedit2 libjansson4 libpq5 libcurl4
 quietly "$sources/scripts/package/deb.sh" "$build" "$dir/debs"
 for name; do "case_$name"; done

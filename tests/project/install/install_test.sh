@@ -53,7 +53,6 @@ for compiler in "gcc -std=c11" "clang -std=c11" "g++ -std=c++17 -x c++" "clang++
     # shellcheck disable=SC2086 # lists of words
     $compiler $warnings "$outside/counter.c" $flags -o "$program" || fail "$compiler"
     readelf -d "$program" | grep -q 'NEEDED.*\[libmesh\.so\.1\]' || fail "$program is not linked with libmesh.so.1"
-    readelf -V "$program" | grep -q 'Name: MESH_0\.1' || fail "$program needs no version of the symbols"
     check "$program"
 done
 # shellcheck disable=SC2086 # a list of words

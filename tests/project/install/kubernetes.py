@@ -95,7 +95,6 @@ check(env["NODE"] == "mesh@mesh-0.mesh.prod.svc.cluster.local", f"the node's nam
 command, config, *flags = map(expand, container["args"])
 check(command == "run" and config == f"--config={env.get('MESH_CONFIG')}" and env.get("MESH_NAME") == env["NODE"],
       "commands in the pod find the node without flags")
-check("wait-for-dns" not in settings, "pods of 0.4, which read the ConfigMap during an update, know all its keys")
 
 Path("secret").touch(0o600)
 Path("secret").write_text("0123456789abcdef" * 4)

@@ -1,6 +1,6 @@
 #!/bin/sh
-# The number of mesh/version.h shows in what is installed and in the changelog, find_package accepts requests for earlier
-# releases, and a module finds every function, in the program and in the shared library.
+# The number of mesh/version.h shows in what is installed and in the changelog, find_package accepts requests for the
+# previous release, and a module finds every function, in the program and in the shared library.
 #   version_test.sh MESH BUILD-FOLDER
 root=$(cd "$(dirname "$0")/../../.." && pwd)
 # shellcheck source=tests/support/lib.sh
@@ -40,7 +40,7 @@ request() {
     echo "find_package(mesh $2 REQUIRED PATHS $libdir/cmake NO_DEFAULT_PATH)" >>CMakeLists.txt
     run "$1" cmake -S . -B user -G Ninja
 }
-for version in 0.1 0.6 "${release%.*}" "$release EXACT"; do request 0 "$version"; done
+for version in "$("$root/scripts/test/previous-release.sh")" "${release%.*}" "$release EXACT"; do request 0 "$version"; done
 request 1 "$(echo "$release" | awk -F . '{ print $1 "." $2 + 1 }')"
 has_error "version: $release"
 

@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.20)
 project(outside C)
 set(CMAKE_C_STANDARD 11)
-find_package(mesh 0.1 REQUIRED)
+find_package(mesh 0.6 REQUIRED)
 
 add_executable(counter counter.c)
 target_link_libraries(counter PRIVATE mesh::mesh)
