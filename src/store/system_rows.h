@@ -1,8 +1,8 @@
 /* System rows: what Mesh itself keeps in a store, apart from the rows of any process.
  *
- * They are the rows of one reserved process, which has no state and is never due, so no listing shows it, and older
- * versions ignore it. Its capability begins with a NUL, as no real name can. Like any process it is saved by
- * compare-and-swap. Thread-safe and blocking.
+ * They are the rows of one reserved process, which has no state and is never due, so no listing shows it. Its
+ * capability begins with a NUL, as no real name can. Like any process it is saved by compare-and-swap. Thread-safe and
+ * blocking.
  *
  * The records of schemas have further processes of that capability: actor/durable/schemas/schema_rows.h. */
 #ifndef STORE_SYSTEM_ROWS_H

@@ -368,7 +368,7 @@ static int file_open(const char *where, void **context, store_reason *why)
     return file_open_from(where, DATABASE_FORMAT, context, why);
 }
 
-/* Commands open a store this way. It keeps format 2, so that the node of an earlier version can start again. */
+/* Commands open a store this way. It keeps format 2, because the upgrade is one-way and needs room for a copy. */
 static int file_open_existing(const char *where, void **context, store_reason *why)
 {
     struct stat s;

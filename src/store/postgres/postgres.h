@@ -52,7 +52,7 @@ struct postgres_findings {
 struct postgres_table_access {
     bool is_wanted; /* the store was opened to be written, and created if necessary */
     bool can_read, can_write;
-    bool has_load_function; /* mesh_load_parts, which release 0.5 has added; it implies can_read */
+    bool has_load_function; /* mesh_load_parts, which a store of 0.4 lacks; it implies can_read */
     store_reason why_not;   /* unless can_write */
 };
 

@@ -206,8 +206,8 @@ void postgres_delete_writers(struct postgres *p)
     pq.clear(postgres_run(p, p->conn, statement, &params, NULL, &why));
 }
 
-/* A node that misses its row reports lost commits, and releases before 0.6 mark theirs only when they use them. Hence
- * the long wait. */
+/* A node that misses its row reports lost commits, and a node cannot mark its row while it is suspended or cut off.
+ * Hence the long wait. */
 static const char postgres_expire_sql[] =
     "WITH u AS (UPDATE mesh_writers SET seen=now() WHERE writer&$1 IN ($2, $3) AND seen<now()-interval '1 hour'),"
     " w AS (DELETE FROM mesh_writers WHERE writer&$1 NOT IN ($2, $3) AND seen<now()-interval '1 year' RETURNING "

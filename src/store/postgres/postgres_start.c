@@ -245,7 +245,7 @@ enum {
 static const char postgres_additions[] = POSTGRES_PATIENT
     "WITH t AS (SELECT to_regclass(n) AS o FROM unnest('{mesh_tables,mesh_table_rows,mesh_gaps,mesh_tags}'::text[]) n),"
     " f AS (SELECT to_regproc(n) AS o FROM unnest('{mesh_delete_rows,mesh_delete_ranges,mesh_commit_tables,mesh_sweep,"
-    "mesh_load,mesh_read_tables,mesh_count_table,mesh_find_tagged}'::text[]) n)"
+    "mesh_read_tables,mesh_count_table,mesh_find_tagged}'::text[]) n)"
     " SELECT " POSTGRES_HAS_TABLES " AND NOT EXISTS(SELECT FROM t, f WHERE t.o IS NULL OR f.o IS NULL)"
     "  AND (SELECT count(*) FROM pg_trigger WHERE tgrelid='mesh_states'::regclass"
     "   AND tgname IN ('mesh_forgotten', 'mesh_deleted'))=2,"

@@ -1,9 +1,10 @@
 /* The thread of the PostgreSQL store that removes the rows in gaps (sql/tables_schema.sql), and the writers of
  * killed nodes.
  *
- * It polls, because older nodes and nodes that have ended leave gaps too. All progress is in the database, so any node
- * continues the work of another. A sweep is one short transaction on a connection of the pool. After each the thread
- * pauses for as long as the sweep took, which leaves the server and the swept table to the commits half of the time. */
+ * It polls, because nodes without tables and nodes that have ended leave gaps too. All progress is in the database, so
+ * any node continues the work of another. A sweep is one short transaction on a connection of the pool. After each the
+ * thread pauses for as long as the sweep took, which leaves the server and the swept table to the commits half of the
+ * time. */
 #include "base/util/log/log.h"
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"

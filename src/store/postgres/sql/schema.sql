@@ -1,6 +1,6 @@
 -- Stored format of the PostgreSQL store. commit.sql has its functions, and tables_schema.sql adds tables and tags.
 --
--- Format 1 had no due rows, and is upgraded on open. Older nodes that have it open keep working, but cannot reopen it.
+-- Format 1 had no due rows, and is upgraded on open.
 
 -- Creates the tables of format 1 that the search_path does not find. IF NOT EXISTS would look only in its first schema,
 -- and hide the tables in a later one. What is missing is created beside the others.

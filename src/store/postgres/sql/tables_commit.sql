@@ -57,7 +57,7 @@ END $$;
 -- Follows mesh_commit in one statement, and passes on its result, `outcome`. Only the first column of an index gets
 -- "= ANY": up to version 16, the planner may leave it to a filter on a later one.
 --
--- Releases since 0.4 replace this function at each start while its text has m.row=ANY(ARRAY[b.row]), as in release 0.3.
+-- A node replaces this function at each start while its text has m.row=ANY(ARRAY[b.row]), as in a store of 0.3.
 CREATE OR REPLACE FUNCTION mesh_commit_tables(outcome int8[],
     -- An element for each table that a save changes, or one with an empty name if it changes none.
     saves int8[], owners bytea[], names bytea[], generations int8[],

@@ -126,7 +126,7 @@ BEGIN
 END $$;
 
 -- Loads the processes whose keys are in $1, each with its first $2 rows of any part. Idempotency keys (part 4) beyond
--- $3 bytes have no value. Only releases before 0.5 call this function.
+-- $3 bytes have no value. Nothing calls this function, but a node of 0.6 uses tables and tags only if it exists.
 CREATE OR REPLACE FUNCTION mesh_load(bytea[], int8, int8)
 RETURNS TABLE(a int8, b int8, c int8, d int8, e bytea, f bytea, g int8, h int8)
 STABLE LANGUAGE plpgsql @POSTGRES_INDEXED@ AS $$

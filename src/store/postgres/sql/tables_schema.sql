@@ -1,5 +1,5 @@
 -- Stored format of tables and tags. They are additions to format 2 (schema.sql) that alter none of its tables or
--- functions, so nodes that do not know them keep working. The other tables_*.sql files have their functions.
+-- functions, so a node that cannot use them keeps working. The other tables_*.sql files have their functions.
 --
 -- Only a commit that holds a process's row in mesh_states changes its tables. The sweeper is the one other writer, and
 -- touches only tables with gaps. Both lock such a table's row in mesh_tables first. The sweeper locks at most one, and

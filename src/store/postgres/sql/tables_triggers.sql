@@ -1,6 +1,6 @@
 -- The triggers on mesh_states that drop the tables and tags of a process that is forgotten or deleted, by any node.
 
--- The function runs with its owner's privileges, because the role of an older node may have none on the additions.
+-- The function runs with its owner's privileges, because the role of a node may have none on the additions.
 -- Therefore no other role may attach it to a table. If the additions were dropped, it does nothing.
 CREATE OR REPLACE FUNCTION mesh_forget_tables()
 RETURNS trigger SECURITY DEFINER SET search_path = pg_catalog, pg_temp LANGUAGE plpgsql @POSTGRES_INDEXED@ AS $$

@@ -1,5 +1,5 @@
-/* Tests of tables and tags that only concern PostgreSQL: gaps and their sweeper, query plans, the pool, roles, and
- * nodes of release 0.2. Each test begins with the store that such a node creates, which the role "app" owns. */
+/* Tests of tables and tags that only concern PostgreSQL: gaps and their sweeper, query plans, the pool, and roles.
+ * Each test begins with a store of release 0.2, which the role "app" owns. */
 #include "unit/store/postgres/postgres_tables.h"
 
 #include <pthread.h>
@@ -766,10 +766,10 @@ static void a_queued_load_of_many_rows_gets_a_query_of_its_own(void **state)
     sem_destroy(&done);
 }
 
-/* ---- Roles, and older nodes ---- */
+/* ---- Roles ---- */
 
-/* A role without privileges on the additions sends the same statements as an older node. */
-static struct store *open_old_node(void)
+/* Opens the store as a role that has no privileges on the additions. */
+static struct store *open_without_tables(void)
 {
     server_ask("REVOKE ALL ON mesh_tables, mesh_table_rows, mesh_gaps, mesh_tags FROM clerk");
     struct store *store = open_as("clerk");
@@ -830,13 +830,11 @@ static void a_load_reads_only_the_marks_that_it_needs(void **state)
                " FROM generate_series(1, 5000) i; DROP FUNCTION mesh_load_parts");
     for (int i = 0; i < 3; i++) { /* the state, the number, the attempt, STORE_MORE_MARKS, and the generation */
         const long before = count_rows_read(), failures = count_rollbacks();
-        load_few_marks(i == 2 ? open_old_node() : open_as(i == 0 ? "clerk" : "app"), i == 2 ? 4 : 5);
+        load_few_marks(i == 2 ? open_without_tables() : open_as(i == 0 ? "clerk" : "app"), i == 2 ? 4 : 5);
         assert_in_range(count_rows_read() - before, 1, READ_MAX);
         assert_true(i > 0 || count_rollbacks() == failures); /* it has tried no DDL */
         assert_string_equal(server_ask("SELECT count(to_regproc('mesh_load_parts'))"), i == 0 ? "0" : "1");
     }
-    assert_string_equal(server_ask("SELECT count(*) FROM mesh_load(ARRAY(SELECT key FROM mesh_states), 1001, 0)"),
-                        "303");
 }
 
 static void a_load_without_its_function_reads_no_rows_of_large_processes(void **state)
@@ -875,7 +873,7 @@ static void loads_outlast_their_function(void **state)
     close_store(store);
 }
 
-static void an_older_node_keeps_and_forgets_tables(void **state)
+static void a_node_without_tables_keeps_and_forgets_them(void **state)
 {
     (void)state;
     server_ask("SET client_min_messages=error; CREATE PUBLICATION everything FOR ALL TABLES");
@@ -885,31 +883,38 @@ static void an_older_node_keeps_and_forgets_tables(void **state)
         fill(store, ids[i], 3);
     put(0, "row");
     save(store, "stateless");
-    struct store *old = open_old_node();
-    assert_int_equal(step_do(old, "kept", 1, "new"), MESH_OK);
+    struct store *plain = open_without_tables();
+    assert_int_equal(step_do(plain, "kept", 1, "new"), MESH_OK);
     add_row(STORE_MARK, "sender", "1");
-    save_as(old, "stateless", 0, MESH_OK);
+    save_as(plain, "stateless", 0, MESH_OK);
     assert_true(scan_rows(store) == 10 && find_tagged(store, false) == 3);
 
-    step_save(old, &(struct store_save){.of = step_id("deleted"), .expected = step_version(1)}, MESH_OK);
+    step_save(plain, &(struct store_save){.of = step_id("deleted"), .expected = step_version(1)}, MESH_OK);
     add_row(STORE_STATE, "", NULL);
-    save_as(old, "forgotten", 0, MESH_OK);
+    save_as(plain, "forgotten", 0, MESH_OK);
     add_row(STORE_STATE, "", NULL);
-    save_as(old, "stateless", 0, MESH_OK);
-    assert_int_equal(step_do(old, "forgotten", 2, "again"), MESH_OK);
+    save_as(plain, "stateless", 0, MESH_OK);
+    assert_int_equal(step_do(plain, "forgotten", 2, "again"), MESH_OK);
     assert_true(scan_rows(store) == 3 && list_rows(store, "kept") == 3 && find_tagged(store, false) == 1);
-    assert_true(scan_rows(old) == -1 && list_rows(old, "kept") == -1); /* and not "none" */
+    assert_true(scan_rows(plain) == -1 && list_rows(plain, "kept") == -1); /* and not "none" */
     assert_string_equal(server_ask("SELECT format FROM mesh_store"), "2");
 
     server_ask("DROP PUBLICATION everything");
-    server_ask(old_schema); /* as when an older node finds its function missing */
-    fill(store, "later", 1);
-    step_save(old, &(struct store_save){.of = step_id("later"), .expected = step_version(1)}, MESH_OK);
-    assert_int_equal(scan_rows(store), 3);
+    server_ask("DROP TABLE mesh_tables, mesh_table_rows, mesh_gaps, mesh_tags");
+    step_save(plain, &(struct store_save){.of = step_id("kept"), .expected = step_version(2)}, MESH_OK);
+    close_store(plain);
+    close_store(store);
+}
 
-    server_ask("DROP TABLE mesh_tables, mesh_table_rows, mesh_gaps, mesh_tags"); /* after a roll-back */
-    step_save(old, &(struct store_save){.of = step_id("kept"), .expected = step_version(2)}, MESH_OK);
-    close_store(old);
+static void only_the_previous_release_needs_mesh_load(void **state)
+{
+    (void)state;
+    close_store(open_as("app"));
+    server_ask("DROP FUNCTION mesh_load"); /* which fails unless this release has created it */
+    struct store *store = open_as("clerk");
+    assert_null(store_lacks_tables(store));
+    fill(store, "a", 2);
+    assert_int_equal(list_rows(store, "a"), 2);
     close_store(store);
 }
 
@@ -1051,7 +1056,8 @@ int postgres_tables_run_tests(void)
         cmocka_unit_test_setup(a_load_reads_only_the_marks_that_it_needs, reset),
         cmocka_unit_test_setup(a_load_without_its_function_reads_no_rows_of_large_processes, reset),
         cmocka_unit_test_setup(loads_outlast_their_function, reset),
-        cmocka_unit_test_setup(an_older_node_keeps_and_forgets_tables, reset),
+        cmocka_unit_test_setup(a_node_without_tables_keeps_and_forgets_them, reset),
+        cmocka_unit_test_setup(only_the_previous_release_needs_mesh_load, reset),
         cmocka_unit_test_setup(a_role_that_cannot_add_tables_still_saves, reset),
         cmocka_unit_test_setup(a_refused_change_of_the_schema_is_explained_behind_a_pooler_of_statements, reset),
         cmocka_unit_test_setup(nodes_add_tables_together_during_a_dump, reset),
