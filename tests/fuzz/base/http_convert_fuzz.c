@@ -11,9 +11,8 @@ static void check_plain(mesh_bytes input, mesh_buf *term, mesh_buf *json, mesh_b
     mesh_reason reason;
     const int rc = convert_read_plain(input, term, &reason);
     if (rc != MESH_OK) {
-        const bool has_nul = input.len > 0 && memchr(input.data, 0, input.len) != NULL; /* convert_read skips some */
         if (reason.text[0] == '\0' || term->len != 0 ||
-            (rc == MESH_EBADTERM && !has_nul && convert_read(input, term, &reason) == MESH_OK))
+            (rc == MESH_EBADTERM && convert_read(input, term, &reason) == MESH_OK))
             abort();
     } else if (mesh_term_check(term->data, term->len, NULL, NULL) != MESH_OK ||
                convert_write_plain(mesh_buf_term(term), json) != MESH_OK ||
