@@ -19,6 +19,7 @@
 #include "base/util/siphash.h"
 #include "base/util/threads/lock.h"
 #include "base/util/threads/threads.h"
+#include "base/util/utf8.h"
 
 enum { ZONES_SLOTS = 1024, ZONES_PATH_SIZE = 1024, ZONES_SOURCE_MAX = 1 << 20, ZONES_HOPS_MAX = 8 };
 enum { ZONES_WAIT_MS = 1000 };
@@ -50,20 +51,15 @@ struct zone_link {
     mesh_bytes line, target, name; /* the line includes its newline */
 };
 
-static bool zone_links_is_space(char c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 /* Consumes and returns the next field of a line. The field is empty at the line's end, and at a comment. */
 static mesh_bytes zone_links_take_field(mesh_bytes *line)
 {
     const char *text = line->data;
     size_t begin = 0;
-    while (begin < line->len && zone_links_is_space(text[begin]))
+    while (begin < line->len && utf8_is_space(text[begin]))
         begin++;
     size_t end = begin;
-    while (end < line->len && !zone_links_is_space(text[end]) && text[end] != '#')
+    while (end < line->len && !utf8_is_space(text[end]) && text[end] != '#')
         end++;
     *line = (mesh_bytes){text + end, line->len - end};
     return (mesh_bytes){text + begin, end - begin};

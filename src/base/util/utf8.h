@@ -49,6 +49,11 @@ static inline bool utf8_is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
+static inline bool utf8_is_space(char c)
+{
+    return c == ' ' || (c >= '\t' && c <= '\r');
+}
+
 static inline bool utf8_is_ascii_alnum(char c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || utf8_is_digit(c);

@@ -19,11 +19,6 @@ struct hosts_file_reader {
     size_t line;
 };
 
-static bool hosts_file_is_space(char c)
-{
-    return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f' || c == '\v';
-}
-
 bool hosts_file_valid(mesh_bytes text)
 {
     const char *p = text.data;
@@ -37,7 +32,7 @@ bool hosts_file_valid(mesh_bytes text)
 static void hosts_file_skip_space(struct hosts_file_reader *c)
 {
     bool comment = false;
-    for (; c->at < c->end && (comment || *c->at == '%' || hosts_file_is_space(*c->at)); c->at++) {
+    for (; c->at < c->end && (comment || *c->at == '%' || utf8_is_space(*c->at)); c->at++) {
         comment = (comment || *c->at == '%') && *c->at != '\n';
         c->line += *c->at == '\n';
     }
@@ -72,7 +67,7 @@ static bool hosts_file_take_dot(struct hosts_file_reader *c)
     if (c->at == c->end || *c->at != '.')
         return false;
     c->at++;
-    return c->at == c->end || hosts_file_is_space(*c->at) || *c->at == '%';
+    return c->at == c->end || utf8_is_space(*c->at) || *c->at == '%';
 }
 
 static bool hosts_file_listed(const mesh_bytes *hosts, size_t count, mesh_bytes host)
