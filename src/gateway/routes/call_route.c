@@ -3,10 +3,8 @@
  * A call suspends its exchange. The completion callback, on a worker, stores the reply and resumes it; the loop thread,
  * whose stack is deep enough, encodes it as JSON. A client's disconnect does not cancel a call.
  *
- * Before release 0.4, a process compares the payloads of an idempotency key byte for byte, but the order of members has
- * no meaning in JSON. So a call with a key is sent with its members sorted. If the key is known with another payload,
- * the call is repeated with the members as they came, which is how releases before 0.3 stored it. Their gateways do not
- * sort, so while one is in the cluster, the two attempts change places. */
+ * The order of members has no meaning in JSON, but it decides the bytes of the payload. A key that release 0.3 has
+ * stored matches only the same bytes, so a call with a key is sent with its members sorted, as it was then. */
 #include <string.h>
 
 #include <mesh/endpoint.h>
@@ -89,15 +87,7 @@ static int call_route_read_body(struct exchange *x, mesh_buf *payload, mesh_reas
         return (x->key.len == 0 ? convert_read_plain : convert_read_plain_sorted)(json, payload, reason);
     if (x->key.len == 0)
         return convert_read(json, payload, reason);
-    const int rc = convert_read_sorted(json, payload, &reordered, reason);
-    if (rc != MESH_OK || !reordered)
-        return rc;
-    if (!http_has_earlier_nodes(x->server))
-        return convert_read(json, &x->as_sent, reason);
-    if (mesh_buf_append(&x->as_sent, payload->data, payload->len) != MESH_OK)
-        return MESH_ENOMEM;
-    mesh_buf_clear(payload);
-    return convert_read(json, payload, reason);
+    return convert_read_sorted(json, payload, &reordered, reason);
 }
 
 /* A typed request comes here again after it has waited for the catalog, so it keeps its body until it is sent. */
@@ -122,14 +112,8 @@ static void call_route_begin(struct exchange *x)
 
 static void call_route_on_other_payload(struct exchange *x)
 {
-    if (x->as_sent.len == 0) {
-        exchange_reject(x, 422, mesh_error_name(x->error), "this Idempotency-Key was used with another body");
-        exchange_respond_refusal(x);
-        return;
-    }
-    mesh_buf_clear(&x->reply);
-    call_route_call(x, mesh_buf_term(&x->as_sent));
-    mesh_buf_clear(&x->as_sent);
+    exchange_reject(x, 422, mesh_error_name(x->error), "this Idempotency-Key was used with another body");
+    exchange_respond_refusal(x);
 }
 
 static void call_route_respond(struct exchange *x)

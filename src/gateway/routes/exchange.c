@@ -247,7 +247,6 @@ struct exchange *exchange_create(struct http_server *server, struct connection *
     x->request = request;
     mesh_buf_init(&x->reply);
     mesh_buf_init(&x->body);
-    mesh_buf_init(&x->as_sent);
     mesh_buf_init(&x->json);
     x->refusal.status = 0;
     x->target.kind = TARGET_NONE;
@@ -325,7 +324,6 @@ static void exchange_end(void *exchange)
     catalog_release(x->catalog);
     mesh_buf_fini(&x->reply);
     exchange_drop_body(x);
-    mesh_buf_fini(&x->as_sent);
     mesh_buf_fini(&x->json);
     recycler_give(&connection_loop(x->connection)->exchanges, x);
     atomic_fetch_sub_explicit(&server->open, 1, memory_order_relaxed);

@@ -57,7 +57,6 @@ struct http_server {
     atomic_size_t bodies_bytes; /* total of buffered request bodies */
     _Atomic uint64_t rejected;  /* connections over the limit */
     _Atomic uint64_t responses[METRICS_STATUSES];
-    _Atomic uint64_t earlier; /* the cache of http_has_earlier_nodes: twice its http_now_s, plus the answer */
 
     /* Suspended exchanges. The release decrement in exchange_resume pairs with the acquire load in http_stop, which
      * then frees the server. Workers write it, so it is not on the cache line of the loops' counters. */
@@ -92,7 +91,6 @@ struct exchange {
     mesh_buf reply; /* a term, or empty */
     char answered_by[MESH_NAME_SIZE];
     mesh_buf body;
-    mesh_buf as_sent;            /* the payload of a call with a key, if its members were not in sorted order */
     mesh_buf json;               /* the body of the response */
     struct http_refusal refusal; /* status is 0 unless the request was rejected */
     struct target target;
@@ -112,9 +110,6 @@ void http_unlock(struct http_server *server);
 
 /* Reads the node's health, or the server's own start or stop. Requires the lock. */
 void http_read_health(struct http_server *server, mesh_health *health);
-
-/* Returns true if, at most a second ago, the cluster had a node of an earlier release. Takes the lock. */
-bool http_has_earlier_nodes(struct http_server *server);
 
 /* ---- Defined in exchange.c ---- */
 

@@ -70,19 +70,6 @@ void http_set_health(struct http_server *server, const mesh_health *health)
     pthread_rwlock_unlock(&server->lock);
 }
 
-bool http_has_earlier_nodes(struct http_server *server)
-{
-    const uint64_t now_s = http_now_s(), cached = atomic_load_explicit(&server->earlier, memory_order_relaxed);
-    if (cached / 2 == now_s)
-        return cached % 2 != 0;
-    mesh_cluster_stats stats = {.size = sizeof stats};
-    const bool found = http_lock(server) != HTTP_CLOSED && mesh_cluster_stats_read(server->node, &stats) == MESH_OK &&
-                       stats.earlier_nodes > 0;
-    http_unlock(server);
-    atomic_store_explicit(&server->earlier, 2 * now_s + found, memory_order_relaxed);
-    return found;
-}
-
 /* Lists many capabilities less often, so that an idle server stays cheap. */
 static void http_note_capabilities(struct http_server *server)
 {

@@ -274,8 +274,8 @@ TEST(equivalent_keys_and_bodies_are_repeats)
     pays(w, "c", "{\"add\":1,\"x\":[{\"p\":2,\"q\":1}]}", "4\n");
     assert_int_equal(ask(w, "POST /call/lab/Till/1", JSON "Idempotency-Key: c\r\n", "{\"x\":1,\"add\":1}"), 422);
 
-    /* Earlier releases sent the members in the client's order. */
-    pays_directly(w, "d", "{\"x\":0,\"add\":1}", "5");
+    /* The payload has the members in sorted order, as in stored keys. */
+    pays_directly(w, "d", "{\"add\":1,\"x\":0}", "5");
     pays(w, "d", "{\"x\":0,\"add\":1}", "5\n");
 
     /* A program's keys are compared byte for byte. Earlier releases stored headers in the same way. */
