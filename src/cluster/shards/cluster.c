@@ -270,8 +270,6 @@ void cluster_read_stats(const struct cluster *c, struct cluster_stats *stats)
         stats->releasing += cap->releasing;
         stats->awaited += cap->busy_remote;
     }
-    for (uint16_t slot = 1; slot < c->member_count; slot++) {
+    for (uint16_t slot = 1; slot < c->member_count; slot++)
         stats->handoffs_queued += c->members[slot].out.count;
-        stats->earlier += is_ready(c, slot) && !cluster_supports(c, slot, CLUSTER_CLIENTS);
-    }
 }

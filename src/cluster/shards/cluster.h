@@ -499,7 +499,6 @@ struct cluster_stats {
     bool joins;         /* this node has found an older cluster, and has not joined it yet */
     uint32_t linked;    /* the number of C peers whose hello has arrived */
     uint32_t vacancies; /* lost peers that no new node has replaced yet */
-    uint32_t earlier;   /* linked C peers of an earlier release, which lack CLUSTER_CLIENTS */
     uint32_t capabilities;
     uint32_t held, claiming, releasing; /* numbers of shards in these states */
     bool synced;                        /* this node is linked to all of its peers' peers (rule 3) */

@@ -303,7 +303,6 @@ void junction_stats(struct junction *j, mesh_cluster_stats *stats)
         membership_read_stats(j->node->membership, &m);
     *stats = (mesh_cluster_stats){.size = sizeof *stats,
                                   .nodes = m.links,
-                                  .earlier_nodes = m.cluster.earlier,
                                   .held = m.cluster.held,
                                   .claiming = m.cluster.claiming,
                                   .leaving = m.cluster.releasing,

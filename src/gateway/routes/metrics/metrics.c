@@ -57,7 +57,6 @@ static const struct stat_def metrics_of_cluster[] = {
                     "Connections established with the old cookie."),
     METRICS_CLUSTER(plain_links, "cluster_plain_links", "Links without TLS."),
     METRICS_CLUSTER(plain_allowed, "cluster_plain_allowed", "1 if links without TLS are allowed beside TLS."),
-    METRICS_CLUSTER(earlier_nodes, "cluster_earlier_nodes", "Connected C nodes of releases before live clients."),
     METRICS_CLUSTER(differing_views, "cluster_differing_views",
                     "Elixir Mesh nodes whose view differs from this node's."),
     METRICS_CLUSTER(unheeded, "cluster_unheeded_total", "Requests that Elixir Mesh nodes did not carry out."),
