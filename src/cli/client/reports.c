@@ -137,9 +137,8 @@ const char *table_state_of(mesh_term info, mesh_term health)
         for (enum mesh_health_state state = MESH_HEALTH_SERVING + 1; mesh_health_name(state) != NULL; state++)
             if (bytes_equal_text(name, mesh_health_name(state)))
                 return mesh_health_name(state);
-    const bool refused = mesh_match(info, "%{refused: true}") == MESH_OK; /* older nodes lack the key */
-    bool draining, drained;
-    if (mesh_match(info, "%{draining: ~o, drained: ~o}", &draining, &drained) != MESH_OK)
+    bool draining, drained, refused;
+    if (mesh_match(info, "%{draining: ~o, drained: ~o, refused: ~o}", &draining, &drained, &refused) != MESH_OK)
         return NULL;
     return drained ? "drained" : draining ? "draining" : refused ? "refused" : "up";
 }
@@ -168,29 +167,7 @@ static bool report_put_rotation(struct columns *t, mesh_term peers)
     return true;
 }
 
-/* Releases 0.1, 0.2 and 0.3 all report the version 0.1.0. */
-static bool report_is_unnumbered(const struct view_node *s)
-{
-    return s->answered && mesh_match(mesh_buf_term(&s->value), "%{version: \"0.1.0\"}") == MESH_OK;
-}
-
-bool table_release_is_ambiguous(const struct view_node *node)
-{
-    return report_is_unnumbered(node) && mesh_match(mesh_buf_term(&node->value), "%{old_cookie: _}") != MESH_OK;
-}
-
-/* Returns the release of an unnumbered node. */
-static const char *report_infer_release(const struct view_node *s, const struct view *probe)
-{
-    if (!table_release_is_ambiguous(s))
-        return "0.3.0";
-    const struct view_node *asked = view_find(probe, s->name);
-    if (asked != NULL && asked->answered)
-        return "0.2.0";
-    return asked != NULL && admin_client_is_undefined(mesh_buf_term(&asked->value)) ? "0.1.0" : "<0.3.0";
-}
-
-/* Appends the capabilities that a node has registered, or no value if the reply is of an older release. */
+/* Appends the capabilities that a node has registered, or no value if the reply is malformed. */
 static void report_put_registered(struct columns *t, const char *node, mesh_term capabilities)
 {
     mesh_bytes names[MESH_CLUSTER_CAPABILITIES_MAX], name, registrant;
@@ -210,10 +187,9 @@ static void report_put_registered(struct columns *t, const char *node, mesh_term
         columns_none(t);
 }
 
-struct columns *table_nodes(const struct view *view, const struct view *health, const struct view *probe,
-                            mesh_term capabilities)
+struct columns *table_nodes(const struct view *view, const struct view *health, mesh_term capabilities)
 {
-    enum { FIRST_FIELD = 3, VERSION_FIELD = 3, CAPABILITIES_FIELD = 7, FIRST_ROTATION = 8 };
+    enum { FIRST_FIELD = 3, CAPABILITIES_FIELD = 7, FIRST_ROTATION = 8 };
     struct report_column columns[REPORT_COLUMNS_MAX] = {{.heading = "node"},
                                                         {.heading = "kind"},
                                                         {.heading = "state"},
@@ -245,8 +221,6 @@ struct columns *table_nodes(const struct view *view, const struct view *health, 
                 report_put_registered(t, s->name, capabilities);
             else if (!s->answered || (c >= FIRST_ROTATION && !report_find_rotation(s, columns[c].key, &peers)))
                 columns_none(t);
-            else if (c == VERSION_FIELD && report_is_unnumbered(s))
-                columns_text(t, mesh_str(report_infer_release(s, probe)));
             else if (!report_put_cell(t, &columns[c], info))
                 return report_discard(t);
     }
@@ -349,7 +323,7 @@ struct columns *table_stats(const struct view *view, bool full)
         columns_text(t, mesh_str(s->name));
         for (const struct report_column *c = &columns[1]; c->heading != NULL; c++)
             if (!s->answered || !report_put_cell(t, c, mesh_buf_term(&s->value)))
-                columns_none(t); /* older nodes lack some fields, and a capability has no "cluster" */
+                columns_none(t); /* a capability has no "cluster" */
     }
     return t;
 }

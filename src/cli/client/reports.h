@@ -6,17 +6,12 @@
 
 #include "cli/client/client.h"
 
-/* Returns a node's state from its replies: "up", or the state of /health. health is nil for an older node. */
+/* Returns a node's state from its replies: "up", or the state of /health. health is nil if none has come. */
 const char *table_state_of(mesh_term info, mesh_term health);
 
-/* Whether the node's `info` reply is of release 0.1 or 0.2, which differ in that only 0.2 has `crashing`. */
-bool table_release_is_ambiguous(const struct view_node *node);
-
-/* Formats `info` replies: one row per node, including unresponsive nodes. health and probe have the same nodes or none;
- * probe has the replies to `crashing` of those whose release is ambiguous. BEAM nodes get their capabilities from a
- * `capabilities` reply, which may be empty. */
-struct columns *table_nodes(const struct view *view, const struct view *health, const struct view *probe,
-                            mesh_term capabilities);
+/* Formats `info` replies: one row per node, including unresponsive nodes. health has the same nodes or none. BEAM nodes
+ * get their capabilities from a `capabilities` reply, which may be empty. */
+struct columns *table_nodes(const struct view *view, const struct view *health, mesh_term capabilities);
 
 struct columns *table_capabilities(mesh_term capabilities);
 

@@ -34,7 +34,6 @@ static const char cli_nodes_description[] =
     "\"connected\", with the capabilities that they have registered in Elixir Mesh. If a node does not respond,\n"
     "it is shown as \"no answer\" and the exit code is 1. The state of any other is \"up\" or that of /health,\n"
     "such as store_unreachable; mesh doctor has the details.\n"
-    "The version is the node's release of Mesh, also for 0.2 and 0.3, which call themselves 0.1.0.\n"
     "While nodes run with --allow-plain or --old-cookie, the columns plain and old_cookie list the peers whose\n"
     "links have no TLS, or were made with the old cookie.\n";
 
@@ -54,15 +53,10 @@ static int cli_nodes_run(struct invocation *in)
     if (cli_nodes_query_capabilities(&in->view, c, &capabilities) != EXIT_DONE)
         return EXIT_FAILED;
     view_query(&in->view, c, "info", client_no_args());
-    struct view probe, health;
+    struct view health;
     view_copy_nodes(&health, &in->view);
     view_query(&health, c, "health", client_no_args());
-    view_copy_nodes(&probe, &in->view);
-    for (size_t i = 0; i < probe.count; i++)
-        probe.nodes[i].silent = !table_release_is_ambiguous(&in->view.nodes[i]);
-    view_query(&probe, c, "crashing", client_no_args());
-    struct columns *t = table_nodes(&in->view, &health, &probe, mesh_buf_term(&capabilities));
-    view_fini(&probe);
+    struct columns *t = table_nodes(&in->view, &health, mesh_buf_term(&capabilities));
     view_fini(&health);
     return cli_observe_print(c, "info", t) == EXIT_DONE ? view_report_failures(&in->view, c) : EXIT_FAILED;
 }
@@ -84,24 +78,17 @@ static const char cli_capabilities_description[] =
     "are connected) or \"nodes disagree\" (nodes with a different strategy, shard count or store are excluded, as\n"
     "are Elixir nodes if it has durable processes; the logs say what to change).\n";
 
-/* Returns whether a node's list has the capability with the same view. Releases before 0.4 report only the number of
- * its nodes. */
+/* Returns whether a node's list has the capability with the same view. */
 static bool cli_capabilities_agrees(mesh_term list, mesh_bytes name, mesh_term capability)
 {
     struct item_cursor at = items_of(list);
-    uint64_t nodes[2], views[2];
+    uint64_t views[2];
     mesh_bytes other_name;
-    for (mesh_term other; items_next(&at, &other);) {
-        if (mesh_match(other, "%{name: ~b, nodes: ~u}", &other_name, &nodes[0]) != MESH_OK ||
-            !bytes_equal(other_name, name))
-            continue;
-        if (mesh_match(other, "%{differs: true}") == MESH_OK)
-            return false;
-        if (mesh_match(other, "%{view: ~u}", &views[0]) == MESH_OK &&
-            mesh_match(capability, "%{view: ~u}", &views[1]) == MESH_OK)
-            return views[0] == views[1];
-        return mesh_match(capability, "%{nodes: ~u}", &nodes[1]) == MESH_OK && nodes[0] == nodes[1];
-    }
+    for (mesh_term other; items_next(&at, &other);)
+        if (mesh_match(other, "%{name: ~b, view: ~u}", &other_name, &views[0]) == MESH_OK &&
+            bytes_equal(other_name, name))
+            return mesh_match(other, "%{differs: true}") != MESH_OK &&
+                   mesh_match(capability, "%{view: ~u}", &views[1]) == MESH_OK && views[0] == views[1];
     return false;
 }
 

@@ -5,7 +5,7 @@ import {gatewaysOf} from "./clients.js";
 import {badge, element, faultCell, Summary, Table} from "./dom.js";
 import {Hour} from "./history.js";
 import {HotIds} from "./hot.js";
-import {buildsOf, recentOf, releaseOf, timesBetween} from "./usage.js";
+import {buildsOf, recentOf, timesBetween} from "./usage.js";
 import {byName, bytes, count, duration, listed, millis, NONE, path, quantile, rate, sum, text} from "./values.js";
 
 /** @typedef {{calls: number, errors: number, callTimes: Times, handlerTimes: Times}} Work */
@@ -123,7 +123,7 @@ export class Overview {
         const differing = new Set(buildsOf(builds).flatMap((build) => (build.differs ? build.nodes : [])));
         this.health = new Map(health.map(({node, value}) => [node, value]));
         for (const {node, value} of builds) {
-            const version = value ? releaseOf(value.version) : "unknown";
+            const version = value ? text(value.version) : "unknown";
             this.versions.set(node, differing.has(node) ? badge(`${version}, other build`, "warn") : version);
         }
     }

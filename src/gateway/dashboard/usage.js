@@ -117,16 +117,12 @@ export function crashGroupsOf(answers) {
 /** @typedef {{name: string, version: string, build: string, file: string, nodes: string[], differs: boolean}} Build
  * differs: other nodes have another build of this name, and this one is not the most common */
 
-/** Release 0.3 calls itself 0.1.0, and earlier ones report no builds.
- * @param {ClusterQueries["builds"]["version"]} version */
-export const releaseOf = (version) => (text(version) === "0.1.0" ? "0.3.0" : text(version));
-
 /** A program that contains the library is compared only with programs of the same name.
  * @param {ClusterQueries["builds"]} report */
 function partsOf({version, build, file, modules}) {
     const library = {
         name: `Mesh library (${text(file).replace(/.*\//, "")})`,
-        version: releaseOf(version),
+        version: text(version),
         build,
         file,
     };

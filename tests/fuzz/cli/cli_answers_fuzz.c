@@ -115,7 +115,7 @@ static void check_tables(const struct view *view, mesh_term term)
 {
     static const int64_t moved[] = {3, -1};
     struct view nodes;
-    check_table(table_nodes(view, view, view, term));
+    check_table(table_nodes(view, view, term));
     check_table(table_stats(view, false));
     check_table(table_ring(term, moved, 2));
     check_table(table_leave(term));

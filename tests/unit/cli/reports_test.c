@@ -47,7 +47,7 @@ static void view_of(struct view *view, const struct given *given, size_t count)
 
 #define INFO(draining, drained, capabilities, links)                                                                   \
     "%{name: \"x\", creation: 1, version: \"1.2.3\", uptime_ms: 61999, workers: 2, processes: 12, draining: " draining \
-    ", drained: " drained ", capabilities: " capabilities ", links: " links ", later: :added}"
+    ", drained: " drained ", refused: false, capabilities: " capabilities ", links: " links ", later: :added}"
 
 TEST(nodes_have_a_row_each)
 {
@@ -60,7 +60,7 @@ TEST(nodes_have_a_row_each)
     };
     struct view view;
     view_of(&view, given, 5);
-    expect(table_nodes(&view, &(struct view){0}, &(struct view){0}, (mesh_term){0}), false,
+    expect(table_nodes(&view, &(struct view){0}, (mesh_term){0}), false,
            "NODE  KIND  STATE      VERSION  UPTIME S  PROCESSES  LINKS  CAPABILITIES\n"
            "a@h   c     up         1.2.3          61         12      1  game chat\n"
            "b@h   beam  connected  -               -          -      -  -\n"
@@ -68,7 +68,7 @@ TEST(nodes_have_a_row_each)
            "d@h   c     drained    1.2.3          61         12      0  game\n"
            "e@h   c     no answer  -               -          -      -  -\n");
     view.count = 2;
-    expect(table_nodes(&view, &(struct view){0}, &(struct view){0}, (mesh_term){0}), true,
+    expect(table_nodes(&view, &(struct view){0}, (mesh_term){0}), true,
            "[{\"node\": \"a@h\", \"kind\": \"c\", \"state\": \"up\", \"version\": \"1.2.3\", \"uptime_s\": 61, "
            "\"processes\": 12, \"links\": 1, \"capabilities\": [\"game\", \"chat\"]},\n"
            " {\"node\": \"b@h\", \"kind\": \"beam\", \"state\": \"connected\", \"version\": null, \"uptime_s\": null, "
@@ -81,51 +81,23 @@ TEST(beam_nodes_show_what_they_have_registered)
 {
     static const struct given given[] = {{"b@h", true, NULL}, {"e@h", true, NULL}};
     struct view view;
-    mesh_buf current, older;
+    mesh_buf current, malformed;
     view_of(&view, given, 2);
     parse_new(&current,
               "[%{name: \"chat\", registered_by: [\"a@h\", \"b@h\"]}, %{name: \"game\", registered_by: [\"a@h\"]}, "
               "%{name: \"web\", registered_by: [\"b@h\"]}]");
-    parse_new(&older, "[%{name: \"chat\", nodes: 2}]");
-    expect(table_nodes(&view, &(struct view){0}, &(struct view){0}, mesh_buf_term(&current)), false,
+    parse_new(&malformed, "[%{name: \"chat\", nodes: 2}]");
+    expect(table_nodes(&view, &(struct view){0}, mesh_buf_term(&current)), false,
            "NODE  KIND  STATE      VERSION  UPTIME S  PROCESSES  LINKS  CAPABILITIES\n"
            "b@h   beam  connected  -        -         -          -      chat web\n"
            "e@h   beam  connected  -        -         -          -      \n");
     view.count = 1;
-    expect(table_nodes(&view, &(struct view){0}, &(struct view){0}, mesh_buf_term(&older)), true,
+    expect(table_nodes(&view, &(struct view){0}, mesh_buf_term(&malformed)), true,
            "[{\"node\": \"b@h\", \"kind\": \"beam\", \"state\": \"connected\", \"version\": null, \"uptime_s\": null, "
            "\"processes\": null, \"links\": null, \"capabilities\": null}]\n");
     view.count = 2;
-    mesh_buf_fini(&older);
+    mesh_buf_fini(&malformed);
     mesh_buf_fini(&current);
-    view_fini(&view);
-}
-
-#define UNNUMBERED(more)                                                                                               \
-    "%{version: \"0.1.0\", uptime_ms: 0, processes: 0, draining: false, drained: false, capabilities: [], "            \
-    "links: []" more "}"
-
-TEST(unnumbered_releases_are_told_apart)
-{
-    static const struct given infos[] = {
-        {"a@h", false, UNNUMBERED("")},
-        {"b@h", false, UNNUMBERED("")},
-        {"c@h", false, UNNUMBERED(", refused: false, plain: nil, old_cookie: nil")},
-        {"d@h", false, UNNUMBERED("")},
-    };
-    static const struct given probes[] = {
-        {"a@h", false, "{:EXIT, {:undef, []}}"}, {"b@h", false, "[]"}, {"c@h", false, NULL}, {"d@h", false, NULL}};
-    struct view view, probe;
-    view_of(&view, infos, 4);
-    view_of(&probe, probes, 4);
-    probe.nodes[0].answered = false;
-    expect(table_nodes(&view, &(struct view){0}, &probe, (mesh_term){0}), false,
-           "NODE  KIND  STATE  VERSION  UPTIME S  PROCESSES  LINKS  CAPABILITIES\n"
-           "a@h   c     up     0.1.0           0          0      0  \n"
-           "b@h   c     up     0.2.0           0          0      0  \n"
-           "c@h   c     up     0.3.0           0          0      0  \n"
-           "d@h   c     up     <0.3.0          0          0      0  \n");
-    view_fini(&probe);
     view_fini(&view);
 }
 
@@ -219,7 +191,7 @@ TEST(text_output_scales_units)
     columns_destroy(t);
     assert_non_null(strstr(text, "{\"node\": \"a@h\", \"held\": 5, \"processes\": 3, \"shards\": null, "));
     assert_non_null(strstr(text, "\"handler_p99_ns\": 12999, "));
-    assert_non_null(strstr(text, "\"post_retries\": null, \"quarantined\": null, ")); /* as from an older node */
+    assert_non_null(strstr(text, "\"post_retries\": null, \"quarantined\": null, ")); /* absent in the reply */
     assert_null(strstr(text, "b@h"));
     assert_null(strstr(text, "d@h"));
     free(text);
@@ -309,7 +281,7 @@ TEST(malformed_replies_give_no_table)
         mesh_buf_fini(&answer);
         given.answer = bad[i];
         view_of(&view, &given, 1);
-        assert_null(table_nodes(&view, &(struct view){0}, &(struct view){0}, (mesh_term){0}));
+        assert_null(table_nodes(&view, &(struct view){0}, (mesh_term){0}));
         assert_null(table_waits(&view, 0, &left_out));
         view_fini(&view);
     }

@@ -221,8 +221,7 @@ static void rules_note(struct rules_facts *facts, struct rules_fact fact)
     facts->at[facts->count++] = fact;
 }
 
-/* Release 0.3 calls itself 0.1.0. A program that contains the library is compared with those of its name and release.
- */
+/* A program that contains the library is compared with those of its name and release. */
 static void rules_note_builds(struct rules_facts *facts, const char *node, mesh_term builds)
 {
     struct rules_fact fact = {FINDING_BUILDS_DIFFER, .node = node};
@@ -233,8 +232,7 @@ static void rules_note_builds(struct rules_facts *facts, const char *node, mesh_
     const size_t folder = slash != NULL ? (size_t)(slash + 1 - (const char *)file.data) : 0;
     rules_note(facts, (struct rules_fact){
                           fact.kind, {(const char *)file.data + folder, file.len - folder}, version, fact.value, node});
-    rules_note(facts, (struct rules_fact){fact.kind, mesh_str("Mesh"), mesh_str("release"),
-                                          bytes_equal_text(version, "0.1.0") ? mesh_str("0.3.0") : version, node});
+    rules_note(facts, (struct rules_fact){fact.kind, mesh_str("Mesh"), mesh_str("release"), version, node});
     struct item_cursor modules = findings_list(builds, "modules");
     for (mesh_term item; items_next(&modules, &item);)
         if (mesh_match(item, "%{name: ~b, build: ~b}", &fact.name, &fact.value) == MESH_OK)
