@@ -157,16 +157,6 @@ static bool settings_put_item(struct setting_value *v, enum setting which, const
     return true;
 }
 
-/* Recognizes the descriptions of defaults that earlier versions of check-config printed; saved files contain them. */
-static bool settings_is_legacy_default(const struct setting_def *def, const char *text, size_t len)
-{
-    if (def->syntax == SYNTAX_SERVER)
-        return scalar_equals(text, len, "the system's");
-    if (def == &setting_defs[SETTING_GOSSIP_MULTICAST_IF])
-        return scalar_equals(text, len, "the system's choice");
-    return def == &setting_defs[SETTING_WORKERS] && scalar_equals(text, len, "one a usable core");
-}
-
 /* Recognizes spellings of the default: the description that check-config prints ("never", "no limit"), "infinity" for
  * those two (as in Elixir and systemd), and 0 for a number without a numeric default. Never matches a secret. */
 static bool settings_spells_default(const struct setting_def *def, const char *text, size_t len)
@@ -175,8 +165,7 @@ static bool settings_spells_default(const struct setting_def *def, const char *t
         return false;
     const bool endless = strcmp(def->default_text, "never") == 0 || strcmp(def->default_text, "no limit") == 0;
     const bool zero = def->kind == SETTING_KIND_NUMBER && def->default_value == 0 && scalar_equals(text, len, "0");
-    return zero || scalar_equals(text, len, def->default_text) || (endless && scalar_equals(text, len, "infinity")) ||
-           settings_is_legacy_default(def, text, len);
+    return zero || scalar_equals(text, len, def->default_text) || (endless && scalar_equals(text, len, "infinity"));
 }
 
 /* ---- Capabilities ---- */

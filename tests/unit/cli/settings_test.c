@@ -215,22 +215,6 @@ TEST(an_option_enables_its_section)
     settings_fini(&s);
 }
 
-TEST(legacy_descriptions_select_the_default)
-{
-    struct settings s;
-    settings_init(&s);
-    assert_null(TAKE(&s, "--workers", "one a usable core", "--gossip-multicast-if", "the system's choice",
-                     "--kubernetes-dns-server", "the system's", "--kubernetes-dns-srv-server", "the system's",
-                     "--dns-poll-server", "the system's"));
-    assert_int_equal(settings_number(&s, SETTING_WORKERS), 0);
-    assert_null(s.values[SETTING_GOSSIP_MULTICAST_IF].text);
-    assert_null(s.values[SETTING_KUBERNETES_DNS_SERVER].text);
-    assert_null(s.values[SETTING_KUBERNETES_DNS_SRV_SERVER].text);
-    assert_null(s.values[SETTING_DNS_POLL_SERVER].text);
-    assert_non_null(TAKE(&s, "--workers", "the system's"));
-    settings_fini(&s);
-}
-
 TEST(bad_values_are_refused)
 {
     REFUSED("--port: expected a number from 1 to 65535, got \"-1\"", "--port", "-1");
