@@ -9,7 +9,7 @@
  *      lease                 ok | {error, stopping}; after ok, a stop accepts requests for REMOTE_LEASE_MS
  *      join, push, leave     see remote_joins.c
  *      {find, Query}         {ok, Page} | {error, Reason}
- *      {find_here, Query}    the same from a C node; it is not forwarded. Also named find_by_value */
+ *      {find_here, Query}    the same from a C node; it is not forwarded. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -264,8 +264,7 @@ static int remote_find(struct remote *f, mesh_bytes peer, const struct service_c
     mesh_term query;
     mesh_bytes capability;
     const bool forwards = mesh_match(call->request, "{:find, ~t}", &query) == MESH_OK;
-    if (f->ops.find == NULL || (!forwards && mesh_match(call->request, "{:find_here, ~t}", &query) != MESH_OK &&
-                                mesh_match(call->request, "{:find_by_value, ~t}", &query) != MESH_OK))
+    if (f->ops.find == NULL || (!forwards && mesh_match(call->request, "{:find_here, ~t}", &query) != MESH_OK))
         return MESH_ENOMATCH;
     if (mesh_match(query, "%{capability: ~b}", &capability) != MESH_OK &&
         mesh_match(query, "%{capability: ~a}", &capability) != MESH_OK)

@@ -371,20 +371,16 @@ enum spawn_outcome admin_ids(struct functions *f, mesh_term args, mesh_buf *resu
                          : outcome_failed(rc, NULL, result);
 }
 
-/* owner: as from persistence_find_store. It may be of release 0.3 and compare bytes, so a query by value takes the
- * route of mesh_find where that can answer it. */
-static enum spawn_outcome persistence_read_tagged(struct functions *f, mesh_term term, const struct find_query *query,
+/* owner: as from persistence_find_store. */
+static enum spawn_outcome persistence_read_tagged(struct functions *f, const struct find_query *query,
                                                   const char *owner, mesh_buf *result)
 {
-    const bool is_here = owner[0] == '\0';
-    if (is_here && f->store == NULL)
+    if (owner[0] != '\0')
+        return outcome_node(owner, result);
+    if (f->store == NULL)
         return outcome_no_store(result);
     LOCAL_BUF(page);
-    int rc = is_here           ? find_read_page(f->store, query, f->node, functions_name(f), &page)
-             : query->by_value ? find_run(f->node, term, &page)
-                               : MESH_ENOSTORE;
-    if (!is_here && (rc == MESH_ENOSTORE || rc == MESH_ENOMODULE || rc == MESH_ENOTDURABLE || rc == MESH_EDENIED))
-        return outcome_node(owner, result);
+    int rc = find_read_page(f->store, query, f->node, functions_name(f), &page);
     rc = rc ? rc : mesh_build(result, "{:ok, ~t}", mesh_buf_term(&page));
     if (rc == MESH_ENOSTORE)
         return outcome_failed(rc, store_cannot_read_tables(f->store), result);
@@ -402,7 +398,7 @@ enum spawn_outcome admin_tagged(struct functions *f, mesh_term args, mesh_buf *r
     rc = rc ? rc : find_query_read(term, query);
     rc = rc ? rc : persistence_find_store(f, query->capability, owner);
     const enum spawn_outcome outcome =
-        rc != MESH_OK ? outcome_failed(rc, NULL, result) : persistence_read_tagged(f, term, query, owner, result);
+        rc != MESH_OK ? outcome_failed(rc, NULL, result) : persistence_read_tagged(f, query, owner, result);
     free(query);
     return outcome;
 }

@@ -189,7 +189,7 @@ static int find_read_reply(mesh_term reply, mesh_buf *page)
     return MESH_ENOMATCH;
 }
 
-/* MESH_EMOVED: the peer cannot answer now. MESH_ENOMATCH: it never can, being of an earlier release or a BEAM. */
+/* MESH_EMOVED: the peer cannot answer now. MESH_ENOMATCH: it never can, as a BEAM node. */
 static int find_ask(struct find_job *job, const char *peer)
 {
     const struct call_server to = {
@@ -207,12 +207,12 @@ static int find_ask(struct find_job *job, const char *peer)
 }
 
 /* Asks the nodes of the capability, from an arbitrary one, until one answers. MESH_EMOVED: one may answer later. */
-static int find_ask_peers(struct find_job *job, const char *request)
+static int find_ask_peers(struct find_job *job)
 {
     const int if_unknown = membership_is_discovering(job->node->membership) ? MESH_EMOVED : MESH_ENOCAPABILITY;
     mesh_names *names;
     mesh_buf_clear(&job->request);
-    int rc = mesh_build(&job->request, "{~a, ~t}", request, mesh_buf_term(&job->term));
+    int rc = mesh_build(&job->request, "{:find_here, ~t}", mesh_buf_term(&job->term));
     rc = rc ? rc : membership_nodes_for(job->node->membership, job->query.capability, &names);
     if (rc != MESH_OK)
         return rc;
@@ -231,11 +231,8 @@ static int find_answer(struct find_job *job)
 {
     for (;;) {
         int rc = find_read_here(job);
-        const bool asks = rc == MESH_EMOVED && job->forwards;
-        if (asks && job->query.by_value) /* nodes of release 0.3 compare bytes, and do not know this request */
-            rc = find_ask_peers(job, "find_by_value");
-        if (asks && (rc == MESH_EMOVED || rc == MESH_ENOSTORE))
-            rc = find_ask_peers(job, "find_here");
+        if (rc == MESH_EMOVED && job->forwards)
+            rc = find_ask_peers(job);
         if (rc != MESH_EMOVED || !job->forwards)
             return rc;
         if (atomic_load_explicit(&job->node->runtime.stopping, memory_order_relaxed))

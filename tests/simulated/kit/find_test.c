@@ -406,14 +406,14 @@ TEST(every_node_sees_each_answered_step)
     mesh_found_release(&page);
 }
 
-TEST(silent_and_older_nodes_are_skipped)
+TEST(nodes_that_are_silent_or_answer_no_queries_are_skipped)
 {
     mesh_node *client = start("client@test", NULL, true);
     mesh_node *a = start("a@test", &store, true), *b = start("b@test", &store, true),
               *c = start("c@test", &store, true);
     mesh_test_advance(5000);
     tag(client, "a", "1");
-    a->remote->ops.find = NULL; /* it replies like a release without tags */
+    a->remote->ops.find = NULL; /* it replies {:error, :nomatch} */
     for (int i = 0; i < 3; i++) {
         assert_string_equal(find(client, QUERY(.limit = 0)), "a|");
         mesh_test_advance(1);
