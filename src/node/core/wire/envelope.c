@@ -377,7 +377,6 @@ static ON_PATH bool envelope_take_reply(struct envelope_cursor *c, struct envelo
 static ON_PATH bool envelope_take_all(struct envelope_cursor *c, struct envelope *e)
 {
     uint32_t have = 0;
-    uint64_t unused;
     enum envelope_op op = 0;
     if (envelope_left(c) < sizeof envelope_head || !envelope_is_same(c->at, envelope_head, sizeof envelope_head))
         return false;
@@ -391,8 +390,7 @@ static ON_PATH bool envelope_take_all(struct envelope_cursor *c, struct envelope
     envelope_clear_for_op(e, op);
     op = e->op;
     bool fits = (!envelope_take_key(c, KEY_NUMBER, &have) || envelope_take_number(c, UINT64_MAX, &e->number)) &&
-                envelope_take_key(c, KEY_CLOCK, &have) && envelope_take_number(c, UINT64_MAX, &e->clock) &&
-                (!envelope_take_key(c, KEY_TRACE, &have) || envelope_take_number(c, UINT64_MAX, &unused));
+                envelope_take_key(c, KEY_CLOCK, &have) && envelope_take_number(c, UINT64_MAX, &e->clock);
     if (op <= ENVELOPE_CAST)
         fits = fits && envelope_take_request(c, e, &have);
     else if (op == ENVELOPE_REPLY)

@@ -28,7 +28,7 @@ enum envelope_op {
     ENVELOPE_MOVED,
     ENVELOPE_SYNC, /* requests a SYNCED once all earlier messages on this link have taken effect */
     ENVELOPE_SYNCED,
-    ENVELOPE_POST,     /* an exactly-once cast; decodes as ENVELOPE_CALL; older nodes ignore this op */
+    ENVELOPE_POST,     /* an exactly-once cast; decodes as ENVELOPE_CALL */
     ENVELOPE_ONCE,     /* a call with an idempotency key; it too decodes as ENVELOPE_CALL, with `once` set */
     ENVELOPE_REDIRECT, /* this op and the next two are the messages of a recall (recalls.h) */
     ENVELOPE_RECALL,

@@ -63,8 +63,6 @@ static bool envelope_any_read_value(mesh_reader *r, enum envelope_key key, struc
         return envelope_any_read_number(r, UINT64_MAX, &e->number);
     case KEY_CLOCK:
         return envelope_any_read_number(r, UINT64_MAX, &e->clock);
-    case KEY_TRACE:
-        return envelope_any_read_number(r, UINT64_MAX, &number);
     case KEY_LEFT:
         return envelope_any_read_number(r, UINT64_MAX, &e->left_ms);
     case KEY_HOPS:

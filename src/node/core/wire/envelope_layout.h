@@ -52,7 +52,6 @@ static inline void envelope_clear_for_op(struct envelope *e, enum envelope_op op
 enum envelope_key {
     KEY_NUMBER,
     KEY_CLOCK,
-    KEY_TRACE, /* releases up to 0.4 send this key; the fast path reads and ignores it */
     KEY_LEFT,
     KEY_HOPS,
     KEY_FOLLOWED,
@@ -73,11 +72,11 @@ enum envelope_key {
 };
 
 static const struct envelope_name envelope_keys[KEY_COUNT] = {
-    ENVELOPE_NAME("number"),      ENVELOPE_NAME("clock"),    ENVELOPE_NAME("trace"),      ENVELOPE_NAME("left"),
-    ENVELOPE_NAME("hops"),        ENVELOPE_NAME("followed"), ENVELOPE_NAME("capability"), ENVELOPE_NAME("module"),
-    ENVELOPE_NAME("id"),          ENVELOPE_NAME("payload"),  ENVELOPE_NAME("init"),       ENVELOPE_NAME("chain"),
-    ENVELOPE_NAME("traceparent"), ENVELOPE_NAME("error"),    ENVELOPE_NAME("value"),      ENVELOPE_NAME("pid"),
-    ENVELOPE_NAME("node"),        ENVELOPE_NAME("way"),      ENVELOPE_NAME("shard"),
+    ENVELOPE_NAME("number"),   ENVELOPE_NAME("clock"),      ENVELOPE_NAME("left"),   ENVELOPE_NAME("hops"),
+    ENVELOPE_NAME("followed"), ENVELOPE_NAME("capability"), ENVELOPE_NAME("module"), ENVELOPE_NAME("id"),
+    ENVELOPE_NAME("payload"),  ENVELOPE_NAME("init"),       ENVELOPE_NAME("chain"),  ENVELOPE_NAME("traceparent"),
+    ENVELOPE_NAME("error"),    ENVELOPE_NAME("value"),      ENVELOPE_NAME("pid"),    ENVELOPE_NAME("node"),
+    ENVELOPE_NAME("way"),      ENVELOPE_NAME("shard"),
 };
 
 /* Whether a message has all keys that its op requires. `have` has a bit for each key read. */

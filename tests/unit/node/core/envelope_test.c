@@ -65,7 +65,7 @@ TEST(test_a_call)
     mesh_buf_fini(&two);
 }
 
-/* Each kind is read as a call, but has its own operation name, so older nodes do not run it. */
+/* Each kind is read as a call, but has its own operation name. */
 TEST(test_exactly_once_calls)
 {
     static const enum message_once kinds[] = {MESSAGE_ONCE_NONE, MESSAGE_ONCE_POST, MESSAGE_ONCE_KEY};
@@ -266,26 +266,6 @@ TEST(test_both_readers_agree)
     change_each(&(struct envelope){.op = ENVELOPE_SYNCED, .number = 4, .clock = 9});
     mesh_buf_fini(&one);
     mesh_buf_fini(&two);
-}
-
-/* Releases up to 0.4 send the key `trace`. */
-TEST(test_trace_number_is_ignored)
-{
-    static const char trace[] = "w\5tracea\7";
-    uint8_t bytes[ENCODED_INLINE_BYTES];
-    struct encoded_message encoded;
-    struct envelope e = {.op = ENVELOPE_REPLY, .number = 3, .clock = 9};
-    assert_int_equal(envelope_write(&e, &encoded), MESH_OK);
-    memcpy(bytes, encoded.bytes.data, encoded.bytes.len);
-    memcpy(bytes + encoded.bytes.len, trace, sizeof trace - 1);
-    uint8_t *map = memchr(bytes, 't', encoded.bytes.len); /* its tag */
-    assert_non_null(map);
-    map[4]++;
-    const mesh_bytes old = {bytes, encoded.bytes.len + sizeof trace - 1};
-    assert_int_equal(envelope_read(old, MAX_BYTES, &e), MESH_OK);
-    assert_true(e.op == ENVELOPE_REPLY && e.number == 3 && e.clock == 9);
-    must_read_alike(old, MESH_OK, &e);
-    encoded_fini(&encoded);
 }
 
 /* A long envelope is written to a block, and reads back unchanged. */
