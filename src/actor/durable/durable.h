@@ -25,13 +25,6 @@ struct rows;
 struct runtime;
 struct store_read;
 
-/* Which other nodes have a capability. */
-enum durable_peers {
-    DURABLE_NO_PEERS,
-    DURABLE_CURRENT_PEERS,
-    DURABLE_OLDER_PEERS, /* at least one loads all idempotency keys of a process: keys.h */
-};
-
 enum { DURABLE_REFUSAL_SLOTS = 2048, DURABLE_SHARES = 64 }; /* further workers use the same ones */
 
 /* The amount that a worker has yet to add to `unsaved`. The padding keeps other shares off its cache line. */
@@ -43,7 +36,7 @@ struct durable_share {
 /* The durable layer of one node. */
 struct durable {
     /* Set when the node joins a cluster, else NULL. Any thread may call them, without a lock. */
-    enum durable_peers (*peers_of)(void *context, mesh_bytes capability);
+    bool (*has_peers)(void *context, mesh_bytes capability);
     /* May turn the outcome of a save into MESH_ELOST. True: it has taken the save, and calls its `done` again later. */
     bool (*withholds)(void *context, struct store_save *save, int *outcome);
     void (*on_first_load)(void *context, mesh_bytes capability); /* of each class */
@@ -80,9 +73,10 @@ struct durable {
     struct rejections rejections;
 };
 
-static inline enum durable_peers durable_peers_of(const struct durable *durable, mesh_bytes capability)
+/* Whether another node has the capability. */
+static inline bool durable_has_peers(const struct durable *durable, mesh_bytes capability)
 {
-    return durable->peers_of != NULL ? durable->peers_of(durable->peers_context, capability) : DURABLE_NO_PEERS;
+    return durable->has_peers != NULL && durable->has_peers(durable->peers_context, capability);
 }
 
 static inline bool durable_withholds(const struct durable *durable, struct store_save *save, int *outcome)

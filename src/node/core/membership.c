@@ -70,19 +70,15 @@ uint64_t membership_hash_node(const char *name, uint32_t creation)
     return siphash24(no_key, both, sizeof both);
 }
 
-static enum durable_peers membership_durable_peers(void *context, mesh_bytes capability)
+static bool membership_has_peers(void *context, mesh_bytes capability)
 {
     struct membership *m = context;
-    enum durable_peers peers = DURABLE_NO_PEERS;
+    bool has = false;
     pthread_mutex_lock(&m->lock);
-    for (uint16_t peer = 0; peer < CLUSTER_MEMBERS_MAX && peers != DURABLE_OLDER_PEERS; peer++) {
-        if (m->links[peer] == NULL || !cluster_peer_has(m->cluster, capability, peer))
-            continue;
-        const bool older = m->links[peer]->kind == CLUSTER_C && !cluster_supports(m->cluster, peer, CLUSTER_KEY_LOOKUP);
-        peers = older ? DURABLE_OLDER_PEERS : DURABLE_CURRENT_PEERS;
-    }
+    for (uint16_t peer = 0; peer < CLUSTER_MEMBERS_MAX && !has; peer++)
+        has = m->links[peer] != NULL && cluster_peer_has(m->cluster, capability, peer);
     pthread_mutex_unlock(&m->lock);
-    return peers;
+    return has;
 }
 
 struct membership *membership_create(struct mesh_node *node, const struct membership_options *options,
@@ -121,7 +117,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     m->beams = beams_create(m, options->max_known);
     m->cluster = cluster_create(&config, clock_boot_ms(), epochs_ms_at(rt, clock_now_ns()));
     node->durable.peers_context = m;
-    node->durable.peers_of = membership_durable_peers;
+    node->durable.has_peers = membership_has_peers;
     store_proof_init(m);
     durable_capabilities_init(m);
     node->state.requeue = action_on_unmerged;

@@ -59,7 +59,7 @@ static int missing_check_capability(struct mesh_node *node, const char *capabili
     const struct store_id like = {.capability = mesh_str(capability), .id = mesh_str("")};
     const bool is_known = runtime_capability(rt, capability) != NULL;
     char module[MESH_NAME_SIZE] = "";
-    if (!is_known && durable_peers_of(&node->durable, like.capability) != DURABLE_NO_PEERS)
+    if (!is_known && durable_has_peers(&node->durable, like.capability))
         return MESH_OK;
     for (;;) {
         /* The name plus its NUL sorts after all of this module's ids, so the listing continues with the next module. */

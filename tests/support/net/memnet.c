@@ -47,7 +47,6 @@ struct memnet {
     size_t count, most;
     bool ending, held;
     uint64_t order; /* of the last request */
-    bool hides_knows;
     int posts;
     struct memnet_node nodes[MEMNET_NODES];
     struct end *ends[ENDS_MAX];
@@ -110,11 +109,8 @@ static void *run(void *arg)
 /* What the packet keeps. NULL: no memory. */
 static struct block *keep(struct memnet *net, mesh_bytes message, struct block *block)
 {
-    uint8_t *knows = memmem(message.data, message.len, "w\5knows", 7);
     pthread_mutex_lock(&net->lock);
     net->posts += memmem(message.data, message.len < 32 ? message.len : 32, "w\4post", 6) != NULL;
-    if (knows != NULL && net->hides_knows)
-        knows[2] = 'K'; /* a key that no node knows; the message is written for this link alone */
     pthread_mutex_unlock(&net->lock);
     if (block != NULL)
         return block_hold(block);
@@ -145,13 +141,6 @@ static int memnet_send(void *peer, mesh_bytes message, struct block *block, stru
     if (rc != MESH_OK && kept != NULL)
         block_release(kept);
     return rc;
-}
-
-void memnet_hide_knows(struct memnet *net, bool hidden)
-{
-    pthread_mutex_lock(&net->lock);
-    net->hides_knows = hidden;
-    pthread_mutex_unlock(&net->lock);
 }
 
 int memnet_posts(struct memnet *net)
@@ -220,7 +209,7 @@ static bool memnet_has_room(void *peer, size_t bytes, enum send_rank rank)
     return has;
 }
 
-/* The links of n2 have none, as if it were of an earlier version: tests of three nodes have both kinds. */
+/* The links of n2 have none, so that tests of three nodes have both forms of a request. */
 static bool memnet_has_compact(void *peer)
 {
     const struct end *e = peer;

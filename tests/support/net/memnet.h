@@ -35,9 +35,7 @@ uint64_t memnet_order(struct memnet *net);
 /* Nothing is delivered until it is let go again. */
 void memnet_hold(struct memnet *net, bool held);
 
-/* Whether nodes say `knows` in their hello from here on, as those of the first version do not; and how many posts have
- * been sent. */
-void memnet_hide_knows(struct memnet *net, bool hidden);
+/* Returns how many posts have been sent. */
 int memnet_posts(struct memnet *net);
 
 /* A message from a to b that no node would send; what b said to it. */

@@ -96,7 +96,7 @@ static uint64_t due_check_capabilities(struct due_unserved *unserved, struct run
     int rc = store_list_capabilities(rt->durable->store, due_on_capability, all);
     for (uint32_t i = 0; i < all->count && rc == MESH_OK; i++) {
         const mesh_bytes name = mesh_str(all->names[i]);
-        if (runtime_capability(rt, all->names[i]) == NULL && durable_peers_of(rt->durable, name) == DURABLE_NO_PEERS)
+        if (runtime_capability(rt, all->names[i]) == NULL && !durable_has_peers(rt->durable, name))
             rc = store_find_next_due(rt->durable->store, name, NULL, due_on_absent_work, all);
     }
     const uint64_t next_ms = all->next_ms;

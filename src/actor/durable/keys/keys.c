@@ -257,7 +257,7 @@ static int keys_put_companion(struct gate *g, const struct keys_call *call, uint
                                   .due_ms = due_ms};
     if (is_tentative)
         keys_note_tentative(g, row.name);
-    return keys_put_row(g, &row);
+    return rows_put(gate_rows(g), &row);
 }
 
 /* Writes a key's rows. reply.data NULL: there is no reply yet. is_tentative: keys_drop_tentative may delete them. */
@@ -276,10 +276,10 @@ static int keys_put(struct gate *g, const struct keys_call *call, mesh_term repl
     if (rc == MESH_OK)
         rc = keys_put_companion(g, call, row.due_ms, is_tentative);
     if (rc == MESH_OK)
-        rc = keys_put_row(g, &row);
+        rc = rows_put(gate_rows(g), &row);
     row.name = call->bare;
     if (rc == MESH_OK && call->bare.len != call->key.len)
-        rc = keys_put_row(g, &row);
+        rc = rows_put(gate_rows(g), &row);
     struct keys_uncached *u = keys_of(g)->uncached;
     if (u != NULL && row.due_ms <= u->cursor.due_ms) /* the clock has stepped back */
         u->cursor = (struct store_cursor){.due_ms = row.due_ms};
@@ -289,15 +289,19 @@ static int keys_put(struct gate *g, const struct keys_call *call, mesh_term repl
 /* ---- Calls ---- */
 
 /* Fails m, whose handler has not run. With MESH_EBUSY, `limit` is counted and becomes the reason. Returns false. */
-static bool keys_fail(struct coroutine *c, struct message *m, int error, enum limit limit)
+static bool keys_fail(struct coroutine *c, struct message *m, int error, mesh_term reason)
 {
-    uint8_t space[MESSAGE_INLINE];
-    const mesh_term reason = error == MESH_EBUSY ? process_atom_term(limit_name(limit), space) : (mesh_term){0};
-    if (error == MESH_EBUSY)
-        limit_reached(c->step->gate->runtime->limits, limit);
     tracing_fail(c, error, reason);
     ticket_fail(c->step->gate->runtime, c->worker, m, error, reason);
     return false;
+}
+
+/* Fails m with MESH_EBUSY, and the name of the limit as the reason. */
+static bool keys_fail_at_limit(struct coroutine *c, struct message *m, enum limit limit)
+{
+    uint8_t space[MESSAGE_INLINE];
+    limit_reached(c->step->gate->runtime->limits, limit);
+    return keys_fail(c, m, MESH_EBUSY, process_atom_term(limit_name(limit), space));
 }
 
 /* Handles m, a repeat of the call that `row` records. */
@@ -315,8 +319,10 @@ static void keys_handle_repeat(struct coroutine *c, struct message *m, const str
         ticket_answer_on(g->runtime, c->worker, (mesh_from){m, ticket_value(m)}, reply);
     else
         rc = keys_waiters_add_repeat(&g->keys->waiters, c->worker, keys_hash(g, call->bare), m);
-    if (rc != MESH_OK)
-        keys_fail(c, m, rc, LIMIT_KEY_WAITERS);
+    if (rc == MESH_EBUSY)
+        keys_fail_at_limit(c, m, LIMIT_KEY_WAITERS);
+    else if (rc != MESH_OK)
+        keys_fail(c, m, rc, (mesh_term){0});
 }
 
 static bool keys_is_live(const struct store_row *row)
@@ -376,14 +382,12 @@ static bool keys_begin(struct coroutine *c, struct message *m, mesh_term *payloa
         keys_handle_repeat(c, m, &call, row);
         return false;
     }
-    if (rc == MESH_OK)
-        rc = keys_check_room(c);
     if (rc != MESH_OK)
-        return keys_fail(c, m, rc, LIMIT_KEY_BYTES);
+        return keys_fail(c, m, rc, (mesh_term){0});
     if (!keys_waiters_have_room(&keys->waiters, c->worker))
-        return keys_fail(c, m, MESH_EBUSY, LIMIT_KEY_WAITERS);
+        return keys_fail_at_limit(c, m, LIMIT_KEY_WAITERS);
     if (m->client && !keys_has_allowance(c->step->gate, call.payload))
-        return keys_fail(c, m, MESH_EBUSY, LIMIT_REFUSED_KEYS);
+        return keys_fail_at_limit(c, m, LIMIT_REFUSED_KEYS);
     *payload = call.payload;
     return true;
 }

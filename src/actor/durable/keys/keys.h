@@ -12,20 +12,18 @@
  * up, and repeats get MESH_ENOREPLY.
  *
  * A repeat needs an equal payload, which may be encoded otherwise: a BEAM orders a map's atoms as it has loaded them.
- * But releases before 0.4 compare the hash of the payload's bytes, and take the rest of the value for the reply. So the
- * row stays as they know it. Unless those bytes are canonical (base/term/canonical.c), it gets a companion, which they
- * take for an unused key. That is read only if a repeat has other bytes:
+ * But the row has the hash of the payload's bytes. Unless those are canonical (base/term/canonical.c), it gets a
+ * companion, which is stored like an unused key. That is read only if a repeat has other bytes:
  *
  *     name   two NULs, and a hash of the key and of the payload's hash
  *     value  the hash of the payload's canonical encoding
  *     due    the same expiry time
  *
  * Keys are compared byte for byte. Only a key from an HTTP header, in quotes or with trailing spaces, has a second row
- * for an alias: its bare form, which every spelling finds. Earlier releases look up the first row. The body of such a
- * call is marked by the long encoding of its tuple, which their nodes read like the short one.
+ * for an alias: its bare form, which every spelling finds. The body of such a call is marked by the long encoding of
+ * its tuple.
  *
- * The store has all keys, and a process caches some (keys_cache.c), so their number is unlimited. But a node of an
- * earlier release loads them all. While one has the capability, new keys are refused at KEYS_BYTES_MAX.
+ * The store has all keys, and a process caches some (keys_cache.c), so their number is unlimited.
  *
  * All functions run in a step, on the process's coroutine, unless noted. */
 #ifndef ACTOR_DURABLE_KEYS_KEYS_H
@@ -47,11 +45,7 @@ struct step;
 struct store_row;
 struct worker;
 
-enum {
-    KEYS_DEFAULT_MS = 24 * 60 * 60 * 1000, /* lifetime of a key, unless the module sets key_ms */
-    KEYS_BYTES_MAX = 32 << 20,             /* per process: keys, replies, and KEYS_ROW_BYTES for each */
-    KEYS_ROW_BYTES = 128,
-};
+enum { KEYS_DEFAULT_MS = 24 * 60 * 60 * 1000 }; /* lifetime of a key, unless the module sets key_ms */
 
 /* The number of saved keys at which a process evicts them. A quarter of it is a batch of deletions. Tests lower it. */
 extern uint32_t keys_cached;

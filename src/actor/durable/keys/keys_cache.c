@@ -1,5 +1,4 @@
-/* The rows of a process as a cache of its idempotency keys: eviction, lookups in the store, expiry, and the limit for
- * clusters with older nodes.
+/* The rows of a process as a cache of its idempotency keys: eviction, lookups in the store, and expiry.
  *
  * A process with few keys has all in memory. Beyond keys_cached, the saved ones are evicted and recorded in a filter,
  * so a new key still needs no lookup. An activation that starts with more keys than a load delivers has no filter, and
@@ -29,8 +28,7 @@ uint32_t keys_cached = 4096;
 
 enum {
     KEYS_CACHED_BYTES = 4 << 20,
-    KEYS_RECHECK_NS = 1000000000, /* how long a process relies on its answer to "is there an older node?" */
-    KEYS_RESCAN_FACTOR = 256,     /* a failed scan is repeated after this many times more lookups */
+    KEYS_RESCAN_FACTOR = 256, /* a failed scan is repeated after this many times more lookups */
 };
 
 /* A task that reads the digests of a process's stored keys. It has a reference to the gate. */
@@ -218,86 +216,6 @@ int keys_find(struct coroutine *c, mesh_bytes key, durable_names_fn ahead, const
     return MESH_OK;
 }
 
-/* ---- The limit ---- */
-
-static uint64_t keys_cost(const struct store_row *row)
-{
-    return row != NULL ? KEYS_ROW_BYTES + row->name.len + row->value.len : 0;
-}
-
-static uint64_t keys_cost_in_memory(const struct rows *rows)
-{
-    return (uint64_t)KEYS_ROW_BYTES * rows_count(rows, STORE_KEY) + rows->key_bytes;
-}
-
-int keys_put_row(struct gate *g, const struct store_row *row)
-{
-    struct keys_uncached *u = g->keys->uncached;
-    const uint64_t before = u != NULL && u->measured ? keys_cost(rows_find(g->rows, STORE_KEY, row->name)) : 0;
-    const int rc = rows_put(gate_rows(g), row);
-    if (rc == MESH_OK && u != NULL && u->measured)
-        u->bytes = (u->bytes > before ? u->bytes - before : 0) + keys_cost(row);
-    return rc;
-}
-
-struct keys_measurement {
-    struct gate *gate;
-    uint32_t limit;
-    struct store_size *size;
-    int rc;
-};
-
-static void keys_query_size(void *arg)
-{
-    struct keys_measurement *q = arg;
-    const struct store_id of = gate_id(q->gate);
-    q->rc = store_measure_keys(q->gate->runtime->durable->store, &of, q->limit, q->size);
-}
-
-/* store_measure_keys for the process on c, which it may suspend. */
-static int keys_measure(struct coroutine *c, uint32_t limit, struct store_size *size)
-{
-    struct keys_measurement q = {.gate = c->step->gate, .limit = limit, .size = size};
-    durable_read(c, keys_query_size, &q);
-    return q.rc;
-}
-
-/* Whether some activation may have to load all keys of the process. */
-static bool keys_are_limited(const struct gate *g, struct keys_uncached *u)
-{
-    const struct durable *durable = g->runtime->durable;
-    const uint64_t now_ns = clock_now_ns();
-    if (now_ns < u->recheck_ns)
-        return u->limited;
-    u->recheck_ns = now_ns + KEYS_RECHECK_NS;
-    u->limited =
-        !store_can_find(durable->store) || durable_peers_of(durable, gate_id(g).capability) == DURABLE_OLDER_PEERS;
-    u->measured = u->measured && u->limited;
-    return u->limited;
-}
-
-int keys_check_room(struct coroutine *c)
-{
-    struct gate *g = c->step->gate;
-    if (g->rows == NULL || (!g->rows->keys_incomplete && keys_cost_in_memory(g->rows) < KEYS_BYTES_MAX))
-        return MESH_OK;
-    struct keys_uncached *u = keys_uncached_of(g);
-    if (!keys_are_limited(g, u))
-        return MESH_OK;
-    if (!g->rows->keys_incomplete)
-        return MESH_EBUSY;
-    if (!u->measured) {
-        struct store_size stored;
-        keys_evict(g); /* leaves the keys that the store lacks */
-        const int rc = keys_measure(c, KEYS_BYTES_MAX / KEYS_ROW_BYTES, &stored);
-        if (rc != MESH_OK)
-            return rc;
-        u->bytes = keys_cost_in_memory(g->rows) + KEYS_ROW_BYTES * stored.count + stored.bytes;
-        u->measured = true;
-    }
-    return u->bytes < KEYS_BYTES_MAX ? MESH_OK : MESH_EBUSY;
-}
-
 /* ---- Expiry ----
  *
  * Deleting expired keys runs no user code. The scheduler of due work wakes the process, which then sweeps its keys in
@@ -392,18 +310,37 @@ static void keys_query_expired(void *arg)
         g->keys->uncached->cursor = cursor;
 }
 
+struct keys_measurement {
+    struct gate *gate;
+    struct store_size size;
+    int rc;
+};
+
+static void keys_query_size(void *arg)
+{
+    struct keys_measurement *q = arg;
+    const struct store_id of = gate_id(q->gate);
+    q->rc = store_measure_keys(q->gate->runtime->durable->store, &of, 1, &q->size);
+}
+
+/* Whether the store is known to have no key of the process on c, which it may suspend. */
+static bool keys_store_has_none(struct coroutine *c)
+{
+    struct keys_measurement q = {.gate = c->step->gate};
+    durable_read(c, keys_query_size, &q);
+    return q.rc == MESH_OK && q.size.count == 0;
+}
+
 /* Ends a sweep that has found no more expired keys in the store, and whose deletions are committed. */
 static void keys_end_sweep(struct coroutine *c, uint64_t now_ms, bool has_deleted)
 {
     struct gate *g = c->step->gate;
     struct keys_uncached *u = g->keys->uncached;
     const uint64_t step_ms = keys_lifetime_ms(g) / KEYS_EXPIRY_STEPS;
-    struct store_size stored;
     u->query_ms = now_ms + (step_ms < KEYS_QUERY_MS ? step_ms : KEYS_QUERY_MS);
     u->cursor = (struct store_cursor){.due_ms = now_ms + 1};
-    u->measured = u->measured && !has_deleted;
     keys_filter_expire(&u->filter, now_ms);
-    if ((!has_deleted && g->hash != 0) || u->scan != NULL || keys_measure(c, 1, &stored) != MESH_OK || stored.count > 0)
+    if ((!has_deleted && g->hash != 0) || u->scan != NULL || !keys_store_has_none(c))
         return;
     keys_free_uncached(g->keys);
     g->rows->keys_incomplete = false;

@@ -61,11 +61,6 @@ struct keys_uncached {
 
     struct store_cursor cursor; /* no stored key precedes it */
     uint64_t query_ms;          /* the store is not asked for expired keys before then */
-
-    bool limited;        /* KEYS_BYTES_MAX applies */
-    uint64_t recheck_ns; /* when `limited` is next updated */
-    bool measured;       /* `bytes` is valid */
-    uint64_t bytes;      /* of all keys, as KEYS_BYTES_MAX counts them */
 };
 
 struct keys {
@@ -91,12 +86,6 @@ int keys_find(struct coroutine *c, mesh_bytes key, durable_names_fn ahead, const
 
 /* Adds a key to a lookup, unless the filter shows that the store lacks it. */
 void keys_add_name(struct gate *g, mesh_bytes key, struct durable_names *names);
-
-/* Whether the process may have another key. May suspend c. MESH_EBUSY: KEYS_BYTES_MAX applies. MESH_ESYSTEM. */
-int keys_check_room(struct coroutine *c);
-
-/* Writes a key's row. Errors: MESH_ENOMEM. */
-int keys_put_row(struct gate *g, const struct store_row *row);
 
 /* Returns the expiry time of a key that is written now. */
 uint64_t keys_expiry_ms(const struct gate *g);

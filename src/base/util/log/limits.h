@@ -31,7 +31,6 @@ struct logger;
     X(LIMIT_QUEUED_BYTES, "queued_bytes")                                                                              \
     X(LIMIT_TIMERS, "timers")                                                                                          \
     X(LIMIT_PUBLISH_QUEUE, "publish_queue")                                                                            \
-    X(LIMIT_KEY_BYTES, "key_bytes")                                                                                    \
     X(LIMIT_KEY_WAITERS, "key_waiters")                                                                                \
     X(LIMIT_REFUSED_KEYS, "refused_keys")                                                                              \
     X(LIMIT_KEY_FILTER, "key_filter")                                                                                  \

@@ -171,8 +171,6 @@ static void note_outcome(void *context, int error, const mesh_result *result)
     struct outcome *o = context;
     *o = (struct outcome){.done = true, .error = error};
     (void)mesh_match(result->value, "~i", &o->number);
-    if (mesh_match(result->value, ":key_bytes") == MESH_OK)
-        strcpy(o->reason, "key_bytes");
     if (mesh_match(result->value, ":key_waiters") == MESH_OK)
         strcpy(o->reason, "key_waiters");
 }
@@ -314,39 +312,11 @@ TEST(a_deferred_reply_reaches_an_evicted_key)
 
 /* ---- Limits ---- */
 
-static enum durable_peers peers;
-
-static enum durable_peers report_peers(void *context, mesh_bytes name)
-{
-    (void)context;
-    (void)name;
-    return peers;
-}
-
-TEST(keys_are_limited_only_beside_an_older_node)
+TEST(the_size_of_all_keys_is_unlimited)
 {
     begin(FAKE_SHARED, KEY_MS);
-    node->durable.peers_of = report_peers;
-    peers = DURABLE_OLDER_PEERS;
-    for (int key = 0; key < 8; key++)
+    for (int key = 0; key < 10; key++)
         assert_int_equal(call(key, ":large").error, MESH_OK);
-    const uint32_t reads = fake.scans + fake.finds;
-    for (int i = 0; i < 20; i++)
-        assert_string_equal(call(8, ":large").reason, "key_bytes");
-    assert_int_equal(fake.scans + fake.finds, reads);
-    assert_int_equal(times_reached(node, "key_bytes"), 20);
-    assert_int_equal(call(0, ":large").error, MESH_OK);
-    passivate();
-    assert_int_equal(call(8, ":large").error, MESH_EBUSY);
-    peers = DURABLE_CURRENT_PEERS;
-    mesh_test_advance(1000);
-    assert_int_equal(call(8, ":large").error, MESH_OK);
-    peers = DURABLE_OLDER_PEERS;
-    mesh_test_advance(1000);
-    assert_int_equal(call(9, ":large").error, MESH_EBUSY);
-    mesh_test_advance(2 * (uint64_t)KEY_MS);
-    assert_int_equal(call(9, ":large").error, MESH_OK);
-    record_recovery("key_bytes");
     end();
 }
 
@@ -888,7 +858,7 @@ TEST(work_of_a_peer_is_not_reported)
     (void)mesh_test_call(node, "shop", "Till", "a", "{:remind, 30000}");
     start_as("b@test", "other", "Other");
     mesh_test_advance(20000);
-    assert_int_equal(durable_peers_of(&node->durable, mesh_str("shop")), DURABLE_CURRENT_PEERS);
+    assert_true(durable_has_peers(&node->durable, mesh_str("shop")));
     assert_int_equal(warnings, 0);
     end();
 }

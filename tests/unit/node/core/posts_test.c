@@ -1,5 +1,5 @@
-/* Tests of durable processes across nodes: posts are not sent to nodes that lack support, non-durable processes return
- * them, and calls that wait for a store leave capacity for other calls. */
+/* Tests of durable processes across nodes: non-durable processes return posts, and calls that wait for a store leave
+ * capacity for other calls. */
 #include "support/net/memnet.h"
 
 #include "support/fixtures/callbacks.h"
@@ -53,12 +53,11 @@ static void ask(mesh_node *node, const char *what)
     mesh_buf_fini(&message);
 }
 
-TEST(test_no_posts_to_unsupporting_node)
+TEST(a_non_durable_process_returns_a_post)
 {
     struct fake fake;
     script_reset();
     struct memnet *net = memnet_create();
-    memnet_hide_knows(net, true);
     fake_init(&fake);
     struct store *store = fake_open(&fake, false);
     mesh_node *a = memnet_node(net, 0, NULL, 0), *b = memnet_node(net, 1, "test", SHARDS);
@@ -70,16 +69,8 @@ TEST(test_no_posts_to_unsupporting_node)
     memnet_await_held(a, SHARDS);
     memnet_await_nodes(a, "test", 1);
     ask(a, ":post");
-    for (int i = 0; i < 3; i++)
-        ask(a, "nil"); /* by now the post was tried */
-    assert_int_equal(memnet_posts(net), 0);
-    assert_int_equal(durable_peers_of(&a->durable, mesh_str("test")), DURABLE_OLDER_PEERS);
-    assert_int_equal(durable_peers_of(&a->durable, mesh_str("bank")), DURABLE_NO_PEERS);
-    assert_int_equal(gate_count(&returned), 0);
-
-    memnet_hide_knows(net, false);
-    memnet_cut(net, a, b);
-    memnet_link(net, a, b);
+    assert_true(durable_has_peers(&a->durable, mesh_str("test")));
+    assert_false(durable_has_peers(&a->durable, mesh_str("bank")));
     gate_await(&returned, 1);
     assert_string_equal(reason, "not_durable");
     assert_int_equal(memnet_posts(net), 1);
