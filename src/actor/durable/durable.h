@@ -42,11 +42,10 @@ struct durable {
     void (*on_first_load)(void *context, mesh_bytes capability); /* of each class */
     void *peers_context;
 
-    struct store *store; /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */
-    int64_t unsaved_max; /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
-    /* POSTS_WINDOW_MAX, except in tests. With 0 the node sends and accepts posts as earlier releases do. */
-    uint32_t posts_window;
-    struct due_scheduler *scheduler;         /* constant */
+    struct store *store;             /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */
+    int64_t unsaved_max;             /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
+    uint32_t posts_window;           /* POSTS_WINDOW_MAX, except in tests */
+    struct due_scheduler *scheduler; /* constant */
     struct log_limit log_posts, log_returns; /* for posts that wait or are given up */
     struct log_limit log_void;               /* for steps whose load has failed */
     struct log_limit log_cron, log_zone;     /* for cron reminders that are refused, and those that wait */

@@ -21,7 +21,6 @@
 #include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/actor_module.h"
-#include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
@@ -181,15 +180,10 @@ static void posts_count_retry(const struct coroutine *c)
     stats_count(worker_stats(c->worker, class_index_of(c->self.actor->class)), COUNT_POST_RETRIES);
 }
 
-/* A first copy spares the receiver a marker (attempts.h). Release 0.3 rejects it, so it is declared only to a receiver
- * that takes followers or may be writing markers. This node need not know of the death that has caused a wait. */
-static struct posts_copy posts_copy_of(struct runtime *rt, const struct posts_item *item, const struct posts_view *v,
-                                       uint64_t predecessor)
+/* A first copy spares the receiver a marker (attempts.h). */
+static struct posts_copy posts_copy_of(const struct posts_item *item, uint64_t predecessor)
 {
-    const bool is_first = item->is_untried && posts_phase_of(v) == POSTS_DELIVERING && rt->durable->posts_window > 0 &&
-                          (item->queue->window > 0 || item->queue->has_waited ||
-                           attempts_need_markers(quarantine_since_unclean_ms(rt), rt->options.quarantine_ms));
-    return (struct posts_copy){item->number, predecessor, is_first};
+    return (struct posts_copy){item->number, predecessor, item->is_untried};
 }
 
 /* Fills the window. Reserved posts come after all others, and are never followers. */
@@ -201,7 +195,7 @@ static void posts_send_followers(struct coroutine *c, struct posts_queue *queue)
         struct posts_view v;
         if (posts_read(row, &v) != MESH_OK || v.tag != 0 || !posts_window_enter(c->step->gate, item, row->value.len))
             return;
-        const struct posts_copy copy = posts_copy_of(c->worker->runtime, item, &v, queue->newest_sent->number);
+        const struct posts_copy copy = posts_copy_of(item, queue->newest_sent->number);
         if (posts_send_copy(c->worker, c->self.actor, copy, &v) != MESH_OK) {
             posts_window_leave(p, item);
             posts_count_retry(c);
@@ -226,12 +220,10 @@ static void posts_send(struct coroutine *c, struct posts_queue *queue)
         posts_notify(w->runtime, w, actor_number(a), POSTS_REFUSED, number);
         return;
     }
-    const struct posts_copy copy =
-        rc == MESH_OK ? posts_copy_of(w->runtime, queue->first, &v, 0) : (struct posts_copy){0};
     if (rc == MESH_OK)
-        rc = posts_send_copy(w, a, copy, &v);
+        rc = posts_send_copy(w, a, posts_copy_of(queue->first, 0), &v);
     if (rc != MESH_OK) {
-        posts_notify(w->runtime, w, actor_number(a), posts_failure_event(copy, rc), number);
+        posts_notify(w->runtime, w, actor_number(a), POSTS_COMPLETED + (uint64_t)rc, number);
         return;
     }
     queue->newest_sent = queue->first;
@@ -542,7 +534,7 @@ static void posts_fail(struct coroutine *c, const struct message *m, struct post
 static void posts_update_throttle(struct coroutine *c, struct posts_queue *queue, uint64_t event)
 {
     struct posts *p = c->step->gate->posts;
-    queue->is_released = event == POSTS_NONCE || event == POSTS_SKIPPED || event == POSTS_UNDECIDED;
+    queue->is_released = event == POSTS_NONCE || event == POSTS_SKIPPED;
     if (posts_is_not_taken(event)) {
         p->has_waited = queue->has_waited = true;
         posts_throttle_on_refusal(p->throttles, c->worker, &queue->waiter, (int)(event - POSTS_COMPLETED));
@@ -603,7 +595,7 @@ static enum fate posts_complete_head(struct coroutine *c, struct message *m, str
     posts_update_throttle(c, queue, m->from);
     if (m->from != POSTS_COMPLETED)
         posts_window_interrupt(queue);
-    if (m->from == POSTS_SKIPPED || m->from == POSTS_UNDECIDED) {
+    if (m->from == POSTS_SKIPPED) {
         posts_count_retry(c);
         posts_advance(c, queue);
         advanced = true;

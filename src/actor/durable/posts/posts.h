@@ -38,7 +38,7 @@ struct runtime;
 struct worker;
 
 enum {
-    POSTS_CRASHES = 8,   /* after this many MESH_ECRASHED from an older receiver, the sender takes a post back */
+    POSTS_CRASHES = 8,   /* after this many MESH_ECRASHED, the sender takes a post back */
     POSTS_DROPPED = 255, /* in the place of that count: an operator has requested the take-back */
     POSTS_MAX = 100000,  /* unacknowledged posts per process */
 };
@@ -49,10 +49,9 @@ enum posts_event {
     POSTS_RETRY,    /* a back-off has ended; must be 0, which timers_signal_at sends */
     POSTS_RELEASED, /* the throttle has ended a pause: posts_throttle.h */
     POSTS_SAVED,
-    POSTS_REFUSED,   /* the receiver has refused the post permanently, or its return is being retried */
-    POSTS_NONCE,     /* the receiver has a reservation; the term is {:reserved, Nonce} */
-    POSTS_SKIPPED,   /* a follower was not handled */
-    POSTS_UNDECIDED, /* a copy has failed, perhaps because its receiver is of an earlier release */
+    POSTS_REFUSED, /* the receiver has refused the post permanently, or its return is being retried */
+    POSTS_NONCE,   /* the receiver has a reservation; the term is {:reserved, Nonce} */
+    POSTS_SKIPPED, /* a follower was not handled */
     POSTS_EVENT_END,
 };
 #define POSTS_COMPLETED ((uint64_t)POSTS_EVENT_END) /* plus the error code */
@@ -105,9 +104,6 @@ struct posts_copy {
 
 /* Needs ownership of the sender a. After MESH_OK exactly one event follows, and after an error none. */
 int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, const struct posts_view *v);
-
-/* Returns the event (posts.h) for a copy that has failed with this error. */
-uint64_t posts_failure_event(struct posts_copy copy, int error);
 
 /* Whether the event says that the receiver is absent or overloaded. The copy has then reached no handler, and the posts
  * of other senders would fail too. */

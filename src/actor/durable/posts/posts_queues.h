@@ -82,9 +82,9 @@ void posts_await_step(struct posts *p, struct posts_item *item);
  *
  * The window is how many *followers* a sender may have in flight behind the head of a receiver's queue. A follower
  * names its predecessor, and the receiver skips it unless that is the last post it has handled. So the window decides
- * only speed, never correctness. It opens when the receiver acknowledges a post with :more, which earlier releases
- * never do, and grows with each such acknowledgement. A skipped follower halves it, and a failure of the head closes
- * it. That keeps the skipped copies proportional to the handled posts.
+ * only speed, never correctness. It opens when the receiver acknowledges a post with :more, and grows with each such
+ * acknowledgement. A skipped follower halves it, and a failure of the head closes it. That keeps the skipped copies
+ * proportional to the handled posts.
  *
  * Windows are measured in *weight*: one for each post, and one more for each 8 KiB of it. A queue, a process and the
  * node each have a limit. At a limit nothing is refused: a post is sent later, at the latest as the head.

@@ -1,15 +1,17 @@
 /* The receiving side of posts (exactly-once casts between durable processes): drops duplicates and acknowledges.
  *
- * A post travels as a call, to reuse routing and replies, but the handler sees a cast. The payload is {Capability,
- * Module, Id, Number, Withdrawn, Payload}: the sender, the post's number, and whether the sender is taking it back. The
- * acknowledgement is sent when the step is saved. It is :refused if the post will never be handled, else :more, which
- * also says that followers are understood. Earlier releases, and reserved posts, have nil.
+ * A post travels as a call, to reuse routing and replies, but the handler sees a cast. The payload is
  *
- * A reserved post has its tag for a number, and a seventh element: :reserve, which is answered with {:reserved, Nonce};
- * that nonce, to deliver it; or :release, which is answered with :refused.
+ *     {Capability, Module, Id, Number, Withdrawn, Payload, Phase, Predecessor, First}
  *
- * A follower (posts_queues.h) or a first copy (posts_send.c) has three elements after the payload: the nonce or 0, the
- * predecessor or 0, and whether it is a first copy. A follower is answered with :skipped if it is not the next post.
+ * with the sender, the post's number, and whether the sender is taking it back. Predecessor is 0 except in a follower
+ * (posts_queues.h), which is answered with :skipped if it is not the next post. First says that no earlier copy can
+ * have reached a handler. The acknowledgement is sent when the step is saved. It is :refused if the post will never be
+ * handled, else :more, which widens the sender's window, or nil for a reserved post.
+ *
+ * Phase is 0, except in a reserved post, which has its tag for a number: :reserve is answered with {:reserved, Nonce},
+ * that nonce delivers the post, and :release is answered with :refused. The payloads of :reserve and :release end after
+ * Phase. A node of 0.6 also omits a Predecessor of 0 with a First of false, and then a Phase of 0.
  *
  * Posts can be sent again, so they must not hold up callers. The posts that are in the mailbox together form a *round*,
  * and may take POSTS_ROUND_NS more than its other messages have taken. The rest is refused with MESH_EBUSY, or skipped.
@@ -63,17 +65,16 @@ static int posts_decode_incoming(struct message *m, char key[POSTS_KEY_BYTES], s
     mesh_bytes capability, module, id;
     const mesh_term term = payload_term(&m->body);
     *post = (struct posts_incoming){.call = m};
-    int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t}", &capability, &module, &id, &post->number, &post->withdrawn,
-                        &post->payload);
+    int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t, ~t, ~u, ~o}", &capability, &module, &id, &post->number,
+                        &post->withdrawn, &post->payload, &post->phase, &post->predecessor, &post->is_first);
+    if (rc == MESH_OK && mesh_match(post->phase, "0") == MESH_OK)
+        post->phase = (mesh_term){0};
     if (rc != MESH_OK)
         rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t, ~t}", &capability, &module, &id, &post->number,
                         &post->withdrawn, &post->payload, &post->phase);
-    if (rc != MESH_OK) {
-        rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t, ~t, ~u, ~o}", &capability, &module, &id, &post->number,
-                        &post->withdrawn, &post->payload, &post->phase, &post->predecessor, &post->is_first);
-        if (rc == MESH_OK && mesh_match(post->phase, "0") == MESH_OK)
-            post->phase = (mesh_term){0};
-    }
+    if (rc != MESH_OK)
+        rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t}", &capability, &module, &id, &post->number, &post->withdrawn,
+                        &post->payload);
     if (rc != MESH_OK || capability.len > 255 || module.len > 255 || id.len > MESH_ID_MAX)
         return MESH_EBADTERM;
     post->sender = (mesh_bytes){key, posts_key(key, capability, module, id)};
@@ -88,7 +89,7 @@ static void posts_reply(struct coroutine *c, struct message *m, mesh_term reply)
 static void posts_acknowledge(struct coroutine *c, const struct posts_incoming *post, bool refused)
 {
     uint8_t space[MESSAGE_INLINE];
-    const bool has_window = post->phase.data == NULL && c->self.runtime->durable->posts_window > 0;
+    const bool has_window = post->phase.data == NULL;
     posts_reply(c, post->call, process_atom_term(refused ? "refused" : has_window ? "more" : "nil", space));
 }
 
@@ -172,7 +173,7 @@ struct posts_exposure {
 static bool posts_may_be_exposed(struct gate *g, const struct posts_incoming *post)
 {
     const uint64_t since_ms = quarantine_since_unclean_ms(g->runtime);
-    if (!attempts_need_markers(since_ms, g->runtime->options.quarantine_ms) || g->runtime->durable->posts_window == 0)
+    if (!attempts_need_markers(since_ms, g->runtime->options.quarantine_ms))
         return true;
     const struct store_row *mark = rows_find(gate_rows(g), STORE_MARK, post->sender);
     const uint64_t hash = siphash13(g->runtime->key, post->sender.data, post->sender.len);
@@ -217,7 +218,7 @@ static bool posts_round_has_time(struct coroutine *c, const struct message *m)
     return g->round_posts_ns < POSTS_ROUND_NS + others_ns;
 }
 
-/* Consumes a post that its sender must send again. Release 0.3 takes any reply to a head for an acknowledgement. */
+/* Consumes a post that its sender must send again. A head fails instead, so that its sender backs off. */
 static enum fate posts_skip(struct coroutine *c, struct message *m, const struct posts_incoming *post)
 {
     tracing_postpone(c);
@@ -298,8 +299,6 @@ enum fate posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a
     struct posts_incoming post;
     struct posts_mark mark;
     int rc = posts_decode_incoming(m, key, &post);
-    if (rc == MESH_OK && (post.predecessor != 0 || post.is_first) && rt->durable->posts_window == 0)
-        rc = MESH_EBADTERM;
     if (rc == MESH_OK && post.phase.data != NULL)
         return posts_receive_reserved(c, m, post);
     if (rc == MESH_OK)

@@ -2,7 +2,7 @@
  *
  *     {Capability, Module, Id, Crashes, Payload, InitArg}
  *
- * A traced post has its mesh_trace as a seventh element. A reserved post has a form that earlier releases skip:
+ * A traced post has its mesh_trace as a seventh element. A reserved post has the form
  *
  *     {Capability, Module, Id, Crashes, Payload, InitArg, Tag, Nonce, Returned}
  *

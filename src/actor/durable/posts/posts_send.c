@@ -16,31 +16,11 @@
 
 #define POSTS_TIMEOUT_NS UINT64_C(30000000000) /* an unacknowledged post is then resent */
 
-/* Whether the message has elements that earlier releases reject. */
-static bool posts_is_extended(struct posts_copy copy)
-{
-    return copy.predecessor != 0 || copy.is_first;
-}
-
 bool posts_is_not_taken(uint64_t event)
 {
     const uint64_t error = event - POSTS_COMPLETED;
     return error == MESH_EBUSY || error == MESH_ELIMIT || error == MESH_ENOCAPABILITY || error == MESH_ENOMODULE ||
            error == MESH_ENOQUORUM || error == MESH_EDENIED || error == MESH_ESUSPENDED || error == MESH_EINIT;
-}
-
-/* Any other error may be due to those elements, so only a plain copy can decide about the post. */
-static uint64_t posts_extended_event(int error)
-{
-    const uint64_t event = POSTS_COMPLETED + (uint64_t)error;
-    const bool is_certain =
-        error == MESH_OK || error == MESH_EBACKOFF || error == MESH_EINVAL || posts_is_not_taken(event);
-    return is_certain ? event : POSTS_UNDECIDED;
-}
-
-uint64_t posts_failure_event(struct posts_copy copy, int error)
-{
-    return posts_is_extended(copy) ? posts_extended_event(error) : POSTS_COMPLETED + (uint64_t)error;
 }
 
 /* tags: the sender's process number and the post's number. */
@@ -66,11 +46,6 @@ static void posts_on_completed(void *context, const uint64_t tags[2], int error,
     posts_report(context, tags, POSTS_COMPLETED + (uint64_t)error, result);
 }
 
-static void posts_on_extended_completed(void *context, const uint64_t tags[2], int error, const mesh_result *result)
-{
-    posts_report(context, tags, posts_extended_event(error), result);
-}
-
 static int posts_build_message(struct actor *a, struct posts_copy copy, const struct posts_view *v, mesh_buf *out)
 {
     const char *capability = a->class->capability->name, *module = a->class->module->ops.name;
@@ -80,13 +55,8 @@ static int posts_build_message(struct actor *a, struct posts_copy copy, const st
     if (posts_phase_of(v) != POSTS_DELIVERING)
         return mesh_build(out, "{~s, ~s, ~b, ~u, false, nil, ~a}", capability, module, id, number,
                           posts_phase_of(v) == POSTS_RESERVING ? "reserve" : "release");
-    if (posts_is_extended(copy))
-        return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t, ~u, ~u, ~o}", capability, module, id, number, withdrawn,
-                          v->payload, v->nonce, copy.predecessor, copy.is_first);
-    if (v->tag != 0)
-        return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t, ~u}", capability, module, id, number, withdrawn, v->payload,
-                          v->nonce);
-    return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t}", capability, module, id, number, withdrawn, v->payload);
+    return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t, ~u, ~u, ~o}", capability, module, id, number, withdrawn,
+                      v->payload, v->nonce, copy.predecessor, copy.is_first);
 }
 
 int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, const struct posts_view *v)
@@ -97,7 +67,7 @@ int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, c
     struct incoming_request s = {.id = v->id,
                                  .once = MESSAGE_ONCE_POST,
                                  .trace = delivers ? v->trace : NULL,
-                                 .done = posts_is_extended(copy) ? posts_on_extended_completed : posts_on_completed,
+                                 .done = posts_on_completed,
                                  .context = rt,
                                  .deadline_ns = worker_clock(w) + POSTS_TIMEOUT_NS,
                                  .tags = {actor_number(a), copy.number}};

@@ -97,9 +97,7 @@ static void lower_limits(mesh_node *n)
         LOWER(TINY_WAITING_REQUESTS, n->membership->max_requests);
     }
     n->durable.watermark.is_written = true;
-    n->durable.posts_window = run.has[USES_PEERS_WITHOUT_WINDOWS] && run_one_in(2) ? 0
-                              : run_one_in(3)                                      ? 1 + run_below(4)
-                                                                                   : POSTS_WINDOW_MAX;
+    n->durable.posts_window = run_one_in(3) ? 1 + run_below(4) : POSTS_WINDOW_MAX;
 }
 
 void nodes_note_limits(const struct node *node)
@@ -121,15 +119,10 @@ bool nodes_have_lacked_capacity(void)
 
 void nodes_note_windows(void)
 {
-    bool has_followers = false, lacks_window = false;
     if (run.phase == PHASE_OVER) /* some nodes are freed */
         return;
-    FOR_EACH_NODE (NODE_DRAINING) {
-        has_followers |= atomic_load(&node->handle->durable.posts_weight) > 0;
-        lacks_window |= node->handle->durable.posts_window == 0;
-    }
-    run.occurred[USES_POST_WINDOWS] |= has_followers;
-    run.occurred[USES_PEERS_WITHOUT_WINDOWS] |= has_followers && lacks_window;
+    FOR_EACH_NODE (NODE_DRAINING)
+        run.occurred[USES_POST_WINDOWS] |= atomic_load(&node->handle->durable.posts_weight) > 0;
 }
 
 /* ---- Lookups ---- */

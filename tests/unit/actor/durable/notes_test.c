@@ -99,7 +99,6 @@ static void start_node(int i)
     snprintf(name, sizeof name, "n%d@test", i);
     t.nodes[i] = new_node((mesh_node_options){.name = name, .log = logged_sink, .quarantine_ms = QUARANTINE_MS});
     t.nodes[i]->durable.store = t.stores[i];
-    t.nodes[i]->durable.posts_window = 0; /* so that the first copy of a post has a note too */
     mesh_test_join(t.nodes[i]);
     assert_int_equal(mesh_register_module(t.nodes[i], &meter_module), MESH_OK);
     assert_int_equal(mesh_register_module(t.nodes[i], &silent_module), MESH_OK);

@@ -53,14 +53,6 @@ TEST(a_returned_post_holds_up_its_followers_only_briefly)
     assert_int_equal(scene.returned, 1);
 }
 
-TEST(a_receiver_without_a_window_gets_no_followers)
-{
-    receivers->durable.posts_window = 0;
-    assert_true(deliver_all() >= POSTS);
-    assert_int_equal(count_handled(), POSTS);
-    assert_int_equal(scene.most_weight, 0);
-}
-
 /* ---- After a death without a report ---- */
 
 static void begin_markers(void)
@@ -105,16 +97,6 @@ TEST(reserved_posts_that_were_never_sent_need_no_markers)
     assert_int_equal(count_handled(), 19);
     assert_int_equal(scene.runs, 21);
     assert_int_equal(scene.noted_runs, 1);
-}
-
-TEST(a_receiver_without_a_window_gets_a_plain_copy_of_a_new_post)
-{
-    receivers->durable.posts_window = 0;
-    begin_markers();
-    send_posts("s", 3);
-    mesh_test_advance(1000);
-    assert_int_equal(count_handled(), 3);
-    assert_int_equal(scene.noted_runs, 3);
 }
 
 /* ---- Callers ---- */
