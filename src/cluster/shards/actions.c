@@ -127,12 +127,6 @@ void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t 
                                           .state = *state});
 }
 
-void action_stranded(struct cluster *c, uint16_t peer, const struct cluster_key *key, const struct cluster_state *state)
-{
-    action_snapshot(c, CLUSTER_ADOPT, peer, key, state);
-    c->last->is.stranded = true;
-}
-
 void action_note(struct cluster *c, enum cluster_note note, uint16_t peer, const struct cluster_cap *cap,
                  uint64_t number, const char *text)
 {

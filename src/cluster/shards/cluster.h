@@ -335,7 +335,6 @@ struct cluster_action {
                             * the capability while this node did not serve it.
                             * RENEW: the first renewal since a lost peer has returned or been replaced */
     bool acknowledges;     /* SEND: delay this `ack` until earlier states are saved; others may overtake it */
-    bool stranded;         /* ADOPT: the state is too large for peer, which starts the process without it */
     struct cluster_key key;
     struct cluster_state state; /* set for ADOPT, CONFLICT */
     enum cluster_note note;

@@ -9,7 +9,7 @@
  * Of two states the later change wins, so a snapshot carries its age; no clocks are compared.
  *
  * A snapshot that is too large for one message goes ahead of its `parcel` in pieces, so no limit of a link applies to
- * it. An earlier release accepts no pieces, so such a snapshot is saved here instead, marked `stranded`.
+ * it.
  *
  * An unexpected snapshot for a held shard may conflict with a local state, after a partition, a forced claim or a lost
  * link. */
@@ -33,37 +33,16 @@ enum {
     HANDOFF_ROOM_MIN = 8192,     /* the least capacity of a message: fits any key and part of a snapshot */
 };
 
-static uint32_t handoff_own_room(const struct cluster *c)
-{
-    return (uint32_t)min_u64(c->config.message_bytes, MESH_TERM_MAX_BYTES) - HANDOFF_FIELDS_BYTES;
-}
-
 uint32_t handoff_announced_room(const struct cluster *c)
 {
-    return (uint32_t)min_u64(handoff_own_room(c), HANDOFF_CHUNK_BYTES);
+    const uint64_t room = min_u64(c->config.message_bytes, MESH_TERM_MAX_BYTES) - HANDOFF_FIELDS_BYTES;
+    return (uint32_t)min_u64(room, HANDOFF_CHUNK_BYTES);
 }
 
-/* Returns how many snapshot bytes (by migration_cost) fit in one message to a peer. If the peer has announced no limit,
- * this node's limit applies. */
+/* Returns how many snapshot bytes (by migration_cost) fit in one message to a peer. */
 static size_t handoff_room(const struct cluster *c, uint16_t to)
 {
-    const uint64_t theirs = c->members[to].room;
-    return theirs == 0 ? handoff_own_room(c) : min_u64(max_u64(theirs, HANDOFF_ROOM_MIN), handoff_announced_room(c));
-}
-
-/* Creates a queue entry. An older peer would close the link on an oversized snapshot, so that one is saved here. */
-static struct migration *handoff_create(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
-                                        const struct cluster_state *state, uint16_t to)
-{
-    struct migration *p = migration_create(c, cap, key, state);
-    const mesh_bytes snapshot = state->snapshot;
-    if (c->members[to].room != 0 || snapshot.len == 0 ||
-        (migration_cost(p) <= handoff_room(c, to) &&
-         mesh_term_check(snapshot.data, snapshot.len, NULL, NULL) != MESH_ETOOBIG))
-        return p;
-    free(p);
-    action_stranded(c, to, key, state); /* not marked as an orphan, or it would be offered to this peer again */
-    return migration_create(c, cap, key, &(struct cluster_state){.epoch = state->epoch});
+    return min_u64(max_u64(c->members[to].room, HANDOFF_ROOM_MIN), handoff_announced_room(c));
 }
 
 /* Inserts p at *at, which is the end of the queue or a position among its first unsent entries. */
@@ -91,7 +70,7 @@ static void handoff_append(struct cluster *c, uint16_t to, struct migration *p)
 void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                       const struct cluster_state *state, uint16_t to)
 {
-    struct migration *p = handoff_create(c, cap, key, state, to);
+    struct migration *p = migration_create(c, cap, key, state);
     struct handoff *out = &c->members[to].out;
     struct migration **at = out->priority != NULL ? &out->priority->next : &out->first;
     while (out->priority == NULL && *at != out->unsent)
@@ -116,7 +95,7 @@ void handoff_queue_grant(struct cluster *c, struct cluster_cap *cap, uint32_t sh
 void handoff_add(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                  const struct cluster_state *state, uint16_t to)
 {
-    handoff_append(c, to, handoff_create(c, cap, key, state, to));
+    handoff_append(c, to, migration_create(c, cap, key, state));
 }
 
 /* Frees the entry that follows `before`, or the first one if that is NULL. */
@@ -147,7 +126,7 @@ static size_t handoff_send_pieces(struct cluster *c, uint16_t to, const struct m
     while (migration_cost(p) - sent > room) {
         const size_t len = min_u64(room, p->snapshot_len - sent - 1);
         struct writer w;
-        assert(c->members[to].room != 0 && len > 0);
+        assert(len > 0);
         writer_begin(&w, MESSAGE_VERSION, OP_PIECE);
         writer_bytes(&w, F_CAP, capability_name(p->cap));
         writer_bytes(&w, F_DATA, (mesh_bytes){snapshot + sent, len});
@@ -185,7 +164,7 @@ static void handoff_put_item(const struct cluster *c, uint16_t to, struct writer
 static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *out)
 {
     struct cluster_cap *cap = out->unsent->cap;
-    const size_t chunk_bytes = min_u64(HANDOFF_CHUNK_BYTES, handoff_room(c, to));
+    const size_t room = handoff_room(c, to);
     const size_t sent = handoff_send_pieces(c, to, out->unsent);
     size_t bytes = 0;
     struct writer w;
@@ -197,7 +176,7 @@ static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *o
     writer_number(&w, F_NOW, c->now_ms);
     origin_put(c, &w, &c->oldest);
     for (struct migration *p = out->unsent; p != NULL && !p->is_grant && p->cap == cap; p = out->unsent = p->next) {
-        if (w.items == CHUNK_ITEMS || (w.items > 0 && bytes + migration_cost(p) > chunk_bytes))
+        if (w.items == CHUNK_ITEMS || (w.items > 0 && bytes + migration_cost(p) > room))
             break;
         handoff_put_item(c, to, &w, p, sent);
         bytes += migration_cost(p);

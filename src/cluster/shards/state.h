@@ -162,7 +162,7 @@ struct member {
     bool probed;        /* the peer has not answered the probe that this node sent after a pause */
     bool in_doubt;      /* the peer is starting, and a node that it has not reached may be running */
     uint64_t features;  /* enum cluster_feature */
-    uint64_t room;      /* the most snapshot bytes that the peer takes per message; 0: it takes no `piece` */
+    uint64_t room;      /* the most snapshot bytes that the peer takes per message */
     mesh_buf *pieces;   /* the start of a large snapshot, received in `piece` messages; or NULL */
     bool merges;        /* the peer supports `left` and `keep`, which send stray snapshots to their holder */
     bool lost;          /* the link is down, and the peer may still be serving */
@@ -540,8 +540,6 @@ void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct 
                      const struct shards *set);
 void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct cluster_cap *cap, uint32_t shard,
                   uint64_t epoch);
-void action_stranded(struct cluster *c, uint16_t peer, const struct cluster_key *key,
-                     const struct cluster_state *state);
 void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t peer, const struct cluster_key *key,
                      const struct cluster_state *state);
 void action_note(struct cluster *c, enum cluster_note note, uint16_t peer, const struct cluster_cap *cap,

@@ -57,7 +57,7 @@ static bool adoption_init(struct adoption *adoption, struct membership *m, const
         .arrival.state = adoption_state(a), .m = m, .shard = a->key.shard, .is_conflict = a->kind == CLUSTER_CONFLICT};
     if (!action_store_key(&a->key, &adoption->names, &arrival->key))
         return false;
-    adoption->merges = !a->stranded && merge_is_wanted(m->runtime, &arrival->key, &arrival->state);
+    adoption->merges = merge_is_wanted(m->runtime, &arrival->key, &arrival->state);
     return true;
 }
 
@@ -226,22 +226,9 @@ static bool adoption_queue_merge(struct membership *m, const struct cluster_acti
     return queued;
 }
 
-static void adoption_report_stranded(struct membership *m, const struct cluster_action *a, const struct node_link *link)
-{
-    struct runtime *rt = m->runtime;
-    discard(rt, NULL, DISCARD_STATE, rt->kinds.snapshots->in_memory ? DISCARD_STRANDED : DISCARD_NOT_HANDED_OVER);
-    log_limited(&rt->log, &rt->discards.log_states, clock_now_ns(), MESH_LOG_ERROR,
-                "state is too large for a node of an earlier release", log_name("module", a->key.module),
-                log_name("capability", a->key.capability), log_bytes("id", a->key.id),
-                log_number("bytes", (int64_t)a->state.snapshot.len),
-                log_name("peer", mesh_str(link != NULL ? link->self.node : "")));
-}
-
 void adoption_perform(struct membership *m, const struct cluster_action *a, const struct node_link *link)
 {
-    if (a->stranded)
-        adoption_report_stranded(m, a, link);
-    if (!adoption_has_snapshot(a) || a->stranded || !adoption_queue_merge(m, a))
+    if (!adoption_has_snapshot(a) || !adoption_queue_merge(m, a))
         adoption_save(m, a, link);
 }
 

@@ -358,55 +358,12 @@ TEST(many_small_states_move_to_a_node_with_small_messages)
     assert_int_equal(stop(b), 0);
 }
 
-/* Makes the node take its one peer for an earlier release, whose hello has no `room`. */
-static void forget_room(mesh_node *node)
-{
-    node->membership->cluster->members[1].room = 0;
-}
-
-TEST(a_state_that_an_earlier_release_cannot_take_fails_the_drain)
-{
-    mesh_node *a = start((struct setup){.name = "a@test", .max_message = SMALL_MESSAGE, .stored = true});
-    mesh_node *b = start((struct setup){.name = "b@test", .stored = true});
-    const char *id = id_owned_by(a, "c");
-    forget_room(a);
-    expect(a, id, "set", 50000);
-    assert_error(mesh_drain(a, SETTLE_MS), MESH_ENOTSAVED);
-    assert_logged("ERROR state is too large for a node of an earlier release module=List capability=c id=\"%s\" "
-                  "bytes=100005 peer=b@test",
-                  id);
-    assert_int_equal(stop(a), 0);
-    assert_int_equal(stop(b), 0);
-    a = start((struct setup){.stored = true});
-    expect(a, id, "get", 50000);
-    assert_int_equal(stop(a), 0);
-}
-
 TEST(a_stop_counts_the_states_that_it_cannot_hand_over)
 {
     mesh_node *a = start((struct setup){.name = "a@test"}), *b = start((struct setup){.name = "b@test"});
-    forget_room(a);
-    expect(a, id_owned_by(a, "c"), "set", MESH_TERM_MAX_ELEMENTS);
-    assert_int_equal(stop(a), 1);
-    a = start((struct setup){.name = "c@test"});
     expect(a, id_owned_by(a, "c"), "set", 1);
     snapshot_fails = true;
     assert_int_equal(stop(a), 1);
     snapshot_fails = false;
-    assert_int_equal(stop(b), 0);
-}
-
-TEST(a_state_that_was_left_behind_earlier_fails_the_drain_and_the_stop)
-{
-    mesh_node *a = start((struct setup){.name = "a@test", .max_message = SMALL_MESSAGE});
-    mesh_node *b = start((struct setup){.name = "b@test"});
-    const char *const capability = "c";
-    forget_room(a);
-    expect(a, id_owned_by(a, "c"), "set", 50000);
-    assert_int_equal(mesh_unregister_capabilities(a, &capability, 1), MESH_OK);
-    mesh_test_advance(SETTLE_MS);
-    assert_int_equal(logged_count("ERROR state is too large *"), 1);
-    assert_error(mesh_drain(a, SETTLE_MS), MESH_ENOTSAVED);
-    assert_int_equal(stop(a), 1);
     assert_int_equal(stop(b), 0);
 }

@@ -102,7 +102,7 @@ static uint64_t discard_count_losses(const struct runtime *rt, enum discard_kind
 {
     uint64_t count = 0;
     for (enum discard_cause cause = 0; cause < DISCARD_CAUSES; cause++)
-        count += discard_is_loss(kind, cause) && cause != DISCARD_STRANDED ? discard_count(rt, kind, cause) : 0;
+        count += discard_is_loss(kind, cause) ? discard_count(rt, kind, cause) : 0;
     return count;
 }
 
@@ -116,7 +116,7 @@ void discard_open_account(struct runtime *rt, struct discard_account *account)
 uint64_t discard_losses(const struct runtime *rt, const struct discard_account *account, enum discard_kind kind)
 {
     const uint64_t before = atomic_load_explicit(&account->before[kind], memory_order_acquire);
-    return discard_count_losses(rt, kind) - before + discard_count(rt, kind, DISCARD_STRANDED);
+    return discard_count_losses(rt, kind) - before;
 }
 
 bool discard_read(const struct runtime *rt, size_t index, mesh_discard *out)
