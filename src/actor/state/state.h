@@ -35,9 +35,6 @@ struct state {
     struct unsaved unsaved;
     struct arrivals arrivals;
     struct load_slots loads;
-    /* A peer runs a Mesh version that cannot tell a request to restart a moved process (awake.c) from a snapshot.
-     * Relaxed: it is set before this node starts to hand over a shard. */
-    atomic_bool has_earlier_peer;
     uint16_t retry_group; /* the built-in store's group in which `unsaved` retries its saves; constant */
     struct background stop_probe;
     _Atomic uint64_t stop_ns; /* the beginning of the node's stop, or 0. Relaxed: it orders nothing */

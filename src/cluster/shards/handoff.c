@@ -137,8 +137,7 @@ static size_t handoff_send_pieces(struct cluster *c, uint16_t to, const struct m
 }
 
 /* Encodes one item of a `parcel`. `sent` is the number of its snapshot's bytes that were already sent in pieces. */
-static void handoff_put_item(const struct cluster *c, uint16_t to, struct writer *w, const struct migration *p,
-                             size_t sent)
+static void handoff_put_item(const struct cluster *c, struct writer *w, const struct migration *p, size_t sent)
 {
     const struct cluster_state state = migration_state(c, p);
     const mesh_bytes rest = {(const uint8_t *)state.snapshot.data + sent, state.snapshot.len - sent};
@@ -149,8 +148,7 @@ static void handoff_put_item(const struct cluster *c, uint16_t to, struct writer
     writer_must(mesh_put_uint(&w->buf, p->epoch));
     if (p->snapshot_len == 0)
         return;
-    const bool is_empty = p->deleted || (p->stateless && cluster_supports(c, to, CLUSTER_BEACONS));
-    writer_must(mesh_put_binary(&w->buf, is_empty ? mesh_str("") : rest)); /* older nodes skip an empty snapshot */
+    writer_must(mesh_put_binary(&w->buf, p->deleted || p->stateless ? mesh_str("") : rest));
     writer_must(mesh_put_uint(&w->buf, state.age_ms));
     if (p->awake || p->exact)
         writer_must(mesh_put_uint(&w->buf, p->awake));
@@ -178,7 +176,7 @@ static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *o
     for (struct migration *p = out->unsent; p != NULL && !p->is_grant && p->cap == cap; p = out->unsent = p->next) {
         if (w.items == CHUNK_ITEMS || (w.items > 0 && bytes + migration_cost(p) > room))
             break;
-        handoff_put_item(c, to, &w, p, sent);
+        handoff_put_item(c, &w, p, sent);
         bytes += migration_cost(p);
         p->parcel = out->last_parcel;
         if (out->priority == p)
@@ -536,12 +534,6 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
         action_shard(c, CLUSTER_WAKE, cap, key->shard, 0);
 }
 
-/* Returns the time since the timestamp in an epoch. It stands in for a snapshot's age if the peer sends none. */
-static uint64_t handoff_age_of_hold(const struct cluster *c, uint64_t epoch)
-{
-    return c->wall_ms > epoch >> 16 ? c->wall_ms - (epoch >> 16) : 0;
-}
-
 static int handoff_append_piece(mesh_buf *pieces, mesh_bytes piece)
 {
     return piece.len > MESH_SNAPSHOT_MAX_BYTES - pieces->len ? MESH_ETOOBIG
@@ -577,11 +569,12 @@ int handoff_receive_piece(struct cluster *c, uint16_t slot, const struct cluster
     return handoff_append_piece(from->pieces, message_bytes(m, F_DATA));
 }
 
-/* Decodes a process's state from a `parcel`. `pieces`, if not NULL, has the snapshot's start and receives the rest. */
-static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct items *it, uint32_t arity,
-                              mesh_buf *pieces, struct cluster_state *state)
+/* Decodes a process's state from a `parcel`. `pieces`, if not NULL, has the snapshot's start and receives the rest. An
+ * empty snapshot stands for a deletion, or for a beacon: a request to start the process, without a state. */
+static int handoff_read_state(uint64_t late_ms, struct items *it, uint32_t arity, mesh_buf *pieces,
+                              struct cluster_state *state)
 {
-    int error = MESH_OK;
+    int error = arity == 5 ? MESH_EBADTERM : MESH_OK; /* a snapshot comes with its age */
     *state = (struct cluster_state){.epoch = items_number(it, INT64_MAX, &error)};
     if (arity > 4)
         state->snapshot = items_bytes(it, &error);
@@ -589,35 +582,20 @@ static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct 
         error = handoff_append_piece(pieces, state->snapshot);
         state->snapshot = mesh_buf_bytes(pieces);
     }
-    state->age_ms = arity > 5 ? items_number(it, INT64_MAX, &error) : handoff_age_of_hold(c, state->epoch);
+    state->age_ms = arity > 5 ? items_number(it, INT64_MAX, &error) : 0;
     if (state->age_ms < CLUSTER_UNCHANGED - late_ms)
         state->age_ms += late_ms;
     state->awake = arity > 6 && items_number(it, INT64_MAX, &error) == 1;
     state->exact = arity > 7 && items_number(it, INT64_MAX, &error) == 1;
-    if (arity > 8 && items_number(it, INT64_MAX, &error) == 1 && state->exact) {
-        const mesh_term nil = term_nil();
-        state->snapshot = (mesh_bytes){nil.data, nil.len};
-        state->deleted = true;
-        state->awake = false;
-    }
+    state->deleted = arity > 8 && items_number(it, INT64_MAX, &error) == 1 && state->exact;
+    state->awake = state->awake && !state->deleted;
+    state->stateless = state->awake && state->snapshot.len == 0;
+    if (state->deleted || state->stateless)
+        state->snapshot = (mesh_bytes){term_nil().data, term_nil().len};
     items_close(it, arity, arity > 8 ? 9 : arity, &error);
     if (!error && state->snapshot.len > 0)
         error = term_check_snapshot(state->snapshot);
     return error;
-}
-
-/* Sets state->stateless if the item is a beacon: a request to start the process, without a state. Older releases encode
- * a beacon as a nil snapshot that is unchanged since `init`. If an older node could not start the process, it forwards
- * the nil without `awake`. */
-static void handoff_detect_beacon(const struct cluster *c, uint16_t from, struct cluster_state *state)
-{
-    const mesh_bytes nil = {term_nil().data, term_nil().len};
-    if (cluster_supports(c, from, CLUSTER_BEACONS))
-        state->stateless = state->awake && state->snapshot.len == 0;
-    else
-        state->stateless = !state->deleted && state->age_ms == CLUSTER_UNCHANGED && bytes_equal(state->snapshot, nil);
-    if (state->stateless)
-        state->snapshot = state->awake ? nil : (mesh_bytes){0};
 }
 
 /* Answers a `parcel` with `yield`: this node has drained and may exit, so the sender must keep these snapshots. */
@@ -668,9 +646,8 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
     while (known && message_items_next(&it, 4, &arity, &error)) {
         struct cluster_key key = busy_read_key(&it, cap, message_number(m, F_SHARDS), &error);
         struct cluster_state state;
-        error = error ? error : handoff_read_state(c, late_ms, &it, arity, c->members[slot].pieces, &state);
+        error = error ? error : handoff_read_state(late_ms, &it, arity, c->members[slot].pieces, &state);
         if (!error) {
-            handoff_detect_beacon(c, slot, &state);
             handoff_demote_foreign(cap, views_visible(c, cap, slot), &state);
             if (!is_outdated)
                 cap->records[key.shard].flags |= SHARD_MIXED;

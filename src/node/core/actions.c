@@ -134,8 +134,6 @@ static void action_release(struct membership *m, const struct cluster_action *a)
     }
     pthread_mutex_lock(&m->lock);
     m->actions.releasing++;
-    atomic_store_explicit(&m->runtime->state->has_earlier_peer, !cluster_all_support(m->cluster, CLUSTER_BEACONS),
-                          memory_order_relaxed);
     pthread_mutex_unlock(&m->lock);
     struct action_releasing *r = must_calloc(1, sizeof *r);
     *r = (struct action_releasing){m, cap, a->shard};

@@ -315,9 +315,6 @@ static void kind_prepare_move(struct runtime *rt, struct actor *a, struct saved_
 {
     const mesh_store_key key = state_key_of(a);
     kind_read_rival(rt, a, state, rival);
-    /* An earlier release drops the snapshot of an awake process if its own version of the module takes none. */
-    if (a->class->module->ops.awake && atomic_load_explicit(&rt->state->has_earlier_peer, memory_order_relaxed))
-        (void)kind_put(rt, a, state);
     const struct ancestor ancestor = kind_ancestor(a);
     const uint32_t changed = state->version.changed;
     uint64_t epoch;

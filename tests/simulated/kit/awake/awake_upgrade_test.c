@@ -1,5 +1,5 @@
-/* Tests of awake processes that move between different versions of their module, and of the nil that release 0.4 saves
- * for them. tests/chaos/upgrade/awake.sh does the same with real nodes of that release. */
+/* Tests of awake processes that move between different versions of their module, and of the nil that release 0.4 has
+ * saved for them. */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -9,8 +9,6 @@
 #include "actor/state/version.h"
 #include "base/term/nil.h"
 #include "base/util/clock.h"
-#include "cluster/shards/state.h"
-#include "node/core/membership.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
@@ -123,22 +121,11 @@ static mesh_node *serve(mesh_node *node)
     return node;
 }
 
-static void take_peers_for_earlier(mesh_node *node)
-{
-    struct cluster *cluster = node->membership->cluster;
-    for (uint16_t i = 0; i < cluster->member_count; i++)
-        cluster->members[i].features &= ~(uint64_t)CLUSTER_BEACONS;
-}
-
-/* Moves all shards to a new node. as_earlier: both use the protocol of release 0.4. */
-static mesh_node *replace(mesh_node *old, const char *name, mesh_module module, bool as_earlier)
+/* Moves all shards to a new node. */
+static mesh_node *replace(mesh_node *old, const char *name, mesh_module module)
 {
     mesh_node *node = join(name, module);
     uint64_t unsaved;
-    if (as_earlier) {
-        take_peers_for_earlier(old);
-        take_peers_for_earlier(node);
-    }
     serve(node);
     assert_int_equal(mesh_node_finish_stop(old, &unsaved), MESH_OK);
     assert_int_equal(unsaved, 0);
@@ -162,7 +149,7 @@ static int count_timers(void)
     return ticks;
 }
 
-/* Saves nil for each id as release 0.4 does. */
+/* Saves nil for each id as release 0.4 did. */
 static void save_beacons(int outcome)
 {
     for (char id[] = "0"; id[0] < '0' + IDS; id[0]++) {
@@ -173,7 +160,7 @@ static void save_beacons(int outcome)
 
 /* ---- Moves ---- */
 
-enum { HAS_STORE = 1, AS_EARLIER = 2, NEXT_IS_AWAKE = 4, VARIANTS = 8 };
+enum { HAS_STORE = 1, NEXT_IS_AWAKE = 2, VARIANTS = 4 };
 
 static void upgrade_and_roll_back(enum version first, enum version next, unsigned variant)
 {
@@ -181,12 +168,12 @@ static void upgrade_and_roll_back(enum version first, enum version next, unsigne
     begin(variant & HAS_STORE);
     mesh_node *node = serve(join("a@test", counter_module(first, true)));
     call_all(node, "100", "100");
-    node = replace(node, "b@test", counter_module(next, variant & NEXT_IS_AWAKE), variant & AS_EARLIER);
+    node = replace(node, "b@test", counter_module(next, variant & NEXT_IS_AWAKE));
     assert_int_equal(count_timers(), next != ABSENT ? IDS : 0);
     assert_int_equal(logged_count("WARN cannot restart awake process module=Counter *"), next == ABSENT ? IDS : 0);
     if (next != ABSENT)
         call_all(node, "1", first != STATELESS && next_saves ? "101" : "1");
-    node = replace(node, "c@test", counter_module(first, true), variant & AS_EARLIER);
+    node = replace(node, "c@test", counter_module(first, true));
     if (next != ABSENT && variant & NEXT_IS_AWAKE)
         assert_int_equal(count_timers(), IDS);
     call_all(node, "0", first == STATELESS ? "0" : next_saves ? "101" : "100");
@@ -211,11 +198,11 @@ TEST(a_full_node_revives_no_state)
         mesh_node *node = serve(join("a@test", module));
         call_all(node, "100", "100");
         options.max_processes = 1;
-        node = replace(node, "b@test", module, false);
+        node = replace(node, "b@test", module);
         assert_true(logged_count("WARN cannot restart awake process * error=MESH_ELIMIT") > 0);
         call_all(node, ":delete", "100");
         options.max_processes = 0;
-        call_all(replace(node, "c@test", module, false), "0", "0");
+        call_all(replace(node, "c@test", module), "0", "0");
         mesh_test_end();
     }
 }
@@ -257,7 +244,7 @@ static void start_over_beacons(mesh_module module, bool reloadable)
     assert_int_equal(logged_count("WARN saved state is a stray nil; starting with init module=Counter *"), IDS);
     assert_int_equal(count_timers(), IDS);
     if (module.fields != NULL)
-        call_all(replace(node, "b@test", module, false), "0", "5");
+        call_all(replace(node, "b@test", module), "0", "5");
     assert_int_equal(inits, IDS);
     mesh_test_end();
 }
@@ -272,24 +259,22 @@ TEST(ids_with_a_saved_beacon_start_with_init)
         }
 }
 
-static void move_real_nil(enum version version, bool has_store, bool as_earlier)
+static void move_real_nil(enum version version, bool has_store)
 {
     begin(has_store);
     mesh_node *node = serve(join("a@test", nil_module(version)));
     call_all(node, "0", "0");
-    node = replace(node, "b@test", nil_module(version), as_earlier);
+    node = replace(node, "b@test", nil_module(version));
     call_all(node, "0", "7");
     restores_fail = true;
-    replace(node, "c@test", nil_module(version), as_earlier);
+    replace(node, "c@test", nil_module(version));
     assert_int_equal(inits, IDS);
     mesh_test_end();
 }
 
 TEST(a_real_nil_is_a_snapshot)
 {
-    for (int as_earlier = 0; as_earlier < 2; as_earlier++) {
-        move_real_nil(FIELDS, false, as_earlier);
-        move_real_nil(FIELDS, true, as_earlier);
-        move_real_nil(DURABLE, true, as_earlier);
-    }
+    move_real_nil(FIELDS, false);
+    move_real_nil(FIELDS, true);
+    move_real_nil(DURABLE, true);
 }

@@ -27,6 +27,7 @@ static const char *const rejected[] = {
     "fetch, %{" GAME ", busy: [{0, :M, \"a\", \"b@h\"}]}",
     "parcel, %{" GAME ", items: [{16, \"M\", \"a\", 1}]}",
     "parcel, %{" GAME ", items: [{0, \"M\", \"a\", 1, <<104, 2, 97, 1>>, 0}]}",
+    "parcel, %{" GAME ", items: [{0, \"M\", \"a\", 1, <<97, 1>>}]}",
     "hello, %{clock: 0, versions: [1], counter: 1000, entries: [], digest: 0, holds: []}",
 };
 
