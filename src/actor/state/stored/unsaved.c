@@ -46,8 +46,7 @@ struct unsaved_entry {
     struct unsaved_write write; /* owns its snapshot */
     bool rewritten;             /* `write` was replaced while it was being written */
     bool moved;                 /* the entry was removed during its write, and only keeps later writes in order */
-    bool sent;          /* a deletion that has moved to another node: it is retried, but not read or moved again */
-    mesh_store_key key; /* constant views of `names` */
+    mesh_store_key key;         /* constant views of `names` */
     uint8_t names[];
 };
 
@@ -388,7 +387,7 @@ static int unsaved_set(struct runtime *rt, struct unsaved_entry *e, const mesh_s
     uint8_t *copy = snapshot.data != NULL ? malloc(snapshot.len) : NULL;
     if (snapshot.data != NULL && copy == NULL)
         return MESH_ENOMEM;
-    const uint64_t ancestor_hash = e == NULL || e->moved || e->sent ? write->ancestor_hash : e->write.ancestor_hash;
+    const uint64_t ancestor_hash = e == NULL || e->moved ? write->ancestor_hash : e->write.ancestor_hash;
     const int rc = e == NULL ? unsaved_insert(rt, key, since_ns, &e) : MESH_OK;
     if (rc != MESH_OK) {
         free(copy);
@@ -401,7 +400,7 @@ static int unsaved_set(struct runtime *rt, struct unsaved_entry *e, const mesh_s
     free((void *)(uintptr_t)e->write.snapshot.data);
     e->write = (struct unsaved_write){write->epoch, ancestor_hash, {.data = copy, .len = snapshot.len}};
     e->rewritten = true;
-    e->moved = e->sent = false;
+    e->moved = false;
     return MESH_OK;
 }
 
@@ -450,7 +449,7 @@ static struct unsaved_entry *unsaved_lock_entry(struct runtime *rt, const mesh_s
         return NULL;
     pthread_mutex_lock(&u->lock);
     struct unsaved_entry *e = unsaved_find(rt, key);
-    if (e != NULL && !e->moved && !e->sent)
+    if (e != NULL && !e->moved)
         return e;
     pthread_mutex_unlock(&u->lock);
     return NULL;
@@ -471,7 +470,7 @@ bool unsaved_has_any(struct runtime *rt)
     pthread_mutex_lock(&u->lock);
     for (struct list *link = u->by_age.next; link != &u->by_age && !has; link = link->next) {
         const struct unsaved_entry *e = container_of(link, struct unsaved_entry, aged);
-        has = !e->moved && !e->sent;
+        has = !e->moved;
     }
     pthread_mutex_unlock(&u->lock);
     return has;
@@ -527,12 +526,8 @@ bool unsaved_take(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, 
     const bool deleted = write.snapshot.data == NULL;
     const mesh_term snapshot = deleted ? term_nil() : write.snapshot;
     const bool taken = mesh_buf_append(out, snapshot.data, snapshot.len) == MESH_OK;
-    if (taken && deleted) {
-        e->sent = true;
-        e->write.ancestor_hash = 0; /* the next holder may save an equal state, which a retry must not delete */
-    } else if (taken) {
+    if (taken)
         unsaved_remove(u, e);
-    }
     pthread_mutex_unlock(&u->lock);
     if (!taken)
         return false;

@@ -83,8 +83,7 @@ bool unsaved_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, 
 /* Retries the key's entry now, as user code. MESH_OK: none is left, so the store has the latest state. */
 int unsaved_settle(struct runtime *rt, const mesh_store_key *key);
 
-/* Removes the key's entry, which moves to another node, and returns whether there was one. *state is a view of out.
- * Earlier releases ignore a deletion, so this node still retries it. */
+/* Removes the key's entry, which moves to another node, and returns whether there was one. *state is a view of out. */
 bool unsaved_take(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, struct saved_state *state);
 
 /* Removes the key's entry, because a later state of the process moves to another node. */
