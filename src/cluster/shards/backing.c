@@ -5,7 +5,7 @@
  * reports to each peer which shards it currently promises to that peer. A node promises a shard to one node at a time
  * and any two majorities overlap, so two holders cannot both be backed once the reports have arrived.
  *
- * A report replaces the previous one, and ends with its link. A peer without CLUSTER_BACKING sends none, and counts as
+ * A report replaces the previous one, and ends with its link. A peer with another policy sends none, and counts as
  * backing every shard. */
 #include <assert.h>
 #include <stdlib.h>
@@ -14,8 +14,7 @@
 
 static bool backing_applies(const struct cluster *c, uint16_t slot)
 {
-    return c->config.majority_of != 0 && is_ready(c, slot) && c->members[slot].features & CLUSTER_BACKING &&
-           !rule_off(c, RULE_BACKING);
+    return c->config.majority_of != 0 && is_ready(c, slot) && c->members[slot].backs && !rule_off(c, RULE_BACKING);
 }
 
 static struct backing *backing_of(struct cluster_cap *cap)

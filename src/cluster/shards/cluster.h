@@ -308,7 +308,7 @@ enum cluster_note {
     CLUSTER_NOTE_DISAGREE,    /* peer or this node has other options; `number` is the right shard count */
     CLUSTER_NOTE_AGREE,       /* the nodes agree on the capability's options again */
     CLUSTER_NOTE_CONFLICT,    /* `number` shards were also held by peer, and this node released them */
-    CLUSTER_NOTE_VERSION,     /* peer has no protocol version in common with this node */
+    CLUSTER_NOTE_VERSION,     /* peer is refused for its release; `text` has the remedy */
     CLUSTER_NOTE_QUORUM_LOST,
     CLUSTER_NOTE_QUORUM,
     CLUSTER_NOTE_SUSPECT,  /* this node was paused for `number` ms, and probes its peers */
@@ -316,7 +316,6 @@ enum cluster_note {
     CLUSTER_NOTE_UNBACKED, /* `number` shards were released because no majority promised them to this node */
     CLUSTER_NOTE_PARTIAL,  /* `number` peers, such as `peer`, have had other links than this node for some time */
     CLUSTER_NOTE_HEALED,   /* a partial partition has ended: all peers have the same links again */
-    CLUSTER_NOTE_UNPROVEN, /* `peer` runs a release that cannot prove that it shares the database */
     CLUSTER_NOTE_PROVING,  /* capability has waited `number` ms for the proof of its store */
     CLUSTER_NOTE_PROVEN,   /* the store is proven to be shared, after a logged wait or a failed proof */
     CLUSTER_NOTE_UNMERGED, /* the wait for peer's snapshots of `number` shards has timed out */
@@ -405,23 +404,8 @@ enum cluster_trust cluster_trust_of(struct cluster *c, mesh_bytes capability);
 /* Returns whether every capability's store was CLUSTER_TRUSTED at the last run, with no reconnect since. */
 bool cluster_trusts_all(const struct cluster *c);
 
-/* Optional protocol features, which a node announces in its hello. */
-enum cluster_feature {
-    CLUSTER_POSTS = 1,       /* receives exactly-once casts (actor/durable/posts/posts.h) */
-    CLUSTER_KEYS = 2,        /* receives calls with idempotency keys (actor/durable/keys/keys.h) */
-    CLUSTER_RECALLS = 4,     /* lets a sender take its parked requests back (node/core/calls/recalls.h) */
-    CLUSTER_BACKING = 8,     /* has the policy `majority`, and reports its promises with `backs` */
-    CLUSTER_KEY_LOOKUP = 16, /* looks idempotency keys up in the store, so a process may have many of them */
-    CLUSTER_DURABLE = 32,    /* excludes BEAM nodes from a capability with durable processes */
-    CLUSTER_CLIENTS = 64,    /* serves the live clients of gateways (actor/live/clients.h) */
-    CLUSTER_BEACONS = 128,   /* distinguishes a request to start a process from a snapshot (actor/state/awake.c) */
-    CLUSTER_PACING = 256,    /* releases claimed shards in batches (pacing.c) */
-};
-
-bool cluster_supports(const struct cluster *c, uint16_t peer, enum cluster_feature feature);
-bool cluster_all_support(const struct cluster *c, enum cluster_feature feature);
-
-bool cluster_supports_deadlock_probes(const struct cluster *c, uint16_t peer);
+/* Returns whether the peer is a C node whose hello has been accepted. */
+bool cluster_is_ready(const struct cluster *c, uint16_t peer);
 
 /* Returns the epoch of a held shard, otherwise 0. */
 uint64_t cluster_epoch(const struct cluster *c, mesh_bytes capability, uint32_t shard);

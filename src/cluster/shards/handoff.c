@@ -661,7 +661,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
     if (error)
         return error;
     progress_note(c, slot);
-    if (known && c->drain == DRAIN_VACATED && c->members[slot].merges) {
+    if (known && c->drain == DRAIN_VACATED) {
         handoff_decline(c, cap, slot, m);
         return MESH_OK;
     }
@@ -693,7 +693,7 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
     }
 }
 
-/* Offers orphaned snapshots to a peer. If the peer supports `keep`, they are sent only when it requests them. It may
+/* Offers orphaned snapshots to a peer. They are sent only when it requests them with `keep`. It may
  * have passed the shards on already, and the next claimer would miss snapshots that are in flight to it. */
 void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
@@ -707,10 +707,8 @@ void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
         cap->has_orphans = cap->has_orphans || record->flags & SHARD_ORPHANS;
         if (!(record->flags & SHARD_ORPHANS) || record->flags & SHARD_DEFERRED)
             continue;
-        if (c->members[slot].merges && (record->state == SHARD_FREE || (record->state == SHARD_CLAIMING && its)))
+        if (record->state == SHARD_FREE || (record->state == SHARD_CLAIMING && its))
             shards_push(&orphans, s);
-        else if (record->state == SHARD_FREE && its)
-            grants_release(c, cap, s, slot, 0);
     }
     action_send_set(c, slot, OP_LEFT, cap, &orphans);
 }

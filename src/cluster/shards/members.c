@@ -501,11 +501,11 @@ static uint64_t members_damped_until(const struct cluster *c, uint64_t downs)
 }
 
 /* A peer with neither a capability nor the policy `majority` is only a client, and does not count towards a majority.
- * Older nodes do not announce their policy, so they always count. */
+ */
 bool members_is_voter(const struct cluster *c, uint16_t slot)
 {
     const struct member *m = &c->members[slot];
-    return is_ready(c, slot) && (m->entry_count > 0 || m->features & CLUSTER_BACKING || m->features < CLUSTER_BACKING);
+    return is_ready(c, slot) && (m->entry_count > 0 || m->backs);
 }
 
 uint32_t members_count_voters(const struct cluster *c)

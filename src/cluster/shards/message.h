@@ -17,6 +17,10 @@
 #define MESSAGE_HELLO_VERSION 1  /* the version of `hello`, which never changes */
 #define MESSAGE_ITEMS_MAX 65536u /* the most elements of a list in a message */
 
+/* The bits of `knows` in a hello. */
+#define MESSAGE_KNOWS_REQUIRED 503u /* eight features that every member has; a node of 0.6 tests each of them */
+#define MESSAGE_KNOWS_BACKING 8u    /* the sender has the policy `majority`, and reports its promises with `backs` */
+
 #define MESSAGE_OPS(X)                                                                                                 \
     X(HELLO, "hello")   /* the first message on a link: versions, capabilities, links and held shards */               \
     X(TABLE, "table")   /* the sender's capabilities have changed */                                                   \
@@ -71,7 +75,7 @@
     X(ASK, "ask", NUMBER)         /* 1: a request; 0: an answer */                                                     \
     X(NONCE, "nonce", NUMBER)                                                                                          \
     X(NOW, "now", NUMBER)         /* the sender's monotonic clock, in ms */                                            \
-    X(KNOWS, "knows", NUMBER)     /* the sender's features, as bits of enum cluster_feature */                         \
+    X(KNOWS, "knows", NUMBER)     /* the sender's features, as bits MESSAGE_KNOWS_* */                                 \
     X(SESSION, "session", NUMBER) /* identifies the sender's connection to its database */                             \
     X(TROUBLE, "trouble", NUMBER) /* the sender's database problems, as bits of enum store_trouble */                  \
     X(STAMP, "stamp", NUMBER)     /* the stamp that the sender has last written to its database */                     \

@@ -5,8 +5,7 @@
  * it further. The old holder serves meanwhile. Such shards are claimed in batches, which limits how many are taken by
  * force if a claim times out.
  *
- * The shards of a leaving node are claimed at once, and it paces their release (pacing.c). A node of an earlier release
- * does not, so its shards are claimed in batches too. */
+ * The shards of a leaving node are claimed at once, and it paces their release (pacing.c). */
 #include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
@@ -43,11 +42,10 @@ static void plan_collect_wanted(struct cluster *c, struct cluster_cap *cap, stru
         const struct shard_record *record = &cap->records[s];
         if (ring_owner(ring, s) != cap->my_index || record->state != SHARD_FREE || record->flags & SHARD_YIELDED)
             continue;
-        const bool served = linked(c, record->promise), settled = served && bit_get(cap->active, record->promise);
-        const bool batched = settled || (served && !cluster_supports(c, record->promise, CLUSTER_PACING));
+        const bool settled = linked(c, record->promise) && bit_get(cap->active, record->promise);
         if (settled && c->now_ms < move_ms)
             waits = true;
-        else if (batched && cap->claiming + set->count >= MOVES_MAX)
+        else if (settled && cap->claiming + set->count >= MOVES_MAX)
             cap->moves_pending = true;
         else
             shards_push(set, s);

@@ -10,22 +10,9 @@ mesh_bytes cluster_capability_name(const struct cluster *c, uint32_t index, bool
     return *exists && c->capabilities[index]->any ? capability_name(c->capabilities[index]) : (mesh_bytes){NULL, 0};
 }
 
-bool cluster_supports(const struct cluster *c, uint16_t peer, enum cluster_feature feature)
+bool cluster_is_ready(const struct cluster *c, uint16_t peer)
 {
-    return linked(c, peer) && (c->members[peer].features & feature) != 0;
-}
-
-bool cluster_all_support(const struct cluster *c, enum cluster_feature feature)
-{
-    for (uint16_t slot = 1; slot < c->member_count; slot++)
-        if (is_ready(c, slot) && !cluster_supports(c, slot, feature))
-            return false;
-    return true;
-}
-
-bool cluster_supports_deadlock_probes(const struct cluster *c, uint16_t peer)
-{
-    return linked(c, peer) && c->members[peer].shift_ms != INT64_MAX; /* supporting peers send `now` in their hello */
+    return is_ready(c, peer);
 }
 
 bool cluster_needs_routing(const struct cluster *c, mesh_bytes capability, uint32_t shard)

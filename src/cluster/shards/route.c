@@ -103,15 +103,14 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
     if (target == SELF)
         target = cluster_route_relay(c, cap, r);
     const bool expected_here = target == SELF && record != NULL && record->state == SHARD_CLAIMING;
-    /* Follow a MOVED redirect only after that peer's hello. Until then it would seem to support neither idempotency
-     * keys nor live clients. */
+    /* Follow a MOVED redirect only after that peer's hello, which may show that it cannot be a member. */
     if (r->from == SELF && linked(c, r->hint) && c->members[r->hint].link == LINK_READY && !expected_here)
         target = r->hint;
     if (target == NO_MEMBER && cap->node_count == 0 && c->drain != DRAIN_NONE)
         return cluster_route_refuse(MESH_ENOCAPABILITY, error);
     if (target == SELF || target == NO_MEMBER)
         return CLUSTER_WAIT;
-    if (cap->durable_beam != DURABLE_BEAM_NONE && c->members[target].kind == CLUSTER_BEAM)
+    if (cap->excludes_beam && c->members[target].kind == CLUSTER_BEAM)
         return cluster_route_refuse(MESH_ENOCAPABILITY, error);
     return cluster_route_forward(c, r, target, peer);
 }

@@ -2,10 +2,7 @@
  *
  * A node's seniority is the clock at which its placement was first used. It inherits that of the peers that it agrees
  * with, so a cluster does not become younger when its nodes restart. A node with another placement has none, so it does
- * not become older by waiting.
- *
- * Nodes of 0.4 and earlier choose the largest group instead. So that they reach the same result, an excluded node
- * announces the chosen placement to them, and itself as not active. */
+ * not become older by waiting. */
 #include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
@@ -14,7 +11,7 @@
 static uint64_t seniority_rank(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     const struct cluster_entry *e = views_visible(c, cap, slot);
-    if (e->seniority != SENIORITY_UNKNOWN && e->since_ms == STORE_REFUSED)
+    if (e->since_ms == STORE_REFUSED)
         return UINT64_MAX;
     return slot == SELF ? cap->seniority : e->seniority; /* a hello may have announced a newer value than our entry */
 }
@@ -47,7 +44,7 @@ static const struct cluster_entry *seniority_find_first(const struct cluster *c,
 const struct cluster_entry *seniority_choose(const struct cluster *c, const struct cluster_cap *cap)
 {
     const struct cluster_entry *first = seniority_find_first(c, cap, NULL);
-    if (first == NULL || first->seniority == SENIORITY_UNKNOWN)
+    if (first == NULL)
         return NULL;
     const struct cluster_entry *successor = first->leaving ? seniority_find_first(c, cap, first) : NULL;
     return successor != NULL ? successor : first;
@@ -70,7 +67,5 @@ bool seniority_update(struct cluster *c, struct cluster_cap *cap)
     const struct cluster_entry *announced = views_visible(c, cap, SELF);
     cap->reviews_seniority = false;
     cap->seniority = seniority_next(c, cap);
-    if (cap->seniority != announced->seniority)
-        return cap->disagree || announced->seniority == SENIORITY_NONE;
-    return cap->seniority == SENIORITY_NONE && cap->announced_view != cap->view;
+    return cap->seniority != announced->seniority && (cap->disagree || announced->seniority == SENIORITY_NONE);
 }

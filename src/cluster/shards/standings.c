@@ -188,17 +188,6 @@ void standings_reconnected(struct cluster *c)
 
 /* ---- the run ---- */
 
-static void standings_log_older_peers(struct cluster *c, const struct cluster_cap *cap)
-{
-    for (uint16_t slot = 1; slot < c->member_count; slot++) {
-        const struct cluster_entry *e = is_ready(c, slot) ? views_visible(c, cap, slot) : NULL;
-        if (e == NULL || e->store != cap->own.store || e->standing.group != 0 || c->members[slot].proof.logged)
-            continue;
-        c->members[slot].proof.logged = true;
-        action_note(c, CLUSTER_NOTE_UNPROVEN, slot, cap, 0, "upgrade it, and check that its database is not a copy");
-    }
-}
-
 /* Logs a long wait for the proof that the database is shared, naming a peer that delays it. Also logs the end. */
 static void standings_log_wait(struct cluster *c, struct cluster_cap *cap, enum cluster_trust trust)
 {
@@ -245,7 +234,6 @@ static bool standings_review(struct cluster *c, struct cluster_cap *cap)
     views_refresh(c, cap);
     if (cap->trust == CLUSTER_TRUSTED)
         cap->pending_ms = c->now_ms;
-    standings_log_older_peers(c, cap);
     standings_decide(c, cap);
     cap->outside = standings_is_outside(cap) && cap->standing.state != STANDING_REFUTED;
     return cap->outside != was_outside || cap->standing.group != before.group || cap->standing.term != before.term ||

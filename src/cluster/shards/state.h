@@ -57,7 +57,6 @@ struct cluster_entry {
     uint64_t seniority; /* when this strategy and shard count were first used; the lowest value decides */
 };
 
-#define SENIORITY_UNKNOWN 0      /* the seniority of BEAM nodes and of earlier releases, which send none */
 #define SENIORITY_NONE INT64_MAX /* the node's options are not the chosen ones, or not compared yet */
 
 /* The value of since_ms for a store that was refused because other nodes use another one. It stays refused until the
@@ -97,7 +96,6 @@ struct member_proof {
     uint64_t session; /* identifies the member's connection to its database; 0: none */
     uint8_t trouble;  /* enum store_trouble */
     bool met;         /* the link is new, and the two nodes have not compared their databases yet */
-    bool logged;      /* CLUSTER_NOTE_UNPROVEN has been logged for this peer */
 
     enum stamps_ask ask;
     uint64_t asked, answer; /* the stamp that this node sent in `prove`, and the peer's stamp from `proof` */
@@ -161,10 +159,9 @@ struct member {
     uint64_t damped_ms; /* flap damping: the member causes no rebalancing until this time */
     bool probed;        /* the peer has not answered the probe that this node sent after a pause */
     bool in_doubt;      /* the peer is starting, and a node that it has not reached may be running */
-    uint64_t features;  /* enum cluster_feature */
+    bool backs;         /* the peer has the policy `majority` */
     uint64_t room;      /* the most snapshot bytes that the peer takes per message */
     mesh_buf *pieces;   /* the start of a large snapshot, received in `piece` messages; or NULL */
-    bool merges;        /* the peer supports `left` and `keep`, which send stray snapshots to their holder */
     bool lost;          /* the link is down, and the peer may still be serving */
     bool returned;      /* this creation of the peer was linked before, so it has not just started */
     bool overdue;       /* a wait between this node and the peer timed out, and the peer has been silent since */
@@ -268,13 +265,6 @@ struct pacing {
     uint64_t bytes;             /* the size of the snapshots queued since the batch began */
 };
 
-/* How BEAM nodes are treated if they have a capability with durable processes, whose states they cannot read. */
-enum durable_beam {
-    DURABLE_BEAM_NONE,     /* there are no such nodes */
-    DURABLE_BEAM_EXCLUDED, /* C nodes serve all shards */
-    DURABLE_BEAM_REFUSED,  /* an older C node keeps BEAM nodes in the ring; requests for their shards fail */
-};
-
 struct cluster_cap {
     char *name;
     uint64_t name_hash;
@@ -293,17 +283,16 @@ struct cluster_cap {
     uint64_t election_ms;     /* when the nodes began to vote on which database is the right one; 0: no vote */
     bool pending_logged;
     uint64_t seniority;
-    bool reviews_seniority;  /* the view was refreshed, so seniority_update must recompute `seniority` */
-    uint64_t announced_view; /* `view` at the time of the last `table` message */
+    bool reviews_seniority; /* the view was refreshed, so seniority_update must recompute `seniority` */
 
     /* The view: what views_refresh derives from the tables of all linked nodes. */
-    bool stale;        /* a table entry has changed, so the view must be recomputed */
-    bool any;          /* some node has the capability, even if it is leaving */
-    bool disagree;     /* some nodes have other options, and are excluded */
-    bool excluded;     /* this node has other options, and may not serve the capability */
-    bool awaits_proof; /* some nodes are inactive only until they prove that they share the database */
-    bool beam;         /* a BEAM node has the capability too, and takes part */
-    enum durable_beam durable_beam;
+    bool stale;         /* a table entry has changed, so the view must be recomputed */
+    bool any;           /* some node has the capability, even if it is leaving */
+    bool disagree;      /* some nodes have other options, and are excluded */
+    bool excluded;      /* this node has other options, and may not serve the capability */
+    bool awaits_proof;  /* some nodes are inactive only until they prove that they share the database */
+    bool beam;          /* a BEAM node has the capability too, and takes part */
+    bool excludes_beam; /* a BEAM node has it too, but is excluded, because it cannot read durable states */
     enum mesh_strategy strategy;
     uint64_t store;  /* the chosen store, which excludes nodes with another one; 0: no node has one */
     uint64_t group;  /* the group of nodes proven to share the store; others are inactive. 0: none */
@@ -610,9 +599,8 @@ bool views_differs_only_in_store(const struct cluster *c, const struct cluster_c
 uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* NO_MEMBER if there is no ring */
 void views_records(struct cluster_cap *cap); /* allocates the shard records if needed */
 /* Returns whether the capability has durable processes, and all C nodes would exclude a BEAM node from it. */
-bool views_excludes_beam(const struct cluster *c, const struct cluster_cap *cap);
-void views_peers_changed(struct cluster *c); /* call when a C peer has become ready, or is down */
-void views_fini(struct cluster_cap *cap);    /* frees the view, the shard records and everything that tracks shards */
+bool views_is_durable(const struct cluster *c, const struct cluster_cap *cap);
+void views_fini(struct cluster_cap *cap); /* frees the view, the shard records and everything that tracks shards */
 
 /* Returns whether BEAM nodes use a custom strategy, which excludes all C nodes. */
 static inline bool views_is_closed(const struct cluster_cap *cap)
@@ -621,7 +609,7 @@ static inline bool views_is_closed(const struct cluster_cap *cap)
 }
 
 /* seniority.c: whose strategy and shard count apply if nodes disagree */
-/* Returns the entry whose options apply. NULL if no C node has the capability, or one of an earlier release has it. */
+/* Returns the entry whose options apply. NULL if no C node has the capability. */
 const struct cluster_entry *seniority_choose(const struct cluster *c, const struct cluster_cap *cap);
 /* Updates since when this node has used the capability's options. Returns whether its table must be announced. */
 bool seniority_update(struct cluster *c, struct cluster_cap *cap);

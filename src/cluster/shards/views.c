@@ -1,9 +1,9 @@
 /* The view of a capability: its active nodes, placement options and ring, derived from the linked nodes' tables.
  *
  * Nodes with the same links have the same views. Nodes with different strategies or shard counts cannot share a ring:
- * those that had the capability first win (seniority.c), and the others are excluded and log the right options. If a
- * node of an earlier release has it, the largest group wins (on a tie, the one with the lowest name). If BEAM nodes
- * have it, only their groups count and all nodes place by modulo; a custom strategy there excludes all C nodes.
+ * those that had the capability first win (seniority.c), and the others are excluded and log the right options. If BEAM
+ * nodes have it, their largest group wins (on a tie, the one with the lowest name) and all nodes place by modulo; a
+ * custom strategy there excludes all C nodes.
  *
  * Saved states need a shared store, so of nodes with different stores only those with the earliest one are active. A
  * node that saves nothing takes part, and one with snapshots in memory excludes itself. A copy of a database has the
@@ -161,7 +161,7 @@ static uint16_t views_find_beam(const struct cluster *c, const struct cluster_ca
     return NO_MEMBER;
 }
 
-static bool views_is_durable(const struct cluster *c, const struct cluster_cap *cap)
+bool views_is_durable(const struct cluster *c, const struct cluster_cap *cap)
 {
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
@@ -171,29 +171,10 @@ static bool views_is_durable(const struct cluster *c, const struct cluster_cap *
     return false;
 }
 
-/* Every C node must support excluding BEAM nodes. One that kept them in its ring would refuse the others' claims. */
-bool views_excludes_beam(const struct cluster *c, const struct cluster_cap *cap)
-{
-    return cluster_all_support(c, CLUSTER_DURABLE) && views_is_durable(c, cap);
-}
-
-void views_peers_changed(struct cluster *c)
-{
-    for (uint32_t i = 0; i < c->capability_count; i++)
-        c->capabilities[i]->stale |= c->capabilities[i]->durable_beam != DURABLE_BEAM_NONE;
-}
-
-static enum durable_beam views_choose_durable_beam(const struct cluster *c, const struct cluster_cap *cap)
-{
-    if (views_find_beam(c, cap) == NO_MEMBER || !views_is_durable(c, cap))
-        return DURABLE_BEAM_NONE;
-    return views_excludes_beam(c, cap) ? DURABLE_BEAM_EXCLUDED : DURABLE_BEAM_REFUSED;
-}
-
 /* Returns whether a node's entry has the chosen strategy and shard count. */
 static bool views_has_placement(const struct cluster_cap *cap, const struct member *m, const struct cluster_entry *e)
 {
-    if (m->kind == CLUSTER_BEAM && cap->durable_beam == DURABLE_BEAM_EXCLUDED)
+    if (m->kind == CLUSTER_BEAM && cap->excludes_beam)
         return false;
     const bool follows = cap->beam && m->kind != CLUSTER_BEAM;
     return e->shards == cap->shards && (follows ? !views_is_closed(cap) : e->strategy == cap->strategy);
@@ -297,14 +278,11 @@ static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool
     char text[800];
     if (disagree) {
         const char *strategy = ring_strategy_name(cap->strategy);
-        if (cap->durable_beam != DURABLE_BEAM_NONE && !excluded && c->members[outlier].kind == CLUSTER_BEAM)
+        if (cap->excludes_beam && !excluded && c->members[outlier].kind == CLUSTER_BEAM)
             snprintf(text, sizeof text,
-                     "it has durable processes, whose saved states a BEAM node cannot read: %s, and calls made on BEAM "
-                     "nodes may start them from nothing; remove it from Mesh.register_capabilities there, and share "
-                     "only capabilities without durable processes",
-                     cap->durable_beam == DURABLE_BEAM_EXCLUDED
-                         ? "C nodes serve all of it"
-                         : "C nodes refuse that node's ids until all are upgraded");
+                     "it has durable processes, whose saved states a BEAM node cannot read: C nodes serve all of it, "
+                     "and calls made on BEAM nodes may start them from nothing; remove it from "
+                     "Mesh.register_capabilities there, and share only capabilities without durable processes");
         else if (views_is_closed(cap))
             snprintf(text, sizeof text,
                      "BEAM nodes place it in a way that C nodes cannot follow: in their config :mesh "
@@ -330,7 +308,7 @@ static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool
     cap->excluded = excluded;
 }
 
-/* Finds the excluded nodes, and logs any change. beam_changed says that cap->durable_beam has just changed. */
+/* Finds the excluded nodes, and logs any change. beam_changed says that cap->excludes_beam has just changed. */
 static void views_check_agreement(struct cluster *c, struct cluster_cap *cap, const struct views_group *best,
                                   bool beam_changed)
 {
@@ -348,7 +326,7 @@ static void views_check_agreement(struct cluster *c, struct cluster_cap *cap, co
         disagree = true;
         outlier = best->lowest;
     }
-    if (cap->durable_beam != DURABLE_BEAM_NONE && (!disagree || beam_changed)) {
+    if (cap->excludes_beam && (!disagree || beam_changed)) {
         disagree = true;
         outlier = views_find_beam(c, cap);
     }
@@ -365,14 +343,14 @@ static bool views_choose_placement(struct cluster *c, struct cluster_cap *cap)
     uint32_t count = 0;
     bool beam = false;
     const struct cluster_entry *senior = seniority_choose(c, cap);
-    const enum durable_beam durable_before = cap->durable_beam;
-    cap->durable_beam = views_choose_durable_beam(c, cap);
+    const bool excluded_beam = cap->excludes_beam;
+    cap->excludes_beam = views_find_beam(c, cap) != NO_MEMBER && views_is_durable(c, cap);
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
         const bool is_beam = c->members[slot].kind == CLUSTER_BEAM;
-        if (e == NULL || (beam && !is_beam) || (is_beam && cap->durable_beam == DURABLE_BEAM_EXCLUDED))
+        if (e == NULL || (beam && !is_beam) || (is_beam && cap->excludes_beam))
             continue;
-        if (!is_beam && (senior != NULL ? e != senior : e->seniority == SENIORITY_NONE))
+        if (!is_beam && e != senior)
             continue;
         if (is_beam && !beam)
             count = 0; /* a BEAM node decides the options, so discard the C nodes counted so far */
@@ -390,7 +368,7 @@ static bool views_choose_placement(struct cluster *c, struct cluster_cap *cap)
     cap->shards = shards;
     views_choose_store(c, cap);
     views_choose_group(c, cap);
-    views_check_agreement(c, cap, best, cap->durable_beam != durable_before);
+    views_check_agreement(c, cap, best, cap->excludes_beam != excluded_beam);
     return true;
 }
 

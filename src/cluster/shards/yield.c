@@ -16,7 +16,7 @@ static bool cluster_yield_is_named(const uint64_t *bits, uint32_t shards, uint32
  * processes exclude BEAM nodes. */
 static bool cluster_yield_applies(const struct cluster *c, const struct cluster_cap *cap, uint32_t shards)
 {
-    return cap != NULL && cap->shards == shards && !views_excludes_beam(c, cap);
+    return cap != NULL && cap->shards == shards && !views_is_durable(c, cap);
 }
 
 void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards, uint64_t until_ms)

@@ -301,7 +301,6 @@ static const struct {
     [CLUSTER_NOTE_PARTIAL] = {MESH_LOG_WARN, "partial partition detected"},
     [CLUSTER_NOTE_HEALED] = {MESH_LOG_INFO, "partial partition healed"},
     [CLUSTER_NOTE_SERVING] = {MESH_LOG_INFO, "node resumed serving"},
-    [CLUSTER_NOTE_UNPROVEN] = {MESH_LOG_WARN, "peer's store is unproven; accepted by its identity"},
     [CLUSTER_NOTE_PROVING] = {MESH_LOG_ERROR, "store is not proven to be shared; durable processes wait"},
     [CLUSTER_NOTE_PROVEN] = {MESH_LOG_INFO, "store is proven to be shared"},
     [CLUSTER_NOTE_UNMERGED] = {MESH_LOG_WARN, "wait for a peer's states timed out; continuing without them"},

@@ -38,7 +38,6 @@ struct node_link {
     _Atomic(struct pending_calls *) calls; /* the peer's pending-call table; read it with link_pending */
     _Atomic bool is_down;                  /* node_link_down was called; written under membership->lock */
     _Atomic bool has_crashed;              /* the peer has announced a fatal signal; relaxed */
-    _Atomic uint32_t features;             /* the enum cluster_feature bits that the peer is known to have; relaxed */
 
     /* Each call from the peer writes these two counters, so they are kept off the cache line that senders read. */
     _Alignas(64) _Atomic uint32_t refs;

@@ -377,21 +377,22 @@ static uint64_t old_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_S
     return 0;
 }
 
-/* Links a node to old@test, whose hello has these versions and entries. Returns whether the node ended the link. */
-static bool meet(const mesh_store *store, const char *versions, const char *entries)
+/* Links a node to old@test, whose hello has these versions, features and entries. Returns whether the node ended the
+ * link. */
+static bool meet(const char *versions, unsigned knows, const char *entries)
 {
     static const struct transport_ops ops = {
         .send = old_send, .close = old_close, .release = do_nothing, .stop = old_stop};
     char text[256];
     mesh_buf hello;
-    a = start("a@test", store);
+    a = start("a@test", NULL);
     assert_int_equal(node_join_cluster(a, &(struct membership_options){0}, &(struct transport){&ops, NULL}), MESH_OK);
     serve(a, SHARDS);
     old_closed = false;
     node_link_up(a, mesh_str("old@test"), 7, CLUSTER_C, &old_closed, &old_link);
     snprintf(text, sizeof text,
-             "{:mesh, 1, :hello, %%{clock: 0, versions: %s, counter: 1, entries: %s, digest: 0, holds: []}}", versions,
-             entries);
+             "{:mesh, 1, :hello, %%{clock: 0, versions: %s, knows: %u, counter: 1, entries: %s, digest: 0, holds: []}}",
+             versions, knows, entries);
     parse_new(&hello, text);
     assert_int_equal(node_link_message(old_link, NULL, mesh_buf_bytes(&hello)), MESH_OK);
     mesh_buf_fini(&hello);
@@ -403,17 +404,25 @@ static bool meet(const mesh_store *store, const char *versions, const char *entr
 
 TEST(an_incompatible_peer_is_logged_and_disconnected)
 {
-    assert_true(meet(NULL, "[99]", "[]"));
-    assert_logged("ERROR peer has no compatible protocol version peer=old@test *");
-    assert_true(meet(NULL, "[1]", "[:unreadable]"));
+    assert_true(meet("[99]", 503, "[]"));
+    assert_logged("ERROR peer has no compatible protocol version peer=old@test *one release at a time*");
+    assert_true(meet("[1]", 503, "[:unreadable]"));
     assert_logged("WARN link is unusable peer=old@test error=MESH_EBADTERM");
 }
 
-TEST_WITH(a_peer_that_cannot_prove_its_store_is_logged, set_up_stores, tear_down_stores)
+/* Its entries are too short as well, but the error names its release. */
+TEST(a_peer_that_lacks_any_feature_is_refused_with_the_remedy)
 {
-    char entries[128];
-    snprintf(entries, sizeof entries, "[{\"test\", :capped, %d, 1, :active, %" PRIu64 ", 1}]", SHARDS,
-             store_identity(store_of(&stores[0])));
-    assert_false(meet(&stores[0], "[1]", entries));
-    assert_logged("WARN peer's store is unproven; accepted by its identity peer=old@test capability=test *");
+    enum { OF_0_6 = 503 };
+    int refusals = 0;
+    assert_false(meet("[1]", OF_0_6, "[]"));
+    for (unsigned bit = 1; bit < OF_0_6; bit *= 2) {
+        if ((OF_0_6 & bit) == 0)
+            continue;
+        assert_true(meet("[1]", OF_0_6 - bit, "[{\"test\", :capped, 1, 1, :active}]"));
+        assert_int_equal(logged_count("ERROR peer has no compatible protocol version peer=old@test "
+                                      "*its release is too old; upgrade it to 0.6 first*"),
+                         ++refusals);
+    }
+    assert_int_equal(logged_count("WARN link is unusable *"), 0);
 }

@@ -397,19 +397,6 @@ TEST(random_faults_end_with_one_database)
     play(recover_from_random_faults);
 }
 
-TEST(an_older_node_is_accepted_and_logged)
-{
-    struct model *w = model_create(1, 3);
-    w->nodes[0].is_old = true;
-    start_and_copy(w, 3);
-    assert_int_equal(w->nodes[1].notes[CLUSTER_NOTE_UNPROVEN], 1);
-    assert_int_equal(w->nodes[2].notes[CLUSTER_NOTE_UNPROVEN], 1);
-    model_redirect(w, 1, COPY);
-    model_wait(w, SETTLE_MS);
-    expect_served_from(w, ORIGINAL);
-    model_destroy(w);
-}
-
 TEST(the_cost_is_linear)
 {
     struct model *w = model_create(1, (uint32_t)rounds_of(24, MODEL_NODES));

@@ -59,8 +59,7 @@ void model_start(struct model *w, uint32_t i, enum model_database_name address, 
     n->address = n->database = n->previous = address;
     n->session = random_next(&w->random) >> 1;
     n->commits = n->access_ms = 0;
-    if (!n->is_old)
-        cluster_store_connected(n->cluster, n->session, CLUSTER_CONTINUED);
+    cluster_store_connected(n->cluster, n->session, CLUSTER_CONTINUED);
     assert_int_equal(cluster_register(n->cluster, mesh_str("bank"), &bank), MESH_OK);
 }
 
@@ -139,11 +138,10 @@ static struct model_database *model_connect(struct model *w, uint32_t i)
     n->database = db->is_down ? DISCONNECTED : n->address;
     if (db->is_down)
         return NULL;
-    if (!n->is_old)
-        cluster_store_connected(n->cluster, ++n->session,
-                                db->commits[i] < n->commits                   ? CLUSTER_WENT_BACK
-                                : n->database == n->previous || w->is_standby ? CLUSTER_CONTINUED
-                                                                              : CLUSTER_REPLACED);
+    cluster_store_connected(n->cluster, ++n->session,
+                            db->commits[i] < n->commits                   ? CLUSTER_WENT_BACK
+                            : n->database == n->previous || w->is_standby ? CLUSTER_CONTINUED
+                                                                          : CLUSTER_REPLACED);
     n->previous = n->database;
     n->commits = db->commits[i];
     return db;

@@ -33,7 +33,6 @@ struct model_node {
     enum model_database_name previous;          /* where it was last connected */
     uint64_t session, commits;
     bool is_frozen;            /* it does nothing, but keeps its links */
-    bool is_old;               /* it reports no session, and so takes no part in proofs */
     bool is_idle;              /* it commits nothing but stamps */
     uint64_t access_ms, stamp; /* when the running CLUSTER_STAMP ends, or 0; its number */
     uint64_t commit_ms;

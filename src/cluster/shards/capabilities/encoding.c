@@ -3,8 +3,7 @@
 #include "base/util/bytes.h"
 #include "cluster/shards/state.h"
 
-/* The sizes of the tuple that encodes one capability. Successive releases have appended elements to it. */
-enum { ENTRY_PLAIN = 5, ENTRY_WITH_STORE = 7, ENTRY_WITH_STANDING = 11, ENTRY_WITH_SENIORITY = 14 };
+enum { ENTRY_ELEMENTS = 14 }; /* of the tuple that encodes one capability */
 
 static void capabilities_put_placement(struct writer *w, enum mesh_strategy strategy, uint32_t shards)
 {
@@ -12,16 +11,15 @@ static void capabilities_put_placement(struct writer *w, enum mesh_strategy stra
     writer_must(mesh_put_uint(&w->buf, shards));
 }
 
-/* Encodes one capability of this node's table. The placement (strategy and shard count) appears twice: first for older
- * nodes, which put only `active` nodes in the ring, and last as this node has configured it. */
+/* Encodes one capability of this node's table. The placement (strategy and shard count) appears twice, and only the
+ * second counts: a node of 0.6 may have another one in the first place. */
 static void capabilities_put_entry(struct writer *w, const struct cluster_entry *e)
 {
     const struct cluster_cap *cap = e->capability;
-    const bool defers = cap->seniority == SENIORITY_NONE && cap->any;
-    const char *state = e->leaving ? "leaving" : cap->outside ? "proving" : defers ? "excluded" : "active";
-    writer_item(w, F_ENTRIES, ENTRY_WITH_SENIORITY);
+    const char *state = e->leaving ? "leaving" : cap->outside ? "proving" : "active";
+    writer_item(w, F_ENTRIES, ENTRY_ELEMENTS);
     writer_must(mesh_put_binary(&w->buf, capability_name(cap)));
-    capabilities_put_placement(w, defers ? cap->strategy : cap->own.strategy, defers ? cap->shards : e->shards);
+    capabilities_put_placement(w, cap->own.strategy, e->shards);
     writer_must(mesh_put_uint(&w->buf, e->weight));
     writer_must(mesh_put_atom(&w->buf, mesh_str(state)));
     writer_must(mesh_put_uint(&w->buf, e->store));
@@ -70,35 +68,23 @@ static void capabilities_read_placement(struct items *it, struct cluster_entry *
     entry->shards = (uint32_t)items_number(it, RING_SHARDS_MAX, error);
 }
 
-/* Reads the optional elements of an entry. Returns the number of elements read, including the first five. */
-static uint32_t capabilities_read_optional(struct items *it, uint32_t arity, struct cluster_entry *entry, int *error)
-{
-    if (arity < ENTRY_WITH_STORE)
-        return ENTRY_PLAIN;
-    entry->store = items_number(it, UINT64_MAX, error);
-    entry->since_ms = items_number(it, UINT64_MAX, error);
-    if (arity < ENTRY_WITH_STANDING)
-        return ENTRY_WITH_STORE;
-    entry->standing.group = items_number(it, UINT64_MAX, error);
-    entry->standing.term = (uint32_t)items_number(it, UINT32_MAX, error);
-    entry->standing.state = (uint8_t)items_number(it, STANDING_REFUTED, error);
-    entry->durable = items_number(it, 1, error) == 1;
-    if (arity < ENTRY_WITH_SENIORITY)
-        return ENTRY_WITH_STANDING;
-    entry->seniority = items_number(it, SENIORITY_NONE, error);
-    capabilities_read_placement(it, entry, error);
-    return ENTRY_WITH_SENIORITY;
-}
-
 static int capabilities_read_entry(struct cluster *c, struct items *it, uint32_t arity, struct cluster_entry *entry)
 {
     int error = MESH_OK;
-    mesh_bytes name = items_bytes(it, &error);
+    const mesh_bytes name = items_bytes(it, &error);
     *entry = (struct cluster_entry){0};
     capabilities_read_placement(it, entry, &error);
-    uint32_t weight = (uint32_t)items_number(it, RING_WEIGHT_MAX, &error);
-    mesh_bytes state = items_atom(it, &error);
-    items_close(it, arity, capabilities_read_optional(it, arity, entry, &error), &error);
+    const uint32_t weight = (uint32_t)items_number(it, RING_WEIGHT_MAX, &error);
+    const mesh_bytes state = items_atom(it, &error);
+    entry->store = items_number(it, UINT64_MAX, &error);
+    entry->since_ms = items_number(it, UINT64_MAX, &error);
+    entry->standing.group = items_number(it, UINT64_MAX, &error);
+    entry->standing.term = (uint32_t)items_number(it, UINT32_MAX, &error);
+    entry->standing.state = (uint8_t)items_number(it, STANDING_REFUTED, &error);
+    entry->durable = items_number(it, 1, &error) == 1;
+    entry->seniority = items_number(it, SENIORITY_NONE, &error);
+    capabilities_read_placement(it, entry, &error);
+    items_close(it, arity, ENTRY_ELEMENTS, &error);
     if (error || !capabilities_valid_name(name) || entry->shards == 0 || weight == 0)
         return MESH_EBADTERM;
     struct cluster_cap *cap = capability_get(c, name);
@@ -106,6 +92,7 @@ static int capabilities_read_entry(struct cluster *c, struct items *it, uint32_t
         return MESH_ELIMIT;
     entry->capability = cap;
     entry->weight = (uint8_t)weight;
+    /* A node of 0.6 says `excluded` for `active` if its placement is not the chosen one. */
     entry->leaving = !bytes_equal_text(state, "active") && !bytes_equal_text(state, "excluded");
     return MESH_OK;
 }
@@ -121,7 +108,7 @@ int capabilities_receive_table(struct cluster *c, uint16_t slot, const struct cl
     if (it.remaining > CLUSTER_ENTRIES_MAX)
         return MESH_EBADTERM;
     struct cluster_entry *entries = must_calloc(it.remaining + 1, sizeof *entries);
-    while (message_items_next(&it, ENTRY_PLAIN, &arity, &error)) {
+    while (message_items_next(&it, ENTRY_ELEMENTS, &arity, &error)) {
         struct cluster_entry entry;
         error = capabilities_read_entry(c, &it, arity, &entry);
         if (error == MESH_OK && !capabilities_add_entry(entries, &count, entry))

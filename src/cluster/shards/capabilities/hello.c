@@ -42,10 +42,7 @@ void capabilities_send_hello(struct cluster *c, uint16_t slot)
     writer_number(&w, F_NOW, c->now_ms);
     origin_put(c, &w, &c->origin);
     writer_number(&w, F_ROOM, handoff_announced_room(c));
-    writer_number(&w, F_KNOWS,
-                  CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | CLUSTER_KEY_LOOKUP | CLUSTER_DURABLE |
-                      CLUSTER_CLIENTS | CLUSTER_BEACONS | CLUSTER_PACING |
-                      (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
+    writer_number(&w, F_KNOWS, MESSAGE_KNOWS_REQUIRED | (c->config.majority_of != 0 ? MESSAGE_KNOWS_BACKING : 0));
     capabilities_put_entries(c, &w);
     capabilities_put_sets(c, &w, F_HOLDS);
     capabilities_put_sets(c, &w, F_LEFT);
@@ -189,26 +186,35 @@ static uint32_t capabilities_common_version(const struct cluster_message *m)
     return best;
 }
 
+/* Returns why a peer with this hello cannot be a member, or NULL if it can. No other place judges a peer's release. */
+static const char *capabilities_refusal(const struct cluster_message *m, uint32_t version)
+{
+    if (version == 0)
+        return "it speaks no version of the protocol that is known here; upgrade a cluster one release at a time";
+    if ((message_number(m, F_KNOWS) & MESSAGE_KNOWS_REQUIRED) != MESSAGE_KNOWS_REQUIRED)
+        return "its release is too old; upgrade it to 0.6 first, or stop all such nodes before you start this one";
+    return NULL;
+}
+
 int capabilities_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
-    uint32_t version = capabilities_common_version(m);
+    const uint32_t version = capabilities_common_version(m);
+    const char *refusal = capabilities_refusal(m, version);
     if (c->members[slot].link != LINK_OPEN)
         return MESH_EBADTERM;
-    if (version == 0) {
-        action_note(c, CLUSTER_NOTE_VERSION, slot, NULL, 0, "it speaks no version of the protocol that is known here");
+    if (refusal != NULL) {
+        action_note(c, CLUSTER_NOTE_VERSION, slot, NULL, 0, refusal);
         action_add(c, (struct cluster_action){.kind = CLUSTER_CLOSE, .peer = slot});
         return MESH_OK;
     }
     int error = capabilities_receive_table(c, slot, m);
     if (error)
         return error;
-    c->members[slot].features = message_number(m, F_KNOWS);
+    c->members[slot].backs = (message_number(m, F_KNOWS) & MESSAGE_KNOWS_BACKING) != 0;
     members_set_ready(c, slot, version, message_number(m, F_DIGEST), message_number(m, F_DOWNS));
     c->members[slot].proof.met = true;
-    c->members[slot].merges = message_has(m, F_LEFT);
     origin_receive(c, slot, m);
     c->members[slot].room = message_number(m, F_ROOM);
-    views_peers_changed(c);
     error = capabilities_read_sets(c, slot, m, F_HOLDS);
     error = error ? error : capabilities_read_sets(c, slot, m, F_LEFT);
     if (c->members[slot].returned || message_items(m, F_HOLDS).remaining > 0)

@@ -173,7 +173,6 @@ void capabilities_forget(struct cluster *c, uint16_t slot)
 {
     assert(slot != SELF && !linked(c, slot));
     c->members[slot].proof = (struct member_proof){0};
-    views_peers_changed(c);
     capabilities_set_store(&c->members[slot], (mesh_bytes){NULL, 0});
     capabilities_set_entries(c, &c->members[slot], NULL, 0);
 }
@@ -226,7 +225,7 @@ static void capabilities_set_drain(struct cluster *c, enum drain_phase next)
 }
 
 /* Builds this node's table entry for a capability. If its database has proved to be a different one from the peers',
- * the entry gets an altered store identity, so that older nodes exclude this node too. */
+ * the entry gets an altered store identity, so that every view excludes this node. */
 static struct cluster_entry capabilities_own_entry(struct cluster_cap *cap)
 {
     const bool refuted = cap->standing.state == STANDING_REFUTED;
@@ -253,7 +252,6 @@ void capabilities_announce_own(struct cluster *c)
         if (!capability_is_registered(cap))
             continue;
         assert(count < CLUSTER_ENTRIES_MAX);
-        cap->announced_view = cap->view;
         capabilities_add_entry(entries, &count, capabilities_own_entry(cap));
     }
     capabilities_set_entries(c, &c->members[SELF], entries, count);

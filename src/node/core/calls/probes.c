@@ -31,8 +31,7 @@ static struct node_link *probes_find_link(struct membership *m, const struct cla
         membership_refresh(m);
         r.key.shard = hash % view.shards;
         const enum cluster_decision decision = cluster_route(m->cluster, &r, &peer, &error);
-        if ((decision == CLUSTER_TO || decision == CLUSTER_FOLLOW) &&
-            cluster_supports_deadlock_probes(m->cluster, peer))
+        if ((decision == CLUSTER_TO || decision == CLUSTER_FOLLOW) && cluster_is_ready(m->cluster, peer))
             link = m->links[peer];
     }
     if (link != NULL)
@@ -70,14 +69,13 @@ void probes_send(void *context, const struct class *class, mesh_bytes id, const 
     link_drop(to);
 }
 
-/* Returns a new reference to the link to a named node, or NULL if there is none or it does not support probes. */
+/* Returns a new reference to the link to a named node, or NULL unless it is a C node whose hello has arrived. */
 static struct node_link *probes_find_node(struct membership *m, const char *name)
 {
     uint16_t peer = 0;
     struct node_link *link = NULL;
     pthread_mutex_lock(&m->lock);
-    if (!m->closed && cluster_peer(m->cluster, mesh_str(name), &peer) &&
-        cluster_supports_deadlock_probes(m->cluster, peer))
+    if (!m->closed && cluster_peer(m->cluster, mesh_str(name), &peer) && cluster_is_ready(m->cluster, peer))
         link = m->links[peer];
     if (link != NULL)
         link_hold(link);

@@ -300,7 +300,7 @@ static bool recall_is_sent(enum cluster_decision decision)
 
 static bool recall_is_supported(struct membership *m, uint16_t peer)
 {
-    return m->links[peer] != NULL && cluster_supports(m->cluster, peer, CLUSTER_RECALLS);
+    return m->links[peer] != NULL && cluster_is_ready(m->cluster, peer);
 }
 
 /* Routes a request whose id has a route override to peer `to`. If the process is no longer remote, or that peer has
@@ -504,7 +504,7 @@ void recalls_close(struct membership *m)
 
 bool recalls_is_recallable(const struct membership *m, const struct request *q)
 {
-    return q->direct && q->from->slot != 0 && cluster_supports(m->cluster, q->from->slot, CLUSTER_RECALLS);
+    return q->direct && cluster_is_ready(m->cluster, q->from->slot);
 }
 
 void recalls_redirect(struct membership *m, struct request *q, uint16_t peer)

@@ -35,32 +35,13 @@ static ON_PATH bool relay_is_stale(struct membership *m, uint64_t version)
     return __builtin_expect(routes_state(&m->routes) != version, 0);
 }
 
-/* Whether the peer has a feature. A link never loses one, so the lock is needed only until the answer is yes. */
-static bool relay_supports(struct membership *m, struct node_link *link, enum cluster_feature feature)
+/* Returns an error if the peer is a BEAM node, and the request an exactly-once cast (post), a call with an idempotency
+ * key, or a live client's call. Such a peer would run each retry again. */
+static int relay_check_once(const struct node_link *link, uint8_t once)
 {
-    if ((atomic_load_explicit(&link->features, memory_order_relaxed) & feature) != 0)
-        return true;
-    pthread_mutex_lock(&m->lock);
-    const bool supported = link->slot != 0 && cluster_supports(m->cluster, link->slot, feature);
-    pthread_mutex_unlock(&m->lock);
-    if (supported)
-        atomic_fetch_or_explicit(&link->features, feature, memory_order_relaxed);
-    return supported;
-}
-
-/* Returns an error if the peer does not support the request's kind: an exactly-once cast (post), a call with an
- * idempotency key, or a live client's call. Such a peer would run each retry again. BEAM nodes support none. */
-static int relay_check_once(struct membership *m, struct node_link *link, uint8_t once)
-{
-    if (once == MESSAGE_ONCE_NONE)
+    if (once == MESSAGE_ONCE_NONE || link->kind != CLUSTER_BEAM)
         return MESH_OK;
-    const bool is_post = once == MESSAGE_ONCE_POST, is_client = (once & MESSAGE_FROM_CLIENT) != 0;
-    if (link->kind == CLUSTER_BEAM)
-        return is_client ? MESH_ENOCLIENTS : message_not_durable(once);
-    const enum cluster_feature feature = is_client ? CLUSTER_CLIENTS : is_post ? CLUSTER_POSTS : CLUSTER_KEYS;
-    if (relay_supports(m, link, feature))
-        return MESH_OK;
-    return is_client ? MESH_ENOCLIENTS : is_post ? MESH_ENOCAPABILITY : MESH_ENOTDURABLE;
+    return once & MESSAGE_FROM_CLIENT ? MESH_ENOCLIENTS : message_not_durable(once);
 }
 
 /* Returns the remaining time, rounded up, or 0 for no deadline. */
@@ -133,7 +114,7 @@ static int relay_cast_as_term(struct membership *m, const struct route *r, uint3
         e.init_arg = payload_term(&message->init_arg);
     e.chain_count = message->chain_count;
     relay_copy_chain(m->self_hash, message->chain, message->chain_count, e.chain);
-    int rc = relay_check_once(m, res->link, e.once);
+    int rc = relay_check_once(res->link, e.once);
     if (rc != MESH_OK || (rc = envelope_write(&e, &encoded)) != MESH_OK)
         return rc;
     rc = relay_send_cast(m, res, hash, &encoded, SEND_ONE_WAY);
@@ -298,7 +279,7 @@ int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes 
 int relay_forward(struct membership *m, struct worker *w, struct request *q, const struct reservation *res, bool follow)
 {
     struct encoded_message encoded;
-    int rc = relay_check_once(m, res->link, q->once);
+    int rc = relay_check_once(res->link, q->once);
     if (rc == MESH_OK && res->link->kind == CLUSTER_BEAM) {
         int sent = beam_send(m, w, q, res);
         pending_release(res);

@@ -115,8 +115,9 @@ static void peer_connect(bool may_serve_bank)
     mesh_test_advance(SETTLED_MS);
     rights_peer_up(peer.node->rights, mesh_str(PEER), peer_is_named, &may_serve_bank);
     node_link_up(peer.node, mesh_str(PEER), 1, CLUSTER_C, &peer, &peer.link);
-    peer_send(mesh_constant("{:mesh, 1, :hello, %{versions: [1], clock: 1, counter: 1, digest: 0, holds: [], "
-                            "entries: [{\"shop\", :modulo, 1, 1, :active}]}}"));
+    peer_send(
+        mesh_constant("{:mesh, 1, :hello, %{versions: [1], clock: 1, counter: 1, digest: 0, holds: [], knows: 503, "
+                      "entries: [{\"shop\", :modulo, 1, 1, :active, 0, 0, 0, 0, 0, 0, 1, :modulo, 1}]}}"));
     mesh_test_settle();
 }
 

@@ -924,19 +924,6 @@ TEST(a_merge_ends_the_joins_before_the_next_message)
     assert_string_equal(mesh_test_client_join(ada, "rooms", "Room", "r", NULL), "{:ok, 8}");
 }
 
-TEST(a_node_without_clients_is_named)
-{
-    struct cluster *cluster = k.front->membership->cluster;
-    for (uint16_t i = 0; i < cluster->member_count; i++)
-        cluster->members[i].features &= ~(uint64_t)CLUSTER_CLIENTS;
-    open_gateway(k.front);
-    settle_join("Room", (mesh_term){0});
-    assert_error(g.error, MESH_ENOCLIENTS);
-    assert_string_equal(request(mesh_test_connect(k.front, "ada", NULL), "Saved", NULL, "key"), "MESH_ENOCLIENTS");
-    assert_int_equal(k.starts, 0);
-    mesh_endpoint_close(g.endpoint);
-}
-
 /* ---- Strangers ---- */
 
 TEST(a_refusal_of_a_stranger_leaves_nothing)

@@ -112,22 +112,6 @@ TEST(shards_move_a_few_at_a_time)
     pair_fini(&p);
 }
 
-/* Such a node releases all that is claimed. */
-TEST(a_leaving_node_of_an_earlier_release_is_asked_in_batches)
-{
-    struct pair p;
-    pair_init(&p, 2);
-    pair_link(&p, 0, 1);
-    p.node[1].cluster->members[p.node[1].peer[0]].features &= ~(uint64_t)CLUSTER_PACING;
-    assert_int_equal(pair_register_as(&p, 0, MESH_CAPPED, 1024), MESH_OK);
-    assert_int_equal(pair_register_as(&p, 1, MESH_CAPPED, 1024), MESH_OK);
-    p.node[0].slow = true;
-    cluster_drain(p.node[0].cluster);
-    pair_run(&p);
-    assert_int_equal(pair_stats(&p, 1).claiming, 128);
-    pair_fini(&p);
-}
-
 TEST(a_dead_node_is_replaced_at_once)
 {
     struct pair p;

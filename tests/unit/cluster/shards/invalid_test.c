@@ -7,16 +7,18 @@
 #define RESIZED "clock: 0, seq: 1, mine: 0, capability: \"game\", shards: 8"
 #define UNKNOWN "clock: 0, seq: 1, mine: 0, capability: \"other\", shards: 16"
 #define FIRST_SHARD "set: <<0, 0, 0, 0, 0>>"
+#define REST ", 0, 0, 0, 0, 0, 0, 1, :capped, 16}" /* the elements of an entry after its state */
 #define TABLE "table, %{counter: 1000, entries: "
 
 static const char *const rejected[] = {
-    TABLE "[{:game, :capped, 16, 1, :active}]}",
-    TABLE "[{\"game\", \"capped\", 16, 1, :active}]}",
-    TABLE "[{\"game\", :capped, 0, 1, :active}]}",
-    TABLE "[{\"game\", :capped, 16, 100000, :active}]}",
-    TABLE "[{\"new\", :capped, 16, 1, :active}, {\"\", :capped, 16, 1, :active}]}",
-    TABLE "[{\"game\", :capped, 16, 1, :active}, {\"game\", :capped, 16, 1, :active}]}",
-    TABLE "[{\"game\", :capped, 16, 1, :active} | :improper]}",
+    TABLE "[{:game, :capped, 16, 1, :active" REST "]}",
+    TABLE "[{\"game\", \"capped\", 16, 1, :active" REST "]}",
+    TABLE "[{\"game\", :capped, 16, 1, :active, 0, 0, 0, 0, 0, 0, 1, :capped, 0}]}",
+    TABLE "[{\"game\", :capped, 16, 1, :active, 0, 0, 0, 0, 0, 0, 1, :capped}]}",
+    TABLE "[{\"game\", :capped, 16, 100000, :active" REST "]}",
+    TABLE "[{\"new\", :capped, 16, 1, :active" REST ", {\"\", :capped, 16, 1, :active" REST "]}",
+    TABLE "[{\"game\", :capped, 16, 1, :active" REST ", {\"game\", :capped, 16, 1, :active" REST "]}",
+    TABLE "[{\"game\", :capped, 16, 1, :active" REST " | :improper]}",
     TABLE ":no_list}",
     "list, %{digest: 1, nodes: [{\"c@h\", 1}, {\"\", 1}]}",
     "list, %{digest: 1, nodes: [{\"c@h\", -1}]}",
@@ -97,6 +99,19 @@ TEST(other_settings_are_ignored)
     expect_no_effect(ignored, sizeof ignored / sizeof *ignored, MESH_OK);
 }
 
+/* A node of 0.6 with another placement begins its entry with the chosen one. */
+TEST(an_entry_has_its_own_placement_last)
+{
+    struct pair p;
+    start(&p);
+    assert_int_equal(receive_text(&p, p.node[0].peer[1],
+                                  TABLE "[{\"game\", :capped, 16, 1, :excluded, 0, 0, 0, 0, 0, 0, 1, :modulo, 8}]}"),
+                     MESH_OK);
+    const struct cluster_entry *entry = p.node[0].cluster->members[p.node[0].peer[1]].entries;
+    assert_true(entry->strategy == MESH_MODULO && entry->shards == 8 && !entry->leaving);
+    pair_fini(&p);
+}
+
 TEST(a_link_begins_with_a_valid_hello)
 {
     struct pair p;
@@ -111,7 +126,8 @@ TEST(a_link_begins_with_a_valid_hello)
     assert_int_equal(receive_text(&p, beam, "probe, %{ask: 1, nonce: 1}"), MESH_EBADTERM);
     assert_int_equal(receive_text(&p, peer, "ack, %{seq: 1}"), MESH_EBADTERM);
     assert_int_equal(
-        receive_text(&p, peer, "hello, %{clock: 0, versions: [1], counter: 1, entries: [1], digest: 0, holds: []}"),
+        receive_text(&p, peer,
+                     "hello, %{clock: 0, versions: [1], knows: 503, counter: 1, entries: [1], digest: 0, holds: []}"),
         MESH_EBADTERM);
     assert_int_equal(
         receive_text(&p, peer, "hello, %{clock: 0, versions: [:one], counter: 1, entries: [], digest: 0, holds: []}"),

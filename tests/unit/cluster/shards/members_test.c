@@ -127,6 +127,7 @@ static void alone_greet(struct alone *a, uint16_t peer, uint64_t digest)
     writer_number(&w, F_CLOCK, 1);
     writer_number(&w, F_COUNTER, 1);
     writer_number(&w, F_DIGEST, digest);
+    writer_number(&w, F_KNOWS, MESSAGE_KNOWS_REQUIRED);
     writer_list(&w, F_ENTRIES, 0);
     writer_list(&w, F_HOLDS, 0);
     assert_int_equal(cluster_receive(a->cluster, peer, writer_end(&w)), MESH_OK);
@@ -195,17 +196,17 @@ TEST(capabilities_beyond_the_limit)
     cluster_destroy(a.cluster);
 }
 
-TEST(a_name_inherits_no_features)
+TEST(a_beam_node_does_not_inherit_the_hello_of_its_name)
 {
     struct pair p;
     uint16_t peer;
     pair_init(&p, 2);
     pair_link(&p, 0, 1);
     struct cluster *c = p.node[0].cluster;
-    assert_true(cluster_supports(c, p.node[0].peer[1], CLUSTER_RECALLS));
+    assert_true(cluster_is_ready(c, p.node[0].peer[1]));
     pair_unlink(&p, 0, 1);
     assert_int_equal(cluster_link_up(c, mesh_str(p.node[1].name), 9, CLUSTER_BEAM, &peer), MESH_OK);
-    assert_false(cluster_supports(c, peer, CLUSTER_RECALLS));
+    assert_false(cluster_is_ready(c, peer));
     pair_fini(&p);
 }
 

@@ -1,5 +1,4 @@
 /* Tests of which nodes serve a capability when their placements differ. A has the lowest name. */
-#include "base/util/bytes.h"
 #include "cluster/shards/state.h"
 #include "unit/cluster/shards/pair.h"
 
@@ -102,35 +101,6 @@ TEST(another_strategy_succeeds_a_leaving_server)
     pair_wait(&p, 100);
     assert_int_equal(pair_stats(&p, A).held, PAIR_SHARDS); /* until they are claimed */
     pair_let_go(&p, B, A);
-    expect_only_server(&p, B);
-    pair_fini(&p);
-}
-
-/* The server reads only the beginning of the newcomer's entry, and would choose the lower name. */
-TEST(a_newcomer_defers_to_a_server_of_an_earlier_release)
-{
-    struct pair p;
-    struct cluster_message table;
-    uint32_t arity;
-    int error = MESH_OK;
-    pair_init(&p, 2);
-    serve(&p, B, MESH_CAPPED, PAIR_SHARDS, 0);
-    pair_link(&p, A, B);
-    pair_wait(&p, SETTLE_MS);
-    p.node[A].cluster->members[p.node[A].peer[B]].entries[0].seniority = SENIORITY_UNKNOWN;
-    pair_hold_back(&p, A, B);
-    assert_int_equal(pair_register_as(&p, A, MESH_MODULO, OTHER_SHARDS), MESH_OK);
-    mesh_bytes sent = {p.node[A].held_back[B].data + sizeof sent.len, 0};
-    memcpy(&sent.len, p.node[A].held_back[B].data, sizeof sent.len);
-    assert_int_equal(message_read(sent, &table), MESH_OK);
-    struct items entry = message_items(&table, F_ENTRIES);
-    assert_true(message_items_next(&entry, 5, &arity, &error));
-    assert_true(bytes_equal_text(items_bytes(&entry, &error), "game"));
-    assert_true(bytes_equal_text(items_atom(&entry, &error), "capped"));
-    assert_int_equal(items_number(&entry, UINT64_MAX, &error), PAIR_SHARDS);
-    assert_int_equal(items_number(&entry, UINT64_MAX, &error), 1);
-    assert_true(bytes_equal_text(items_atom(&entry, &error), "excluded"));
-    pair_let_go(&p, A, B);
     expect_only_server(&p, B);
     pair_fini(&p);
 }

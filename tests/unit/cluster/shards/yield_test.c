@@ -277,27 +277,3 @@ TEST(a_store_alone_does_not_exclude_a_beam_node)
     assert_int_equal(pair_stats(&p, 0).held, SHARDS);
     pair_fini(&p);
 }
-
-/* An older C node keeps the BEAM node in its ring, and would refuse the claims of one that does not. */
-TEST(beside_an_older_node_the_ids_of_a_beam_node_are_refused)
-{
-    struct pair p;
-    uint16_t older, to;
-    mesh_buf hello;
-    begin(&p, 1);
-    register_durable(&p, 0, true);
-    has_game(&p, 0, link_beam(&p, 0));
-    mesh_buf_init(&hello);
-    assert_int_equal(mesh_build(&hello, "{:mesh, 1, :hello, %{clock: 1, versions: [1], counter: 1, entries: [], "
-                                        "digest: 1, holds: [], knows: 3}}"),
-                     MESH_OK);
-    assert_int_equal(cluster_link_up(p.node[0].cluster, mesh_str("o@h"), 1, CLUSTER_C, &older), MESH_OK);
-    assert_int_equal(cluster_receive(p.node[0].cluster, older, mesh_buf_bytes(&hello)), MESH_OK);
-    pair_run(&p);
-    assert_int_equal(route_odd_shard(&p, 0, &to), CLUSTER_REFUSED);
-    cluster_link_down(p.node[0].cluster, older);
-    pair_wait(&p, 100);
-    assert_int_equal(route_odd_shard(&p, 0, &to), CLUSTER_SERVE);
-    mesh_buf_fini(&hello);
-    pair_fini(&p);
-}
