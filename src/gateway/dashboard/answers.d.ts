@@ -1,5 +1,5 @@
 /* Types of the /admin/ responses, for the type checker. They mirror src/node/admin/functions.h in the JSON mapping of
- * docs/reference/http.md. Fields that older nodes lack are optional. */
+ * docs/reference/http.md. */
 
 /** A JSON-encoded binary or atom. text() in values.js formats it. */
 type Binary = string | {$base64: string};
@@ -11,7 +11,7 @@ type Identity = {capability: Binary; module: Binary; id: Binary};
 type Times = [ns: number, count: number][];
 type Stats = Record<"calls" | "timeouts" | "busy" | "refused" | "crashes" | "processes", number> & {
     cluster: {held: number};
-    errors?: number;
+    errors: number;
     call_times?: Times;
     handler_times?: Times;
     health?: {
@@ -113,7 +113,7 @@ type SizedTable = Identity & {table: Binary; rows: number; bytes: number; growin
 /** Queries that go to one node. */
 interface NodeQueries {
     findings: {findings: Finding[]; older: string[]};
-    capabilities: {name: Binary; registered_by?: Binary[]}[];
+    capabilities: {name: Binary; registered_by: Binary[]}[];
     ring: {shards: number; strategy: Binary; disagree: boolean; nodes: {name: Binary; owned: number}[]; owners: Binary};
     leave: {moved: number; nodes: {name: Binary; after: number; gains: number}[]};
     ids: {ids: [module: Binary, id: Binary][]};

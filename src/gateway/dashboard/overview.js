@@ -17,11 +17,6 @@ const CAPABILITIES_SHOWN = 3;
 /** @type {Work} */
 const UNKNOWN = {calls: NaN, errors: NaN, callTimes: [], handlerTimes: []};
 
-/** A node of an older version reports no total. @param {Stats} stats */
-function errorsOf(stats) {
-    return stats.errors ?? stats.timeouts + stats.busy + stats.refused + stats.crashes;
-}
-
 /** Computes rates since an earlier reply. One polling interval would miss most errors of calls that time out.
  * @param {Row | undefined} before @param {Answer<Stats>} now @returns {Row} */
 function rowOf(before, now) {
@@ -30,7 +25,7 @@ function rowOf(before, now) {
     const earlier = recentOf(
         before?.replies,
         at,
-        ({stats}) => stats.calls <= is.calls && errorsOf(stats) <= errorsOf(is),
+        ({stats}) => stats.calls <= is.calls && stats.errors <= is.errors,
     );
     const replies = [...earlier, {at, stats: is}];
     if (earlier.length === 0) return {...now, ...UNKNOWN, replies};
@@ -39,7 +34,7 @@ function rowOf(before, now) {
         ...now,
         replies,
         calls: (is.calls - was.calls) / seconds,
-        errors: (errorsOf(is) - errorsOf(was)) / seconds,
+        errors: (is.errors - was.errors) / seconds,
         callTimes: timesBetween(was.call_times, is.call_times),
         handlerTimes: timesBetween(was.handler_times, is.handler_times),
     };
@@ -67,10 +62,9 @@ function storeOf({value}) {
     return `${count(store.waiting)} to save${unsavedMs >= 1000 ? `, oldest ${millis(unsavedMs)}` : ""}`;
 }
 
-/** A node of an older version does not say who has registered a capability.
- * @param {string} node @param {NodeQueries["capabilities"]} capabilities */
+/** @param {string} node @param {NodeQueries["capabilities"]} capabilities */
 function capabilitiesOf(node, capabilities) {
-    const names = capabilities.filter((c) => c.registered_by?.map(text).includes(node)).map((c) => text(c.name));
+    const names = capabilities.filter((c) => c.registered_by.map(text).includes(node)).map((c) => text(c.name));
     return listed(names, CAPABILITIES_SHOWN) || NONE;
 }
 

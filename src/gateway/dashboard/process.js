@@ -1,6 +1,6 @@
 /* Screen for one process (#process/CAPABILITY/MODULE/ID): its state, tables, pending calls, log and operator
  * actions. */
-import {ApiError, change, gather, messageOf, queryAll, queryOne} from "./api.js";
+import {change, gather, messageOf, queryAll, queryOne} from "./api.js";
 import {card, controls, element, pair, Summary, setText, Table} from "./dom.js";
 import {calleeOf, callerOf, partyOf} from "./graph.js";
 import {fieldsOf, linesTable, readLog} from "./log.js";
@@ -110,17 +110,15 @@ export class Process {
      * busy to reply is not queried again until it is idle. */
     async look() {
         const {capability, module, id} = this.process;
-        const look = await queryOne("look", capability, module, id).catch((error) => {
-            if (!(error instanceof ApiError && error.code === "MESH_EINVAL")) throw error; // else: an older node
-        });
-        const doing = look ? text(look.doing) : NONE;
+        const look = await queryOne("look", capability, module, id);
+        const doing = text(look.doing);
         const stillBusy = this.shown?.busy && doing !== "idle" && doing !== "";
         if (!stillBusy && text(this.shown?.state).length < SMALL_STATE)
             this.showState(await queryOne("show", capability, module, id));
         this.sums.show({
             status: doing || (this.shown?.state ? "asleep" : "not running"),
-            node: text(look?.node) || NONE,
-            mailbox: look?.doing ? `${count(look.mailbox)} of ${count(look.max_mailbox)}` : NONE,
+            node: text(look.node) || NONE,
+            mailbox: look.doing ? `${count(look.mailbox)} of ${count(look.max_mailbox)}` : NONE,
             saved: timestamp(this.shown?.saved_ms ?? 0),
         });
     }

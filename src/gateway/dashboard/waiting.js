@@ -11,8 +11,7 @@ import {count, millis, sum, text, timestamp, typed} from "./values.js";
 const SHOWN_MS = 100;
 const LIMITS = {pictures: 10, broken: 3, waiters: 5, boxes: 40};
 const BOX = {width: 210, height: 46, across: 270, down: 56, characters: 22};
-// The log message of a deadlock; the second text comes from older nodes.
-const DEADLOCK_MESSAGES = ["deadlock detected", "handlers waited for each other in a ring of calls"];
+const DEADLOCK_MESSAGE = "deadlock detected"; // as it is logged
 
 /** @param {string} words @param {number} max */
 function shorten(words, max) {
@@ -94,7 +93,7 @@ function present(component) {
 /** The log shows a cycle as "Module id -> Module id". @param {Line[]} lines newest first */
 function presentLoggedDeadlocks(lines) {
     return lines
-        .filter((line) => DEADLOCK_MESSAGES.includes(text(line.message)))
+        .filter((line) => text(line.message) === DEADLOCK_MESSAGE)
         .slice(0, LIMITS.broken)
         .flatMap((line) => {
             const members = (fieldsOf(line).get("ring") ?? "")

@@ -39,7 +39,7 @@ static int admin_client_fail(const struct admin_request *request, struct admin_f
 }
 
 /* Calls f->node through another node, which is the one at fault if it does not answer. Returns MESH_ENOPROCESS if a
- * direct call is safe and may succeed: that node is of an earlier release, is overloaded, lacks the link or the right,
+ * direct call is safe and may succeed: that node is overloaded, lacks the link or the right,
  * or accepts no message so large, which only a function that reads can send. */
 static int admin_client_relay(const struct admin_request *request, struct admin_failure *f, mesh_buf *value)
 {

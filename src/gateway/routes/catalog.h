@@ -51,7 +51,7 @@ struct catalog {
     uint64_t reloads; /* catalog_cache_count_reloads, before it was gathered */
     struct catalog_offer *offers;
     mesh_names *capabilities; /* of all nodes, if `node` is a member of the cluster; or NULL */
-    uint32_t undescribed;     /* BEAM nodes and nodes of earlier releases */
+    uint32_t undescribed;     /* such as BEAM nodes */
     mesh_reason missing;      /* names a node whose modules are missing, and why; or "" */
     uint32_t reached[CATALOG_LIMITS];
     size_t bytes;

@@ -236,7 +236,7 @@ static int gather_do_one(struct gather_job *w, mesh_buf *out, mesh_reason *why)
  * inspect. So if the shard's owner does not run the process, all nodes are searched. */
 static void gather_find_home(struct gather_job *w, char at[MESH_NAME_SIZE])
 {
-    mesh_reason ignored; /* older nodes have no `look` */
+    mesh_reason ignored; /* the query itself reports a node that does not answer */
     struct view view;
     LOCAL_BUF(reply);
     if (gather_call_serving(w, "look", at, &reply, &ignored) != MESH_OK ||

@@ -140,10 +140,9 @@ static void method_route_respond_no_module(struct exchange *x)
     else if (x->catalog->missing.text[0] != '\0')
         method_route_respond_missing(x);
     else
-        exchange_respond_error(x, MESH_ENOMODULE,
-                               x->catalog->undescribed == 0
-                                   ? NULL
-                                   : "no node describes this module; BEAM nodes and earlier releases describe none");
+        exchange_respond_error(
+            x, MESH_ENOMODULE,
+            x->catalog->undescribed == 0 ? NULL : "no node describes this module; BEAM nodes describe none");
 }
 
 bool method_route_build(struct exchange *x, mesh_term body, mesh_buf *message)

@@ -114,7 +114,7 @@ static int missing_ask_peer(struct mesh_node *node, const char *peer)
     if (rc == MESH_OK && mesh_match(mesh_buf_term(&reply), "%{modules: ~t}", &entries) == MESH_OK)
         for (struct item_cursor at = items_of(entries); items_next(&at, &entry);)
             missing_check_entry(node, entry);
-    return rc == MESH_ECRASHED ? MESH_OK : rc; /* an old peer lacks the function */
+    return rc;
 }
 
 static bool missing_shares_capability(struct membership *m, const struct node_link *link)

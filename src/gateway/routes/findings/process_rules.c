@@ -307,7 +307,7 @@ static bool rules_read_wait(mesh_term item, const char *node, struct rules_wait 
         a->module.len = 0;
     if (mesh_match(item, "%{on_module: ~b, on_id: ~b}", &b->module, &b->id) != MESH_OK)
         b->module.len = 0;
-    (void)mesh_match(item, "%{capability: ~b}", &a->capability); /* the first release has neither */
+    (void)mesh_match(item, "%{capability: ~b}", &a->capability);
     (void)mesh_match(item, "%{on_capability: ~b}", &b->capability);
     b->is_truncated = b->id.len >= RULES_WAIT_ID_BYTES;
     return mesh_match(item, "%{on: ~a, since_ms: ~u}", &w->on, &w->since_ms) == MESH_OK &&
