@@ -48,7 +48,7 @@ enum {
     CLIENTS_TURN_CELLS = 256,
 };
 
-/* Endpoints of release 0.3 and earlier give their clients lower ids, and keep no presence state. */
+/* A room on a node of 0.6 sends its whole presence at each join of a client with a lower id. */
 #define CLIENTS_FIRST_ID (UINT64_C(3) << 51)
 
 /* The part of a node. The counters are relaxed. */

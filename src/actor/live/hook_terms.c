@@ -3,9 +3,7 @@
  *     request   {:"$hook", %{method: _, path: _, query: _, route: _, headers: _, body: _}}
  *     reply     {:http, status, headers, body}, with or without {:ok, _} around it; or a refusal of mesh/clients.h
  *
- * A request is a client's call, so it is watched like a public request (serve.c). Its tag cannot name a C++ method.
- * It differs from {:request, _, _, _}, which a node of an earlier release would pass to a handler: such a node fails
- * every other call of a client with MESH_EBADTERM. */
+ * A request is a client's call, so it is watched like a public request (serve.c). Its tag cannot name a C++ method. */
 #include "actor/live/clients.h"
 
 #include <mesh/pattern.h>

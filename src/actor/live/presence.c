@@ -250,7 +250,7 @@ void presence_send_state(struct coroutine *c, struct worker *w, struct audience_
     const uint64_t id = client->hashed.hash;
     if (p == NULL)
         return;
-    const bool is_kept = id >= CLIENTS_FIRST_ID && o->joined >= PRESENCE_MANY_CLIENTS;
+    const bool is_kept = o->joined >= PRESENCE_MANY_CLIENTS;
     LOCAL_BUF(body);
     int rc = presence_build_state(p);
     if (rc == MESH_OK && !is_kept)
