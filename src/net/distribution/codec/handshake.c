@@ -233,14 +233,12 @@ static enum handshake_event handshake_not_allowed(struct handshake *h, enum refu
     return handshake_fail(h, why);
 }
 
-/* Tells a peer without TLS to use TLS. Older C nodes would not understand the reply if this node's enum
- * handshake_standing followed it, so only peers that state their own get it. */
+/* Tells a peer without TLS to use TLS. */
 static enum handshake_event handshake_demand_tls(struct handshake *h, uint64_t flags)
 {
     h->peer_flags = flags;
     handshake_put_raw(h, HANDSHAKE_ONLY_TLS_BYTES, sizeof HANDSHAKE_ONLY_TLS_BYTES - 1);
-    if (handshake_standing_of(flags) != HANDSHAKE_UNSTATED)
-        handshake_put_standing(h);
+    handshake_put_standing(h);
     return handshake_fail(h, REFUSAL_NO_TLS);
 }
 

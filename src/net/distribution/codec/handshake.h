@@ -55,7 +55,7 @@ enum { HANDSHAKE_TLS_ALERT = 21, HANDSHAKE_TLS_HELLO = 22, HANDSHAKE_TLS_VERSION
 /* A node's *standing*: whether it serves requests and has ever had peers. A node states it before authentication. When
  * it refuses a peer, that peer can thus tell which of them is misconfigured (node/transport/admission.c). */
 enum handshake_standing {
-    HANDSHAKE_UNSTATED,    /* the node is a BEAM node, or an older C node */
+    HANDSHAKE_UNSTATED,    /* as by a BEAM node */
     HANDSHAKE_NEWCOMER,    /* the node is starting, or has never had a peer */
     HANDSHAKE_OUTCAST,     /* the node does not serve, because its own peers refuse it */
     HANDSHAKE_ESTABLISHED, /* the node serves, and has had peers */

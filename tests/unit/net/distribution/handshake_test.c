@@ -575,7 +575,7 @@ TEST(a_tls_peer_is_detected)
     assert_int_equal(feed(&p.a, (mesh_bytes){alert, sizeof alert}), HANDSHAKE_FAILED);
     assert_int_equal(p.a.why, REFUSAL_NO_OWN_TLS);
     assert_int_equal(handshake_output(&p.a).len, 0);
-    for (size_t behind = 0; behind <= 6; behind += 6) { /* an older node says no more than the status */
+    for (size_t behind = 0; behind <= 6; behind += 6) { /* a BEAM node says no more than the status */
         setup(&p, "c", "c");
         const mesh_bytes refused = {HANDSHAKE_ONLY_TLS_BYTES, sizeof HANDSHAKE_ONLY_TLS_BYTES - 1 - 6 + behind};
         assert_int_equal(feed(&p.a, refused), HANDSHAKE_FAILED);
