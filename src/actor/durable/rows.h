@@ -8,10 +8,10 @@
  * Reminders and cron reminders share their names, so the functions that find, count or drop rows take STORE_REMINDER
  * for both.
  *
- * Releases before 0.4 keep rows of the parts STORE_CRON and STORE_FETCH even when they forget a process, but they
- * delete all its reminders. So a process with such rows also has an *anchor*: a reminder that is never due, under a
- * name that no program can use. Rows that have lost their anchor belong to a forgotten process. rows_put and rows_drop
- * maintain the anchor, and no other function shows it.
+ * A process with rows of the parts STORE_CRON or STORE_FETCH also has an *anchor*: a reminder that is never due, under
+ * a name that no program can use. Rows without their anchor belong to a process that release 0.3 has forgotten, since
+ * it deleted only the reminders. A node of 0.6 deletes such rows too, so the anchor must be written. rows_put and
+ * rows_drop maintain it, and no other function shows it.
  *
  * Rows are immutable: an update makes a new row, so a save in flight is not affected. The table needs ownership of the
  * process, the queued changes need the gate's lock, and the changes in flight belong to their save. */

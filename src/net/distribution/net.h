@@ -83,7 +83,7 @@ struct net_reason {
     enum handshake_standing standing; /* whether the peer serves and has had peers; valid with `mismatch` */
 
     /* The next fields describe an ended link. `intended` means that either node has called net_disconnect or is
-     * stopping. A BEAM peer never reports this. A C node up to 0.5 does not either, but is assumed to intend the end
+     * stopping. A BEAM peer never reports this. A hidden C node does not either, but is assumed to intend the end
      * unless a timeout is likely. */
     bool intended;
     uint64_t untaken; /* the bytes that the peer never got, not counting messages that are obsolete without a link */

@@ -227,9 +227,9 @@ static void net_link_send_end(struct net_link *link, const struct net_reason *re
         (void)channel_write(&link->channel, &end, 1);
 }
 
-/* Whether the link ends on purpose, by net_disconnect or a node's stop. An older C node states no cause, so its timeout
- * looks the same. This assumes a timeout if that node ended the link in answer to a resume, if this process was paused,
- * or if TCP is retransmitting. */
+/* Whether the link ends on purpose, by net_disconnect or a node's stop. A hidden C node sends no end packet, so its
+ * timeout looks the same. This assumes a timeout if that node ended the link in answer to a resume, if this process was
+ * paused, or if TCP is retransmitting. */
 static bool net_link_is_end_intended(const struct net_link *link, enum net_end_reason why)
 {
     if (why == NET_DISCONNECTED || link->phase == LINK_CLOSING)
@@ -295,7 +295,8 @@ void link_break(struct net_link *link, enum net_end_reason why)
 }
 
 /* The stalled connection is no longer read, because the resume request must state the final count of received bytes. It
- * stays open until the peer uses the new one: a node up to 0.5 would end the link if a silent connection closed. */
+ * stays open until the peer uses the new one: the peer would redial a closed connection too, and end the link if that
+ * dial were refused. */
 void link_retire(struct net_link *link, uint64_t heard_ms)
 {
     if (link_read_some(link) || !link_is_connected(link) || link_heard_ms(link) != heard_ms)

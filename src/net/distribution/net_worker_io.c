@@ -31,8 +31,7 @@ static uint32_t net_worker_interval_ms(const struct net_worker *part)
 }
 
 /* Sends a keep-alive if one is due, four times per silence limit. A resumable link sends an acknowledgement instead.
- * Busy links send them too: a program built on OTP's ei library writes only to answer them, and a node up to 0.5 does
- * not resume a link that has been silent for half the limit. */
+ * Busy links send them too: a program built on OTP's ei library writes only to answer them. */
 static void net_worker_tick_link(struct net_link *link, uint64_t now_ms)
 {
     if (now_ms + net_worker_interval_ms(link->part) / 2 < link->ticked_ms + net_worker_silence_ms(link) / 4)

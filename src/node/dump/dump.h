@@ -23,7 +23,7 @@ static inline struct store_id dump_selection(const mesh_transfer_options *option
     return (struct store_id){mesh_str(options->capability), mesh_str(options->module), options->id};
 }
 
-/* Stands in an export for the reserved capability of schema_rows.h, which release 0.3 would not import. */
+/* Stands in an export for the reserved capability of schema_rows.h. */
 #define DUMP_TYPES "mesh:types"
 
 #endif

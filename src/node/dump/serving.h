@@ -2,10 +2,10 @@
  *
  * The program that opens a file store locks it, so only a database needs this. A node keeps a holder row there for
  * each capability that it serves (node/storage/quarantine_store.h). But a killed node leaves its rows behind, and
- * earlier releases write none, so the database's connections count too:
+ * a starting one has written none yet, so the database's connections count too:
  *
  * - A capability with a holder is served, unless no client is connected. A pooler may hide clients.
- * - While any node is connected, a capability may be served by an earlier release. It is taken as free only if the
+ * - While any node is connected, it may be about to serve a capability. It is taken as free only if the
  *   store had no process of it, and holders of other capabilities account for the connections.
  *
  * The functions block. Errors are as in transfer.h. */

@@ -4,7 +4,7 @@
  *   STORE_QUARANTINE   "records"                             {WallMs, [Record]}, with the records' ages at that Unix
  *                                                            time: quarantine_message.c
  *   STORE_QUARANTINE   "unclean"                             the Unix time in ms at which a node last found an unclean
- *                                                            end (8 bytes, big-endian). Older versions ignore it
+ *                                                            end (8 bytes, big-endian)
  *   STORE_HOLDER       a node's hash (8 bytes, big-endian)   one byte, 1
  *                      and then a capability
  *

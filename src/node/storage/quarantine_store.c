@@ -332,7 +332,7 @@ static void quarantine_store_on_peer(struct quarantine_store *s, uint64_t peer)
  *
  * A node sends a record to all peers when it imposes or lifts a quarantine, or first learns of that from a peer, and
  * sends all its records on a new link. They travel in the order of the cluster's messages and are merged on arrival, so
- * a peer has them before any shard that is granted to it afterwards. Older nodes ignore the message. */
+ * a peer has them before any shard that is granted to it afterwards. */
 
 /* A peer that has no rights to the capability does not learn its ids. A link that cannot carry the record is closed,
  * as for a message of the cluster: the next link gets all records. */

@@ -77,7 +77,7 @@ bool attempts_answer(struct attempts *stored, const struct attempts *marked)
 
 bool attempts_withdraw(struct attempts *stored, const struct attempts *marked)
 {
-    /* The answers were late, or a node of an earlier release has counted the marker without a probe. */
+    /* The marker has been counted if the answers were late. */
     const bool is_counted = !stored->started && stored->signals == marked->signals + 1;
     if (!is_counted && !attempts_has_marker(stored, marked))
         return false;

@@ -101,7 +101,7 @@ void delivery_excuse_failure(const struct coroutine *c);
 void delivery_record_failure(struct step *s, mesh_term reason, bool started);
 
 /* Answers the incoming post m that must be sent again after wait_ms, with MESH_EBACKOFF and {:retry_in, Ms, Reason}.
- * Older senders ignore the reason, and retry at their own pace. */
+ */
 void delivery_ask_to_resend(struct coroutine *c, struct message *m);
 
 /* Follows marker_end. Ends the turn of a suspect, and adds the time of a post to its round. s->delivery may be NULL. */

@@ -1,8 +1,8 @@
 /* The record of a fetch, and the rule for its retries. Pure.
  *
  * A durable process stores it as a row of the part STORE_FETCH, under the fetch's name. The value is a tuple of the
- * members of struct fetch_record, in their order. Release 0.4 holds a row with more than 21, and does not send it.
- * So attempt_message is left out if it is empty, and conflict_ms is stored as a suffix of `reason`.
+ * members of struct fetch_record, in their order. attempt_message is left out if it is empty, and conflict_ms is
+ * stored as a suffix of `reason`.
  *
  * The row is due when the next attempt may begin, or when `response` is to be delivered. That of a
  * claim is due after the delay that would follow its failure. */

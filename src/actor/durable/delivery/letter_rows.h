@@ -1,8 +1,7 @@
 /* Stored format of the attempts of saved messages, and of dead letters. Pure encoding and decoding.
  *
- * Both are rows of the process whose handler gets the message. They are parts of their own, because older releases
- * skip a post or reminder row that has another form. Those releases ignore these rows, and may leave stale ones,
- * which the next load deletes.
+ * Both are rows of the process whose handler gets the message. A store may hold stale ones from the time when
+ * release 0.2 ran on it, which the next load deletes.
  *
  * STORE_ATTEMPT, never due. The name is a letter_kind, followed by the name that the kind lists. The value is
  *

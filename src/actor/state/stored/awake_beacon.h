@@ -4,9 +4,7 @@
  * The beacon is a row of the part STORE_AWAKE with an empty name, and is never due. Its value is {Restarts, At}: the
  * number of restarts in quick succession, and the Unix time in ms of the last. A restart is counted before the module
  * runs, and too many delay the next. A clean stop or a move clears the count. So a process that kills its node without
- * a crash report cannot keep it down.
- *
- * Older versions ignore the row. They may leave it behind, which costs one needless restart. */
+ * a crash report cannot keep it down. */
 #ifndef ACTOR_STATE_STORED_AWAKE_BEACON_H
 #define ACTOR_STATE_STORED_AWAKE_BEACON_H
 
@@ -25,8 +23,8 @@ enum {
     AWAKE_STABLE_MS = 60000, /* a restart that comes this long after it was allowed starts a new count */
 };
 
-/* An earlier release may save nil for a process that moves to it, under the version 2. The versions of a durable awake
- * process begin above that, so that the store refuses it. */
+/* A store may hold a stray nil (below) under the version 2. The versions of a durable awake process begin above that,
+ * so that its own states are never taken for one. */
 enum { AWAKE_FIRST_VERSION = 3 };
 
 struct awake_beacon {
@@ -51,8 +49,8 @@ void awake_beacon_on_end(struct coroutine *c);
 
 /* ---- Beacons that an earlier release has saved as states ----
  *
- * Up to 0.4, a running process without a snapshot moves with nil in its place, and the receiver may save that under the
- * lowest epoch. Since nil can be a real snapshot, it counts as such a beacon only if the store has no time for it, and
+ * Releases up to 0.4 moved a running process without a snapshot as nil, which the receiver could save under the lowest
+ * epoch. Since nil can be a real snapshot, it counts as such a beacon only if the store has no time for it, and
  * `restore` refuses it. The process then starts with `init`, and its next save replaces the nil. */
 
 /* Whether a stored state may be a beacon. epoch: its store epoch or its version; 0 if unknown. */

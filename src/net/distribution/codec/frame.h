@@ -12,11 +12,12 @@
  *
  * On a resumable link between C nodes (DIST_RESUME):
  *
- *    u32 11, 1, u64 bytes, u16 port                                acknowledges this many bytes; 0.5 omits the port
- *    u32 2, 2, u8 cause                                            the sender has ended the link; 0.5 omits the cause
+ *    u32 11, 1, u64 bytes, u16 port                                acknowledges this many bytes
+ *    u32 2, 2, u8 cause                                            the sender has ended the link
  *
  * `port` is the TCP port of the connection's dialling end, as the sender sees it. The two nodes see different ports if
- * a proxy is between them.
+ * a proxy is between them. A missing port or cause reads as 0, so that a node of any release gets as far as its hello,
+ * which decides whether it is refused.
  *
  * A body is a control term and an optional message term, both without the version byte 131. A body longer than
  * FRAME_PIECE_BYTES is split into pieces of that size, regardless of term boundaries. Fragments of different messages
@@ -70,7 +71,7 @@ enum frame_event {
 
 /* Why the peer has ended a link. The values are those on the wire. */
 enum frame_cause {
-    FRAME_UNSTATED, /* the peer is an older node that states no cause, or its cause is unknown here */
+    FRAME_UNSTATED, /* the peer has stated no cause, or its cause is unknown here */
     FRAME_LOST,     /* the peer has had a timeout or an error */
     FRAME_INTENDED, /* the peer was asked to disconnect, or is stopping */
 };

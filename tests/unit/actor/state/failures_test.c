@@ -257,7 +257,7 @@ TEST(a_process_runs_without_its_awake_beacon)
     fake_fini(&fake);
 }
 
-/* Passes the state 2 of a process as an older node does, which leaves the store's epoch to the receiver. */
+/* Passes the state 2 of a process as a node without a store does, which leaves the store's epoch to the receiver. */
 static int adopt(mesh_node *node, const char *id)
 {
     static const uint8_t two[] = {97, 2};

@@ -578,7 +578,7 @@ TEST(ack_and_end_packets_are_reported)
     assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_ACK);
     assert_int_equal(f.received, 0x0102030405);
     assert_int_equal(f.port, 4370);
-    in = (mesh_bytes){"\0\0\0\11\1\0\0\0\0\0\0\0\7", 13}; /* up to 0.5 */
+    in = (mesh_bytes){"\0\0\0\11\1\0\0\0\0\0\0\0\7", 13}; /* without a port */
     assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_ACK);
     assert_true(f.received == 7 && f.port == 0);
     const struct {

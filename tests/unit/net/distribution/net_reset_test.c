@@ -220,7 +220,7 @@ TEST(a_refusal_by_a_relay_ends_no_link)
     party_stop(&listener);
 }
 
-/* Up to 0.5, a reset after half the time of silence ends a link. So a node skips no tick, not even after it has
+/* A program built on OTP's ei library writes only to answer ticks. So a node skips none, not even after it has
  * written. Its first acknowledgement is no tick. */
 TEST(a_sending_node_skips_no_tick)
 {

@@ -260,7 +260,7 @@ TEST(a_refused_redial_ends_the_link_immediately)
     party_stop(&b);
 }
 
-static void assert_older_end(struct link *raw, int listener, bool intended)
+static void assert_unstated_end(struct link *raw, int listener, bool intended)
 {
     assert_int_equal(send(raw->fd, "\0\0\0\1\2", 5, MSG_NOSIGNAL), 5);
     party_await(&b, &b.downs, 1);
@@ -271,18 +271,17 @@ static void assert_older_end(struct link *raw, int listener, bool intended)
     party_stop(&b);
 }
 
-/* Up to 0.5, the end packet has no cause. */
-TEST(an_older_end_is_intended_unless_it_answers_a_resume)
+TEST(an_end_without_a_cause_is_intended_unless_it_answers_a_resume)
 {
     static struct link raw;
     struct link_request opening;
     silence_ms = 2 * WAIT_MS;
-    assert_older_end(&raw, be_dialled(&raw, &opening), true);
+    assert_unstated_end(&raw, be_dialled(&raw, &opening), true);
     const int listener = be_dialled(&raw, &opening);
     silence_ms = 1000;
     link_close(&raw);
     shake_hands(&raw, listener, 7, DIST_MESH | DIST_RESUME);
-    assert_older_end(&raw, listener, false);
+    assert_unstated_end(&raw, listener, false);
 }
 
 static bool is_retransmitting_to(uint16_t port)
@@ -301,7 +300,7 @@ static bool is_retransmitting_to(uint16_t port)
 }
 
 /* The peer cannot hear this node, and has timed out. */
-TEST(an_older_end_after_a_one_way_cut_is_a_loss)
+TEST(an_end_without_a_cause_after_a_one_way_cut_is_a_loss)
 {
     static struct link raw;
     struct link_request opening;
@@ -313,7 +312,7 @@ TEST(an_older_end_after_a_one_way_cut_is_a_loss)
     for (const uint64_t until_ms = party_now_ms() + WAIT_MS; !is_retransmitting_to(options.dial_port);
          poll(NULL, 0, 20))
         assert_true(party_now_ms() < until_ms);
-    assert_older_end(&raw, listener, false);
+    assert_unstated_end(&raw, listener, false);
 }
 
 /* How many sockets of this machine wait for the answer of a port. */
@@ -438,7 +437,7 @@ TEST(an_outage_is_noticed_while_the_window_is_closed)
     party_stop(&b);
 }
 
-/* A node up to 0.5 would end the link if the silent connection broke before it has the new one. */
+/* Otherwise the peer would redial too. */
 TEST(a_stalled_connection_stays_open_until_it_is_replaced)
 {
     static struct link old, raw;

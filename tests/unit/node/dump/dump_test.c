@@ -737,7 +737,7 @@ static void assert_a_node_may_run(const char *reason)
     store_close(store, 0);
 }
 
-/* An open store without a holder row is what a node of an earlier release looks like. */
+/* An open store without a holder row is what a starting node looks like. */
 static void an_import_refuses_while_nodes_may_serve(void **state)
 {
     (void)state;
