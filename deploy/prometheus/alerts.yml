@@ -11,7 +11,7 @@ groups:
           summary: A node does not answer
           runbook: docs/runbook.md#meshnodedown
 
-      # Before release 0.4, which added the second metric, the start time was not constant.
+      # Other programs export the first metric too, so the second selects the nodes of Mesh.
       - alert: MeshNodeRestarting
         expr: changes(process_start_time_seconds[30m]) > 2 and on (job, instance) mesh_memory_limit_bytes
         labels: {severity: critical}
