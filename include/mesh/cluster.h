@@ -90,8 +90,6 @@ typedef struct mesh_cluster_options {
      * its calls fail with MESH_ENOQUORUM, because it would start second copies of the cluster's processes. Only peers
      * from the "epmd" list and from DNS count, and a node that already serves is never stopped. */
     bool serve_when_refused;
-
-    const void *reserved; /* must be NULL */
     /* Does not begin to serve apart from the cluster until each DNS strategy has listed this node itself, however long
      * that takes. Set it if DNS lists nodes before they are ready, as a Kubernetes service with
      * publishNotReadyAddresses does: an answer without this node is then outdated, or that of another service. */
@@ -106,7 +104,7 @@ typedef struct mesh_cluster_options {
  * soon as peers can connect. Until the first discovery has ended, calls and queries for an unknown capability
  * wait for it, within their timeouts; before anything else that needs peers, use mesh_wait_for. Call it once, from a
  * plain thread, before the node's first capability and first call.
- * options: copied. If size is that of an earlier version of the struct, the newer fields take their defaults.
+ * options: copied.
  * reason: may be NULL; receives an explanation on failure.
  * Errors, after which the node continues standalone: MESH_EINVAL (NULL, an invalid option, or the node has already
  * joined or has had a capability), MESH_EBADNAME (the node's name is not name@host), MESH_EEXISTS (another node has
@@ -249,8 +247,7 @@ typedef struct mesh_cluster_stats {
     uint64_t differing_views; /* Elixir Mesh nodes whose view of a capability differs from this node's */
 } mesh_cluster_stats;
 
-/* Reads a node's cluster statistics. Set stats->size first; with the size of an earlier version of the struct, only
- * that version's fields are written.
+/* Reads a node's cluster statistics. Set stats->size first.
  * Errors: MESH_EINVAL (NULL, wrong size field, or the node is not in a cluster). */
 MESH_API int mesh_cluster_stats_read(mesh_node *node, mesh_cluster_stats *stats);
 

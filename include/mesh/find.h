@@ -37,7 +37,6 @@ typedef struct mesh_query {
     uint32_t limit;      /* the maximum number of matches in a page; default 100, and at most 1,000 */
     uint32_t timeout_ms; /* for each page, as in mesh_request */
     bool reverse;        /* descending order of values */
-    void *reserved[4];   /* must be NULL */
 } mesh_query;
 
 typedef struct mesh_tagged {

@@ -81,8 +81,7 @@ typedef struct mesh_store_stats {
     mesh_times commit_times;    /* durations of successful commits, including their failed attempts */
 } mesh_store_stats;
 
-/* Reads the statistics of a node's store. Set stats->size first; with the size of an earlier version of the struct,
- * only that version's fields are written. Thread-safe, and never waits for the store.
+/* Reads the statistics of a node's store. Set stats->size first. Thread-safe, and never waits for the store.
  * Errors: MESH_EINVAL (NULL, or wrong size field), MESH_ENOSTORE (the node has no store from mesh_store_open). */
 MESH_API int mesh_store_stats_read(mesh_node *node, mesh_store_stats *stats);
 

@@ -129,7 +129,6 @@ typedef struct mesh_range {
     uint64_t limit;      /* the maximum number of rows; 0: all */
     bool reverse;        /* descending order */
     bool after;          /* `from` denotes the position just after its key */
-    void *reserved[3];   /* must be NULL */
 } mesh_range;
 
 /* Deletes the rows that a scan of the range would return, without reading them, as one change however many they are.

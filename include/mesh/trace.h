@@ -103,7 +103,7 @@ typedef struct mesh_trace_options {
  *
  * An invalid environment variable is logged and ignored. If url is NULL, OTEL_SDK_DISABLED and OTEL_TRACES_EXPORTER can
  * turn the export off; the function then succeeds, and nothing is recorded.
- * options: copied. If size is that of an earlier version of the struct, the newer fields are taken as 0.
+ * options: copied.
  * why: may be NULL; receives an explanation on failure, never with a header's value.
  * Errors: MESH_EINVAL (also: a file is not readable), MESH_EEXISTS (the node already exports), MESH_ECONTEXT (in a
  * handler or task, or on a node of the test kit), MESH_ENOMEM, MESH_ESYSTEM (libcurl is missing, or no thread is
@@ -127,8 +127,7 @@ typedef struct mesh_trace_stats {
     uint64_t retries;  /* requests that repeated a batch */
 } mesh_trace_stats;
 
-/* Reads a node's span export statistics, which are all 0 if it does not export. Set stats->size first; with the size
- * of an earlier version of the struct, only that version's fields are written.
+/* Reads a node's span export statistics, which are all 0 if it does not export. Set stats->size first.
  * Errors: MESH_EINVAL (NULL, or wrong size field). */
 MESH_API int mesh_trace_stats_read(mesh_node *node, mesh_trace_stats *stats);
 

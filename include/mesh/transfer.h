@@ -47,7 +47,6 @@ typedef struct mesh_transfer_options {
     bool assume_stopped; /* do not check whether nodes serve the processes */
     bool dry_run;        /* check and count, but neither change nor create the store */
     uint32_t timeout_ms; /* how long one commit is retried; 0: a minute */
-    uint32_t reserved;
 
     /* For an export without a selection only: */
     bool with_types; /* add the records of types, as processes of the capability "mesh:types" */

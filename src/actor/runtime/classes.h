@@ -37,17 +37,6 @@ struct class_cache_entry {
     bool literal;        /* both names are string literals, so their text need not be compared */
 };
 
-/* Programs built with an earlier version pass a shorter mesh_module; the missing fields read as zero. */
-static inline bool runtime_accepts_module_size(size_t size)
-{
-    return size == sizeof(mesh_module) || size == offsetof(mesh_module, on_purpose) ||
-           size == offsetof(mesh_module, presence) || size == offsetof(mesh_module, methods) ||
-           size == offsetof(mesh_module, fields) || size == offsetof(mesh_module, short_lived) ||
-           size == offsetof(mesh_module, post_attempts) || size == offsetof(mesh_module, durable);
-}
-
-mesh_module runtime_read_module(const mesh_module *given);
-
 /* The functions below are thread-safe. The caller must not hold runtime->lock. */
 
 /* Registers all the modules, or none. MESH_EEXISTS: modules[*clash] redefines a name in use. clash may be NULL. */

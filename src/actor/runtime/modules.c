@@ -46,26 +46,17 @@ const struct module *runtime_module(struct runtime *rt, const char *name)
     return m;
 }
 
-mesh_module runtime_read_module(const mesh_module *given)
+static bool module_equals(const mesh_module *a, const mesh_module *b)
 {
-    mesh_module whole = {0};
-    memcpy(&whole, given, given->size);
-    whole.size = sizeof whole;
-    return whole;
-}
-
-static bool module_equals(const mesh_module *one, const mesh_module *other)
-{
-    const mesh_module a = runtime_read_module(one), b = runtime_read_module(other);
-    return a.state_size == b.state_size && a.init == b.init && a.handle_call == b.handle_call &&
-           a.handle_cast == b.handle_cast && a.handle_info == b.handle_info && a.terminate == b.terminate &&
-           a.snapshot == b.snapshot && a.restore == b.restore && a.conflict == b.conflict &&
-           a.idle_timeout_ms == b.idle_timeout_ms && a.max_mailbox == b.max_mailbox && a.durable == b.durable &&
-           a.awake == b.awake && a.key_ms == b.key_ms && a.post_attempts == b.post_attempts &&
-           a.post_retry_ms == b.post_retry_ms && a.reminder_attempts == b.reminder_attempts &&
-           a.reminder_retry_ms == b.reminder_retry_ms && a.short_lived == b.short_lived && a.fields == b.fields &&
-           a.methods == b.methods && a.presence == b.presence && a.ignores_init_arg == b.ignores_init_arg &&
-           bytes_equal(mesh_str(a.on_purpose), mesh_str(b.on_purpose));
+    return a->state_size == b->state_size && a->init == b->init && a->handle_call == b->handle_call &&
+           a->handle_cast == b->handle_cast && a->handle_info == b->handle_info && a->terminate == b->terminate &&
+           a->snapshot == b->snapshot && a->restore == b->restore && a->conflict == b->conflict &&
+           a->idle_timeout_ms == b->idle_timeout_ms && a->max_mailbox == b->max_mailbox && a->durable == b->durable &&
+           a->awake == b->awake && a->key_ms == b->key_ms && a->post_attempts == b->post_attempts &&
+           a->post_retry_ms == b->post_retry_ms && a->reminder_attempts == b->reminder_attempts &&
+           a->reminder_retry_ms == b->reminder_retry_ms && a->short_lived == b->short_lived && a->fields == b->fields &&
+           a->methods == b->methods && a->presence == b->presence && a->ignores_init_arg == b->ignores_init_arg &&
+           bytes_equal(mesh_str(a->on_purpose), mesh_str(b->on_purpose));
 }
 
 /* Returns an address in the binary or shared object that has a module's code, or 0. */
@@ -84,7 +75,7 @@ static uintptr_t module_code_of(const mesh_module *ops)
 
 void module_init(struct module *m, struct runtime *rt, const mesh_module *definition)
 {
-    m->ops = runtime_read_module(definition);
+    m->ops = *definition;
     m->ops.name = must_strdup(definition->name);
     build_init(&m->build, module_code_of(&m->ops));
     m->declared = m->ops;
@@ -175,7 +166,7 @@ void modules_fini(struct runtime *rt)
 static const char *module_fixed_change(const struct module *m, const mesh_module *definition)
 {
     const mesh_module *old = &m->given;
-    mesh_module ops = runtime_read_module(definition);
+    mesh_module ops = *definition;
     typed_state_wrap(&ops);
     if (ops.durable != old->durable)
         return "is durable";

@@ -79,7 +79,7 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
     state->snapshots.on_evicted = state_on_evicted;
     state->snapshots.context = rt;
     if (store != NULL)
-        memcpy(&state->store, store, store->size); /* the struct of an older release is shorter */
+        state->store = *store;
     if (store_of(store) != NULL) {
         store_attach(store_of(store), &rt->log);
         if (rt->options.max_store_memory != 0)

@@ -386,12 +386,8 @@ int mesh_gateway_start(mesh_node *node, const mesh_gateway_options *options, mes
         return reason_set(reason, MESH_EINVAL, "node, options and gateway must not be NULL");
     if (mesh_node_name(node) == NULL)
         return reason_set(reason, MESH_ESTOPPED, "the node has stopped");
-    if (options->size != sizeof *options && options->size != offsetof(mesh_gateway_options, jwt_key_url) && /* of 0.3 */
-        options->size != offsetof(mesh_gateway_options, public_hooks) &&
-        options->size != offsetof(mesh_gateway_options, jwt_scopes))
-        return reason_set(reason, MESH_EINVAL, "size: expected sizeof(mesh_gateway_options)");
-    mesh_gateway_options whole = {0};
-    options = memcpy(&whole, options, options->size);
+    if (options->size != sizeof *options)
+        return reason_set(reason, MESH_EINVAL, REASON_WRONG_SIZE(mesh_gateway_options));
     int rc = gateway_check(options, &at, reason);
     if (rc != MESH_OK)
         return rc;

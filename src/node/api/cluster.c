@@ -51,40 +51,26 @@ static int api_cluster_check_options(mesh_node *node, const mesh_cluster_options
     return MESH_OK;
 }
 
-/* Copies options of any struct version into the current one. Returns false for NULL or an unknown version. */
-static bool api_cluster_copy_options(const mesh_cluster_options *given, mesh_cluster_options *all)
-{
-    const size_t first = offsetof(mesh_cluster_options, tls_cert); /* the struct's size in the first release */
-    const size_t second = offsetof(mesh_cluster_options, old_cookie);
-    const size_t third = offsetof(mesh_cluster_options, reserved);
-    if (given == NULL ||
-        (given->size != sizeof *given && given->size != first && given->size != second && given->size != third))
-        return false;
-    *all = (mesh_cluster_options){.size = 0};
-    memcpy(all, given, given->size);
-    all->size = sizeof *all;
-    return all->reserved == NULL;
-}
-
 int mesh_cluster_join(mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason)
 {
-    mesh_cluster_options all;
     mesh_reason ignored;
     mesh_reason *why = reason != NULL ? reason : &ignored;
     why->text[0] = '\0';
     if (is_stopped(node))
         return reason_set(why, MESH_ESTOPPED, "the node has been stopped");
-    if (node == NULL || !api_cluster_copy_options(options, &all))
-        return reason_set(why, MESH_EINVAL, "expected a node, and options of this version");
+    if (node == NULL || options == NULL)
+        return reason_set(why, MESH_EINVAL, "expected a node and options");
+    if (options->size != sizeof *options)
+        return reason_set(why, MESH_EINVAL, REASON_WRONG_SIZE(mesh_cluster_options));
     if (thread_slot_current() != NULL)
         return reason_set(why, MESH_ECONTEXT, "a handler cannot join a cluster");
     if (node->runtime.simulation != NULL)
         return reason_set(why, MESH_ECONTEXT, "a node of the test kit has no network: use mesh_test_join");
-    int rc = api_cluster_check_options(node, &all, why);
+    int rc = api_cluster_check_options(node, options, why);
     if (rc != MESH_OK)
         return rc;
-    epmd_daemon_start(&all, "mesh");
-    return junction_begin(node, &all, why);
+    epmd_daemon_start(options, "mesh");
+    return junction_begin(node, options, why);
 }
 
 /* ---- TLS files ----
@@ -294,15 +280,8 @@ int mesh_unexport(mesh_node *node, const char *module, const char *function, uin
 int mesh_cluster_stats_read(mesh_node *node, mesh_cluster_stats *stats)
 {
     struct junction *j = is_live(node) ? junction_of(node) : NULL;
-    const size_t first = offsetof(mesh_cluster_stats, drained); /* the struct's sizes in earlier releases */
-    const size_t second = offsetof(mesh_cluster_stats, certificate_expires_ms);
-    const size_t third = offsetof(mesh_cluster_stats, differing_views);
-    if (j == NULL || stats == NULL ||
-        (stats->size != sizeof *stats && stats->size != first && stats->size != second && stats->size != third))
+    if (j == NULL || stats == NULL || stats->size != sizeof *stats)
         return check_error(node);
-    mesh_cluster_stats all;
-    junction_stats(j, &all);
-    all.size = stats->size;
-    memcpy(stats, &all, all.size);
+    junction_stats(j, stats);
     return MESH_OK;
 }

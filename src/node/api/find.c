@@ -27,9 +27,6 @@ static int api_find_check(const mesh_node *node, const mesh_query *q)
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++)
         if (values[i].data == NULL && values[i].len > 0)
             return MESH_EINVAL;
-    for (size_t i = 0; i < sizeof q->reserved / sizeof q->reserved[0]; i++)
-        if (q->reserved[i] != NULL)
-            return MESH_EINVAL;
     int rc = check_name(q->capability);
     rc = rc ? rc : check_module_name(q->module);
     return rc ? rc : check_name(q->tag);

@@ -40,43 +40,36 @@ static int api_node_check_name(const char *name)
     return rc;
 }
 
-/* Validates a store. The struct may have the size of an earlier version, which lacks the later callbacks. */
-static bool api_node_is_store(const mesh_store *s)
-{
-    return (s->size == sizeof *s || s->size == offsetof(mesh_store, epoch_of) ||
-            s->size == offsetof(mesh_store, forget)) &&
-           s->save != NULL && s->load != NULL;
-}
-
 static int api_node_check_options(const mesh_node_options *o)
 {
-    if (o->size != sizeof *o || o->workers > 256 || (o->stack_bytes != 0 && o->stack_bytes < STACK_MIN_BYTES) ||
+    if (o->workers > 256 || (o->stack_bytes != 0 && o->stack_bytes < STACK_MIN_BYTES) ||
         o->stack_bytes > STACK_MAX_BYTES || o->max_suspended > (1 << 19) || o->max_threads > (1 << 15) ||
         o->log_level > MESH_LOG_DEBUG || o->max_message > MESH_BUF_MAX_BYTES || o->quarantine_ms > MESH_NEVER ||
         o->max_state > MESH_SNAPSHOT_MAX_BYTES || (o->max_store_memory != 0 && o->max_store_memory < (1 << 20)))
         return MESH_EINVAL;
-    if (o->store != NULL && !api_node_is_store(o->store))
+    if (o->store != NULL && (o->store->save == NULL || o->store->load == NULL))
         return MESH_EINVAL;
     return api_node_check_name(o->name);
 }
 
+/* There is no node yet whose log could explain the refusal, so it goes to standard error. */
+static int api_node_refuse_start(const char *why)
+{
+    struct logger standard_error;
+    log_init(&standard_error, MESH_LOG_WARN, NULL, NULL);
+    api_node_log_refusal(&standard_error, "mesh_node_start", NULL, why);
+    return MESH_EINVAL;
+}
+
 int mesh_node_start(const mesh_node_options *options, mesh_node **node)
 {
-    const size_t first = offsetof(mesh_node_options, max_snapshot_bytes); /* the struct's size in the first release */
-    mesh_node_options o = {.size = sizeof o};
     if (node == NULL)
         return MESH_EINVAL;
-    if (options != NULL && options->size != sizeof o && options->size != first &&
-        options->size != offsetof(mesh_node_options, quarantine_ms) &&
-        options->size != offsetof(mesh_node_options, reloadable)) {
-        struct logger standard_error;
-        log_init(&standard_error, MESH_LOG_WARN, NULL, NULL);
-        api_node_log_refusal(&standard_error, __func__, NULL, "set .size = sizeof(mesh_node_options)");
-        return MESH_EINVAL;
-    }
-    if (options != NULL)
-        memcpy(&o, options, options->size);
-    o.size = sizeof o;
+    if (options != NULL && options->size != sizeof *options)
+        return api_node_refuse_start(REASON_WRONG_SIZE(mesh_node_options));
+    mesh_node_options o = options != NULL ? *options : (mesh_node_options){.size = sizeof o};
+    if (o.store != NULL && o.store->size != sizeof *o.store)
+        return api_node_refuse_start(REASON_WRONG_SIZE(mesh_store));
     if (o.name == NULL)
         o.name = "nonode@nohost";
     int rc = api_node_check_options(&o);
@@ -119,9 +112,9 @@ const char *mesh_node_name(const mesh_node *node)
 
 int check_module(const mesh_node *node, const mesh_module *module, mesh_reason *why)
 {
-    if (module == NULL || !runtime_accepts_module_size(module->size))
-        return reason_set(why, MESH_EINVAL, "%s", module == NULL ? "it is NULL" : "set .size = sizeof(mesh_module)");
-    mesh_module m = runtime_read_module(module);
+    if (module == NULL || module->size != sizeof *module)
+        return reason_set(why, MESH_EINVAL, "%s", module == NULL ? "it is NULL" : REASON_WRONG_SIZE(mesh_module));
+    mesh_module m = *module;
     if (typed_state_check(&m, why) != MESH_OK)
         return MESH_EINVAL;
     typed_state_wrap(&m);
@@ -200,7 +193,7 @@ int mesh_register_capability(mesh_node *node, const char *name, const mesh_capab
     int rc = api_node_check_new_names(node, &name, 1);
     if (rc == MESH_OK && (rc = api_node_fill_defaults(options, &o)) != MESH_OK)
         api_node_log_refusal(&node->runtime.log, __func__, name,
-                             options->size != sizeof o ? "set .size = sizeof(mesh_capability_options)"
+                             options->size != sizeof o ? REASON_WRONG_SIZE(mesh_capability_options)
                                                        : "check the ranges of shards and weight, strategy and place");
     return rc == MESH_OK ? capabilities_add(&node->capabilities, &name, 1, &o, false) : rc;
 }

@@ -104,11 +104,12 @@ int mesh_store_reclaim(const char *where, mesh_reclaim *reclaim, mesh_reason *wh
 static int api_offline_begin_transfer(const mesh_transfer_options *options, bool has_callback,
                                       mesh_transfer_result *result, mesh_reason *why)
 {
-    const size_t first = offsetof(mesh_transfer_options, with_types); /* the struct's size up to release 0.3 */
     why->text[0] = '\0';
-    if (options == NULL || (options->size != sizeof *options && options->size != first) || options->store == NULL ||
-        (unsigned)options->existing > MESH_EXISTING_OVERWRITE || (options->id.data == NULL && options->id.len > 0) ||
-        !has_callback || result == NULL || result->size != sizeof *result)
+    if (options != NULL && options->size != sizeof *options)
+        return reason_set(why, MESH_EINVAL, REASON_WRONG_SIZE(mesh_transfer_options));
+    if (options == NULL || options->store == NULL || (unsigned)options->existing > MESH_EXISTING_OVERWRITE ||
+        (options->id.data == NULL && options->id.len > 0) || !has_callback || result == NULL ||
+        result->size != sizeof *result)
         return reason_set(why, MESH_EINVAL, "%s", mesh_strerror(MESH_EINVAL));
     *result = (mesh_transfer_result){.size = sizeof *result};
     return MESH_OK;

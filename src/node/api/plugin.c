@@ -43,7 +43,7 @@ int plugin_reject_module(const struct plugin_table *p, size_t at, int error, str
     mesh_reason why;
     if (m == NULL)
         plugin_reject(fault, MESH_PLUGIN_BAD_MODULE, "module %zu of %zu is NULL", at + 1, p->count);
-    else if (!runtime_accepts_module_size(m->size))
+    else if (m->size != sizeof *m)
         plugin_reject(fault, MESH_PLUGIN_BAD_MODULE,
                       "module %zu of %zu has a mesh_module of %zu bytes, this program's has %zu", at + 1, p->count,
                       m->size, sizeof *m);

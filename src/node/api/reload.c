@@ -133,14 +133,13 @@ static void reload_check_against_store(void *context)
 /* Checks one module. If none of its types has changed, the store is not read. */
 static int reload_check_module(struct reload_check c, const mesh_module *definition)
 {
-    const mesh_module whole = runtime_read_module(definition);
     LOCAL_BUF(running);
     LOCAL_BUF(next);
     LOCAL_BUF(known);
-    const struct module *m = runtime_module(&c.node->runtime, whole.name);
-    c.name = whole.name;
+    const struct module *m = runtime_module(&c.node->runtime, definition->name);
+    c.name = definition->name;
     c.serving = m != NULL && m->versions != NULL ? version_serving_from(versions_newest(m)) : NULL;
-    int rc = schema_of_module(&whole, &next);
+    int rc = schema_of_module(definition, &next);
     rc = rc                  ? rc
          : c.serving != NULL ? schema_of_module(&c.serving->module.declared, &running)
                              : mesh_build(&running, "[]");
@@ -186,7 +185,7 @@ static int api_reload_check_module(const mesh_node *node, const mesh_module *mod
     const int rc = check_module(node, module, &fault);
     if (rc == MESH_OK)
         return MESH_OK;
-    if (module != NULL && runtime_accepts_module_size(module->size) && check_module_name(module->name) == MESH_OK)
+    if (module != NULL && module->size == sizeof *module && check_module_name(module->name) == MESH_OK)
         return reason_set(why, rc, "module %.255s: %.240s", module->name, fault.text);
     return reason_set(why, rc, "modules[%zu]: %.240s", index, fault.text);
 }

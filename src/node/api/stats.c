@@ -16,22 +16,14 @@
 #include "node/assembly/node.h"
 #include "node/assembly/vitals.h"
 
-/* Accepts the struct's sizes in two early releases, and its end at any field from lost_joins on. */
-static bool api_stats_is_size(size_t size)
-{
-    return size == offsetof(mesh_stats, snapshot_bytes) || size == offsetof(mesh_stats, failed_attempts) ||
-           (size > offsetof(mesh_stats, lost_joins) && size <= sizeof(mesh_stats) && size % sizeof(uint64_t) == 0);
-}
-
 int mesh_stats_read(mesh_node *node, const char *capability, const char *module, mesh_stats *stats)
 {
-    if (!is_live(node) || stats == NULL || !api_stats_is_size(stats->size))
+    if (!is_live(node) || stats == NULL || stats->size != sizeof *stats)
         return check_error(node);
-    const size_t size = stats->size;
-    mesh_stats all = {.size = size};
+    mesh_stats all = {.size = sizeof all};
     const int rc = node_read_stats(node, capability, module, &all);
     if (rc == MESH_OK)
-        memcpy(stats, &all, size);
+        *stats = all;
     return rc;
 }
 

@@ -36,26 +36,24 @@ int mesh_forget(mesh_process *self)
 int mesh_store_stats_read(mesh_node *node, mesh_store_stats *stats)
 {
     struct store_health h;
-    const size_t first = offsetof(mesh_store_stats, oldest_unsaved_ms); /* the struct's size in earlier releases */
-    if (!is_live(node) || stats == NULL || (stats->size != sizeof *stats && stats->size != first))
+    if (!is_live(node) || stats == NULL || stats->size != sizeof *stats)
         return check_error(node);
     if (node->durable.store == NULL)
         return MESH_ENOSTORE;
     state_read_health(&node->runtime, node->durable.store, &h);
     if (node->membership != NULL)
         store_proof_add_health(node->membership, &h);
-    const mesh_store_stats all = {.size = stats->size,
-                                  .waiting = h.waiting,
-                                  .saved = h.saved,
-                                  .not_saved = h.not_saved,
-                                  .commits = h.commits,
-                                  .failures = h.failures,
-                                  .failing_since_ms = h.failing_since_ms,
-                                  .why = h.why,
-                                  .oldest_unsaved_ms = h.oldest_unsaved_ms,
-                                  .oldest_load_ms = h.oldest_load_ms,
-                                  .commit_times = h.commit_times};
-    memcpy(stats, &all, all.size);
+    *stats = (mesh_store_stats){.size = sizeof *stats,
+                                .waiting = h.waiting,
+                                .saved = h.saved,
+                                .not_saved = h.not_saved,
+                                .commits = h.commits,
+                                .failures = h.failures,
+                                .failing_since_ms = h.failing_since_ms,
+                                .why = h.why,
+                                .oldest_unsaved_ms = h.oldest_unsaved_ms,
+                                .oldest_load_ms = h.oldest_load_ms,
+                                .commit_times = h.commit_times};
     return MESH_OK;
 }
 

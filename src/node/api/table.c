@@ -49,9 +49,7 @@ static int api_table_check_range(const mesh_process *self, const char *table, co
     diagnosis_check_bytes(self->coroutine, "to", r->to);
     diagnosis_check_bytes(self->coroutine, "prefix", r->prefix);
     rc = api_table_check_key(r->to);
-    if (rc == MESH_OK)
-        rc = api_table_check_key(r->prefix);
-    return rc == MESH_OK && memcmp(r->reserved, all.reserved, sizeof all.reserved) != 0 ? MESH_EINVAL : rc;
+    return rc ? rc : api_table_check_key(r->prefix);
 }
 
 static inline int api_table_put(mesh_process *self, const char *table, const mesh_cpp_row_types *types, mesh_bytes key,

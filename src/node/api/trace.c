@@ -32,14 +32,10 @@ bool mesh_trace_sample(mesh_node *node, mesh_trace *trace)
     return exporter != NULL && trace != NULL && spans_sample(exporter_spans(exporter), trace);
 }
 
-/* Copies options of any released size into the current struct. */
-static bool api_trace_widen(const mesh_trace_options *given, mesh_trace_options *options)
+static bool api_trace_check_options(const mesh_trace_options *options, mesh_reason *reason)
 {
-    if (given == NULL || (given->size != sizeof *given && given->size != offsetof(mesh_trace_options, ca_file)))
-        return false;
-    *options = (mesh_trace_options){0};
-    memcpy(options, given, given->size);
-    return true;
+    return options != NULL &&
+           (options->size == sizeof *options || reason_fail(reason, REASON_WRONG_SIZE(mesh_trace_options)));
 }
 
 static int api_trace_explain(int rc, const mesh_reason *reason, mesh_reason *why)
@@ -49,14 +45,13 @@ static int api_trace_explain(int rc, const mesh_reason *reason, mesh_reason *why
     return rc;
 }
 
-static int api_trace_export(mesh_node *node, const mesh_trace_options *given, mesh_reason *reason)
+static int api_trace_export(mesh_node *node, const mesh_trace_options *options, mesh_reason *reason)
 {
-    mesh_trace_options options;
-    if (!is_live(node) || !api_trace_widen(given, &options))
+    if (!is_live(node) || !api_trace_check_options(options, reason))
         return check_error(node);
     if (node->runtime.simulation != NULL || thread_slot_current() != NULL)
         return MESH_ECONTEXT;
-    return node_export(node, &options, reason);
+    return node_export(node, options, reason);
 }
 
 int mesh_trace_export(mesh_node *node, const mesh_trace_options *options, mesh_reason *why)
@@ -82,23 +77,21 @@ int mesh_trace_check(const mesh_trace_options *options, mesh_buf *warnings, mesh
 {
     struct api_trace_lines lines = {warnings, MESH_OK};
     struct trace_config config;
-    mesh_trace_options wide;
     mesh_reason reason = {""};
-    if (warnings == NULL || !api_trace_widen(options, &wide))
+    if (warnings == NULL || !api_trace_check_options(options, &reason))
         return api_trace_explain(MESH_EINVAL, &reason, why);
-    const int rc = trace_config_read(&wide, "", &(struct trace_warnings){api_trace_add_line, &lines}, &config, &reason);
+    const int rc =
+        trace_config_read(options, "", &(struct trace_warnings){api_trace_add_line, &lines}, &config, &reason);
     trace_config_fini(&config);
     return api_trace_explain(rc != MESH_OK ? rc : lines.rc, &reason, why);
 }
 
 int mesh_trace_stats_read(mesh_node *node, mesh_trace_stats *stats)
 {
-    const size_t first = offsetof(mesh_trace_stats, rejected); /* the struct's size in earlier releases */
-    if (!is_live(node) || stats == NULL || (stats->size != sizeof *stats && stats->size != first))
+    if (!is_live(node) || stats == NULL || stats->size != sizeof *stats)
         return check_error(node);
     const struct exporter *exporter = node_exporter(node);
-    mesh_trace_stats all = exporter != NULL ? spans_stats(exporter_spans(exporter)) : (mesh_trace_stats){0};
-    all.size = stats->size;
-    memcpy(stats, &all, all.size);
+    *stats = exporter != NULL ? spans_stats(exporter_spans(exporter)) : (mesh_trace_stats){0};
+    stats->size = sizeof *stats;
     return MESH_OK;
 }

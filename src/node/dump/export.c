@@ -47,7 +47,7 @@ int export_run(struct store *store, const mesh_transfer_options *options, mesh_r
 {
     const struct store_scan_query query = {.like = dump_selection(options)};
     struct export_job e = {.sink = sink, .context = context, .result = result, .why = why};
-    e.with_types = options->size == sizeof *options && options->with_types;
+    e.with_types = options->with_types;
     if (e.with_types && (options->capability != NULL || options->module != NULL || options->id.data != NULL))
         return reason_set(why, MESH_EINVAL, "only the export of a whole store can have its types");
     struct store_clients clients;

@@ -401,7 +401,4 @@ TEST(registration_checks_the_table)
         assert_int_equal(mesh_register_module(node, &wrong[i]), MESH_EINVAL);
     other.fields = second_fields;
     assert_int_equal(mesh_register_module(node, &other), MESH_EEXISTS);
-    other = wrong[0];
-    other.size = offsetof(mesh_module, fields); /* of an earlier release, so the table is not read */
-    assert_int_equal(mesh_register_module(node, &other), MESH_OK);
 }

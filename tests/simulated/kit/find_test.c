@@ -259,7 +259,6 @@ TEST(bad_queries_are_refused)
                         "MESH_ENOTDURABLE");
     assert_string_equal(find(node, QUERY(.limit = MESH_FIND_LIMIT_MAX + 1)), "MESH_EINVAL");
     assert_string_equal(find(node, QUERY(.equal = {NULL, 1})), "MESH_EINVAL");
-    assert_string_equal(find(node, QUERY(.reserved = {node})), "MESH_EINVAL");
     assert_string_equal(find(node, QUERY(.equal = {large, sizeof large})), "");
     assert_string_equal(find(node, QUERY(.equal = {large, sizeof large - 1})), "");
     for (size_t i = 0; i < sizeof cursors / sizeof cursors[0]; i++)

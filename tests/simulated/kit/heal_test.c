@@ -772,7 +772,7 @@ static void change_on_both_sides(const mesh_store *shared, int later, int sleepi
 }
 
 static const mesh_store now = {.size = sizeof now, .save = shelf_save, .load = shelf_load, .epoch_of = shelf_epoch_of};
-static const mesh_store first = {.size = offsetof(mesh_store, forget), .save = shelf_save, .load = shelf_load};
+static const mesh_store first = {.size = sizeof first, .save = shelf_save, .load = shelf_load};
 
 /* With the memory of the nodes, and with a store: there the one that lives finds what the other has saved. */
 TEST(a_module_can_merge_both)

@@ -279,13 +279,12 @@ TEST(a_supervised_process_is_not_quarantined)
     assert_int_equal(stats_of(node).quarantines, 0);
 }
 
-TEST(the_option_sets_the_length_and_older_programs_get_the_default)
+TEST(the_option_sets_the_length_and_has_a_default)
 {
-    mesh_node_options options = {.size = sizeof options, .quarantine_ms = 7, .log = count_line};
-    const size_t sizes[] = {sizeof options, offsetof(mesh_node_options, quarantine_ms)};
+    mesh_node_options options = {.size = sizeof options, .log = count_line};
     mesh_node *node;
     for (size_t i = 0; i < 2; i++) {
-        options.size = sizes[i];
+        options.quarantine_ms = i == 0 ? 7 : 0;
         assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
         serve_module(node, &counter, "c");
         blame(node, "bad", 0);

@@ -804,7 +804,8 @@ TEST(a_replacement_is_all_or_none)
     module = cell(2), module.fields = sink_fields;
     assert_refused(module, MESH_EINVAL, "module Cell: it has both fields and snapshot");
     module.size = 1;
-    assert_refused(module, MESH_EINVAL, "modules[1]: set .size = sizeof(mesh_module)");
+    assert_refused(module, MESH_EINVAL,
+                   "modules[1]: set .size = sizeof(mesh_module), or rebuild the program with this release");
     assert_string_equal(call("a", ""), "{1, 0}");
     module = cell(2), module.name = "Added";
     assert_int_equal(replace(module, NULL), MESH_OK);

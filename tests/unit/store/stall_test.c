@@ -188,11 +188,6 @@ TEST(a_hanging_commit_is_reported_until_it_returns)
     assert_true(stats.commit_times.sum_ns >= STALL_MS * UINT64_C(1000000));
     assert_int_equal(stats.commit_times.under[7], 0); /* 17 ms */
     assert_int_equal(stats.commit_times.under[MESH_TIMES_BOUNDS - 1], 1);
-
-    mesh_store_stats released = {.size = offsetof(mesh_store_stats, oldest_unsaved_ms), .oldest_unsaved_ms = 7};
-    assert_int_equal(mesh_store_stats_read(node, &released), MESH_OK);
-    assert_int_equal(released.saved, 1);
-    assert_int_equal(released.oldest_unsaved_ms, 7);
     stop_cleanly();
 }
 

@@ -11,7 +11,7 @@
 
 struct coroutine;
 
-/* Validates the field table, if any, and the typed methods of a module from runtime_read_module. Fails with
+/* Validates the field table, if any, and the typed methods of a module. Fails with
  * MESH_EINVAL, and the reason in why, which may be NULL. */
 int typed_state_check(const mesh_module *module, mesh_reason *why);
 

@@ -31,14 +31,13 @@ static int api_fetch_check(const mesh_process *self, const char *name)
     return is_in_step && !is_refused ? check_name(name) : MESH_ECONTEXT;
 }
 
-/* Copies a request of any release into *r, which is zeroed, and validates it. */
-static int api_fetch_read_request(const mesh_process *self, const mesh_fetch_request *given, mesh_fetch_request *r,
-                                  mesh_reason *why)
+static int api_fetch_check_request(const mesh_process *self, const mesh_fetch_request *r, mesh_reason *why)
 {
     struct runtime *rt = self->runtime;
-    if (given == NULL || (given->size != sizeof *r && given->size != offsetof(mesh_fetch_request, attempt_message)))
-        return reason_set(why, MESH_EINVAL, "the request is NULL, or its size is not sizeof(mesh_fetch_request)");
-    memcpy(r, given, given->size);
+    if (r == NULL)
+        return reason_set(why, MESH_EINVAL, "the request is NULL");
+    if (r->size != sizeof *r)
+        return reason_set(why, MESH_EINVAL, REASON_WRONG_SIZE(mesh_fetch_request));
     if (r->attempt_message.data != NULL && !self->actor->class->durable)
         return reason_set(why, MESH_ENOTDURABLE, "only a durable process can add headers to each attempt");
     if (r->url == NULL || (r->body.data == NULL && r->body.len > 0) || (unsigned)r->stream > MESH_FETCH_CHUNKS)
@@ -128,11 +127,11 @@ int mesh_fetch(mesh_process *self, const char *name, const mesh_fetch_request *r
     own.text[0] = '\0';
     int rc = diagnosis_result(__func__, api_fetch_check(self, name));
     if (rc == MESH_OK && callback_may(self, OPERATION_FETCH)) {
-        mesh_fetch_request r = {0};
-        rc = api_fetch_read_request(self, request, &r, &own);
-        diagnosis_check_bytes(self->coroutine, "body", r.body);
-        if (rc == MESH_OK && !api_fetch_continues(self->coroutine, name, &r))
-            rc = api_fetch_start(self, name, &r, &own);
+        rc = api_fetch_check_request(self, request, &own);
+        if (rc == MESH_OK)
+            diagnosis_check_bytes(self->coroutine, "body", request->body);
+        if (rc == MESH_OK && !api_fetch_continues(self->coroutine, name, request))
+            rc = api_fetch_start(self, name, request, &own);
         if (rc != MESH_OK && rc != MESH_EEXISTS && own.text[0] != '\0')
             fetch_report_refused(self->coroutine, mesh_str(name), own.text);
         if (rc != MESH_OK)

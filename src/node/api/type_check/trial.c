@@ -212,7 +212,7 @@ static int trial_decode_batch(struct trial *t)
         mesh_reason why = {""};
         for (size_t i = 0; i < trial_modules.count; i++)
             if (bytes_equal(mesh_str(trial_modules.modules[i]->name), s->value.module))
-                module = runtime_read_module(trial_modules.modules[i]);
+                module = *trial_modules.modules[i];
         trial_count(s, skips ? TRIAL_SKIPPED : trial_decode(s, &module, &why), why.text);
         arena_free(trial_arena);
         trial_arena = NULL;
@@ -228,7 +228,7 @@ static int trial_describe(struct trial_shared *shared, struct plugin_fault *faul
     LOCAL_BUF(schema);
     mesh_term list;
     for (size_t i = 0; i < trial_modules.count && modules.rc == MESH_OK; i++) {
-        const mesh_module m = runtime_read_module(trial_modules.modules[i]);
+        const mesh_module m = *trial_modules.modules[i];
         const mesh_module_details *details = mesh_module_details_(m.shape);
         const bool saves = m.fields != NULL || m.restore != NULL;
         const bool hides_tables = m.durable && (details == NULL || details->tables == NULL);

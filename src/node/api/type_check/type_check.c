@@ -446,14 +446,13 @@ static int type_check_run(struct type_check *c)
 
 int mesh_check_types(const mesh_check_options *options, mesh_buf *report, mesh_reason *why)
 {
-    if (options == NULL ||
-        (options->size != sizeof *options && options->size != offsetof(mesh_check_options, strict)) ||
-        options->file == NULL || report == NULL || (options->old_file != NULL && options->store != NULL))
+    if (options != NULL && options->size != sizeof *options)
+        return reason_set(why, MESH_EINVAL, REASON_WRONG_SIZE(mesh_check_options));
+    if (options == NULL || options->file == NULL || report == NULL ||
+        (options->old_file != NULL && options->store != NULL))
         return reason_set(why, MESH_EINVAL, "%s", mesh_strerror(MESH_EINVAL));
-    mesh_check_options whole = {0};
-    memcpy(&whole, options, options->size);
-    struct type_check c = {.options = &whole, .why = &(mesh_reason){""}};
-    while (whole.ignore != NULL && whole.ignore[c.ignore_count] != NULL)
+    struct type_check c = {.options = options, .why = &(mesh_reason){""}};
+    while (options->ignore != NULL && options->ignore[c.ignore_count] != NULL)
         c.ignore_count++;
     c.ignored_in = must_calloc(c.ignore_count + 1, sizeof *c.ignored_in);
     struct item_list *const lists[] = {&c.differences, &c.data, &c.accepted, &c.retire, &c.records, NULL};

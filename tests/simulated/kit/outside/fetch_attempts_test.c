@@ -119,7 +119,6 @@ TEST(each_attempt_is_signed_anew_and_no_header_is_saved)
     end();
 }
 
-/* Release 0.4 reads only the shorter form, and holds any other. */
 TEST(only_a_request_that_needs_the_handler_has_the_longer_record)
 {
     begin(0);
@@ -130,7 +129,7 @@ TEST(only_a_request_that_needs_the_handler_has_the_longer_record)
     assert_int_equal(signer.members, 22);
     respond(request, 200, "");
     assert_int_equal(signer.members, 21); /* its outcome */
-    scene.request.size = offsetof(mesh_fetch_request, attempt_message);
+    scene.request.attempt_message = (mesh_term){0};
     assert_string_equal(ask("{:fetch, \"b\"}"), ":ok");
     request = await_request(0);
     assert_string_equal(header_of(request, "x-signature"), "stale");

@@ -496,7 +496,6 @@ static int use_bad_arguments(mesh_process *self)
     assert_error(mesh_table_putf(self, "t", key, "~b", ((mesh_bytes){large, sizeof large - 4})), MESH_ETOOBIG);
     assert_error(mesh_table_put(self, "t", key, (mesh_term){large, 2, NULL}), MESH_EBADTERM);
     assert_error(mesh_table_delete_range(self, "t", &(mesh_range){.limit = 1}), MESH_EINVAL);
-    assert_error(mesh_table_scan(self, "t", &(mesh_range){.reserved[2] = self}, &cursor), MESH_EINVAL);
     assert_error(mesh_table_next(self, &cursor, &row), MESH_ECONTEXT);
     OK(mesh_table_scan(self, "t", &(mesh_range){.prefix = longer}, &cursor));
     assert_error(mesh_table_next(self, &cursor, &row), MESH_ENOROW);

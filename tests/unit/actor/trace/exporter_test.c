@@ -97,16 +97,6 @@ TEST(without_a_url_an_optional_export_does_nothing)
     assert_false(mesh_trace_sample(node, &(mesh_trace){.flags = 0}));
 }
 
-TEST(released_sizes_are_accepted)
-{
-    const mesh_trace_options options = {
-        .size = offsetof(mesh_trace_options, ca_file), .url = url, .ca_file = "/beyond/its/size"};
-    mesh_trace_stats stats = {.size = offsetof(mesh_trace_stats, rejected), .sent = 1, .rejected = 7};
-    assert_int_equal(mesh_trace_export(node, &options, NULL), MESH_OK);
-    assert_int_equal(mesh_trace_stats_read(node, &stats), MESH_OK);
-    assert_true(stats.size == offsetof(mesh_trace_stats, rejected) && stats.sent == 0 && stats.rejected == 7);
-}
-
 TEST_WITH(the_back_off_doubles_up_to_a_limit_and_has_jitter, NULL, NULL)
 {
     static const uint64_t means_ms[] = {500, 1000, 2000, 4000, 8000, 8000};

@@ -796,7 +796,6 @@ TEST(a_program_needs_no_private_port_and_no_keys)
     free(w);
 }
 
-/* The second size is that of the options before they had hooks. */
 TEST(a_program_may_have_only_hooks)
 {
     static const char *const hooks[] = {"/hooks/{id}=lab:Probe:{id}", "/health=lab:Room:1"};
@@ -804,13 +803,7 @@ TEST(a_program_may_have_only_hooks)
     mesh_gateway_options o = {.size = sizeof o, .http = "127.0.0.1:0", .public_hooks = hooks, .public_hook_count = 2};
     is_invalid(w, o, "public_hooks: require public_address");
     is_invalid(w, (mesh_gateway_options){.public_address = "127.0.0.1:0", .http_hooks = true}, "requires http");
-    o.size = offsetof(mesh_gateway_options, public_hooks);
-    assert_int_equal(mesh_gateway_start(w->node, &o, &server.gateway, NULL), MESH_OK);
-    assert_int_equal(mesh_gateway_stop(server.gateway), MESH_OK);
     o.public_address = "127.0.0.1:0";
-    o.size = offsetof(mesh_gateway_options, jwt_scopes); /* of 0.4 */
-    is_invalid(w, o, "public_hooks: /health=lab:Room:1: conflicts");
-    o.size = sizeof o;
     is_invalid(w, o, "public_hooks: /health=lab:Room:1: conflicts");
     o.public_hook_count = 1;
     assert_int_equal(mesh_gateway_start(w->node, &o, &server.gateway, NULL), MESH_OK);

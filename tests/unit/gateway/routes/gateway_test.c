@@ -182,8 +182,8 @@ TEST(invalid_options_are_explained)
     char taken[32];
     snprintf(taken, sizeof taken, "127.0.0.1:%u", (unsigned)w->port);
     refuses(w, (mesh_gateway_options){.size = 1, .http = any}, MESH_EINVAL, "size");
-    const size_t to_size_of_0_3 = offsetof(mesh_gateway_options, jwt_key_url) - sizeof(mesh_gateway_options);
-    refuses(w, (mesh_gateway_options){.size = to_size_of_0_3, .http = taken}, MESH_ESYSTEM, "already in use");
+    const size_t to_shorter = offsetof(mesh_gateway_options, jwt_scopes) - sizeof(mesh_gateway_options);
+    refuses(w, (mesh_gateway_options){.size = to_shorter, .http = any}, MESH_EINVAL, "or rebuild");
     refuses(w, (mesh_gateway_options){0}, MESH_EINVAL, "expected an address");
     refuses(w, (mesh_gateway_options){.http = "127.0.0.1:"}, MESH_EINVAL, "expected an address");
     refuses(w, (mesh_gateway_options){.http = "0.0.0.0:0"}, MESH_EINVAL, "requires token_file");

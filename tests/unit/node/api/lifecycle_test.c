@@ -695,12 +695,12 @@ TEST(test_all_stores_behave_alike)
     node = agent_node(NULL);
 }
 
-/* Over the limit those go that were saved first; programs that know neither the option nor the numbers go on. */
+/* Over the limit, the snapshots that were saved first are dropped. */
 TEST(test_snapshots_have_a_limit)
 {
     enum { IDS = 100, BYTES = 2000 };
     mesh_node_options o = {.max_snapshot_bytes = BYTES};
-    mesh_stats stats = {.size = sizeof stats}, old = {.size = offsetof(mesh_stats, snapshot_bytes)};
+    mesh_stats stats = {.size = sizeof stats};
     char id[16];
     use_snapshots(&o);
     for (int i = 0; i < IDS; i++) {
@@ -713,20 +713,11 @@ TEST(test_snapshots_have_a_limit)
     assert_int_equal(times_reached(node, "max_snapshot_bytes"), stats.snapshots_dropped);
     assert_true(stats.snapshots_dropped > 0);
     assert_in_range(stats.snapshot_bytes, BYTES / 2, BYTES);
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &old), MESH_OK);
-    assert_int_equal(old.snapshots, stats.snapshots);
-    assert_int_equal(old.snapshot_bytes, 0);
     assert_int_equal(keeper_number("id99", act_add), 2);
     assert_int_equal(keeper_number("id0", act_add), 1);
     agent_passivate(node, 2);
     assert_int_equal(keeper_number("id0", act_add), 2);
     record_recovery("max_snapshot_bytes");
-
-    mesh_node *first;
-    const mesh_node_options of_first_release = {
-        .size = offsetof(mesh_node_options, max_snapshot_bytes), .log_level = MESH_LOG_ERROR, .max_snapshot_bytes = 1};
-    assert_int_equal(mesh_node_start(&of_first_release, &first), MESH_OK);
-    assert_int_equal(mesh_node_stop(first), MESH_OK);
 }
 
 TEST(test_bad_snapshots_fail_the_start)

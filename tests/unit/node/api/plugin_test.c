@@ -293,20 +293,6 @@ TEST(modules_of_a_wrong_size_are_reported)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-/* What was built with the first version's headers. */
-TEST(modules_of_the_first_release_are_accepted)
-{
-    mesh_node *node = start();
-    struct file f;
-    mesh_reason reason = {""};
-    take(&f);
-    resize_module(&f, 96);
-    if (mesh_load_modules(node, put(&f, f.len), NULL, &reason) != MESH_OK)
-        fail_msg("%s", reason.text);
-    drop(&f);
-    assert_int_equal(mesh_node_stop(node), MESH_OK);
-}
-
 static int make_dir(void **state)
 {
     (void)state;

@@ -92,13 +92,3 @@ TEST(killed_children_leave_exact_tallies)
         count_values_of_missing_modules();
     assert_true(kills > 0);
 }
-
-TEST(options_of_release_0_4_end_before_strict)
-{
-    LOCAL_BUF(report);
-    mesh_check_options options = {.size = offsetof(mesh_check_options, strict), .file = "/nonexistent.so"};
-    memset((char *)&options + options.size, 0xff, sizeof options - options.size);
-    assert_int_equal(mesh_check_types(&options, &report, NULL), MESH_EPLUGIN);
-    options.size++;
-    assert_int_equal(mesh_check_types(&options, &report, NULL), MESH_EINVAL);
-}

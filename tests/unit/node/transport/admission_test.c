@@ -342,28 +342,14 @@ TEST(statistics_show_the_links_that_have_not_changed)
     stop(a);
 }
 
-TEST(options_are_checked_and_earlier_sizes_are_accepted)
+TEST(allow_plain_requires_tls)
 {
     mesh_cluster_options o = {.size = sizeof o, .no_epmd = true, .port = port, .allow_plain = true};
-    mesh_cluster_stats stats = {.size = offsetof(mesh_cluster_stats, certificate_expires_ms), .refusing_peers = 7};
     int rc;
     stop(nodes_start(names[A], &o, &rc));
     assert_int_equal(rc, MESH_EINVAL);
     o.allow_plain = false;
-    o.reserved = &o;
-    stop(nodes_start(names[A], &o, &rc));
-    assert_int_equal(rc, MESH_EINVAL);
-    o.size = offsetof(mesh_cluster_options, reserved);
     stop(nodes_start(names[A], &o, NULL));
-    o.allow_plain = true;
-    o.size = offsetof(mesh_cluster_options, old_cookie);
-    mesh_node *a = nodes_start(names[A], &o, NULL);
-    assert_int_equal(mesh_cluster_stats_read(a, &stats), MESH_OK);
-    assert_int_equal(stats.refusing_peers, 7);
-    stats = (mesh_cluster_stats){.size = offsetof(mesh_cluster_stats, differing_views), .differing_views = 7};
-    assert_int_equal(mesh_cluster_stats_read(a, &stats), MESH_OK);
-    assert_int_equal(stats.differing_views, 7);
-    stop(a);
 }
 
 int main(void)

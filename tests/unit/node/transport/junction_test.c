@@ -67,10 +67,6 @@ TEST(two_nodes_share_shards)
     assert_int_equal(stats.connections, 1);
     assert_true(stats.bytes_in > 0 && stats.bytes_out > 0);
     assert_int_equal(stats.certificate_expires_ms, 0);
-    stats = (mesh_cluster_stats){.size = offsetof(mesh_cluster_stats, certificate_expires_ms), .ca_expires_ms = 7};
-    assert_int_equal(mesh_cluster_stats_read(nodes[0], &stats), MESH_OK); /* the size in an older release */
-    assert_int_equal(stats.nodes, 1);
-    assert_int_equal(stats.ca_expires_ms, 7);
 
     /* When one node stops, the states of its processes move to the other. */
     agent_stop(nodes[1]);

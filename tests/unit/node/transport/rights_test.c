@@ -230,17 +230,6 @@ TEST(rules_need_valid_syntax_and_tls)
     assert_int_equal(rc, MESH_EINVAL);
 }
 
-/* What a program did not know of when it was built is not looked at. */
-TEST(first_version_options_are_accepted)
-{
-    static const char *const rules[] = {"test=web"};
-    int rc;
-    const mesh_cluster_options o = {
-        .size = offsetof(mesh_cluster_options, tls_cert), .may_call = rules, .may_call_count = 1};
-    agent_stop(nodes_start("x@127.0.0.1", &o, &rc));
-    assert_int_equal(rc, MESH_OK);
-}
-
 int main(void)
 {
     certificates_begin();
