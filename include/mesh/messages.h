@@ -104,7 +104,6 @@
 #define mesh_send_afterf(node, delay_ms, pid, timer, ...)                                                              \
     MESH_FORMAT_(mesh_send_afterf_args, 4, (mesh_node *, uint64_t, const mesh_pid *, mesh_timer *), default,           \
                  (node, delay_ms, pid, timer), __VA_ARGS__)
-#define mesh_send_laterf(...) mesh_send_afterf(__VA_ARGS__)
 
 /* int mesh_send_everyf(mesh_node *node, uint64_t interval_ms, const mesh_pid *pid, mesh_timer *timer,
  * const char *pattern, …): see mesh_send_every. */

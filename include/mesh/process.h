@@ -168,20 +168,14 @@ typedef struct mesh_timer {
  * MESH_ENOPROCESS (pid is not of this node), MESH_ELIMIT (too many timers), MESH_EBUSY (the message has 1 KiB or more,
  * and the node's memory for queued messages is full).
  * In Elixir: Process.send_after/3. */
-MESH_API int mesh_send_later(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_term message,
+MESH_API int mesh_send_after(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_term message,
                              mesh_timer *timer);
-
-/* Another name for mesh_send_later, which sends a message after a delay. The macro expands to mesh_send_later. The
- * function, whose 32-bit delay is limited to 49 days, exists for binary compatibility. */
-MESH_API int mesh_send_after(mesh_node *node, uint32_t delay_ms, const mesh_pid *pid, mesh_term message,
-                             mesh_timer *timer);
-#define mesh_send_after(...) mesh_send_later(__VA_ARGS__)
 
 /* Starts a timer that sends message to the handle_info of a local process at each multiple of interval_ms from now,
  * until it is cancelled or the process ends. A late tick does not delay the later ones. A tick is skipped while the
  * previous one is queued or being handled, and is dropped and counted if the mailbox is full.
  * timer: may be NULL; receives a handle for mesh_cancel_timer.
- * Errors: those of mesh_send_later; MESH_EINVAL also for an interval of 0. */
+ * Errors: those of mesh_send_after; MESH_EINVAL also for an interval of 0. */
 MESH_API int mesh_send_every(mesh_node *node, uint64_t interval_ms, const mesh_pid *pid, mesh_term message,
                              mesh_timer *timer);
 

@@ -94,7 +94,7 @@ static int scripted_act_on_messages(mesh_process *self, mesh_term action)
     uint32_t ms;
     mesh_self(self, &pid);
     if (mesh_match(action, "{:after, ~i, ~t}", &ms, &to.payload) == MESH_OK)
-        return mesh_send_later(node, ms, &pid, to.payload, NULL);
+        return mesh_send_after(node, ms, &pid, to.payload, NULL);
     if (mesh_match(action, "{:every, ~i, ~t}", &ms, &to.payload) == MESH_OK)
         return mesh_send_every(node, ms, &pid, to.payload, NULL);
     if (mesh_match(action, "{:broadcast, ~b}", &name) == MESH_OK)

@@ -297,7 +297,7 @@ class node_ref
         check(encoded.error(), "setting a timer");
         mesh_timer timer{};
         const std::uint64_t delay_ms = delay.count() <= 0 ? 0 : static_cast<std::uint64_t>(delay.count());
-        check(mesh_send_later(node_, delay_ms, &to, encoded.view(), &timer), "setting a timer");
+        check(mesh_send_after(node_, delay_ms, &to, encoded.view(), &timer), "setting a timer");
         return timer;
     }
     // Starts a repeating timer; see mesh_send_every.

@@ -177,7 +177,7 @@ void mesh_trap_exits(mesh_process *self, bool trap)
 static int api_process_start_timer(mesh_node *node, struct timers_delay delay, const mesh_pid *pid, mesh_term message,
                                    mesh_timer *timer)
 {
-    const char *function = delay.repeats ? "mesh_send_every" : "mesh_send_later";
+    const char *function = delay.repeats ? "mesh_send_every" : "mesh_send_after";
     if (!is_live(node) || pid == NULL || delay.ms > API_PROCESS_DELAY_MAX_MS || (delay.repeats && delay.ms == 0))
         return diagnosis_result(function, check_error(node));
     int rc = check_term_argument(&node->runtime, function, "message", message);
@@ -188,7 +188,7 @@ static int api_process_start_timer(mesh_node *node, struct timers_delay delay, c
                             rc ? rc : reload_timers_send_after(&node->runtime, delay, number, message, timer));
 }
 
-int mesh_send_later(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_term message, mesh_timer *timer)
+int mesh_send_after(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_term message, mesh_timer *timer)
 {
     return api_process_start_timer(node, (struct timers_delay){.ms = delay_ms}, pid, message, timer);
 }
@@ -197,12 +197,6 @@ int mesh_send_every(mesh_node *node, uint64_t interval_ms, const mesh_pid *pid, 
 {
     return api_process_start_timer(node, (struct timers_delay){.ms = interval_ms, .repeats = true}, pid, message,
                                    timer);
-}
-
-/* The parentheses suppress the macro of the same name. */
-int(mesh_send_after)(mesh_node *node, uint32_t delay_ms, const mesh_pid *pid, mesh_term message, mesh_timer *timer)
-{
-    return mesh_send_later(node, delay_ms, pid, message, timer);
 }
 
 int mesh_cancel_timer(mesh_node *node, mesh_timer timer)

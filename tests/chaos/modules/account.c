@@ -108,7 +108,7 @@ static int defer(mesh_process *self, mesh_from from, mesh_term reply)
     mesh_self(self, &me);
     mesh_buf_init(&message);
     int error = mesh_build(&message, "{:reply, ~b, ~t}", caller, reply);
-    error = error ? error : mesh_send_later(mesh_process_node(self), DEFERRED_MS, &me, mesh_buf_term(&message), NULL);
+    error = error ? error : mesh_send_after(mesh_process_node(self), DEFERRED_MS, &me, mesh_buf_term(&message), NULL);
     mesh_buf_fini(&message);
     return error;
 }

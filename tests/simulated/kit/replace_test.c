@@ -31,7 +31,7 @@ static int room_set_timer(mesh_process *self, struct room *room)
 {
     mesh_pid pid;
     mesh_self(self, &pid);
-    return (script.rearms ? mesh_send_later : mesh_send_every)(mesh_process_node(self), script.tick_ms, &pid,
+    return (script.rearms ? mesh_send_after : mesh_send_every)(mesh_process_node(self), script.tick_ms, &pid,
                                                                mesh_constant(":tick"), &room->timer);
 }
 

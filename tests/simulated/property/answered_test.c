@@ -139,7 +139,7 @@ static int add(mesh_process *self, void *state, mesh_from from, mesh_term messag
         return mesh_replyf(from, ":ok");
     run.calls[number].from = from;
     mesh_self(self, &pid);
-    return mesh_send_later(mesh_process_node(self), (uint64_t)owe_ms, &pid, message, NULL);
+    return mesh_send_after(mesh_process_node(self), (uint64_t)owe_ms, &pid, message, NULL);
 }
 
 static int pay(mesh_process *self, void *state, mesh_term message)

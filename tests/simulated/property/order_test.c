@@ -112,7 +112,7 @@ static int take_call(mesh_process *self, void *state, mesh_from from, mesh_term 
         return mesh_replyf(from, ":ok");
     *owed = from;
     mesh_self(self, &pid);
-    return mesh_send_later(mesh_process_node(self), defer_ms, &pid, message, NULL);
+    return mesh_send_after(mesh_process_node(self), defer_ms, &pid, message, NULL);
 }
 
 static int pay(mesh_process *self, void *state, mesh_term message)

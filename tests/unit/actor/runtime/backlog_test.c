@@ -160,10 +160,10 @@ TEST(large_messages_count_with_their_size)
     assert_true(sent > BACKLOG_SHORT && sent <= BACKLOG_SHORT + BOUND_BYTES / LARGE + 1);
     assert_int_equal(times_reached(node, "queued_bytes"), 1);
     assert_int_equal(mesh_send(node, &pids[1], numbered(0, LARGE)), MESH_OK);
-    assert_int_equal(mesh_send_later(node, 1, &pids[1], numbered(0, LARGE), NULL), MESH_EBUSY);
-    assert_int_equal(mesh_send_later(node, 1, &pids[1], numbered(0, 0), NULL), MESH_OK);
+    assert_int_equal(mesh_send_after(node, 1, &pids[1], numbered(0, LARGE), NULL), MESH_EBUSY);
+    assert_int_equal(mesh_send_after(node, 1, &pids[1], numbered(0, 0), NULL), MESH_OK);
     mesh_test_settle();
-    assert_int_equal(mesh_send_later(node, 1, &pids[1], numbered(1, LARGE), NULL), MESH_OK);
+    assert_int_equal(mesh_send_after(node, 1, &pids[1], numbered(1, LARGE), NULL), MESH_OK);
 }
 
 TEST(many_mailboxes_together_are_bounded)
@@ -195,12 +195,12 @@ TEST(packed_messages_are_bounded_by_their_bytes)
 TEST(a_timer_that_meets_a_full_mailbox_is_counted)
 {
     for (int i = 0; i < MAILBOX + 3; i++)
-        assert_int_equal(mesh_send_later(node, 5, &pids[0], numbered(i, 0), NULL), MESH_OK);
+        assert_int_equal(mesh_send_after(node, 5, &pids[0], numbered(i, 0), NULL), MESH_OK);
     mesh_test_advance(5);
     assert_int_equal(heard, MAILBOX);
     assert_int_equal(stats_of(node).dropped, 3);
     assert_int_equal(times_reached(node, "max_mailbox"), 3);
-    assert_int_equal(mesh_send_later(node, 5, &pids[0], numbered(MAILBOX + 3, 0), NULL), MESH_OK);
+    assert_int_equal(mesh_send_after(node, 5, &pids[0], numbered(MAILBOX + 3, 0), NULL), MESH_OK);
     mesh_test_advance(5);
     assert_int_equal(heard, MAILBOX + 1);
     record_recovery("max_mailbox");
@@ -211,10 +211,10 @@ TEST(timers_are_limited_and_go_with_their_process)
     enum { MAX = 3000, HOUR_MS = 3600000 };
     mesh_timer kept, orphan;
     node->runtime.backlog.max_timers = MAX;
-    assert_int_equal(mesh_send_later(node, HOUR_MS, &pids[1], numbered(0, 0), &kept), MESH_OK);
+    assert_int_equal(mesh_send_after(node, HOUR_MS, &pids[1], numbered(0, 0), &kept), MESH_OK);
     for (int i = 1; i < MAX + TIMERS_PER_PROCESS * (RECEIVERS + 1); i++)
-        assert_int_equal(mesh_send_later(node, HOUR_MS + (uint64_t)i, &pids[0], numbered(i, 0), &orphan), MESH_OK);
-    assert_int_equal(mesh_send_later(node, HOUR_MS, &pids[0], numbered(0, 0), NULL), MESH_ELIMIT);
+        assert_int_equal(mesh_send_after(node, HOUR_MS + (uint64_t)i, &pids[0], numbered(i, 0), &orphan), MESH_OK);
+    assert_int_equal(mesh_send_after(node, HOUR_MS, &pids[0], numbered(0, 0), NULL), MESH_ELIMIT);
     assert_int_equal(times_reached(node, "timers"), 1);
     assert_false(backlog_is_full(&node->runtime));
 
@@ -223,7 +223,7 @@ TEST(timers_are_limited_and_go_with_their_process)
     assert_int_equal(timers_count(&node->runtime), 1);
     assert_int_equal(mesh_cancel_timer(node, orphan), MESH_ENOPROCESS);
     assert_int_equal(mesh_cancel_timer(node, kept), MESH_OK);
-    assert_int_equal(mesh_send_later(node, 5, &pids[1], numbered(0, 0), NULL), MESH_OK);
+    assert_int_equal(mesh_send_after(node, 5, &pids[1], numbered(0, 0), NULL), MESH_OK);
     mesh_test_advance(5);
     assert_int_equal(heard, 1);
     record_recovery("timers");

@@ -108,7 +108,7 @@ TEST(the_timers_of_an_ended_process_return_with_their_payloads)
     mesh_buf_init(&message);
     assert_int_equal(mesh_put_binary(&message, (mesh_bytes){padding, sizeof padding}), MESH_OK);
     for (int i = 0; i < MESSAGES; i++)
-        assert_int_equal(mesh_send_later(node, 3600000, &pid, mesh_buf_term(&message), NULL), MESH_OK);
+        assert_int_equal(mesh_send_after(node, 3600000, &pid, mesh_buf_term(&message), NULL), MESH_OK);
     mesh_buf_fini(&message);
     void *top = malloc(PAYLOAD_BYTES); /* keeps the heap from shrinking by itself */
     const int64_t peak = resident_bytes(node);
