@@ -395,7 +395,8 @@ enum { MESH_READY_ };
 
 /* Its row in the module's methods, and the statement that calls it with a frame. */
 #define MESH_DESCRIBE_(tag, m) MESH_METHOD_(MESH_DESCRIBE_ONE_, tag, m)
-#define MESH_DESCRIBE_ONE_(tag, m, text, ...) {.name = text, .reserved = {&m##_method_, &tag##_dispatcher_}},
+#define MESH_DESCRIBE_ONE_(tag, m, text, ...)                                                                          \
+    {.name = text, .typed = &m##_method_, .dispatcher = &tag##_dispatcher_},
 #define MESH_SERVE_(tag, m) MESH_METHOD_(MESH_SERVE_ONE_, tag, m)
 #define MESH_SERVE_ONE_(tag, m, text, R, list, is_const)                                                               \
     if (mesh_frame->method == &m##_method_)                                                                            \

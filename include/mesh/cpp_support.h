@@ -1,7 +1,7 @@
 /* The rare paths of mesh.hpp: describing a mismatch, keeping unknown fields, and refusing a message. Internal.
  *
- * They are in the library so that a program does not compile them again in each file. Programs that were built with
- * mesh.hpp call them, so their ABI is fixed like any other. No C++ exception passes through them. */
+ * They are in the library so that a program does not compile them again in each file. No C++ exception passes through
+ * them. */
 #ifndef MESH_CPP_SUPPORT_H
 #define MESH_CPP_SUPPORT_H
 
@@ -90,13 +90,10 @@ MESH_API int mesh_cpp_read_time(mesh_reader *r, bool is_point, mesh_buf *out, me
 /* ---- Handlers. A result other than MESH_OK is for the handler to return ---- */
 
 /* Replies {:error, reason} to a call, in which case self may be NULL. If call is NULL, fails the attempt of a saved
- * message, or logs any other message. */
-MESH_API int mesh_cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reason);
-
-/* Like mesh_cpp_refuse. A typed route also gets the HTTP status, unless that is 0. */
+ * message, or logs any other message. A typed route also gets the HTTP status, unless that is 0. */
 MESH_API int mesh_cpp_refuse_with_status(mesh_process *self, const mesh_from *call, int status, mesh_term reason);
 
-/* Like mesh_cpp_refuse, for a message whose arguments have this problem, or that names no method if that is NULL. */
+/* Refuses, without a status, a message whose arguments have this problem, or that names no method if that is NULL. */
 MESH_API int mesh_cpp_reject(mesh_process *self, const mesh_from *call, mesh_term message, const char *problem);
 
 /* Sets the exit reason {tag, detail}, or {tag, text} if detail is NULL. The text is cut at 1 KiB. */

@@ -24,7 +24,8 @@ extern "C" {
 typedef struct mesh_method {
     const char *name;
     const struct mesh_field *argument, *result;
-    const void *reserved[2];
+    const struct mesh_typed_method_ *typed;    /* private: set by MESH_METHODS */
+    const struct mesh_dispatcher_ *dispatcher; /* likewise */
 } mesh_method;
 
 /* name: the message is {:name, Argument}, or :name if `argument` is NULL. It matches "{:name, ~m}".
@@ -32,13 +33,10 @@ typedef struct mesh_method {
  * result: the field table of the reply, or NULL for any term. The reply {:error, Reason} is a refusal. */
 #define MESH_METHOD(name, argument, result)                                                                            \
     {                                                                                                                  \
-        (name), (argument), (result),                                                                                  \
-        {                                                                                                              \
-            NULL, NULL                                                                                                 \
-        }                                                                                                              \
+        (name), (argument), (result), NULL, NULL                                                                       \
     }
 
-/* A method of MESH_METHODS (mesh/actor.h), to which reserved[0] of its mesh_method points. Internal. */
+/* A method of MESH_METHODS (mesh/actor.h). Internal. */
 typedef struct mesh_typed_method_ {
     uint8_t prefix[4]; /* of its message, before the name: a tuple's tag and arity, and an atom's tag and length */
     char name[124];
@@ -56,7 +54,7 @@ typedef struct mesh_frame_ {
     bool is_unfit; /* an integer does not fit its parameter */
 } mesh_frame_;
 
-/* Calls the method of a frame. reserved[1] of each mesh_method points to it. Internal. */
+/* Calls the method of a frame. Internal. */
 struct mesh_process;
 typedef struct mesh_dispatcher_ {
     int (*serve)(struct mesh_process *self, void *state, mesh_frame_ *frame);
@@ -84,23 +82,11 @@ enum mesh_shape_kind {
     MESH_SHAPE_TIME_,     /* the same, since 1970 */
     MESH_SHAPE_METHOD_,   /* parts: the result, and then the parameters; min is 1 if const, and max is 1 if typed */
     MESH_SHAPE_CLIENTS_,  /* the same, for a method that only live clients invoke, without its first parameter */
-    MESH_SHAPE_MODULE_,   /* parts: the methods, and then the state; labels: their names; min is 1 with details */
+    MESH_SHAPE_MODULE_,   /* parts: the methods, and then the state; labels: their names */
     MESH_SHAPE_KINDS_
 };
 
-/* The description of a C++ type, from mesh/cpp/describe.hpp. Shapes may refer to each other in cycles. Internal. */
-typedef struct mesh_shape {
-    uint32_t kind;
-    uint32_t count; /* of parts, or of an enum's values */
-    const struct mesh_shape *const *parts;
-    int64_t min;
-    uint64_t max;
-    const char *name; /* of a struct or an enum */
-    const char *const *labels;
-    const struct mesh_cpp_layout *layout; /* of a struct */
-} mesh_shape;
-
-/* ---- Details for the comparison of saved types, since release 0.4. Internal ---- */
+/* ---- Details for the comparison of saved types. Internal ---- */
 
 /* The flags of a mesh_shape_details. The numbers are part of the ABI. */
 enum {
@@ -122,9 +108,8 @@ typedef int (*mesh_trial_fn)(mesh_term saved, mesh_reason *why);
 
 /* A table of MESH_TABLES, or one of MESH_DROPPED_TABLES, which has only a name. */
 typedef struct mesh_table_shape {
-    size_t size;
     const char *name;
-    const mesh_shape *key, *value;
+    const struct mesh_shape *key, *value;
     int (*try_row)(mesh_bytes key, mesh_term value, mesh_reason *why); /* like a mesh_trial_fn */
 } mesh_table_shape;
 
@@ -133,8 +118,7 @@ typedef int (*mesh_tables_fn)(void (*each)(void *context, const mesh_table_shape
 
 /* The saved data of a module. Each pointer may be NULL. */
 typedef struct mesh_module_details {
-    size_t size;
-    const mesh_shape *state;
+    const struct mesh_shape *state;
     mesh_trial_fn try_state;
     mesh_trial_fn try_message; /* of a post or a reminder, such as {:add, Item} */
     mesh_tables_fn tables;
@@ -143,33 +127,42 @@ typedef struct mesh_module_details {
 /* Writes the places of a struct's listed members to an empty field table. Returns true if it knows of further ones. */
 typedef bool (*mesh_members_fn)(struct mesh_field *rows);
 
-/* Directly follows each shape of a module that has details, because mesh_shape cannot grow. */
+/* The members of a mesh_shape that only the comparison of saved types reads. */
 typedef struct mesh_shape_details {
-    uint32_t size;
     uint32_t flags;
     const char *type_name;             /* qualified; of a struct, an enum or a type with its own codec, or else NULL */
     const char *const *alternatives;   /* of a variant: the qualified name of each */
     const char *const *declared;       /* of a struct, an enum or a module: each part's or value's name in the source */
     const mesh_module_details *module; /* of a module */
-    mesh_members_fn list_members;      /* of a struct that its fields do not fill; since release 0.5 */
+    mesh_members_fn list_members;      /* of a struct that its fields do not fill */
 } mesh_shape_details;
 
-#ifndef __cplusplus
-static inline const mesh_shape_details *mesh_shape_details_(const mesh_shape *shape)
-{
-    return (const mesh_shape_details *)(shape + 1);
-}
+/* ---- Shapes. Internal ---- */
 
-/* Takes the `shape` of a mesh_module. Returns NULL if that is NULL, or was compiled with an earlier release. */
+/* The description of a C++ type, from mesh/cpp/describe.hpp. Shapes may refer to each other in cycles. */
+typedef struct mesh_shape {
+    uint32_t kind;
+    uint32_t count; /* of parts, or of an enum's values */
+    const struct mesh_shape *const *parts;
+    int64_t min;
+    uint64_t max;
+    const char *name; /* of a struct or an enum */
+    const char *const *labels;
+    const struct mesh_cpp_layout *layout; /* of a struct */
+    mesh_shape_details details;
+} mesh_shape;
+
+#ifndef __cplusplus
+/* Takes the `shape` of a mesh_module. Returns NULL if that is NULL. */
 static inline const mesh_module_details *mesh_module_details_(const mesh_shape *shape)
 {
-    return shape != NULL && shape->min > 0 ? mesh_shape_details_(shape)->module : NULL;
+    return shape != NULL ? shape->details.module : NULL;
 }
 
 /* Returns whether the `shape` of a mesh_module is that of a typed actor. */
 static inline bool mesh_shape_is_typed_(const mesh_shape *shape)
 {
-    return shape != NULL && (shape->min == 0 || (mesh_shape_details_(shape)->flags & MESH_SHAPE_UNTYPED_) == 0);
+    return shape != NULL && (shape->details.flags & MESH_SHAPE_UNTYPED_) == 0;
 }
 #endif
 

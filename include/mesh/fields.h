@@ -98,7 +98,7 @@ typedef struct mesh_field {
     uint32_t name_count;             /* of an enum */
     const void *details;             /* a struct's table, an enum's names, or a default value */
     mesh_convert_fn convert;
-    const char *owner_name;      /* NULL in a row from before release 0.5, which had reserved the space from here on */
+    const char *owner_name;      /* of the struct that has the member; NULL if the row names none */
     uint32_t align, owner_align; /* of the member, and of its struct */
 } mesh_field;
 

@@ -23,9 +23,8 @@ struct requester;
 namespace detail
 {
 
+// A mesh_shape with functions that set its details.
 struct detailed_shape : mesh_shape {
-    mesh_shape_details details;
-
     constexpr detailed_shape &flag(std::uint32_t bits, bool is_set = true) noexcept
     {
         details.flags |= is_set ? bits : 0;
@@ -48,10 +47,6 @@ struct detailed_shape : mesh_shape {
     }
 };
 
-// The namespace keeps the linker from choosing a shape without details, from an object file of an earlier release.
-inline namespace with_details
-{
-
 // The definition of `value` is instantiated at the end of the file, so a type may contain itself.
 template <class T> struct MESH_HIDDEN_ shaped {
     static const detailed_shape value;
@@ -60,8 +55,6 @@ template <class T> struct MESH_HIDDEN_ shaped {
 template <class... T> struct MESH_HIDDEN_ shapes {
     static constexpr const mesh_shape *value[] = {&shaped<T>::value..., nullptr};
 };
-
-} // namespace with_details
 
 template <class... T> struct MESH_HIDDEN_ qualified_names {
     static constexpr const char *value[] = {qualified_name<T>::value.text...};
@@ -73,8 +66,7 @@ constexpr detailed_shape shape_with(mesh_shape_kind kind, std::size_t count = 0,
                                     const char *const *labels = nullptr,
                                     const mesh_cpp_layout *layout = nullptr) noexcept
 {
-    return {{kind, static_cast<std::uint32_t>(count), parts, min, max, name, labels, layout},
-            {sizeof(mesh_shape_details), 0, nullptr, nullptr, nullptr, nullptr, nullptr}};
+    return {{kind, static_cast<std::uint32_t>(count), parts, min, max, name, labels, layout, {}}};
 }
 
 // ---- Types, by the base class of their codec ----
@@ -284,7 +276,7 @@ constexpr bool declares_tables = !std::is_same_v<member<declared_tables<T>>, mem
 
 template <class T, bool Typed> constexpr mesh_module_details details_of_module() noexcept
 {
-    mesh_module_details made = {sizeof made, nullptr, nullptr, nullptr, declared_tables<T>};
+    mesh_module_details made = {nullptr, nullptr, nullptr, declared_tables<T>};
     if constexpr (is_detected<snapshot_of, T>) {
         // An untyped class lists its fields in order to return itself as a term.
         using written = std::decay_t<snapshot_of<T>>;
@@ -307,7 +299,7 @@ template <class T, bool Typed, class... Parts>
 constexpr detailed_shape shape_of_module(const char *const *labels) noexcept
 {
     detailed_shape made =
-        shape_with(MESH_SHAPE_MODULE_, sizeof...(Parts), shapes<Parts...>::value, 1, 0, nullptr, labels);
+        shape_with(MESH_SHAPE_MODULE_, sizeof...(Parts), shapes<Parts...>::value, 0, 0, nullptr, labels);
     made.details.module = &module_details<T, Typed>::value;
     return made.named(qualified_name<T>::value.text)
         .flag(MESH_SHAPE_UNTYPED_, !Typed)

@@ -51,11 +51,9 @@ template <class T, class... Seen> constexpr bool has_pointer() noexcept
 
 // ---- Invoking one method ----
 
-// A message whose name has been read. The ABI tags here and on dispatcher keep the functions that use it apart from
-// those of older headers, where it has another layout.
-struct [[gnu::abi_tag("news")]] invocation
-{
-    invocation(process & self_, from & call_, term message, source origin = source::message) noexcept
+// A message whose name has been read.
+struct invocation {
+    invocation(process &self_, from &call_, term message, source origin = source::message) noexcept
         : self(self_), call(call_), r(mesh_reader_of(message)), how(origin)
     {
     }
@@ -261,14 +259,13 @@ template <class T, auto Method, bool Constant> int serve(void *object, invocatio
 }
 
 // The methods of a class.
-struct [[gnu::abi_tag("news")]] dispatcher
-{
+struct dispatcher {
     const method *methods;
     std::size_t count;
 
     // Invokes the method that a message names. Returns false, and does nothing, if it names none.
-    [[gnu::noinline]] bool dispatch(void *object, process &self, from &call, term message, const term *news = nullptr)
-        const
+    [[gnu::noinline]] bool dispatch(void *object, process &self, from &call, term message,
+                                    const term *news = nullptr) const
     {
         invocation in(self, call, message);
         in.news = news;
@@ -312,7 +309,7 @@ struct [[gnu::abi_tag("news")]] dispatcher
     }
 
     // Reads the name of the method, and the number of arguments.
-    [[gnu::always_inline]] static bool read_method(invocation & in, std::string_view & name) noexcept
+    [[gnu::always_inline]] static bool read_method(invocation &in, std::string_view &name) noexcept
     {
         if (read_sequence(&in.r, in.count, in.is_list) != MESH_OK)
             in.is_list = false; // a name alone

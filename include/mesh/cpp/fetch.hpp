@@ -314,12 +314,11 @@ template <class M, class... Args> fetch_option stream_option(mesh_fetch_stream s
 }
 
 // Sorts the arguments of process::fetch into those of the outcome's method, and options.
-struct [[gnu::abi_tag("attempt")]] fetch_call
-{
+struct fetch_call {
     const value *start = nullptr, *attempt = nullptr;
     const fetch_option *events = nullptr;
 
-    template <class A> auto take(A && given)
+    template <class A> auto take(A &&given)
     {
         if constexpr (std::is_same_v<std::decay_t<A>, fetch_option>) {
             const bool is_start = given.stream == MESH_FETCH_WHOLE;
@@ -346,7 +345,7 @@ struct [[gnu::abi_tag("attempt")]] fetch_call
         return text.c_str();
     }
 
-    [[gnu::noinline]] void send(mesh_process * self, const char *name, const http::outgoing &of, term message) const
+    [[gnu::noinline]] void send(mesh_process *self, const char *name, const http::outgoing &of, term message) const
     {
         check(start == nullptr || events != nullptr ? MESH_OK : MESH_EINVAL, "on_start needs a method for the events");
         std::vector<mesh_fetch_header> headers;

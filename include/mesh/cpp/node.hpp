@@ -25,8 +25,7 @@
 namespace mesh
 {
 
-// The ABI tag keeps this class apart from that of older headers, whose state has one owner.
-template <class R> class [[gnu::abi_tag("shared")]] task;
+template <class R> class task;
 template <class T> class actor;
 template <class T> class tag_query;
 

@@ -43,14 +43,13 @@ class crash : public std::exception
 };
 
 // The time at which a reminder is due, and its repeat interval. It converts from a delay, or a time of any clock.
-struct [[gnu::abi_tag("phase")]] schedule
-{
+struct schedule {
     template <class When, class = decltype(detail::due_ms(std::declval<When>()))>
     schedule(When first) noexcept : at_ms(detail::due_ms(first))
     {
     }
     std::uint64_t at_ms, every_ms = 0;
-    // The at_ms that every(interval) has chosen, or 0. The ABI tag keeps code that lacks this member apart.
+    // The at_ms that every(interval) has chosen, or 0.
     std::uint64_t default_at_ms = 0;
 };
 
@@ -72,7 +71,7 @@ template <class Rep, class Period> schedule every(std::chrono::duration<Rep, Per
 
 namespace detail
 {
-struct [[gnu::abi_tag("attempt")]] fetch_call; // the tag keeps it apart from that of older headers
+struct fetch_call;
 // The name of a fetch or a reminder, which is often computed. One with a NUL becomes the invalid name "".
 struct fetch_name {
     fetch_name(const char *name) noexcept : text(name)

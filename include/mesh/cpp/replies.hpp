@@ -42,7 +42,7 @@ struct rolling_back {
     refusing refusal;
 };
 
-// Runs a function such as mesh_cpp_refuse. The call, which may be empty, stays open if that fails.
+// Runs a function such as mesh_cpp_reject. The call, which may be empty, stays open if that fails.
 template <class F, class... Args> void refuse_with(F refuser, mesh_process *self, from &call, Args... args)
 {
     const bool owed = static_cast<bool>(call);

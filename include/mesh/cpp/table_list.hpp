@@ -65,7 +65,7 @@ struct table_visitor {
     template <class Table, class K, class V> void visit(const table_reads<Table, K, V> &one) const
     {
         const mesh_cpp_row_types &types = row_types<K, V>::value;
-        const mesh_table_shape found = {sizeof found, one.name(), types.key, types.value,
+        const mesh_table_shape found = {one.name(), types.key, types.value,
                                         &try_row<K, V, std::is_same_v<Table, log<V>>>};
         if (found.name != nullptr)
             each(context, &found);
@@ -82,7 +82,7 @@ struct table_visitor {
             const bool is_quoted = *names == '"';
             names += is_quoted;
             const std::string name(names, std::strcspn(names, is_quoted ? "\"" : ", "));
-            const mesh_table_shape dropped = {sizeof dropped, name.c_str(), nullptr, nullptr, nullptr};
+            const mesh_table_shape dropped = {name.c_str(), nullptr, nullptr, nullptr};
             each(context, &dropped);
             names += name.size() + (names[name.size()] == '"');
         }

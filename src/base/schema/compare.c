@@ -333,9 +333,8 @@ void compare_walk(struct comparison *c)
     const char *problem = NULL;
     struct compare_pair root = {.mode = c->next.flags & SCHEMA_OWN_RESTORE ? COMPARE_CONVERTED : 0};
     c->steps = 0;
-    if ((c->saved.flags | c->next.flags) & SCHEMA_OLD_BINARY) {
-        problem = "one of the builds was compiled with a release before 0.4, which does not describe saved types";
-        reason_write(&c->remedy, "compile its source again, and compare the builds with `mesh check`");
+    if (c->saved.flags & SCHEMA_OLD_BINARY) {
+        problem = "the build that has saved it did not describe its types";
     } else if (!schema_part_decode(&c->saved) || !schema_part_decode(&c->next)) {
         problem = "the description of its types is too large, damaged, or from a later release";
     } else {

@@ -74,7 +74,7 @@ static void schema_add_table(void *parts, const mesh_table_shape *table)
 
 static int schema_add_class(struct item_list *parts, const mesh_shape *shape, const mesh_module_details *details)
 {
-    const uint32_t own = mesh_shape_details_(shape)->flags;
+    const uint32_t own = shape->details.flags;
     const uint32_t flags = own & (MESH_SHAPE_OWN_HANDLERS_ | MESH_SHAPE_UNTYPED_) ? SCHEMA_OWN_HANDLERS : 0;
     if (details->state != NULL && details->state->kind != MESH_SHAPE_ANY_)
         schema_add(parts, SCHEMA_STATE, "", flags | (own & MESH_SHAPE_OWN_RESTORE_ ? SCHEMA_OWN_RESTORE : 0),
@@ -106,8 +106,6 @@ int schema_of_module(const mesh_module *module, mesh_buf *out)
     LOCAL_ITEMS(parts);
     if (details != NULL)
         rc = schema_add_class(&parts, module->shape, details);
-    else if (module->shape != NULL)
-        schema_add(&parts, SCHEMA_STATE, "", SCHEMA_OLD_BINARY | SCHEMA_OWN_HANDLERS, TYPE_GRAPH_SHAPE, NULL);
     else
         schema_add_c_module(&parts, module);
     rc = rc ? rc : items_list(&parts, &list);

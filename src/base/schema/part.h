@@ -15,8 +15,8 @@ enum {
     SCHEMA_IN_C = 4,
     SCHEMA_OWN_RESTORE = 8,   /* the module's own code reads the state */
     SCHEMA_OWN_HANDLERS = 16, /* the module's own handlers read the messages that are not method calls */
-    SCHEMA_OLD_BINARY = 32,
-    SCHEMA_SHORT_ROWS = 64, /* the module is in C, and uses MESH_FIELDS */
+    SCHEMA_OLD_BINARY = 32,   /* only in stored records: a state without types, of a class compiled before 0.4 */
+    SCHEMA_SHORT_ROWS = 64,   /* the module is in C, and uses MESH_FIELDS */
 };
 
 struct schema_part {

@@ -64,7 +64,7 @@ static void schema_report_gone(struct comparison *c, mesh_term saved, mesh_term 
     struct schema_survey found;
     schema_take_survey(&c->saved, saved, next, &found);
     const bool is_table = id->kind == SCHEMA_TABLE, has_heir = found.heir.text[0] != '\0';
-    if (id->kind == SCHEMA_STATE || found.flags & (is_table ? SCHEMA_IN_C | SCHEMA_OLD_BINARY : SCHEMA_OWN_HANDLERS)) {
+    if (id->kind == SCHEMA_STATE || found.flags & (is_table ? SCHEMA_IN_C : SCHEMA_OWN_HANDLERS)) {
         compare_report(c, SCHEMA_UNCHECKED, NULL,
                        "the new build does not describe it, so only its own code can read it");
         return;

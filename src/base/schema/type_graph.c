@@ -13,12 +13,11 @@
 #include "base/util/array.h"
 #include "base/util/reason.h"
 
-static const struct {
-    mesh_shape shape;
-    mesh_shape_details details;
-} type_graph_any = {.shape.kind = MESH_SHAPE_ANY_}, type_graph_void = {.shape.kind = MESH_SHAPE_VOID_},
-  type_graph_string = {.shape.kind = MESH_SHAPE_STRING_},
-  type_graph_converted = {.details = {.flags = MESH_SHAPE_HAND_WRITTEN_, .type_name = "MESH_CONVERT"}};
+static const mesh_shape type_graph_any = {.kind = MESH_SHAPE_ANY_};
+static const mesh_shape type_graph_void = {.kind = MESH_SHAPE_VOID_};
+static const mesh_shape type_graph_string = {.kind = MESH_SHAPE_STRING_};
+static const mesh_shape type_graph_converted = {
+    .kind = MESH_SHAPE_ANY_, .details = {.flags = MESH_SHAPE_HAND_WRITTEN_, .type_name = "MESH_CONVERT"}};
 
 /* Whether the node describes `data`. Outside a schema, two shapes of one C++ class (the same layout) count as equal. */
 static bool type_graph_is_node(const struct type_graph *g, const struct type_graph_node *n, enum type_graph_form form,
@@ -72,11 +71,11 @@ static const char *type_graph_label(const mesh_shape *shape, uint32_t at)
 
 static mesh_shape type_graph_shape(struct type_graph *g, const mesh_shape *shape)
 {
-    const mesh_shape_details *details = g->is_schema ? mesh_shape_details_(shape) : &type_graph_any.details;
+    const mesh_shape_details *details = g->is_schema ? &shape->details : &type_graph_any.details;
     const char *const *declared = details->declared != NULL ? details->declared : details->alternatives;
     size_t fields = 0;
     for (uint32_t i = g->is_schema && shape->kind == MESH_SHAPE_METHOD_; i < shape->count; i++) {
-        const mesh_shape *part = shape->parts != NULL ? shape->parts[i] : &type_graph_void.shape;
+        const mesh_shape *part = shape->parts != NULL ? shape->parts[i] : &type_graph_void;
         if (shape->layout == NULL)
             type_graph_part(g, type_graph_label(shape, i), TYPE_GRAPH_SHAPE, part, NULL);
         else if (part->kind != MESH_SHAPE_VOID_ && fields < shape->layout->count)
@@ -112,7 +111,7 @@ static mesh_shape type_graph_module(struct type_graph *g, const mesh_module *mod
 {
     for (const mesh_method *m = module->methods; m != NULL && m->name != NULL && g->problem == NULL; m++)
         type_graph_part(g, m->name, TYPE_GRAPH_METHOD, m, NULL);
-    type_graph_table_part(g, module->fields, "state", &type_graph_void.shape);
+    type_graph_table_part(g, module->fields, "state", &type_graph_void);
     return (mesh_shape){.kind = MESH_SHAPE_MODULE_};
 }
 
@@ -149,7 +148,7 @@ static mesh_shape type_graph_method(struct type_graph *g, const mesh_method *met
     if (method_type_of(method) != NULL)
         return type_graph_typed_method(g, method_type_of(method));
     if (!g->is_schema)
-        type_graph_table_part(g, method->result, method->name, &type_graph_any.shape);
+        type_graph_table_part(g, method->result, method->name, &type_graph_any);
     if (method->argument != NULL)
         type_graph_table_part(g, method->argument, method->name, NULL);
     return (mesh_shape){.kind = MESH_SHAPE_METHOD_};
@@ -217,9 +216,9 @@ static mesh_shape type_graph_element(struct type_graph *g, const mesh_field *row
     case MESH_FIELD_TEXT_:
     case MESH_FIELD_BYTES_:
         g->current->type.flags = row->kind == MESH_FIELD_BYTES_ ? TYPE_GRAPH_BYTES : 0;
-        return type_graph_string.shape;
+        return type_graph_string;
     case MESH_FIELD_END_:
-        return type_graph_void.shape;
+        return type_graph_void;
     case MESH_FIELD_STRING_:
         type_graph_part(g, "", TYPE_GRAPH_SHAPE, &type_graph_string, NULL);
         return (mesh_shape){.kind = MESH_SHAPE_OPTIONAL_};
@@ -232,7 +231,7 @@ static mesh_shape type_graph_element(struct type_graph *g, const mesh_field *row
         }
         return (mesh_shape){.kind = MESH_SHAPE_ENUM_, .name = row->name};
     default:
-        return type_graph_any.shape;
+        return type_graph_any;
     }
 }
 

@@ -300,7 +300,7 @@ static int cpp_replied(int rc)
     return rc == MESH_EREPLIED ? MESH_OK : rc;
 }
 
-int mesh_cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reason)
+static int cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reason)
 {
     if (call == NULL && mesh_attempt(self) != 0)
         return mesh_cpp_crash(self, "refused", &reason, NULL);
@@ -318,7 +318,7 @@ int mesh_cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reason)
 int mesh_cpp_refuse_with_status(mesh_process *self, const mesh_from *call, int status, mesh_term reason)
 {
     if (call == NULL || status == 0)
-        return mesh_cpp_refuse(self, call, reason);
+        return cpp_refuse(self, call, reason);
     const mesh_limits limits = {.bytes = message_runtime(call->call)->options.max_message,
                                 .depth = MESH_TERM_MAX_DEPTH,
                                 .elements = MESH_TERM_MAX_ELEMENTS};
@@ -327,7 +327,7 @@ int mesh_cpp_refuse_with_status(mesh_process *self, const mesh_from *call, int s
     rc = rc ? rc : annotation_set(&reply);
     rc = rc ? rc : mesh_term_check(reply.data, reply.len, &limits, NULL);
     if (rc != MESH_OK)
-        return mesh_cpp_refuse(self, call, reason); /* that function reports an invalid reason */
+        return cpp_refuse(self, call, reason); /* that function reports an invalid reason */
     ticket_answer_with_status(*call, mesh_buf_term(&reply));
     return MESH_OK;
 }
@@ -361,7 +361,7 @@ int mesh_cpp_reject(mesh_process *self, const mesh_from *call, mesh_term message
     int rc = cpp_build_rejection(&reason, cpp_method_of(message), problem);
     if (rc == MESH_OK && call != NULL && problem == NULL)
         diagnosis_log_unknown_method(self->coroutine);
-    return rc ? rc : mesh_cpp_refuse(self, call, mesh_buf_term(&reason));
+    return rc ? rc : cpp_refuse(self, call, mesh_buf_term(&reason));
 }
 
 int mesh_cpp_crash(mesh_process *self, const char *tag, const mesh_term *detail, const char *text)

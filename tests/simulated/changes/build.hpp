@@ -13,7 +13,7 @@ struct version {
     int number; // 0 or 1; two versions that exist at the same time have different numbers
     const type &of;
     place where;
-    // If false, the build hides its types as one of release 0.3 does, which shows what the bytes alone would do.
+    // If false, the build hides its types, which shows what the bytes alone would do.
     bool described;
 
     mesh_module module() const;

@@ -52,7 +52,8 @@ static int begin(void **state)
                                .state_size = sizeof(int),
                                .init = purse_run,
                                .handle_call = purse_call,
-                               .shape = &typed};
+                               .shape = &typed,
+                               .traits = MESH_MODULE_CLASS_};
     (void)state;
     logged_clear();
     mesh_test_begin(0);

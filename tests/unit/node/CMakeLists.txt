@@ -52,7 +52,7 @@ mesh_test(unit api_public_input api/public_input_test.c ../../support/public_roo
 mesh_test(unit api_watchdog_barrier api/watchdog_barrier_test.c STATIC WRAP syscall SLOW_IN tsan)
 mesh_test(unit api_watchdog api/watchdog_test.c)
 
-mesh_test(unit cpp_background api/cpp/background_test.cpp api/cpp/earlier_inline.c)
+mesh_test(unit cpp_background api/cpp/background_test.cpp)
 mesh_test(unit cpp_clients api/cpp/clients_test.cpp DETERMINISTIC COSTLY)
 mesh_test(unit cpp_depth api/cpp/depth_test.cpp NOT_UNDER thread)
 mesh_test(unit cpp_elixir api/cpp/elixir_test.cpp DETERMINISTIC COSTLY)

@@ -49,10 +49,10 @@ void hazard_report(const struct coroutine *c, enum hazard hazard, const char *de
 /* Returns the advice on how to avoid a hazard, for C or for C++, whichever the module is written in. */
 const char *hazard_remedy(enum hazard hazard, const mesh_module *module);
 
-/* Whether a module is a C++ class. Classes compiled before release 0.5 have no traits, so other fields count too. */
+/* Whether a module is a C++ class. */
 static inline bool hazard_is_of_class(const mesh_module *module)
 {
-    return (module->traits & MESH_MODULE_CLASS_) != 0 || module->shape != NULL || module->ignores_init_arg;
+    return (module->traits & MESH_MODULE_CLASS_) != 0;
 }
 
 #endif

@@ -1,5 +1,5 @@
 /* Finds members that a saved struct's field table does not list. They show as gaps between the listed members that are
- * larger than padding. A struct compiled before release 0.5 records no alignments, and is not reported. */
+ * larger than padding. */
 #include "actor/runtime/hazards/diagnosis.h"
 
 #include <stdlib.h>
@@ -94,7 +94,7 @@ static bool unlisted_is_incomplete(const mesh_field *rows)
 
 static void unlisted_check_shape(const struct coroutine *c, const mesh_shape_details *details)
 {
-    if (details->size <= offsetof(mesh_shape_details, list_members) || details->list_members == NULL)
+    if (details->list_members == NULL)
         return;
     mesh_field *rows = must_calloc(MESH_FIELDS_MAX_ROWS, sizeof *rows);
     unlisted_check_rows(c, rows, details->list_members(rows));
@@ -109,7 +109,7 @@ OFF_PATH void unlisted_check(const struct coroutine *c, enum type_graph_form for
         if (n->form == TYPE_GRAPH_TABLE)
             unlisted_check_rows(c, n->data, unlisted_is_incomplete(n->data));
         else if (n->form == TYPE_GRAPH_SHAPE)
-            unlisted_check_shape(c, mesh_shape_details_(n->data));
+            unlisted_check_shape(c, &((const mesh_shape *)n->data)->details);
     }
     type_graph_fini(&graph);
 }

@@ -45,7 +45,7 @@ union methods_frame {
 
 static ON_PATH int methods_serve(const mesh_method *method, mesh_process *self, void *state, mesh_frame_ *frame)
 {
-    return ((const mesh_dispatcher_ *)method->reserved[1])->serve(self, state, frame);
+    return method->dispatcher->serve(self, state, frame);
 }
 
 /* ---- The end of a method ---- */

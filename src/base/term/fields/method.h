@@ -21,7 +21,7 @@ static inline bool module_is_typed_c(const mesh_module *module)
 /* Returns the description of a typed method's parameters and result, or NULL for a method declared with MESH_METHOD. */
 static inline const mesh_typed_method_ *method_type_of(const mesh_method *method)
 {
-    return method->reserved[0];
+    return method->typed;
 }
 
 /* Whether a parameter has the type of a live client. Clients may call a method only if its first parameter has it. */

@@ -29,7 +29,7 @@ struct trial_step {
     struct trial_shared *shared;
     struct trial_value value;
     char path[TRIAL_PATH_SIZE];
-    mesh_table_shape table; /* the table of the last row; its size is 0 if it is not listed */
+    mesh_table_shape table; /* the table of the last row; its name is NULL if it is not listed */
 };
 
 /* Reads the batch's next value, and returns the offset after it. */
@@ -181,7 +181,7 @@ static enum trial_outcome trial_decode(struct trial_step *s, const mesh_module *
         if (details == NULL || details->tables == NULL || details->tables(trial_on_table, s) != MESH_OK)
             return TRIAL_NO_DECODER;
         if (s->table.try_row == NULL)
-            return s->table.size == 0 ? TRIAL_UNLISTED : s->table.key == NULL ? TRIAL_DROPPED : TRIAL_NO_DECODER;
+            return s->table.name == NULL ? TRIAL_UNLISTED : s->table.key == NULL ? TRIAL_DROPPED : TRIAL_NO_DECODER;
         return s->table.try_row(v->key, term, why) == MESH_OK ? TRIAL_READ : TRIAL_REFUSED;
     }
     if (is_state && m->fields != NULL)

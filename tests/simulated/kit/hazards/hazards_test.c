@@ -52,16 +52,12 @@ static void check_members(const mesh_field *fields, const char *message, const c
 
 TEST(an_unlisted_member_is_reported)
 {
-    mesh_field of_release_0_4[sizeof without_last / sizeof *without_last] = {{0}};
     check_members(whole, "nil", NULL);
     check_members(without_first, "nil", "the first member");
     check_members(without_middle, "nil", "the member after price");
     check_members(without_last, "nil", "the member after holders");
     check_members(nested, "nil", "the member after holders");
     check_members(whole, ":put", "the member after holders");
-    for (size_t i = 0; without_last[i].name != NULL; i++)
-        memcpy(&of_release_0_4[i], &without_last[i], offsetof(mesh_field, owner_name));
-    check_members(of_release_0_4, "nil", NULL);
 }
 
 /* ---- Steps ---- */

@@ -346,6 +346,7 @@ static mesh_module play_subject_module(void)
     module.durable = play_has(IS_DURABLE);
     module.awake = play_has(IS_AWAKE);
     module.shape = play_has(IS_TYPED) ? &typed : NULL;
+    module.traits = play_has(IS_TYPED) ? MESH_MODULE_CLASS_ : 0;
     module.post_attempts = module.reminder_attempts = 2;
     module.on_purpose = "unsaved_cast, ignored_error"; /* a play records the refusals, and goes on */
     module.post_retry_ms = module.reminder_retry_ms = RETRY_MS;

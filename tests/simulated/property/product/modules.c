@@ -541,23 +541,20 @@ void modules_begin(void)
 static const mesh_shape *describe(void)
 {
     static struct description {
-        struct {
-            mesh_shape shape;
-            mesh_shape_details details;
-        } module, state;
+        mesh_shape module, state;
         const mesh_shape *part;
         mesh_module_details saved;
     } builds[16];
     const uint32_t number = settings.builds % 16;
     struct description *d = &builds[number];
-    *d = (struct description){
-        .module = {{.kind = MESH_SHAPE_MODULE_, .count = 1, .parts = &d->part, .min = 1},
-                   {.size = sizeof(mesh_shape_details), .flags = MESH_SHAPE_UNTYPED_, .module = &d->saved}},
-        .state = {{.kind = MESH_SHAPE_INTEGER_, .max = (uint64_t)UINT32_MAX + number},
-                  {.size = sizeof(mesh_shape_details)}},
-        .part = &d->state.shape,
-        .saved = {.size = sizeof d->saved, .state = &d->state.shape}};
-    return &d->module.shape;
+    *d = (struct description){.module = {.kind = MESH_SHAPE_MODULE_,
+                                         .count = 1,
+                                         .parts = &d->part,
+                                         .details = {.flags = MESH_SHAPE_UNTYPED_, .module = &d->saved}},
+                              .state = {.kind = MESH_SHAPE_INTEGER_, .max = (uint64_t)UINT32_MAX + number},
+                              .part = &d->state,
+                              .saved = {.state = &d->state}};
+    return &d->module;
 }
 
 /* Builds differ in the size of their states, and some lack presence. */
@@ -567,6 +564,7 @@ static mesh_module define_untyped(enum kind kind)
                          .name = request_to((int)kind * IDS).module,
                          .state_size = sizeof(uint32_t) * (1 + settings.builds),
                          .shape = run.has[USES_SCHEMAS] ? describe() : NULL,
+                         .traits = run.has[USES_SCHEMAS] ? MESH_MODULE_CLASS_ : 0,
                          .init = on_init,
                          .handle_call = on_call,
                          .handle_cast = on_message,

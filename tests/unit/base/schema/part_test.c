@@ -117,11 +117,19 @@ TEST(what_a_build_does_not_describe_is_unchecked)
     const mesh_field *coins = TABLE(FIELD(coins));
     const mesh_method pay[] = {MESH_METHOD("pay", coins, NULL), {0}};
     const mesh_module described = {.fields = coins, .methods = pay};
-    const mesh_module older = {.shape = &(const mesh_shape){.kind = MESH_SHAPE_MODULE_}};
     assert_int_equal(judge(coins, NULL), SCHEMA_UNCHECKED);
     assert_int_equal(judge_modules(described, (mesh_module){.fields = coins}), SCHEMA_UNCHECKED);
-    assert_int_equal(judge_modules(described, older), SCHEMA_UNCHECKED);
-    assert_int_equal(judge_modules(older, described), SCHEMA_UNCHECKED);
+}
+
+/* Releases 0.4 to 0.6 have stored this record for a class that was compiled with the headers of 0.3. */
+TEST(a_stored_record_without_types_is_unchecked_until_any_other_replaces_it)
+{
+    const mesh_term record = mesh_constant("[1, 0, \"\", 49, []]");
+    LOCAL_BUF(schema);
+    assert_int_equal(schema_of_module(&(mesh_module){.fields = TABLE(FIELD(coins))}, &schema), MESH_OK);
+    const mesh_term next = schema_find(mesh_buf_term(&schema), SCHEMA_STATE, mesh_str(""));
+    assert_int_equal(schema_compare_parts(record, next, NULL, NULL), SCHEMA_UNCHECKED);
+    assert_true(schema_subsumes(next, record));
 }
 
 static enum schema_verdict judge_stored(const char *text)

@@ -270,6 +270,7 @@ TEST(test_failed_call_of_a_surviving_process)
     mesh_module typed = agent_module(false);
     typed.name = "Typed";
     typed.shape = &shape;
+    typed.traits = MESH_MODULE_CLASS_;
     assert_int_equal(mesh_register_module(node, &typed), MESH_OK);
     mesh_pid b = caller(), x = {0};
     mesh_buf message;

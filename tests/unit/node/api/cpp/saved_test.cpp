@@ -158,7 +158,7 @@ void details()
 
 const mesh_module_details &saved_by(const mesh_module &module)
 {
-    return *static_cast<const mesh::detail::detailed_shape *>(module.shape)->details.module;
+    return *module.shape->details.module;
 }
 
 std::string tried(mesh_trial_fn trial, const char *text)
