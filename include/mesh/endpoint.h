@@ -92,7 +92,7 @@ MESH_API void mesh_endpoint_close(mesh_endpoint *endpoint);
  * gives MESH_ETIMEOUT after 5 s.
  * Errors, after which no callback follows: MESH_EINVAL, MESH_EBADNAME, MESH_EBADID, MESH_EBADTERM, MESH_ETOOBIG,
  * MESH_ENOMEM, MESH_ESTOPPING, MESH_EBUSY (65,536 joins of the endpoint are unanswered). `ended` reports all others,
- * among them MESH_ENOCLIENTS (the process lives on an Elixir node, or one of an earlier release). */
+ * among them MESH_ENOCLIENTS (the process lives on an Elixir node). */
 MESH_API int mesh_endpoint_join(mesh_endpoint *endpoint, const mesh_request *to, const mesh_identity *who, void *client,
                                 mesh_join **join);
 

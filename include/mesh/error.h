@@ -46,7 +46,7 @@
     X(ENOTDURABLE, "tables, tags and idempotency keys need a durable process, on a node that supports them")           \
     X(EDENIED, "the node's certificate does not allow it to call or serve this capability")                            \
     X(ENOROW, "the table has no such row, or the scan has no more rows")                                               \
-    X(ENOCLIENTS, "the process lives on a node without live clients: an Elixir node, or one of an earlier release")    \
+    X(ENOCLIENTS, "the process lives on an Elixir node, which has no live clients or hooks")                           \
     X(ENOSERVICE, "this node has no service of this name")                                                             \
     X(ENOSECRET, "this node has no secret of this name, or cannot read it")                                            \
     X(EBADURL, "malformed URL, or a path that leaves its service")                                                     \

@@ -83,7 +83,7 @@ MESH_API int mesh_base64_decode(mesh_bytes text, mesh_buf *out);
 /* The outcome of a request to a hook. */
 typedef struct mesh_hook_outcome {
     /* MESH_OK, or else an error of mesh_call, or:
-     * MESH_ENOCLIENTS (the process lives on an Elixir node, or one of an earlier release),
+     * MESH_ENOCLIENTS (the process lives on an Elixir node),
      * MESH_ENOMATCH (the reply is neither a refusal nor that of a hook with a status of 200 to 599),
      * MESH_EBADHEADER (a name is no token, a value has a control character other than a tab, or they are too large). */
     int error;

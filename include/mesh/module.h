@@ -118,8 +118,7 @@ typedef struct mesh_module {
     uint32_t reminder_attempts, reminder_retry_ms;
 
     /* For durable processes that post and are then forgotten, such as one per order: their posts leave no rows in the
-     * store, neither here nor at the receivers. Each post then costs two more commits. Nodes of earlier releases
-     * neither send nor handle such posts, which wait for a current node (docs/reference/upgrades.md). */
+     * store, neither here nor at the receivers. Each post then costs two more commits. */
     bool short_lived;
 
     /* The field table of the state (mesh/fields.h), which replaces snapshot and state_size. It is not copied. The state

@@ -22,7 +22,7 @@ extern "C" {
 #define MESH_VERSION_QUOTE_(major, minor, patch) #major "." #minor "." #patch
 
 /* Returns the MESH_VERSION_STRING of the library that the program runs with, as a static string. A shared library may
- * be newer than the headers that the program was compiled with. Thread-safe. */
+ * be a later patch release than the headers that the program was compiled with. Thread-safe. */
 MESH_API const char *mesh_version(void);
 
 #ifdef __cplusplus

@@ -87,8 +87,8 @@ template <> struct default_codec<std::monostate> {
     }
 };
 
-// Reads the tag of an alternative and returns its index, or N if it is unknown. A gateway of release 0.3 sends the
-// number of a MESH_SAVED_AS as a name.
+// Reads the tag of an alternative and returns its index, or N if it is unknown. A name is compared with the
+// labels, so the digits of a MESH_SAVED_AS select its alternative too.
 template <std::size_t N> std::size_t read_variant_tag(mesh_reader *r, const tag_list<N> &tags) noexcept
 {
     std::string_view name;

@@ -148,7 +148,7 @@ inline void mark_message(mesh_buf *buf, std::size_t max_bytes) noexcept
     buf->sound = buf->len <= max_bytes ? buf->len : 0;
 }
 
-// A snapshot may have any number of elements, so it is not marked like a message. Release 0.3 ignores it.
+// A snapshot may have any number of elements, so it is not marked like a message.
 template <class T> void mark_snapshot(mesh_buf *buf) noexcept
 {
     buf->sound = is_sound<T> ? ~buf->len : 0;

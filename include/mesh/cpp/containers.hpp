@@ -30,7 +30,7 @@ namespace detail
 {
 
 // The content of an optional or a pointer may itself be nil. It then gets an obsolete encoding of that atom, which
-// OTP sends only to a peer without UTF-8 atoms. Every other reader, even of an earlier release, sees a plain nil.
+// OTP sends only to a peer without UTF-8 atoms. Every other reader sees a plain nil.
 template <class T> constexpr bool may_be_nil = !std::is_arithmetic_v<T> && !std::is_same_v<T, std::string>;
 
 // Marks the term from `start` on, if it is nil. It cannot be marked a second time. In a process that is only a

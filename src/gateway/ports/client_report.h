@@ -5,7 +5,7 @@
  *    opened, peak             sockets that were opened, and the most that were open at once
  *    identified               requests and sockets of the public port whose token, or lack of one, was accepted
  *    refused, limits          [%{reason, count}], with the labels of mesh_public_refused_total and of the socket limits
- *    refused_clients          an estimate of how many clients those refusals have met; missing up to 0.5
+ *    refused_clients          an estimate of how many clients those refusals have met
  *    subjects                 the busiest: gateway/http/subjects.h
  *    key_problem              why the keys of tokens cannot be read or fetched, or ""
  *    settings                 a digest of the keys in the key file

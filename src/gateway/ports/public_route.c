@@ -440,7 +440,8 @@ static int public_route_send(struct public_exchange *p, mesh_term payload)
     return rc;
 }
 
-/* A node of 0.3 compares the payloads of an idempotency key byte for byte, so the members of objects are sorted. */
+/* The members of a keyed body's objects are sorted. A key that release 0.3 has stored has only the hash of the
+ * payload's bytes in that order, which a repeat must match. */
 static int public_route_read_body(const struct exchange *x, mesh_buf *payload, mesh_reason *reason)
 {
     const mesh_bytes json = x->body.len > 0 ? mesh_buf_bytes(&x->body) : mesh_str("null");

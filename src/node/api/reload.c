@@ -1,9 +1,9 @@
 /* The functions of mesh/reload.h. They validate their arguments, compare the new types with those that have written
  * data, and forward to the runtime.
  *
- * The store's records name those types. For a part without a record, such as a state in memory or rows of release 0.3,
- * the running code stands in. The store is searched for the data of a part only after that part has turned out to
- * differ. A difference that the running code has too refuses nothing, since keeping that code would not help. */
+ * The store's records name those types. For a part without a record, such as a state in memory or rows that release 0.3
+ * has stored, the running code stands in. The store is searched for the data of a part only after that part has turned
+ * out to differ. A difference that the running code has too refuses nothing, since keeping that code would not help. */
 #include <mesh/reload.h>
 
 #include <string.h>

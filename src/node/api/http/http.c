@@ -70,12 +70,11 @@ int mesh_hook_call(mesh_node *node, const mesh_request *to, const mesh_hook_requ
     return rc == MESH_EMOVED ? MESH_ENOCAPABILITY : rc;
 }
 
-/* MESH_EBADTERM comes only from an older node that does not know hooks, so it becomes MESH_ENOCLIENTS. */
 mesh_hook_outcome mesh_hook_outcome_of(int error, mesh_term reply)
 {
     if (error == MESH_OK)
         return hook_terms_read_reply(term_or_nil(reply));
-    return (mesh_hook_outcome){.error = error == MESH_EBADTERM ? MESH_ENOCLIENTS : error};
+    return (mesh_hook_outcome){.error = error};
 }
 
 /* ---- Signatures, with OpenSSL ----
