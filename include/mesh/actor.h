@@ -130,6 +130,7 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
             .restore = mesh_given_->restore ? tag##_restore_ : NULL, MESH_SETTINGS_(MESH_COPY_)};                      \
     }                                                                                                                  \
     static const mesh_dispatcher_ tag##_dispatcher_ = {tag##_serve_};                                                  \
+    MESH_PLUGIN_NOTE_;                                                                                                 \
     extern MESH_API const mesh_module *const mesh_plugin_actor_##tag;                                                  \
     const mesh_module *const mesh_plugin_actor_##tag = &tag##_module;                                                  \
     mesh_module tag##_module

@@ -69,7 +69,7 @@ MESH_API int mesh_store_check_address(const char *where, mesh_buf *shown, mesh_r
 /* Checks that a file store can be opened or created. For PostgreSQL, checks the files that its address names. */
 MESH_API int mesh_check_store_files(const char *where, mesh_reason *why);
 
-/* Checks that a plugin is a complete shared object for this machine, without loading it. */
+/* Checks that a plugin is a complete shared object for this machine and this release, without loading it. */
 MESH_API int mesh_check_plugin_file(const char *path, mesh_reason *why);
 
 /* Checks the TLS files of mesh_cluster_options for the node with the given name@host. */

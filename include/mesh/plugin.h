@@ -9,8 +9,8 @@
  *
  *   cc -std=c11 -shared -fPIC $(pkg-config --cflags mesh) room.c -o room.so
  *
- * In every version, the exported struct starts with a magic number, the interface version and its own size, so that a
- * plugin built for another version is rejected instead of misread.
+ * Build it with the headers of the release that loads it. MESH_PLUGIN and MESH_ACTOR mark the file with their
+ * MESH_PLUGIN_VERSION. A file with another number, or with none, is rejected before it or its libraries are loaded.
  *
  * A plugin stays loaded until the program exits, even after the node stops, because processes, timers and threads may
  * still be running its code. All nodes of the program that load the same file share its static variables.
@@ -34,13 +34,26 @@
 extern "C" {
 #endif
 
+/* The version of the binary interface between a plugin and the library, which accepts only its own. It is raised by
+ * every change that compiled code would notice: that of a struct's layout, a constant's value or a function's signature
+ * in any header, of what inline code expects of the library, or the removal of a function. A patch release keeps it. */
+#define MESH_PLUGIN_VERSION 2
+
 #define MESH_PLUGIN_MAGIC 0x4e4947554c50484du /* "MHPLUGIN" as a little-endian integer */
-#define MESH_PLUGIN_VERSION 1u /* raised when the layout or meaning of mesh_plugin or mesh_module changes */
 #define MESH_PLUGIN_SYMBOL "mesh_plugin_entry"
 #define MESH_PLUGIN_ACTORS_SYMBOL                                                                                      \
     "mesh_plugin_actors" /* a function that returns the mesh_plugin of MESH_ACTOR in C++ */
 #define MESH_PLUGIN_ACTOR_PREFIX_ "mesh_plugin_actor_" /* of a pointer to the module of each MESH_ACTOR in C */
 #define MESH_PLUGIN_MODULES_MAX 1024u                  /* maximum number of modules in one plugin */
+
+/* Marks an object file with an ELF note that has the owner "Mesh", MESH_PLUGIN_VERSION as its type, and no contents.
+ * Linkers and strip keep notes, whichever symbols they hide. Every release must read this form. Internal. */
+#define MESH_PLUGIN_NOTE_OWNER_ "Mesh"
+#define MESH_PLUGIN_NOTE_ MESH_PLUGIN_NOTE_OF_(MESH_PLUGIN_VERSION)
+#define MESH_PLUGIN_NOTE_OF_(version) MESH_PLUGIN_NOTE_QUOTE_(version)
+#define MESH_PLUGIN_NOTE_QUOTE_(version)                                                                               \
+    __asm__(".pushsection .note.mesh, \"a\", %note\n.balign 4\n.long 5, 0, " #version "\n"                             \
+            ".asciz \"" MESH_PLUGIN_NOTE_OWNER_ "\"\n.balign 4\n.popsection")
 
 /* The table of modules that a plugin exports. MESH_PLUGIN defines it. */
 typedef struct mesh_plugin {
@@ -57,6 +70,7 @@ extern MESH_API const mesh_plugin mesh_plugin_entry;
 /* Declares the modules of a plugin, given as pointers to mesh_module. Use it once per shared object, at file scope,
  * followed by a semicolon. */
 #define MESH_PLUGIN(...)                                                                                               \
+    MESH_PLUGIN_NOTE_;                                                                                                 \
     static const mesh_module *const mesh_plugin_modules[] = {__VA_ARGS__};                                             \
     const mesh_plugin mesh_plugin_entry = {MESH_PLUGIN_MAGIC, MESH_PLUGIN_VERSION, (uint32_t)sizeof(mesh_plugin),      \
                                            mesh_plugin_modules,                                                        \
@@ -71,7 +85,7 @@ typedef enum mesh_plugin_problem {
     MESH_PLUGIN_TRUNCATED,     /* the file is shorter than its headers say */
     MESH_PLUGIN_NOT_LOADABLE,  /* dlopen failed, usually because a library or symbol is missing */
     MESH_PLUGIN_NO_SYMBOL,     /* the shared object does not use MESH_PLUGIN */
-    MESH_PLUGIN_OTHER_VERSION, /* the plugin was built for another MESH_PLUGIN_VERSION */
+    MESH_PLUGIN_OTHER_VERSION, /* the plugin has another MESH_PLUGIN_VERSION, and must be rebuilt */
     MESH_PLUGIN_OTHER_SIZE,    /* the plugin's mesh_plugin has the wrong size or magic number */
     MESH_PLUGIN_BAD_MODULE,    /* the plugin's list of modules is invalid, or the node rejected one of them */
 } mesh_plugin_problem;

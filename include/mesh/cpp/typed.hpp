@@ -30,7 +30,7 @@
         static_cast<void>(&::mesh::detail::exported<type>::listed);                                                    \
         return ::mesh::typed_module<type>(__VA_ARGS__);                                                                \
     }                                                                                                                  \
-    static_assert(true, "")
+    MESH_PLUGIN_NOTE_
 
 namespace mesh
 {

@@ -38,12 +38,35 @@ static bool elf_contains_origin(mesh_bytes bytes)
     return elf_contains(bytes, "$ORIGIN") || elf_contains(bytes, "${ORIGIN}");
 }
 
+static uint64_t elf_pad_note(uint32_t bytes)
+{
+    return ((uint64_t)bytes + 3) & ~UINT64_C(3);
+}
+
+/* Each object file with modules has a note of its own. The walk ends at a note that exceeds the segment. */
+static void elf_read_notes(mesh_bytes notes, struct elf_object *object)
+{
+    static const char owner[] = MESH_PLUGIN_NOTE_OWNER_;
+    Elf64_Nhdr note;
+    mesh_bytes header, name;
+    for (uint64_t at = 0; elf_slice(notes, at, sizeof note, &header);
+         at += sizeof note + elf_pad_note(note.n_namesz) + elf_pad_note(note.n_descsz)) {
+        memcpy(&note, header.data, sizeof note);
+        const bool is_ours = note.n_namesz == sizeof owner && elf_slice(notes, at + sizeof note, sizeof owner, &name) &&
+                             memcmp(name.data, owner, sizeof owner) == 0;
+        if (is_ours && (object->version == 0 || note.n_type != MESH_PLUGIN_VERSION))
+            object->version = note.n_type;
+    }
+}
+
 /* False: a loadable segment does not lie within the file. */
 static bool elf_read_segments(mesh_bytes file, mesh_bytes table, struct elf_object *object)
 {
     Elf64_Phdr segment;
-    mesh_bytes loaded;
+    mesh_bytes loaded, notes;
     for (size_t i = 0; elf_entry(table, i, &segment, sizeof segment); i++) {
+        if (segment.p_type == PT_NOTE && elf_slice(file, segment.p_offset, segment.p_filesz, &notes))
+            elf_read_notes(notes, object);
         if (segment.p_type != PT_LOAD)
             continue;
         if (!elf_slice(file, segment.p_offset, segment.p_filesz, &loaded))

@@ -1,4 +1,4 @@
-/* Reads a shared object before dlopen does: whether it is complete and for this architecture, and how it is linked.
+/* Reads a shared object before dlopen does: whether it is complete, what it was built for, and how it is linked.
  *
  * dlopen maps segments without checking the file's length, so a partly copied plugin would kill the program with
  * SIGBUS. These pure functions reject it first, and accept any bytes as input. All other defects are left to dlopen,
@@ -14,13 +14,14 @@
 
 enum { ELF_SEGMENTS_MAX = 256, ELF_NEEDED_MAX = 128 };
 
-/* The texts point into the file. A file without section headers has only the first two fields. */
+/* The texts point into the file. A file without section headers has only the first three fields. */
 struct elf_object {
     size_t loaded_bytes; /* the length of the part of the file that contains all loadable segments */
-    bool uses_origin;    /* $ORIGIN is in a search path, or in a text that the file may pass to dlopen */
-    bool is_library;     /* its symbols declare no modules */
-    bool unfinished;     /* the section headers, which a linker writes last, are present but invalid */
-    const char *soname;  /* DT_SONAME, or NULL */
+    uint32_t version;   /* the MESH_PLUGIN_VERSION of its notes, or 0; if they differ, one that is not this library's */
+    bool uses_origin;   /* $ORIGIN is in a search path, or in a text that the file may pass to dlopen */
+    bool is_library;    /* its symbols declare no modules */
+    bool unfinished;    /* the section headers, which a linker writes last, are present but invalid */
+    const char *soname; /* DT_SONAME, or NULL */
     size_t needed_count;
     const char *needed[ELF_NEEDED_MAX]; /* the first DT_NEEDED entries */
     const char *unique;                 /* the first STB_GNU_UNIQUE definition that is unsafe to share, or NULL */

@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <mesh/version.h>
+
 #include "base/util/os/os_file.h"
 #include "base/util/reason.h"
 #include "base/util/siphash.h"
@@ -19,6 +21,16 @@ int plugin_reject(struct plugin_fault *fault, mesh_plugin_problem problem, const
     REASON_FORMAT(fault->reason.text, format);
     fault->problem = problem;
     return MESH_EPLUGIN;
+}
+
+int plugin_check_version(uint32_t version, struct plugin_fault *fault)
+{
+    if (version == MESH_PLUGIN_VERSION)
+        return MESH_OK;
+    const bool is_later = version > MESH_PLUGIN_VERSION;
+    return plugin_reject(fault, MESH_PLUGIN_OTHER_VERSION,
+                         "it was built with %s version of Mesh; rebuild it with Mesh " MESH_VERSION_STRING "%s",
+                         is_later ? "a later" : "an earlier", is_later ? ", or upgrade this program" : "");
 }
 
 /* Reads as many bytes as `before` announces, or up to the end of the file. Returns 0 or an errno. */
@@ -76,6 +88,11 @@ int module_file_read(struct module_file *file, const char *path, struct plugin_f
     default:
         return plugin_reject(fault, problem, "not a shared object for this kind of machine");
     }
+}
+
+int module_file_check_version(const struct module_file *file, struct plugin_fault *fault)
+{
+    return file->elf.is_library ? MESH_OK : plugin_check_version(file->elf.version, fault);
 }
 
 void module_file_fini(struct module_file *file)

@@ -19,6 +19,9 @@ struct plugin_fault {
 int plugin_reject(struct plugin_fault *fault, mesh_plugin_problem problem, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* Rejects a MESH_PLUGIN_VERSION that is not this library's, and says what to do. MESH_EPLUGIN. */
+int plugin_check_version(uint32_t version, struct plugin_fault *fault);
+
 /* Identifies a file and its contents. */
 struct module_file_id {
     dev_t device;
@@ -36,5 +39,8 @@ struct module_file {
 /* Reads and checks a shared object. Blocks. MESH_EPLUGIN. Call module_file_fini even on failure. */
 int module_file_read(struct module_file *file, const char *path, struct plugin_fault *fault);
 void module_file_fini(struct module_file *file);
+
+/* Applies plugin_check_version to a file that was read. One that declares no modules passes. */
+int module_file_check_version(const struct module_file *file, struct plugin_fault *fault);
 
 #endif

@@ -355,6 +355,8 @@ static bool plugin_image_is_of(const struct plugin_image *image, const char *pat
 int plugin_image_open(const char *path, const char *name, const struct module_file *file,
                       enum plugin_image_purpose purpose, struct plugin_image **image, struct plugin_fault *fault)
 {
+    if (module_file_check_version(file, fault) != MESH_OK)
+        return MESH_EPLUGIN;
     struct plugin_image *found = plugin_image_list;
     while (found != NULL &&
            !(plugin_image_is_of(found, path, &file->id) && (purpose == PLUGIN_IMAGE_LOAD || !found->accepted)))

@@ -24,10 +24,8 @@ static int plugin_check_entry(const mesh_plugin *p, struct plugin_fault *fault)
     if (p->magic != MESH_PLUGIN_MAGIC)
         return plugin_reject(fault, MESH_PLUGIN_OTHER_SIZE,
                              "its " MESH_PLUGIN_SYMBOL " does not begin with MESH_PLUGIN_MAGIC");
-    if (p->version != MESH_PLUGIN_VERSION)
-        return plugin_reject(fault, MESH_PLUGIN_OTHER_VERSION,
-                             "built for version %" PRIu32 " of mesh/plugin.h, this program has version %u", p->version,
-                             MESH_PLUGIN_VERSION);
+    if (plugin_check_version(p->version, fault) != MESH_OK) /* the table may be that of a stale object or a library */
+        return MESH_EPLUGIN;
     if (p->size != sizeof *p)
         return plugin_reject(fault, MESH_PLUGIN_OTHER_SIZE,
                              "its mesh_plugin has %" PRIu32 " bytes, this program's has %zu", p->size, sizeof *p);
@@ -110,7 +108,8 @@ int mesh_check_plugin_file(const char *path, mesh_reason *why)
 {
     struct plugin_fault fault = {MESH_PLUGIN_FINE, {""}};
     struct module_file file = {.bytes = NULL};
-    const bool passed = path != NULL && module_file_read(&file, path, &fault) == MESH_OK;
+    const bool passed = path != NULL && module_file_read(&file, path, &fault) == MESH_OK &&
+                        module_file_check_version(&file, &fault) == MESH_OK;
     module_file_fini(&file);
     if (why != NULL)
         *why = fault.reason;

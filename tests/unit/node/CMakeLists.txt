@@ -31,9 +31,11 @@ mesh_test(unit api_plugin api/plugin_test.c STATIC)
 target_sources(unit_api_plugin PRIVATE $<TARGET_OBJECTS:mesh_objects>)
 set_target_properties(unit_api_plugin PROPERTIES ENABLE_EXPORTS ON)
 mesh_module(plugin_none api/plugin_none.c)
+mesh_module(plugin_typed api/plugin_typed.c)
 target_compile_definitions(unit_api_plugin PRIVATE MESH_PLUGIN_SO="$<TARGET_FILE:greeter>"
-    MESH_PLUGIN_NONE="$<TARGET_FILE:plugin_none>")
-add_dependencies(unit_api_plugin greeter plugin_none)
+    MESH_PLUGIN_NONE="$<TARGET_FILE:plugin_none>" MESH_PLUGIN_TYPED_C="$<TARGET_FILE:plugin_typed>"
+    MESH_PLUGIN_CPP="$<TARGET_FILE:typed_plugin>")
+add_dependencies(unit_api_plugin greeter plugin_none plugin_typed typed_plugin)
 mesh_api_test(process SLOW_IN tsan)
 mesh_test(unit api_queue api/queue_test.c)
 mesh_api_test(reply)

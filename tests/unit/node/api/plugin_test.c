@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <mesh.h>
+#include <mesh/admin.h>
 
 #include "support/fixtures/setup.h"
 #include "support/record.h"
@@ -20,11 +21,11 @@ struct file {
     char path[64];
 };
 
-/* A copy of the example to be broken, in memory. */
-static void take(struct file *f)
+/* A copy of a plugin to be broken, in memory. */
+static void take_from(struct file *f, const char *plugin)
 {
     struct stat s;
-    int fd = open(MESH_PLUGIN_SO, O_RDONLY | O_CLOEXEC);
+    int fd = open(plugin, O_RDONLY | O_CLOEXEC);
     assert_true(fd >= 0);
     assert_int_equal(fstat(fd, &s), 0);
     f->len = (size_t)s.st_size;
@@ -33,6 +34,11 @@ static void take(struct file *f)
     assert_int_equal(read(fd, f->bytes, f->len), s.st_size);
     close(fd);
     f->path[0] = '\0';
+}
+
+static void take(struct file *f)
+{
+    take_from(f, MESH_PLUGIN_SO);
 }
 
 /* Writes the first len bytes as a file with a name of its own: the loader knows files by their inodes. */
@@ -216,16 +222,50 @@ TEST(missing_symbols_are_reported)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
+/* The words of an ELF note with the owner "Mesh", whose type is the version. */
+struct note {
+    uint32_t owner_bytes, content_bytes, version;
+    char owner[8];
+};
+
+static void refused_before_loading(const char *plugin, struct note note, const char *words)
+{
+    mesh_node *node = start();
+    struct file f;
+    mesh_reason why;
+    take_from(&f, plugin);
+    replace(&f, &(struct note){5, 0, MESH_PLUGIN_VERSION, "Mesh"}, &note, sizeof note);
+    replace(&f, "\0mesh_r", "\0gone_r", 7);
+    refused(node, put(&f, f.len), MESH_EPLUGIN, MESH_PLUGIN_OTHER_VERSION, words);
+    assert_error(mesh_check_plugin_file(f.path, &why), MESH_EINVAL);
+    assert_contains(why.text, words);
+    drop(&f);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
+/* The files of releases up to 0.6 have no note. Each file here also calls missing functions, so dlopen would fail. */
+TEST(a_file_of_another_version_is_refused_before_it_is_loaded)
+{
+    const char *const plugins[] = {MESH_PLUGIN_SO, MESH_PLUGIN_TYPED_C, MESH_PLUGIN_CPP};
+    const char *earlier = "an earlier version of Mesh; rebuild it with Mesh " MESH_VERSION_STRING;
+    for (size_t i = 0; i < sizeof plugins / sizeof *plugins; i++) {
+        assert_int_equal(mesh_check_plugin_file(plugins[i], NULL), MESH_OK);
+        refused_before_loading(plugins[i], (struct note){5, 0, MESH_PLUGIN_VERSION, "None"}, earlier);
+        refused_before_loading(plugins[i], (struct note){5, 0, MESH_PLUGIN_VERSION - 1, "Mesh"}, earlier);
+        refused_before_loading(plugins[i], (struct note){5, 0, MESH_PLUGIN_VERSION + 1, "Mesh"},
+                               "a later version of Mesh; rebuild it with Mesh " MESH_VERSION_STRING ", or upgrade");
+    }
+}
+
 TEST(wrong_versions_and_sizes_are_reported)
 {
     mesh_node *node = start();
     struct file f;
     char words[64];
     take(&f);
-    const uint32_t version = 7, size = 48;
+    const uint32_t version = MESH_PLUGIN_VERSION - 1, size = 48;
     memcpy(entry_of(&f) + offsetof(mesh_plugin, version), &version, sizeof version);
-    refused(node, put(&f, f.len), MESH_EPLUGIN, MESH_PLUGIN_OTHER_VERSION, "version 7");
-    refused(node, f.path, MESH_EPLUGIN, MESH_PLUGIN_OTHER_VERSION, "has version 1");
+    refused(node, put(&f, f.len), MESH_EPLUGIN, MESH_PLUGIN_OTHER_VERSION, "rebuild it with Mesh");
     drop(&f);
     take(&f);
     memcpy(entry_of(&f) + offsetof(mesh_plugin, size), &size, sizeof size);
