@@ -242,8 +242,6 @@ typedef struct mesh_cluster_stats {
     uint64_t plain_links;            /* current links without TLS */
     uint64_t plain_allowed;          /* 1 if allow_plain is set, else 0 */
 
-    uint64_t earlier_nodes; /* connected C nodes of releases that precede live clients */
-
     uint64_t differing_views; /* Elixir Mesh nodes whose view of a capability differs from this node's */
 } mesh_cluster_stats;
 
