@@ -439,7 +439,7 @@ static struct outcome untouched(int result)
 
 enum mistake { NO_MISTAKE, WRONG_TYPE, NULL_POINTER, WRONG_COUNT };
 
-/* In an optimized build this is the inline path, and mesh_match_compiled is that of older programs. */
+/* In an optimized build this is the inline path, and mesh_match_compiled is that of unoptimized ones. */
 static int match_inline(struct mesh_pattern *site, size_t *column, const mesh_term *term, const char *literal,
                         const mesh_arg *args, size_t count)
 {
