@@ -92,6 +92,11 @@ if(MESH_TESTS)
             mesh_add_test(chaos brief_membership env PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support/net python3 -B
                 ${CMAKE_CURRENT_SOURCE_DIR}/membership/main.py --untimed --sample 36 --parallel 4 --except cpu_limit
                 $<TARGET_FILE:mesh> $<TARGET_FILE:chaos_witness> ${CMAKE_BINARY_DIR}/chaos/brief_membership)
+            mesh_add_test(chaos previous_release ${CMAKE_CURRENT_SOURCE_DIR}/upgrade/build.sh)
+            set_tests_properties(release.chaos.previous_release PROPERTIES FIXTURES_SETUP previous_release)
+            mesh_add_test(chaos upgrade_rolling ${CMAKE_CURRENT_SOURCE_DIR}/restarts/upgrade.sh
+                $<TARGET_FILE:mesh> --brief)
+            set_property(TEST release.chaos.upgrade_rolling APPEND PROPERTY FIXTURES_REQUIRED previous_release)
         endif()
         mesh_add_test(chaos demo_cluster ${PROJECT_SOURCE_DIR}/tests/system/examples/demo_cluster_test.sh
             $<TARGET_FILE:mesh_demo_cluster> $<TARGET_FILE:mesh> $<TARGET_FILE:chaos_account>)

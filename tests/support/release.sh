@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154 # the test sets root
+# shellcheck shell=sh disable=SC2034,SC2154 # the test sets root, and reads release
 # Earlier releases, from the history. Source it after lib.sh, and after setting $root. $release is the previous one.
 release=$("$root/scripts/test/previous-release.sh")
 

@@ -1,5 +1,4 @@
-/* The module of upgrade/schema.sh. Each call counts in the state, adds a row and sets a tag, and returns {Visits,
- * Rows}. */
+/* The module of upgrade/schema.sh. A call counts in the state, adds a row and sets a tag. It returns both counts. */
 #include <mesh.h>
 
 struct shelf {

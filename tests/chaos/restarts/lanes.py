@@ -29,14 +29,15 @@ class Burst(NamedTuple):
 
 
 class Lanes:
-    def __init__(self, nodes: list[Node]) -> None:
+    def __init__(self, nodes: list[Node], timeout_ms: int = DEFAULT_TIMEOUT_MS) -> None:
+        self.timeout_ms = timeout_ms
         self.entries = nodes  # the nodes that get HTTP calls, as behind a load balancer
         self.visits: Counter[str] = Counter()
         self.hosts: dict[str, str] = {}  # the node that has last answered for each station
 
     def order(self, station: str, order: str = "visit", n: int = 0) -> Counts:
         entry = random.choice(self.entries)
-        status, reply = entry.ask(f"/call/lanes/Station/{station}", [order, n], DEFAULT_TIMEOUT_MS)
+        status, reply = entry.ask(f"/call/lanes/Station/{station}", [order, n], self.timeout_ms)
         if status != 200:
             raise Violation(f"`{order}` of {station} through {entry.name} has failed with {status}: {reply}")
         counts: Counts

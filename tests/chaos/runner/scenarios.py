@@ -40,10 +40,12 @@ def release_builds() -> list[Job]:
     return [Job("build.previous", "tests/chaos/upgrade/build.sh")]
 
 
-def upgrades() -> list[Job]:
+def upgrades(brief: str) -> list[Job]:
     """Runs nodes of the previous release beside those of this build."""
-    return [Job(f"upgrade.{name}", f"tests/chaos/upgrade/{name}.sh {MESH}", LIGHT, needs=OLD)
-            for name in ("types", "posts", "schema")]
+    rolling = f"{WORKERS} chaos.upgrade_rolling tests/chaos/restarts/upgrade.sh {MESH} {brief}"
+    return [Job("upgrade.rolling", rolling, HEAVY, needs=OLD),
+            *(Job(f"upgrade.{name}", f"tests/chaos/upgrade/{name}.sh {MESH}", LIGHT, needs=OLD)
+              for name in ("types", "posts", "schema"))]
 
 
 def memberships(is_brief: bool, is_untimed: bool) -> list[Job]:
@@ -81,5 +83,6 @@ def others(brief: str, flags: str) -> list[Job]:
 def scenario_jobs(is_brief: bool, is_untimed: bool) -> list[Job]:
     brief = "--brief" if is_brief else ""
     flags = f"{brief} --untimed" if is_untimed else brief
-    jobs = memberships(is_brief, is_untimed) + others(brief, flags) + plays(flags) + banks(is_brief) + upgrades()
+    jobs = memberships(is_brief, is_untimed) + others(brief, flags) + plays(flags) + banks(is_brief)
+    jobs += upgrades(brief)
     return sorted(jobs, key=lambda job: -job.load)  # equal loads leave no gaps

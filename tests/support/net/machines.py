@@ -53,11 +53,12 @@ def enter_private_network() -> None:
        f"addr add {HUB}/24 dev switch")
 
 
-def request(host: str, port: int, token: str, path: str, message: object, timeout_ms: int) -> tuple[int, str]:
+def request(host: str, port: int, token: str, path: str, message: object, timeout_ms: int,
+            key: str = "") -> tuple[int, str]:
     """Posts a message, or gets the path if it is None. Returns the status and the body, or 0 and the reason."""
     connection = http.client.HTTPConnection(host, port, timeout=timeout_ms / 1000 + 0.5)
     headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json",
-               "Mesh-Timeout-Ms": str(timeout_ms)}
+               "Mesh-Timeout-Ms": str(timeout_ms)} | ({"Idempotency-Key": key} if key else {})
     try:
         method, body = ("GET", None) if message is None else ("POST", json.dumps(message).encode())
         connection.request(method, path, body, headers)

@@ -32,10 +32,6 @@ static int payer_call(mesh_process *self, void *state, mesh_from from, mesh_term
 {
     const struct payer *p = state;
     int rc = MESH_OK;
-    if (mesh_match(message, ":forget") == MESH_OK)
-        rc = mesh_forget(self);
-    if (mesh_match(message, ":remind") == MESH_OK)
-        rc = mesh_remindf(self, "later", mesh_now_ms() + 3000, 0, "nil");
     if (mesh_match(message, ":pay") == MESH_OK)
         rc = payer_pay(self);
     if (mesh_match(message, ":subscribe") == MESH_OK)
