@@ -2,7 +2,7 @@
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets dir
 # Follows the README of each kind of project that `mesh new` writes, with an installed Mesh, and kills its node.
 # tests/project/deploy/image.sh builds the images.
-#   projects_test.sh BUILD-FOLDER
+#   projects_test.sh BUILD-FOLDER [MESH]    MESH: another program that writes the projects
 root=$(cd "$(dirname "$0")/../../.." && pwd)
 . "$root/tests/support/lib.sh"
 run 0 cmake --install "$1" --prefix "$dir/prefix"
@@ -99,7 +99,7 @@ for kind in "" --live --cmake "--live --cmake" --cpp "--live --cpp --cmake" \
     cd "$dir" || exit
     rm -rf shop
     # shellcheck disable=SC2086 # a list of words
-    run 0 mesh new shop $kind
+    run 0 "${2:-mesh}" new shop $kind
     cd shop || exit
     ! commands . | grep -vE '^(mesh (dev$|run|call|cast)|make|cmake|ctest|docker)' || fail "this command is not tested"
     check_dev
