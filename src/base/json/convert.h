@@ -56,8 +56,8 @@ enum {
  * key, number too large), MESH_ETOOBIG, MESH_ENOMEM. */
 int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
-/* Parses JSON like convert_read, and sorts each object's members by name. Sets *reordered if that changed the term. */
-int convert_read_sorted(mesh_bytes json, mesh_buf *out, bool *reordered, mesh_reason *reason);
+/* Parses JSON like convert_read, and sorts each object's members by name. */
+int convert_read_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
 /* Appends a valid term as compact JSON. Recurses to the depth of the term.
  * Returns the errors of mesh_inspect; out then contains partial output. */

@@ -268,24 +268,23 @@ static int convert_read_translate(const mesh_buf *plain, bool exact, mesh_buf *o
     return rc;
 }
 
-static int convert_read_translate_sorted(const mesh_buf *plain, bool *reordered, mesh_buf *out, mesh_reason *reason)
+static int convert_read_translate_sorted(const mesh_buf *plain, mesh_buf *out, mesh_reason *reason)
 {
     LOCAL_BUF(sorted);
     const int rc = convert_sort_plain(mesh_buf_term(plain), &sorted);
-    *reordered = rc == MESH_OK && !bytes_equal(mesh_buf_bytes(&sorted), mesh_buf_bytes(plain));
     return rc ? rc : convert_read_translate(&sorted, false, out, reason);
 }
 
-/* Reads JSON into a term. If reordered is not NULL, the members of each object are sorted by name. */
-static int convert_read_with(mesh_bytes json, bool exact, bool *reordered, mesh_buf *out, mesh_reason *reason)
+/* Reads JSON into a term. With `sorts`, the members of each object are sorted by name. */
+static int convert_read_with(mesh_bytes json, bool exact, bool sorts, mesh_buf *out, mesh_reason *reason)
 {
     LOCAL_BUF(plain);
     mesh_buf_clear(out);
     int rc = convert_read_strict(json, exact ? CONVERT_EXACT_MAX_BYTES : CONVERT_MAX_BYTES,
                                  exact ? CONVERT_EXACT_MAX_ELEMENTS : CONVERT_MAX_ELEMENTS, &plain, reason);
     if (rc == MESH_OK)
-        rc = reordered != NULL ? convert_read_translate_sorted(&plain, reordered, out, reason)
-                               : convert_read_translate(&plain, exact, out, reason);
+        rc = sorts ? convert_read_translate_sorted(&plain, out, reason)
+                   : convert_read_translate(&plain, exact, out, reason);
     if (rc != MESH_OK) {
         mesh_buf_clear(out);
         if (reason->text[0] == '\0')
@@ -296,16 +295,15 @@ static int convert_read_with(mesh_bytes json, bool exact, bool *reordered, mesh_
 
 int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
 {
-    return convert_read_with(json, false, NULL, out, reason);
+    return convert_read_with(json, false, false, out, reason);
 }
 
-int convert_read_sorted(mesh_bytes json, mesh_buf *out, bool *reordered, mesh_reason *reason)
+int convert_read_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
 {
-    *reordered = false;
-    return convert_read_with(json, false, reordered, out, reason);
+    return convert_read_with(json, false, true, out, reason);
 }
 
 int convert_read_exact(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
 {
-    return convert_read_with(json, true, NULL, out, reason);
+    return convert_read_with(json, true, false, out, reason);
 }

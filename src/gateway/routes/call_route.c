@@ -80,14 +80,11 @@ static void call_route_cast(struct exchange *x, mesh_term payload)
 static int call_route_read_body(struct exchange *x, mesh_buf *payload, mesh_reason *reason)
 {
     const mesh_bytes json = mesh_buf_bytes(&x->body);
-    bool reordered = false;
     if (json.len == 0)
         return mesh_put_nil(payload);
     if (x->is_plain)
         return (x->key.len == 0 ? convert_read_plain : convert_read_plain_sorted)(json, payload, reason);
-    if (x->key.len == 0)
-        return convert_read(json, payload, reason);
-    return convert_read_sorted(json, payload, &reordered, reason);
+    return (x->key.len == 0 ? convert_read : convert_read_sorted)(json, payload, reason);
 }
 
 /* A typed request comes here again after it has waited for the catalog, so it keeps its body until it is sent. */
