@@ -109,14 +109,13 @@ static int find_query_read_name(mesh_term term, const char *atom_prefix, char te
 
 static bool find_query_read_hex(const char *text, size_t len, uint8_t *out, size_t size, size_t *out_len)
 {
-    static const char digits[] = "0123456789abcdef";
     if (len % 2 != 0 || len / 2 > size)
         return false;
     for (size_t i = 0; i < len; i++) {
-        const char *digit = memchr(digits, text[i], sizeof digits - 1);
-        if (digit == NULL)
+        const int digit = utf8_hex_value(text[i]);
+        if (digit < 0)
             return false;
-        out[i / 2] = (uint8_t)((i % 2 != 0 ? out[i / 2] << 4 : 0) | (digit - digits));
+        out[i / 2] = (uint8_t)((i % 2 != 0 ? out[i / 2] << 4 : 0) | digit);
     }
     *out_len = len / 2;
     return true;
