@@ -35,6 +35,8 @@ CONF
     # shellcheck disable=SC2086 # a list of words
     (cd "$apt/debs" && apt-get download -qq $packages)
     for deb in "$apt"/debs/*.deb; do dpkg -x "$deb" "$sysroot"; done
+    # An absolute link, such as libz.so of Debian 12, must stay within the sysroot.
+    find "$sysroot" -lname '/*' | while read -r link; do ln -sfn "$sysroot$(readlink "$link")" "$link"; done
     # Only the headers of libcurl are used, so pkg-config must not look for the libraries that it depends on.
     sed -i '/^Requires/d' "$sysroot/usr/lib/aarch64-linux-gnu/pkgconfig/libcurl.pc"
     echo "$packages" >"$sysroot/.complete"
