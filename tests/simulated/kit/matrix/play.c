@@ -339,9 +339,11 @@ static void play_start_bystanders(void)
 
 static mesh_module play_subject_module(void)
 {
-    static const mesh_shape any = {.kind = MESH_SHAPE_ANY_}, *const parts[] = {&any};
+    static const mesh_shape number = {.kind = MESH_SHAPE_INTEGER_, .max = INT32_MAX}, *const parts[] = {&number};
+    static const mesh_module_details saved = {.state = &number};
     static const char *const labels[] = {"state"};
-    static const mesh_shape typed = {.kind = MESH_SHAPE_MODULE_, .count = 1, .parts = parts, .labels = labels};
+    static const mesh_shape typed = {
+        .kind = MESH_SHAPE_MODULE_, .count = 1, .parts = parts, .labels = labels, .details.module = &saved};
     mesh_module module = scripted_module("Subject");
     module.durable = play_has(IS_DURABLE);
     module.awake = play_has(IS_AWAKE);
