@@ -19,6 +19,7 @@ types)
     mypy --strict --no-error-summary --cache-dir build/mypy --ignore-missing-imports tests/support/net/machines.py \
         tests/chaos/soak/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/chaos/runner/*.py
+    mypy --strict --no-error-summary --cache-dir build/mypy tests/system/frozen/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/project/deploy/counter.py \
         tests/project/deploy/kubernetes/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy bench/savina/*.py
