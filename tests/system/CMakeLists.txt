@@ -18,7 +18,7 @@ function(mesh_script_test name script)
 endfunction()
 
 mesh_script_test(smoke smoke_test.sh mesh account QUICK SLOW_IN tsan)
-foreach(folder modules twins beam cli discovery examples gateway node)
+foreach(folder modules twins beam cli discovery examples frozen gateway node)
     add_subdirectory(${folder})
 endforeach()
 if(MESH_PRESET STREQUAL "release")
