@@ -82,7 +82,7 @@ static void add_node(struct top_sample *sample, const char *name, unsigned calls
              "errors: 0, call_times: [{15999, %u}, {99000, %u}], "
              "cluster: %%{held: 2048, claiming: 5, leaving: 6, parked: 2}}",
              calls, calls, calls / 20);
-    add(&sample->survey.info, name, false, "%{draining: true, drained: false}", at_ns);
+    add(&sample->survey.info, name, false, "%{draining: true, drained: false, refused: false}", at_ns);
     add(&sample->survey.stats, name, false, stats, at_ns);
     add(&sample->survey.waits, name, false, waits, at_ns);
     add(&sample->survey.busy, name, false, busy, at_ns);
