@@ -5,6 +5,10 @@
  * it is not the first, and the node then waits until the refusal ends. A node that has booted and has had a link is
  * never stopped.
  *
+ * A peer whose release is incompatible proves the same, and would not learn which shards this node takes. Its link is
+ * closed and then redialled, so the node waits until no such hello has come for BOOT_INCOMPATIBLE_MS, even if it has
+ * joined other peers.
+ *
  * Starting nodes that have found each other may all have missed the cluster. So a link ends the wait only if a peer
  * holds or claims a shard. Otherwise the node waits until none of the starting nodes suspects that an unreached node is
  * running, and until any running node that lists one of them has had time to dial. The second wait is skipped if a peer
@@ -18,6 +22,8 @@ enum {
     BOOT_SETTLE_MS = 100,  /* the first links count as complete after this long without a new link */
     BOOT_REDIAL_MS = 1200, /* how long to wait to be dialled; a running node dials at least once a second */
     BOOT_BAR_MS = 200,     /* requests wait this long after a refusal, because another peer may accept this node */
+    BOOT_INCOMPATIBLE_MS = 10000, /* twice the longest interval between the dials of a known node */
+    BOOT_INCOMPATIBLE_LOG_MS = 60000,
 };
 
 /* For each phase of the boot, a bit mask of the phases that may follow it. phases.h describes the phases. */
@@ -68,8 +74,28 @@ static bool boot_has_link(const struct cluster *c)
     return false;
 }
 
+void boot_refuse_peer(struct cluster *c, uint16_t slot, const char *remedy)
+{
+    struct incompatible *last = &c->incompatible;
+    if (c->now_ms >= last->log_ms) {
+        last->log_ms = c->now_ms + BOOT_INCOMPATIBLE_LOG_MS;
+        action_note(c, CLUSTER_NOTE_VERSION, slot, NULL, 0, remedy);
+    }
+    last->slot = slot;
+    last->until_ms = c->now_ms + BOOT_INCOMPATIBLE_MS;
+    c->members[slot].is_refused = c->dirty = true;
+    action_add(c, (struct cluster_action){.kind = CLUSTER_CLOSE, .peer = slot});
+}
+
+mesh_bytes cluster_incompatible_peer(const struct cluster *c)
+{
+    return c->now_ms < c->incompatible.until_ms ? member_name(c, c->incompatible.slot) : (mesh_bytes){NULL, 0};
+}
+
 static bool boot_is_refused(const struct cluster *c)
 {
+    if (c->now_ms < c->incompatible.until_ms)
+        return true;
     if (c->refusal == CLUSTER_NOT_REFUSED)
         return false;
     return !boot_has_link(c) || (c->refusal == CLUSTER_REFUSED_BY_CLUSTER && !c->peer_claims);
@@ -111,6 +137,8 @@ void boot_run(struct cluster *c)
         return;
     if (c->boot != BOOT_DONE && boot_is_refused(c)) {
         boot_bar(c);
+        if (c->now_ms < c->incompatible.until_ms)
+            wake_by(c, c->incompatible.until_ms);
         return;
     }
     if (c->boot == BOOT_REFUSED || boot_is_barred(c))

@@ -194,6 +194,8 @@ int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)
     struct cluster_message m;
     if (!linked(c, peer) || c->members[peer].kind != CLUSTER_C)
         return MESH_EBADTERM;
+    if (c->members[peer].is_refused)
+        return MESH_OK;
     int error = message_read(bytes, &m);
     if (error)
         return error == MESH_ENOMATCH ? MESH_OK : error;

@@ -116,6 +116,10 @@ enum cluster_admission {
 void cluster_set_refusal(struct cluster *c, enum cluster_refusal refusal);
 enum cluster_admission cluster_admission_of(const struct cluster *c);
 
+/* Returns a view of the name of a peer that was recently refused for its release, which also bars a starting node. Its
+ * data is NULL if there is none. */
+mesh_bytes cluster_incompatible_peer(const struct cluster *c);
+
 /* Makes a node that booted alone (CLUSTER_FOUNDER) release its shards and boot again, because an existing cluster
  * refuses it (CLUSTER_REFUSED_BY_CLUSTER). Has no effect on a node that has links, or on any other node. */
 void cluster_revoke_boot(struct cluster *c);

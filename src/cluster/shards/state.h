@@ -160,6 +160,7 @@ struct member {
     bool probed;        /* the peer has not answered the probe that this node sent after a pause */
     bool in_doubt;      /* the peer is starting, and a node that it has not reached may be running */
     bool backs;         /* the peer has the policy `majority` */
+    bool is_refused;    /* its hello was refused, so the link is closing, and its messages are ignored */
     uint64_t room;      /* the most snapshot bytes that the peer takes per message */
     mesh_buf *pieces;   /* the start of a large snapshot, received in `piece` messages; or NULL */
     bool lost;          /* the link is down, and the peer may still be serving */
@@ -335,6 +336,13 @@ struct cluster_cap {
     bool has_orphans;         /* some record may have SHARD_ORPHANS */
 };
 
+/* The peer that was last refused for its release. */
+struct incompatible {
+    uint16_t slot;
+    uint64_t until_ms; /* it counts as running until then */
+    uint64_t log_ms;   /* the next such refusal before this time is not logged */
+};
+
 /* The origin of a cluster: its first node, and when that started. */
 struct origin {
     uint64_t founder; /* the identity of the first node, as in struct member */
@@ -380,6 +388,7 @@ struct cluster {
     bool peer_holds;    /* some peer's hello has listed a held shard */
     bool peer_claims;   /* some peer has sent `claim` or `hold` */
     uint64_t barred_ms; /* in BOOT_REFUSED: the earliest time at which requests begin to fail */
+    struct incompatible incompatible;
 
     uint32_t lost;             /* the number of members with `lost` set */
     uint32_t partition_causes; /* how many of the members' flags `overdue` and `has_lost` are set */
@@ -538,6 +547,8 @@ void actions_fini(struct cluster *c);
 /* boot.c: when a starting node may make its first claim (rule 8) */
 void boot_run(struct cluster *c);
 void boot_receive_doubt(struct cluster *c, uint16_t slot, bool is_in_doubt);
+/* Closes the link to a peer whose release cannot share a cluster with this one. `remedy` is a static text. */
+void boot_refuse_peer(struct cluster *c, uint16_t slot, const char *remedy);
 bool boot_is_done(const struct cluster *c);
 bool boot_delays_service(const struct cluster *c);
 

@@ -193,8 +193,16 @@ struct membership_refusal membership_read_refusal(struct membership *m)
 {
     struct membership_refusal refusal = {0};
     pthread_mutex_lock(&m->lock);
-    if (cluster_admission_of(m->cluster) == CLUSTER_BARRED)
+    if (cluster_admission_of(m->cluster) == CLUSTER_BARRED) {
+        const mesh_bytes peer = cluster_incompatible_peer(m->cluster);
         refusal = m->refusal;
+        if (peer.data != NULL) {
+            refusal.peers++;
+            reason_write(&refusal.why,
+                         "%.*s runs an incompatible release: upgrade it one release at a time, or stop it",
+                         (int)peer.len, (const char *)peer.data);
+        }
+    }
     pthread_mutex_unlock(&m->lock);
     return refusal;
 }

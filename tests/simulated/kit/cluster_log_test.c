@@ -13,6 +13,7 @@
 #include "cluster/shards/state.h"
 #include "node/assembly/node.h"
 #include "node/core/membership.h"
+#include "node/core/membership_view.h"
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
 #include "support/fixtures/callbacks.h"
@@ -377,17 +378,22 @@ static uint64_t old_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_S
     return 0;
 }
 
-/* Links a node to old@test, whose hello has these versions, features and entries. Returns whether the node ended the
- * link. */
-static bool meet(const char *versions, unsigned knows, const char *entries)
+static void start_alone(struct membership_options options)
 {
     static const struct transport_ops ops = {
         .send = old_send, .close = old_close, .release = do_nothing, .stop = old_stop};
+    a = start("a@test", NULL);
+    assert_int_equal(node_join_cluster(a, &options, &(struct transport){&ops, NULL}), MESH_OK);
+    serve_shards(a, "test", SHARDS);
+}
+
+/* Links the node to old@test, whose hello has these versions, features and entries, and which sends another message
+ * at once. Returns whether the node ended the link. */
+static bool greet(const char *versions, unsigned knows, const char *entries)
+{
+    const mesh_term links = mesh_constant("{:mesh, 1, :links, %{digest: 0}}");
     char text[256];
     mesh_buf hello;
-    a = start("a@test", NULL);
-    assert_int_equal(node_join_cluster(a, &(struct membership_options){0}, &(struct transport){&ops, NULL}), MESH_OK);
-    serve(a, SHARDS);
     old_closed = false;
     node_link_up(a, mesh_str("old@test"), 7, CLUSTER_C, &old_closed, &old_link);
     snprintf(text, sizeof text,
@@ -395,11 +401,18 @@ static bool meet(const char *versions, unsigned knows, const char *entries)
              versions, knows, entries);
     parse_new(&hello, text);
     assert_int_equal(node_link_message(old_link, NULL, mesh_buf_bytes(&hello)), MESH_OK);
+    assert_int_equal(node_link_message(old_link, NULL, (mesh_bytes){links.data, links.len}), MESH_OK);
     mesh_buf_fini(&hello);
     mesh_test_advance(100);
     const bool closed = old_closed;
     node_link_down(old_link, NULL);
     return closed;
+}
+
+static bool meet(const char *versions, unsigned knows, const char *entries)
+{
+    start_alone((struct membership_options){0});
+    return greet(versions, knows, entries);
 }
 
 TEST(an_incompatible_peer_is_logged_and_disconnected)
@@ -425,4 +438,30 @@ TEST(a_peer_that_lacks_any_feature_is_refused_with_the_remedy)
                          ++refusals);
     }
     assert_int_equal(logged_count("WARN link is unusable *"), 0);
+}
+
+static uint32_t held_shards(mesh_node *node)
+{
+    struct membership_stats stats;
+    membership_read_stats(node->membership, &stats);
+    return stats.cluster.held;
+}
+
+/* The peer serves the ids itself, and is redialled every second. */
+TEST(a_starting_node_serves_nothing_while_a_peer_is_too_old)
+{
+    mesh_health health = {.size = sizeof health};
+    start_alone((struct membership_options){.discovery = true});
+    membership_set_discovery(a->membership, true, false, "");
+    for (int second = 0; second < 30; second++) {
+        assert_true(greet("[1]", 7, "[]"));
+        mesh_test_advance(900);
+        assert_int_equal(held_shards(a), 0);
+    }
+    assert_int_equal(mesh_health_read(a, &health), MESH_OK);
+    assert_int_equal(health.state, MESH_HEALTH_REFUSED);
+    assert_non_null(strstr(health.why.text, "old@test runs an incompatible release"));
+    assert_int_equal(logged_count("ERROR peer has no compatible protocol version *"), 1);
+    mesh_test_advance(10000);
+    assert_int_equal(held_shards(a), SHARDS);
 }

@@ -192,7 +192,7 @@ static const char *capabilities_refusal(const struct cluster_message *m, uint32_
     if (version == 0)
         return "it speaks no version of the protocol that is known here; upgrade a cluster one release at a time";
     if ((message_number(m, F_KNOWS) & MESSAGE_KNOWS_REQUIRED) != MESSAGE_KNOWS_REQUIRED)
-        return "its release is too old; upgrade it to 0.6 first, or stop all such nodes before you start this one";
+        return "its release is too old; upgrade it to 0.6 first, or stop it";
     return NULL;
 }
 
@@ -203,8 +203,7 @@ int capabilities_receive_hello(struct cluster *c, uint16_t slot, const struct cl
     if (c->members[slot].link != LINK_OPEN)
         return MESH_EBADTERM;
     if (refusal != NULL) {
-        action_note(c, CLUSTER_NOTE_VERSION, slot, NULL, 0, refusal);
-        action_add(c, (struct cluster_action){.kind = CLUSTER_CLOSE, .peer = slot});
+        boot_refuse_peer(c, slot, refusal);
         return MESH_OK;
     }
     int error = capabilities_receive_table(c, slot, m);
