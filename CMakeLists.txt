@@ -54,12 +54,14 @@ mesh_require(UV libuv>=1.42)
 mesh_require(SSL libssl libcrypto)
 mesh_require(CARES libcares)
 mesh_require(SQLITE3 sqlite3>=3.34)
-mesh_require(LIBZ zlib)
-# The build takes only the headers of these two. They are loaded at first use, since linking them would triple the cost
-# of a program's start. The loaders, web_curl.c and pq.c, require the same versions.
+# The build takes only the headers of these three. They are loaded at first use, since linking them would triple the
+# cost of a program's start; src/base/web/web_curl.h has another reason for zlib. The loaders, web_curl.c and pq.c,
+# require the same versions.
 mesh_require(LIBCURL libcurl>=7.76)
+mesh_require(LIBZ zlib)
 mesh_require(LIBPQ libpq>=14)
-target_include_directories(mesh_flags SYSTEM INTERFACE ${LIBCURL_INCLUDE_DIRS} ${LIBPQ_INCLUDE_DIRS})
+target_include_directories(mesh_flags SYSTEM INTERFACE
+    ${LIBCURL_INCLUDE_DIRS} ${LIBZ_INCLUDE_DIRS} ${LIBPQ_INCLUDE_DIRS})
 
 if(NOT PROJECT_IS_TOP_LEVEL)
     add_subdirectory(src EXCLUDE_FROM_ALL)

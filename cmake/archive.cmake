@@ -14,7 +14,7 @@ add_library(mesh_archive STATIC ${made}/mesh.o)
 set_target_properties(mesh_archive PROPERTIES LINKER_LANGUAGE C OUTPUT_NAME mesh ARCHIVE_OUTPUT_DIRECTORY ${made})
 
 # By name: whoever links it need not have what this build has found them by.
-target_link_libraries(mesh_archive INTERFACE uv ssl crypto cares sqlite3 z pthread ${CMAKE_DL_LIBS} m)
+target_link_libraries(mesh_archive INTERFACE uv ssl crypto cares sqlite3 pthread ${CMAKE_DL_LIBS} m)
 add_library(mesh_headers INTERFACE)
 
 # A handler's large frame must touch its pages in order, so that it cannot step over the guard of its stack.

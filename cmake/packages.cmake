@@ -88,7 +88,7 @@ set(CPACK_DEBIAN_PROGRAM_PACKAGE_RECOMMENDS "ca-certificates, tzdata")
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_RECOMMENDS tzdata)
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_SUGGESTS "libpq5, libcurl4")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS # Requires.private of mesh.pc
-    "${libraries} (= ${PROJECT_VERSION}-${revision}), libuv1-dev, libssl-dev, libc-ares-dev, libsqlite3-dev, zlib1g-dev")
+    "${libraries} (= ${PROJECT_VERSION}-${revision}), libuv1-dev, libssl-dev, libc-ares-dev, libsqlite3-dev")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SUGGESTS mesh)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SHLIBDEPS OFF)
 include(CPack)

@@ -45,11 +45,10 @@ endfunction()
 mesh_unit(mesh_helpers)
 
 target_include_directories(mesh_objects PUBLIC ${PROJECT_SOURCE_DIR}/include PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
-target_compile_definitions(mesh_objects PRIVATE MESH_BUILDING ZLIB_CONST
+target_compile_definitions(mesh_objects PRIVATE MESH_BUILDING
     CARES_NO_DEPRECATED) # what is used of c-ares is in all its versions
 # cmake/archive.cmake, the files of pkg-config and cmake/packages.cmake list these too.
-set(needed PkgConfig::UV PkgConfig::SSL PkgConfig::CARES PkgConfig::SQLITE3 PkgConfig::LIBZ Threads::Threads
-    ${CMAKE_DL_LIBS} m)
+set(needed PkgConfig::UV PkgConfig::SSL PkgConfig::CARES PkgConfig::SQLITE3 Threads::Threads ${CMAKE_DL_LIBS} m)
 target_link_libraries(mesh_objects PRIVATE mesh_flags PUBLIC ${needed})
 
 # From the lowest part up: scripts/check/layers.sh has the rule.

@@ -12,7 +12,6 @@
 #include <string.h>
 
 #include <mesh/version.h>
-#include <zlib.h>
 
 #include "actor/trace/config.h"
 #include "actor/trace/otlp.h"
@@ -27,6 +26,7 @@
 #include "base/util/threads/threads.h"
 #include "base/util/threads/wait.h"
 #include "base/web/web_client.h"
+#include "base/web/web_curl.h"
 
 enum {
     EXPORTER_FLUSH_MS = 2000,
@@ -90,16 +90,17 @@ enum { GZIP_WINDOW_BITS = MAX_WBITS + 16, GZIP_MEMORY_LEVEL = 8 }; /* adding 16 
 static int exporter_compress(mesh_buf *buf)
 {
     z_stream z = {.next_in = buf->data, .avail_in = (uInt)buf->len};
-    if (deflateInit2(&z, Z_BEST_SPEED, Z_DEFLATED, GZIP_WINDOW_BITS, GZIP_MEMORY_LEVEL, Z_DEFAULT_STRATEGY) != Z_OK)
+    if (libz.deflateInit2(&z, Z_BEST_SPEED, Z_DEFLATED, GZIP_WINDOW_BITS, GZIP_MEMORY_LEVEL, Z_DEFAULT_STRATEGY) !=
+        Z_OK)
         return MESH_ENOMEM;
-    z.avail_out = (uInt)deflateBound(&z, buf->len);
+    z.avail_out = (uInt)libz.deflateBound(&z, buf->len);
     uint8_t *packed = z.next_out = malloc(z.avail_out);
-    int rc = packed != NULL && deflate(&z, Z_FINISH) == Z_STREAM_END ? MESH_OK : MESH_ENOMEM;
+    int rc = packed != NULL && libz.deflate(&z, Z_FINISH) == Z_STREAM_END ? MESH_OK : MESH_ENOMEM;
     if (rc == MESH_OK) {
         mesh_buf_clear(buf);
         rc = mesh_buf_append(buf, packed, z.total_out);
     }
-    (void)deflateEnd(&z);
+    (void)libz.deflateEnd(&z);
     free(packed);
     return rc;
 }

@@ -7,7 +7,7 @@
 #include <mesh/term.h>
 
 /* Names the library that is missing or too old, for the end of an error message. */
-#define WEB_CLIENT_LIBRARY "libcurl.so.4, version 7.76 or later: install Debian's libcurl4 or its equivalent"
+#define WEB_CLIENT_LIBRARY "libcurl.so.4, version 7.76 or later: install Debian's libcurl4 or its equivalent, and zlib"
 
 struct web_client;
 

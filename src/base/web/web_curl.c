@@ -1,5 +1,5 @@
-/* Loads libcurl on first use, and never unloads it. libmesh and libmesh-gateway each have a copy of this file, which is
- * harmless: its only state is the table of libcurl's functions. */
+/* Loads libcurl and zlib on first use, and never unloads them. libmesh and libmesh-gateway each have a copy of this
+ * file, which is harmless: its only state is the tables of their functions. */
 #include "base/web/web_curl.h"
 
 #include <dlfcn.h>
@@ -12,23 +12,33 @@
 enum { WEB_CURL_OLDEST = CURL_VERSION_BITS(7, 76, 0) }; /* that of RHEL 9; WEB_CLIENT_LIBRARY names it */
 
 struct web_curl libcurl;
+struct web_zlib libz;
 static pthread_once_t web_curl_once = PTHREAD_ONCE_INIT;
 static bool web_curl_is_loaded;
 
-bool web_curl_find(const char *name, void *place)
+static bool web_curl_find_in(void *library, const char *name, void *place)
 {
-    void *function = dlsym(libcurl.handle, name);
+    void *function = dlsym(library, name);
     memcpy(place, &function, sizeof function);
     return function != NULL;
+}
+
+bool web_curl_find(const char *name, void *place)
+{
+    return web_curl_find_in(libcurl.handle, name, place);
 }
 
 static void web_curl_open(void)
 {
     libcurl.handle = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
-    bool is_found = libcurl.handle != NULL;
+    void *zlib = dlopen("libz.so.1", RTLD_NOW | RTLD_LOCAL);
+    bool is_found = libcurl.handle != NULL && zlib != NULL;
 #define WEB_CURL_FIND(name) is_found = is_found && web_curl_find("curl_" #name, &libcurl.name);
     WEB_CURL_FUNCTIONS(WEB_CURL_FIND)
 #undef WEB_CURL_FIND
+#define WEB_ZLIB_FIND(name) is_found = is_found && web_curl_find_in(zlib, #name, &libz.name);
+    WEB_ZLIB_FUNCTIONS(WEB_ZLIB_FIND)
+#undef WEB_ZLIB_FIND
     web_curl_is_loaded = is_found && libcurl.version_info(CURLVERSION_NOW)->version_num >= WEB_CURL_OLDEST &&
                          libcurl.global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
 }

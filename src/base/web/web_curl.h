@@ -1,10 +1,13 @@
-/* Run-time binding to libcurl, and the settings that web_client.c and the engine share. Programs that make no request
- * do not load the library. */
+/* Run-time binding to libcurl and zlib, and the settings that web_client.c and the engine share. Programs that make no
+ * request do not load the libraries. zlib is not linked because its names have no prefix: a module that defines its own
+ * crc32 or compress would call zlib's instead. */
 #ifndef BASE_WEB_WEB_CURL_H
 #define BASE_WEB_WEB_CURL_H
 
 #define CURL_DISABLE_DEPRECATION /* the successor of CURLOPT_PROTOCOLS needs libcurl 7.85 */
+#define ZLIB_CONST
 #include <curl/curl.h>
+#include <zlib.h>
 
 #include <mesh/term.h>
 
@@ -21,13 +24,15 @@
 #define CURLMOPT_QUICK_EXIT ((CURLMoption)21)
 #endif
 
-/* The functions that Mesh calls, without the prefix curl_. */
+/* The functions that Mesh calls, without the prefix curl_ in the case of libcurl. */
 /* clang-format off */
 #define WEB_CURL_FUNCTIONS(X) \
     X(easy_cleanup) X(easy_getinfo) X(easy_init) X(easy_pause) X(easy_perform) X(easy_setopt) X(easy_strerror) \
     X(global_init) X(multi_add_handle) X(multi_cleanup) X(multi_info_read) X(multi_init) X(multi_remove_handle) \
     X(multi_setopt) X(multi_socket_action) X(share_cleanup) X(share_init) X(share_setopt) X(slist_append) \
     X(slist_free_all) X(url) X(url_cleanup) X(url_set) X(version_info)
+#define WEB_ZLIB_FUNCTIONS(X) \
+    X(deflate) X(deflateBound) X(deflateEnd) X(deflateInit2_) X(inflate) X(inflateEnd) X(inflateInit2_) X(inflateReset)
 /* clang-format on */
 
 /* libcurl's functions, constant once loaded: easy_init is curl_easy_init, and so on. */
@@ -38,10 +43,18 @@ struct web_curl {
 #undef WEB_CURL_MEMBER
 };
 
-extern struct web_curl libcurl;
+/* zlib's functions, likewise. Its macros deflateInit2 and inflateInit2 expand to the names of their members. */
+struct web_zlib {
+#define WEB_ZLIB_MEMBER(name) __typeof__(name) *(name);
+    WEB_ZLIB_FUNCTIONS(WEB_ZLIB_MEMBER)
+#undef WEB_ZLIB_MEMBER
+};
 
-/* Loads libcurl, if it is not loaded yet. Returns false if it is missing or too old. The other functions require that
- * this has returned true. Thread-safe. */
+extern struct web_curl libcurl;
+extern struct web_zlib libz;
+
+/* Loads both libraries, unless they are loaded. Returns false if one is missing or too old. The other functions require
+ * that this has returned true. Thread-safe. */
 bool web_curl_load(void);
 
 /* Stores the address of a function of libcurl, or of a dependency, in *place. Returns false if there is none. */

@@ -8,8 +8,6 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include <zlib.h>
-
 #include "base/term/items.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
@@ -42,7 +40,7 @@ size_t web_job_fail(struct web_job *job, enum web_error error, const char *detai
 static void web_job_begin_inflating(struct web_job *job)
 {
     struct web_inflater *f = must_calloc(1, sizeof *f);
-    if (inflateInit2(&f->z, WEB_GZIP_OR_ZLIB) == Z_OK) {
+    if (libz.inflateInit2(&f->z, WEB_GZIP_OR_ZLIB) == Z_OK) {
         job->inflater = f;
         return;
     }
@@ -73,10 +71,10 @@ static size_t web_job_inflate(struct web_job *job, const char *data, size_t len)
             return taken;
         }
         if (f->has_ended && f->z.avail_in > 0) /* a gzip body may consist of several concatenated streams */
-            (void)inflateReset(&f->z);
+            (void)libz.inflateReset(&f->z);
         f->z.next_out = f->out;
         f->z.avail_out = sizeof f->out;
-        const int rc = inflate(&f->z, Z_NO_FLUSH);
+        const int rc = libz.inflate(&f->z, Z_NO_FLUSH);
         if (rc != Z_OK && rc != Z_STREAM_END && rc != Z_BUF_ERROR)
             return web_job_fail(job, WEB_ERROR_BROKEN, "the compressed body is malformed");
         f->has_ended = rc == Z_STREAM_END;
@@ -293,7 +291,7 @@ void web_job_conclude(struct web_job *job, CURLcode code)
     if (job->end.error == WEB_OK && (code != 0 || !job->has_head || (f != NULL && f->z.total_in > 0 && !f->has_ended)))
         web_job_explain(job, code);
     if (f != NULL)
-        (void)inflateEnd(&f->z);
+        (void)libz.inflateEnd(&f->z);
     free(f);
     mesh_buf_fini(&job->head);
 }

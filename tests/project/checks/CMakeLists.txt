@@ -4,7 +4,7 @@ function(mesh_check name)
     mesh_add_test(layers ${name} ${ARGN})
 endfunction()
 
-set(includes ${UV_INCLUDE_DIRS} ${LIBCURL_INCLUDE_DIRS} ${LIBPQ_INCLUDE_DIRS})
+set(includes ${UV_INCLUDE_DIRS} ${LIBCURL_INCLUDE_DIRS} ${LIBZ_INCLUDE_DIRS} ${LIBPQ_INCLUDE_DIRS})
 list(TRANSFORM includes PREPEND -I)
 set(scripts ${PROJECT_SOURCE_DIR}/scripts)
 
@@ -43,7 +43,7 @@ endforeach()
 # One test for each document that may hold code. Guides are played in a folder of their own, as their readers would.
 set(guides README.md docs/elixir.md docs/http.md docs/live.md docs/operate.md docs/install.md docs/tutorial.md
     docs/stores.md docs/query.md docs/changes.md docs/from-elixir.md)
-foreach(library UV SSL CARES SQLITE3 LIBZ)
+foreach(library UV SSL CARES SQLITE3)
     get_target_property(of_library PkgConfig::${library} INTERFACE_LINK_LIBRARIES)
     list(APPEND needed_libraries ${of_library})
 endforeach()

@@ -266,6 +266,6 @@ case_prefixes() {
 [ $# -gt 0 ] || set -- lint upgrade guide prefixes
 # The tools of the cases, and the packages' dependencies. deb_test.sh checks that the declared ones suffice.
 machine_root sudo curl gcc libc6-dev make cmake pkg-config postgresql nginx \
-    libuv1-dev libssl-dev libc-ares-dev libsqlite3-dev zlib1g-dev libyaml-0-2 libedit2 libjansson4 libpq5 libcurl4
+    libuv1-dev libssl-dev libc-ares-dev libsqlite3-dev libyaml-0-2 libedit2 libjansson4 libpq5 libcurl4
 quietly "$sources/scripts/package/deb.sh" "$build" "$dir/debs"
 for name; do "case_$name"; done

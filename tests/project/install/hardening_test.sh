@@ -26,6 +26,7 @@ lacks() {
     ! holds "$headers" '^ +LOAD .* RWE ' || echo "a segment is writable and executable"
     ! holds "$dynamic" 'TEXTREL' || echo "code is changed when it is loaded"
     ! holds "$dynamic" '(RPATH|RUNPATH)' || echo "it looks for libraries in a folder of the build"
+    ! holds "$dynamic" 'NEEDED.*libz\.so' || echo "it links zlib, whose crc32 or compress would replace a module's own"
     holds "$symbols" ' __stack_chk_fail(@|$| )' || echo "no stack protector"
     holds "$symbols" ' __(mem|s|v|read)[a-z]*_chk(@|$| )' || echo "no fortified calls"
 }
