@@ -40,4 +40,7 @@ refuses 'libpq\.so\.5 is too old.*: install version 14 or later' --store "$datab
 stub libsqlite3.so.0 '^sqlite3_libversion' 'int sqlite3_libversion_number(void) { return 3033000; }
     const char *sqlite3_libversion(void) { return "3.33.0"; }'
 refuses 'SQLite is 3\.33\.0, and a file store needs 3\.34 or later' --store bank.db
+stub libsqlite3.so.0 '^sqlite3_libversion' 'int sqlite3_libversion_number(void) { return 3040000; }
+    const char *sqlite3_libversion(void) { return "3.40.0"; }' # its sqlite3_threadsafe returns 0
+refuses 'SQLite is 3\.40\.0, .* built for threads' --store bank.db
 [ ! -e bank.db ] || fail "a store was created"

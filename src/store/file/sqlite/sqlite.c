@@ -27,8 +27,10 @@ static store_reason sqlite_failure; /* "" if sqlite_set_up has succeeded */
 
 static void sqlite_set_up(void)
 {
-    if (sqlite3_libversion_number() < SQLITE_OLDEST)
-        store_explain(&sqlite_failure, "SQLite is %s, and a file store needs 3.34 or later: install a newer one",
+    if (sqlite3_libversion_number() < SQLITE_OLDEST || sqlite3_threadsafe() == 0)
+        store_explain(&sqlite_failure,
+                      "SQLite is %s, and a file store needs 3.34 or later, built for threads: install such a "
+                      "library, or replace the program's own copy",
                       sqlite3_libversion());
     else if (vfs_register_checksums() != SQLITE_OK)
         store_explain(&sqlite_failure, "SQLite has no VFS for this system");
