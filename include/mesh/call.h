@@ -117,10 +117,10 @@ enum { MESH_KEY_MAX = 255 /* maximum length of an idempotency key, in bytes */ }
 /* Calls a durable process like mesh_call, with an idempotency key of 1 to MESH_KEY_MAX bytes. The process handles only
  * the first call with that key, and returns the saved reply to repeats, so retrying is always safe.
  * Errors: those of mesh_call, and also MESH_EINVAL (wrong key length, or the key was used with another payload),
- * MESH_EBUSY (also at the limits :key_bytes and :key_waiters of docs/reference/limits.md, which result->value then
+ * MESH_EBUSY (also at the limit :key_waiters of docs/reference/limits.md, which result->value then
  * names; a key never expires early), MESH_ESYSTEM (not handled: the key could not be read from the store),
  * MESH_ENOREPLY (the call was handled but will never be answered), MESH_ENOTDURABLE (no effect: the module is not
- * durable, or the serving node's version does not support keys). */
+ * durable, or the process lives on an Elixir node). */
 MESH_API int mesh_call_once(mesh_node *node, const mesh_request *request, mesh_bytes key, mesh_result *result);
 
 /* Calls a durable process with an idempotency key like mesh_call_once, but without waiting: done receives the outcome,

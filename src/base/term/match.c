@@ -360,7 +360,7 @@ static OFF_PATH int match_cached(const struct mesh_pattern *site, size_t *column
                             : match_checked(site, site->code, site->len, column, term, args, site->count, from);
 }
 
-/* Runs the fast path of mesh/pattern.h, for programs that did not inline it: unoptimized ones, or of old releases. */
+/* Runs the fast path of mesh/pattern.h, for unoptimized programs, which do not inline it. */
 static ON_PATH int match_short(struct mesh_pattern *site, size_t *column, const mesh_term *term, const char *pattern,
                                const mesh_arg *args, size_t count)
 {

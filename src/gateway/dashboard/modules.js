@@ -82,7 +82,7 @@ export class Modules {
         ]);
         const usage = usageOf(modules);
         const unknown = builds.filter((answer) => answer.beam || isUnsupported(answer)).map(({node}) => node);
-        const missing = `Not included: ${listed(unknown)}. BEAM nodes do not report their modules.`;
+        const missing = `Not included: ${listed(unknown)}. These nodes do not report their modules.`;
         setText(this.unknown, unknown.length > 0 ? missing : "");
         this.load.show(usage, LISTED_MAX);
         this.errors.show(errorsOf(usage), LISTED_MAX);

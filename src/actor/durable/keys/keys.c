@@ -288,7 +288,7 @@ static int keys_put(struct gate *g, const struct keys_call *call, mesh_term repl
 
 /* ---- Calls ---- */
 
-/* Fails m, whose handler has not run. With MESH_EBUSY, `limit` is counted and becomes the reason. Returns false. */
+/* Fails m, whose handler has not run. Returns false. */
 static bool keys_fail(struct coroutine *c, struct message *m, int error, mesh_term reason)
 {
     tracing_fail(c, error, reason);
