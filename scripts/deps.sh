@@ -16,6 +16,8 @@ if [ -e /usr/share/llhttp/llhttp.c ] || [ -e "$(dirname "$0")/../build/llhttp/sr
 else
     build_libs="$build_libs libllhttp"
 fi
+# Debian has libcurl's headers in a package for each TLS library, and installing one removes the others.
+! pkg-config --exists libcurl 2>/dev/null || build="${build%%libcurl4-openssl-dev*}${build#*libcurl4-openssl-dev}"
 
 # What `make test` needs besides.
 quick="libcmocka-dev"
