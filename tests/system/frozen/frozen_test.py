@@ -61,6 +61,18 @@ def check_records(release: Release, records: list[Record]) -> None:
         expect_set("the records of the release's export", records, theirs)
 
 
+def check_versions(release: Release, records: list[Record]) -> None:
+    """The stated contents give only a range for the version of a state. The text of a dump has the number."""
+    table = (VECTORS / release.name / "postgres.sql").read_text().split("COPY public.mesh_states ")[1].split("\n\\.")[0]
+    rows = [line.replace("\\\\x", "").split("\t") for line in table.splitlines()[1:]]
+    dumped = {tuple(bytes.fromhex(name) for name in row[1:4]): int(row[4]) for row in rows}
+    for one in records:
+        if one["kind"] == "state" and one["capability"] != TYPES:
+            process = one["capability"].encode(), one["module"].encode(), one["id"].encode()
+            number = dumped[process]
+            expect(f"the version of {process}", one["version"], number if number < 2**53 else {"$term": str(number)})
+
+
 def check_types(release: Release, store: Store, folder: Path) -> None:
     """The builds that wrote the data fit it. One with another unit in a key does not, even if there is no record."""
     for build, modules in (sample, ["Sample"]), (ledger, ["Device"] + ["Ledger"] * release.has_typed_c):
@@ -142,6 +154,7 @@ def check(release: Release, is_damaged: bool) -> Store:
         check_system_rows(release, store)
         check_quarantine(store)
     if isinstance(store, Database):
+        check_versions(release, records)
         check_without_ownership(store, folder)
     if release.has_types:
         check_types(release, store, folder)
