@@ -22,11 +22,7 @@ const UNKNOWN = {calls: NaN, errors: NaN, callTimes: [], handlerTimes: []};
 function rowOf(before, now) {
     const [at, is] = [Number(now.at_ms), now.value];
     if (!is) return {...now, ...UNKNOWN};
-    const earlier = recentOf(
-        before?.replies,
-        at,
-        ({stats}) => stats.calls <= is.calls && stats.errors <= is.errors,
-    );
+    const earlier = recentOf(before?.replies, at, ({stats}) => stats.calls <= is.calls && stats.errors <= is.errors);
     const replies = [...earlier, {at, stats: is}];
     if (earlier.length === 0) return {...now, ...UNKNOWN, replies};
     const [was, seconds] = [earlier[0].stats, (at - earlier[0].at) / 1000];

@@ -48,8 +48,9 @@ TEST(shorter_options_are_refused_with_advice)
     assert_contains(why.text, ADVICE(mesh_trace_options));
     assert_error(mesh_check_types(UP_TO(mesh_check_options, strict, .file = "none.so"), &out, &why), MESH_EINVAL);
     assert_contains(why.text, ADVICE(mesh_check_options));
-    assert_error(mesh_store_export(UP_TO(mesh_transfer_options, with_types, .store = "none.db"), NULL, NULL, &result, &why),
-                 MESH_EINVAL);
+    assert_error(
+        mesh_store_export(UP_TO(mesh_transfer_options, with_types, .store = "none.db"), NULL, NULL, &result, &why),
+        MESH_EINVAL);
     assert_contains(why.text, ADVICE(mesh_transfer_options));
     mesh_buf_fini(&out);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
