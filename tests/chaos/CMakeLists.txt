@@ -97,6 +97,9 @@ if(MESH_TESTS)
             mesh_add_test(chaos upgrade_rolling ${CMAKE_CURRENT_SOURCE_DIR}/restarts/upgrade.sh
                 $<TARGET_FILE:mesh> --brief)
             set_property(TEST release.chaos.upgrade_rolling APPEND PROPERTY FIXTURES_REQUIRED previous_release)
+            # Its load would starve the nodes of those scenarios, which must have merged 5 s after a partition.
+            set_property(TEST release.chaos.upgrade_rolling PROPERTY DEPENDS release.chaos.brief_1 release.chaos.brief_2
+                release.chaos.brief_3 release.chaos.brief_4)
         endif()
         mesh_add_test(chaos demo_cluster ${PROJECT_SOURCE_DIR}/tests/system/examples/demo_cluster_test.sh
             $<TARGET_FILE:mesh_demo_cluster> $<TARGET_FILE:mesh> $<TARGET_FILE:chaos_account>)
