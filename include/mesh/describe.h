@@ -139,7 +139,7 @@ typedef struct mesh_shape_details {
 
 /* ---- Shapes. Internal ---- */
 
-/* The description of a C++ type, from mesh/cpp/describe.hpp. Shapes may refer to each other in cycles. */
+/* The description of a C++ type, from mesh/cpp/describe.hpp. Shapes may refer to each other in cycles. Internal. */
 typedef struct mesh_shape {
     uint32_t kind;
     uint32_t count; /* of parts, or of an enum's values */
