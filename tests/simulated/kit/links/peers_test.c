@@ -10,6 +10,7 @@
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
 #include "support/logged.h"
+#include "support/record.h"
 
 #define PEER "peer@test"
 
@@ -191,6 +192,35 @@ TEST(only_an_unknown_error_becomes_an_unknown_outcome)
     assert_int_equal(call_failing_peer(1000), MESH_ELOST);
     assert_int_equal(call_failing_peer(MESH_ENOCLIENTS), MESH_ENOCLIENTS);
     peer_disconnect();
+}
+
+static void note_error(void *context, int error, const mesh_result *result)
+{
+    (void)result;
+    *(int *)context = error;
+}
+
+/* The transport cannot send to the BEAM node, so a request that was passed on would crash the test. */
+TEST(a_process_on_a_beam_node_takes_no_client_and_no_key)
+{
+    static const struct transport_ops ops = {.close = do_nothing, .release = do_nothing, .stop = peer_stop};
+    const mesh_request shop = request_to("shop");
+    const mesh_bytes capability = mesh_str("shop");
+    const mesh_identity ada = {.subject = mesh_str("ada")};
+    mesh_node *node = start("a@test");
+    struct node_link *link;
+    mesh_result result;
+    int outcome = MESH_OK;
+    assert_int_equal(node_join_cluster(node, &(struct membership_options){0}, &(struct transport){&ops, NULL}),
+                     MESH_OK);
+    node_link_up(node, mesh_str("beam@test"), 1, CLUSTER_BEAM, &peer, &link);
+    assert_int_equal(node_link_capabilities(link, &capability, 1, 1), MESH_OK);
+    mesh_test_advance(SETTLED_MS);
+    const int rc = mesh_public_request(node, &shop, &ada, mesh_str("sum"), (mesh_bytes){0}, note_error, &outcome);
+    mesh_test_settle();
+    assert_error(rc != MESH_OK ? rc : outcome, MESH_ENOCLIENTS);
+    assert_error(mesh_call_once(node, &shop, mesh_str("key"), &result), MESH_ENOTDURABLE);
+    node_link_down(link, NULL);
 }
 
 static size_t place_on_first(void *context, uint32_t shard, const mesh_bytes *nodes, size_t count)

@@ -265,6 +265,23 @@ TEST(a_beam_node_gets_no_shard_of_a_durable_capability)
     pair_fini(&p);
 }
 
+/* A peer that has not yet learnt of the durable processes may redirect a request to the BEAM node. */
+TEST(a_redirect_to_an_excluded_beam_node_is_refused)
+{
+    struct pair p;
+    uint16_t to;
+    int error = MESH_OK;
+    begin(&p, 2);
+    register_durable(&p, 0, true);
+    pair_link(&p, 0, 1);
+    const uint16_t beam = link_beam(&p, 1);
+    has_game(&p, 1, beam);
+    const struct cluster_request request = {.key = {mesh_str("game"), mesh_str("M"), mesh_str("id"), 1}, .hint = beam};
+    assert_int_equal(cluster_route(p.node[1].cluster, &request, &to, &error), CLUSTER_REFUSED);
+    assert_int_equal(error, MESH_ENOCAPABILITY);
+    pair_fini(&p);
+}
+
 TEST(a_store_alone_does_not_exclude_a_beam_node)
 {
     struct pair p;
