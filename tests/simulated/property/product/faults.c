@@ -257,6 +257,7 @@ static void pause_node(struct node *node)
     run_trace("n%d is paused for %u ms", node->number, ms);
     node->paused_ms = mesh_test_now_ms() + ms;
     run_note_until(FAULT_PAUSE, node->paused_ms);
+    load_on_pause(node, ms);
     world_pause(world_here(__func__), node->handle, true);
     faults.is_pausing = true;
     mesh_test_advance(ms);

@@ -23,7 +23,8 @@ enum { SURGE_CALLERS = 4, SURGE_LENGTH = 4, DURABLE_CALLS = 8 };
 static struct call {
     struct op *op; /* NULL after its outcome */
     const struct node *node;
-    uint64_t deadline_ms;
+    uint64_t sent_ms, deadline_ms;
+    bool is_from_beam;
 } calls[OPS_MAX], *calls_end;
 
 void load_begin(void)
@@ -47,6 +48,15 @@ static void on_done(void *context, int error, const mesh_result *result)
     call->op = NULL;
 }
 
+void load_on_pause(const struct node *node, uint32_t ms)
+{
+    for (struct call *call = calls; call < calls_end; call++)
+        if (call->is_from_beam && call->node == node && call->sent_ms == mesh_test_now_ms()) {
+            call->sent_ms += ms;
+            call->deadline_ms += ms;
+        }
+}
+
 const struct op *load_find_open_call(void)
 {
     for (const struct call *call = calls; call < calls_end; call++)
@@ -65,7 +75,8 @@ static void start_call(const struct node *node, struct op *op, const mesh_reques
                                     .body = {to->payload.data, to->payload.len}};
     struct call *call = calls_end++;
     int rc = MESH_OK;
-    *call = (struct call){op, node, mesh_test_now_ms() + to->timeout_ms};
+    *call = (struct call){op, node, mesh_test_now_ms(), mesh_test_now_ms() + to->timeout_ms,
+                          client != NULL && client->is_beam};
     op->calls++;
     if (op->via == VIA_KEY)
         rc = mesh_call_once_async(node->handle, to, mesh_str(op->name), on_done, call);

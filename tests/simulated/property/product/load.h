@@ -21,6 +21,10 @@ void load_give_work(struct node *node);
 /* Starts a short and dense load, so that the change that follows finds handlers running and messages in flight. */
 void load_surge(void);
 
+/* Call it when a node is paused. The timeout of a BEAM client's push counts from when the node reads it, so one that
+ * was sent in this instant has a later deadline. */
+void load_on_pause(const struct node *node, uint32_t ms);
+
 /* Returns an op whose caller is alive and has had no outcome, or NULL. */
 const struct op *load_find_open_call(void);
 
