@@ -3,12 +3,14 @@
 
 #include <string.h>
 
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/runtime.h"
 #include "actor/supervisor/supervisor.h"
 #include "base/term/quick.h"
 #include "base/util/hot_path.h"
 #include "base/util/utf8.h"
 #include "node/core/node.h"
+#include "node/testkit/world.h"
 
 static int api_check_text(const char *name, size_t max_chars)
 {
@@ -37,6 +39,15 @@ int check_not_reserved(const char *name)
                    strcmp(name, ENDPOINT_MODULE) == 0
                ? MESH_EEXISTS
                : MESH_OK;
+}
+
+void check_note_purposes(mesh_node *node, const mesh_module *module)
+{
+    const char *list = module->on_purpose;
+    for (mesh_bytes name; hazard_next_name(&list, &name);)
+        if (!hazard_has_name(name) && !strict_has_name(name))
+            log_write(&node->runtime.log, MESH_LOG_INFO, "name in on_purpose has no effect",
+                      log_name("module", mesh_str(module->name)), log_name("name", name));
 }
 
 int check_term_slow(mesh_term term, size_t max_bytes, size_t *offset)

@@ -42,6 +42,10 @@ int check_not_reserved(const char *name);
  * MESH_EEXISTS, MESH_ENOSTORE. */
 int check_module(const mesh_node *node, const mesh_module *module, mesh_reason *why);
 
+/* Logs a notice for each name in a valid module's on_purpose that has no effect. That is no reason to refuse the
+ * module, since the name may be that of a hazard which an earlier release had. */
+void check_note_purposes(mesh_node *node, const mesh_module *module);
+
 /* Returns whether a term can skip validation: it is nil, or the library built it and it is within max_bytes. */
 static inline bool check_is_trusted(mesh_term term, size_t max_bytes)
 {

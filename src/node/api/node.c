@@ -142,6 +142,7 @@ int mesh_register_module(mesh_node *node, const mesh_module *module)
         api_node_log_refusal(&node->runtime.log, __func__, module != NULL ? module->name : NULL, why.text);
         return rc;
     }
+    check_note_purposes(node, module);
     schemas_on_register(&node->runtime, module->name);
     capabilities_announce_store(&node->capabilities);
     return MESH_OK;

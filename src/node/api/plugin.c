@@ -124,8 +124,10 @@ static int plugin_register(mesh_node *node, const struct plugin_image *image, st
     if (error != MESH_OK)
         return error;
     error = runtime_add_modules(&node->runtime, table.modules, table.count, &clash);
-    for (size_t i = 0; error == MESH_OK && i < table.count; i++)
+    for (size_t i = 0; error == MESH_OK && i < table.count; i++) {
+        check_note_purposes(node, table.modules[i]);
         schemas_on_register(&node->runtime, table.modules[i]->name);
+    }
     if (error == MESH_OK)
         capabilities_announce_store(&node->capabilities);
     return error != MESH_OK ? plugin_reject_module(&table, clash, error, fault) : MESH_OK;

@@ -215,6 +215,8 @@ int mesh_replace_modules_with(mesh_node *node, const mesh_module *const *modules
     if (rc != MESH_OK || options->dry_run)
         return rc;
     rc = modules_replace(&node->runtime, modules, count, why);
+    for (size_t i = 0; i < count && rc == MESH_OK; i++)
+        check_note_purposes(node, modules[i]);
     if (rc == MESH_OK)
         capabilities_announce_store(&node->capabilities);
     return rc;

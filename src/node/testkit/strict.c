@@ -29,6 +29,14 @@ static const struct strict_mistake {
 #include "node/testkit/strict.def"
     {0}};
 
+bool strict_has_name(mesh_bytes name)
+{
+    const struct strict_mistake *m = strict_mistakes;
+    while (m->name != NULL && !bytes_equal_text(name, m->name))
+        m++;
+    return m->name != NULL;
+}
+
 static mesh_bytes strict_field(const mesh_log_event *event, const char *key)
 {
     for (size_t i = 0; i < event->count; i++)

@@ -63,6 +63,9 @@ const struct runtime *world_runtime_at(const struct world *world, uint32_t index
 /* The member check_log of the world's simulation, in strict.c. */
 void strict_check_log(struct simulation *s, const mesh_log_event *event);
 
+/* Whether this name in on_purpose excuses a mistake of strict.def. Any thread. */
+bool strict_has_name(mesh_bytes name);
+
 /* A function that mesh_test_end runs when the nodes have stopped. */
 struct world_cleanup {
     struct world_cleanup *next;

@@ -22,13 +22,29 @@ const char *hazard_remedy(enum hazard hazard, const mesh_module *module)
     return hazard_is_of_class(module) && row->in_cpp != NULL ? row->in_cpp : row->in_c;
 }
 
-static bool hazard_is_listed(const char *list, const char *name)
+bool hazard_next_name(const char **list, mesh_bytes *name)
 {
-    for (size_t len; list != NULL && *list != '\0'; list += len + strspn(list + len, ", ")) {
-        len = strcspn(list, ", ");
-        if (bytes_equal((mesh_bytes){list, len}, mesh_str(name)))
+    if (*list == NULL)
+        return false;
+    const char *begin = *list + strspn(*list, ", ");
+    *name = (mesh_bytes){begin, strcspn(begin, ", ")};
+    *list = begin + name->len;
+    return name->len > 0;
+}
+
+bool hazard_is_listed(const char *list, const char *name)
+{
+    for (mesh_bytes listed; hazard_next_name(&list, &listed);)
+        if (bytes_equal_text(listed, name))
             return true;
-    }
+    return false;
+}
+
+bool hazard_has_name(mesh_bytes name)
+{
+    for (size_t i = 0; i < sizeof hazard_rows / sizeof *hazard_rows; i++)
+        if (bytes_equal_text(name, hazard_rows[i].name))
+            return true;
     return false;
 }
 

@@ -40,6 +40,21 @@ TEST(a_refused_definition_is_explained)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
+TEST(an_unknown_name_in_on_purpose_only_gets_a_notice)
+{
+    mesh_module module = {.size = sizeof module, .name = "A", .on_purpose = " no_reply,bygone, crash,"};
+    mesh_node *node =
+        new_node((mesh_node_options){.workers = 1, .log = logged_sink, .log_level = MESH_LOG_INFO, .reloadable = true});
+    logged_clear();
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(logged_count("*on_purpose*"), 1);
+    assert_logged("INFO name in on_purpose has no effect module=A name=bygone");
+    module.on_purpose = "no_repl";
+    assert_int_equal(mesh_replace_modules(node, &(const mesh_module *){&module}, 1, NULL), MESH_OK);
+    assert_logged("INFO name in on_purpose has no effect module=A name=no_repl");
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
 static int add(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     int more = 0;
