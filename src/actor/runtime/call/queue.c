@@ -31,12 +31,6 @@ struct mesh_queue {
     bool destroyed;
 };
 
-/* A call in flight. */
-struct queue_arrival {
-    struct mesh_queue *queue;
-    struct message *completion_message; /* becomes the completion; its done_context is the user's tag */
-};
-
 int queue_create(struct runtime *rt, struct mesh_queue **queue)
 {
     int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -120,10 +114,8 @@ bool queue_take(struct mesh_queue *q, mesh_completion *completion)
 /* Adds a finished call's outcome to its queue. This is the call's mesh_done_fn, and runs as user code on a worker. */
 static void queue_arrived(void *context, int error, const mesh_result *result)
 {
-    struct queue_arrival *arrival = context;
-    struct mesh_queue *q = arrival->queue;
-    struct message *m = arrival->completion_message;
-    free(arrival);
+    struct message *m = context;
+    struct mesh_queue *q = m->queue;
     m->error = (int16_t)error;
     m->pid = result->pid.number;
     if (m->pid != 0 && runtime_number(q->runtime, &result->pid) == 0) {
@@ -171,20 +163,15 @@ static bool queue_add_call(struct mesh_queue *q)
 
 static int queue_start_call(struct runtime *rt, const mesh_request *request, struct mesh_queue *q, void *tag)
 {
-    struct queue_arrival *arrival = malloc(sizeof *arrival);
-    struct message *m = arrival != NULL ? message_get(&rt->messages, NULL) : NULL;
-    if (m == NULL) {
-        free(arrival);
+    struct message *m = message_get(&rt->messages, NULL);
+    if (m == NULL)
         return MESH_ENOMEM;
-    }
-    *arrival = (struct queue_arrival){.queue = q, .completion_message = m};
     m->waiter = WAITER_THREAD; /* makes mesh_result_release treat the result as a plain thread's */
+    m->queue = q;
     m->done_context = tag;
-    const int rc = call_async(rt, request, queue_arrived, arrival);
-    if (rc != MESH_OK) {
+    const int rc = call_async(rt, request, queue_arrived, m);
+    if (rc != MESH_OK)
         message_put(&rt->messages, NULL, m);
-        free(arrival);
-    }
     return rc;
 }
 

@@ -26,6 +26,7 @@ struct actor;
 struct class;
 struct coroutine;
 struct gate;
+struct mesh_queue;
 struct message;
 struct runtime;
 struct state_pin;
@@ -205,6 +206,7 @@ struct message {
     union {
         struct coroutine *coroutine; /* WAITER_COROUTINE: the caller, or NULL once it has given up. Home worker only */
         struct state_pin *pin; /* WAITER_DONE: keeps the caller's state allocated until the callback has run, or NULL */
+        struct mesh_queue *queue; /* for a completion of queue.h: the queue that gets it */
     };
     uint64_t since_ns; /* when the call was made */
     union {

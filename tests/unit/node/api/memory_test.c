@@ -238,7 +238,7 @@ static const struct operation {
     {.run = do_call, .inits = 1, .least = 5},
     {.run = do_cast, .inits = 1, .least = 7, .alone = true},
     {.run = do_call_async, .inits = 1, .dones = 1, .least = 7, .alone = true},
-    {.run = do_call_queued, .inits = 1, .completions = 1, .least = 8, .alone = true},
+    {.run = do_call_queued, .inits = 1, .completions = 1, .least = 7, .alone = true},
     {.run = do_call_again, .least = 1},
     {.run = do_send, .infos = 1, .least = 1},
     {.run = do_send_after, .infos = 1, .least = 1},
