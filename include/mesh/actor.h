@@ -141,6 +141,7 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  * out: may be NULL, and is absent if the result is void. Its strings and lists last until the calling handler returns.
  * Elsewhere they last until `reply` is released; if that is NULL, until the task returns. A plain thread needs a reply.
  * reply: may be NULL. Otherwise it is set as by mesh_call, and after MESH_EREFUSED its value is the reason.
+ * The callee may also be a GenServer or a plain module: see docs/reference/types.md#replies.
  * Errors: those of mesh_call; MESH_EREFUSED; MESH_ENOMATCH (the reply has another type); MESH_EINVAL (also if an
  * integer does not fit its parameter). */
 #define mesh_invoke(node, to, reply, method, ...)                                                                      \

@@ -87,6 +87,17 @@ MESH_API int mesh_cpp_read_set(mesh_reader *r, bool takes_bare, mesh_reader *mem
  * of out with {count, unit}. */
 MESH_API int mesh_cpp_read_time(mesh_reader *r, bool is_point, mesh_buf *out, mesh_reason *why);
 
+/* ---- Callers ---- */
+
+/* In the place of an error: the result is void; it is any term or atom; it is a mesh_term of typed C, which unlike
+ * those never holds {:error, reason}. */
+enum { MESH_CPP_FOR_VOID = INT32_MIN, MESH_CPP_FOR_ANY, MESH_CPP_FOR_C_TERM };
+
+/* Interprets the reply to a typed call, and sets *content to a view into it. Returns MESH_OK if that is to be read as
+ * the result, MESH_EREFUSED if it is the reason of a refusal, and otherwise the error of a reply that does not fit.
+ * misfit: the error of reading the whole reply as the result, or one of the constants above. */
+MESH_API int mesh_cpp_open_reply(const mesh_result *reply, int misfit, mesh_term *content);
+
 /* ---- Handlers. A result other than MESH_OK is for the handler to return ---- */
 
 /* Replies {:error, reason} to a call, in which case self may be NULL. If call is NULL, fails the attempt of a saved

@@ -81,8 +81,8 @@ class reference
     {
         const answer got = ask(message);
         reading how(source::reply);
-        if (const int number = read(got.value(), out, how))
-            throw_reply(got.view(), number, how);
+        if (const int misfit = read(got.value(), out, how))
+            open_reply_or_throw(got.raw(), misfit, read, out, how);
     }
     template <class R> R ask_for(const value &message) const
     {
@@ -126,7 +126,7 @@ template <class T> class actor : public detail::reference
     result<detail::result_of<M>> try_call(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         const answer got = ask(detail::invocation_of<T>(method, std::forward<Args>(args)...));
-        return {got.number(), got.view()};
+        return {got.number(), got.raw()};
     }
     // Makes the call in a task, whose get() returns or throws what call would. Such calls may overtake each other.
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
@@ -146,7 +146,7 @@ template <class T> class actor : public detail::reference
         const mesh_bytes key = detail::bytes_of(given().key);
         const mesh_done_fn complete = [](void *context, int number, const mesh_result *outcome) noexcept {
             const std::unique_ptr<F> callback(static_cast<F *>(context));
-            (*callback)(result<detail::result_of<M>>(number, outcome->value));
+            (*callback)(result<detail::result_of<M>>(number, *outcome));
         };
         F *callback = new F(std::move(done));
         const int number = key.len == 0 ? mesh_call_async(node_.get(), &sent, complete, callback)

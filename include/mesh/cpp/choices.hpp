@@ -142,15 +142,16 @@ template <class Variant, std::size_t... I, class... T> struct variant_codec<Vari
     }
 
   private:
-    template <std::size_t At> static bool get_untagged(mesh_reader *r, Variant &out, reading *how)
+    // Tries a temporary first, so that a variant which the scalar does not fit keeps its default.
+    template <std::size_t At> [[gnu::noinline]] static bool get_untagged(mesh_reader *r, Variant &out, reading *how)
     {
         mesh_reader ahead = *r;
-        const bool fits = read_as(&ahead, out.template emplace<At>(), how) == MESH_OK;
-        if (fits)
-            *r = ahead;
-        else if (how != nullptr)
+        scratch<std::variant_alternative_t<At, Variant>> trial;
+        if (read_as(&ahead, trial.value, how) == MESH_OK)
+            return read_as(r, out.template emplace<At>(), how) == MESH_OK;
+        if (how != nullptr)
             how->forget();
-        return fits;
+        return false;
     }
 };
 

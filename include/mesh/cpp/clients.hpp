@@ -121,7 +121,7 @@ std::optional<T> attached_to(mesh_process *self, std::uint64_t id,
     if (!found_client(get(self, id, &found), "reading the data of a join"))
         return std::nullopt;
     mesh_reader r = mesh_reader_of(found);
-    reading how(source::reply); // skips the fields that only an earlier version has
+    reading how(source::lenient); // skips the fields that only an earlier version has
     if (read_as(&r, read, &how) != MESH_OK)
         return std::nullopt;
     return read;

@@ -13,8 +13,8 @@
 // reports that as a hazard (docs/reference/hazards.md).
 //
 // Reading accepts binary keys too, and in a message a keyword list. A missing field keeps its default. An unknown field
-// goes to the struct's mesh::rest if it lists one, and is otherwise a mismatch, except in a reply. A struct may convert
-// older forms of itself with
+// goes to the struct's mesh::rest if it lists one, and is otherwise a mismatch, except beside a known one in a reply.
+// A struct may convert older forms of itself with
 //
 //     static void upgrade_fields(mesh::rest &fields);
 //
@@ -111,8 +111,11 @@ struct struct_access {
             std::string_view name;
             const std::size_t at = read_name(r, name) ? index_of(of, name, next) : of.count;
             if (at == of.count) {
-                const bool refuse = unknown == nullptr && (how == nullptr || how->from() != source::reply);
+                const bool refuse = unknown == nullptr && !skips_unknown_fields(how);
                 *r = first;
+                if (pairs == 1 && seen == 0 && unknown == nullptr && is_reply(how) && is_foreign(map, of))
+                    return mesh_cpp_describe_term(why_of(how), MESH_ENOMATCH,
+                                                  ": the map has only unknown fields, such as ", r, "");
                 if (const int error = mesh_cpp_skip_field(r, &of, is_saved(how), refuse, why_of(how)))
                     return error;
                 has_others = unknown != nullptr;
@@ -121,7 +124,7 @@ struct struct_access {
             const std::uint64_t bit = std::uint64_t{1} << at;
             const int error = (seen & bit) != 0 ? mesh_cpp_describe(why_of(how), MESH_ENOMATCH, ": duplicate field")
                                                 : of.fields[at].get(r, object, how);
-            if (error != MESH_OK)
+            if (error != MESH_OK && ((seen & bit) != 0 || !skip_nil(first, r, how)))
                 return mesh_cpp_describe(why_of(how), error, ".%s", of.fields[at].name);
             seen |= bit;
             next = at + 1;
@@ -167,6 +170,31 @@ struct struct_access {
     }
 
   private:
+    // Whether a reply's map, none of whose keys is a field, is of another type. It may instead be that of an earlier
+    // version, if it has a dropped field, or that of a later one, if this struct has no fields yet.
+    [[gnu::cold, gnu::noinline]] static bool is_foreign(mesh_reader r, const mesh_cpp_layout &of) noexcept
+    {
+        term map;
+        buffer converted;
+        if (read_as_map(&r, converted, map, nullptr) != MESH_OK)
+            return true;
+        for (const char *const *dropped = of.dropped; *dropped != nullptr; dropped++)
+            if (!field_in(map, *dropped).empty())
+                return false;
+        return of.count > 0;
+    }
+
+    // Moves r past a pair that its field has failed to read, if that is in a reply and its value is nil. The field then
+    // keeps its default, since an Elixir struct has nil in each field that is not set.
+    [[gnu::cold, gnu::noinline]] static bool skip_nil(mesh_reader pair, mesh_reader *r, reading *how) noexcept
+    {
+        if (!is_reply(how) || mesh_read_skip(&pair) != MESH_OK || mesh_read_atom_named(&pair, "nil") != MESH_OK)
+            return false;
+        how->forget();
+        *r = pair;
+        return true;
+    }
+
     // Sets `map` to a view of the next term, or for a keyword list of its pairs in `converted`.
     [[gnu::noinline]] static int read_as_map(mesh_reader *r, buffer &converted, term &map, reading *how) noexcept
     {

@@ -67,7 +67,7 @@ template <class T> struct MESH_HIDDEN_ json_site {
     if (number == MESH_EBADJSON || number == MESH_ENOMATCH)
         return number == MESH_EBADJSON ? json_status::not_json : json_status::mismatch;
     check(number, why.text);
-    reading how(source::reply); // skips the unknown members that upgrade_fields has left
+    reading how(source::lenient); // skips the unknown members that upgrade_fields has left
     mesh_reader r = mesh_reader_of(converted.view());
     if ((number = get(&r, object, &how)) == MESH_OK)
         return json_status::ok;

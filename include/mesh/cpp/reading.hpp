@@ -40,7 +40,8 @@ namespace detail
 
 enum class source {
     message, // an unknown field is a mismatch
-    reply,   // an unknown field is skipped, so that a newer version may return more
+    lenient, // an unknown field is skipped
+    reply,   // the same beside a known field, so that a newer version may return more; nil may stand for a default
     saved,   // an unknown field is a mismatch, and so is a float that would be rounded
     final,   // the same, for a state that may be saved again just as it was read
     client,  // a message that may come from JSON, whose [] is no keyword list and whose objects are no sets
@@ -94,6 +95,16 @@ inline bool is_saved(const reading *how) noexcept
 inline bool takes_elixir_values(const reading *how) noexcept
 {
     return how == nullptr || (!is_saved(how) && how->from() != source::probe);
+}
+
+inline bool is_reply(const reading *how) noexcept
+{
+    return how != nullptr && how->from() == source::reply;
+}
+
+inline bool skips_unknown_fields(const reading *how) noexcept
+{
+    return how != nullptr && (how->from() == source::lenient || how->from() == source::reply);
 }
 
 inline bool is_from_client(const reading *how) noexcept

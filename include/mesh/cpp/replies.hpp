@@ -1,7 +1,8 @@
 // The replies of typed methods: deferred replies, refusals, and a caller's result.
 //
-// A method replies with its return value, or with :ok if it returns void. A refusal is the reply {:error, Reason}. The
-// caller takes a reply for a refusal only if it does not fit the method's return type.
+// A method replies with its return value, or with :ok if it returns void. A refusal is the reply {:error, Reason}. A
+// caller first reads a reply as the method's return type. Only if it does not fit, the caller looks for a refusal or
+// for the {:ok, value} of a GenServer (docs/reference/types.md#replies).
 #ifndef MESH_CPP_REPLIES_HPP
 #define MESH_CPP_REPLIES_HPP
 
@@ -175,31 +176,61 @@ struct done {
 
 template <class R> using reply_type = std::conditional_t<std::is_void_v<R>, done, R>;
 
+// True if :error fits a result of this type, although the type does not name that atom.
+template <class R> constexpr bool takes_any_atom = std::is_same_v<R, kept_term> || std::is_same_v<R, kept_atom>;
+template <class R> constexpr bool takes_any_atom<std::optional<R>> = takes_any_atom<R>;
+
+// Rules out most replies that are neither :error nor a tuple that begins with it. The header of an atom has two or
+// three bytes, so the fifth byte of that one is an r in every encoding.
+inline bool may_be_error(term reply) noexcept
+{
+    const std::size_t fifth = reply.data[0] == wire::small_tuple ? 6 : 4;
+    return reply.len > fifth && reply.data[fifth] == 'r';
+}
+
 using reply_reader = int (*)(term reply, void *out, reading &how);
 
+// Returns MESH_OK if a reply is simply the result, and otherwise the `misfit` for open_reply.
 template <class R> int read_reply(term reply, [[maybe_unused]] void *out, [[maybe_unused]] reading &how)
 {
-    mesh_reader r = mesh_reader_of(reply);
-    if constexpr (std::is_same_v<R, done>) { // any reply but a refusal, so that a newer version may return a value
-        std::uint32_t arity = 0;
-        const bool refused = reply.len > 2 && reply.data[0] != wire::small_atom &&
-                             mesh_read_tuple(&r, &arity) == MESH_OK && arity == 2 &&
-                             mesh_read_atom_named(&r, "error") == MESH_OK;
-        return refused ? MESH_ENOMATCH : MESH_OK;
+    if constexpr (std::is_same_v<R, done>) {
+        constexpr std::uint8_t ok[] = {wire::small_atom, 2, 'o', 'k'};
+        return reply.len == sizeof ok && std::memcmp(reply.data, ok, sizeof ok) == 0 ? int{MESH_OK} : MESH_CPP_FOR_VOID;
     } else {
         static_assert(is_readable<R> && owns<R>, "the result of this method has no mesh::codec, or contains views");
-        return read_as(&r, *static_cast<R *>(out), &how);
+        mesh_reader r = mesh_reader_of(reply);
+        const int error = read_as(&r, *static_cast<R *>(out), &how);
+        return takes_any_atom<R> && error == MESH_OK && may_be_error(reply) ? MESH_CPP_FOR_ANY : error;
     }
 }
 
-// Throws the refusal, or else the mismatch, that a reply stands for.
-[[noreturn, gnu::cold, gnu::noinline]] inline void throw_reply(term reply, int number, reading &how)
+// Goes on after `read` has returned `misfit` for a reply. Returns MESH_OK if `out` has the result, MESH_EREFUSED if
+// `content` is the reason of a refusal, or else the error of a mismatch, which `how` describes.
+[[gnu::cold, gnu::noinline]] inline int open_reply(const mesh_result &reply, int misfit, reply_reader read, void *out,
+                                                   reading &how, term &content)
 {
-    term reason;
-    if (mesh_match(reply, "{:error, ~t}", &reason) == MESH_OK)
-        throw refusal(reason);
-    mesh_cpp_describe(why_of(&how), number, "the reply");
-    throw_error(number, how.problem());
+    const int number = mesh_cpp_open_reply(&reply, misfit, &content);
+    if (misfit == MESH_CPP_FOR_VOID && number == MESH_ENOMATCH) {
+        const mesh_reader r = mesh_reader_of(reply.value);
+        return mesh_cpp_mismatch(why_of(&how), number, &r, ":ok");
+    }
+    if (number != MESH_OK || misfit == MESH_CPP_FOR_VOID || misfit == MESH_CPP_FOR_ANY)
+        return number;
+    how.forget();
+    const int error = read(content, out, how);
+    return error == MESH_CPP_FOR_ANY ? int{MESH_OK} : error; // {:ok, :error} is no refusal
+}
+
+// Like open_reply, but throws the refusal or the mismatch.
+[[gnu::cold, gnu::noinline]] inline void open_reply_or_throw(const mesh_result &reply, int misfit, reply_reader read,
+                                                             void *out, reading &how)
+{
+    term content;
+    const int number = open_reply(reply, misfit, read, out, how, content);
+    if (number == MESH_EREFUSED)
+        throw refusal(content);
+    if (number != MESH_OK)
+        throw_error(mesh_cpp_describe(why_of(&how), number, "the reply"), how.problem());
 }
 
 } // namespace detail
@@ -209,15 +240,23 @@ template <class R> class result
 {
   public:
     // Decodes the outcome of a call, as mesh_call gives it.
-    result(int number, term given) : number_(number)
+    result(int number, const mesh_result &outcome) : number_(number)
     {
+        constexpr detail::reply_reader read = &detail::read_reply<decltype(value_)>;
         detail::reading how(detail::source::reply);
-        if (number == MESH_OK &&
-            (number_ = detail::read_reply<decltype(value_)>(given, std::addressof(value_), how)) == MESH_OK)
+        if (number == MESH_OK && (number_ = read(outcome.value, std::addressof(value_), how)) == MESH_OK)
             return;
-        refused_ = number == MESH_OK && mesh_match(given, "{:error, ~t}", &given) == MESH_OK;
+        term content;
+        if (number == MESH_OK &&
+            (number_ = detail::open_reply(outcome, number_, read, std::addressof(value_), how, content)) == MESH_OK)
+            return;
+        refused_ = number == MESH_OK && number_ == MESH_EREFUSED;
         number_ = refused_ ? MESH_EINVAL : number_;
-        reason_ = kept_term(given);
+        reason_ = kept_term(refused_ ? content : term(outcome.value));
+    }
+    // The same without the rest of the mesh_result, so that the reply is taken for that of a typed method.
+    result(int number, term given) : result(number, mesh_result{given, {}, nullptr, 0, false})
+    {
     }
     explicit operator bool() const noexcept
     {

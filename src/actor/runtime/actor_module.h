@@ -22,11 +22,15 @@ static inline void *actor_module_state(struct actor *a)
     return a->class->reloadable ? instance_of(a)->state : actor_state(a);
 }
 
-/* Whether the process's module has typed methods, in C or C++. */
+/* Whether a module has typed methods, in C or C++. */
+static inline bool module_has_typed_methods(const struct module *module)
+{
+    return (module->declared.traits & MESH_MODULE_TYPED_) != 0 || mesh_shape_is_typed_(module->declared.shape);
+}
+
 static inline bool actor_is_typed(struct actor *a)
 {
-    const mesh_module *module = &actor_module(a)->declared;
-    return (module->traits & MESH_MODULE_TYPED_) != 0 || mesh_shape_is_typed_(module->shape);
+    return module_has_typed_methods(actor_module(a));
 }
 
 #endif

@@ -22,6 +22,7 @@ mesh_sources(
     process.c
     quarantine.c
     reload.c
+    replies.c
     stats.c
     store.c
     supervisor.c

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include <mesh/cpp_support.h>
+
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/state_pins.h"
@@ -74,13 +76,13 @@ static int api_actor_keep(const mesh_field *row, void *value, struct arena *memo
     return room != NULL ? MESH_OK : MESH_ENOMEM;
 }
 
-/* Reads a result that is not void, and sets *out, which may be NULL, only on success. */
-static int api_actor_read(const mesh_field *row, void *out, mesh_result *reply, bool is_kept,
+/* Reads a result that is not void from a term in the reply, and sets *out, which may be NULL, only on success. */
+static int api_actor_read(const mesh_field *row, void *out, const mesh_term *term, mesh_result *reply, bool is_kept,
                           struct fields_fault *fault)
 {
     struct arena *memory = NULL;
     struct fields_input in = {.source = FIELDS_REPLY, .memory = &memory};
-    mesh_reader r = mesh_reader_of(reply->value);
+    mesh_reader r = mesh_reader_of(*term);
     max_align_t space[4];
     void *value = row->size <= sizeof space ? space : malloc(row->size);
     if (value == NULL)
@@ -98,27 +100,50 @@ static int api_actor_read(const mesh_field *row, void *out, mesh_result *reply, 
     return rc;
 }
 
-/* Reads a method's reply. {:error, _} is a refusal only if it cannot be read as the result, or if the result may be any
- * term. A void method may reply anything else, as its later version might. */
-static OFF_PATH int api_actor_take_reply(const mesh_frame_ *frame, mesh_result *reply, bool is_kept)
+/* Ends a call whose reply is not simply the result. misfit: as for mesh_cpp_open_reply; an error has set the fault. */
+static OFF_PATH int api_actor_open_reply(const mesh_frame_ *frame, mesh_result *reply, bool is_kept, int misfit,
+                                         struct fields_fault *fault)
 {
     const mesh_field *row = &frame->method->result;
-    struct coroutine *c = coroutine_here();
-    struct fields_fault fault;
+    mesh_term content;
     mesh_reason why;
-    const bool may_be_result = row->kind != MESH_FIELD_END_ &&
-                               (row->kind != MESH_FIELD_VIEW_ || mesh_match(reply->value, "{:error, _}") != MESH_OK);
-    const int rc = may_be_result ? api_actor_read(row, frame->result, reply, is_kept, &fault) : MESH_OK;
-    if (rc == MESH_OK && may_be_result)
+    int rc = misfit != MESH_ENOMEM ? mesh_cpp_open_reply(reply, misfit, &content) : misfit;
+    if (rc == MESH_OK && row->kind != MESH_FIELD_END_)
+        rc = api_actor_read(row, frame->result, &content, reply, is_kept, fault);
+    if (rc == MESH_OK)
         return rc;
-    if (rc != MESH_ENOMEM && mesh_match(reply->value, "{:error, ~t}", &reply->value) == MESH_OK) {
+    if (rc == MESH_EREFUSED) {
+        struct coroutine *c = coroutine_here();
+        reply->value = content;
         if (c != NULL && c->self.actor != NULL)
             scratch_of(c)->callee_refusal = scratch_copy(c, reply->value);
         return diagnosis_explain("mesh_invoke", MESH_EREFUSED, "%s has refused", frame->method->name);
     }
-    return fields_explain(&fault, rc, &why) == MESH_OK
-               ? rc
-               : diagnosis_explain("mesh_invoke", rc, "the result of %s: %.120s", frame->method->name, why.text);
+    if (row->kind == MESH_FIELD_END_)
+        (void)fields_fail(fault, rc, "expected :ok, got %s",
+                          mesh_inspect_text(reply->value, why.text, sizeof why.text));
+    (void)fields_explain(fault, rc, &why);
+    return diagnosis_explain("mesh_invoke", rc, "the result of %s: %.120s", frame->method->name, why.text);
+}
+
+/* Reads a method's reply, unless it is the :ok or the small integer that mesh_invoke_frame reads itself. */
+static OFF_PATH int api_actor_take_reply(const mesh_frame_ *frame, mesh_result *reply, bool is_kept)
+{
+    const mesh_field *row = &frame->method->result;
+    struct fields_fault fault;
+    const int misfit = row->kind == MESH_FIELD_END_ ? MESH_CPP_FOR_VOID
+                       : row->kind == MESH_FIELD_VIEW_
+                           ? MESH_CPP_FOR_C_TERM
+                           : api_actor_read(row, frame->result, &reply->value, reply, is_kept, &fault);
+    return misfit == MESH_OK ? MESH_OK : api_actor_open_reply(frame, reply, is_kept, misfit, &fault);
+}
+
+/* Whether a reply is :ok in its usual encoding. A reply that is shorter lies in its message's inline_reply, so four
+ * bytes can always be read. */
+static ON_PATH bool api_actor_is_ok(const mesh_result *reply)
+{
+    static const uint8_t ok[] = {TAG_SMALL_ATOM_UTF8, 2, 'o', 'k'};
+    return __builtin_memcmp(reply->value.data, ok, sizeof ok) == 0;
 }
 
 /* Whether the result has strings or lists, and nothing would keep their memory. Logs a warning if so. */
@@ -157,7 +182,7 @@ int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *repl
     request.payload = mesh_buf_term(&message);
     rc = mesh_call(node, &request, result);
     if (rc == MESH_OK &&
-        (row->kind == MESH_FIELD_END_ ? result->value.data[0] != TAG_SMALL_ATOM_UTF8
+        (row->kind == MESH_FIELD_END_ ? !api_actor_is_ok(result)
                                       : !method_is_word(row) || frame->result == NULL ||
                                             method_read_word(row, result->value.data, frame->result) == NULL))
         rc = api_actor_take_reply(frame, result, reply != NULL);

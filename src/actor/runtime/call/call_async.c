@@ -164,6 +164,7 @@ void call_async_complete(struct worker *w, struct coroutine *c)
     w->turns += TURNS_MAX;
     c->must_not_suspend = true;
     c->pin = m->pin;
+    c->completed = m;
     tracing_set(c, tracing_of_message(m));
     user_begin(w);
     m->done(m->done_context, error, &result);
@@ -171,6 +172,7 @@ void call_async_complete(struct worker *w, struct coroutine *c)
     scratch_release(c);
     c->must_not_suspend = false;
     c->pin = NULL;
+    c->completed = NULL;
     state_pins_release(rt, m->pin);
     tracing_set(c, NULL);
     if (m->timed_out && !m->answered)

@@ -118,6 +118,7 @@ static void queue_arrived(void *context, int error, const mesh_result *result)
     struct mesh_queue *q = m->queue;
     m->error = (int16_t)error;
     m->pid = result->pid.number;
+    m->class_index = result_message(result)->class_index; /* tells a typed caller which module has replied */
     if (m->pid != 0 && runtime_number(q->runtime, &result->pid) == 0) {
         struct block *place = result_encode_node(mesh_str(result->pid.node), result->pid.creation);
         if (place != NULL)

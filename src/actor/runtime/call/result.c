@@ -47,6 +47,12 @@ void result_remote_pid(const struct message *m, mesh_pid *pid)
     result_pid_at(payload_bytes(&m->init_arg), m->pid, pid);
 }
 
+const struct message *result_message(const mesh_result *result)
+{
+    const struct coroutine *c = coroutine_here();
+    return result->held != NULL ? result->held : c != NULL ? c->completed : NULL;
+}
+
 bool result_is_local(const mesh_result *result)
 {
     return ((const struct message *)result->held)->kind != MESSAGE_ANSWERED;

@@ -54,6 +54,10 @@ void result_pid_at(mesh_bytes place, uint64_t number, mesh_pid *pid);
 /* Builds the pid of the remote process that answered m. */
 void result_remote_pid(const struct message *m, mesh_pid *pid);
 
+/* Returns the message behind a result: the one that it holds, or else that of the running completion callback, which
+ * only borrows its result. NULL if there is neither. Call it in user code. */
+const struct message *result_message(const mesh_result *result);
+
 /* Whether a result from result_read was produced on this node. */
 bool result_is_local(const mesh_result *result);
 

@@ -150,6 +150,7 @@ struct coroutine {
     const struct process_ending *ending;    /* how the process ends, while process_end runs; otherwise NULL */
     struct reload_speculation *speculation; /* set while effects may be undone, in a restore or a step: reload.h */
     struct state_pin *pin;                  /* keeps the state alive for the running task or completion, or NULL */
+    const struct message *completed;        /* the asynchronous call whose callback is running, or NULL */
     struct deadline deadline;
     struct deferred back;         /* the callback that returns it to its worker after a handler ran too long */
     _Atomic uint64_t call_number; /* identifies the current wait for a call or task, or 0. Any thread may read it */

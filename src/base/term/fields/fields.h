@@ -119,7 +119,7 @@ enum fields_source {
     FIELDS_WRITTEN,  /* a struct that was just written, and is read back to test a MESH_CONVERT */
     FIELDS_ARGUMENT, /* a typed method's argument; this source and those below follow the rules of the C++ API */
     FIELDS_PAYLOAD,  /* like FIELDS_ARGUMENT, but sent by a live client: [] is not accepted as a struct */
-    FIELDS_REPLY     /* a typed method's reply; unknown fields are skipped */
+    FIELDS_REPLY     /* a typed method's reply; unknown fields beside a known one are skipped, and so is nil */
 };
 
 /* The settings and the memory that are shared while one term is read into a struct. */

@@ -445,6 +445,32 @@ __attribute__((noinline)) static bool fields_is_superseded(struct fields_map *ma
            mesh_read_term(&r, &preset) == MESH_OK && mesh_term_equal(saved, preset);
 }
 
+/* Whether a reply's map, whose last key is unknown, is of another type: the struct has members, and no key has named a
+ * row. Skipping all its keys would turn a map such as %{"error" => "…"} into a result of defaults. */
+__attribute__((noinline, cold)) static bool fields_is_foreign(const struct fields_map *map)
+{
+    bool has_members = false;
+    for (size_t i = 0; i < sizeof map->seen / sizeof *map->seen; i++)
+        if (map->seen[i] != 0)
+            return false;
+    for (const mesh_field *row = map->fields; row->kind != MESH_FIELD_END_; row++)
+        has_members |= fields_is_member(row);
+    return has_members;
+}
+
+/* Ends a member that has failed to read the value of the pair at `key`. In a reply, a nil that the member cannot hold
+ * counts as a missing field, since an Elixir struct has nil in each field that is not set. */
+__attribute__((noinline, cold)) static int fields_fail_member(const struct fields_map *map, const mesh_field *row,
+                                                              mesh_reader key, mesh_reader *r, int error,
+                                                              struct fields_fault *fault)
+{
+    if (error != MESH_ENOMATCH || map->in->source != FIELDS_REPLY || mesh_read_skip(&key) != MESH_OK ||
+        mesh_read_atom_named(&key, "nil") != MESH_OK)
+        return fields_fail_in(fault, error, row->name);
+    *r = key;
+    return MESH_OK;
+}
+
 static int fields_read_pair(struct fields_map *map, mesh_reader *r, uint32_t later, struct fields_fault *fault)
 {
     mesh_reader key = *r;
@@ -452,6 +478,8 @@ static int fields_read_pair(struct fields_map *map, mesh_reader *r, uint32_t lat
     if (row == NULL && map->rest == NULL && map->in->source != FIELDS_REPLY &&
         mesh_read_atom_named(&key, "__struct__") != MESH_OK)
         return fields_refuse(fault, "unknown field", key);
+    if (row == NULL && map->rest == NULL && map->in->source == FIELDS_REPLY && later == 0 && fields_is_foreign(map))
+        return fields_refuse(fault, "the map has only unknown fields, such as", key);
     if (row == NULL && map->rest != NULL && fields_on_unknown != NULL)
         fields_on_unknown(key);
     if (row != NULL && row[1].kind == MESH_FIELD_RENAMED_ && fields_is_superseded(map, row, key, later, fault))
@@ -469,7 +497,7 @@ static int fields_read_pair(struct fields_map *map, mesh_reader *r, uint32_t lat
     const int error = fields_is_array(row)
                           ? fields_read_array(map, row, r, fault)
                           : fields_read_value(row, (char *)map->object + row->offset, r, map->in, fault);
-    return error == MESH_OK ? MESH_OK : fields_fail_in(fault, error, row->name);
+    return error == MESH_OK ? MESH_OK : fields_fail_member(map, row, key, r, error, fault);
 }
 
 static int fields_convert(const mesh_field *row, void *object, mesh_reader *r, struct fields_fault *fault)
