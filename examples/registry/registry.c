@@ -33,7 +33,7 @@ MESH_METHODS(device, "Device",
              (void, raise_alarm, (mesh_process *)),       /* for the reminder */
              (struct device, show, (void), const));
 
-/* A tag or a reminder that fails crashes the method, so it needs no check. */
+/* A tag or a reminder that fails makes the method fail, so it needs no check. */
 int device_report(struct device *d, mesh_process *self, mesh_term report)
 {
     if (mesh_struct_read(report, mesh_struct(device_fields, d), NULL) != MESH_OK)

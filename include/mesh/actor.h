@@ -20,7 +20,7 @@
  * to anything that is valid when the handler has returned: what an argument points to, a literal, the state, or the
  * memory of mesh_textf and mesh_push. The library then copies it; until then, a list that was assigned shares its
  * elements. A string begins as "", and NULL becomes that too. A pointer into the state lasts only until the handler
- * returns. One to a local variable, or to an array in a parameter, crashes the process with the member's name.
+ * returns. One to a local variable, or to an array in a parameter, fails the message with the member's name.
  *
  * mesh.h does not include this header. In C++ it is empty, and mesh.hpp has the macros of the same names. */
 #ifndef MESH_ACTOR_H
@@ -96,8 +96,10 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  * or list there is initialized, with its defaults. The parameter mesh_process * is not a part of the message. A method
  * that is listed as (result, name, (parameter…), const) gets a const state, which is saved only if it has a list.
  *
- * A method returns MESH_OK, or the result of mesh_refusef or mesh_roll_backf. Any other value crashes the process. So
- * does a post, reminder, table write or broadcast that has failed in it, unless it refuses or rolls back. */
+ * A method returns MESH_OK, or the result of mesh_refusef or mesh_roll_backf. Any other value fails its message: the
+ * caller gets MESH_ECRASHED, a durable step is undone, and the process continues, unless it has called mesh_crash or is
+ * supervised. A post, reminder, table write or broadcast that has failed in a method fails it too, unless it refuses or
+ * rolls back. */
 #define MESH_METHODS(tag, module, ...)                                                                                 \
     struct tag;                                                                                                        \
     static const char tag##_name_[] MESH_UNUSED_ = module;                                                             \

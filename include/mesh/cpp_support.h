@@ -107,7 +107,8 @@ MESH_API int mesh_cpp_refuse_with_status(mesh_process *self, const mesh_from *ca
 /* Refuses, without a status, a message whose arguments have this problem, or that names no method if that is NULL. */
 MESH_API int mesh_cpp_reject(mesh_process *self, const mesh_from *call, mesh_term message, const char *problem);
 
-/* Sets the exit reason {tag, detail}, or {tag, text} if detail is NULL. The text is cut at 1 KiB. */
+/* Sets the reason of a failure: {tag, detail}, or {tag, text} if detail is NULL, or detail alone if tag is NULL. The
+ * text is cut at 1 KiB. Unlike mesh_crash, it asks for no crash, so a typed process fails only its message. */
 MESH_API int mesh_cpp_crash(mesh_process *self, const char *tag, const mesh_term *detail, const char *text);
 
 /* Adds the text of an exception to the log of the handler's failure, unless the library has explained that error. */

@@ -61,9 +61,10 @@ MESH_API int mesh_cancel_reminder(mesh_process *self, const char *name);
  * The state, tables, posts, reminders, fetches and unsent messages return to the last save. The caller gets {:error,
  * reason}, even if the handler has replied. For a saved message it is a failed attempt, and for a cast it is logged.
  * The state is restored from the store, so members that are not saved start anew, and the activation may end
- * (docs/reference/durability.md#rolling-back). A process that is not durable crashes with {:refused, reason}.
+ * (docs/reference/durability.md#rolling-back). A process that is not durable cannot undo its changes:
+ * a typed actor keeps them, and any other crashes with {:refused, reason}.
  * status: the HTTP status for a live client or a typed route, from 400 to 599, or 0. Other callers do not see it.
- * reason: nil if data is NULL. If it is malformed or oversized, the process crashes.
+ * reason: nil if data is NULL. If it is malformed or oversized, the handler fails with MESH_ECRASHED.
  * Returns MESH_ECRASHED, which the handler must return in turn. */
 MESH_API int mesh_roll_back(mesh_process *self, int status, mesh_term reason);
 

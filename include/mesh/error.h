@@ -22,7 +22,7 @@
     X(ENOCAPABILITY, "no node has this capability")                                                                    \
     X(EEXISTS, "already registered or in use")                                                                         \
     X(EINIT, "the process did not start: init or restore failed, or its state could not be loaded")                    \
-    X(ECRASHED, "the process crashed, or an exit signal ended it, while the call waited")                              \
+    X(ECRASHED, "the handler failed, or a crash or an exit signal ended the process")                                  \
     X(ENOREPLY, "the call was dropped without a reply, or its reply could not be delivered")                           \
     X(EREPLIED, "this call has already been answered")                                                                 \
     X(ETIMEOUT, "timed out; the outcome is unknown")                                                                   \

@@ -60,8 +60,9 @@ MESH_API int mesh_raise_epoch(mesh_process *self, uint64_t above);
  * In Elixir: {:stop, reason, state}. */
 MESH_API int mesh_stop(mesh_process *self, mesh_term reason);
 
-/* Sets the exit reason for a deliberate crash, and returns MESH_ECRASHED, which the handler must return in turn: return
- * mesh_crash(self, reason). A malformed or oversized reason is ignored. */
+/* Crashes the process when its handler returns, which discards the unsaved state. Returns MESH_ECRASHED, so write:
+ * return mesh_crash(self, reason). Any other callback must return that error to fail. A malformed or oversized reason
+ * is ignored. */
 MESH_API int mesh_crash(mesh_process *self, mesh_term reason);
 
 /* Saves a snapshot of the calling process when the current handler returns. If the process later ends without a newer

@@ -27,7 +27,7 @@ typedef struct mesh_stats {
     uint64_t activations;  /* processes started with init */
     uint64_t restores;     /* processes started from a snapshot */
     uint64_t passivations; /* processes ended because they were idle */
-    uint64_t crashes;      /* processes ended by a failing handler or init */
+    uint64_t crashes;      /* processes ended by a failing handler or init, and failed messages of typed actors */
     uint64_t stops;        /* processes ended other than by passivation or a crash */
     uint64_t timeouts;     /* calls that timed out */
     uint64_t busy;         /* messages rejected by a full mailbox or an overloaded process */

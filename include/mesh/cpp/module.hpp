@@ -17,7 +17,8 @@
 // throws, the destructor runs but terminate does not. To reply later, move `from` elsewhere; otherwise an unanswered
 // call is dropped when handle_call returns.
 //
-// An exception that escapes from a member crashes only that process, with this exit reason:
+// An exception that escapes from a member crashes only that process. In a typed class, any but mesh::crash fails only
+// its message (docs/failures.md). The reason is:
 //
 //     mesh::crash        the reason that it carries
 //     mesh::refusal      {:refused, reason}, from a typed call; the same for mesh::refuse outside a typed call or cast
@@ -110,7 +111,7 @@ inline int crash_unknown(mesh_process *self) noexcept
         mesh_cpp_crash(self, "bad_json", nullptr, e.problem());
         return MESH_EBADJSON; // by which the library knows that a client's value may be the cause
     } catch (const large_join_data &) {
-        mesh_crashf(self, ":join_data_too_large");
+        mesh_cpp_crash(self, nullptr, &(reason = mesh_constant(":join_data_too_large")), nullptr);
         return MESH_ETOOBIG;
     } catch (const error &e) {
         return mesh_cpp_explain(self, e.number() != MESH_OK ? e.number() : MESH_EINVAL, e.what());

@@ -78,7 +78,7 @@ template <class T> [[noreturn]] void refuse(const T &reason)
 }
 
 // Like refuse, but first undoes the step of a durable process: its changes, posts, reminders, fetches and events. A
-// process that is not durable crashes instead. See mesh_roll_back.
+// process that is not durable cannot undo them. See mesh_roll_back.
 template <class T> [[noreturn]] void roll_back(int status, const T &reason)
 {
     const detail::message_of<T> encoded(reason);

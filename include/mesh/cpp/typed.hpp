@@ -233,8 +233,8 @@ template <class T> class host
         if constexpr (is_detected<info_of, T>)
             object_.handle_info(self, info);
         else if (returned)
-            throw_error(mesh_crash(self.get(), info), nullptr); // it becomes a dead letter
-        else if (is_news && news.first.len > 0)                 // a stream without its events must not succeed
+            throw_error(mesh_cpp_crash(self.get(), nullptr, &info, nullptr), nullptr); // it becomes a dead letter
+        else if (is_news && news.first.len > 0) // a stream without its events must not succeed
             throw_error(mesh_cpp_crash(self.get(), "unknown_method", &message, nullptr), nullptr);
         else if (!mesh_cpp_is_left(message) && !(is_news && news.is_unwanted_start()))
             reject(self, none, message);

@@ -13,6 +13,9 @@
  *   failed end                 the row of an attempt          is ending already
  *   fatal signal               nothing                        ends with its node
  *
+ * A typed process contains its failures (failure.h). Its errors count as bad values here, its activation also continues
+ * after a failed attempt if it can, and its queued calls wait after a crash.
+ *
  * An activation that ends also withdraws the claims of the fetches that it has not sent. The others go on.
  *
  * A load after each failed attempt would make a backlog of failing messages quadratic. So a process with many rows
@@ -24,12 +27,15 @@
 #include "actor/durable/step.h"
 #include "actor/durable/undo.h"
 #include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/failure.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/state.h"
+#include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "store/tables.h"
 
@@ -40,6 +46,7 @@ struct step_failure {
     struct process_ending ending; /* of the activation */
     struct undo_refusal refusal;  /* of a bad value */
     bool rolls_back;              /* that value is the reason of mesh_roll_back */
+    mesh_buf *reason;             /* keeps the reason of a failed attempt while `restore` runs */
     struct gate_list output;      /* of the step, which is discarded last */
     uint8_t space[MESSAGE_INLINE];
 };
@@ -59,6 +66,15 @@ static void step_describe_failed_start(struct step *s, struct step_failure *f)
     f->message = NULL;
 }
 
+/* Whether the activation may outlast a failed attempt. It may not if the step has failed only after consuming its
+ * message, or has opened a fetch's request. Nor after an event of a stream: only the end of the activation makes the
+ * stream begin again, and so delivers that event again. */
+static bool step_survives_attempt(const struct step *s, const struct step_failure *f)
+{
+    return s->gate->has_snapshot && f->message != NULL && s->delivery != NULL && !s->delivery->precedes_send &&
+           !actor_is_overdue(s->coroutine->self.actor);
+}
+
 /* The stored state is sound, so the next activation serves the other callers at once. */
 static void step_describe_lone_crash(struct step *s, struct step_failure *f)
 {
@@ -74,7 +90,14 @@ static void step_describe_lone_crash(struct step *s, struct step_failure *f)
     else
         f->ending.reason = process_reason_of(c, f->ending.started ? f->error : c->refused, f->space);
     f->reply_error = f->ending.started ? MESH_ECRASHED : MESH_EINIT;
-    process_report_crash(c, &f->ending);
+    if (!f->ending.started || !failure_is_contained(c, f->message)) {
+        process_report_crash(c, &f->ending);
+        return;
+    }
+    failure_report(c, f->ending.reason);
+    f->refusal.may_continue = step_survives_attempt(s, f) && mesh_put_term(f->reason, f->ending.reason) == MESH_OK;
+    if (f->refusal.may_continue)
+        f->ending.reason = mesh_buf_term(f->reason);
 }
 
 /* Another node has changed the process, so the next activation handles the message. */
@@ -134,6 +157,8 @@ static void step_describe_error(struct step *s, struct step_failure *f)
 
 static void step_describe_bad_value(struct step *s, struct step_failure *f)
 {
+    if (s->reason.data != NULL && !s->is_of_client)
+        state_report_reason(s->coroutine, s->coroutine->self.actor, "cannot save snapshot", s->reason);
     s->reason = (mesh_term){0};
     f->rolls_back = s->coroutine->self.requests.roll_back;
     f->ending.reason = process_atom_term(f->rolls_back ? "rolled_back" : mesh_error_name(f->error), f->space);
@@ -187,8 +212,10 @@ static enum step_cause step_find_cause(struct step *s, enum step_cause cause, st
         return STEP_FAILED_ATTEMPT;
     if (cause != STEP_CRASH)
         return cause;
-    const bool may_be_value = f->message != NULL || ((s->is_of_client || s->undo != NULL) && !step_is_read_only(s));
-    if (may_be_value && undo_refuse(s, f->message, f->error, &f->refusal))
+    /* A save that has lacked memory may be half done, and a read-only step has nothing to restore. */
+    const bool may_undo_save = (s->is_of_client || s->undo != NULL || failure_is_contained(s->coroutine, NULL)) &&
+                               f->error != MESH_ENOMEM && !step_is_read_only(s);
+    if ((f->message != NULL || may_undo_save) && undo_refuse(s, f->message, f->error, &f->refusal))
         return STEP_BAD_VALUE;
     return s->reason.data != NULL ? STEP_REFUSED_SNAPSHOT : STEP_CRASH;
 }
@@ -220,11 +247,23 @@ static void step_save_remains(struct step *s, struct step_failure *f)
 static void step_end_attempt(struct step *s, struct message *m)
 {
     struct coroutine *c = s->coroutine;
-    marker_end(c);
     if (m != NULL && m->once == MESSAGE_ONCE_POST)
         delivery_ask_to_resend(c, m);
     if (m != NULL)
         message_unref(c->self.runtime, c->worker, m);
+}
+
+/* Reopens a step that was undone in place, so that step_end saves what survives. */
+static void step_continue(struct step *s, enum step_cause cause, struct message *m)
+{
+    struct coroutine *c = s->coroutine;
+    if (cause == STEP_FAILED_ATTEMPT) { /* otherwise the end of the activation would count it */
+        stats_count(worker_stats(c->worker, class_index_of(s->gate->class)), COUNT_CRASHES);
+        actor_set_fact(c->self.actor, ACTOR_FAILED_POST, false);
+        step_end_attempt(s, m);
+    }
+    s->is_undone = true;
+    step_set_phase(s, STEP_OPEN);
 }
 
 /* Lets the next activation begin at once, where that is useful. Returns whether it inherits the rows. It has the same
@@ -250,7 +289,9 @@ static bool step_plan_restart(struct step *s, enum step_cause cause, struct step
 __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_cause cause, struct message *m, int error)
 {
     struct coroutine *c = s->coroutine;
+    LOCAL_BUF(reason);
     struct step_failure f = {.message = m,
+                             .reason = &reason,
                              .error = error,
                              .reply_error = MESH_ECRASHED,
                              .ending = {.cause = ENDING_DISCARDED_STEP, .started = cause != STEP_FAILED_START}};
@@ -269,13 +310,14 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     if (rule->keep != NULL)
         rule->keep(s, &f);
     if (continues) {
-        s->is_undone = true;
-        step_set_phase(s, STEP_OPEN);
+        step_continue(s, cause, f.message);
         return ACTOR_KEPT;
     }
     step_save_remains(s, &f);
-    if (cause != STEP_FATAL_SIGNAL)
+    if (cause != STEP_FATAL_SIGNAL) {
+        marker_end(c);
         step_end_attempt(s, f.message);
+    }
     step_set_phase(s, STEP_CLOSED);
     const bool passes_rows = step_plan_restart(s, cause, &f);
 

@@ -14,6 +14,7 @@
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/failure.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/runtime.h"
@@ -214,23 +215,27 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
     uint8_t space[MESSAGE_INLINE];
     LOCAL_BUF(reply);
     const bool is_overdue = actor_is_overdue(c->self.actor); /* its error may be that of the interruption */
-    if (s->delivery != NULL || (is_overdue && !c->self.requests.roll_back) || !bad_value_explains(c, m, rc, &reply))
+    if (s->delivery != NULL || (is_overdue && !c->self.requests.roll_back))
         return false;
-    payload_drop(&c->self.reason);
-    const mesh_term reason = s->reason.data != NULL ? s->reason : process_atom_term(mesh_error_name(rc), space);
-    const mesh_term outcome = reply.len > 0 ? mesh_buf_term(&reply) : reason;
+    if (s->reason.data != NULL)
+        (void)process_set_reason(&c->self, s->reason); /* it fits without memory */
+    if (!failure_spares_process(c, m, rc, &reply))
+        return false;
+    const mesh_term outcome = reply.len > 0 ? mesh_buf_term(&reply) : process_reason_of(c, rc, space);
     refusal->uses_key = undo_uses_key(s, outcome);
-    if (m != NULL && m->kind == MESSAGE_CALL)
-        ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)}, outcome);
+    if (m != NULL && m->kind == MESSAGE_CALL) /* a refusal ends a client's join at once; an error replaces it below */
+        ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)},
+                         reply.len > 0 ? outcome : mesh_constant("{:error, nil}"));
     struct message *call = refusal->call = gate_take_reply(s->gate);
     if (call != NULL) { /* the handler may have replied before it failed */
         payload_drop(&call->reply);
         const bool is_set = payload_set(&call->reply, call->inline_reply, outcome) == MESH_OK;
         call->error = is_set && reply.len > 0 ? MESH_OK : MESH_ECRASHED;
     }
+    payload_drop(&c->self.reason);
     const bool may_owe_reply = m == NULL && s->handles_call && call == NULL; /* it would report undone work as done */
     refusal->may_continue = s->gate->has_snapshot && !s->is_undone && !may_owe_reply && !is_overdue;
-    refusal->ends_chain = m != NULL && m->kind == MESSAGE_INFO && m->from_timer && m->is_chained;
+    refusal->ends_chain = failure_resumes_timers(c, m);
     if (m != NULL)
         message_unref(c->self.runtime, c->worker, m);
     return true;

@@ -57,8 +57,8 @@ struct undo_refusal {
 void undo_begin(struct step *s, struct undo *u);
 void undo_end(struct step *s);
 
-/* Whether a client's value may have caused the error rc. If so, consumes m, and sets *refusal. m NULL: the handler has
- * succeeded, but not its snapshot. */
+/* Whether the error rc fails only the message (failure_spares_process). If so, consumes m, and sets *refusal. m NULL:
+ * the handler has succeeded, but not its snapshot. */
 bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal *refusal);
 
 /* Takes back the step. One that was not recorded uses *late until undo_end. False: the activation cannot continue. */

@@ -258,6 +258,8 @@ static struct signal serve_describe(const struct message *m)
     struct signal outcome = {.kind = MESSAGE_CLIENTS,
                              .code = m->error == MESH_ETIMEOUT ? CLIENTS_EXPIRED : CLIENTS_FAILED,
                              .from = serve_joining_id(m)};
+    if (m->error == MESH_ECRASHED) /* a typed process survives that, and gets no leave for a join that has failed */
+        outcome.code = CLIENTS_REFUSED;
     if (m->error != MESH_OK)
         return outcome;
     const mesh_term reply = payload_term(&m->reply);

@@ -24,6 +24,7 @@ mesh_sources(
     process/callback.c
     process/discard.c
     process/ending.c
+    process/failure.c
     process/guard.c
     metrics/handler_samples.c
     scheduler/alarm.c

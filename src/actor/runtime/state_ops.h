@@ -54,6 +54,9 @@ struct state_ops {
     /* For a strict test: passivates the idle process, restores it, and handles m. The snapshot is not saved, so a later
      * kill or crash loses as much as without this rehearsal. NULL if a passivation would save nothing new. */
     enum fate (*rehearse)(struct coroutine *c, struct actor *a, struct message *m);
+    /* Replaces the state with one that is restored from its own snapshot, so that `restore` sets its timers again. If
+     * that fails, the snapshot is saved, and the process ends. Only for the kinds memory and store. */
+    enum fate (*renew)(struct coroutine *c, struct actor *a);
     /* Deletes the saved state. request: the MESSAGE_FORGET, which gets the error of a failure; NULL for mesh_stop. */
     void (*forget)(struct coroutine *c, struct actor *a, struct message *request);
     /* Whether the process must not be passivated: a save is in flight, or its snapshot could not be kept.

@@ -85,6 +85,7 @@ const struct state_ops state_memory_ops = {
     .in_memory = true,
     .restore = state_restore,
     .save = state_save,
+    .renew = state_renew,
     .rehearse = state_rehearse,
     .forget = state_forget,
     .release = release_process,

@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "actor/runtime/actor_module.h"
+#include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/callback.h"
@@ -380,6 +382,26 @@ enum fate state_rehearse(struct coroutine *c, struct actor *a, struct message *m
     atomic_fetch_or_explicit(&a->flags, has_checkpoint, memory_order_relaxed);
     atomic_store_explicit(&a->last_use, state.version.changed, memory_order_relaxed);
     return process_dispatch(c, a, m);
+}
+
+enum fate state_renew(struct coroutine *c, struct actor *a)
+{
+    struct saved_state state;
+    LOCAL_BUF(out);
+    if (!state_take(c, a, true, &out, &state))
+        return ACTOR_KEPT;
+    const int rc = process_replace_state(c, state.snapshot, REPLACE_UNDO, NULL);
+    if (!c->self.is_terminated) { /* a reloadable process keeps its old state if restore fails */
+        if (rc != MESH_OK)
+            process_log(c->self.runtime, MESH_LOG_WARN, "process failed to start", a, payload_term(&c->self.reason));
+        else if (!mesh_shape_is_typed_(actor_module(a)->declared.shape)) /* no destructor has dropped them */
+            deferred_reply_fail_all(c->self.runtime, c->worker, a);
+        return ACTOR_KEPT;
+    }
+    if (!state_put(c, a, &state))
+        ending_discard_state(c, DISCARD_NOT_SAVED);
+    c->refused = rc;
+    return process_fail_start(c, NULL, MESH_EINIT);
 }
 
 /* Returns the error for the caller of call_forget, given the result rc of the deletion. */

@@ -113,6 +113,7 @@ uint64_t state_hold_epoch(const struct actor *a);
 int state_restore(struct coroutine *c, struct actor *a, bool discard);
 bool state_save(struct coroutine *c, struct actor *a, bool is_last);
 enum fate state_rehearse(struct coroutine *c, struct actor *a, struct message *m);
+enum fate state_renew(struct coroutine *c, struct actor *a);
 void state_forget(struct coroutine *c, struct actor *a, struct message *request);
 
 /* Implements state_ops.defer_start for every kind of state that loads from a store. */

@@ -49,7 +49,7 @@ static int64_t best_price(int64_t price, int64_t qty)
 
 int product_quote(struct product *p, mesh_process *self, int64_t qty, int64_t *cents)
 {
-    /* A refusal keeps the changes made so far, so check first. Returning an error would crash the process. */
+    /* A refusal keeps the changes made so far, so check first. */
     if (qty < 1 || qty > QTY_MAX)
         return mesh_refusef(0, ":qty");
     p->quotes++;

@@ -366,11 +366,14 @@ int mesh_cpp_reject(mesh_process *self, const mesh_from *call, mesh_term message
 
 int mesh_cpp_crash(mesh_process *self, const char *tag, const mesh_term *detail, const char *text)
 {
+    if (self == NULL || (self->requests.notes & NOTED_CRASH) != 0) /* the reason of mesh_crash stays */
+        return MESH_ECRASHED;
     LOCAL_BUF(reason);
-    int rc = detail != NULL
+    int rc = tag == NULL ? mesh_put_term(&reason, *detail)
+             : detail != NULL
                  ? cpp_build_tagged(&reason, tag, *detail)
                  : mesh_build(&reason, "{~a, ~b}", tag, ((mesh_bytes){text, strnlen(text, CPP_CRASH_TEXT_BYTES)}));
-    return rc ? rc : mesh_crash(self, mesh_buf_term(&reason));
+    return rc ? rc : process_fail_with(self, mesh_buf_term(&reason));
 }
 
 int mesh_cpp_explain(mesh_process *self, int error, const char *text)

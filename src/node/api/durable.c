@@ -14,6 +14,7 @@
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/calendar/cron.h"
@@ -147,7 +148,7 @@ int mesh_roll_back(mesh_process *self, int status, mesh_term reason)
     payload_drop(&self->reason);
     if (check_term_argument(self->runtime, __func__, "reason", reason) == MESH_OK &&
         mesh_build(&refused, "{:refused, ~t}", term_or_nil(reason)) == MESH_OK)
-        (void)mesh_crash(self, mesh_buf_term(&refused));
+        (void)process_fail_with(self, mesh_buf_term(&refused));
     self->requests.roll_back = self->callback == IN_HANDLER;
     self->requests.status = status >= 400 && status <= 599 ? (uint16_t)status : 0;
     return self->actor->class->durable ? MESH_ECRASHED : diagnosis_durable_result(__func__, MESH_ECRASHED);

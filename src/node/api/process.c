@@ -12,6 +12,7 @@
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
+#include "actor/runtime/typed/scratch.h"
 #include "base/util/clock.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
@@ -78,14 +79,19 @@ int mesh_stop(mesh_process *self, mesh_term reason)
     return rc;
 }
 
-/* The `snapshot` callback may also call this to explain its failure, unless the process is already ending. */
+/* A handler that does not return the error crashes too. A typed method's scratch keeps it from replying, and the
+ * request to stop takes a process that is not durable off the fast path. */
 int mesh_crash(mesh_process *self, mesh_term reason)
 {
-    if (self != NULL && check_term_argument(self->runtime, "mesh_crash", "reason", reason) == MESH_OK &&
-        (callback_may(self, OPERATION_REQUEST) || (self->callback == IN_SNAPSHOT && self->coroutine->ending == NULL)))
-        process_set_reason(self, reason);
-    if (self != NULL && callback_may(self, OPERATION_REQUEST)) /* the reason replaces any earlier cause */
-        self->requests.notes = (uint8_t)((self->requests.notes | NOTED_CRASH) & ~NOTED_CAUSE);
+    if (self == NULL)
+        return MESH_ECRASHED;
+    if (check_term_argument(self->runtime, "mesh_crash", "reason", reason) == MESH_OK)
+        (void)process_fail_with(self, reason);
+    if (self->callback == IN_HANDLER) {
+        self->requests.notes |= NOTED_CRASH;
+        self->requests.stop = self->requests.stop || self->coroutine->step == NULL;
+        (void)scratch_of(self->coroutine);
+    }
     return MESH_ECRASHED;
 }
 

@@ -582,9 +582,14 @@ enum fate deliver(struct step *s, struct message *m, const struct delivery_messa
         return step_fail(s, STEP_FAILED_START, m, MESH_EINIT);
     else if (!s->delivery->is_replaced) /* restore may have cancelled it */
         rc = delivery_try(s, m, message, ops, letter);
-    if (rc != MESH_OK)
-        return step_fail(s, STEP_FAILED_ATTEMPT, m, rc);
-    return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
+    if (rc == MESH_OK)
+        return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
+    const enum fate fate = step_fail(s, STEP_FAILED_ATTEMPT, m, rc);
+    /* If the activation continues, a returned post needs a new turn. Other messages have their agenda or their sender.
+     */
+    if (s->phase == STEP_OPEN && message->kind == LETTER_OUTGOING)
+        (void)delivery_postpone(s, ops, letter); /* that cannot fail for this kind */
+    return fate;
 }
 
 /* Not inlined: the span would enlarge the frame of all housekeeping. */

@@ -229,8 +229,7 @@ int signal_link(struct mesh_process *self, const mesh_pid *pid)
     const struct signal signal = {.kind = MESSAGE_LINK, .from = me};
     int rc = signal_relate(rt, pid, &signal, &number);
     if (rc == MESH_ENOPROCESS)
-        rc = signal_answer_self(self, pid,
-                                (struct signal){.kind = MESSAGE_EXIT, .from = number, .by_link = number != 0});
+        rc = signal_answer_self(self, pid, (struct signal){.kind = MESSAGE_EXIT, .from = number, .by_link = true});
     if (rc == MESH_OK && number != 0)
         relation_add(&relations_of(self->actor)->links, number, 0);
     return rc;

@@ -183,6 +183,7 @@ static void timers_note_chain(struct runtime *rt, uint64_t number, struct messag
     const struct coroutine *c = callback_of(rt, number) != IN_RUNTIME ? coroutine_here() : NULL;
     const bool follows = c != NULL && c->current != NULL && c->current->kind == MESSAGE_INFO && c->current->from_timer;
     m->is_chained = timers_series_of(m) == NULL && (follows || (c != NULL && callback_is_start(&c->self)));
+    m->is_of_start = c != NULL && (follows ? c->current->is_of_start : callback_is_start(&c->self));
     if (follows && c->step == NULL)
         c->current->is_chained = false;
 }
@@ -217,6 +218,25 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
     }
     worker_leave(w);
     return rc;
+}
+
+void timers_resend(struct worker *w, const struct message *fired, uint64_t delay_ms)
+{
+    struct runtime *rt = w->runtime;
+    struct message *m = message_get(&rt->messages, &w->messages);
+    if (m == NULL || payload_set(&m->body, m->inline_body, payload_term(&fired->body)) != MESH_OK) {
+        limit_reached(rt->limits, LIMIT_TIMERS);
+        if (m != NULL)
+            message_put(&rt->messages, &w->messages, m);
+        return;
+    }
+    m->kind = MESSAGE_INFO;
+    m->serial = runtime_ref(rt);
+    m->delay_ms = delay_ms;
+    m->is_chained = fired->is_chained;
+    m->is_of_start = fired->is_of_start;
+    backlog_charge_payload(rt, m);
+    timers_start(rt, w, fired->pid, m, clock_now_ns() + delay_ms * 1000000, NULL);
 }
 
 static bool timers_try_signal(struct worker *w, const struct timers_signal *signal)
@@ -334,7 +354,7 @@ static void timers_send_tick(struct worker *w, const struct message *timer)
     }
     tick->kind = MESSAGE_INFO;
     tick->pid = timer->pid;
-    tick->is_chained = false;
+    tick->is_chained = tick->is_of_start = false;
     tick->serial = timer->serial;
     tick->delay_ms = timer->delay_ms;
     tick->deadline.timer.deadline_ns = timer->deadline.timer.deadline_ns;

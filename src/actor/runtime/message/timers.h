@@ -27,6 +27,10 @@ MUST_CHECK int timers_send_after(struct runtime *rt, struct timers_delay delay, 
                                  mesh_timer *timer);
 int timers_cancel(struct runtime *rt, mesh_timer timer);
 
+/* Sends the message of a single timer that has fired once more, after delay_ms. It takes that timer's place, so no
+ * limit applies. Inside the runtime, on the running worker w. */
+void timers_resend(struct worker *w, const struct message *fired, uint64_t delay_ms);
+
 /* Like timers_send_after, for the library's own processes. It ignores the limits, since user code can exhaust them. */
 MUST_CHECK int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term term,
                                      mesh_timer *timer);

@@ -89,8 +89,4 @@ enum callback callback_of(const struct runtime *rt, uint64_t number);
  * rolled back, it also builds the error reply in *refusal. */
 bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal);
 
-/* If bad_value_explains accepts rc, fails only the message m, cancels any requested stop or checkpoint, and returns
- * true. For non-durable processes only. */
-bool bad_value_fail_message(struct coroutine *c, struct message *m, int rc);
-
 #endif

@@ -21,9 +21,10 @@ enum ending_cause {
     ENDING_PASSIVATION,
     ENDING_MOVE,
     ENDING_SHUTDOWN,   /* the node stops, or a node outside a cluster removes the capability */
-    ENDING_LINK_ENDED, /* a linked process has ended in an orderly way (see process_exit_cause) */
+    ENDING_LINK_ENDED, /* a linked process has ended in an orderly way, or this process is typed (process_exit_cause) */
     ENDING_LINK_FAILED,
     ENDING_CRASH,
+    ENDING_TYPED_CRASH, /* the crash of a typed process that has no supervisor (failure.h) */
     ENDING_FAILED_START,
     ENDING_REFUSED_START, /* the process may not start here now, or no longer needs to */
     /* Delivering a saved message has failed, or a snapshot was refused. The saved state and other callers are fine. */

@@ -167,7 +167,7 @@ static const mesh_module *guard_begin_handler(struct guard_run *run, mesh_proces
     if (c->step != NULL)
         run->before = coroutine_step_ops(c)->digest(c->step);
     diagnosis_note_method(c, callback, message);
-    self->requests.notes &= (uint8_t) ~(NOTED_REFUSAL | NOTED_CRASH | NOTED_TIMER | NOTED_CAST);
+    self->requests.notes &= (uint8_t) ~(NOTED_REFUSAL | NOTED_TIMER | NOTED_CAST);
     return module;
 }
 
@@ -175,10 +175,9 @@ static int guard_end_handler(const struct guard_run *run, const mesh_process *se
 {
     struct coroutine *c = self->coroutine;
     const struct process_requests *requests = &self->requests;
-    if ((guard_end(run, rc) != MESH_OK && rc != MESH_EREPLIED) || requests->roll_back || requests->forget)
+    if ((guard_end(run, rc) != MESH_OK && rc != MESH_EREPLIED) || requests->roll_back || requests->forget ||
+        (requests->notes & NOTED_CRASH) != 0)
         return rc;
-    if ((requests->notes & NOTED_CRASH) != 0 && !requests->stop)
-        hazard_report(c, HAZARD_COMMITTED_CRASH, NULL);
     const bool has_changed = c->step != NULL &&
                              (requests->notes & (NOTED_REFUSAL | NOTED_TIMER | NOTED_CAST | NOTED_CAUSE)) != 0 &&
                              coroutine_step_ops(c)->has_changed(c->step, &run->before);

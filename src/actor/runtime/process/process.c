@@ -17,6 +17,7 @@
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/failure.h"
 #include "actor/runtime/process/lru.h"
 #include "actor/runtime/process/overload.h"
 #include "actor/runtime/process/process_activation.h"
@@ -124,10 +125,12 @@ static OFF_PATH int process_note_failure(struct coroutine *c, const struct messa
     return rc;
 }
 
-/* Returns a handler's result. If its durable step has already failed or was rolled back, returns an error instead. */
+/* Returns a handler's result, or an error if its durable step has failed or was rolled back, or it has asked to crash.
+ */
 static ON_PATH int process_result_of(struct coroutine *c, const struct message *m, const mesh_term *term, int rc)
 {
-    if (__builtin_expect(c->step != NULL, 0) && (c->step->void_error != MESH_OK || c->self.requests.roll_back))
+    if (__builtin_expect(c->step != NULL, 0) &&
+        (c->step->void_error != MESH_OK || c->self.requests.roll_back || (c->self.requests.notes & NOTED_CRASH) != 0))
         rc = c->step->void_error != MESH_OK ? c->step->void_error : MESH_ECRASHED;
     return __builtin_expect(rc == MESH_OK, 1) ? rc : process_note_failure(c, m, term, rc);
 }
@@ -164,34 +167,13 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     return process_result_of(c, m, &term, process_run_one_way(w, c, a, m, term));
 }
 
-/* Returns true if a handler's error does not crash the process. MESH_EREPLIED (the caller gave up) never does. A
- * non-durable process also survives a client's invalid value, and an interruption because it is ending: only the
- * message fails, and the state is kept. A durable process discards its step instead. */
-static OFF_PATH bool process_excuse(struct coroutine *c, struct actor *a, struct message *m, int rc)
-{
-    const mesh_term term = payload_term(&m->body);
-    (void)process_note_failure(c, m, &term, rc); /* the fast path has not recorded the failure yet */
-    if (!a->class->durable && bad_value_fail_message(c, m, rc))
-        return true;
-    if (a->class->durable || !ending_excuses(c, rc))
-        return rc == MESH_EREPLIED;
-    uint8_t space[MESSAGE_INLINE];
-    const bool is_lost = m->kind == MESSAGE_CAST && m->code == CAST_TOO_LATE;
-    process_log(c->self.runtime, MESH_LOG_WARN, "handler interrupted; its state is kept", a,
-                process_reason_of(c, rc, space));
-    process_discard(c->worker, a->class, m, is_lost ? DISCARD_INTERRUPTED : DISCARD_EXCUSED, is_lost ? rc : MESH_OK);
-    /* Cancel a requested stop, which would delete the state, unless the process has yet to accept any client. */
-    c->self.requests.stop = c->self.requests.stop && actor_is_tentative(a);
-    if (m->kind == MESSAGE_CALL)
-        ticket_fail(c->self.runtime, c->worker, m, MESH_ENOREPLY, (mesh_term){0});
-    return true;
-}
-
-/* Carries out the handler's request for a snapshot or a stop. */
+/* Carries out the handler's request for a snapshot or a stop, or for a crash whose error it has not returned. */
 __attribute__((noinline)) static enum fate process_checkpoint_or_stop(struct coroutine *c, struct actor *a)
 {
     const struct state_ops *kind = a->class->state_ops;
     const bool checkpoint = c->self.requests.checkpoint;
+    if ((c->self.requests.notes & NOTED_CRASH) != 0)
+        return process_crash(c, NULL, MESH_ECRASHED);
     c->self.requests.checkpoint = false;
     if (checkpoint && kind->save != NULL)
         (void)kind->save(c, a, c->self.requests.stop);
@@ -217,12 +199,19 @@ static ON_PATH enum fate process_apply_requests(struct coroutine *c, struct acto
     return process_has_requests(c) && fate == ACTOR_KEPT ? process_checkpoint_or_stop(c, a) : fate;
 }
 
+static OFF_PATH enum fate process_after_error(struct coroutine *c, struct actor *a, struct message *m, int rc)
+{
+    const mesh_term term = payload_term(&m->body);
+    (void)process_note_failure(c, m, &term, rc); /* the fast path has not recorded the failure yet */
+    return process_apply_requests(c, a, failure_handle(c, m, rc));
+}
+
 ON_PATH enum fate process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m,
                                         int rc)
 {
     struct worker *w = c->worker;
-    if (__builtin_expect(rc != MESH_OK, 0) && !process_excuse(c, a, m, rc))
-        return process_crash(c, m, rc);
+    if (__builtin_expect(rc != MESH_OK, 0))
+        return process_after_error(c, a, m, rc);
     deferred_reply_on_return(rt, w, a, m);
     return process_apply_requests(c, a, ACTOR_KEPT);
 }

@@ -13,9 +13,16 @@
  * actor, and has lost ownership on return. */
 void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct message *first);
 
-/* Returns the cause for which the MESSAGE_EXIT m ends the process a. A linked process's end is *orderly* if it only
- * moved, was passivated or rolled back, or if its node stopped. An orderly end does not interrupt a's handler. */
-enum ending_cause process_exit_cause(const struct actor *a, const struct message *m);
+/* Whether the MESSAGE_EXIT m tells a of the *orderly* end of a linked process: that has only moved, was passivated or
+ * rolled back, or its node has stopped. :noproc counts too, since a new link may have just missed such an end. An
+ * orderly end does not interrupt a's handler. Any thread. */
+bool process_exit_is_orderly(const struct actor *a, const struct message *m);
+
+/* Returns the cause for which the MESSAGE_EXIT m ends the process a. Owner only. */
+enum ending_cause process_exit_cause(struct actor *a, const struct message *m);
+
+/* Whether the MESSAGE_EXIT m has come over a link that a still has, or that could not be made. Owner only. */
+bool process_exit_is_linked(const struct actor *a, const struct message *m);
 
 /* Returns the first queued exit signal that will end the process, or NULL. Owner only. */
 const struct message *process_find_exit(struct actor *a);

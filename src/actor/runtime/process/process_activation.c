@@ -20,6 +20,7 @@
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/failure.h"
 #include "actor/runtime/process/overload.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/relations.h"
@@ -77,6 +78,8 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
     spin_unlock(&local->lock);
     if (!free_to_start)
         return MESH_EMOVED;
+    if (!m->by_pid && failure_is_isolated(a)) /* m was accepted before the crash, and must not be lost by it */
+        return MESH_OK;
     return backoff_refuses(&rt->backoff, class_index_of(a->class), (mesh_bytes){actor_id(a), a->id_len}, w->now_ns)
                ? MESH_EBACKOFF
                : MESH_OK;
@@ -420,6 +423,16 @@ int process_set_reason(mesh_process *self, mesh_term reason)
     return payload_set(&self->reason, self->reason_space, reason);
 }
 
+int process_fail_with(mesh_process *self, mesh_term reason)
+{
+    const bool may_request = callback_may(self, OPERATION_REQUEST);
+    if (may_request || (self->callback == IN_SNAPSHOT && self->coroutine->ending == NULL))
+        (void)process_set_reason(self, reason); /* without memory, the reason is the error's name */
+    if (may_request)                            /* the reason replaces any earlier cause */
+        self->requests.notes &= (uint8_t)~NOTED_CAUSE;
+    return MESH_ECRASHED;
+}
+
 OFF_PATH void process_blame(mesh_process *self, const char *stage, int error, const char *detail)
 {
     if (self->reason.data != NULL)
@@ -431,22 +444,29 @@ OFF_PATH void process_blame(mesh_process *self, const char *stage, int error, co
         (void)process_set_reason(self, mesh_buf_term(&reason));
 }
 
+void process_note_reason(struct coroutine *c, int error, mesh_term reason)
+{
+    struct actor *a = c->self.actor;
+    char printed[CRASH_REASON_SIZE];
+    tracing_fail(c, error, reason);
+    crash_groups_note(c->self.runtime->crash_groups, a->class, (mesh_bytes){actor_id(a), a->id_len},
+                      mesh_inspect_text(reason, printed, sizeof printed), c->worker->now_ns);
+}
+
 void process_report_crash(struct coroutine *c, const struct process_ending *e)
 {
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
     const mesh_bytes id = {actor_id(a), a->id_len};
     const uint64_t now_ns = c->worker->now_ns;
-    char printed[CRASH_REASON_SIZE];
-    tracing_fail(c, e->started ? MESH_ECRASHED : MESH_EINIT, e->reason);
-    crash_groups_note(rt->crash_groups, a->class, id, mesh_inspect_text(e->reason, printed, sizeof printed), now_ns);
+    process_note_reason(c, e->started ? MESH_ECRASHED : MESH_EINIT, e->reason);
     if (e->cause == ENDING_FAILED_START && c->load_failed) { /* the store has logged the failure, at a bounded rate */
         backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, now_ns);
         return;
     }
     if (e->failed != NULL && e->failed->conflict) /* a failed merge, which the node retries: back off briefly */
         backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, now_ns);
-    else if (ending_rules[e->cause].error != MESH_OK)
+    else if (ending_rules[e->cause].error != MESH_OK || (e->cause == ENDING_TYPED_CRASH && !process_has_messages(a)))
         backoff_note(&rt->backoff, class_index_of(a->class), id, now_ns);
     if (e->started)
         diagnosis_log(c, &rt->log_crashes, "process crashed", e->reason);
@@ -473,7 +493,9 @@ struct process_ending process_note_interruption(struct coroutine *c, int rc, uin
 struct process_ending process_note_crash(struct coroutine *c, struct message *m, int rc, uint8_t space[MESSAGE_INLINE])
 {
     const struct class *class = c->self.actor->class;
-    struct process_ending e = {.cause = ENDING_CRASH, .reason = process_reason_of(c, rc, space), .started = true};
+    struct process_ending e = {.cause = failure_is_isolated(c->self.actor) ? ENDING_TYPED_CRASH : ENDING_CRASH,
+                               .reason = process_reason_of(c, rc, space),
+                               .started = true};
     if (m != NULL && ending_excuses(c, rc))
         e = process_note_interruption(c, rc, space);
     else

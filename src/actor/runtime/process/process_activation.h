@@ -82,7 +82,11 @@ struct process_ending process_note_failed_start(struct coroutine *c, struct mess
 /* Logs that a move, stop or exit has interrupted a durable step with the error rc. Returns how the process ends. */
 struct process_ending process_note_interruption(struct coroutine *c, int rc, uint8_t space[MESSAGE_INLINE]);
 
-/* Logs and traces a crash. A crash that fails the queued calls also counts towards the restart back-off. */
+/* Traces a failure with this error, and adds its reason to the crash groups. */
+void process_note_reason(struct coroutine *c, int error, mesh_term reason);
+
+/* Logs and traces a crash. It counts towards the restart back-off, unless that would refuse messages that wait for the
+ * next activation. */
 void process_report_crash(struct coroutine *c, const struct process_ending *e);
 
 /* Puts a signal at the front of an ending process's mailbox, so that the process restarts. body must be static. Returns
@@ -114,6 +118,10 @@ mesh_term process_reason_of(struct coroutine *c, int rc, uint8_t space[MESSAGE_I
 
 /* Replaces the process's exit reason with a copy of `reason`. Fails with MESH_ENOMEM. */
 int process_set_reason(mesh_process *self, mesh_term reason);
+
+/* Sets the reason for the failure of the running callback, and returns MESH_ECRASHED for it to return. Unlike
+ * mesh_crash, it asks for no crash. `snapshot` may call it too, unless the process is already ending. User code. */
+int process_fail_with(mesh_process *self, mesh_term reason);
 
 /* Sets the reason for the failure of a stage such as "restore", unless the module has given one: {stage, error name},
  * or {stage, {error name, detail}} if detail is not NULL. Without memory, the reason stays the error's name. */

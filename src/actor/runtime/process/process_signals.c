@@ -8,6 +8,7 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/process/failure.h"
 #include "actor/runtime/process/lru.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
@@ -45,7 +46,7 @@ static int process_run_info(struct worker *w, struct coroutine *c, struct actor 
         rc = process_build_info(w->runtime, m, term_nil(), &info);
     if (rc == MESH_OK)
         rc = process_run_handler(w, c, a, m, mesh_buf_term(&info));
-    return rc; /* an error crashes the process, which could otherwise wait forever for this DOWN or EXIT */
+    return rc; /* the error must be reported, since the process may wait forever for this DOWN or EXIT */
 }
 
 /* ---- Requests to end ---- */
@@ -138,22 +139,30 @@ static bool process_is_of_parent(const struct actor *a, const struct message *m)
            mesh_term_equal(payload_term(&m->init_arg), (mesh_term){parent->bytes, parent->len, NULL});
 }
 
-enum ending_cause process_exit_cause(const struct actor *a, const struct message *m)
+bool process_exit_is_orderly(const struct actor *a, const struct message *m)
 {
     mesh_reader r = mesh_reader_of(payload_term(&m->body));
+    return m->by_link && !a->class->capability->supervised &&
+           (mesh_read_atom_named(&r, "shutdown") == MESH_OK || mesh_read_atom_named(&r, "passivate") == MESH_OK ||
+            mesh_read_atom_named(&r, "rolled_back") == MESH_OK || mesh_read_atom_named(&r, "noproc") == MESH_OK);
+}
+
+enum ending_cause process_exit_cause(struct actor *a, const struct message *m)
+{
     if (!m->by_link || a->class->capability->supervised)
         return ENDING_EXIT;
-    const bool is_orderly = mesh_read_atom_named(&r, "shutdown") == MESH_OK ||
-                            mesh_read_atom_named(&r, "passivate") == MESH_OK ||
-                            mesh_read_atom_named(&r, "rolled_back") == MESH_OK;
-    return is_orderly ? ENDING_LINK_ENDED : ENDING_LINK_FAILED;
+    return process_exit_is_orderly(a, m) || failure_is_isolated(a) ? ENDING_LINK_ENDED : ENDING_LINK_FAILED;
+}
+
+bool process_exit_is_linked(const struct actor *a, const struct message *m)
+{
+    return m->by_link && (m->from == 0 || (a->relations != NULL && relation_has(&a->relations->links, m->from, 0)));
 }
 
 static bool process_ends_by(const struct actor *a, const struct message *signal)
 {
-    const bool traps = actor_has_flag(a, ACTOR_TRAPS);
-    const bool is_linked = a->relations != NULL && relation_has(&a->relations->links, signal->from, 0);
-    return signal->interrupts || (!traps && is_linked && process_exit_cause(a, signal) == ENDING_LINK_ENDED);
+    return signal->interrupts ||
+           (!actor_has_flag(a, ACTOR_TRAPS) && process_exit_is_linked(a, signal) && process_exit_is_orderly(a, signal));
 }
 
 const struct message *process_find_exit(struct actor *a)
@@ -174,7 +183,8 @@ mesh_term process_exit_reason(const struct message *m, uint8_t space[MESSAGE_INL
 static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                      struct message *m)
 {
-    bool linked = !m->by_link || (a->relations != NULL && relation_remove(&a->relations->links, m->from, 0));
+    bool linked =
+        !m->by_link || m->from == 0 || (a->relations != NULL && relation_remove(&a->relations->links, m->from, 0));
     bool traps = linked && actor_has_flag(a, ACTOR_TRAPS), obeys = traps && process_is_of_parent(a, m);
     bool is_info = traps && !obeys && m->code != EXIT_KILL && m->code != EXIT_PARENT;
     bool ends = linked && !is_info && (obeys || m->code != EXIT_NORMAL);

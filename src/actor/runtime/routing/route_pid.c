@@ -67,7 +67,7 @@ static bool route_is_interrupting(const struct message *m)
 static bool route_exit_interrupts(const struct actor *a, const struct message *m)
 {
     const bool traps = actor_has_flag(a, ACTOR_TRAPS);
-    return m->code == EXIT_PLAIN ? !traps && process_exit_cause(a, m) != ENDING_LINK_ENDED : m->code != EXIT_NORMAL;
+    return m->code == EXIT_PLAIN ? !traps && !process_exit_is_orderly(a, m) : m->code != EXIT_NORMAL;
 }
 
 /* Interrupts the suspended handler of a process that must end. Under the stripe lock. This sets the flag and then reads
@@ -91,8 +91,7 @@ static bool route_any_is_interrupting(const struct actor *a, const struct messag
 {
     for (; !inbox_is_empty(m); m = (const struct message *)m->item.next)
         if (m->kind == MESSAGE_SHUTDOWN ||
-            (route_is_interrupting(m) && route_exit_interrupts(a, m) &&
-             (!m->by_link || (a->relations != NULL && relation_has(&a->relations->links, m->from, 0)))))
+            (route_is_interrupting(m) && route_exit_interrupts(a, m) && (!m->by_link || process_exit_is_linked(a, m))))
             return true;
     return false;
 }

@@ -2,7 +2,7 @@
  * its refusals (mesh/cpp_support.h). They run as user code.
  *
  * A method's result is encoded before the state is copied, since it may point into the block that the copy replaces.
- * The reply follows the copy, which may still crash the process. */
+ * The reply follows the copy, which may still fail the message. */
 #include "actor/runtime/typed/typed_state.h"
 
 #include <mesh/cpp_support.h>
@@ -13,6 +13,7 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/containers/arena.h"
@@ -22,7 +23,7 @@
 #include "base/term/local_buf.h"
 
 enum {
-    METHODS_NONE = -1,         /* returned instead of an error: the message names no method */
+    METHODS_NONE = INT32_MIN,  /* returned instead of an error: the message names no method. A method may return -1 */
     METHODS_FRAME_BYTES = 192, /* the largest frame of arguments, with their strings, that is kept on the stack */
     METHODS_UNSET = 0xa5, /* with guard_states, a result is first filled with this byte, to detect that it is not set */
     METHODS_NEAR = 2048   /* an int32 this close to the fill counts as unset (false positives: 1 in a million) */
@@ -50,11 +51,13 @@ static ON_PATH int methods_serve(const mesh_method *method, mesh_process *self, 
 
 /* ---- The end of a method ---- */
 
-/* Returns MESH_OK, MESH_EREFUSED if the method itself has refused, or the error that crashes its process. A refusal by
+/* Returns MESH_OK, MESH_EREFUSED if the method itself has refused, or the error that fails its message. A refusal by
  * a process that the method has called is not passed on, because its reason may be private. */
 static OFF_PATH int methods_outcome(mesh_process *self, int rc)
 {
     const struct scratch *s = scratch_of(self->coroutine);
+    if ((self->requests.notes & NOTED_CRASH) != 0)
+        return MESH_ECRASHED;
     if (rc == MESH_EREFUSED && s->refusal.len == 0)
         return mesh_cpp_crash(self, "refused", &s->callee_refusal, NULL);
     if (rc != MESH_OK || self->requests.roll_back)
@@ -382,6 +385,6 @@ int methods_handle_info(mesh_process *self, void *state, mesh_term info)
     if (has_handler)
         return typed_state_handle_info(self, state, info);
     if (is_saved && !is_reminder) /* an unhandled returned post or fetch result is kept as a dead letter */
-        return mesh_crash(self, info);
+        return process_fail_with(self, info);
     return mesh_cpp_is_left(info) ? MESH_OK : mesh_cpp_reject(self, NULL, call.message, NULL);
 }

@@ -9,11 +9,13 @@
 #include <mesh/messages.h>
 
 #include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/containers/arena.h"
 #include "base/containers/stack.h"
 #include "base/term/fields/memory.h"
+#include "base/term/local_buf.h"
 #include "base/term/pattern.h"
 #include "base/util/log/log.h"
 
@@ -150,7 +152,9 @@ mesh_bytes pointers_dead_stack(const struct coroutine *c, const void *frame)
 
 int pointers_crash(struct coroutine *c, const char *name)
 {
-    return mesh_crashf(&c->self, "{:points_to_local_variable, ~a}", name);
+    LOCAL_BUF(reason);
+    const int rc = mesh_build(&reason, "{:points_to_local_variable, ~a}", name);
+    return rc == MESH_OK ? process_fail_with(&c->self, mesh_buf_term(&reason)) : rc;
 }
 
 int pointers_check_result(struct coroutine *c, const mesh_field *row, void *result, mesh_bytes dead)

@@ -53,7 +53,8 @@ void typed_state_end_reading(mesh_process *self, void *state)
         guard_report_overrun(self->actor, fields_size(module->declared.fields));
 }
 
-/* If the callback has asked for a crash (MESH_ECRASHED), its reason takes precedence over an error of the copy. */
+/* A copy that fails has cleared the state, which only a crash can repair. A dangling pointer has cost only its member,
+ * and the callback's own reason (MESH_ECRASHED) takes precedence over that. */
 int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
 {
     const struct module *module = actor_module(self->actor);
@@ -64,10 +65,9 @@ int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
     if ((module->pointers & FIELDS_COPIED) == 0)
         return rc;
     const int error = fields_keep_state(module->declared.fields, state, dead, &dangling);
-    if ((error == MESH_OK && dangling == NULL) || rc == MESH_ECRASHED)
-        return rc;
-    return error != MESH_OK ? mesh_crashf(self, "~a", mesh_error_name(error))
-                            : pointers_crash(self->coroutine, dangling);
+    if (error != MESH_OK)
+        return mesh_crash(self, process_atom_term(mesh_error_name(error), (uint8_t[MESSAGE_INLINE]){0}));
+    return dangling == NULL || rc == MESH_ECRASHED ? rc : pointers_crash(self->coroutine, dangling);
 }
 
 /* Runs a callback of the module, which may be NULL. */
@@ -112,7 +112,7 @@ static int typed_state_init(mesh_process *self, void *state, mesh_term init_arg)
     return rc;
 }
 
-/* In a durable step the failure crashes the process, and its callers get the reason. Elsewhere it is only logged. */
+/* In a durable step the failure fails the message, and its caller gets the reason. Elsewhere it is only logged. */
 void typed_state_report_text(mesh_process *self, int rc, const char *problem)
 {
     if (self->coroutine->step != NULL && self->coroutine->ending == NULL) {

@@ -19,7 +19,7 @@ int typed_state_check(const mesh_module *module, mesh_reason *why);
 void typed_state_wrap(mesh_module *ops);
 
 /* Call these around a callback that may change the state. typed_state_end copies what the state points to (memory.h),
- * and returns the callback's result rc, or an error that crashes the process. dead: from pointers_dead_stack. */
+ * and returns the callback's result rc, or an error that fails its message. dead: from pointers_dead_stack. */
 void typed_state_begin(mesh_process *self, void *state);
 int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc);
 
@@ -47,7 +47,7 @@ int methods_handle_info(mesh_process *self, void *state, mesh_term info);
 /* Returns the *dead* part of the stack, below `frame`: the frames of called functions that have since returned. */
 mesh_bytes pointers_dead_stack(const struct coroutine *c, const void *frame);
 
-/* Crashes the process because the named member or result points into the dead stack, and returns that error. */
+/* Fails the callback because the named member or result points into the dead stack, and returns that error. */
 int pointers_crash(struct coroutine *c, const char *name);
 
 /* Checks the result of a method. Returns MESH_OK, or the error of pointers_crash. */

@@ -506,6 +506,7 @@ const struct state_ops state_store_ops = {
     .defer_start = state_store_defer_start,
     .restore = state_restore,
     .save = kind_save,
+    .renew = state_renew,
     .rehearse = state_rehearse,
     .forget = state_forget,
     .is_busy = kind_is_full,

@@ -24,7 +24,7 @@
     COUNTER(COUNT_ACTIVATIONS, activations, "activations_total", "Processes started by init.")                         \
     COUNTER(COUNT_RESTORES, restores, "restores_total", "Processes started from a snapshot.")                          \
     COUNTER(COUNT_PASSIVATIONS, passivations, "passivations_total", "Idle processes passivated.")                      \
-    COUNTER(COUNT_CRASHES, crashes, "crashes_total", "Processes terminated by a handler failure.")                     \
+    COUNTER(COUNT_CRASHES, crashes, "crashes_total", "Crashes, and failed messages of typed actors.")                  \
     COUNTER(COUNT_STOPS, stops, "stops_total", "Processes terminated for other reasons.")                              \
     COUNTER(COUNT_TIMEOUTS, timeouts, "call_timeouts_total", "Calls that timed out.")                                  \
     COUNTER(COUNT_BUSY, busy, "busy_total", "Messages rejected by a full mailbox or an overloaded process.")           \

@@ -28,7 +28,7 @@ static const struct stat_def metrics_of_capability[] = {
     METRICS_STAT(processes, "capability_processes", "Live processes of a capability."),
     METRICS_STAT(calls, "capability_calls_total", "Calls delivered to a process of a capability."),
     METRICS_STAT(casts, "capability_casts_total", "Casts delivered to a process of a capability."),
-    METRICS_STAT(crashes, "capability_crashes_total", "Processes of a capability terminated by a handler failure."),
+    METRICS_STAT(crashes, "capability_crashes_total", "Crashes and failed messages in a capability."),
     METRICS_STAT(timeouts, "capability_call_timeouts_total", "Calls to a capability that timed out."),
 };
 

@@ -7,7 +7,7 @@ static const struct stat_def metrics_module_counters[] = {
     STAT_DEF(mesh_module_stats, calls, "module_calls_total", "Calls delivered to a process of a module."),
     STAT_DEF(mesh_module_stats, casts, "module_casts_total", "Casts delivered to a process of a module."),
     STAT_DEF(mesh_module_stats, infos, "module_infos_total", "Info messages delivered to a process of a module."),
-    STAT_DEF(mesh_module_stats, crashes, "module_crashes_total", "Processes of a module that crashed."),
+    STAT_DEF(mesh_module_stats, crashes, "module_crashes_total", "Crashes and failed messages of a module."),
     STAT_DEF(mesh_module_stats, dropped, "module_dropped_total", "Messages to a module that were dropped."),
     STAT_DEF(mesh_module_stats, failed_attempts, "module_failed_attempts_total",
              "Handlers of a module that failed on a post, returned post, reminder or outcome of a fetch."),

@@ -110,13 +110,15 @@ TEST(a_failure_after_a_partial_save_is_reported)
     till_end();
 }
 
-TEST(a_crash_that_is_not_returned_is_reported)
+TEST(a_crash_that_is_not_returned_is_a_crash)
 {
-    till_begin(till_module(true));
-    assert_string_equal(till_call("{:no_return, {:add, 1}}"), "1");
-    assert_logged(
-        "WARN handler has not returned its crash, so its changes stay method=no_return * hazard=committed_crash *");
-    till_end();
+    for (int is_durable = 0; is_durable < 2; is_durable++) {
+        till_begin(till_module(is_durable));
+        (void)till_call("{:no_return, {:add, 1}}");
+        assert_logged("WARN process crashed * method=no_return*");
+        assert_string_equal(till_call("{:reply, []}"), "0");
+        till_end();
+    }
 }
 
 TEST(a_fetch_that_its_own_handler_ends_is_reported)

@@ -202,21 +202,19 @@ void an_unnamed_reminder_that_replaces_another_is_reported()
         "WARN unnamed reminder cancels a pending one with other arguments method=release * hazard=replaced_reminder *");
 }
 
-void crashes_name_their_method_and_cause()
+void failures_name_their_method_and_cause()
 {
     logged_test test;
     test.add<hall>("Plain", mesh::on_purpose("not_durable"));
     CHECK_TEXT(test.get<hall>("app", "a").try_call(&hall::hold, 1).reason().inspect(), ":MESH_EINVAL");
-    assert_logged("WARN process crashed * method=hold function=mesh_remind why=\"*: add mesh::durable *\"");
-    CHECK(test.connect("ada").request(test.get<hall>("app", "b"), "click").error == MESH_ECRASHED);
-    assert_logged("WARN process crashed * method=click function=mesh_roll_back why=\"*: add mesh::durable *\"");
+    assert_logged("WARN message failed * method=hold function=mesh_remind why=\"*: add mesh::durable *\"");
+    CHECK(test.connect("ada").request(test.get<hall>("app", "b"), "click").status != 0);
     (void)test.connect("ada").request(test.get<hall>("app", "c"), "sign");
-    assert_logged(
-        "WARN process crashed * method=sign function=mesh_secret why=\"this node has no secret hook-key: *\"");
+    assert_logged("WARN message failed * method=sign function=mesh_secret why=\"this node has no secret hook-key: *\"");
     test.add<hall>("Hall", mesh::durable, mesh::on_purpose("refused_message"));
     test.get<hall>("app", "d").call(&hall::hold, 7);
     test.advance(5500ms);
-    assert_logged("WARN process crashed * reason=\"{:cpp_exception, *\" method=release hint=\"catch the exception*\"");
+    assert_logged("WARN message failed * reason=\"{:cpp_exception, *\" method=release hint=\"catch the exception*\"");
     test.strict();
     (void)test.try_call({"app", "Hall", "e"}, mesh::atom("buy"));
     assert_logged("WARN typed actor refused a message * method=buy hint=\"*MESH_METHODS*\"");
@@ -273,7 +271,7 @@ int main()
     unlisted_members_are_reported();
     refuse_commits_and_roll_back_does_not();
     an_unnamed_reminder_that_replaces_another_is_reported();
-    crashes_name_their_method_and_cause();
+    failures_name_their_method_and_cause();
     the_library_knows_which_classes_restore_and_have_a_state();
     return failures != 0;
 }

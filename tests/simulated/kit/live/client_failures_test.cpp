@@ -254,7 +254,9 @@ void expect_room_to_survive(bool is_durable, text way, text value)
     if (goals != 1 || tries != (is_durable ? 0 : 1) || clients != 1)
         fail_msg("%s by %s, durable %d: %d goals, %d tries, %d clients", value.c_str(), way.c_str(), is_durable, goals,
                  tries, clients);
-    assert_int_equal(logged_count("WARN handler failed; message refused *"), 1);
+    const bool is_of_client = way == "event" || way == "join" || way == "leave" || way == "hook";
+    assert_int_equal(logged_count(is_of_client ? "WARN handler failed; message refused *" : "WARN message failed *"),
+                     1);
 }
 
 void a_bad_value_fails_only_its_message(void **)
@@ -399,7 +401,7 @@ void expect_ticks_to_continue(bool is_durable)
     ticks = failing_tick;
     test.advance(2200ms);
     assert_int_equal(ticks, failing_tick + 2);
-    assert_int_equal(clients, is_durable || rearms_first);
+    assert_int_equal(clients, 1);
 }
 
 template <bool is_durable> void a_bad_value_does_not_end_a_chain_of_timers(void **)
@@ -496,7 +498,7 @@ void expect_timer_to_continue(int error, text way)
     test.advance(3500ms);
     assert_int_equal(ticks, 3);
     assert_int_equal(one.call(&meter::look), 0);
-    assert_int_equal(logged_count("WARN handler failed; message refused *"), 1);
+    assert_int_equal(logged_count("WARN message failed *"), 1);
 }
 
 void a_bad_value_in_a_plain_request_ends_no_timer(void **)

@@ -285,7 +285,7 @@ TEST(a_second_method_for_events_is_refused)
     prepare(test, true);
     assert_string_equal(mesh_test_call(test.node_ref::get(), "c", "Reader", "ada", "{:stream, \"both\"}"),
                         "MESH_ECRASHED");
-    assert_logged("WARN process crashed * reason=*MESH_EINVAL*");
+    assert_logged("WARN message failed * reason=*MESH_EINVAL*");
     assert_true(!test.next_fetch());
 }
 
@@ -481,22 +481,22 @@ TEST(a_refused_fetch_of_any_caller_leaves_the_open_one_alone)
     assert_string_equal(ada.call(&first::take).c_str(), "/pay 42 1;");
 }
 
-TEST(an_event_without_its_method_fails_the_attempt)
+TEST(an_event_without_its_method_fails_only_itself)
 {
     mesh::test test(options());
     prepare(test, false).call(&first::stream, "json");
     const mesh::test_fetch request = test.next_fetch();
     test.replace<deaf>("Reader");
     request.event(R"({"n":1})");
-    assert_logged("WARN process crashed *:unknown_method*:json*");
-    assert_false(request.is_open());
+    assert_logged("WARN message failed *:unknown_method*:json*");
+    assert_true(request.is_open());
 }
 
 TEST(a_nul_is_refused)
 {
     mesh::test test(options());
     assert_true(!prepare(test, false).try_call(&first::whole, std::string("/a\0/b", 5)));
-    assert_logged("WARN process crashed *MESH_EBADURL*");
+    assert_logged("WARN message failed *MESH_EBADURL*");
     assert_true(!test.next_fetch());
 }
 

@@ -476,11 +476,10 @@ static void assert_crash(const char *how, const char *reason)
     assert_int_equal(mesh_invoke(node, &ada, &reply, cart_err, how, NULL), MESH_ECRASHED);
     assert_string_equal(mesh_inspect_text(reply.value, text, sizeof text), reason);
     mesh_result_release(&reply);
-    mesh_test_advance(60000); /* the back-off */
     assert_cart("{:count, 0}", "5");
 }
 
-TEST(a_method_that_would_lose_data_crashes)
+TEST(a_method_that_would_lose_data_fails)
 {
     assert_cart("{:count, 5}", "5");
     assert_crash("local", "{:points_to_local_variable, :owner}");
@@ -492,7 +491,7 @@ TEST(a_method_that_would_lose_data_crashes)
     assert_crash("broadcast", ":MESH_EBADNAME");
     assert_cart("{:err, \"checked post\"}", "{:error, :no_id}");
     assert_cart("{:divide, 1, 0}", "MESH_ECRASHED");
-    assert_logged("WARN process crashed*bad_result*NaN*");
+    assert_logged("WARN message failed*bad_result*NaN*");
 }
 
 /* Short ones have a shortcut on both sides, unless the node checks its handlers. */

@@ -57,25 +57,21 @@ int step_return_error(struct script_step *s, int error)
     return error;
 }
 
-/* A typed process may put an error down to a client's value, and then fails only the message. */
-static bool may_blame_client(const struct script_step *s)
-{
-    return journals_is_typed(s->process) && (run.has[USES_CLIENTS] || (s->op != NULL && op_is_public(s->op)));
-}
-
 /* A half-made change stays with a state that survives. */
 int step_pass_on(struct script_step *s, int error)
 {
     const int rc = error != MESH_OK ? error : MESH_EINVAL;
-    const enum verdict verdict = verdict_on_error(s->self, rc, history.processes[s->process].may_be_signalled);
+    enum verdict verdict = verdict_on_error(s->self, rc, history.processes[s->process].may_be_signalled);
     if (error != MESH_OK)
         run_note(USES_RETURNED_ERRORS);
     if (verdict != VERDICT_SURVIVES)
         run_note(FAULT_BUGS);
-    /* The refusal undoes a durable step, and terminate then gets the error, during an ending too. */
-    custody_on_error(s->process, s->self, rc, may_blame_client(s) && is_durable(s->process) ? VERDICT_EITHER : verdict);
-    version_at(*s->state)->is_boundary |=
-        (verdict != VERDICT_CRASHES || may_blame_client(s)) && !is_durable(s->process);
+    /* A typed process survives every error. But a durable one may end with it, if its step cannot be undone in place.
+     */
+    if (journals_is_typed(s->process))
+        verdict = is_durable(s->process) ? VERDICT_EITHER : VERDICT_SURVIVES;
+    custody_on_error(s->process, s->self, rc, verdict);
+    version_at(*s->state)->is_boundary |= verdict != VERDICT_CRASHES && !is_durable(s->process);
     return step_return_error(s, rc);
 }
 

@@ -100,7 +100,7 @@ void custody_on_terminate(int who, const mesh_process *self, mesh_term reason)
     p->is_running = false;
     if (mesh_match(reason, "~a", &atom) != MESH_OK || atom.len < 5 || memcmp(atom.data, "MESH_", 5) != 0)
         return;
-    EXPECT(p->survived_error == MESH_OK, "%s has crashed with %s, which its ending excuses", custody_name(who),
+    EXPECT(p->survived_error == MESH_OK, "%s has crashed with %s, which it must survive", custody_name(who),
            mesh_error_name(p->survived_error));
     custody_excuse(who, mesh_test_now_ms());
 }

@@ -668,7 +668,7 @@ void saved_messages_without_a_method()
     w.kill(node);
     logged.clear();
     mesh_test_advance(600000);
-    const std::size_t attempts = times_logged("process crashed");
+    const std::size_t attempts = times_logged("message failed");
     CHECK(attempts > 3 && attempts < 15 && times_logged("{:refused, {:unknown_method, :move}}") >= attempts);
     w.kill(old);
     const mesh::node_ref next = w.start(add_v2);

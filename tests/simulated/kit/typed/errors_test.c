@@ -1,0 +1,454 @@
+/* An error of a typed C actor fails its message, and nothing else. Each case runs with and without a store, and on a
+ * node that is reloadable and one that is not, since those replace a state differently. */
+#include <mesh/actor.h>
+#include <mesh_test.h>
+
+#include "support/check.h"
+#include "support/fixtures/setup.h"
+#include "support/logged.h"
+
+struct purse {
+    int coins, ticks;
+    const char *label;
+    char code[4];
+};
+MESH_FIELDS(purse, coins, ticks, label, code);
+MESH_METHODS(purse, "Purse", (int, add, (int)), (int, ticks, (void), const), (void, decline, (void)),
+             (void, fail, (mesh_process *, const char *)), (const char *, dump, (void)),
+             (void, crash, (mesh_process *, bool)), (void, later, (mesh_process *, int)),
+             (void, tick, (mesh_process *)), (void, follow, (mesh_process *, bool)),
+             (void, defer_failure, (mesh_process *, bool)), (void, flaky, (void)), (void, spoil, (void)),
+             (void, enter, (mesh_process *, mesh_client, bool)));
+
+static const mesh_request ada = {.capability = "c", .module = "Purse", .id = {"ada", 3}};
+static const mesh_request bob = {.capability = "c", .module = "Purse", .id = {"bob", 3}};
+static mesh_node *node;
+static bool is_durable;
+static int failures_left, restores, leaves;
+static int first_tick_ms; /* the delay of the timer that a start sets, or -1 */
+static bool restore_fails;
+
+/* ---- The module ---- */
+
+int purse_add(struct purse *p, int coins, int *total)
+{
+    *total = p->coins += coins;
+    return MESH_OK;
+}
+
+int purse_ticks(const struct purse *p, int *ticks)
+{
+    *ticks = p->ticks;
+    return MESH_OK;
+}
+
+int purse_decline(struct purse *p)
+{
+    (void)p;
+    return mesh_refusef(409, ":empty");
+}
+
+/* Adds 100 coins, and then fails in the named way. */
+int purse_fail(struct purse *p, mesh_process *self, const char *how)
+{
+    p->coins += 100;
+    p->label = how;
+    if (strcmp(how, "callee") == 0)
+        return mesh_invoke(node, &bob, NULL, purse_decline);
+    if (strcmp(how, "unreturned") == 0)
+        return (void)mesh_refusef(400, ":no"), MESH_OK;
+    if (strcmp(how, "effect") == 0)
+        return (void)mesh_table_put(self, "", mesh_str("key"), mesh_constant("1")), MESH_OK;
+    if (strcmp(how, "stop") == 0)
+        (void)mesh_stop(self, (mesh_term){0});
+    if (strcmp(how, "roll_back") == 0)
+        return mesh_roll_backf(self, 409, ":no");
+    return strcmp(how, "timeout") == 0 ? MESH_ETIMEOUT : strcmp(how, "number") == 0 ? -1 : MESH_EINVAL;
+}
+
+int purse_dump(struct purse *p, const char **text)
+{
+    p->coins += 100;
+    *text = mesh_textf("%*s", 1 << 17, "");
+    return MESH_OK;
+}
+
+int purse_crash(struct purse *p, mesh_process *self, bool returns)
+{
+    p->coins += 100;
+    const int rc = mesh_crashf(self, ":broken");
+    return returns ? rc : MESH_OK;
+}
+
+static int set_timer(mesh_process *self, int delay_ms, const char *message)
+{
+    mesh_pid me;
+    mesh_self(self, &me);
+    return mesh_send_afterf(node, (uint64_t)delay_ms, &me, NULL, "~a", message);
+}
+
+int purse_later(struct purse *p, mesh_process *self, int delay_ms)
+{
+    (void)p;
+    return set_timer(self, delay_ms, "flaky");
+}
+
+int purse_flaky(struct purse *p)
+{
+    p->ticks++;
+    return failures_left-- > 0 ? MESH_ETIMEOUT : MESH_OK;
+}
+
+int purse_tick(struct purse *p, mesh_process *self)
+{
+    if (failures_left-- > 0)
+        return MESH_ETIMEOUT;
+    p->ticks++;
+    return set_timer(self, 100, "tick");
+}
+
+/* Links to another purse, which then crashes, or has crashed just before. */
+int purse_follow(struct purse *p, mesh_process *self, bool is_late)
+{
+    mesh_result reply;
+    (void)p;
+    assert_int_equal(mesh_invoke(node, &bob, &reply, purse_add, 0, NULL), MESH_OK);
+    const mesh_pid pid = reply.pid;
+    if (is_late)
+        assert_int_equal(mesh_invoke(node, &bob, NULL, purse_crash, true), MESH_ECRASHED);
+    assert_int_equal(mesh_link(self, &pid), MESH_OK);
+    return is_late ? mesh_invoke(node, &bob, NULL, purse_add, 0, NULL)
+                   : mesh_castf(node, &bob, mesh_message(purse_crash, true));
+}
+
+int purse_defer_failure(struct purse *p, mesh_process *self, bool posts)
+{
+    (void)p;
+    return posts ? mesh_postf(self, &ada, mesh_message(purse_flaky))
+                 : mesh_remindf(self, "r", mesh_now_ms() + 10, 0, mesh_message(purse_flaky));
+}
+
+/* Leaves a text without its end, which no snapshot can hold. */
+int purse_spoil(struct purse *p)
+{
+    memcpy(p->code, "full", sizeof p->code);
+    return MESH_OK;
+}
+
+int purse_enter(struct purse *p, mesh_process *self, mesh_client client, bool fails)
+{
+    (void)p, (void)self, (void)client;
+    return fails ? MESH_ETIMEOUT : MESH_OK;
+}
+
+static int purse_init(mesh_process *self, struct purse *p, mesh_term argument)
+{
+    (void)p, (void)argument;
+    return first_tick_ms >= 0 ? set_timer(self, first_tick_ms, "tick") : MESH_OK;
+}
+
+static int purse_restore(mesh_process *self, struct purse *p, mesh_term snapshot)
+{
+    restores++;
+    return restore_fails ? MESH_EINVAL : purse_init(self, p, snapshot);
+}
+
+/* Accepts a join whose parameter is true, and fails on everything else. */
+static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self;
+    if (mesh_match(message, "{:join, _, true}") == MESH_OK)
+        return mesh_replyf(from, "{:ok, %{}}");
+    ((struct purse *)state)->coins += 100;
+    return MESH_ETIMEOUT;
+}
+
+static int handle_info(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self, (void)state;
+    leaves += mesh_match(message, "{:left, _}") == MESH_OK;
+    return MESH_OK;
+}
+
+MESH_ACTOR(purse, .init = purse_init, .restore = purse_restore, .handle_call = handle_call, .handle_info = handle_info);
+
+/* ---- Helpers ---- */
+
+enum { SETUPS = 4 };
+
+static void begin_with(int setup, mesh_module module)
+{
+    mesh_test_begin(1);
+    logged_clear();
+    is_durable = setup % 2 == 1;
+    failures_left = restores = leaves = 0;
+    first_tick_ms = -1;
+    restore_fails = false;
+    if (is_durable)
+        module.durable = true;
+    node = new_node((mesh_node_options){.name = "a@test",
+                                        .log = logged_sink,
+                                        .reloadable = setup >= 2,
+                                        .max_message = 1 << 16,
+                                        .store = is_durable ? mesh_test_store() : NULL});
+    serve_module(node, &module, "c");
+}
+
+static void begin(int setup)
+{
+    begin_with(setup, purse_module);
+}
+
+static const char *call(const char *message)
+{
+    return mesh_test_call(node, "c", "Purse", "ada", message);
+}
+
+static int coins(void)
+{
+    return atoi(call("{:add, 0}"));
+}
+
+static int ticks(void)
+{
+    return atoi(call(":ticks"));
+}
+
+static void assert_fails(const char *message, const char *reason)
+{
+    mesh_result result;
+    mesh_buf term;
+    char text[128];
+    mesh_buf_init(&term);
+    assert_int_equal(mesh_parse(message, strlen(message), &term, NULL), MESH_OK);
+    assert_int_equal(mesh_callf(node, &ada, &result, "~t", mesh_buf_term(&term)), MESH_ECRASHED);
+    assert_string_equal(mesh_inspect_text(result.value, text, sizeof text), reason);
+    mesh_result_release(&result);
+    mesh_buf_fini(&term);
+}
+
+/* ---- Errors ---- */
+
+TEST(an_error_keeps_the_state_and_the_timers)
+{
+    static const char *const cases[][2] = {
+        {"{:fail, \"invalid\"}", ":MESH_EINVAL"},      {"{:fail, \"timeout\"}", ":MESH_ETIMEOUT"},
+        {"{:fail, \"callee\"}", "{:refused, :empty}"}, {"{:fail, \"unreturned\"}", "{:refusal_not_returned, :no}"},
+        {"{:fail, \"stop\"}", ":MESH_EINVAL"},         {":dump", ":MESH_ETOOBIG"},
+        {":for_handle_call", ":MESH_ETIMEOUT"}};
+    enum { COUNT = sizeof cases / sizeof *cases };
+    for (int setup = 0; setup < SETUPS; setup++) {
+        begin(setup);
+        assert_string_equal(call("{:add, 5}"), "5");
+        assert_string_equal(call("{:later, 1000}"), ":ok");
+        for (size_t i = 0; i < COUNT; i++) {
+            assert_fails(cases[i][0], cases[i][1]);
+            assert_logged("WARN message failed module=Purse capability=c id=\"ada\" reason=\"%s\" *", cases[i][1]);
+        }
+        assert_string_equal(call("{:fail, \"effect\"}"), "MESH_ECRASHED");
+        assert_string_equal(call("{:fail, \"number\"}"), "MESH_ECRASHED");
+        assert_int_equal(stats_of(node).crashes, COUNT + 2);
+        assert_string_equal(call("{:fail, \"roll_back\"}"), "{:error, :no}");
+        assert_int_equal(coins(), is_durable ? 5 : 5 + 100 * (COUNT + 3));
+        mesh_test_advance(1000);
+        assert_int_equal(ticks(), 1);
+        mesh_test_end();
+    }
+}
+
+TEST(queued_messages_outlast_errors_and_crashes)
+{
+    for (int i = 0; i < 2 * SETUPS; i++) {
+        const bool crashes = i >= SETUPS;
+        begin(i % SETUPS);
+        for (int repeat = 0; repeat < 10; repeat++) { /* more than it takes to back off */
+            assert_int_equal(crashes ? mesh_castf(node, &ada, mesh_message(purse_crash, true))
+                                     : mesh_castf(node, &ada, mesh_message(purse_fail, "invalid")),
+                             MESH_OK);
+            assert_int_equal(mesh_castf(node, &ada, mesh_message(purse_add, 1)), MESH_OK);
+        }
+        assert_int_equal(coins(), is_durable ? 10 : crashes ? 1 : 1010);
+        assert_int_equal(stats_of(node).dropped, 0);
+        assert_int_equal(stats_of(node).crashes, 10);
+        mesh_test_end();
+    }
+}
+
+TEST(a_crash_discards_the_state_even_if_it_is_not_returned)
+{
+    for (int i = 0; i < 2 * SETUPS; i++) {
+        begin(i % SETUPS);
+        assert_string_equal(call("{:add, 5}"), "5");
+        assert_fails(i < SETUPS ? "{:crash, true}" : "{:crash, false}", ":broken");
+        assert_logged("WARN process crashed module=Purse * reason=\":broken\" method=crash*");
+        assert_int_equal(coins(), is_durable ? 5 : 0);
+        mesh_test_end();
+    }
+}
+
+TEST(an_id_backs_off_after_crashes_but_not_after_errors)
+{
+    for (int setup = 0; setup < SETUPS; setup++) {
+        begin(setup);
+        for (int repeat = 0; repeat < 10; repeat++)
+            assert_string_equal(call("{:fail, \"invalid\"}"), "MESH_ECRASHED");
+        for (int repeat = 0; repeat < 4; repeat++)
+            assert_string_equal(call("{:crash, true}"), "MESH_ECRASHED");
+        assert_string_equal(call("{:add, 0}"), "MESH_EBACKOFF");
+        mesh_test_end();
+    }
+}
+
+TEST(a_supervised_process_crashes_on_an_error)
+{
+    const mesh_child child = {.id = "purse", .module = "Purse", .name = "purse"};
+    const mesh_supervisor tree = {.size = sizeof tree, .children = &child, .count = 1};
+    const mesh_server server = mesh_server_named("purse", "a@test");
+    mesh_result result;
+    mesh_pid supervisor;
+    begin(0);
+    assert_int_equal(mesh_supervisor_start(node, &tree, &supervisor), MESH_OK);
+    assert_int_equal(mesh_gen_callf(node, &server, 1000, &result, "{:fail, ~s}", "invalid"), MESH_ECRASHED);
+    mesh_result_release(&result);
+    mesh_test_settle();
+    assert_int_equal(mesh_gen_callf(node, &server, 1000, &result, "{:add, 1}"), MESH_OK);
+    assert_int_equal(mesh_match(result.value, "1"), MESH_OK);
+    mesh_result_release(&result);
+    mesh_test_end();
+}
+
+/* ---- Durable processes ---- */
+
+TEST(a_state_that_cannot_be_saved_fails_only_its_message)
+{
+    for (int setup = 1; setup < SETUPS; setup += 2) {
+        begin(setup);
+        assert_string_equal(call("{:add, 5}"), "5");
+        assert_string_equal(call("{:later, 1000}"), ":ok");
+        assert_string_equal(call(":spoil"), "MESH_ECRASHED");
+        assert_logged("WARN message failed * reason=\"{:snapshot, *");
+        mesh_test_advance(1000);
+        assert_int_equal(ticks(), 1);
+        assert_int_equal(coins(), 5);
+        mesh_test_end();
+    }
+}
+
+TEST(a_failed_post_or_reminder_is_repeated_and_keeps_the_timers)
+{
+    for (int i = 0; i < SETUPS; i++) {
+        begin(i | 1);
+        assert_string_equal(call("{:add, 5}"), "5");
+        assert_string_equal(call("{:later, 100000}"), ":ok");
+        failures_left = 2;
+        assert_string_equal(call(i % 2 == 0 ? "{:defer_failure, true}" : "{:defer_failure, false}"), ":ok");
+        mesh_test_advance(90000);
+        assert_int_equal(ticks(), 1);
+        assert_int_equal(logged_count("WARN message failed * reason=\":MESH_ETIMEOUT\" method=flaky*"), 2);
+        assert_int_equal(stats_of(node).failed_attempts, 2);
+        assert_int_equal(stats_of(node).crashes, 2);
+        mesh_test_advance(10000);
+        assert_int_equal(ticks(), 2);
+        mesh_test_end();
+    }
+}
+
+/* ---- Timers ---- */
+
+TEST(a_failed_timer_of_a_method_is_not_repeated)
+{
+    for (int setup = 0; setup < SETUPS; setup++) {
+        begin(setup);
+        assert_string_equal(call("{:add, 5}"), "5");
+        assert_string_equal(call("{:later, 10}"), ":ok");
+        failures_left = 1;
+        mesh_test_advance(10000);
+        assert_int_equal(ticks(), is_durable ? 0 : 1);
+        assert_int_equal(coins(), 5);
+        mesh_test_end();
+    }
+}
+
+TEST(a_chain_of_timers_goes_on_after_a_failure)
+{
+    for (int i = 0; i < 2 * SETUPS; i++) {
+        mesh_module module = purse_module;
+        module.restore = i < SETUPS ? module.restore : NULL;
+        begin_with(i % SETUPS, module);
+        first_tick_ms = 100;
+        assert_string_equal(call("{:add, 5}"), "5");
+        mesh_test_advance(250);
+        failures_left = 3;
+        mesh_test_advance(1000);
+        assert_int_equal(ticks(), 12 - 3);
+        assert_int_equal(restores, i < SETUPS ? 3 : 0);
+        assert_int_equal(coins(), 5);
+        mesh_test_end();
+    }
+}
+
+TEST(a_timer_without_a_delay_does_not_fail_in_a_busy_loop)
+{
+    for (int setup = 0; setup < SETUPS; setup++) {
+        begin(setup);
+        first_tick_ms = 0;
+        failures_left = 1000;
+        assert_string_equal(call("{:add, 5}"), "5");
+        mesh_test_advance(3000);
+        assert_in_range(failures_left, 990, 999);
+        failures_left = 0;
+        assert_int_equal(coins(), 5);
+        mesh_test_advance(2000);
+        assert_true(ticks() > 0);
+        mesh_test_end();
+    }
+}
+
+TEST(a_state_outlasts_a_restore_that_fails_after_a_timer)
+{
+    for (int setup = 0; setup < SETUPS; setup++) {
+        begin(setup);
+        first_tick_ms = 100;
+        assert_string_equal(call("{:add, 5}"), "5");
+        failures_left = 1;
+        restore_fails = true;
+        mesh_test_advance(150);
+        assert_true(restores > 0);
+        restore_fails = false;
+        assert_int_equal(coins(), 5);
+        mesh_test_end();
+    }
+}
+
+/* ---- Links and clients ---- */
+
+TEST(a_process_that_a_link_ends_is_saved)
+{
+    for (int i = 0; i < 2 * SETUPS; i++) {
+        begin(i % SETUPS);
+        assert_string_equal(call("{:add, 5}"), "5");
+        assert_string_equal(call(i < SETUPS ? "{:follow, true}" : "{:follow, false}"), ":ok");
+        mesh_test_settle();
+        assert_int_equal(coins(), 5);
+        assert_int_equal(restores > 0, true);
+        assert_int_equal(logged_count("* hazard=linked_exit *"), 0);
+        mesh_test_end();
+    }
+}
+
+TEST(a_failure_ends_no_join_and_a_failed_join_has_no_leave)
+{
+    for (int setup = 0; setup < SETUPS; setup++) {
+        begin(setup);
+        mesh_test_client *member = mesh_test_connect(node, "m", NULL), *guest = mesh_test_connect(node, "g", NULL);
+        assert_string_equal(mesh_test_client_join(member, "c", "Purse", "ada", "true"), "{:ok, %{}}");
+        assert_string_equal(mesh_test_client_join(guest, "c", "Purse", "ada", "false"), "MESH_ECRASHED");
+        assert_string_equal(mesh_test_client_push(member, "enter", "true"), "MESH_ECRASHED");
+        assert_string_equal(call("{:fail, \"timeout\"}"), "MESH_ECRASHED");
+        mesh_test_settle();
+        assert_null(mesh_test_client_next(member));
+        assert_string_equal(mesh_test_client_push(member, "enter", "false"), "{:ok, nil}");
+        assert_int_equal(leaves, 0);
+        mesh_test_end();
+    }
+}
