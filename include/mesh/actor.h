@@ -44,8 +44,8 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
 
 /* int mesh_refusef(int status, const char *pattern, …)
  * Returns MESH_EREFUSED, which the method must return in turn. Its caller then gets {:error, reason}, where the pattern
- * gives the reason. Nothing is undone: after a change, use mesh_roll_backf. For a post or a reminder it is a failed
- * attempt, and for a cast it is logged.
+ * gives the reason. A durable step is undone, back to its last mesh_commit, and any other process keeps its changes.
+ * For a post or a reminder it is a failed attempt, and for a cast it is logged.
  * status: the HTTP status for a live client or a typed route, from 400 to 599, or 0. */
 #define mesh_refusef(status, ...) mesh_must_return_(MESH_FORMAT_SHORT_(mesh_refusef_args, int, status, __VA_ARGS__))
 
@@ -98,8 +98,8 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  *
  * A method returns MESH_OK, or the result of mesh_refusef or mesh_roll_backf. Any other value fails its message: the
  * caller gets MESH_ECRASHED, a durable step is undone, and the process continues, unless it has called mesh_crash or is
- * supervised. A post, reminder, table write or broadcast that has failed in a method fails it too, unless it refuses or
- * rolls back. */
+ * supervised. A post, reminder, table write, broadcast or commit that has failed in a method fails it too, unless it
+ * refuses or rolls back. So does a send or a timer with invalid arguments. */
 #define MESH_METHODS(tag, module, ...)                                                                                 \
     struct tag;                                                                                                        \
     static const char tag##_name_[] MESH_UNUSED_ = module;                                                             \

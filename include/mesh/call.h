@@ -75,7 +75,8 @@ MESH_API void mesh_result_release(mesh_result *result);
 
 /* Sends a message to a process's handle_cast, starting the process if necessary, and returns without waiting. Failures
  * that occur later, such as a failing init, are only counted and logged. In a durable handler the message is sent once
- * the handler's state is saved. Thread-safe.
+ * the handler's state is saved, and a method that calls the receiver before then gets MESH_ECONTEXT: see mesh_commit.
+ * Thread-safe.
  * Errors, after which nothing was sent: MESH_EINVAL, MESH_EBADNAME, MESH_EBADID, MESH_EBADTERM, MESH_ETOOBIG,
  * MESH_ENOMODULE, MESH_ENOCAPABILITY, MESH_ENOQUORUM, MESH_ELIMIT, MESH_EBACKOFF, MESH_ENOMEM, MESH_ESTOPPING,
  * MESH_EBUSY (the local mailbox or the queue for the process's node is full: see mesh_cast_wait).
@@ -85,10 +86,11 @@ MESH_API int mesh_cast(mesh_node *node, const mesh_request *request);
 /* Casts like mesh_cast, but waits for room where that would fail with MESH_EBUSY: in a local mailbox, or in the queue
  * for the process's node. It suspends a handler or task, and blocks a plain thread, until the deadline that a call
  * would have. Senders get room in the order in which they began to wait. It does not wait for a mailbox on another
- * node, which drops and counts the casts that it has no room for; make a call now and then instead.
+ * node, which drops and counts the casts that it has no room for; make a call now and then instead. A durable handler
+ * first commits its step, as with mesh_commit.
  * Errors, after which nothing was sent: those of mesh_cast but MESH_EBUSY; MESH_ETIMEOUT; MESH_ECYCLE (the receiver
  * waits for the sender, or is the sender); MESH_ESTOPPING (also if the sender must end); MESH_ESUSPENDED; MESH_ECONTEXT
- * (called from snapshot, a completion callback, or a durable process, which can use mesh_post). */
+ * (called from snapshot or a completion callback); those of mesh_commit. */
 MESH_API int mesh_cast_wait(mesh_node *node, const mesh_request *request);
 
 /* Completion callback of an asynchronous call. It runs once, on a worker thread, and must not block or suspend

@@ -101,7 +101,8 @@ MESH_API int mesh_cpp_open_reply(const mesh_result *reply, int misfit, mesh_term
 /* ---- Handlers. A result other than MESH_OK is for the handler to return ---- */
 
 /* Replies {:error, reason} to a call, in which case self may be NULL. If call is NULL, fails the attempt of a saved
- * message, or logs any other message. A typed route also gets the HTTP status, unless that is 0. */
+ * message, or logs any other message. A typed route also gets the HTTP status, unless that is 0. With self, it is the
+ * refusal of the running method, and rolls back a durable step that has changed something. */
 MESH_API int mesh_cpp_refuse_with_status(mesh_process *self, const mesh_from *call, int status, mesh_term reason);
 
 /* Refuses, without a status, a message whose arguments have this problem, or that names no method if that is NULL. */
@@ -177,7 +178,7 @@ MESH_API int mesh_cpp_convert_payload(const mesh_shape *method, mesh_term payloa
 MESH_API bool mesh_cpp_unwrap_payload(mesh_term payload, mesh_term *value);
 
 /* Replies {:ok, value} for MESH_CPP_ACCEPTS, and otherwise with a refusal; status 0 names none. An empty value is nil.
- * self and call may be NULL. */
+ * self and call may be NULL. With self, a refusal may roll back, as in mesh_cpp_refuse_with_status. */
 MESH_API int mesh_cpp_reply_to_client(mesh_process *self, const mesh_from *call, int status, mesh_term value);
 
 /* Like mesh_cpp_reject, for a client's call. */

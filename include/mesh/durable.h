@@ -55,14 +55,26 @@ MESH_API int mesh_remind_every(mesh_process *self, const char *name, uint64_t ev
  * MESH_ENOMEM. */
 MESH_API int mesh_cancel_reminder(mesh_process *self, const char *name);
 
+/* Saves what the running handler has done so far, waits for the store, and sends the handler's casts, publications and
+ * events. A later refusal or failure undoes only what follows. A process that is not durable has sent everything
+ * already, and only gets MESH_OK.
+ *
+ * In a call with an idempotency key, it uses up the key: if the call then gets no reply, a repeat gets MESH_ENOREPLY.
+ * In init and restore it saves nothing, and only sends their casts, messages and publications.
+ * Errors: MESH_EINVAL (NULL); MESH_ECONTEXT (the handler has a saved message, or has answered its call with a key, and
+ * so must be saved as one step; or the caller is snapshot or another thread); those of the snapshot, such as
+ * MESH_ETOOBIG; MESH_ENOTSAVED and MESH_ELOST (the store has refused the save, so the step fails); that of an earlier
+ * roll-back, or of a failure that fails the typed method. */
+MESH_API int mesh_commit(mesh_process *self);
+
 /* Undoes the running step of a durable process, and refuses its message: return mesh_roll_back(self, 409, reason). A
  * plain reply of {:error, reason} would commit what the handler has done so far.
  *
  * The state, tables, posts, reminders, fetches and unsent messages return to the last save. The caller gets {:error,
  * reason}, even if the handler has replied. For a saved message it is a failed attempt, and for a cast it is logged.
- * The state is restored from the store, so members that are not saved start anew, and the activation may end
- * (docs/reference/durability.md#rolling-back). A process that is not durable cannot undo its changes:
- * a typed actor keeps them, and any other crashes with {:refused, reason}.
+ * A changed state is restored from the store, so members that are not saved start anew, and the activation may end
+ * (docs/reference/durability.md#rolling-back). A process that is not durable cannot undo its changes: a typed actor
+ * keeps them, and any other crashes with {:refused, reason}.
  * status: the HTTP status for a live client or a typed route, from 400 to 599, or 0. Other callers do not see it.
  * reason: nil if data is NULL. If it is malformed or oversized, the handler fails with MESH_ECRASHED.
  * Returns MESH_ECRASHED, which the handler must return in turn. */

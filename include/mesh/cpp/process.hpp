@@ -162,6 +162,12 @@ class process
 
     // ---- Durable processes ----
 
+    // Saves what the current handler has done so far, and sends its messages; see mesh_commit.
+    void commit()
+    {
+        check(detail::suspending(mesh_commit, self_), "committing a step");
+    }
+
     // Declares that the current handler does not change the state, so no snapshot is taken; see mesh_read_only.
     void read_only()
     {

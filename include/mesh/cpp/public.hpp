@@ -160,7 +160,7 @@ inline bool may_invoke(const public_call &of, audience open_to) noexcept
         else
             check(error, "reading arguments");
     } catch (const refusing &e) {
-        reply_to_client(call, e.status(), e.reason());
+        refuse_with(mesh_cpp_reply_to_client, self.get(), call, e.status(), e.reason());
     }
     return true;
 }
@@ -211,7 +211,7 @@ inline bool is_hook_call(term message) noexcept
     try {
         check(all.methods[at].serve(object, in), "reading the request of a hook");
     } catch (const refusing &e) {
-        reply_to_client(call, e.status(), e.reason());
+        refuse_with(mesh_cpp_reply_to_client, self.get(), call, e.status(), e.reason());
     }
 }
 

@@ -62,8 +62,8 @@ template <class F, class... Args> void refuse_with(F refuser, mesh_process *self
 
 } // namespace detail
 
-// Leaves the running method, and gives its caller {:error, reason}. The process lives on, and keeps the changes that
-// the method has made so far: after a change, use roll_back. For a post or a reminder it is a failed attempt, and for a
+// Leaves the running method, and gives its caller {:error, reason}. A durable step is undone, back to its last
+// self.commit(), and any other process keeps its changes. For a post or a reminder it is a failed attempt, and for a
 // cast it is logged.
 // status: the HTTP status for a live client or a typed route, from 400 to 599. Other callers do not see it.
 template <class T> [[noreturn]] void refuse(int status, const T &reason)
@@ -77,8 +77,8 @@ template <class T> [[noreturn]] void refuse(const T &reason)
     refuse(detail::no_status, reason);
 }
 
-// Like refuse, but first undoes the step of a durable process: its changes, posts, reminders, fetches and events. A
-// process that is not durable cannot undo them. See mesh_roll_back.
+// Like refuse, for a method that relies on the undoing of its changes, which is therefore not logged. A process that is
+// not durable cannot undo them. See mesh_roll_back.
 template <class T> [[noreturn]] void roll_back(int status, const T &reason)
 {
     const detail::message_of<T> encoded(reason);

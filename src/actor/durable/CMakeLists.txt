@@ -43,6 +43,7 @@ mesh_sources(
     schemas/unrecorded.c
     step.c
     step_failure.c
+    step_warnings.c
     stored_edits.c
     tables/table_census.c
     tables/tables.c

@@ -18,6 +18,7 @@
 #include "actor/durable/step.h"
 #include "actor/durable/tables/tables.h"
 #include "actor/durable/undo.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"
@@ -133,14 +134,14 @@ static enum fate durable_run_step(struct coroutine *c, struct actor *a, struct m
     struct step step;
     struct savepoint begun;
     struct undo undo;
-    if (!step_open(&step, &begun, c, m))
+    if (!step_open(&step, &begun, &undo, c, m))
         return step_fail(&step, STEP_STALE, m, MESH_ENOTSAVED);
     if (actor_is_dormant(a) && durable_needs_module(m) && durable_start(c, m) != MESH_OK)
         return step_fail(&step, STEP_FAILED_START, m, MESH_EINIT);
     const bool has_fetches = step.gate->rows != NULL && rows_count(step.gate->rows, STORE_FETCH) > 0;
     if ((m->client || actor_has_clients(a) || has_fetches) && message_has_trait(m, RUNS_HANDLER) &&
-        m->once != MESSAGE_ONCE_POST && step.gate->has_snapshot)
-        undo_begin(&step, &undo);
+        m->once != MESSAGE_ONCE_POST && step.gate->has_snapshot && !actor_is_typed(a)) /* see step_on_handler */
+        undo_begin(&step);
     enum fate fate = process_dispatch(c, a, m);
     while (step.phase != STEP_CLOSED) { /* a step is undone in place at most once */
         const int rc = step_end(&step);
@@ -255,9 +256,11 @@ static const struct state_ops durable_ops = {
     .end_speculation = savepoint_end_speculation,
     .digest = step_take_digest,
     .has_changed = step_has_changed,
+    .on_handler = step_on_handler,
     .on_suspend = step_on_suspend,
+    .admit_call = output_admit_call,
     .on_effect = gate_note_effect,
-    .on_send = gate_note_send,
+    .on_send = step_on_send,
     .on_full_link = delivery_excuse_failure,
     .cast = output_cast,
     .cast_to_server = output_server_cast,
@@ -276,6 +279,7 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
                                 .log_posts = LOG_LIMIT(10),
                                 .log_returns = LOG_LIMIT(10),
                                 .log_void = LOG_LIMIT(10),
+                                .log_methods = LOG_LIMIT(100),
                                 .log_cron = LOG_LIMIT(10),
                                 .log_zone = LOG_LIMIT(10)};
     list_init(&durable->gates);

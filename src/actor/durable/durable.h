@@ -25,6 +25,7 @@ struct rows;
 struct runtime;
 struct store_read;
 
+enum { DURABLE_WARNED_SLOTS = 1024 };
 enum { DURABLE_REFUSAL_SLOTS = 2048, DURABLE_SHARES = 64 }; /* further workers use the same ones */
 
 /* The amount that a worker has yet to add to `unsaved`. The padding keeps other shares off its cache line. */
@@ -48,6 +49,7 @@ struct durable {
     struct due_scheduler *scheduler; /* constant */
     struct log_limit log_posts, log_returns; /* for posts that wait or are given up */
     struct log_limit log_void;               /* for steps whose load has failed */
+    struct log_limit log_methods;            /* for step_warnings.c */
     struct log_limit log_cron, log_zone;     /* for cron reminders that are refused, and those that wait */
     _Atomic uint64_t suspect_until_ns;       /* the end of the running suspect's turn (attempts.h); 0: none runs */
     /* By index, which classes reuse: the class for which on_first_load was called. Relaxed: it is only compared. */
@@ -69,6 +71,7 @@ struct durable {
 
     struct durable_share shares[DURABLE_SHARES];
     _Atomic uint64_t refusals[DURABLE_REFUSAL_SLOTS]; /* keys.c */
+    _Atomic uint64_t warned[DURABLE_WARNED_SLOTS];    /* step_warnings.c */
     struct rejections rejections;
 };
 

@@ -29,7 +29,7 @@ int gate_begin(struct gate *g, struct worker *w)
     if (refused == MESH_OK) {
         assert(g->current.first == NULL);
         g->running = true;
-        atomic_store_explicit(&g->has_sent, false, memory_order_relaxed);
+        atomic_store_explicit(&g->has_replied, false, memory_order_relaxed);
         g->step++;
         g->worker = w->index;
     }

@@ -15,7 +15,7 @@
  * A call has then had no effect if the discarded step both handled it and replied, and no handler has since done
  * anything that bypasses the gate, such as a call. It is retried once, by the next activation, which starts from the
  * other node's state. If it cannot be retried, its caller gets MESH_ENOTSAVED. Any other call gets MESH_ELOST: the step
- * before a deferred reply may be saved, and so may the first part of a handler that casts and then calls (step.h).
+ * before a deferred reply may be saved, and so may the first part of a handler that has committed (step.h).
  *
  * A permanent error of a save ends the activation in the same way, but a caller that gets no retry gets MESH_ECRASHED
  * with the cause. See also rejections.h. */
@@ -105,7 +105,7 @@ struct gate {
     bool saves_alone;                   /* it has begun soon after a permanent error. Owner only */
     bool may_be_stray;                  /* of the loaded state: actor/state/stored/awake_beacon.h. Owner only */
     bool has_effect;                    /* it has sent, called or scheduled something: serve.c. Owner only */
-    _Atomic bool has_sent;              /* see gate_note_send. Relaxed: it orders no other data */
+    _Atomic bool has_replied;           /* `current` has a reply. Relaxed: it orders no other data */
     _Atomic bool is_woken;              /* it has a MESSAGE_DUE of its own: agenda.c. Sequentially consistent */
     uint8_t capability_len, module_len; /* constant, like `names` */
     uint16_t id_len, shard;
@@ -218,15 +218,15 @@ void gate_undo_output(struct gate *g, struct worker *w);
 /* Removes the reply to the running step's own call from its output, and returns it; or NULL. */
 struct message *gate_take_reply(struct gate *g);
 
-/* Records that the handler on c sends a message, even one that has no receiver. Until the next save, this or a reply
- * makes a suspension split the step (step.h). Does nothing in init and restore. */
-void gate_note_send(const struct coroutine *c);
-
 /* Records that the handler on c causes an effect that a refused save cannot undo. */
 void gate_note_effect(const struct coroutine *c);
 
-/* Whether the running step has output. */
+/* Whether the running step has output; the memory of that output. */
 bool gate_has_output(struct gate *g);
+size_t gate_output_bytes(struct gate *g);
+
+/* Calls `visit` for the output of the running step, other than replies, oldest first. It holds no lock meanwhile. */
+void gate_visit_output(struct gate *g, void (*visit)(struct pending_output *out, void *context), void *context);
 
 /* Sends the reply in m, or queues it until its state is saved. w: the running worker or NULL. */
 void gate_reply(struct runtime *rt, struct worker *w, struct message *m);

@@ -215,7 +215,7 @@ void gate_reply(struct runtime *rt, struct worker *w, struct message *m)
     if (list != NULL)
         gate_append(list, &m->item, gate_reply_bytes(m));
     if (list == &g->current)
-        atomic_store_explicit(&g->has_sent, true, memory_order_relaxed);
+        atomic_store_explicit(&g->has_replied, true, memory_order_relaxed);
     else if (list != NULL)
         gate_count_unsaved(g, (int64_t)gate_reply_bytes(m));
     spin_unlock(&g->lock);
@@ -256,12 +256,6 @@ void gate_add_output(struct gate *g, struct pending_output *out, size_t bytes)
     spin_unlock(&g->lock);
 }
 
-void gate_note_send(const struct coroutine *c)
-{
-    if (c->self.callback == IN_HANDLER)
-        atomic_store_explicit(&c->step->gate->has_sent, true, memory_order_relaxed);
-}
-
 void gate_note_effect(const struct coroutine *c)
 {
     struct gate *g = c->step->gate;
@@ -277,6 +271,25 @@ bool gate_has_output(struct gate *g)
     bool has_output = g->current.first != NULL;
     spin_unlock(&g->lock);
     return has_output;
+}
+
+size_t gate_output_bytes(struct gate *g)
+{
+    spin_lock(&g->lock);
+    const size_t bytes = g->current.bytes;
+    spin_unlock(&g->lock);
+    return bytes;
+}
+
+/* Other threads only append to the list, so all links but the last one are constant. */
+void gate_visit_output(struct gate *g, void (*visit)(struct pending_output *out, void *context), void *context)
+{
+    spin_lock(&g->lock);
+    const struct gate_list list = g->current;
+    spin_unlock(&g->lock);
+    for (struct deferred *p = list.first; p != NULL; p = &p->next != list.last ? p->next : NULL)
+        if (p->deliver == gate_emit_output)
+            visit((struct pending_output *)p, context);
 }
 
 /* ---- Aborted steps ---- */

@@ -295,7 +295,7 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     g->receivers = (start && !g->emit_scheduled ? 0 : g->receivers) | g->current_receivers;
     g->current_receivers = 0;
     g->running = step->partial;
-    atomic_store_explicit(&g->has_sent, false, memory_order_relaxed);
+    atomic_store_explicit(&g->has_replied, false, memory_order_relaxed);
     spin_unlock(&g->lock);
     free(s);
     if (refused == MESH_OK)

@@ -7,16 +7,21 @@
 #include <string.h>
 
 #include "actor/durable/gate.h"
-#include "actor/runtime/actor.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/call/dispatch.h"
 #include "actor/runtime/classes.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/routing/absent.h"
+#include "actor/runtime/routing/route.h"
+#include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/typed/scratch.h"
 #include "base/util/bytes.h"
+#include "base/util/log/limits.h"
 #include "base/util/siphash.h"
 
 /* Copies bytes to *at and advances it. Returns the copy, or NULL if data is NULL. */
@@ -53,63 +58,180 @@ static bool output_is_admitted(struct worker *w, enum discard_kind kind, mesh_by
  * A gate has the receivers of its output in a Bloom filter of one word. So a call to any other process seldom waits for
  * a commit, and the steps that make such calls still share theirs. */
 
-static uint64_t output_receiver_bits(uint64_t seed, mesh_bytes name)
+static uint64_t output_hash(uint64_t seed, mesh_bytes name)
 {
-    const uint64_t hash = siphash13((struct siphash_key){seed, 0}, name.data, name.len);
-    return UINT64_C(1) << hash % 64 | UINT64_C(1) << hash / 64 % 64;
+    return siphash13((struct siphash_key){seed, 0}, name.data, name.len) | UINT64_C(1) << 63;
 }
 
-static uint64_t output_id_bits(const mesh_request *to)
+static uint64_t output_address_of_id(mesh_bytes capability, mesh_bytes module, mesh_bytes id)
 {
-    return output_receiver_bits(output_receiver_bits(0, mesh_str(to->module)), to->id);
+    return output_hash(output_hash(output_hash(0, capability), module), id);
 }
 
-static uint64_t output_server_bits(const struct call_server *to)
+static uint64_t output_address_of_request(const mesh_request *to)
 {
-    return to->pid != NULL ? output_receiver_bits(to->pid->number, mesh_str("")) : output_receiver_bits(0, to->name);
+    return output_address_of_id(mesh_str(to->capability), mesh_str(to->module), to->id);
+}
+
+static uint64_t output_address_of_server(const struct call_server *to)
+{
+    if (to->number != 0)
+        return output_hash(to->number, mesh_str(""));
+    return output_hash(to->pid != NULL ? to->pid->number : output_hash(0, to->name), call_server_node(to));
+}
+
+static uint64_t output_filter_bits(uint64_t address)
+{
+    return UINT64_C(1) << address % 64 | UINT64_C(1) << address / 64 % 64;
 }
 
 bool output_may_precede(const struct gate *g, const struct dispatch *call)
 {
-    const uint64_t bits = call->request != NULL ? output_id_bits(call->request) : output_server_bits(call->server);
+    if (g->receivers == 0)
+        return false;
+    const uint64_t bits = output_filter_bits(call->request != NULL ? output_address_of_request(call->request)
+                                                                   : output_address_of_server(call->server));
     return (g->receivers & bits) == bits;
 }
 
-static void output_add(struct gate *g, struct pending_output *out, size_t bytes, uint64_t receiver_bits)
+/* A local process has two addresses, its id and its pid. Not inlined, because of the buffer. */
+__attribute__((noinline)) static struct output_receiver output_receiver_of(struct runtime *rt,
+                                                                           const struct dispatch *call)
 {
-    g->has_effect = true;
-    g->current_receivers |= receiver_bits;
-    gate_add_output(g, out, bytes);
+    struct output_receiver to = {0};
+    struct process_info info;
+    struct class *class;
+    char id[MESH_ID_MAX];
+    if (call->request != NULL) {
+        to.by_id = output_address_of_request(call->request);
+        if (runtime_class_here(rt, call->request->module, call->request->capability, &class) == MESH_OK)
+            to.number = route_number(rt, class, call->request->id);
+        to.by_server = to.number != 0 ? output_address_of_server(&(struct call_server){.number = to.number}) : 0;
+        return to;
+    }
+    to.by_server = output_address_of_server(call->server);
+    to.number = call->server->number;
+    if (to.number != 0 && route_inspect(rt, to.number, &info, id))
+        to.by_id =
+            output_address_of_id(info.class->capability_name, info.class->module_name, (mesh_bytes){id, info.id_len});
+    return to;
+}
+
+static bool output_is_addressed_to(const struct pending_message *m, const struct output_receiver *receiver)
+{
+    return m->address == receiver->by_id || m->address == receiver->by_server;
+}
+
+/* ---- Holding ---- */
+
+static void output_emit(struct worker *w, struct pending_output *out, int outcome)
+{
+    struct pending_message *m = (struct pending_message *)out;
+    if (outcome == MESH_OK && !m->is_sent)
+        m->send(w, m);
+    free(m);
+}
+
+int output_check_room(const struct step *s)
+{
+    if (gate_output_bytes(s->gate) < step_rows_max_bytes)
+        return MESH_OK;
+    limit_reached(s->gate->runtime->limits, LIMIT_STEP_BYTES);
+    return scratch_note_effect(
+        diagnosis_explain("", MESH_ELIMIT, "%s", "the step holds too many unsent messages; call mesh_commit"));
+}
+
+void output_hold(struct step *s, struct pending_message *m, size_t bytes)
+{
+    m->output.emit = output_emit;
+    m->is_of_handler = s->coroutine->self.callback == IN_HANDLER;
+    m->is_sent = false;
+    s->holds_messages = s->gate->has_effect = true;
+    if (m->address != 0)
+        s->gate->current_receivers |= output_filter_bits(m->address);
+    gate_add_output(s->gate, &m->output, bytes);
+}
+
+/* ---- Messages ahead of a call ---- */
+
+struct output_search {
+    struct worker *worker;                  /* NULL: nothing can be sent now */
+    const struct output_receiver *receiver; /* NULL: any */
+    bool is_overtaken;
+    bool holds_messages;
+};
+
+static void output_visit(struct pending_output *out, void *context)
+{
+    struct output_search *search = context;
+    struct pending_message *m = (struct pending_message *)out;
+    if (out->emit != output_emit || m->is_sent)
+        return;
+    const bool is_ahead = search->receiver == NULL || m->reaches(m, search->receiver);
+    m->is_sent = is_ahead && !m->is_of_handler && search->worker != NULL;
+    if (m->is_sent)
+        m->send(search->worker, m);
+    search->is_overtaken = search->is_overtaken || (is_ahead && !m->is_sent);
+    search->holds_messages = search->holds_messages || !m->is_sent;
+}
+
+/* Sends what init and restore have for the receiver, and returns whether other messages for it remain. */
+static bool output_send_to(struct step *s, struct worker *w, const struct output_receiver *receiver)
+{
+    struct output_search search = {.worker = w, .receiver = receiver};
+    gate_visit_output(s->gate, output_visit, &search);
+    s->holds_messages = search.holds_messages;
+    return search.is_overtaken;
+}
+
+void output_send_early(struct step *s)
+{
+    gate_note_effect(s->coroutine);
+    gate_wait(s->gate, s->coroutine->worker, s->coroutine); /* they follow the output of finished steps */
+    (void)output_send_to(s, s->coroutine->worker, NULL);
+}
+
+int output_admit_call(struct worker *w, struct coroutine *c, const struct dispatch *call)
+{
+    struct step *s = c->step;
+    if (!s->holds_messages || !actor_is_typed(c->self.actor))
+        return MESH_OK;
+    const struct output_receiver receiver = output_receiver_of(c->self.runtime, call);
+    if (!output_send_to(s, w, &receiver))
+        return MESH_OK;
+    step_warn_of_overtaking(s);
+    return diagnosis_explain(
+        "", MESH_ECONTEXT, "%s",
+        "the call would overtake a message that waits for the step's save; call mesh_commit first");
 }
 
 /* ---- Casts ---- */
 
 struct output_cast_copy {
-    struct pending_output output; /* first */
+    struct pending_message message; /* first */
     mesh_request request;
     struct tracing_copy trace;
     uint8_t bytes[];
 };
 
-static void output_emit_cast(struct worker *w, struct pending_output *out, int outcome)
+static void output_send_cast(struct worker *w, struct pending_message *m)
 {
-    struct output_cast_copy *cast = (struct output_cast_copy *)out;
+    const struct output_cast_copy *cast = (struct output_cast_copy *)m;
     const mesh_request *r = &cast->request;
-    const int rc = outcome == MESH_OK ? call_cast_traced(w->runtime, w, r, tracing_from_copy(&cast->trace)) : MESH_OK;
+    const int rc = call_cast_traced(w->runtime, w, r, tracing_from_copy(&cast->trace));
     if (rc != MESH_OK) { /* the statistics have it as a refusal */
         discard(w->runtime, w, DISCARD_CAST, discard_cause_of_refusal(rc));
         discard_log_cast(w->runtime, discard_cause_of_refusal(rc), mesh_str(r->capability), mesh_str(r->module), rc);
     }
-    free(cast);
 }
 
 int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request)
 {
     const size_t module = strlen(request->module) + 1, capability = strlen(request->capability) + 1;
     struct class *class;
-    gate_note_send(c);
-    int rc = runtime_class(rt, w, request->module, request->capability, &class);
-    if (rc != MESH_OK)
+    step_on_send(c);
+    int rc = output_check_room(c->step);
+    if (rc != MESH_OK || (rc = runtime_class(rt, w, request->module, request->capability, &class)) != MESH_OK)
         return rc;
     if (class->durable)
         c->self.requests.notes |= NOTED_CAST;
@@ -120,7 +242,8 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
     if (cast == NULL)
         return MESH_ENOMEM;
     uint8_t *at = cast->bytes;
-    cast->output.emit = output_emit_cast;
+    cast->message = (struct pending_message){
+        .send = output_send_cast, .reaches = output_is_addressed_to, .address = output_address_of_request(request)};
     cast->trace = tracing_keep(tracing_of(c));
     cast->request = *request;
     cast->request.module = output_copy(&at, request->module, module);
@@ -128,14 +251,14 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
     cast->request.id.data = output_copy(&at, request->id.data, request->id.len);
     cast->request.payload = output_copy_term(&at, request->payload);
     cast->request.init_arg = output_copy_term(&at, request->init_arg);
-    output_add(c->step->gate, &cast->output, bytes, output_id_bits(request));
+    output_hold(c->step, &cast->message, bytes);
     return MESH_OK;
 }
 
 /* ---- Casts to servers ---- */
 
 struct output_server_copy {
-    struct pending_output output; /* first */
+    struct pending_message message; /* first */
     struct call_server to;
     mesh_pid pid;
     uint64_t from;
@@ -143,8 +266,9 @@ struct output_server_copy {
     uint8_t bytes[];
 };
 
-static void output_send_server_cast(struct worker *w, const struct output_server_copy *s)
+static void output_send_server_cast(struct worker *w, struct pending_message *m)
 {
+    const struct output_server_copy *s = (struct output_server_copy *)m;
     struct runtime *rt = w->runtime;
     const struct signal cast = {.kind = MESSAGE_CAST, .term = s->to.message, .trace = s->to.trace};
     if (s->to.number != 0)
@@ -155,21 +279,17 @@ static void output_send_server_cast(struct worker *w, const struct output_server
                           rt->remote.call(rt->remote.context, w, &s->to, s->from, NULL, &(uint64_t){0}));
 }
 
-static void output_emit_server_cast(struct worker *w, struct pending_output *out, int outcome)
-{
-    if (outcome == MESH_OK)
-        output_send_server_cast(w, (struct output_server_copy *)out);
-    free(out);
-}
-
 int output_server_cast(struct coroutine *c, const struct call_server *to)
 {
     const size_t bytes = sizeof(struct output_server_copy) + to->name.len + to->node.len + to->message.len;
+    if (output_check_room(c->step) != MESH_OK)
+        return MESH_ELIMIT;
     struct output_server_copy *s = malloc(bytes);
     if (s == NULL)
         return MESH_ENOMEM;
     uint8_t *at = s->bytes;
-    s->output.emit = output_emit_server_cast;
+    s->message = (struct pending_message){
+        .send = output_send_server_cast, .reaches = output_is_addressed_to, .address = output_address_of_server(to)};
     s->from = actor_number(c->self.actor);
     s->to = *to;
     s->trace = tracing_keep(to->trace);
@@ -181,40 +301,43 @@ int output_server_cast(struct coroutine *c, const struct call_server *to)
     s->to.name.data = output_copy(&at, to->name.data, to->name.len);
     s->to.node.data = output_copy(&at, to->node.data, to->node.len);
     s->to.message = output_copy_term(&at, to->message);
-    output_add(c->step->gate, &s->output, bytes, output_server_bits(to));
+    output_hold(c->step, &s->message, bytes);
     return MESH_OK;
 }
 
 /* ---- Messages and exit signals ---- */
 
 struct output_signal_copy {
-    struct pending_output output; /* first */
+    struct pending_message message; /* first */
     mesh_pid pid;
     struct signal signal;
     uint8_t bytes[];
 };
 
-static void output_emit_signal(struct worker *w, struct pending_output *out, int outcome)
+static void output_send_signal(struct worker *w, struct pending_message *m)
 {
-    struct output_signal_copy *s = (struct output_signal_copy *)out;
+    const struct output_signal_copy *s = (struct output_signal_copy *)m;
     const enum send_rank rank = s->signal.kind == MESSAGE_INFO ? SEND_ACCEPTED : SEND_FORCED;
-    if (outcome == MESH_OK && output_is_admitted(w, DISCARD_INFO, mesh_str(s->pid.node), s->signal.term.len, rank))
+    if (output_is_admitted(w, DISCARD_INFO, mesh_str(s->pid.node), s->signal.term.len, rank))
         output_count_drop(w, DISCARD_INFO, signal_push_to_pid(w->runtime, w, &s->pid, &s->signal));
-    free(s);
 }
 
 int output_signal(struct coroutine *c, const mesh_pid *pid, const struct signal *signal)
 {
     const size_t bytes = sizeof(struct output_signal_copy) + signal->term.len;
+    const struct call_server to = {.number = runtime_number(c->self.runtime, pid), .pid = pid};
+    if (output_check_room(c->step) != MESH_OK)
+        return MESH_ELIMIT;
     struct output_signal_copy *s = malloc(bytes);
     if (s == NULL)
         return MESH_ENOMEM;
     uint8_t *at = s->bytes;
-    s->output.emit = output_emit_signal;
+    s->message = (struct pending_message){
+        .send = output_send_signal, .reaches = output_is_addressed_to, .address = output_address_of_server(&to)};
     s->pid = *pid;
     s->signal = *signal;
     s->signal.from = actor_number(c->self.actor);
     s->signal.term = output_copy_term(&at, signal->term);
-    output_add(c->step->gate, &s->output, bytes, output_server_bits(&(struct call_server){.pid = pid}));
+    output_hold(c->step, &s->message, bytes);
     return MESH_OK;
 }

@@ -14,11 +14,14 @@
 #include "actor/durable/tables/tables.h"
 #include "actor/durable/undo.h"
 #include "actor/runtime/actor_module.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/typed/scratch.h"
 #include "actor/state/state.h"
+#include "base/term/fields/method.h"
 #include "base/term/local_buf.h"
 #include "base/util/log/limits.h"
 #include "base/util/threads/simulation.h"
@@ -61,7 +64,7 @@ void step_set_phase(struct step *s, enum step_phase phase)
     s->coroutine->step = NULL;
 }
 
-bool step_open(struct step *s, struct savepoint *begun, struct coroutine *c, struct message *m)
+bool step_open(struct step *s, struct savepoint *begun, struct undo *undo, struct coroutine *c, struct message *m)
 {
     assert(c->step == NULL);
     *s = (struct step){.coroutine = c,
@@ -69,7 +72,8 @@ bool step_open(struct step *s, struct savepoint *begun, struct coroutine *c, str
                        .may_split = !durable_is_housekeeping(m) && m->kind != MESSAGE_RELOAD,
                        .is_of_client = m->client,
                        .is_of_cast = m->kind == MESSAGE_CAST,
-                       .begun = begun};
+                       .begun = begun,
+                       .undo_space = undo};
     c->step = s;
     const bool is_current = gate_begin(s->gate, c->worker) == MESH_OK;
     *begun = savepoint_of(s->gate);
@@ -120,9 +124,13 @@ static int step_submit(struct step *s, struct gate_step result)
     result.steps = (struct gate_steps){s->ran_user_code, is_unanswered && s->is_of_cast,
                                        is_unanswered && !s->is_of_cast, s->coroutine->saved_message};
     const int rc = gate_save(s->gate, s->coroutine->worker, &result);
-    if (rc == MESH_OK && result.partial)
+    if (rc != MESH_OK)
+        return rc;
+    s->has_sent = s->holds_messages = false;
+    step_end_watch(s, MESH_OK);
+    if (result.partial)
         *s->begun = savepoint_of(s->gate);
-    return rc;
+    return MESH_OK;
 }
 
 int step_commit_rows(struct step *s)
@@ -229,59 +237,139 @@ int step_end(struct step *s)
     return MESH_OK;
 }
 
-/* Saves what the handler has done so far. */
-static void step_split(struct step *s)
+/* ---- The running handler ---- */
+
+void step_on_handler(struct step *s, mesh_term message)
+{
+    s->ran_user_code = true;
+    s->message = message;
+    if (s->undo == NULL && (s->delivery == NULL || s->gate->has_snapshot) && actor_is_typed(s->coroutine->self.actor))
+        undo_begin(s);
+}
+
+void step_on_send(const struct coroutine *c)
+{
+    if (c->self.callback == IN_HANDLER)
+        c->step->has_sent = true;
+}
+
+/* Saves what the handler has done so far. After an error the step continues, and has lost nothing. */
+static int step_save_part(struct step *s)
 {
     struct coroutine *c = s->coroutine;
-    struct undo *undo = s->undo;
     assert(!callback_is_start(&c->self));
-    const uint64_t version = s->gate->version.count;
-    if (step_save_state(s, true) == MESH_OK) {
+    const int rc = step_save_state(s, true);
+    if (rc == MESH_OK && s->undo != NULL) {
         undo_end(s);
-        if (undo != NULL)
-            undo_begin(s, undo);
+        undo_begin(s);
     }
-    s->is_split = s->is_split || s->gate->version.count != version;
     s->reason = (mesh_term){0};                       /* only the snapshot at the handler's end can fail the step */
     if (c->self.requests.access == ACCESS_UNDECLARED) /* it may yet undo a change that is saved now */
         c->self.requests.access = ACCESS_WRITES;
+    return rc;
 }
 
-void step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch *call)
+/* Returns the error with which the step is certain to fail, or MESH_OK. Such a step must not save a part. */
+static int step_certain_failure(const struct step *s)
+{
+    const struct coroutine *c = s->coroutine;
+    if (s->void_error != MESH_OK || c->self.requests.roll_back || (c->self.requests.notes & NOTED_CRASH) != 0)
+        return s->void_error != MESH_OK ? s->void_error : MESH_ECRASHED;
+    return c->scratch != NULL && module_is_typed_c(&actor_module(c->self.actor)->declared) ? c->scratch->failure
+                                                                                           : MESH_OK;
+}
+
+/* Saves the handler's part of the step, and waits until its output is sent. */
+static int step_commit_handler(struct step *s)
+{
+    struct coroutine *c = s->coroutine;
+    int rc = c->current->once == MESSAGE_ONCE_KEY ? keys_use_early(c, c->current) : MESH_OK;
+    gate_note_effect(c);
+    if (rc != MESH_OK || (rc = step_save_part(s)) != MESH_OK)
+        return rc;
+    s->has_committed = true;
+    gate_wait(s->gate, c->worker, c);
+    s->gate->receivers = 0;
+    rc = gate_refusal(s->gate);
+    if (rc != MESH_OK && s->void_error == MESH_OK)
+        s->void_error = MESH_ENOTSAVED;
+    return rc;
+}
+
+int step_commit(struct step *s)
+{
+    struct coroutine *c = s->coroutine;
+    const bool in_handler = c->self.callback == IN_HANDLER;
+    assert(c == coroutine_here() && !c->must_not_suspend);
+    if (in_handler && s->delivery != NULL)
+        return diagnosis_explain("", MESH_ECONTEXT, "%s",
+                                 "the handler of a post, a reminder or a fetch is saved as one step; use mesh_post, or "
+                                 "continue in another message");
+    if (in_handler && c->current->once == MESSAGE_ONCE_KEY && !c->current->gated)
+        return diagnosis_explain("", MESH_ECONTEXT, "%s", "a call with a key must commit before its reply");
+    int rc = step_certain_failure(s);
+    if (rc != MESH_OK)
+        return rc;
+    (void)user_end(c);
+    if (in_handler)
+        rc = step_commit_handler(s);
+    else
+        output_send_early(s);
+    user_begin(c->worker);
+    return rc;
+}
+
+static bool step_must_split(const struct step *s)
+{
+    const bool is_due = atomic_load_explicit(&s->gate->has_replied, memory_order_relaxed) ||
+                        (s->has_sent && !actor_is_typed(s->coroutine->self.actor));
+    return is_due && s->phase == STEP_OPEN && s->may_split && step_certain_failure(s) == MESH_OK;
+}
+
+int step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch *call)
 {
     struct step *s = c->step;
     if (s->phase == STEP_LOADING)
-        return;
+        return MESH_OK;
     gate_note_effect(c);
-    const bool splits = s->phase == STEP_OPEN && s->may_split && s->void_error == MESH_OK &&
-                        !c->self.requests.roll_back && atomic_load_explicit(&s->gate->has_sent, memory_order_relaxed);
+    const bool splits = step_must_split(s);
+    const uint64_t version = s->gate->version.count;
     if (splits)
-        step_split(s);
+        (void)step_save_part(s);
+    s->is_split = s->is_split || s->gate->version.count != version;
     if (call != NULL && (splits || output_may_precede(s->gate, call))) {
         gate_wait(s->gate, w, c);
         s->gate->receivers = 0;
     } else if (s->delivery != NULL && s->delivery->kind == LETTER_REMINDER) {
         gate_wait(s->gate, w, c); /* it may now act outside Mesh on what earlier reminders have left unsaved */
     }
+    const int rc = call != NULL ? output_admit_call(w, c, call) : MESH_OK;
+    if (rc == MESH_OK && (s->has_sent || s->holds_messages) && actor_is_typed(c->self.actor))
+        step_watch_wait(s);
+    return rc;
 }
 
 /* ---- Digests ----
  *
- * A digest tells the changes of a handler from those of init and restore in the same step, for the hazard of a refusal
- * that commits them. These functions run as user code, on a node that checks its handlers. */
+ * A digest tells the changes of a handler from those of init and restore in the same step. */
 
-/* Returns 0 if there is no snapshot. Only the one at the end of the step may fail it. */
-static uint64_t step_hash_state(struct step *s)
+uint64_t step_hash_state(struct step *s)
 {
     struct coroutine *c = s->coroutine;
     const bool has_reason = c->self.reason.data != NULL;
     LOCAL_BUF(state);
-    (void)user_end(c);
     const int rc = callback_snapshot(c, &state);
-    user_begin(c->worker);
     if (!has_reason)
         payload_drop(&c->self.reason);
     return rc == MESH_OK ? gate_hash(s->gate, mesh_buf_bytes(&state)) : 0;
+}
+
+static uint64_t step_hash_in_user_code(struct step *s)
+{
+    (void)user_end(s->coroutine);
+    const uint64_t hash = step_hash_state(s);
+    user_begin(s->coroutine->worker);
+    return hash;
 }
 
 /* A program may count the calls of a hand-written snapshot, so only a strict test makes another in each activation. */
@@ -294,7 +382,7 @@ static bool step_may_add_snapshot(const struct step *s)
            (test != NULL && test->is_strict);
 }
 
-static struct step_digest step_digest_rows(const struct gate *g)
+struct step_digest step_digest_rows(const struct gate *g)
 {
     return (struct step_digest){.rows = rows_are_changed(g->rows) ? rows_position_of(g->rows).changes : NULL,
                                 .table_bytes = g->overlay != NULL ? g->overlay->batch_bytes : 0};
@@ -306,18 +394,21 @@ struct step_digest step_take_digest(struct step *s)
     digest.is_saved = s->gate->has_snapshot && digest.rows == NULL && digest.table_bytes == 0;
     if (s->gate->has_snapshot)
         digest.state_hash = s->gate->hash;
+    else if (s->undo != NULL)
+        digest.state_hash = s->undo->before.state_hash;
     else if (step_may_add_snapshot(s))
-        digest.state_hash = step_hash_state(s);
+        digest.state_hash = step_hash_in_user_code(s);
     return digest;
 }
 
 bool step_has_changed(struct step *s, const struct step_digest *before)
 {
-    const struct step_digest now = step_digest_rows(s->gate), since = s->is_split ? (struct step_digest){0} : *before;
+    const bool has_saved = s->is_split || s->has_committed;
+    const struct step_digest now = step_digest_rows(s->gate), since = has_saved ? (struct step_digest){0} : *before;
     if (s->void_error != MESH_OK)
         return false;
     if (now.rows != since.rows || now.table_bytes != since.table_bytes || (s->is_split && before->is_saved))
         return true;
-    const uint64_t hash = before->state_hash != 0 ? step_hash_state(s) : 0;
+    const uint64_t hash = before->state_hash != 0 ? step_hash_in_user_code(s) : 0;
     return hash != 0 && hash != before->state_hash;
 }

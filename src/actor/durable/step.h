@@ -12,11 +12,11 @@
  * Until it is closed, the step is c->step, and its gate is that of the process. A void step never reopens, and is never
  * saved. step_check asserts all this at each transition. Only step_end and step_fail close a step.
  *
- * A step normally ends with its handler. If the handler emits output and then suspends, the step is split, and its
- * first part is saved before the suspension: a reply must reach its caller even if the handler goes on to call that
- * same process, and a cast must arrive before a later call. Only the handler's own code decides that: the output of
- * init and restore does not count, and a message that has no receiver does. A step that consumes saved work or a key
- * is never split, and neither is a reload.
+ * A step normally ends with its handler, or with mesh_commit. If the handler replies and then suspends, the step is
+ * split, and its first part is saved before the suspension: a reply must reach its caller even if the handler goes on
+ * to call that same process. In a plain module, any other message does the same, even one that has no receiver, so that
+ * a cast arrives before a later call. In a typed module such a call fails instead. The output of init and restore never
+ * splits a step. A step that consumes saved work or a key is never split, and neither is a reload.
  *
  * All functions run on the process's coroutine. */
 #ifndef ACTOR_DURABLE_STEP_H
@@ -35,9 +35,9 @@ struct dispatch;
 struct runtime;
 struct signal;
 
-/* Opens *s for the message m of the process on c, which has a gate. *begun must live as long. False: the activation is
- * stale, and the step must fail with STEP_STALE. */
-bool step_open(struct step *s, struct savepoint *begun, struct coroutine *c, struct message *m);
+/* Opens *s for the message m of the process on c, which has a gate. *begun and *undo must live as long. False: the
+ * activation is stale, and the step must fail with STEP_STALE. */
+bool step_open(struct step *s, struct savepoint *begun, struct undo *undo, struct coroutine *c, struct message *m);
 
 /* Records that the step handles the call m, so that its reply passes through the gate. */
 void step_track_call(struct step *s, struct message *m);
@@ -58,10 +58,15 @@ int step_commit_rows(struct step *s);
 /* Deletes a process that has neither a state nor a row. The step continues. Without memory, it does nothing. */
 void step_delete_empty(struct step *s);
 
-/* Implement state_ops.digest, has_changed and on_suspend. */
+/* Implement state_ops.digest, has_changed, on_handler, on_send and on_suspend. */
 struct step_digest step_take_digest(struct step *s);
 bool step_has_changed(struct step *s, const struct step_digest *before);
-void step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch *call);
+void step_on_handler(struct step *s, mesh_term message);
+void step_on_send(const struct coroutine *c);
+int step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch *call);
+
+/* Implements mesh_commit, as user code that may suspend. */
+int step_commit(struct step *s);
 
 /* Passes the step's changes to the store, and closes it. After an error, step_fail must follow. */
 int step_end(struct step *s);
@@ -74,19 +79,64 @@ enum fate step_fail(struct step *s, enum step_cause cause, struct message *m, in
  *
  * The process's handler calls these functions, in a step. It may be an overrunning handler. */
 
-/* Implements mesh_cast. w: the running worker or NULL. Errors: those of runtime_class, and MESH_ENOMEM. */
+/* The process that a call is for, by each address that this node knows for it. */
+struct output_receiver {
+    uint64_t by_id, by_server; /* hashes of the addresses; 0: unknown */
+    uint64_t number;           /* of a running local process, or 0 */
+};
+
+/* A cast, signal or publication that waits for its step. It begins an allocation of malloc. */
+struct pending_message {
+    struct pending_output output; /* first */
+    void (*send)(struct worker *w, struct pending_message *m);
+    bool (*reaches)(const struct pending_message *m, const struct output_receiver *receiver);
+    uint64_t address;   /* the hash of its receiver's address; 0 for a publication */
+    bool is_of_handler; /* and not of init, restore or terminate */
+    bool is_sent;       /* ahead of the save: output_send_early */
+};
+
+/* MESH_ELIMIT: the step's output has reached step_rows_max_bytes, so it may send nothing more. */
+int output_check_room(const struct step *s);
+
+/* Adds m, whose `send`, `reaches` and `address` are set, to the step, and takes ownership of it. */
+void output_hold(struct step *s, struct pending_message *m, size_t bytes);
+
+/* Implements mesh_cast. w: the running worker or NULL. Errors: those of runtime_class, MESH_ELIMIT and MESH_ENOMEM. */
 int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request);
 
-/* Implements a cast to a server. Errors: MESH_ENOMEM. */
+/* Implements a cast to a server. Errors: MESH_ELIMIT, MESH_ENOMEM. */
 int output_server_cast(struct coroutine *c, const struct call_server *to);
 
-/* Implements mesh_send and mesh_exit, to a local or remote pid. Errors: MESH_ENOMEM. */
+/* Implements mesh_send and mesh_exit, to a local or remote pid. Errors: MESH_ELIMIT, MESH_ENOMEM. */
 int output_signal(struct coroutine *c, const mesh_pid *pid, const struct signal *signal);
 
 /* Whether a finished step may have unsent output for the receiver of a call, which must then wait for it. */
 bool output_may_precede(const struct gate *g, const struct dispatch *call);
 
-/* ---- For step_failure.c ---- */
+/* Sends the messages that init and restore have left in the step. They do not depend on the handler's changes, so they
+ * need not wait for its save. The worker is entered. */
+void output_send_early(struct step *s);
+
+/* Implements state_ops.admit_call. In a typed module, a message of init or restore for the callee is sent first. */
+int output_admit_call(struct worker *w, struct coroutine *c, const struct dispatch *call);
+
+/* ---- step_warnings.c: the warnings of typed modules, each of which is logged once for each method ---- */
+
+void step_warn_of_refusal(struct step *s);
+void step_warn_of_overtaking(struct step *s);
+
+/* Called when the step suspends with unsent messages, and when it is saved or fails with `error`. The warning follows
+ * a long wait, or a timeout. The worker is entered. */
+void step_watch_wait(struct step *s);
+void step_end_watch(struct step *s, int error);
+
+/* ---- For step_failure.c and undo.c ---- */
+
+/* Returns the step's changes to rows and tables so far, without the hash of its state. */
+struct step_digest step_digest_rows(const struct gate *g);
+
+/* Takes a snapshot, and returns its hash, or 0 if it fails. That does not fail the step. The worker is entered. */
+uint64_t step_hash_state(struct step *s);
 
 /* The transition to STEP_CLOSED releases what the step owns. */
 void step_set_phase(struct step *s, enum step_phase phase);

@@ -295,16 +295,17 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
                              .error = error,
                              .reply_error = MESH_ECRASHED,
                              .ending = {.cause = ENDING_DISCARDED_STEP, .started = cause != STEP_FAILED_START}};
-    struct undo late;
     gate_list_init(&f.output);
     step_set_phase(s, STEP_UNDOING);
+    if (cause != STEP_FATAL_SIGNAL)
+        step_end_watch(s, error);
     if (s->is_split && cause == STEP_CRASH)
         hazard_report(c, HAZARD_SPLIT_STEP, NULL);
     cause = step_find_cause(s, cause, &f);
     const struct step_rule *rule = &step_rules[cause];
     rule->describe(s, &f);
 
-    const bool continues = f.refusal.may_continue && undo_in_place(s, &late, &f.refusal);
+    const bool continues = f.refusal.may_continue && undo_in_place(s, &f.refusal);
     if (!continues)
         step_roll_back(s, &f, s->begun->rows);
     if (rule->keep != NULL)
@@ -316,6 +317,7 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     step_save_remains(s, &f);
     if (cause != STEP_FATAL_SIGNAL) {
         marker_end(c);
+        step_end_watch(s, MESH_OK); /* of a restore that has failed */
         step_end_attempt(s, f.message);
     }
     step_set_phase(s, STEP_CLOSED);

@@ -13,6 +13,7 @@
 #include "actor/durable/tables/tables.h"
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/failure.h"
 #include "actor/runtime/process/process_activation.h"
@@ -20,7 +21,6 @@
 #include "actor/runtime/runtime.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
-#include "base/util/bytes.h"
 
 /* ---- Savepoints ---- */
 
@@ -106,24 +106,31 @@ void savepoint_end_speculation(struct coroutine *c, struct savepoint_speculation
 
 /* ---- Refusals ---- */
 
-/* Returns the bytes of the state's struct, or none if they are too many or a task may be writing them. */
-static mesh_bytes undo_object_of(const struct coroutine *c)
+enum { UNDO_OBJECT_BYTES = 16 << 10 };
+
+/* Hashes the bytes of the state's struct. Returns 0 if they are too many, or a task may be writing them. */
+static uint64_t undo_hash_object(const struct step *s)
 {
-    struct actor *a = c->self.actor;
-    const void *state = actor_module_state(a);
-    const size_t len = actor_module(a)->ops.state_size;
-    return (mesh_bytes){state,
-                        state != NULL && len <= UNDO_OBJECT_BYTES && !state_pins_has(c->self.runtime, state) ? len : 0};
+    struct actor *a = s->coroutine->self.actor;
+    const mesh_bytes object = {actor_module_state(a), actor_module(a)->ops.state_size};
+    const bool is_stable = object.data != NULL && !state_pins_has(s->gate->runtime, object.data);
+    return is_stable && object.len <= UNDO_OBJECT_BYTES ? gate_hash(s->gate, object) : 0;
 }
 
-void undo_begin(struct step *s, struct undo *u)
+static void undo_attach(struct step *s, struct undo u)
 {
-    const mesh_bytes object = undo_object_of(s->coroutine);
-    u->object_len = object.len;
-    bytes_put(u->object, object.data, object.len);
-    u->speculation = (struct reload_speculation){0};
-    s->undo = u;
-    s->coroutine->speculation = &u->speculation;
+    *s->undo_space = u;
+    s->undo = s->undo_space;
+    s->coroutine->speculation = &s->undo->speculation;
+}
+
+void undo_begin(struct step *s)
+{
+    struct gate *g = s->gate;
+    struct undo u = {.before = step_digest_rows(g), .object_hash = undo_hash_object(s)};
+    u.before.state_hash = g->has_snapshot ? g->hash : step_hash_state(s);
+    u.follows_work = !g->has_snapshot && (u.before.rows != NULL || u.before.table_bytes != 0 || gate_has_output(g));
+    undo_attach(s, u);
 }
 
 void undo_end(struct step *s)
@@ -139,32 +146,84 @@ void undo_end(struct step *s)
     s->coroutine->speculation = NULL;
 }
 
-/* A step that has changed rows, tables or timers may have noted that behind a pointer, where no comparison sees it. */
-static bool undo_shows_change(struct coroutine *c, const struct undo *u)
+/* Whether the handler has changed the saved fields, rows, tables or timers. */
+static bool undo_changes_data(struct step *s)
 {
-    struct gate *g = c->step->gate;
-    if (u->object_len == 0 || !bytes_equal(undo_object_of(c), (mesh_bytes){u->object, u->object_len}) ||
-        u->speculation.timers != NULL || rows_are_changed(g->rows) || gate_has_table_changes(g))
+    const struct step_digest *before = &s->undo->before, now = step_digest_rows(s->gate);
+    if (s->undo->speculation.timers != NULL || now.rows != before->rows || now.table_bytes != before->table_bytes)
         return true;
-    LOCAL_BUF(state);
-    const int rc = callback_snapshot(c, &state);
-    payload_drop(&c->self.reason);
-    return rc != MESH_OK || !gate_has_state(g, mesh_buf_bytes(&state));
+    return s->coroutine->self.requests.access != ACCESS_READS &&
+           (before->state_hash == 0 || step_hash_state(s) != before->state_hash);
 }
 
-bool undo_in_place(struct step *s, struct undo *late, const struct undo_refusal *refusal)
+bool undo_is_needed(struct step *s)
 {
+    struct coroutine *c = s->coroutine;
+    if (s->undo == NULL || s->delivery != NULL || s->void_error != MESH_OK || c->self.callback != IN_HANDLER ||
+        (c->self.requests.notes & NOTED_CRASH) != 0 ||
+        hazard_is_on_purpose(&actor_module(c->self.actor)->declared, HAZARD_COMMITTED_REFUSAL))
+        return false;
+    (void)user_end(c);
+    const bool is_needed = s->has_sent || c->self.requests.forget || undo_changes_data(s);
+    if (is_needed)
+        step_warn_of_refusal(s);
+    user_begin(c->worker);
+    return is_needed;
+}
+
+/* Whether the state must be replaced. A step that has changed rows, tables or timers may have noted that behind a
+ * pointer, where no comparison sees it. A method that only fails leaves its unsaved members as they are, as in a
+ * process that is not durable, unless they may record a message that is now withdrawn, or the failure may have
+ * dropped the request on which a tentative process depends (serve.c). */
+static bool undo_must_restore(struct step *s)
+{
+    const struct coroutine *c = s->coroutine;
+    if (c->self.requests.access == ACCESS_READS)
+        return false;
+    const uint64_t before = s->undo->object_hash, now = undo_hash_object(s);
+    const bool differs = before != 0 && now != 0 && now != before;
+    const bool may_keep = !c->self.requests.roll_back && !s->has_sent && !actor_is_tentative(c->self.actor);
+    if (actor_is_typed(c->self.actor) ? differs && !may_keep : differs || before == 0 || now == 0)
+        return true;
+    return undo_changes_data(s);
+}
+
+/* Returns the step's output, rows and tables to its last save. */
+static bool undo_take_back(struct step *s, bool restores)
+{
+    struct coroutine *c = s->coroutine;
+    if (!s->undo->follows_work) {
+        gate_undo_output(s->gate, c->worker);
+        s->has_sent = s->holds_messages = false;
+    }
+    if (actor_has_clients(c->self.actor))
+        c->self.runtime->clients.on_undo(c, restores);
+    return s->undo->follows_work || undo_roll_back(s, s->begun);
+}
+
+/* Whether a first step can be undone without undoing its init or restore. The store has neither their work nor a state
+ * that they have changed. And the work of init cannot be saved without its state, which a failure must not save. */
+static bool undo_spares_start(struct step *s, bool restores)
+{
+    const bool is_stored = s->gate->hash != 0;
+    if (s->undo->follows_work)
+        return is_stored && !restores && !s->has_sent && !undo_changes_data(s);
+    return !restores || (is_stored && s->undo->before.state_hash == s->gate->hash);
+}
+
+bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
+{
+    struct coroutine *c = s->coroutine;
+    struct actor *a = c->self.actor;
     if (s->undo == NULL) { /* the state of a step that was not recorded counts as changed */
-        undo_begin(s, late);
-        late->object_len = 0;
-        late->speculation.timers = s->timers;
+        undo_attach(s, (struct undo){.speculation.timers = s->timers});
         s->timers = NULL;
     }
-    struct coroutine *c = s->coroutine;
     struct undo *u = s->undo;
-    struct actor *a = c->self.actor;
-    const bool restores = refusal->ends_chain || (c->self.requests.access != ACCESS_READS && undo_shows_change(c, u));
+    const bool restores = refusal->ends_chain || undo_must_restore(s);
     LOCAL_BUF(saved);
+    if (!s->gate->has_snapshot && !undo_spares_start(s, restores))
+        return false;
     /* Only a destructor would drop the deferred replies that the discarded state holds. */
     if (restores && !mesh_shape_is_typed_(actor_module(a)->declared.shape) && actor_has_deferred(a))
         return false;
@@ -172,14 +231,10 @@ bool undo_in_place(struct step *s, struct undo *late, const struct undo_refusal 
     user_begin(c->worker);
     const bool has_cancelled = reload_timers_cancel(c->self.runtime, &u->speculation);
     (void)user_end(c);
-    if (!has_cancelled || (restores && !durable_read_state(c, &saved)))
-        return false;
-    gate_undo_output(s->gate, c->worker);
-    if (actor_has_clients(a))
-        c->self.runtime->clients.on_undo(c, restores);
-    if (!undo_roll_back(s, s->begun))
+    if (!has_cancelled || (restores && !durable_read_state(c, &saved)) || !undo_take_back(s, restores))
         return false;
     undo_end(s);
+    s->ran_user_code = s->ran_user_code && s->gate->hash != 0; /* a new process is saved by its next step */
     return !restores || (process_replace_state(c, mesh_buf_term(&saved), REPLACE_UNDO, NULL) == MESH_OK &&
                          s->void_error == MESH_OK && !c->self.requests.stop);
 }
@@ -196,7 +251,8 @@ static bool undo_is_final(mesh_term outcome)
  */
 static bool undo_uses_key(const struct step *s, mesh_term outcome)
 {
-    return !s->is_of_client || (s->gate->effect_step == s->gate->step && s->gate->hash != 0 && undo_is_final(outcome));
+    return !s->is_of_client || s->has_committed ||
+           (s->gate->effect_step == s->gate->step && s->gate->hash != 0 && undo_is_final(outcome));
 }
 
 void undo_reply(struct step *s, const struct undo_refusal *refusal)
@@ -234,7 +290,8 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
     }
     payload_drop(&c->self.reason);
     const bool may_owe_reply = m == NULL && s->handles_call && call == NULL; /* it would report undone work as done */
-    refusal->may_continue = s->gate->has_snapshot && !s->is_undone && !may_owe_reply && !is_overdue;
+    const bool is_known = s->gate->has_snapshot || (s->undo != NULL && !actor_is_tentative(c->self.actor));
+    refusal->may_continue = is_known && !s->is_undone && !may_owe_reply && !is_overdue;
     refusal->ends_chain = failure_resumes_timers(c, m);
     if (m != NULL)
         message_unref(c->self.runtime, c->worker, m);

@@ -1,14 +1,14 @@
 /* Undoing a durable step while its activation continues. That follows a refused speculation, a failure over a caller's
- * value, such as a key that is too long to be put, or a call of mesh_roll_back.
+ * value, such as a key that is too long to be put, a call of mesh_roll_back, or a method's refusal after a change.
  *
- * In the last two cases, a crash would discard the step too, but it would also end all joins, fail the queued calls and
- * start a back-off. Instead the caller gets a refusal. The step's rows, tables, output and timers are taken back like
- * those of a speculation (reload.h), and the state is restored from the store. So a step that succeeds takes no extra
- * snapshot. A restore wipes what is not saved, such as the deferred replies of others, so a state that shows no change
- * is kept.
+ * In the last three cases, a crash would discard the step too, but it would also end all joins, fail the queued calls
+ * and start a back-off. Instead the caller gets a refusal. The step's rows, tables, output and timers are taken back
+ * like those of a speculation (reload.h), and the state is restored from the store. So a step that succeeds takes no
+ * extra snapshot. A restore wipes what is not saved, such as the deferred replies of others, so a state that shows no
+ * change is kept.
  *
- * If that is impossible, as in the first step of an activation, the activation ends without a back-off. Either way,
- * nothing since the last save is kept. All functions run in a step, on the process's coroutine. */
+ * If that is impossible, as in a first step whose init has made the state, the activation ends without a back-off.
+ * Either way, nothing since the last save is kept. All functions run in a step, on the process's coroutine. */
 #ifndef ACTOR_DURABLE_UNDO_H
 #define ACTOR_DURABLE_UNDO_H
 
@@ -37,12 +37,12 @@ void savepoint_end_speculation(struct coroutine *c, struct savepoint_speculation
 
 /* ---- Refusals ---- */
 
-enum { UNDO_OBJECT_BYTES = 1024 };
-
+/* What a step was when its handler began or last committed. It serves only to compare. */
 struct undo {
     struct reload_speculation speculation;
-    size_t object_len;                 /* 0: there is no copy */
-    uint8_t object[UNDO_OBJECT_BYTES]; /* the state's own bytes before the step, only for comparing */
+    struct step_digest before;
+    uint64_t object_hash; /* of the state's own bytes, which include its unsaved members; 0: unknown */
+    bool follows_work;    /* init or restore has left changes or output in the step, which a rollback would take too */
 };
 
 /* The answer to the message of a step that is undone. */
@@ -53,16 +53,21 @@ struct undo_refusal {
     bool may_continue; /* undo_in_place may be tried */
 };
 
-/* Begin and end the recording of a step that has no unsaved changes yet. undo_end needs no recording. */
-void undo_begin(struct step *s, struct undo *u);
+/* Begin and end the recording of a step, with its worker entered. In a first step, undo_begin takes a snapshot.
+ * undo_end needs no recording. */
+void undo_begin(struct step *s);
 void undo_end(struct step *s);
+
+/* Whether the refusal of the running method must roll its step back, which is then logged. If it has changed nothing, a
+ * reply is enough. Runs as user code. */
+bool undo_is_needed(struct step *s);
 
 /* Whether the error rc fails only the message (failure_spares_process). If so, consumes m, and sets *refusal. m NULL:
  * the handler has succeeded, but not its snapshot. */
 bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal *refusal);
 
-/* Takes back the step. One that was not recorded uses *late until undo_end. False: the activation cannot continue. */
-bool undo_in_place(struct step *s, struct undo *late, const struct undo_refusal *refusal);
+/* Takes back the step. False: the activation cannot continue. */
+bool undo_in_place(struct step *s, const struct undo_refusal *refusal);
 
 /* Adds the refusal to the step, after its rollback. */
 void undo_reply(struct step *s, const struct undo_refusal *refusal);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/durable/step.h"
 #include "actor/live/clients.h"
 #include "actor/live/outlet.h"
 #include "actor/live/presence.h"
@@ -397,6 +398,8 @@ static int audience_send_event(mesh_process *self, struct audience_client *clien
     int rc = audience_build_event(&body, to, name, payload);
     if (rc == MESH_OK)
         rc = clients_check_size(self->runtime, mesh_buf_term(&body));
+    if (rc == MESH_OK && self->coroutine->step != NULL)
+        rc = output_check_room(self->coroutine->step);
     if (rc == MESH_OK && audience_if_any(self->actor) != NULL) {
         struct worker *w = worker_enter();
         if (client == NULL)

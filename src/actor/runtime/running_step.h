@@ -36,7 +36,7 @@ struct step {
     struct coroutine *coroutine;
     struct gate *gate;
     uint8_t phase, resumes; /* enum step_phase: the current phase, and the phase to return to after STEP_LOADING */
-    bool ran_user_code;     /* user code has run, so the state may have changed. Only callback.h sets it */
+    bool ran_user_code;     /* user code has run, so the state may have changed */
     bool may_split;         /* the changes so far may be saved when the handler suspends. Constant */
     bool is_of_client;      /* the message is a live client's call. Constant */
     bool is_of_cast;        /* the message is a cast. Constant */
@@ -44,11 +44,19 @@ struct step {
     bool handles_call;      /* the message is a call, whose reply may reveal what the step has read */
     bool checks_write;      /* a write to a table is being checked, and must not suspend */
     bool is_split;          /* some of the step's changes were saved when the handler suspended */
+    bool has_committed;     /* the handler has called mesh_commit or mesh_cast_wait */
+    bool has_sent;          /* since the last save, the handler has sent a message, even one without a receiver */
+    bool holds_messages;    /* a struct pending_message of this step waits for its next save */
+    bool casts_at_once;     /* mesh_cast_wait is running, so its cast bypasses the gate */
     bool is_undone;    /* the step was undone, and the activation kept. If this save fails too, the activation ends */
     int void_error;    /* the error that makes the step fail whatever its handler returns, or MESH_OK */
     uint64_t woken_ms; /* for a MESSAGE_DUE, the Unix time at which the step looked for due work; otherwise 0 */
     struct savepoint *begun; /* the savepoint to which a failure rolls back */
     struct undo *undo; /* the data that undoes the step without ending the activation; NULL if that is impossible */
+    struct undo *undo_space;      /* the memory to which `undo` points */
+    mesh_term message;            /* of the running handler, for the name of its method */
+    uint64_t held_since_ns;       /* when the handler first waited with unsent messages; 0: `held` is not in use */
+    struct deadline held;         /* in the worker's wheel, for the warning about that wait */
     struct reload_timers *timers; /* the timers that a roll-back must cancel if `undo` is NULL; owned, or NULL */
     struct delivery *delivery;    /* the delivery of the saved message that the step handles, or NULL */
     struct schemas_check *checks; /* the schema checks that must pass before the step is saved */

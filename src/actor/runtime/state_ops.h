@@ -100,8 +100,13 @@ struct state_ops {
      * before the handler and `has_changed` after it, both as user code (durable/step.c). */
     struct step_digest (*digest)(struct step *s);
     bool (*has_changed)(struct step *s, const struct step_digest *before);
-    /* Called before the handler suspends. call: the handler's call, if any, which must not overtake its output. */
-    void (*on_suspend)(struct worker *w, struct coroutine *c, const struct dispatch *call);
+    /* Called before a handler runs with this message. */
+    void (*on_handler)(struct step *s, mesh_term message);
+    /* Called before the handler suspends. call: the handler's call, if any, which must not overtake its output. Only
+     * such a call can fail, as with `admit_call`. */
+    int (*on_suspend)(struct worker *w, struct coroutine *c, const struct dispatch *call);
+    /* Returns MESH_ECONTEXT if a call would overtake a message of the running step. w: c's worker, entered, or NULL. */
+    int (*admit_call)(struct worker *w, struct coroutine *c, const struct dispatch *call);
     /* Called when the handler has an effect that a refused save cannot undo. */
     void (*on_effect)(const struct coroutine *c);
     /* Called when user code sends a message, even if the message has no receiver. */

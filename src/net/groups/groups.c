@@ -381,7 +381,10 @@ static int groups_send_to_part(struct groups *g, const struct pg_part *part, mes
     mesh_pid pid = part->pid;
     for (uint32_t i = 0; i < part->count; i++) {
         pid.number = part->numbers[i];
-        if (signal_info(g->rt, &pid, message, SEND_ACCEPTED) == MESH_ENOMEM)
+        const int rc = signal_info(g->rt, &pid, message, SEND_ACCEPTED);
+        if (rc == MESH_ELIMIT && c != NULL && c->step != NULL) /* the step holds too many messages */
+            return rc;
+        if (rc == MESH_ENOMEM)
             discard_message(g->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
     }
     return MESH_OK;

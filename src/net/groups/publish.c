@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/durable/gate.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/runtime.h"
@@ -194,36 +194,46 @@ static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic,
 
 /* A durable process's message, pending until its step is committed. */
 struct publish_pending {
-    struct pending_output output; /* must be first */
+    struct pending_message message; /* must be first */
     struct groups *groups;
     uint64_t sender;
     size_t topic_len, message_len;
     uint8_t bytes[];
 };
 
-static void publish_emit(struct worker *w, struct pending_output *h, int outcome)
+static void publish_send_pending(struct worker *w, struct pending_message *m)
 {
-    struct publish_pending *p = (struct publish_pending *)h;
+    const struct publish_pending *p = (struct publish_pending *)m;
     const mesh_bytes topic = {p->bytes, p->topic_len};
     const mesh_term message = {p->bytes + p->topic_len, p->message_len, MESH_TERM_SOUND};
-    if (outcome == MESH_OK) {
-        if (publish_to_peers(p->groups, p->sender, topic, message, SEND_ACCEPTED) != MESH_OK)
-            discard_message(p->groups->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
-        topics_deliver(p->groups->topics, w, topic, message);
-    }
-    free(p);
+    if (publish_to_peers(p->groups, p->sender, topic, message, SEND_ACCEPTED) != MESH_OK)
+        discard_message(p->groups->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
+    topics_deliver(p->groups->topics, w, topic, message);
+}
+
+/* Only the subscribers of this node are known. */
+static bool publish_reaches(const struct pending_message *m, const struct output_receiver *receiver)
+{
+    const struct publish_pending *p = (const struct publish_pending *)m;
+    return receiver->number != 0 &&
+           topics_is_subscribed(p->groups->topics, (mesh_bytes){p->bytes, p->topic_len}, receiver->number);
 }
 
 static int publish_defer(struct groups *g, struct coroutine *c, mesh_bytes topic, mesh_term message)
 {
+    if (output_check_room(c->step) != MESH_OK)
+        return MESH_ELIMIT;
     struct publish_pending *p = malloc(sizeof *p + topic.len + message.len);
     if (p == NULL)
         return MESH_ENOMEM;
-    *p = (struct publish_pending){{.emit = publish_emit}, g, actor_number(c->self.actor), topic.len, message.len};
+    *p = (struct publish_pending){{.send = publish_send_pending, .reaches = publish_reaches},
+                                  g,
+                                  actor_number(c->self.actor),
+                                  topic.len,
+                                  message.len};
     bytes_put(p->bytes, topic.data, topic.len);
     memcpy(p->bytes + topic.len, message.data, message.len);
-    c->step->gate->has_effect = true;
-    gate_add_output(c->step->gate, &p->output, sizeof *p + topic.len + message.len);
+    output_hold(c->step, &p->message, sizeof *p + topic.len + message.len);
     return MESH_OK;
 }
 

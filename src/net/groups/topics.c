@@ -258,6 +258,15 @@ void topics_remove_all(struct topics *t, uint64_t number)
     topics_drop_subscriber(&s->hashed);
 }
 
+bool topics_is_subscribed(struct topics *t, mesh_bytes topic, uint64_t number)
+{
+    struct topic *found;
+    struct topics_stripe *stripe = topics_lock_topic(t, topic, &found);
+    const bool is_subscribed = found != NULL && index_set_contains(&found->subscribers, number);
+    pthread_mutex_unlock(&stripe->lock);
+    return is_subscribed;
+}
+
 bool topics_has_subscriber(struct topics *t, uint64_t number)
 {
     struct subscriber *s;

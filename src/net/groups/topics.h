@@ -32,7 +32,9 @@ void topics_remove(struct topics *t, mesh_bytes topic, uint64_t number);
 
 void topics_remove_all(struct topics *t, uint64_t number);
 
+/* Whether a process has subscribed to any topic; to this topic. Thread-safe. */
 bool topics_has_subscriber(struct topics *t, uint64_t number);
+bool topics_is_subscribed(struct topics *t, mesh_bytes topic, uint64_t number);
 
 /* fanout_admit for the local subscribers of a topic. Thread-safe. */
 int topics_admit(struct topics *t, mesh_bytes topic);

@@ -7,6 +7,7 @@
 #include <mesh/messages.h>
 
 #include "actor/durable/keys/keys.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/call/offer.h"
 #include "actor/runtime/call/queue.h"
@@ -16,7 +17,9 @@
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/routing/absent.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/typed/scratch.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/hot_path.h"
@@ -51,6 +54,8 @@ static OFF_PATH int api_call_public_error(const char *function, const mesh_reque
         rc = MESH_EBADNAME;
     else if (rc == MESH_EMOVED) /* a standalone node holds all shards or none */
         rc = MESH_ENOCAPABILITY;
+    if (diagnosis_adopt(function, rc))
+        return rc;
     return diagnosis_explain(function, rc, "module %.48s, capability %.32s: %s", r->module, r->capability,
                              mesh_strerror(rc));
 }
@@ -74,17 +79,42 @@ void mesh_result_release(mesh_result *result)
         result_release(result);
 }
 
+/* Implements mesh_cast_wait in a durable step. A receiver that does not exist is found before anything is saved. */
+static int api_call_commit_and_cast(struct runtime *rt, struct step *s, const mesh_request *request)
+{
+    struct class *class;
+    int rc = runtime_class(rt, NULL, request->module, request->capability, &class);
+    if (rc != MESH_OK)
+        return rc;
+    class_release(class);
+    rc = scratch_note_effect(step_commit(s));
+    if (rc != MESH_OK)
+        return rc;
+    s->casts_at_once = true;
+    rc = offer_cast_wait(rt, request);
+    s->casts_at_once = false;
+    return rc;
+}
+
+static int api_call_cast_waiting(struct runtime *rt, const mesh_request *request)
+{
+    const struct coroutine *c = coroutine_here();
+    return c != NULL && c->step != NULL ? api_call_commit_and_cast(rt, c->step, request) : offer_cast_wait(rt, request);
+}
+
 static OFF_PATH int api_call_cast_slow(mesh_node *node, const mesh_request *to, mesh_term payload, bool waits)
 {
     const char *function = waits ? "mesh_cast_wait" : "mesh_cast";
     if (to == NULL)
-        return api_call_check_fully(node, function, NULL, NULL);
+        return scratch_note_send(api_call_check_fully(node, function, NULL, NULL));
     mesh_request request = *to;
     request.payload = payload;
     int rc = api_call_check_request(node, function, &request, NULL);
     if (rc == MESH_OK)
-        rc = waits ? offer_cast_wait(&node->runtime, &request) : call_cast(&node->runtime, &request, NULL);
-    return rc == MESH_OK ? rc : diagnosis_check_receiver(&request, api_call_public_error(function, &request, rc));
+        rc = waits ? api_call_cast_waiting(&node->runtime, &request) : call_cast(&node->runtime, &request, NULL);
+    return rc == MESH_OK
+               ? rc
+               : scratch_note_send(diagnosis_check_receiver(&request, api_call_public_error(function, &request, rc)));
 }
 
 /* Casts to the address in `to`, and ignores its payload. */
@@ -113,16 +143,15 @@ int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_reque
         addressed.module = check_module_of(to, args, count);
         to = &addressed;
     }
-    return rc == MESH_OK ? api_call_cast(node, to, mesh_buf_term(&buf), false) : rc;
+    return rc == MESH_OK ? api_call_cast(node, to, mesh_buf_term(&buf), false) : scratch_note_effect(rc);
 }
 
 /* Fails in a context that cannot wait even if there is room, so that the first test shows the mistake. */
 int mesh_cast_wait(mesh_node *node, const mesh_request *request)
 {
     const struct coroutine *c = coroutine_here();
-    if (c != NULL && (c->must_not_suspend || c->step != NULL))
-        return diagnosis_explain(__func__, MESH_ECONTEXT, "%s",
-                                 c->must_not_suspend ? "" : "a durable process casts after its save; use mesh_post");
+    if (c != NULL && c->must_not_suspend)
+        return diagnosis_result(__func__, MESH_ECONTEXT);
     return api_call_cast(node, request, request != NULL ? request->payload : term_nil(), true);
 }
 
@@ -324,5 +353,5 @@ int mesh_gen_cast(mesh_node *node, const mesh_server *to, mesh_term message)
     int rc = api_call_resolve(node, "mesh_gen_cast", to, &pid, &server);
     if (rc == MESH_OK)
         rc = check_term_argument(&node->runtime, "mesh_gen_cast", "message", message);
-    return rc == MESH_OK ? call_server_cast(&node->runtime, &server) : rc;
+    return rc == MESH_OK ? call_server_cast(&node->runtime, &server) : diagnosis_send_result(__func__, rc);
 }

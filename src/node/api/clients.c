@@ -74,11 +74,11 @@ int mesh_broadcast(mesh_process *self, const char *name, mesh_term payload)
 int mesh_client_send(mesh_process *self, uint64_t id, const char *name, mesh_term payload)
 {
     if (self == NULL || name == NULL)
-        return MESH_EINVAL;
+        return scratch_note_effect(MESH_EINVAL);
     const int rc = api_clients_check_sent(self, "mesh_client_send", mesh_str(name), payload);
-    return rc == MESH_OK && callback_may(self, OPERATION_SEND_EVENT)
-               ? audience_send(self, id, mesh_str(name), term_or_nil(payload))
-               : rc;
+    return scratch_note_send(rc == MESH_OK && callback_may(self, OPERATION_SEND_EVENT)
+                                 ? audience_send(self, id, mesh_str(name), term_or_nil(payload))
+                                 : rc);
 }
 
 int mesh_client_eject(mesh_process *self, uint64_t id)

@@ -10,6 +10,7 @@
 #include <mesh/pattern.h>
 #include <mesh/process.h>
 
+#include "actor/durable/undo.h"
 #include "actor/fetch/fetch.h"
 #include "actor/live/clients.h"
 #include "actor/runtime/call/ticket.h"
@@ -315,8 +316,16 @@ static int cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reaso
     return rc ? rc : cpp_replied(mesh_reply(*call, mesh_buf_term(&reply)));
 }
 
+/* Whether the refusal of the method that self runs must undo its step. self may be NULL. */
+static bool cpp_refusal_rolls_back(const mesh_process *self)
+{
+    return self != NULL && self->coroutine->step != NULL && undo_is_needed(self->coroutine->step);
+}
+
 int mesh_cpp_refuse_with_status(mesh_process *self, const mesh_from *call, int status, mesh_term reason)
 {
+    if (cpp_refusal_rolls_back(self))
+        return mesh_roll_back(self, status, reason);
     if (call == NULL || status == 0)
         return cpp_refuse(self, call, reason);
     const mesh_limits limits = {.bytes = message_runtime(call->call)->options.max_message,
@@ -465,7 +474,8 @@ static int cpp_accept(mesh_from call, mesh_term value)
 
 int mesh_cpp_reply_to_client(mesh_process *self, const mesh_from *call, int status, mesh_term value)
 {
-    (void)self;
+    if (status != MESH_CPP_ACCEPTS && cpp_refusal_rolls_back(self))
+        return mesh_roll_back(self, status, value);
     if (call == NULL)
         return MESH_OK;
     if (value.len == 0)

@@ -10,6 +10,7 @@
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schemas.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
@@ -17,6 +18,7 @@
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/typed/scratch.h"
 #include "base/calendar/cron.h"
 #include "base/term/local_buf.h"
 #include "base/util/quote.h"
@@ -138,6 +140,20 @@ void mesh_cpp_check_reminder(mesh_process *self, const char *method, mesh_term m
 {
     if (api_durable_check(self) == MESH_OK && check_term(message, MESH_TERM_MAX_BYTES, &(size_t){0}) == MESH_OK)
         reminders_check_unnamed(self->coroutine, mesh_str(method), message);
+}
+
+/* A process that a client has only started would otherwise be erased by the refusal that follows the commit. */
+int mesh_commit(mesh_process *self)
+{
+    if (self == NULL || self->actor == NULL)
+        return diagnosis_result(__func__, MESH_EINVAL);
+    struct coroutine *c = self->coroutine;
+    int rc = MESH_OK;
+    if (c->step != NULL)
+        rc = c == coroutine_here() && !c->must_not_suspend ? step_commit(c->step) : MESH_ECONTEXT;
+    if (rc == MESH_OK && c == coroutine_here() && self->callback == IN_HANDLER)
+        actor_confirm(self->actor);
+    return scratch_note_effect(diagnosis_result(__func__, rc));
 }
 
 int mesh_roll_back(mesh_process *self, int status, mesh_term reason)

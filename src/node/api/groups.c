@@ -6,6 +6,7 @@
 
 #include <mesh/process.h>
 
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -44,9 +45,10 @@ int mesh_unsubscribe(mesh_process *self, mesh_bytes topic)
 int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message)
 {
     if (!is_live(node) || !api_groups_is_topic(topic))
-        return check_error(node);
+        return diagnosis_send_result(__func__, check_error(node));
     const int rc = check_term_argument(&node->runtime, "mesh_publish", "message", message);
-    return rc == MESH_OK ? groups_publish(node->groups, topic, term_or_nil(message)) : rc;
+    return rc == MESH_OK ? groups_publish(node->groups, topic, term_or_nil(message))
+                         : diagnosis_send_result(__func__, rc);
 }
 
 /* Validates a scope and a group, and replaces *scope by the name that peers see. */
@@ -107,5 +109,6 @@ int mesh_group_send(mesh_node *node, const char *scope, mesh_term group, mesh_te
         return check_error(node);
     int rc = api_groups_check(&node->runtime, "mesh_group_send", &scope, group);
     rc = rc ? rc : check_term_argument(&node->runtime, "mesh_group_send", "message", message);
-    return rc == MESH_OK ? groups_send(node->groups, scope, group, term_or_nil(message)) : rc;
+    return rc == MESH_OK ? groups_send(node->groups, scope, group, term_or_nil(message))
+                         : diagnosis_send_result(__func__, rc);
 }

@@ -110,7 +110,8 @@ int mesh_cast_waitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_
     LOCAL_BUF(buf);
     mesh_request request;
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_cast_wait(node, api_messages_request(to, &buf, args, count, &request)) : rc;
+    return rc == MESH_OK ? mesh_cast_wait(node, api_messages_request(to, &buf, args, count, &request))
+                         : scratch_note_effect(rc);
 }
 
 int mesh_postf_args(struct mesh_pattern *site, mesh_process *self, const mesh_request *to, const char *pattern,
@@ -137,7 +138,7 @@ int mesh_gen_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_s
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_gen_cast(node, to, mesh_buf_term(&buf)) : rc;
+    return rc == MESH_OK ? mesh_gen_cast(node, to, mesh_buf_term(&buf)) : scratch_note_effect(rc);
 }
 
 int mesh_sendf_args(struct mesh_pattern *site, mesh_node *node, const mesh_pid *pid, const char *pattern,
@@ -145,7 +146,7 @@ int mesh_sendf_args(struct mesh_pattern *site, mesh_node *node, const mesh_pid *
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_send(node, pid, mesh_buf_term(&buf)) : rc;
+    return rc == MESH_OK ? mesh_send(node, pid, mesh_buf_term(&buf)) : scratch_note_effect(rc);
 }
 
 int mesh_send_afterf_args(struct mesh_pattern *site, mesh_node *node, uint64_t delay_ms, const mesh_pid *pid,
@@ -153,7 +154,7 @@ int mesh_send_afterf_args(struct mesh_pattern *site, mesh_node *node, uint64_t d
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_send_after(node, delay_ms, pid, mesh_buf_term(&buf), timer) : rc;
+    return rc == MESH_OK ? mesh_send_after(node, delay_ms, pid, mesh_buf_term(&buf), timer) : scratch_note_effect(rc);
 }
 
 int mesh_send_everyf_args(struct mesh_pattern *site, mesh_node *node, uint64_t interval_ms, const mesh_pid *pid,
@@ -161,7 +162,8 @@ int mesh_send_everyf_args(struct mesh_pattern *site, mesh_node *node, uint64_t i
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_send_every(node, interval_ms, pid, mesh_buf_term(&buf), timer) : rc;
+    return rc == MESH_OK ? mesh_send_every(node, interval_ms, pid, mesh_buf_term(&buf), timer)
+                         : scratch_note_effect(rc);
 }
 
 int mesh_remindf_args(struct mesh_pattern *site, mesh_process *self, const char *name, uint64_t at_ms,
@@ -193,7 +195,7 @@ int mesh_publishf_args(struct mesh_pattern *site, mesh_node *node, mesh_bytes to
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_publish(node, topic, mesh_buf_term(&buf)) : rc;
+    return rc == MESH_OK ? mesh_publish(node, topic, mesh_buf_term(&buf)) : scratch_note_effect(rc);
 }
 
 int mesh_group_sendf_args(struct mesh_pattern *site, mesh_node *node, const char *scope, mesh_term group,
@@ -201,7 +203,7 @@ int mesh_group_sendf_args(struct mesh_pattern *site, mesh_node *node, const char
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_group_send(node, scope, group, mesh_buf_term(&buf)) : rc;
+    return rc == MESH_OK ? mesh_group_send(node, scope, group, mesh_buf_term(&buf)) : scratch_note_effect(rc);
 }
 
 int mesh_exitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_pid *pid, const char *pattern,
@@ -209,7 +211,7 @@ int mesh_exitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_pid *
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_exit(node, pid, mesh_buf_term(&buf)) : rc;
+    return rc == MESH_OK ? mesh_exit(node, pid, mesh_buf_term(&buf)) : scratch_note_effect(rc);
 }
 
 int mesh_rpcf_args(struct mesh_pattern *site, mesh_node *node, const char *target, const char *module,
@@ -236,5 +238,5 @@ int mesh_client_sendf_args(struct mesh_pattern *site, mesh_process *self, uint64
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_client_send(self, id, name, mesh_buf_term(&buf)) : rc;
+    return rc == MESH_OK ? mesh_client_send(self, id, name, mesh_buf_term(&buf)) : scratch_note_effect(rc);
 }

@@ -118,17 +118,18 @@ int mesh_read_only(mesh_process *self)
 int mesh_exit(mesh_node *node, const mesh_pid *pid, mesh_term reason)
 {
     if (!is_live(node) || pid == NULL || reason.data == NULL)
-        return check_error(node);
+        return diagnosis_send_result(__func__, check_error(node));
     int rc = check_term_argument(&node->runtime, "mesh_exit", "reason", reason);
-    return rc == MESH_OK ? signal_exit(&node->runtime, pid, reason) : rc;
+    return rc == MESH_OK ? signal_exit(&node->runtime, pid, reason) : diagnosis_send_result(__func__, rc);
 }
 
 int mesh_send(mesh_node *node, const mesh_pid *pid, mesh_term message)
 {
     if (!is_live(node) || pid == NULL)
-        return check_error(node);
+        return diagnosis_send_result(__func__, check_error(node));
     int rc = check_term_argument(&node->runtime, "mesh_send", "message", message);
-    return diagnosis_result(__func__, rc == MESH_OK ? signal_info(&node->runtime, pid, message, SEND_ONE_WAY) : rc);
+    return diagnosis_send_result(__func__,
+                                 rc == MESH_OK ? signal_info(&node->runtime, pid, message, SEND_ONE_WAY) : rc);
 }
 
 uint64_t mesh_now_ms(void)
@@ -185,13 +186,13 @@ static int api_process_start_timer(mesh_node *node, struct timers_delay delay, c
 {
     const char *function = delay.repeats ? "mesh_send_every" : "mesh_send_after";
     if (!is_live(node) || pid == NULL || delay.ms > API_PROCESS_DELAY_MAX_MS || (delay.repeats && delay.ms == 0))
-        return diagnosis_result(function, check_error(node));
+        return diagnosis_send_result(function, check_error(node));
     int rc = check_term_argument(&node->runtime, function, "message", message);
     uint64_t number = runtime_number(&node->runtime, pid);
     if (rc == MESH_OK && number == 0)
         rc = MESH_ENOPROCESS;
-    return diagnosis_result(function,
-                            rc ? rc : reload_timers_send_after(&node->runtime, delay, number, message, timer));
+    return diagnosis_send_result(function,
+                                 rc ? rc : reload_timers_send_after(&node->runtime, delay, number, message, timer));
 }
 
 int mesh_send_after(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_term message, mesh_timer *timer)

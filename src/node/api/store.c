@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/runtime/actor.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -26,6 +26,8 @@ int mesh_forget(mesh_process *self)
 {
     if (self == NULL || self->actor == NULL || !self->actor->class->durable)
         return diagnosis_durable_result(__func__, MESH_EINVAL);
+    if (self->callback == IN_HANDLER && (self->requests.notes & NOTED_FETCH) != 0 && actor_is_typed(self->actor))
+        return diagnosis_refuse_unsent_fetch(__func__);
     if (callback_may(self, OPERATION_REQUEST))
         self->requests.forget = self->requests.stop = true;
     else

@@ -8,6 +8,8 @@ mesh_test(unit kit_replies typed/replies_test.c ../../system/modules/inquirer.c 
     DETERMINISTIC COSTLY)
 mesh_test(unit kit_errors typed/errors_test.c DETERMINISTIC)
 mesh_test(unit kit_errors_cpp typed/errors_cpp_test.cpp DETERMINISTIC)
+mesh_test(unit kit_steps typed/steps_test.c DETERMINISTIC)
+mesh_test(unit kit_steps_cpp typed/steps_cpp_test.cpp DETERMINISTIC)
 mesh_test(unit kit_guard guard_test.c SLOW_IN tsan)
 mesh_test(unit kit_kills endings/kills_test.c DETERMINISTIC)
 mesh_test(unit kit_cluster cluster_test.c diary.c DETERMINISTIC)

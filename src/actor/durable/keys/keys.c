@@ -411,6 +411,15 @@ static int keys_end(struct coroutine *c, struct message *m)
                     actor_is_tentative(c->self.actor));
 }
 
+int keys_use_early(struct coroutine *c, const struct message *m)
+{
+    struct keys_call call;
+    if (c->step->has_committed)
+        return MESH_OK;
+    return keys_decode(m, &call) ? keys_put(c->step->gate, &call, (mesh_term){0}, actor_is_tentative(c->self.actor))
+                                 : MESH_EINVAL;
+}
+
 enum fate keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
     mesh_term payload;

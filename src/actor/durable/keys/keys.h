@@ -77,6 +77,10 @@ enum fate keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a,
 /* Handles m, a MESSAGE_ANSWER from keys_forward_reply or keys_forward_failure. */
 enum fate keys_handle_reply(struct coroutine *c, struct message *m);
 
+/* Records the key of the running call m without a reply, before a part of its step is saved. So a repeat cannot run
+ * that part again. Errors: MESH_ENOMEM. */
+int keys_use_early(struct coroutine *c, const struct message *m);
+
 /* Stores the deferred reply in m with its key, as part of the running step, and answers the waiting repeats. */
 void keys_store_reply(struct gate *g, struct worker *w, struct message *m);
 

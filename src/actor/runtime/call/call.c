@@ -136,8 +136,8 @@ static ON_PATH int call_admit(struct runtime *rt, struct worker *w, struct corou
         return MESH_ECONTEXT;
     if (__builtin_expect(call_must_stop(rt, c), 0))
         return MESH_ESTOPPING;
-    if (__builtin_expect(c->step != NULL, 0) && w != NULL)
-        coroutine_step_ops(c)->on_suspend(w, c, d);
+    if (__builtin_expect(c->step != NULL, 0) && w != NULL && coroutine_step_ops(c)->on_suspend(w, c, d) != MESH_OK)
+        return MESH_ECONTEXT;
     if (!coroutine_reserve(w)) {
         limit_reached(rt->limits, LIMIT_SUSPENDED);
         return MESH_ESUSPENDED;
@@ -407,7 +407,7 @@ int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *r
 /* Whether the casts of c (may be NULL) are delayed until its durable step is saved. */
 static bool call_is_gated(const struct runtime *rt, const struct coroutine *c)
 {
-    return __builtin_expect(c != NULL && c->step != NULL, 0) && c->self.runtime == rt;
+    return __builtin_expect(c != NULL && c->step != NULL, 0) && c->self.runtime == rt && !c->step->casts_at_once;
 }
 
 /* Handles a refused cast. If a cast's handler was casting to its own process, the current cast is marked as

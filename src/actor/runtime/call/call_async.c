@@ -117,10 +117,22 @@ int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *requ
     return call_async_send(rt, w, request, trace, done, context, NULL);
 }
 
+static OFF_PATH int call_async_admit_in_step(struct runtime *rt, struct worker *w, struct coroutine *c,
+                                             const mesh_request *request)
+{
+    coroutine_note_effect(c);
+    return c->self.runtime == rt ? coroutine_step_ops(c)->admit_call(w, c, &(struct dispatch){.request = request})
+                                 : MESH_OK;
+}
+
 int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn done, void *context)
 {
     struct worker *w = worker_enter();
-    coroutine_note_effect(coroutine_here());
+    struct coroutine *c = coroutine_here();
+    if (__builtin_expect(c != NULL && c->step != NULL, 0) && call_async_admit_in_step(rt, w, c, request) != MESH_OK) {
+        worker_leave(w);
+        return MESH_ECONTEXT;
+    }
     struct state_pin *pin = state_pins_hold(rt);
     int rc = call_async_send(rt, w != NULL && w->runtime == rt ? w : NULL, request, tracing_here(), done, context, pin);
     if (rc != MESH_OK)

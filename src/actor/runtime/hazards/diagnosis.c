@@ -81,6 +81,16 @@ OFF_PATH int diagnosis_explain(const char *function, int error, const char *form
     return error;
 }
 
+OFF_PATH bool diagnosis_adopt(const char *function, int error)
+{
+    struct coroutine *c = coroutine_here();
+    if (c == NULL || c->self.actor == NULL || (c->self.requests.notes & NOTED_CAUSE) == 0 ||
+        c->diagnosis.error != error || c->diagnosis.function[0] != '\0')
+        return false;
+    c->diagnosis.function = function;
+    return true;
+}
+
 /* Reports a hazard for the recorded error, and marks the error so that it causes no second report. */
 static void diagnosis_report(struct coroutine *c, enum hazard hazard, mesh_log_field place, const char *detail)
 {
@@ -90,6 +100,8 @@ static void diagnosis_report(struct coroutine *c, enum hazard hazard, mesh_log_f
 
 static OFF_PATH int diagnosis_note_error(const char *function, int error, bool needs_durable)
 {
+    if (diagnosis_adopt(function, error))
+        return error;
     struct coroutine *c = diagnosis_begin(function, error);
     if (c != NULL && error == MESH_ECONTEXT && callback_is_last(&c->self))
         diagnosis_report(c, HAZARD_WORK_IN_TERMINATE, log_name("function", mesh_str(function)), NULL);
@@ -113,6 +125,17 @@ int diagnosis_durable_result(const char *function, int rc)
 int diagnosis_effect_result(const char *function, int rc)
 {
     return scratch_note_effect(diagnosis_durable_result(function, rc));
+}
+
+int diagnosis_send_result(const char *function, int rc)
+{
+    return rc == MESH_OK ? rc : scratch_note_send(diagnosis_note_error(function, rc, false));
+}
+
+int diagnosis_refuse_unsent_fetch(const char *function)
+{
+    return scratch_note_effect(diagnosis_explain(
+        function, MESH_ECONTEXT, "%s", "a forgotten process sends no fetch; forget it when the response arrives"));
 }
 
 /* Whether an address may point into the current message, or into the scratch memory with copies of its strings. */

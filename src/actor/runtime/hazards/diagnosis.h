@@ -23,6 +23,9 @@ mesh_bytes diagnosis_method(const struct coroutine *c);
  * explanation is empty, the error's description is used. Returns error. Any thread. */
 __attribute__((format(printf, 3, 4))) int diagnosis_explain(const char *function, int error, const char *format, ...);
 
+/* If a lower layer has explained this error with "" as its function, names the function and returns true. */
+bool diagnosis_adopt(const char *function, int error);
+
 /* These return rc, a public function's result. On an error they record the function, and report a hazard if terminate
  * may not call it. diagnosis_durable_result also reports a caller that is not durable. Any thread. */
 int diagnosis_result(const char *function, int rc);
@@ -30,6 +33,12 @@ int diagnosis_durable_result(const char *function, int rc);
 
 /* Like diagnosis_durable_result, for a post, reminder or table write. An error also fails the running typed method. */
 int diagnosis_effect_result(const char *function, int rc);
+
+/* Like diagnosis_result, for a send or a timer. An error over the arguments also fails the running typed method. */
+int diagnosis_send_result(const char *function, int rc);
+
+/* Fails a typed method that both starts a fetch and forgets its process. Returns MESH_ECONTEXT. */
+int diagnosis_refuse_unsent_fetch(const char *function);
 
 /* Both return rc, the already recorded error of the request r. The first reports a hazard if r (may be NULL) is
  * invalid. The second reports a cast or post to a module or capability that does not exist. Any thread. */

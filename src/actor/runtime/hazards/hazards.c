@@ -48,6 +48,11 @@ bool hazard_has_name(mesh_bytes name)
     return false;
 }
 
+bool hazard_is_on_purpose(const mesh_module *module, enum hazard hazard)
+{
+    return hazard_is_listed(module->on_purpose, hazard_rows[hazard].name);
+}
+
 bool hazard_is_intended(const struct module *newest, mesh_bytes module, const char *name)
 {
     bool is_listed = false;

@@ -54,6 +54,9 @@ void hazard_report_named(struct runtime *rt, enum hazard hazard, const char *mod
 void hazard_report_in(const struct coroutine *c, enum hazard hazard, mesh_log_field place, const char *detail);
 void hazard_report(const struct coroutine *c, enum hazard hazard, const char *detail);
 
+/* Whether a module lists a hazard in on_purpose. */
+bool hazard_is_on_purpose(const mesh_module *module, enum hazard hazard);
+
 /* Returns the advice on how to avoid a hazard, for C or for C++, whichever the module is written in. */
 const char *hazard_remedy(enum hazard hazard, const mesh_module *module);
 

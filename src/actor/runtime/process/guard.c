@@ -184,7 +184,7 @@ static int guard_end_handler(const struct guard_run *run, const mesh_process *se
     diagnosis_check_ignored(c, has_changed);
     if (!has_changed)
         return rc;
-    if ((requests->notes & NOTED_REFUSAL) != 0)
+    if ((requests->notes & NOTED_REFUSAL) != 0 && !c->step->has_committed)
         hazard_report(c, HAZARD_COMMITTED_REFUSAL, NULL);
     if ((requests->notes & NOTED_CAST) != 0)
         hazard_report(c, HAZARD_UNSAVED_CAST, NULL);

@@ -160,7 +160,8 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     const bool only_read = c->self.requests.access == ACCESS_NONE || c->self.requests.access == ACCESS_READS;
     /* A merge always counts as a write, because it may replace the state. */
     c->self.requests.access = only_read && !m->conflict ? ACCESS_UNDECLARED : ACCESS_WRITES;
-    callback_mark_step(c);
+    if (__builtin_expect(c->step != NULL, 0))
+        coroutine_step_ops(c)->on_handler(c->step, term);
     if (m->kind == MESSAGE_CALL)
         return process_result_of(
             c, m, &term, m->client ? w->runtime->clients.run(c, a, m, term) : process_run_call(w, c, a, m, term, true));

@@ -293,7 +293,7 @@ static int task_await_in_coroutine(struct worker *w, struct coroutine *c, struct
     if (c->must_not_suspend)
         return MESH_ECONTEXT;
     if (c->step != NULL)
-        coroutine_step_ops(c)->on_suspend(w, c, NULL);
+        (void)coroutine_step_ops(c)->on_suspend(w, c, NULL);
     atomic_store_explicit(&c->call_number, coroutine_next_number(w), memory_order_release);
     if (task_set_waiter(task, c))
         return MESH_OK;
@@ -442,7 +442,7 @@ static int task_job_init(struct task_job *job, struct worker *w, struct coroutin
     if (c->must_not_suspend)
         return MESH_ECONTEXT;
     if (c->step != NULL)
-        coroutine_step_ops(c)->on_suspend(w, c, NULL);
+        (void)coroutine_step_ops(c)->on_suspend(w, c, NULL);
     if (reserves && !coroutine_reserve(w))
         return limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     *job = (struct task_job){.item.deliver = task_job_done, .coroutine = c, .worker = w};

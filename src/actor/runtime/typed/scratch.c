@@ -48,6 +48,13 @@ int scratch_note_effect(int rc)
     return rc;
 }
 
+int scratch_note_send(int rc)
+{
+    const bool is_of_arguments = rc == MESH_EINVAL || rc == MESH_EBADTERM || rc == MESH_ETOOBIG || rc == MESH_EBADID ||
+                                 rc == MESH_EBADNAME || rc == MESH_ENOMODULE;
+    return is_of_arguments ? scratch_note_effect(rc) : rc;
+}
+
 void scratch_release(struct coroutine *c)
 {
     if (c->scratch != NULL)

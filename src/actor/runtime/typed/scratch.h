@@ -16,7 +16,7 @@ struct scratch {
     mesh_term refusal;        /* the reason of mesh_refusef, or empty */
     mesh_term callee_refusal; /* the reason of the latest mesh_invoke that was refused, or empty */
     int status;               /* the HTTP status of `refusal` */
-    int failure;              /* the error of the first post, reminder, table write or broadcast that has failed */
+    int failure;              /* the error of the first post, reminder, table write, send or commit that has failed */
 
     /* Used only with guard_states, to check the pointers in the state (pointers.c). */
     const void *block; /* a copy of the pointer that is stored after the state, to detect an overrun of the state */
@@ -36,6 +36,9 @@ mesh_term scratch_copy(struct coroutine *c, mesh_term term);
 
 /* Returns rc, the result of a post, reminder, table write or broadcast, and records the first error. Any thread. */
 int scratch_note_effect(int rc);
+
+/* The same for a send or a timer, but only if its arguments are at fault. A receiver that is busy or gone is not. */
+int scratch_note_send(int rc);
 
 /* Frees the scratch of c, if it has one. */
 void scratch_release(struct coroutine *c);

@@ -10,6 +10,7 @@
 #include "actor/fetch/fetch.h"
 #include "actor/fetch/report.h"
 #include "actor/fetch/services.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/callback.h"
@@ -126,6 +127,8 @@ int mesh_fetch(mesh_process *self, const char *name, const mesh_fetch_request *r
     mesh_reason own;
     own.text[0] = '\0';
     int rc = diagnosis_result(__func__, api_fetch_check(self, name));
+    if (rc == MESH_OK && self->callback == IN_HANDLER && self->requests.forget && actor_is_typed(self->actor))
+        rc = diagnosis_refuse_unsent_fetch(__func__);
     if (rc == MESH_OK && callback_may(self, OPERATION_FETCH)) {
         rc = api_fetch_check_request(self, request, &own);
         if (rc == MESH_OK)

@@ -161,7 +161,7 @@ struct hall {
 MESH_FIELDS(hall, held);
 MESH_METHODS(hall, join, refuse, refuse_too, undo, click, undo_later, hold, hold_as, cancel, release, sign, read);
 
-void refuse_commits_and_roll_back_does_not()
+void a_refusal_that_undoes_a_change_is_logged_and_a_roll_back_is_not()
 {
     logged_test test;
     test.add<hall>("Hall", mesh::durable);
@@ -177,10 +177,9 @@ void refuse_commits_and_roll_back_does_not()
 
     CHECK(main.try_call(&hall::refuse).refused());
     main.cast(&hall::refuse_too);
-    CHECK(main.call(&hall::read) == 2);
-    assert_logged(
-        "WARN * method=refuse module=Hall hint=\"call mesh::roll_back*\" hazard=committed_refusal id=\"main\"");
-    assert_logged("WARN * method=refuse_too * hazard=committed_refusal *");
+    CHECK(main.call(&hall::read) == 0);
+    assert_logged("WARN refusal has undone a change method=refuse hint=*self.commit()*mesh::roll_back* id=\"main\"");
+    assert_logged("WARN refusal has undone a change method=refuse_too *");
 }
 
 void an_unnamed_reminder_that_replaces_another_is_reported()
@@ -269,7 +268,7 @@ void the_library_knows_which_classes_restore_and_have_a_state()
 int main()
 {
     unlisted_members_are_reported();
-    refuse_commits_and_roll_back_does_not();
+    a_refusal_that_undoes_a_change_is_logged_and_a_roll_back_is_not();
     an_unnamed_reminder_that_replaces_another_is_reported();
     failures_name_their_method_and_cause();
     the_library_knows_which_classes_restore_and_have_a_state();

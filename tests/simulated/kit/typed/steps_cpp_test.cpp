@@ -1,0 +1,149 @@
+// Where the step of a typed method in C++ ends, and what its refusal leaves.
+#include <mesh_test.hpp>
+
+#include "unit/node/api/cpp/check.hpp"
+
+namespace
+{
+
+struct ledger {
+    int lines = 0;
+
+    void write()
+    {
+        lines++;
+    }
+    int read() const
+    {
+        return lines;
+    }
+};
+MESH_FIELDS(ledger, lines);
+MESH_METHODS(ledger, write, read);
+
+struct vault {
+    int coins = 10, misses = 0;
+    mesh::table<int, int> receipts{"receipts"};
+    mesh::deferred<int> watcher;
+
+    void take(mesh::process &self, int count)
+    {
+        coins -= count;
+        receipts.put(coins, count);
+        self.broadcast("taken", std::map<std::string, int>{{"count", count}});
+        self.get<ledger>("c", "log").cast(&ledger::write);
+        (void)self.get<ledger>("c", "other").call(&ledger::read);
+        if (coins < 0)
+            mesh::refuse(402, "empty");
+    }
+    void order(mesh::process &self, const mesh::requester &, int count)
+    {
+        take(self, count);
+    }
+    void join(const mesh::client &)
+    {
+    }
+    void unlock(mesh::process &self, const mesh::requester &)
+    {
+        misses++;
+        self.commit();
+        mesh::refuse(401, "wrong");
+    }
+    int write_and_read(mesh::process &self, bool commits)
+    {
+        const auto log = self.get<ledger>("c", "log");
+        log.cast(&ledger::write);
+        if (commits)
+            self.commit();
+        return log.call(&ledger::read);
+    }
+    void watch(mesh::deferred<int> &reply)
+    {
+        watcher = std::move(reply);
+    }
+    void decline(bool rolls_back)
+    {
+        rolls_back ? mesh::roll_back("no") : mesh::refuse("no");
+    }
+    std::tuple<int, int, std::size_t, bool> look() const
+    {
+        return {coins, misses, receipts.size(), static_cast<bool>(watcher)};
+    }
+};
+MESH_FIELDS(vault, coins, misses);
+MESH_UNSAVED(vault, watcher);
+MESH_METHODS(vault, take, order, join, unlock, write_and_read, watch, decline, look);
+
+struct bank : mesh::test {
+    static mesh::test_options options()
+    {
+        mesh::test_options made;
+        made.node.log = quiet(1).log;
+        return made;
+    }
+    bank() : test(options())
+    {
+        add<ledger>("Ledger", mesh::durable);
+        add<vault>("Vault", mesh::durable);
+        add_capability("c");
+    }
+    bool has(int coins, int misses, std::size_t receipts, bool is_watched)
+    {
+        return get<vault>("c", "v").call(&vault::look) == std::make_tuple(coins, misses, receipts, is_watched);
+    }
+};
+
+void a_refusal_undoes_its_step_for_every_kind_of_caller()
+{
+    bank test;
+    const auto main = test.get<vault>("c", "v");
+    mesh::test_client ada = test.connect("ada");
+    main.call(&vault::take, 1);
+    CHECK(static_cast<bool>(ada.join(main)));
+    CHECK_TEXT(main.try_call(&vault::take, 20).reason().inspect(), "\"empty\"");
+    main.cast(&vault::take, 20);
+    CHECK(ada.request(main, "order", 20).status == 402);
+    CHECK(ada.request(main, "order", 20, "key").status == 402);
+    CHECK(ada.push("order", 20).status == 402);
+    CHECK(!ada.next() && !ada.lost());
+    CHECK(test.has(9, 0, 1, false));
+    CHECK(test.get<ledger>("c", "log").call(&ledger::read) == 1);
+}
+
+void a_commit_outlasts_a_refusal_and_precedes_a_call()
+{
+    bank test;
+    const auto main = test.get<vault>("c", "v");
+    mesh::test_client ada = test.connect("ada");
+    for (const char *key : {"first", "first", "second"})
+        CHECK(ada.request(main, "unlock", 0, key).status == 401);
+    CHECK(test.has(10, 2, 0, false));
+    CHECK(error_of([&] { main.call(&vault::write_and_read, false); }) == MESH_ECRASHED);
+    CHECK(main.call(&vault::write_and_read, true) == 1);
+}
+
+void a_refusal_without_a_change_keeps_deferred_replies()
+{
+    bank test;
+    const auto main = test.get<vault>("c", "v");
+    mesh_request to{};
+    to.capability = "c";
+    to.module = "Vault";
+    to.id = mesh_str("v");
+    to.payload = mesh_constant(":watch");
+    mesh::check(mesh_call_async(
+        test.get(), &to, [](void *, int, const mesh_result *) {}, nullptr));
+    test.settle();
+    CHECK(main.try_call(&vault::decline, false).refused() && main.try_call(&vault::decline, true).refused());
+    CHECK(test.has(10, 0, 0, true));
+}
+
+} // namespace
+
+int main()
+{
+    a_refusal_undoes_its_step_for_every_kind_of_caller();
+    a_commit_outlasts_a_refusal_and_precedes_a_call();
+    a_refusal_without_a_change_keeps_deferred_replies();
+    return failures != 0;
+}
