@@ -37,9 +37,9 @@ done | LC_ALL=C sort | awk '
         mark("wiring", "node/assembly node/api") # joins the two, so the core may not include it either
         read_exceptions("scripts/check/core_includes.txt", 47) # lower the number with the list
         # The headers of mesh_helper_sources (src/CMakeLists.txt), and those that need no source.
-        stateless = "^base/(json/.*|web/web_(client|text)|term/(items|key_order|local_buf|nil)|util/(os/.*|alloc|array" \
-            "|bytes|container_of|defs/.*|durations|hash_table|list|load|minmax|phrases|quote|reason|retry_policy" \
-            "|siphash|utf8))\\.h$"
+        stateless = "^base/(json/.*|web/web_(client|text)|term/(items|key_order|local_buf|nil|reply_form)|util/" \
+            "(os/.*|alloc|array|bytes|container_of|defs/.*|durations|hash_table|list|load|minmax|phrases|quote|reason" \
+            "|retry_policy|siphash|utf8))\\.h$"
         # Only the program links these. They have no state of a node.
         for_cli = "node/api/epmd_daemon.h actor/loader/module_file.h base/schema/schema.h base/web/web_url.h" \
             " base/util/log/log.h base/util/log/log_queue.h"

@@ -120,7 +120,7 @@ static void call_route_respond(struct exchange *x)
         exchange_respond_refusal(x);
         return;
     }
-    const int rc = x->result != NULL ? convert_write_typed(x->result, mesh_buf_term(&x->reply), &x->json)
+    const int rc = x->result != NULL ? convert_write_typed(x->result, method_route_result(x), &x->json)
                    : x->is_plain     ? convert_write_plain(mesh_buf_term(&x->reply), &x->json)
                                      : convert_write(mesh_buf_term(&x->reply), &x->json);
     if (rc == MESH_OK && mesh_buf_append(&x->json, "\n", 1) == MESH_OK)

@@ -155,6 +155,9 @@ bool method_route_build(struct exchange *x, mesh_term body, mesh_buf *message);
 /* Returns true, and sets x->refusal, if the reply to a typed call is a refusal. */
 bool method_route_is_refused(struct exchange *x);
 
+/* Returns a view of the result in any other reply: the reply itself, or the value of a GenServer's {:ok, value}. */
+mesh_term method_route_result(const struct exchange *x);
+
 /* Returns the static file for a request path, or NULL. Such files have no cluster data, so they need no token. */
 const struct embedded *dashboard_find_file(const char *path);
 

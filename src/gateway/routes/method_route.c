@@ -13,6 +13,7 @@
 #include "base/json/annotation.h"
 #include "base/json/convert.h"
 #include "base/json/convert_typed_read.h"
+#include "base/term/reply_form.h"
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"
 #include "base/util/os/os_clock.h"
@@ -170,38 +171,50 @@ bool method_route_build(struct exchange *x, mesh_term body, mesh_buf *message)
 
 /* ---- Replies ---- */
 
-/* Whether a value of the type can be {:error, …}, with this arity. */
-static bool method_route_may_be_error(const struct catalog_type *type, uint32_t arity)
+/* Whether a reply of this form can be a value of the type. takes_any: the answer where the type has any term. */
+static bool method_route_may_have(const struct catalog_type *type, const struct reply_form *form, bool takes_any)
 {
     type = catalog_unwrap(type);
     if (type->kind == MESH_SHAPE_VARIANT_)
-        return arity == 2 && catalog_find_part(type, mesh_str("error")) != NULL;
-    if (type->kind != MESH_SHAPE_TUPLE_ || type->count != arity)
-        return false;
-    type = catalog_unwrap(type->parts[0].type);
-    return type->kind == MESH_SHAPE_ATOM_ || catalog_find_part(type, mesh_str("error")) != NULL;
+        return form->arity == 2 && catalog_find_part(type, form->tag) != NULL;
+    if (form->is_tuple && type->kind != MESH_SHAPE_ANY_) {
+        if (type->kind != MESH_SHAPE_TUPLE_ || type->count != form->arity)
+            return false;
+        type = catalog_unwrap(type->parts[0].type);
+    }
+    return type->kind == MESH_SHAPE_ATOM_ || (type->kind == MESH_SHAPE_ANY_ && takes_any) ||
+           (type->kind == MESH_SHAPE_ENUM_ && catalog_find_part(type, form->tag) != NULL);
 }
 
 bool method_route_is_refused(struct exchange *x)
 {
-    const mesh_outcome outcome = mesh_outcome_of(MESH_OK, &(mesh_result){.value = mesh_buf_term(&x->reply)});
-    mesh_reader r = mesh_reader_of(mesh_buf_term(&x->reply));
+    const mesh_term reply = mesh_buf_term(&x->reply);
+    const struct reply_form form = reply_form_of(reply);
     char text[sizeof(mesh_reason)];
     mesh_bytes problem;
-    uint32_t arity;
-    if (!outcome.refused || mesh_read_tuple(&r, &arity) != MESH_OK)
+    if (!reply_form_is_error(&form))
         return false;
+    const bool is_usual = form.arity == 2 || form.arity == 3; /* the forms in which Mesh's own handlers refuse */
+    const mesh_outcome outcome =
+        is_usual ? mesh_outcome_of(MESH_OK, &(mesh_result){.value = reply}) : (mesh_outcome){.value = reply};
     if (mesh_match(outcome.value, "{:bad_argument, _, ~b}", &problem) == MESH_OK && problem.len < sizeof text &&
         convert_is_utf8(problem)) {
         snprintf(text, sizeof text, "%.*s", (int)problem.len, (const char *)problem.data);
         exchange_reject(x, 400, "HTTP_ARGUMENT", text);
     } else if (mesh_match(outcome.value, "{:unknown_method, _}") == MESH_OK) {
         exchange_reject(x, 404, "HTTP_PATH", "the process runs a version of the module without this method");
-    } else if (annotation_is_set(mesh_buf_term(&x->reply)) || !method_route_may_be_error(x->result, arity)) {
+    } else if ((is_usual && annotation_is_set(reply)) || !method_route_may_have(x->result, &form, !is_usual)) {
         exchange_reject(x, outcome.status != 0 ? outcome.status : 400, "HTTP_REFUSED", "the method refused the call");
         x->refusal_reason = outcome.value;
     }
     return x->refusal.status != 0;
+}
+
+mesh_term method_route_result(const struct exchange *x)
+{
+    const mesh_term reply = mesh_buf_term(&x->reply);
+    const struct reply_form form = reply_form_of(reply);
+    return reply_form_has_value(&form) && !method_route_may_have(x->result, &form, true) ? form.content : reply;
 }
 
 /* ---- OpenAPI ---- */

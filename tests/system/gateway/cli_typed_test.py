@@ -195,6 +195,12 @@ def test_c_module() -> None:
     fails("/call/shop/Beacon/b/move", {"marks": [1, 2, 3]}, 400, "HTTP_ARGUMENT", "at most 2 elements")
     fails("/call/shop/Beacon/b/move", {"lit": True}, 400, "HTTP_ARGUMENT", 'unknown field "lit"')
 
+    returns("/call/shop/Beacon/g/move", {**place, "room": "wrapped"}, "ok")
+    returns("/call/shop/Beacon/g/where", None, {**place, "room": "wrapped"})
+    for room, reason in ("unknown", "error"), ("locked", ["error", "door", "locked", 2]):
+        returns("/call/shop/Beacon/g/move", {"room": room}, "ok")
+        assert fails("/call/shop/Beacon/g/where", None, 400, "HTTP_REFUSED") == reason
+
 
 def test_second_version() -> "subprocess.Popen[bytes]":
     node = start("n", "--module", BEACON_NEXT, "--capability", "next", "--connect", "g@127.0.0.1", "--wait-for", "1")

@@ -1,4 +1,6 @@
 /* A C module with declared methods, in two versions, and an untyped one that prints its message. */
+#include <string.h>
+
 #include <mesh.h>
 
 struct place {
@@ -30,6 +32,18 @@ static const mesh_method beacon_methods[] = {MESH_METHOD("move", place_fields, N
 #endif
                                              {0}};
 
+/* In three rooms, the beacon replies like a GenServer. */
+static int beacon_where(mesh_from from, const struct place *place)
+{
+    if (strcmp(place->room, "wrapped") == 0)
+        return mesh_replyf(from, "{:ok, ~m}", mesh_struct(place_fields, place));
+    if (strcmp(place->room, "unknown") == 0)
+        return mesh_replyf(from, ":error");
+    if (strcmp(place->room, "locked") == 0)
+        return mesh_replyf(from, "{:error, :door, :locked, 2}");
+    return mesh_replyf(from, "~m", mesh_struct(place_fields, place));
+}
+
 static int beacon_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct place *place = state;
@@ -43,7 +57,7 @@ static int beacon_call(mesh_process *self, void *state, mesh_from from, mesh_ter
                    ? mesh_replyf(from, "{:ok, :ok}")
                    : mesh_replyf(from, "{:error, %{detail: ~s}}", why.text);
     if (mesh_match(message, ":where") == MESH_OK)
-        return mesh_replyf(from, "~m", mesh_struct(place_fields, place));
+        return beacon_where(from, place);
     if (mesh_match(message, "{:move, ~m}", mesh_struct(place_fields, place)) == MESH_OK)
         return mesh_replyf(from, ":ok");
     return mesh_replyf(from, "{:error, 403, :forbidden}");
