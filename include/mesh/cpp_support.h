@@ -93,6 +93,15 @@ MESH_API int mesh_cpp_read_time(mesh_reader *r, bool is_point, mesh_buf *out, me
  * those never holds {:error, reason}. */
 enum { MESH_CPP_FOR_VOID = INT32_MIN, MESH_CPP_FOR_ANY, MESH_CPP_FOR_C_TERM };
 
+/* Rules out most valid terms that are neither :error nor a tuple that begins with it. The header of an atom has two or
+ * three bytes, so the fifth byte of that one is an r in every encoding. */
+static inline bool mesh_cpp_may_be_error(mesh_term reply)
+{
+    enum { SMALL_TUPLE = 104, LARGE_TUPLE = 105 };
+    const size_t atom_at = reply.data[0] == SMALL_TUPLE ? 2 : reply.data[0] == LARGE_TUPLE ? 5 : 0;
+    return reply.len > atom_at + 4 && reply.data[atom_at + 4] == 'r';
+}
+
 /* Interprets the reply to a typed call, and sets *content to a view into it. Returns MESH_OK if that is to be read as
  * the result, MESH_EREFUSED if it is the reason of a refusal, and otherwise the error of a reply that does not fit.
  * misfit: the error of reading the whole reply as the result, or one of the constants above. */

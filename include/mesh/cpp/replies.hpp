@@ -180,14 +180,6 @@ template <class R> using reply_type = std::conditional_t<std::is_void_v<R>, done
 template <class R> constexpr bool takes_any_atom = std::is_same_v<R, kept_term> || std::is_same_v<R, kept_atom>;
 template <class R> constexpr bool takes_any_atom<std::optional<R>> = takes_any_atom<R>;
 
-// Rules out most replies that are neither :error nor a tuple that begins with it. The header of an atom has two or
-// three bytes, so the fifth byte of that one is an r in every encoding.
-inline bool may_be_error(term reply) noexcept
-{
-    const std::size_t fifth = reply.data[0] == wire::small_tuple ? 6 : 4;
-    return reply.len > fifth && reply.data[fifth] == 'r';
-}
-
 using reply_reader = int (*)(term reply, void *out, reading &how);
 
 // Returns MESH_OK if a reply is simply the result, and otherwise the `misfit` for open_reply.
@@ -200,7 +192,7 @@ template <class R> int read_reply(term reply, [[maybe_unused]] void *out, [[mayb
         static_assert(is_readable<R> && owns<R>, "the result of this method has no mesh::codec, or contains views");
         mesh_reader r = mesh_reader_of(reply);
         const int error = read_as(&r, *static_cast<R *>(out), &how);
-        return takes_any_atom<R> && error == MESH_OK && may_be_error(reply) ? MESH_CPP_FOR_ANY : error;
+        return takes_any_atom<R> && error == MESH_OK && mesh_cpp_may_be_error(reply) ? MESH_CPP_FOR_ANY : error;
     }
 }
 

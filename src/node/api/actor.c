@@ -77,8 +77,8 @@ static int api_actor_keep(const mesh_field *row, void *value, struct arena *memo
 }
 
 /* Reads a result that is not void from a term in the reply, and sets *out, which may be NULL, only on success. */
-static int api_actor_read(const mesh_field *row, void *out, const mesh_term *term, mesh_result *reply, bool is_kept,
-                          struct fields_fault *fault)
+static ON_PATH int api_actor_read(const mesh_field *row, void *out, const mesh_term *term, mesh_result *reply,
+                                  bool is_kept, struct fields_fault *fault)
 {
     struct arena *memory = NULL;
     struct fields_input in = {.source = FIELDS_REPLY, .memory = &memory};
@@ -132,7 +132,7 @@ static OFF_PATH int api_actor_take_reply(const mesh_frame_ *frame, mesh_result *
     const mesh_field *row = &frame->method->result;
     struct fields_fault fault;
     const int misfit = row->kind == MESH_FIELD_END_ ? MESH_CPP_FOR_VOID
-                       : row->kind == MESH_FIELD_VIEW_
+                       : row->kind == MESH_FIELD_VIEW_ && mesh_cpp_may_be_error(reply->value)
                            ? MESH_CPP_FOR_C_TERM
                            : api_actor_read(row, frame->result, &reply->value, reply, is_kept, &fault);
     return misfit == MESH_OK ? MESH_OK : api_actor_open_reply(frame, reply, is_kept, misfit, &fault);

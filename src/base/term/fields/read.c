@@ -447,7 +447,7 @@ __attribute__((noinline)) static bool fields_is_superseded(struct fields_map *ma
 
 /* Whether a reply's map, whose last key is unknown, is of another type: the struct has members, and no key has named a
  * row. Skipping all its keys would turn a map such as %{"error" => "…"} into a result of defaults. */
-__attribute__((noinline, cold)) static bool fields_is_foreign(const struct fields_map *map)
+static bool fields_is_foreign(const struct fields_map *map)
 {
     bool has_members = false;
     for (size_t i = 0; i < sizeof map->seen / sizeof *map->seen; i++)
@@ -458,46 +458,60 @@ __attribute__((noinline, cold)) static bool fields_is_foreign(const struct field
     return has_members;
 }
 
-/* Ends a member that has failed to read the value of the pair at `key`. In a reply, a nil that the member cannot hold
- * counts as a missing field, since an Elixir struct has nil in each field that is not set. */
-__attribute__((noinline, cold)) static int fields_fail_member(const struct fields_map *map, const mesh_field *row,
-                                                              mesh_reader key, mesh_reader *r, int error,
-                                                              struct fields_fault *fault)
+static int fields_skip_value(mesh_reader *r, struct fields_fault *fault)
 {
-    if (error != MESH_ENOMATCH || map->in->source != FIELDS_REPLY || mesh_read_skip(&key) != MESH_OK ||
-        mesh_read_atom_named(&key, "nil") != MESH_OK)
-        return fields_fail_in(fault, error, row->name);
-    *r = key;
-    return MESH_OK;
+    return mesh_read_skip(r) == MESH_OK ? MESH_OK : fields_refuse(fault, "expected a value, got", *r);
+}
+
+/* Refuses the unknown key at `key`, or skips its value at r. `later` is the number of pairs after this one. */
+__attribute__((noinline)) static int fields_read_unknown(struct fields_map *map, mesh_reader *key, mesh_reader *r,
+                                                         uint32_t later, struct fields_fault *fault)
+{
+    if (map->rest != NULL) {
+        map->needs_second_pass = true;
+        if (fields_on_unknown != NULL)
+            fields_on_unknown(*key);
+    } else if (map->in->source != FIELDS_REPLY) {
+        if (mesh_read_atom_named(key, "__struct__") != MESH_OK)
+            return fields_refuse(fault, "unknown field", *key);
+    } else if (later == 0 && fields_is_foreign(map)) {
+        return fields_refuse(fault, "the map has only unknown fields, such as", *key);
+    }
+    return fields_skip_value(r, fault);
+}
+
+/* Moves r past a pair if its value is nil. In a reply, a nil that a member cannot hold counts as a missing field, since
+ * an Elixir struct has nil in each field that is not set. */
+__attribute__((noinline, cold)) static bool fields_skip_nil(mesh_reader *pair, mesh_reader *r)
+{
+    if (mesh_read_skip(pair) != MESH_OK || mesh_read_atom_named(pair, "nil") != MESH_OK)
+        return false;
+    *r = *pair;
+    return true;
 }
 
 static int fields_read_pair(struct fields_map *map, mesh_reader *r, uint32_t later, struct fields_fault *fault)
 {
     mesh_reader key = *r;
     const mesh_field *row = fields_read_key(map, r);
-    if (row == NULL && map->rest == NULL && map->in->source != FIELDS_REPLY &&
-        mesh_read_atom_named(&key, "__struct__") != MESH_OK)
-        return fields_refuse(fault, "unknown field", key);
-    if (row == NULL && map->rest == NULL && map->in->source == FIELDS_REPLY && later == 0 && fields_is_foreign(map))
-        return fields_refuse(fault, "the map has only unknown fields, such as", key);
-    if (row == NULL && map->rest != NULL && fields_on_unknown != NULL)
-        fields_on_unknown(key);
-    if (row != NULL && row[1].kind == MESH_FIELD_RENAMED_ && fields_is_superseded(map, row, key, later, fault))
+    if (row == NULL)
+        return fields_read_unknown(map, &key, r, later, fault);
+    if (row[1].kind == MESH_FIELD_RENAMED_ && fields_is_superseded(map, row, key, later, fault))
         return mesh_read_skip(r);
-    if (row != NULL) {
-        const size_t index = (size_t)(row - map->fields);
-        if (map->seen[index / 64] >> index % 64 & 1)
-            return fields_fail_in(fault, fields_refuse(fault, "given a second time as", key), row->name);
-        map->seen[index / 64] |= UINT64_C(1) << index % 64;
-    }
-    if (row == NULL || !fields_is_member(row)) {
-        map->needs_second_pass |= row == NULL ? map->rest != NULL : row->kind == MESH_FIELD_CONVERT_;
-        return mesh_read_skip(r) == MESH_OK ? MESH_OK : fields_refuse(fault, "expected a value, got", *r);
+    const size_t index = (size_t)(row - map->fields);
+    if (map->seen[index / 64] >> index % 64 & 1)
+        return fields_fail_in(fault, fields_refuse(fault, "given a second time as", key), row->name);
+    map->seen[index / 64] |= UINT64_C(1) << index % 64;
+    if (!fields_is_member(row)) {
+        map->needs_second_pass |= row->kind == MESH_FIELD_CONVERT_;
+        return fields_skip_value(r, fault);
     }
     const int error = fields_is_array(row)
                           ? fields_read_array(map, row, r, fault)
                           : fields_read_value(row, (char *)map->object + row->offset, r, map->in, fault);
-    return error == MESH_OK ? MESH_OK : fields_fail_member(map, row, key, r, error, fault);
+    if (error == MESH_OK || (error == MESH_ENOMATCH && map->in->source == FIELDS_REPLY && fields_skip_nil(&key, r)))
+        return MESH_OK;
+    return fields_fail_in(fault, error, row->name);
 }
 
 static int fields_convert(const mesh_field *row, void *object, mesh_reader *r, struct fields_fault *fault)
@@ -631,13 +645,14 @@ static int fields_read_struct(const mesh_field *fields, void *object, mesh_reade
     if (fields_is_list(fields))
         return fields_read_array(&map, fields, r, fault);
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
-        map.copies_rest |= row->count_kind == MESH_FIELD_VIEW_;
-        if (row->kind == MESH_FIELD_REST_)
+        if (row->kind == MESH_FIELD_REST_) {
             map.rest = (void *)((char *)object + row->offset);
-        else if (row->kind == MESH_FIELD_CONVERT_ && row->name == NULL)
+            map.copies_rest = row->count_kind == MESH_FIELD_VIEW_;
+        } else if (row->kind == MESH_FIELD_CONVERT_ && row->name == NULL) {
             whole = row;
-        else if (row->kind == MESH_FIELD_CONVERT_)
+        } else if (row->kind == MESH_FIELD_CONVERT_) {
             map.has_conversions = true;
+        }
     }
     if (mesh_read_map(r, &pairs) != MESH_OK)
         return whole != NULL ? fields_convert(whole, object, r, fault) : fields_read_keywords(&map, r, fault);
