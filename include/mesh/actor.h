@@ -115,13 +115,14 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
 
 /* MESH_ACTOR(tag, setting…) defines tag_module, for mesh_register_module. A plugin exports it. It is filled before main
  * or other constructors run. Write it once, after MESH_FIELDS, MESH_METHODS and the functions that it names.
- * A setting is a member of mesh_module, such as .durable = true. Its handlers get the messages that name no method.
+ * A setting is a member of mesh_module, such as .awake = true. Its handlers get the messages that name no method.
  * init and restore take the state as a struct tag *, and not as a void *. */
 #define MESH_ACTOR(tag, ...)                                                                                           \
     typedef int (*tag##_init_or_restore_)(mesh_process *, struct tag *, mesh_term);                                    \
     struct tag##_settings_ { char none_; tag##_init_or_restore_ init, restore;                                         \
         MESH_APPLY_(MESH_SETTINGS_, (MESH_SLOT_)) };                                                                   \
-    MESH_STRICT_ static const struct tag##_settings_ tag##_settings_ = {.none_ = 0, __VA_ARGS__}; MESH_LAX_            \
+    MESH_STRICT_ _Pragma("GCC diagnostic ignored \"-Woverride-init\"") static const struct tag##_settings_             \
+        tag##_settings_ = {.durable = MESH_DURABLE_UNSET_, .none_ = 0, __VA_ARGS__}; MESH_LAX_                         \
     static int tag##_init_(mesh_process *p, void *s, mesh_term t) { return tag##_settings_.init(p, s, t); }            \
     static int tag##_restore_(mesh_process *p, void *s, mesh_term t) { return tag##_settings_.restore(p, s, t); }      \
     __attribute__((constructor(101))) static void tag##_fill_(void)                                                    \

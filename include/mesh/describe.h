@@ -122,6 +122,7 @@ typedef struct mesh_module_details {
     mesh_trial_fn try_state;
     mesh_trial_fn try_message; /* of a post or a reminder, such as {:add, Item} */
     mesh_tables_fn tables;
+    int (*write_defaults)(mesh_buf *out); /* writes the snapshot of a newly constructed object */
 } mesh_module_details;
 
 /* Writes the places of a struct's listed members to an empty field table. Returns true if it knows of further ones. */

@@ -99,8 +99,10 @@ typedef struct mesh_module {
 
     /* Saves the state after each handler, before the handler's replies, casts and other messages are sent, so that no
      * acknowledged change is lost (docs/durability.md). Requires fields, or snapshot and restore, and a node with a
-     * store from mesh_store_open. An error reply is saved like any other: to undo the changes, use mesh_roll_back. */
-    bool durable;
+     * store from mesh_store_open. An error reply is saved like any other: to undo the changes, use mesh_roll_back.
+     * Set it to true or false. A typed actor that leaves it out is durable if its node has such a store, it saves a
+     * member, and it has no conflict callback. On a node with a custom store, that actor must set it to false. */
+    int durable;
 
     /* Restarts a running process on its new node as soon as its shard moves or its node drains, instead of at its next
      * message. Use it for processes driven by timers; snapshot is not required. If the module has snapshots and the
@@ -151,8 +153,13 @@ enum {
     MESH_MODULE_CLASS_ = 1,         /* it is a C++ class */
     MESH_MODULE_HAS_STATE_ = 2,     /* which is not empty */
     MESH_MODULE_PLAIN_RESTORE_ = 4, /* whose restore only reads the fields */
-    MESH_MODULE_TYPED_ = 8          /* it is a MESH_ACTOR of C */
+    MESH_MODULE_TYPED_ = 8,         /* it is a MESH_ACTOR of C */
+    MESH_MODULE_NO_INIT_ = 256      /* it is a typed C++ class without init */
 };
+
+/* The `durable` of a typed actor that has not set it. No flag has this value, so any assignment is a setting.
+ * Internal. */
+enum { MESH_DURABLE_UNSET_ = -INT32_MAX };
 
 /* The identity of a process whose snapshot a mesh_store saves or loads. */
 typedef struct mesh_store_key {
@@ -181,8 +188,8 @@ typedef struct mesh_store {
     /* Optional: notifies the store that a process has started from the snapshot of key. Keep the snapshot: if this
      * process crashes, the next one with the same id starts from it too. */
     void (*restored)(void *context, const mesh_store_key *key);
-    /* Optional: deletes the snapshot of key, unless it has a higher epoch. Called after mesh_stop, so that the next
-     * process starts with init. If NULL, the snapshot remains and the next process starts from it. */
+    /* Optional: deletes the snapshot of key, unless it has a higher epoch. Called after mesh_stop and mesh_forget,
+     * so that the next process starts with init. If NULL, the snapshot remains, and mesh_forget fails. */
     int (*forget)(void *context, const mesh_store_key *key, uint64_t epoch);
     /* Optional: sets *epoch to the epoch of the snapshot of key. Returns MESH_OK, or MESH_ENOPROCESS if there is none.
      * Called after each load and each rejected save. If NULL, a loaded state counts as older than any change on the

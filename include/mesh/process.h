@@ -52,9 +52,12 @@ MESH_API int mesh_raise_epoch(mesh_process *self, uint64_t above);
 /* ---- Ending ---- */
 
 /* Stops the calling process when the current handler returns. Calls and casts left in its mailbox go, in order, to a
- * new process with the same id; messages addressed to its pid are dropped. The id's snapshot is deleted, so that the
- * next process starts with init, unless this process saved it with mesh_checkpoint or is durable. Has no effect in
- * snapshot and terminate.
+ * new process with the same id; messages addressed to its pid are dropped. A durable process keeps its saved state, and
+ * so does an id that has made a checkpoint. Any other snapshot is deleted, so that the next process starts with init.
+ * Has no effect in snapshot and terminate.
+ *
+ * A typed actor that is durable only because its node has a store must say what becomes of its state. Unless the
+ * handler has called mesh_forget or mesh_checkpoint first, mesh_stop fails with MESH_EINVAL, and so does its method.
  * reason: the exit reason; :normal if data is NULL.
  * Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM.
  * In Elixir: {:stop, reason, state}. */
@@ -66,7 +69,9 @@ MESH_API int mesh_stop(mesh_process *self, mesh_term reason);
 MESH_API int mesh_crash(mesh_process *self, mesh_term reason);
 
 /* Saves a snapshot of the calling process when the current handler returns. If the process later ends without a newer
- * snapshot, even by a crash or mesh_stop, the next process with its id starts from this one.
+ * snapshot, even by a crash or mesh_stop, the next process with its id starts from this one. From then on only
+ * mesh_forget deletes the id's snapshot, except that a custom store cannot tell that to a later process. A durable
+ * process saves its state anyway.
  * Errors: MESH_EINVAL (self is NULL, or the module has no snapshot callback). */
 MESH_API int mesh_checkpoint(mesh_process *self);
 
@@ -78,11 +83,11 @@ MESH_API int mesh_checkpoint(mesh_process *self);
  * Errors: MESH_EINVAL (self is NULL). */
 MESH_API int mesh_read_only(mesh_process *self);
 
-/* Stops the calling durable process when the current handler returns, and deletes its saved state, reminders, tables
+/* Stops the calling process when the current handler returns, and deletes its saved state, reminders, tables
  * and tags atomically with the handler's other effects. Its pending posts and idempotency keys remain, as do the rows
  * that detect duplicate posts (see `short_lived` and `mesh reclaim`) or keep attempt keys unique. The next message to
  * its id starts it with `init`. Has no effect in `snapshot` and `terminate`.
- * Errors: MESH_EINVAL (self is NULL, or the module is not durable). */
+ * Errors: MESH_EINVAL (self is NULL, or the snapshot is in a custom store without `forget`). */
 MESH_API int mesh_forget(mesh_process *self);
 
 /* Sends an exit signal to a process, which then ends with reason. A process that traps exits receives the message

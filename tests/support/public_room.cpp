@@ -269,7 +269,7 @@ mesh_node *public_room_start(const mesh_store *store, bool reloadable)
     mesh::check(mesh_node_start(&options, &started));
     const mesh::node_ref node(started);
     node.add<room>("Room", mesh::durable);
-    node.add<room>("Lobby");
+    node.add<room>("Lobby", mesh::durable(false));
     mesh_capability_options few{};
     few.shards = 2; // the kit checks every shard often
     node.add_capability("app", few);

@@ -235,14 +235,24 @@ template <class F> int trial(mesh_reason *why, F read) noexcept
     }
 }
 
+template <class T> struct trial_state {
+    T object = T();
+    rest unknown;
+};
+
+template <class T> [[gnu::cold]] int write_defaults(mesh_buf *out) noexcept
+{
+    mesh_reason why;
+    return trial(&why, [&] {
+        scratch<trial_state<T>> made;
+        check(described<T>::put(out, made.value.object, &made.value.unknown));
+    });
+}
+
 template <class T> [[gnu::cold]] int try_state(mesh_term saved, mesh_reason *why) noexcept
 {
     return trial(why, [&] {
-        struct state {
-            T object = T();
-            rest unknown;
-        };
-        scratch<state> read;
+        scratch<trial_state<T>> read;
         reading how(source_of_state<T>);
         const mesh_reader start = mesh_reader_of(saved);
         mesh_reader r = start;
@@ -276,7 +286,7 @@ constexpr bool declares_tables = !std::is_same_v<member<declared_tables<T>>, mem
 
 template <class T, bool Typed> constexpr mesh_module_details details_of_module() noexcept
 {
-    mesh_module_details made = {nullptr, nullptr, nullptr, declared_tables<T>};
+    mesh_module_details made = {nullptr, nullptr, nullptr, declared_tables<T>, nullptr};
     if constexpr (is_detected<snapshot_of, T>) {
         // An untyped class lists its fields in order to return itself as a term.
         using written = std::decay_t<snapshot_of<T>>;
@@ -285,6 +295,7 @@ template <class T, bool Typed> constexpr mesh_module_details details_of_module()
     } else if constexpr (Typed && is_detected<fields_of, T>) {
         made.state = &shaped<state_of<T>>::value;
         made.try_state = &try_state<T>;
+        made.write_defaults = &write_defaults<T>;
     }
     if constexpr (Typed)
         made.try_message = &try_message < T, is_detected<fields_of, T> && !is_detected < snapshot_of, T >> ;

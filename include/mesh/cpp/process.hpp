@@ -160,6 +160,12 @@ class process
         check(mesh_checkpoint(self_), "saving a snapshot");
     }
 
+    // Stops the process when the current handler returns, and deletes its saved state and reminders; see mesh_forget.
+    void forget()
+    {
+        check(mesh_forget(self_), "deleting the state of a process");
+    }
+
     // ---- Durable processes ----
 
     // Saves what the current handler has done so far, and sends its messages; see mesh_commit.
@@ -172,12 +178,6 @@ class process
     void read_only()
     {
         check(mesh_read_only(self_), "declaring a step read-only");
-    }
-
-    // Stops the process when the current handler returns, and deletes its saved state and reminders; see mesh_forget.
-    void forget()
-    {
-        check(mesh_forget(self_), "deleting the state of a process");
     }
 
     // Sends a cast that the receiving durable process handles exactly once; see mesh_post.

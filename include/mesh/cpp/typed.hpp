@@ -1,6 +1,6 @@
 // Typed modules: a class whose snapshots follow from MESH_FIELDS, and whose dispatch follows from MESH_METHODS.
 //
-//     MESH_ACTOR(cart, "Cart", mesh::durable);     // in a plugin; or node.add<cart>("Cart", mesh::durable)
+//     MESH_ACTOR(cart, "Cart");     // in a plugin; or node.add<cart>("Cart")
 //
 // Calls, casts, posts, reminders, timers, fetches and other messages all invoke methods. The state's unknown fields are
 // kept and written back. A class without MESH_FIELDS is not saved. These public members are optional:
@@ -38,10 +38,15 @@ namespace mesh
 // ---- Settings. Each sets the field of mesh_module that it names, and so may any callable that takes mesh_module &
 // ----
 
+// mesh::durable demands a store, and mesh::durable(false) keeps the states in memory although the node has one.
 struct durable_setting {
     void operator()(mesh_module &module) const noexcept
     {
         module.durable = true;
+    }
+    auto operator()(bool is_durable) const noexcept
+    {
+        return [=](mesh_module &module) { module.durable = is_durable; };
     }
 };
 constexpr durable_setting durable{};
@@ -327,6 +332,14 @@ template <class T> class host
     rest unknown_;
 };
 
+template <class T> constexpr bool has_saved_data() noexcept
+{
+    if constexpr (host<T>::saves_fields)
+        return fields_of<T>::count > 0 || declares_tables<T>;
+    else
+        return is_detected<snapshot_of, T>;
+}
+
 template <class T> constexpr void check_typed_module()
 {
     static_assert(is_detected<methods_of, T>, "this class has no MESH_METHODS");
@@ -353,6 +366,10 @@ template <class T, class... Settings> mesh_module typed_module(const char *name,
     made.traits = detail::traits_of<T>;
     if constexpr (host::saves_fields && !detail::is_detected<detail::after_restore_of, T>)
         made.traits |= MESH_MODULE_PLAIN_RESTORE_;
+    if constexpr (!detail::is_detected<detail::init_of, T> && !detail::is_detected<detail::plain_init_of, T>)
+        made.traits |= MESH_MODULE_NO_INIT_;
+    if constexpr (detail::has_saved_data<T>())
+        made.durable = MESH_DURABLE_UNSET_;
     if constexpr (saves)
         made.snapshot = &host::save;
     else

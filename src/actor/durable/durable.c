@@ -290,6 +290,7 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
     watermark_init(&durable->watermark, rt);
     rt->durable = durable;
     rt->kinds.durable = &durable_ops;
+    rt->kinds.may_be_durable = durable->store != NULL;
     rt->kinds.restart_awake = awake_request_scan;
     if (durable->store != NULL)
         schemas_init(rt);

@@ -40,7 +40,7 @@ struct durable {
     bool (*has_peers)(void *context, mesh_bytes capability);
     /* May turn the outcome of a save into MESH_ELOST. True: it has taken the save, and calls its `done` again later. */
     bool (*withholds)(void *context, struct store_save *save, int *outcome);
-    void (*on_first_load)(void *context, mesh_bytes capability); /* of each class */
+    void (*on_first_load)(void *context, mesh_bytes capability, bool by_default); /* of each class */
     void *peers_context;
 
     struct store *store;             /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */

@@ -122,14 +122,15 @@ struct gate {
     struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
     mesh_bytes dormant_state;              /* owned: the loaded state, until the module starts. Owner only */
     mesh_bytes state_copy;                 /* owned: the newest state, if copies_state; data NULL: none. Owner only */
-    struct store_version loaded;           /* when the activation began. Owner only */
-    uint64_t receivers;                    /* of the output of finished steps: pending_output.c. Owner only */
-    uint64_t current_receivers;            /* the same for the running step */
-    uint64_t round_ns;                     /* when the round of posts began: posts_receive.c. Owner only */
-    uint64_t round_posts_ns;               /* the time of the posts in that round. Owner only */
-    char *_Atomic permanent_error;         /* owned: why a save has failed, or NULL. Set once, before `refused` */
-    struct list in_node;                   /* in durable->gates, in the test kit */
-    char names[];                          /* capability, module and id */
+    mesh_bytes defaults;           /* the newest state, while the store needs no row for it; or empty. Owner only */
+    struct store_version loaded;   /* when the activation began. Owner only */
+    uint64_t receivers;            /* of the output of finished steps: pending_output.c. Owner only */
+    uint64_t current_receivers;    /* the same for the running step */
+    uint64_t round_ns;             /* when the round of posts began: posts_receive.c. Owner only */
+    uint64_t round_posts_ns;       /* the time of the posts in that round. Owner only */
+    char *_Atomic permanent_error; /* owned: why a save has failed, or NULL. Set once, before `refused` */
+    struct list in_node;           /* in durable->gates, in the test kit */
+    char names[];                  /* capability, module and id */
 };
 
 struct gate_step {
@@ -152,6 +153,10 @@ struct store_id gate_id(const struct gate *g);
 
 /* Records the version and the state (data NULL: none) that were loaded from the store. */
 void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes state);
+
+/* Records that a process without a saved state has the defaults of its module, which must outlive the gate. They count
+ * as saved, but are written only with the first change of the state or of a row. */
+void gate_set_defaults(struct gate *g, mesh_bytes defaults);
 
 /* Replaces state_copy, if the gate keeps one. */
 void gate_copy_state(struct gate *g, mesh_bytes state);

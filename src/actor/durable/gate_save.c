@@ -47,6 +47,14 @@ void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes st
     gate_copy_state(g, state);
 }
 
+void gate_set_defaults(struct gate *g, mesh_bytes defaults)
+{
+    assert(g->hash == 0 && defaults.len > 0);
+    g->defaults = defaults;
+    g->hash = gate_hash(g, defaults);
+    g->state_bytes = defaults.len;
+}
+
 /* ---- Saving ---- */
 
 static void gate_on_saved(struct store_save *save, int outcome);
@@ -266,13 +274,16 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
 {
     struct gate_list now;
     gate_list_init(&now);
-    const uint64_t hash = step->state.data != NULL && !step->deletes ? gate_hash(g, step->state) : 0;
-    const bool differs = hash != 0 && hash != g->hash;
     const size_t row_bytes = rows_changed_bytes(g->rows);
-    const bool changes = differs || step->deletes || row_bytes > 0 || gate_has_table_changes(g);
+    const bool changes_rows = row_bytes > 0 || gate_has_table_changes(g);
+    const bool owes_state = changes_rows && g->defaults.len > 0; /* a process without a state counts as forgotten */
+    const mesh_bytes state = owes_state && step->state.data == NULL ? g->defaults : step->state;
+    const uint64_t hash = state.data != NULL && !step->deletes ? gate_hash(g, state) : 0;
+    const bool differs = hash != 0 && (hash != g->hash || owes_state);
+    const bool changes = differs || step->deletes || changes_rows;
     struct gate_save_request *s = NULL; /* allocated before locking, although it may be unused */
     if (changes || store_is_shared(g->runtime->durable->store)) {
-        s = gate_create_save(g, differs ? step->state : (mesh_bytes){0});
+        s = gate_create_save(g, differs ? state : (mesh_bytes){0});
         if (s == NULL)
             return MESH_ENOMEM;
     }
@@ -302,8 +313,10 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
         rows_release_removed(g->rows);
     if (start)
         gate_submit(g, w);
-    if (differs || step->deletes)
-        gate_copy_state(g, differs ? step->state : (mesh_bytes){0});
+    if (differs || step->deletes) {
+        g->defaults = (mesh_bytes){0};
+        gate_copy_state(g, differs ? state : (mesh_bytes){0});
+    }
     if (refused != MESH_OK && changes && g->permanent_error != NULL)
         gate_count_discards(g, step->steps);
     if (refused != MESH_OK)

@@ -11,6 +11,7 @@
 #include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/quarantine.h"
+#include "actor/runtime/modules.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/shard.h"
@@ -125,7 +126,8 @@ static void durable_note_load(struct gate *g)
     if (durable->on_first_load == NULL || atomic_load_explicit(loaded, memory_order_relaxed) == g->class)
         return;
     atomic_store_explicit(loaded, g->class, memory_order_relaxed);
-    durable->on_first_load(durable->peers_context, g->class->capability_name);
+    durable->on_first_load(durable->peers_context, g->class->capability_name,
+                           module_is_durable_by_default(module_serving(g->class->module)));
 }
 
 /* A node on which the module is not durable may have handed over a snapshot that the store has yet to take. */
@@ -190,6 +192,8 @@ bool durable_read_state(struct coroutine *c, mesh_buf *state)
     struct gate *g = c->step->gate;
     struct durable_query q = {.gate = g, .state = state, .only_state = true};
     gate_wait(g, c->worker, c);
+    if (g->defaults.len > 0)
+        return !gate_is_stale(g) && mesh_buf_append(state, g->defaults.data, g->defaults.len) == MESH_OK;
     if (g->copies_state)
         return !gate_is_stale(g) && g->hash != 0 &&
                mesh_buf_append(state, g->state_copy.data, g->state_copy.len) == MESH_OK;

@@ -19,6 +19,7 @@
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/typed/defaults.h"
 #include "actor/runtime/typed/scratch.h"
 #include "actor/state/state.h"
 #include "base/term/fields/method.h"
@@ -196,6 +197,14 @@ static int step_check_snapshot(struct step *s, const mesh_buf *snapshot)
     return state_check_snapshot(rt, snapshot);
 }
 
+/* Spares the store the first state of a process, if that is the one with which any new process starts. */
+static void step_skip_defaults(struct step *s, mesh_bytes state)
+{
+    const mesh_bytes defaults = typed_defaults_of(s->coroutine);
+    if (defaults.len > 0 && bytes_equal(state, defaults))
+        gate_set_defaults(s->gate, defaults);
+}
+
 /* partial: the handler continues after this save. */
 static int step_save_state(struct step *s, bool partial)
 {
@@ -209,6 +218,8 @@ static int step_save_state(struct step *s, bool partial)
         result.state = mesh_buf_bytes(&state);
         rc = rc == MESH_OK ? step_check_snapshot(s, &state) : rc;
     }
+    if (rc == MESH_OK && s->gate->hash == 0)
+        step_skip_defaults(s, result.state);
     if (rc == MESH_OK && a->class->module->ops.awake)
         rc = awake_end_step(c);
     if (rc == MESH_OK)

@@ -72,6 +72,7 @@ mesh_sources(
     message/timers.c
     metrics/tracing.c
     scheduler/trim.c
+    typed/defaults.c
     typed/methods.c
     typed/pointers.c
     typed/scratch.c

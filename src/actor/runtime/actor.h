@@ -42,6 +42,8 @@ struct module {
     bool has_spare_state; /* the module declares no state, so it gets LOSSES_SPARE_BYTES of zeros (hazards/losses.h) */
     uint8_t pointers; /* the kinds of pointers in the state, as flags like FIELDS_COPIED (base/term/fields/fields.h) */
     bool is_plain;    /* a typed method may take the fast path: no state values need copying, and guard_states is off */
+    int durable_setting; /* may be MESH_DURABLE_UNSET_, whereas the three definitions above say true or false */
+    _Atomic(mesh_term *) defaults; /* owned: the snapshot of a new state, once it is needed (typed/defaults.h) */
     /* Set by crash_limit_repeats to skip a callback that keeps crashing. Relaxed: a stale read costs one more crash. */
     atomic_bool skips_snapshot, skips_terminate;
     atomic_bool has_checked_members;  /* the state was checked for unlisted members (hazards/unlisted.c). Relaxed */
@@ -50,6 +52,12 @@ struct module {
     struct schema_build *schemas;     /* the schemas of the types that the module saves; NULL if none are checked */
     struct module *next;
 };
+
+/* Whether a module is durable only because its node has a store. */
+static inline bool module_is_durable_by_default(const struct module *m)
+{
+    return m->ops.durable && m->durable_setting == MESH_DURABLE_UNSET_;
+}
 
 /* This node's state for one shard of a capability: whether the node holds it, and the list of its actors. */
 struct local_shard {
@@ -142,7 +150,8 @@ enum actor_flags {
 enum actor_fact {
     ACTOR_HAS_CLIENTS = 1,    /* the process has live clients: relations->audience exists */
     ACTOR_HAS_TRANSFERS = 2,  /* an attempt of one of the process's fetches is pending (fetch_hooks.h) */
-    ACTOR_FAILED_POST = 4,    /* the previous activation ended because it failed to handle a post */
+    ACTOR_FAILED_POST = 4,    /* if durable: the previous activation ended because it failed to handle a post */
+    ACTOR_HAS_CHECKPOINT = 4, /* if not durable: this activation or an earlier one has made a checkpoint */
     ACTOR_MAY_RELATE = 8,     /* the mailbox may hold a link or monitor signal, or a call by pid; senders set this */
     ACTOR_HAS_STOPPED = 16,   /* the previous activation ended by mesh_stop or mesh_forget */
     ACTOR_HAS_DEFERRED = 32,  /* the process owes deferred replies; written under their lock (deferred_reply.h) */

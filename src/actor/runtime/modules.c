@@ -46,6 +46,20 @@ const struct module *runtime_module(struct runtime *rt, const char *name)
     return m;
 }
 
+/* A module with `conflict` wants to serve on both sides of a partition, which a durable one cannot. C++ leaves
+ * `durable` unset only in a class that saves something. */
+bool module_defaults_to_durable(const mesh_module *definition)
+{
+    return definition->durable == MESH_DURABLE_UNSET_ && definition->conflict == NULL &&
+           (definition->fields != NULL ? fields_save_something(definition->fields) : definition->snapshot != NULL);
+}
+
+bool module_is_durable(const mesh_module *definition, bool has_store)
+{
+    return definition->durable == MESH_DURABLE_UNSET_ ? has_store && module_defaults_to_durable(definition)
+                                                      : definition->durable != 0;
+}
+
 static bool module_equals(const mesh_module *a, const mesh_module *b)
 {
     return a->state_size == b->state_size && a->init == b->init && a->handle_call == b->handle_call &&
@@ -57,6 +71,14 @@ static bool module_equals(const mesh_module *a, const mesh_module *b)
            a->reminder_retry_ms == b->reminder_retry_ms && a->short_lived == b->short_lived && a->fields == b->fields &&
            a->methods == b->methods && a->presence == b->presence && a->ignores_init_arg == b->ignores_init_arg &&
            bytes_equal(mesh_str(a->on_purpose), mesh_str(b->on_purpose));
+}
+
+/* Whether m was made from an equal definition. */
+static bool module_has_definition(const struct module *m, const mesh_module *definition)
+{
+    mesh_module registered = m->declared;
+    registered.durable = m->durable_setting;
+    return module_equals(&registered, definition);
 }
 
 /* Returns an address in the binary or shared object that has a module's code, or 0. */
@@ -77,6 +99,8 @@ void module_init(struct module *m, struct runtime *rt, const mesh_module *defini
 {
     m->ops = *definition;
     m->ops.name = must_strdup(definition->name);
+    m->ops.durable = module_is_durable(definition, rt->kinds.may_be_durable);
+    m->durable_setting = definition->durable;
     build_init(&m->build, module_code_of(&m->ops));
     m->declared = m->ops;
     m->pointers = m->ops.fields != NULL ? (uint8_t)fields_pointers(m->ops.fields) : 0;
@@ -95,6 +119,7 @@ void module_init(struct module *m, struct runtime *rt, const mesh_module *defini
 void module_fini(struct module *m)
 {
     build_fini(&m->build);
+    free(m->defaults);
     free((char *)m->ops.name);
 }
 
@@ -127,7 +152,7 @@ void modules_add_builtin(struct runtime *rt, const mesh_module *definition)
 static bool modules_clash(struct runtime *rt, const mesh_module *const *modules, size_t at)
 {
     const struct module *m = modules_find(rt, modules[at]->name);
-    bool clash = m != NULL && !module_equals(&versions_latest(m)->declared, modules[at]);
+    bool clash = m != NULL && !module_has_definition(versions_latest(m), modules[at]);
     for (size_t i = 0; i < at && !clash; i++)
         clash = strcmp(modules[i]->name, modules[at]->name) == 0 && !module_equals(modules[i], modules[at]);
     return clash;
@@ -163,12 +188,12 @@ void modules_fini(struct runtime *rt)
 
 /* If the definition changes a setting that a reload must keep, returns a phrase that names it; otherwise NULL. These
  * settings decide how states are kept, so the classes and the rows in the store depend on them. */
-static const char *module_fixed_change(const struct module *m, const mesh_module *definition)
+static const char *module_fixed_change(const struct runtime *rt, const struct module *m, const mesh_module *definition)
 {
     const mesh_module *old = &m->given;
     mesh_module ops = *definition;
     typed_state_wrap(&ops);
-    if (ops.durable != old->durable)
+    if (module_is_durable(definition, rt->kinds.may_be_durable) != (old->durable != 0))
         return "is durable";
     if (ops.awake != old->awake)
         return "is awake";
@@ -184,7 +209,7 @@ static const char *module_fixed_change(const struct module *m, const mesh_module
  * process's state, so that the processes try it again. */
 static bool module_is_replaced_by(const struct module *m, const mesh_module *definition)
 {
-    return !module_equals(&versions_latest(m)->declared, definition) || versions_have_refusal(m);
+    return !module_has_definition(versions_latest(m), definition) || versions_have_refusal(m);
 }
 
 /* Checks that modules[at] may be installed, and sets *replaces if it makes a new version of a registered module. */
@@ -196,7 +221,7 @@ static int modules_check_replacement(struct runtime *rt, const mesh_module *cons
     for (size_t i = 0; i < at; i++)
         if (strcmp(modules[i]->name, name) == 0 && !module_equals(modules[i], modules[at]))
             return reason_set(why, MESH_EINVAL, "module %s has two definitions", name);
-    const char *change = m != NULL ? module_fixed_change(m, modules[at]) : NULL;
+    const char *change = m != NULL ? module_fixed_change(rt, m, modules[at]) : NULL;
     if (change != NULL)
         return reason_set(why, MESH_EINVAL, "module %s: only a restart can change whether it %s", name, change);
     *replaces = *replaces || (m != NULL && module_is_replaced_by(m, modules[at]));

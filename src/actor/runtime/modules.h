@@ -3,6 +3,7 @@
 #ifndef ACTOR_RUNTIME_MODULES_H
 #define ACTOR_RUNTIME_MODULES_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include <mesh/error.h>
@@ -10,6 +11,13 @@
 
 struct module;
 struct runtime;
+
+/* Whether a definition has no setting, and is durable on a node with a built-in store. Its field table must be valid.
+ */
+bool module_defaults_to_durable(const mesh_module *definition);
+
+/* Whether a valid definition is durable on a node that has a built-in store, or on one that has none. */
+bool module_is_durable(const mesh_module *definition, bool has_store);
 
 /* Fills a zeroed module from a definition, and installs the wrappers that the node's options need. */
 void module_init(struct module *m, struct runtime *rt, const mesh_module *definition);

@@ -57,7 +57,8 @@ struct state_ops {
     /* Replaces the state with one that is restored from its own snapshot, so that `restore` sets its timers again. If
      * that fails, the snapshot is saved, and the process ends. Only for the kinds memory and store. */
     enum fate (*renew)(struct coroutine *c, struct actor *a);
-    /* Deletes the saved state. request: the MESSAGE_FORGET, which gets the error of a failure; NULL for mesh_stop. */
+    /* Deletes the saved state. request: the MESSAGE_FORGET, which gets the error of a failure; NULL for mesh_stop and
+     * mesh_forget. */
     void (*forget)(struct coroutine *c, struct actor *a, struct message *request);
     /* Whether the process must not be passivated: a save is in flight, or its snapshot could not be kept.
      * has_timed_out: the only reason to passivate it is its idle timeout. */
@@ -123,7 +124,9 @@ struct state_ops {
 
     /* ---- Snapshots, for src/actor/state. All but `prepare_merge` run as user code, since a store may suspend ---- */
 
-    /* Reads the snapshot and the time of its last change. MESH_ENOPROCESS: there is none. */
+    /* Reads the snapshot and the time of its last change, and sets ACTOR_HAS_CHECKPOINT. MESH_ENOPROCESS: there is
+     * none.
+     */
     int (*load)(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed);
     /* Called when the process has started from the loaded snapshot. */
     void (*on_restored)(struct runtime *rt, struct actor *a);
@@ -147,6 +150,7 @@ struct state_kinds {
     const struct state_ops *none;
     const struct state_ops *snapshots; /* memory or store */
     const struct state_ops *durable;
+    bool may_be_durable; /* the node has a built-in store */
     /* Whether a stopping node must keep waiting for its store, which has a deadline of its own. */
     bool (*delays_stop)(struct runtime *rt);
     /* Record in the store that an `.awake` process is starting for m, or ending (stored/awake_beacon.h). begin_awake

@@ -157,6 +157,9 @@ struct cluster_capability {
     uint64_t store; /* identifies the store of the capability's saved states; 0: none */
     bool in_memory; /* snapshots are kept only in memory, so any node with a store excludes this one */
     bool durable;   /* the capability is known to have durable processes, which BEAM nodes cannot serve */
+    /* It has processes that are durable without a setting. Their program may mean to share it with BEAM nodes, so this
+     * node serves none of it while one of them does. */
+    bool durable_by_default;
 };
 
 /* Sets the store's path or server (without a password; "" for none), which peers with a different store show in their
@@ -193,7 +196,7 @@ void cluster_stamps_failed(struct cluster *c);
 int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_capability *own);
 
 /* Records that a capability has turned out to have durable processes. Returns true unless that was already known. */
-bool cluster_mark_durable(struct cluster *c, mesh_bytes name);
+bool cluster_mark_durable(struct cluster *c, mesh_bytes name, bool by_default);
 
 /* Starts to remove a capability, which is `leaving` until its last process is gone. May return MESH_ENOCAPABILITY. */
 int cluster_unregister(struct cluster *c, mesh_bytes name);
@@ -253,6 +256,7 @@ struct cluster_state {
     bool stateless;      /* the entry only carries `awake`; `snapshot` is a placeholder, not a state */
     bool exact;          /* a store must save the state under exactly this epoch */
     bool deleted;        /* a store must delete the state; `exact` is then set, and `snapshot` is unused */
+    bool has_checkpoint; /* the id has made a checkpoint, so a stop of its process does not delete the state */
 };
 
 #define CLUSTER_UNCHANGED INT64_MAX
@@ -504,6 +508,7 @@ struct cluster_health {
     bool quorum;
     uint32_t nodes, majority_of; /* the linked nodes that count towards a majority, and the configured total */
     mesh_bytes excluded;         /* a capability that this node may not serve, valid until the next event; or empty */
+    bool for_beam;               /* the exclusion is due to cluster_capability.durable_by_default */
     bool for_store;              /* the exclusion is due to the store, and not to the placement options */
 };
 

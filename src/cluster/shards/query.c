@@ -146,6 +146,7 @@ void cluster_read_health(const struct cluster *c, struct cluster_health *health)
         if (cap->registration != REGISTRATION_ACTIVE || !(cap->excluded || is_refuted))
             continue;
         health->excluded = capability_name(cap);
+        health->for_beam = cap->refuses;
         health->for_store = is_refuted || views_differs_only_in_store(c, cap, SELF);
     }
 }

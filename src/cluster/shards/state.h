@@ -275,8 +275,10 @@ struct cluster_cap {
 
     enum registration_phase registration;
     struct cluster_capability own;
-    uint64_t store_since_ms; /* the Unix time since which this node uses its store, or STORE_REFUSED */
-    bool was_durable;        /* the capability has turned out to have durable processes */
+    uint64_t store_since_ms;     /* the Unix time since which this node uses its store, or STORE_REFUSED */
+    bool was_durable;            /* the capability has turned out to have durable processes */
+    bool was_durable_by_default; /* likewise, for cluster_capability.durable_by_default */
+    bool refuses; /* for that reason, this node leaves it to BEAM nodes, and announces itself as `leaving` */
     struct standing standing;
     bool outside;             /* this node has not joined the chosen `group`, and announces itself as `proving` */
     enum cluster_trust trust; /* whether saves can be relied on, as last reported by CLUSTER_TRUST */

@@ -278,7 +278,12 @@ static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool
     char text[800];
     if (disagree) {
         const char *strategy = ring_strategy_name(cap->strategy);
-        if (cap->excludes_beam && !excluded && c->members[outlier].kind == CLUSTER_BEAM)
+        if (cap->refuses)
+            snprintf(text, sizeof text,
+                     "this node serves none of it: a BEAM node has it too, and this node's store makes it durable; "
+                     "to share it, set .durable = false in its modules, or mesh::durable(false) in C++; or else "
+                     "remove it from Mesh.register_capabilities there");
+        else if (cap->excludes_beam && !excluded && c->members[outlier].kind == CLUSTER_BEAM)
             snprintf(text, sizeof text,
                      "it has durable processes, whose saved states a BEAM node cannot read: C nodes serve all of it, "
                      "and calls made on BEAM nodes may start them from nothing; remove it from "
@@ -331,7 +336,8 @@ static void views_check_agreement(struct cluster *c, struct cluster_cap *cap, co
         outlier = views_find_beam(c, cap);
     }
     const struct cluster_entry *own = views_visible(c, cap, SELF);
-    bool excluded = own != NULL && !views_fits(cap, &c->members[SELF], own);
+    bool excluded = own != NULL && (cap->refuses || !views_fits(cap, &c->members[SELF], own));
+    disagree = disagree || excluded;
     if (disagree != cap->disagree || excluded != cap->excluded || beam_changed)
         views_log_agreement(c, cap, disagree, excluded, outlier);
 }

@@ -54,9 +54,9 @@ static void describe_add_module(const mesh_module *module, struct item_list *mod
     const size_t room = modules->all.len < DESCRIBE_MAX_BYTES ? DESCRIBE_MAX_BYTES - modules->all.len : 0;
     const char *problem = describe_types(module, room, &types);
     if (problem == NULL && items_list(&types, &list) == MESH_OK)
-        ITEMS_ADD(modules, "%{name: ~s, durable: ~o, types: ~t}", module->name, module->durable, list);
+        ITEMS_ADD(modules, "%{name: ~s, durable: ~o, types: ~t}", module->name, (bool)module->durable, list);
     else
-        ITEMS_ADD(modules, "%{name: ~s, durable: ~o, problem: ~s}", module->name, module->durable,
+        ITEMS_ADD(modules, "%{name: ~s, durable: ~o, problem: ~s}", module->name, (bool)module->durable,
                   problem != NULL ? problem : DESCRIBE_NO_MEMORY);
 }
 

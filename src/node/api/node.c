@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "actor/durable/schemas/schemas.h"
+#include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/modules.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -110,6 +112,20 @@ const char *mesh_node_name(const mesh_node *node)
     return is_live(node) ? node->runtime.name : NULL;
 }
 
+/* node may be NULL. */
+static int api_node_check_store(const mesh_node *node, const mesh_module *module, mesh_reason *why)
+{
+    if (node == NULL || node->durable.store != NULL)
+        return MESH_OK;
+    if (module_is_durable(module, false))
+        return reason_set(why, MESH_ENOSTORE, "%s", mesh_strerror(MESH_ENOSTORE));
+    if (node->state.store.save != NULL && module_defaults_to_durable(module))
+        return reason_set(why, MESH_EINVAL,
+                          "a custom store cannot save each change before its reply: set %s, or use mesh_store_open",
+                          hazard_is_of_class(module) ? "mesh::durable(false)" : ".durable = false");
+    return MESH_OK;
+}
+
 int check_module(const mesh_node *node, const mesh_module *module, mesh_reason *why)
 {
     if (module == NULL || module->size != sizeof *module)
@@ -123,11 +139,9 @@ int check_module(const mesh_node *node, const mesh_module *module, mesh_reason *
     int rc = check_module_name(m.name);
     if (rc == MESH_OK)
         rc = check_not_reserved(m.name);
-    if (rc == MESH_OK && m.durable && (m.snapshot == NULL || m.restore == NULL))
+    if (rc == MESH_OK && module_is_durable(module, true) && (m.snapshot == NULL || m.restore == NULL))
         return reason_set(why, MESH_EINVAL, "a durable module needs .fields, or both .snapshot and .restore");
-    if (rc == MESH_OK && m.durable && node != NULL && node->durable.store == NULL)
-        rc = MESH_ENOSTORE;
-    return rc == MESH_OK ? rc : reason_set(why, rc, "%s", mesh_strerror(rc));
+    return rc == MESH_OK ? api_node_check_store(node, module, why) : reason_set(why, rc, "%s", mesh_strerror(rc));
 }
 
 int mesh_register_module(mesh_node *node, const mesh_module *module)

@@ -35,7 +35,8 @@ static int plugin_check_entry(const mesh_plugin *p, struct plugin_fault *fault)
     return MESH_OK;
 }
 
-int plugin_reject_module(const struct plugin_table *p, size_t at, int error, struct plugin_fault *fault)
+int plugin_reject_module(const mesh_node *node, const struct plugin_table *p, size_t at, int error,
+                         struct plugin_fault *fault)
 {
     const mesh_module *m = p->modules[at];
     mesh_reason why;
@@ -49,7 +50,7 @@ int plugin_reject_module(const struct plugin_table *p, size_t at, int error, str
         plugin_reject(fault, MESH_PLUGIN_BAD_MODULE, "module %zu of %zu: %s", at + 1, p->count, mesh_strerror(error));
     else
         plugin_reject(fault, MESH_PLUGIN_BAD_MODULE, "module %s: %s", m->name,
-                      check_module(NULL, m, &why) != MESH_OK ? why.text : mesh_strerror(error));
+                      check_module(node, m, &why) != MESH_OK ? why.text : mesh_strerror(error));
     return error;
 }
 
@@ -86,7 +87,7 @@ int plugin_table_read(const mesh_node *node, const struct plugin_image *image, s
     for (size_t at = 0; at < table->count; at++) {
         const int error = check_module(node, table->modules[at], NULL);
         if (error != MESH_OK)
-            return plugin_reject_module(table, at, error, fault);
+            return plugin_reject_module(node, table, at, error, fault);
     }
     return MESH_OK;
 }
@@ -130,7 +131,7 @@ static int plugin_register(mesh_node *node, const struct plugin_image *image, st
     }
     if (error == MESH_OK)
         capabilities_announce_store(&node->capabilities);
-    return error != MESH_OK ? plugin_reject_module(&table, clash, error, fault) : MESH_OK;
+    return error != MESH_OK ? plugin_reject_module(node, &table, clash, error, fault) : MESH_OK;
 }
 
 /* Opens a plugin's file and registers its modules. The caller holds plugin_image_lock. */

@@ -115,7 +115,7 @@ static int plugin_reload_check_added(const struct plugin_reload *r, struct canar
         for (size_t at = 0; f->changed && at < f->after.count; at++) {
             const char *name = f->after.modules[at]->name;
             if (!plugin_reload_lists(r, false, name) && runtime_module(&r->node->runtime, name) != NULL) {
-                plugin_reject_module(&f->after, at, MESH_EEXISTS, &result->fault);
+                plugin_reject_module(NULL, &f->after, at, MESH_EEXISTS, &result->fault);
                 return MESH_EPLUGIN;
             }
         }

@@ -18,7 +18,8 @@ int plugin_table_read(const mesh_node *node, const struct plugin_image *image, s
 bool plugin_lists(const mesh_module *const *modules, size_t count, const mesh_module *module);
 
 /* Sets *fault for the error of the module at an index, and returns that error. */
-int plugin_reject_module(const struct plugin_table *p, size_t at, int error, struct plugin_fault *fault);
+int plugin_reject_module(const mesh_node *node, const struct plugin_table *p, size_t at, int error,
+                         struct plugin_fault *fault);
 
 /* Logs the hazards of an image that the node has accepted. */
 void plugin_warn(mesh_node *node, const struct plugin_image *image);

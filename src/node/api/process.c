@@ -1,8 +1,9 @@
 /* The functions of mesh/process.h. They validate their arguments and forward to the runtime. */
 #include <mesh/process.h>
 
-#include "actor/runtime/actor.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/process/callback.h"
@@ -66,6 +67,29 @@ int mesh_raise_epoch(mesh_process *self, uint64_t above)
     return MESH_OK;
 }
 
+/* Whether a stop would keep a state that it drops on a node without a store, and the program has not chosen either. */
+static bool api_process_stop_is_ambiguous(const mesh_process *self)
+{
+    return self->actor->class->durable && module_is_durable_by_default(actor_module(self->actor)) &&
+           !self->requests.forget && !self->requests.checkpoint;
+}
+
+/* Logs the refusal itself, since a handler that is no method may ignore the error. */
+static int api_process_refuse_stop(mesh_process *self)
+{
+    const char *remedy =
+        hazard_is_of_class(&actor_module(self->actor)->declared)
+            ? "call self.forget() to delete the state; or add mesh::durable to keep it, or mesh::durable(false)"
+            : "call mesh_forget to delete the state; or set .durable = true to keep it, or .durable = false";
+    struct runtime *rt = self->runtime;
+    const struct class *class = self->actor->class;
+    log_limited(&rt->log, &rt->log_errors, clock_now_ns(), MESH_LOG_ERROR,
+                "stop refused, since the store would keep the state", log_name("module", class->module_name),
+                log_name("capability", class->capability_name), log_bytes("id", mesh_id(self)),
+                log_bytes("remedy", mesh_str(remedy)));
+    return scratch_note_effect(diagnosis_explain("mesh_stop", MESH_EINVAL, "%s", remedy));
+}
+
 int mesh_stop(mesh_process *self, mesh_term reason)
 {
     if (self == NULL)
@@ -73,6 +97,8 @@ int mesh_stop(mesh_process *self, mesh_term reason)
     int rc = check_term_argument(self->runtime, "mesh_stop", "reason", reason);
     if (rc != MESH_OK || !callback_may(self, OPERATION_REQUEST))
         return rc;
+    if (api_process_stop_is_ambiguous(self))
+        return api_process_refuse_stop(self);
     rc = process_set_reason(self, reason);
     if (rc == MESH_OK)
         self->requests.stop = true;

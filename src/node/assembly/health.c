@@ -69,11 +69,11 @@ static enum mesh_health_state health_judge_cluster(const struct membership *m, c
     }
     if (c->excluded.len == 0)
         return MESH_HEALTH_SERVING;
-    reason_fail(why,
-                "this node serves none of the capability %.*s, because its %s is not that of the other nodes; the log "
-                "says what to set",
+    reason_fail(why, "this node serves none of the capability %.*s, because %s; the log says what to set",
                 (int)c->excluded.len, (const char *)c->excluded.data,
-                c->for_store ? "store" : "shard count or strategy");
+                c->for_beam    ? "a BEAM node has it too, and it is durable here"
+                : c->for_store ? "its store is not that of the other nodes"
+                               : "its shard count or strategy is not that of the other nodes");
     return MESH_HEALTH_EXCLUDED;
 }
 

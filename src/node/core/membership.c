@@ -412,7 +412,8 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
                                                   .context = o->place_context,
                                                   .store = store != NULL ? store_identity(store) : 0,
                                                   .in_memory = in_memory,
-                                                  .durable = durable_capabilities_is_all(m->runtime)};
+                                                  .durable = durable_capabilities_is_all(m->runtime, false),
+                                                  .durable_by_default = durable_capabilities_is_all(m->runtime, true)};
     struct list applied;
     list_init(&applied);
     pthread_mutex_lock(&m->lock);

@@ -8,21 +8,22 @@
 #include "node/core/node.h"
 
 /* Also implements durable->on_first_load. */
-static void durable_capabilities_mark(void *context, mesh_bytes capability)
+static void durable_capabilities_mark(void *context, mesh_bytes capability, bool by_default)
 {
     struct membership *m = context;
     pthread_mutex_lock(&m->lock);
-    if (!m->closed && cluster_mark_durable(m->cluster, capability))
+    if (!m->closed && cluster_mark_durable(m->cluster, capability, by_default))
         runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);
 }
 
-bool durable_capabilities_is_all(struct runtime *rt)
+bool durable_capabilities_is_all(struct runtime *rt, bool by_default)
 {
     const struct module *first = modules_newest(rt), *module = first;
-    while (module != NULL && module->ops.durable)
-        module = module->next;
-    return first != NULL && module == NULL;
+    bool has_default = false;
+    for (; module != NULL && module->ops.durable; module = module->next)
+        has_default = has_default || module_is_durable_by_default(module_serving(module));
+    return first != NULL && module == NULL && has_default == by_default;
 }
 
 static void durable_capabilities_on_id(void *context, const struct store_id *of)
@@ -34,15 +35,15 @@ static void durable_capabilities_on_id(void *context, const struct store_id *of)
 /* Marks the capability if the store has a durable process of it. */
 static int durable_capabilities_look_up(struct membership *m, const char *capability)
 {
-    bool found = false;
     int rc = MESH_OK;
-    for (const struct module *at = modules_newest(m->runtime); at != NULL && !found && rc == MESH_OK; at = at->next) {
+    for (const struct module *at = modules_newest(m->runtime); at != NULL && rc == MESH_OK; at = at->next) {
+        bool found = false;
         const struct store_id like = {mesh_str(capability), mesh_str(at->ops.name), mesh_str("")};
         if (at->ops.durable)
             rc = store_list_ids(m->node->durable.store, &like, NULL, 1, durable_capabilities_on_id, &found);
+        if (found)
+            durable_capabilities_mark(m, mesh_str(capability), module_is_durable_by_default(module_serving(at)));
     }
-    if (found)
-        durable_capabilities_mark(m, mesh_str(capability));
     return rc;
 }
 

@@ -2,7 +2,10 @@
  *
  * Modules are not bound to capabilities, and a node with a durable module may well share another capability with Elixir
  * Mesh. A capability therefore counts as durable only if all of the node's modules are, or if a process of a durable
- * module has started in it or is saved under it. */
+ * module has started in it or is saved under it.
+ *
+ * A module that is durable only because its node has a store may be meant for such a shared capability. It keeps its
+ * own node out instead, because BEAM nodes go on serving their ids whatever C nodes decide. */
 #ifndef NODE_STORAGE_DURABLE_CAPABILITIES_H
 #define NODE_STORAGE_DURABLE_CAPABILITIES_H
 
@@ -15,8 +18,9 @@ struct runtime;
 /* Call while the membership is created. */
 void durable_capabilities_init(struct membership *m);
 
-/* Whether the node has modules, and only durable ones. Any thread. */
-bool durable_capabilities_is_all(struct runtime *rt);
+/* Whether the node has modules, and only durable ones. by_default: whether some of those have no setting, or none. Any
+ * thread. */
+bool durable_capabilities_is_all(struct runtime *rt, bool by_default);
 
 /* Looks in the store, in the background, for the durable processes of a registered capability. Call without the lock.
  */

@@ -141,4 +141,4 @@ int visit_leave(struct visit *visit, mesh_process *self)
     return mesh_stopf(self, ":normal");
 }
 
-MESH_ACTOR(visit, .init = visit_start, .restore = visit_start, .awake = true);
+MESH_ACTOR(visit, .init = visit_start, .restore = visit_start, .awake = true, .durable = false);

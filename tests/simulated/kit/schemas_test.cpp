@@ -105,7 +105,7 @@ struct lab {
     }
     template <class T> void start()
     {
-        start(durable ? mesh::typed_module<T>("Till", mesh::durable) : mesh::typed_module<T>("Till"));
+        start(mesh::typed_module<T>("Till", mesh::durable(durable)));
     }
     template <class T> void restart()
     {
@@ -270,7 +270,7 @@ void only_one_of_two_racing_builds_writes_until_an_accept()
     mesh_node *winner = std::exchange(l.node, loser);
     mesh_test_advance(10000);
     CHECK(mesh::node_ref(loser).stats().schema_refusals > 0 && lab_count_records() == 1 && !lab_has_state("b"));
-    const mesh_module next = mesh::typed_module<other_state>("Till");
+    const mesh_module next = mesh::typed_module<other_state>("Till", mesh::durable(false));
     lab_accept_state(&next);
     mesh_test_advance(1000);
     CHECK(l.call(":get", "b") == "0");
@@ -291,7 +291,7 @@ void an_accept_ends_a_refusal_without_a_restart()
         CHECK(l.call("{:put, \"rows\"}", "b") == "1");
         l.restart<other_state>();
         CHECK(l.call(":get", "c") == "MESH_EINIT");
-        const mesh_module next = mesh::typed_module<other_state>("Till");
+        const mesh_module next = mesh::typed_module<other_state>("Till", mesh::durable(false));
         lab_accept_state(&next);
         mesh_test_advance(1000);
         CHECK(l.call(":get", "c") == "0");
@@ -342,7 +342,7 @@ void a_refused_record_blocks_saves_only_while_its_build_serves()
         CHECK(l.call(":get") == "0");
         mesh_test_advance(15000);
         CHECK(l.call(":get", "b") == "0" && lab_count_records() == 1);
-        const mesh_module next = mesh::typed_module<first>("Till"), *const modules = &next;
+        const mesh_module next = mesh::typed_module<first>("Till", mesh::durable(false)), *const modules = &next;
         lab_accept_state(&next);
         mesh_test_advance(2000);
         if (reloads) {

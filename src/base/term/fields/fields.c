@@ -91,6 +91,13 @@ static bool fields_has_key(const mesh_field *row)
            row->kind != MESH_FIELD_DEFAULT_ && row->kind != MESH_FIELD_UNSAVED_;
 }
 
+bool fields_save_something(const mesh_field *fields)
+{
+    while (fields->kind != MESH_FIELD_END_ && fields->kind != MESH_FIELD_REST_ && !fields_has_key(fields))
+        fields++;
+    return fields->kind != MESH_FIELD_END_;
+}
+
 bool fields_is_named(const mesh_field *row, mesh_bytes name)
 {
     return fields_has_key(row) && strlen(row->name) == name.len && memcmp(row->name, name.data, name.len) == 0;

@@ -66,6 +66,9 @@ enum {
 unsigned fields_pointers(const mesh_field *fields);
 unsigned fields_row_pointers(const mesh_field *row);
 
+/* Whether a table saves any member. */
+bool fields_save_something(const mesh_field *fields);
+
 /* Returns the size of the struct that a table describes, or 0 if no row names a member. */
 size_t fields_size(const mesh_field *fields);
 

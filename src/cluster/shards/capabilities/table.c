@@ -235,7 +235,7 @@ static struct cluster_entry capabilities_own_entry(struct cluster_cap *cap)
                                   .shards = cap->own.shards,
                                   .strategy = (uint8_t)cap->own.strategy,
                                   .weight = (uint8_t)cap->own.weight,
-                                  .leaving = capability_is_withdrawn(cap),
+                                  .leaving = capability_is_withdrawn(cap) || cap->refuses,
                                   .store = refuted ? ~store | 1 : store,
                                   .since_ms = refuted ? STORE_REFUSED : cap->store_since_ms,
                                   .standing = cap->standing,
@@ -281,7 +281,8 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
     if (capability_is_registered(cap) && (cap->own.shards != own->shards || cap->own.strategy != own->strategy))
         return MESH_EEXISTS;
     if (cap->registration == REGISTRATION_ACTIVE && cap->own.weight == own->weight && cap->own.store == own->store &&
-        cap->own.in_memory == own->in_memory && cap->own.durable == own->durable)
+        cap->own.in_memory == own->in_memory && cap->own.durable == own->durable &&
+        cap->own.durable_by_default == own->durable_by_default)
         return MESH_OK;
     if (cap->own.store != own->store) {
         cap->store_since_ms = c->wall_ms;
@@ -296,11 +297,15 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
     return MESH_OK;
 }
 
-bool cluster_mark_durable(struct cluster *c, mesh_bytes name)
+bool cluster_mark_durable(struct cluster *c, mesh_bytes name, bool by_default)
 {
     struct cluster_cap *cap = capability_find(c, name);
-    if (cap == NULL || cap->was_durable)
+    if (cap == NULL || (by_default ? cap->was_durable_by_default : cap->was_durable))
         return false;
+    if (by_default) {
+        cap->was_durable_by_default = c->dirty = true;
+        return true;
+    }
     cap->was_durable = true;
     if (!cap->own.durable)
         capabilities_announce_own(c);
@@ -397,6 +402,10 @@ static void capabilities_review_own(struct cluster *c)
         if (cap->store_since_ms != STORE_REFUSED && capabilities_is_refused(cap)) {
             cap->store_since_ms = STORE_REFUSED;
             changed = true;
+        }
+        if (cap->refuses != (cap->beam && (cap->own.durable_by_default || cap->was_durable_by_default))) {
+            cap->refuses = !cap->refuses;
+            cap->stale = changed = true;
         }
         changed |= seniority_update(c, cap);
     }

@@ -8,6 +8,7 @@
 
 #include "actor/loader/canary.h"
 #include "actor/runtime/classes.h"
+#include "actor/runtime/modules.h"
 #include "base/containers/arena.h"
 #include "base/term/fields/method.h"
 #include "base/term/items.h"
@@ -231,7 +232,7 @@ static int trial_describe(struct trial_shared *shared, struct plugin_fault *faul
         const mesh_module m = *trial_modules.modules[i];
         const mesh_module_details *details = mesh_module_details_(m.shape);
         const bool saves = m.fields != NULL || m.restore != NULL;
-        const bool hides_tables = m.durable && (details == NULL || details->tables == NULL);
+        const bool hides_tables = module_is_durable(&m, true) && (details == NULL || details->tables == NULL);
         modules.rc = schema_of_module(&m, &schema);
         ITEMS_ADD(&modules, "{~s, ~o, ~o, ~t}", m.name, saves, hides_tables, mesh_buf_term(&schema));
     }

@@ -204,7 +204,7 @@ void an_unnamed_reminder_that_replaces_another_is_reported()
 void failures_name_their_method_and_cause()
 {
     logged_test test;
-    test.add<hall>("Plain", mesh::on_purpose("not_durable"));
+    test.add<hall>("Plain", mesh::durable(false), mesh::on_purpose("not_durable"));
     CHECK_TEXT(test.get<hall>("app", "a").try_call(&hall::hold, 1).reason().inspect(), ":MESH_EINVAL");
     assert_logged("WARN message failed * method=hold function=mesh_remind why=\"*: add mesh::durable *\"");
     CHECK(test.connect("ada").request(test.get<hall>("app", "b"), "click").status != 0);

@@ -486,7 +486,7 @@ TEST(an_event_without_its_method_fails_only_itself)
     mesh::test test(options());
     prepare(test, false).call(&first::stream, "json");
     const mesh::test_fetch request = test.next_fetch();
-    test.replace<deaf>("Reader");
+    test.replace<deaf>("Reader", mesh::durable(false));
     request.event(R"({"n":1})");
     assert_logged("WARN message failed *:unknown_method*:json*");
     assert_true(request.is_open());

@@ -865,10 +865,9 @@ TEST(work_of_a_peer_is_not_reported)
 
 static int first_loads;
 
-static void count_first_load(void *context, mesh_bytes name)
+static void count_first_load(void *context, mesh_bytes name, bool by_default)
 {
-    (void)context;
-    (void)name;
+    (void)context, (void)name, (void)by_default;
     first_loads++;
 }
 

@@ -289,8 +289,44 @@ TEST(a_store_alone_does_not_exclude_a_beam_node)
     register_durable(&p, 0, false);
     has_game(&p, 0, link_beam(&p, 0));
     assert_int_equal(pair_stats(&p, 0).held, SHARDS / 2);
-    assert_true(cluster_mark_durable(p.node[0].cluster, mesh_str("game")));
+    assert_true(cluster_mark_durable(p.node[0].cluster, mesh_str("game"), false));
     pair_run(&p);
     assert_int_equal(pair_stats(&p, 0).held, SHARDS);
+    pair_fini(&p);
+}
+
+TEST(a_node_that_is_durable_by_default_leaves_the_capability_to_a_beam_node)
+{
+    struct pair p;
+    struct cluster_health health;
+    mesh_bytes names[CLUSTER_MEMBERS_MAX];
+    const mesh_bytes game = mesh_str("game");
+    pair_init(&p, 2);
+    assert_int_equal(pair_register_as(&p, 0, MESH_CAPPED, PAIR_SHARDS), MESH_OK);
+    pair_link(&p, 0, 1);
+    assert_true(cluster_mark_durable(p.node[0].cluster, game, true));
+    pair_run(&p);
+    assert_int_equal(pair_stats(&p, 0).held, PAIR_SHARDS);
+    p.node[0].count = 0;
+    const uint16_t beams[] = {link_beam(&p, 0), link_beam(&p, 1)};
+    for (uint32_t i = 0; i < 2; i++)
+        cluster_beam_capabilities(p.node[i].cluster, beams[i], &game, 1, PAIR_SHARDS);
+    pair_run(&p);
+    assert_int_equal(pair_stats(&p, 0).held, 0);
+    const struct seen *told = pair_told(&p, 0, CLUSTER_NOTE_DISAGREE);
+    assert_true(told != NULL && strstr(told->text, "set .durable = false") != NULL);
+    cluster_read_health(p.node[0].cluster, &health);
+    assert_true(health.excluded.len > 0 && health.for_beam);
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_int_equal(cluster_nodes(p.node[i].cluster, game, names), 1);
+        assert_memory_equal(names[0].data, "x@h", 3);
+    }
+
+    p.node[0].count = 0;
+    for (uint32_t i = 0; i < 2; i++)
+        cluster_beam_capabilities(p.node[i].cluster, beams[i], NULL, 0, PAIR_SHARDS);
+    pair_wait(&p, YIELD_MS);
+    assert_non_null(pair_told(&p, 0, CLUSTER_NOTE_AGREE));
+    assert_int_equal(pair_stats(&p, 0).held, PAIR_SHARDS);
     pair_fini(&p);
 }

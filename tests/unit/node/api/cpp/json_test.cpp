@@ -226,7 +226,7 @@ void an_escaping_exception_undoes_the_step()
 {
     mesh::test test;
     test.add<inbox>("Inbox", mesh::durable);
-    test.add<inbox>("Plain");
+    test.add<inbox>("Plain", mesh::durable(false));
     test.add_capability("c");
     const auto one = test.get<inbox>("c", "Inbox", "one");
     mesh::test_client ada = test.connect("ada");

@@ -307,7 +307,7 @@ void typed_actors_switch_unless_they_throw()
     test.get<notebook_v1>("c", "thin").call(&notebook_v1::write, "tea");
     thick.call(&notebook_v1::write, "one");
     thick.call(&notebook_v1::write, "two");
-    CHECK(error_of([&] { test.replace<notebook_v2>("Notebook"); }) == MESH_EINVAL);
+    CHECK(error_of([&] { test.replace<notebook_v2>("Notebook", mesh::durable(false)); }) == MESH_EINVAL);
     test.replace<notebook_v2>("Notebook", mesh::durable);
     const mesh_reload_report report = test.await_reload();
     CHECK(report.switched == 1 && report.refused == 1 && pens == 2);
@@ -474,7 +474,7 @@ struct upgrader {
         try {
             throw std::runtime_error("in flight");
         } catch (const std::runtime_error &) {
-            self.node().replace<notebook_v1>("Notebook");
+            self.node().replace<notebook_v1>("Notebook", mesh::durable(false));
             CHECK(self.node().await_reload(100ms).waiting == 1); // this process
         }
     }

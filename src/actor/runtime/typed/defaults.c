@@ -1,0 +1,72 @@
+/* The defaults of a typed actor: see defaults.h. Runs on the process's coroutine. */
+#include "actor/runtime/typed/defaults.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/runtime/actor_module.h"
+#include "actor/runtime/process/callback.h"
+#include "base/term/fields/method.h"
+#include "base/term/local_buf.h"
+#include "base/util/alloc.h"
+#include "base/util/bytes.h"
+
+static int typed_defaults_write_struct(const struct module *module, mesh_buf *out)
+{
+    const mesh_field *fields = module->declared.fields;
+    void *state = must_calloc(1, module->ops.state_size);
+    int rc = fields_set_defaults(fields, state);
+    if (rc == MESH_OK)
+        rc = fields_write(fields, state, (mesh_term){0}, out, &(struct fields_fault){0});
+    fields_clear(fields, state, true);
+    free(state);
+    return rc;
+}
+
+/* A constructor runs under the rules of `snapshot`, so it can neither suspend nor stop the process. */
+static int typed_defaults_write_class(struct coroutine *c, const mesh_module_details *details, mesh_buf *out)
+{
+    const uint8_t outer = c->self.callback;
+    c->must_not_suspend = true;
+    callback_enter(c->worker, c, IN_SNAPSHOT);
+    const int rc = details->write_defaults(out);
+    (void)user_end(c);
+    c->self.callback = outer;
+    c->must_not_suspend = false;
+    return rc;
+}
+
+/* Returns the defaults in one allocation. */
+static mesh_term *typed_defaults_create(struct coroutine *c, const struct module *module)
+{
+    const mesh_module *declared = &module->declared;
+    const mesh_module_details *details = mesh_module_details_(declared->shape);
+    const uint32_t plain_start = MESH_MODULE_NO_INIT_ | MESH_MODULE_PLAIN_RESTORE_;
+    int rc = MESH_EINVAL;
+    LOCAL_BUF(snapshot);
+    if (module_is_typed_c(declared) && declared->init == NULL && declared->restore == NULL)
+        rc = typed_defaults_write_struct(module, &snapshot);
+    else if ((declared->traits & plain_start) == plain_start && details != NULL && details->write_defaults != NULL)
+        rc = typed_defaults_write_class(c, details, &snapshot);
+    const size_t len = rc == MESH_OK ? snapshot.len : 0;
+    mesh_term *defaults = must_malloc(sizeof *defaults + len);
+    *defaults = (mesh_term){.data = (const uint8_t *)(defaults + 1), .len = len};
+    bytes_put((uint8_t *)(defaults + 1), snapshot.data, len);
+    return defaults;
+}
+
+mesh_bytes typed_defaults_of(struct coroutine *c)
+{
+    struct module *module = (struct module *)actor_module(c->self.actor);
+    /* Acquire: pairs with the release of the exchange, so that the bytes are visible. */
+    mesh_term *defaults = atomic_load_explicit(&module->defaults, memory_order_acquire);
+    if (defaults == NULL) {
+        mesh_term *made = typed_defaults_create(c, module);
+        if (atomic_compare_exchange_strong_explicit(&module->defaults, &defaults, made, memory_order_acq_rel,
+                                                    memory_order_acquire))
+            defaults = made;
+        else
+            free(made);
+    }
+    return (mesh_bytes){defaults->data, defaults->len};
+}
