@@ -9,7 +9,9 @@
 static int memory_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed)
 {
     const mesh_store_key key = state_key_of(a);
-    return snapshots_load(&rt->state->snapshots, &key, out, changed);
+    const int rc = snapshots_load(&rt->state->snapshots, &key, out, changed);
+    actor_set_fact(a, ACTOR_HAS_CHECKPOINT, rc == MESH_OK && snapshots_has_checkpoint(&rt->state->snapshots, &key));
+    return rc;
 }
 
 static void memory_on_restored(struct runtime *rt, struct actor *a)

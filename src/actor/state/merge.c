@@ -44,7 +44,8 @@ struct saved_state merge_describe(const struct runtime *rt, const struct actor *
     const bool only_read = baseline != NULL && baseline->hash == merge_hash(rt, snapshot);
     const uint32_t used = atomic_load_explicit(&a->last_use, memory_order_relaxed); /* merge_outdate writes it too */
     const uint32_t changed = only_read && baseline->changed < used ? baseline->changed : used;
-    return (struct saved_state){.version.changed = changed, .snapshot = snapshot};
+    const bool has_checkpoint = !a->class->durable && actor_has_fact(a, ACTOR_HAS_CHECKPOINT);
+    return (struct saved_state){.version.changed = changed, .snapshot = snapshot, .has_checkpoint = has_checkpoint};
 }
 
 static bool merge_baseline_is_recent(const struct runtime *rt, const struct actor *a)
@@ -81,7 +82,7 @@ void merge_outdate(struct runtime *rt, struct capability *cap, uint32_t shard)
     snapshots_set_changed(&rt->state->snapshots, cap->name, shard, cap->shards, STATE_LONG_AGO);
 }
 
-/* ---- Conflict messages: casts with the payload {Peer, Epoch, Changed, Exact, Snapshot} ---- */
+/* ---- Conflict messages: casts with the payload {Peer, Epoch, Changed, Exact, HasCheckpoint, Snapshot} ---- */
 
 bool merge_needs_process(struct runtime *rt, const struct class *class, const mesh_store_key *key,
                          const struct saved_state *state)
@@ -129,7 +130,8 @@ int merge_send(struct runtime *rt, const mesh_store_key *key, const struct saved
     if (rc != MESH_OK)
         return rc;
     LOCAL_BUF(payload);
-    rc = mesh_build(&payload, "{~b, ~u, ~u, ~o, ~t}", peer, v->epoch, (uint64_t)v->changed, v->exact, state->snapshot);
+    rc = mesh_build(&payload, "{~b, ~u, ~u, ~o, ~o, ~t}", peer, v->epoch, (uint64_t)v->changed, v->exact,
+                    state->has_checkpoint, state->snapshot);
     if (rc == MESH_OK) {
         s.payload = mesh_buf_term(&payload);
         s.permit = merge_permit(s.class, key->id);
@@ -143,8 +145,8 @@ static int merge_decode(const struct message *m, struct merge *merge)
     struct state_version *v = &merge->incoming.version;
     uint64_t changed = 0;
     *merge = (struct merge){0};
-    const int rc = mesh_match(payload_term(&m->body), "{~b, ~u, ~u, ~o, ~t}", &merge->peer, &v->epoch, &changed,
-                              &v->exact, &merge->incoming.snapshot);
+    const int rc = mesh_match(payload_term(&m->body), "{~b, ~u, ~u, ~o, ~o, ~t}", &merge->peer, &v->epoch, &changed,
+                              &v->exact, &merge->incoming.has_checkpoint, &merge->incoming.snapshot);
     v->changed = (uint32_t)changed;
     return rc;
 }
@@ -230,6 +232,8 @@ int merge_apply(struct coroutine *c, struct actor *a, struct message *m, const s
     if (actor_has_clients(a) && (merge->incoming_wins || merge->is_conflict))
         c->self.runtime->clients.reset(c);
     const int rc = merge->incoming_wins ? merge_replace_state(c, a, merge) : MESH_OK;
+    if (merge->incoming.has_checkpoint && !a->class->durable)
+        actor_set_fact(a, ACTOR_HAS_CHECKPOINT, true);
     if (rc == MESH_OK && kind->on_merged != NULL) {
         user_begin(c->worker);
         kind->on_merged(c->self.runtime, a, &merge->incoming, merge->incoming_wins);

@@ -104,8 +104,9 @@ static void release_keep_spare(struct runtime *rt, const struct class *class, me
     s->key = (mesh_store_key){.capability = class->capability->name, .module = class->module->ops.name};
     s->key.id = bytes_pack(&to, id);
     const mesh_bytes snapshot = bytes_pack(&to, (mesh_bytes){state->snapshot.data, state->snapshot.len});
-    s->state =
-        (struct saved_state){.version = state->version, .snapshot = {.data = snapshot.data, .len = snapshot.len}};
+    s->state = (struct saved_state){.version = state->version,
+                                    .snapshot = {.data = snapshot.data, .len = snapshot.len},
+                                    .has_checkpoint = state->has_checkpoint};
     struct spares *all = &rt->state->spares;
     spin_lock(&all->lock);
     s->next = all->first;

@@ -22,9 +22,9 @@ struct snapshot_entry {
     uint32_t changed; /* the time of the state's last change, in ticks */
     uint32_t len;     /* the length of the snapshot; 0 if the entry holds only the `awake` flag */
     uint16_t id_len;
-    uint8_t capability_len, module_len;     /* the lengths of the names, without their NULs */
-    bool awake : 1, exact : 1, adopted : 1; /* the flags of struct saved_state and its version */
-    char bytes[];                           /* the capability and the module, each with a NUL, the id and the term */
+    uint8_t capability_len, module_len;                         /* the lengths of the names, without their NULs */
+    bool awake : 1, exact : 1, adopted : 1, has_checkpoint : 1; /* the flags of struct saved_state and its version */
+    char bytes[]; /* the capability and the module, each with a NUL, the id and the term */
 };
 
 static size_t snapshots_key_bytes(const struct snapshot_entry *k)
@@ -112,6 +112,7 @@ static struct snapshot_entry *snapshots_copy_in(struct snapshots *s, const struc
     fresh->capability_len = (uint8_t)flat->capability_len;
     fresh->module_len = (uint8_t)flat->module_len;
     fresh->awake = state->awake;
+    fresh->has_checkpoint = state->has_checkpoint;
     fresh->exact = state->version.exact;
     memcpy(fresh->bytes, flat->bytes, flat->len);
     bytes_put((uint8_t *)fresh->bytes + flat->len, state->snapshot.data, state->snapshot.len);
@@ -137,6 +138,7 @@ struct saved_state snapshots_view(const struct snapshot_entry *k)
     return (struct saved_state){.version = {.epoch = k->epoch, .changed = k->changed, .exact = k->exact},
                                 .snapshot = {.data = (const uint8_t *)k->bytes + snapshots_key_bytes(k), .len = k->len},
                                 .awake = k->awake,
+                                .has_checkpoint = k->has_checkpoint,
                                 .adopted = k->adopted};
 }
 
@@ -466,6 +468,17 @@ bool snapshots_is_unmerged(struct snapshots *s, const mesh_store_key *key)
     const bool unmerged = k->adopted && k->changed != STATE_UNCHANGED;
     id_table_unlock(stripe);
     return unmerged;
+}
+
+bool snapshots_has_checkpoint(struct snapshots *s, const mesh_store_key *key)
+{
+    struct id_table_stripe *stripe;
+    const struct snapshot_entry *k = snapshots_lock(s, key, &stripe);
+    if (k == NULL)
+        return false;
+    const bool has_checkpoint = k->has_checkpoint;
+    id_table_unlock(stripe);
+    return has_checkpoint;
 }
 
 uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh_term snapshot)

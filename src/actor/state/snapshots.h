@@ -80,6 +80,9 @@ bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const s
 /* Whether the key's snapshot has a change from another node, and no process has started from it. */
 bool snapshots_is_unmerged(struct snapshots *s, const mesh_store_key *key);
 
+/* Whether the key's snapshot is of an id that has made a checkpoint. */
+bool snapshots_has_checkpoint(struct snapshots *s, const mesh_store_key *key);
+
 /* Returns the epoch of the key's snapshot if it equals this term, else 0. */
 uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh_term snapshot);
 

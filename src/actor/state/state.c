@@ -141,7 +141,7 @@ int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out)
     int rc;
     if (rt->kinds.snapshots->in_memory)
         return snapshots_load(&rt->state->snapshots, key, out, NULL);
-    return unsaved_read(rt, key, out, &(uint64_t){0}, &rc) ? rc : state_store_read(rt, key, out);
+    return unsaved_read(rt, key, out, &(struct unsaved_write){0}, &rc) ? rc : state_store_read(rt, key, out);
 }
 
 int state_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
@@ -337,13 +337,16 @@ static bool state_put(struct coroutine *c, struct actor *a, struct saved_state *
 {
     assert(state->snapshot.data != NULL && !a->class->durable);
     state->version.epoch = state_hold_epoch(a);
+    state->has_checkpoint = state->has_checkpoint || c->self.requests.checkpoint;
     user_begin(c->worker);
     const int rc = a->class->state_ops->put(c->self.runtime, a, state);
     process_after_user(c);
-    if (rc == MESH_OK)
+    if (rc == MESH_OK) {
         atomic_fetch_or_explicit(&a->flags, ACTOR_SAVED, memory_order_relaxed);
-    else
+        actor_set_fact(a, ACTOR_HAS_CHECKPOINT, state->has_checkpoint);
+    } else {
         state_report_failure(c, a, "cannot save snapshot", rc);
+    }
     c->self.is_settled = rc == MESH_OK;
     if (rc == MESH_EMOVED)
         ending_discard_state(c, DISCARD_CONFLICT);
@@ -365,7 +368,7 @@ bool state_save(struct coroutine *c, struct actor *a, bool is_last)
 /* For strict tests: passivates and restores a process before it handles m. The snapshot is not saved. */
 enum fate state_rehearse(struct coroutine *c, struct actor *a, struct message *m)
 {
-    const uint16_t has_checkpoint = atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED;
+    const uint16_t has_saved = atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED;
     struct saved_state state;
     LOCAL_BUF(out);
     if (!state_take(c, a, false, &out, &state))
@@ -379,7 +382,7 @@ enum fate state_rehearse(struct coroutine *c, struct actor *a, struct message *m
         (void)state_put(c, a, &state);
         return process_fail_start(c, m, rc);
     }
-    atomic_fetch_or_explicit(&a->flags, has_checkpoint, memory_order_relaxed);
+    atomic_fetch_or_explicit(&a->flags, has_saved, memory_order_relaxed);
     atomic_store_explicit(&a->last_use, state.version.changed, memory_order_relaxed);
     return process_dispatch(c, a, m);
 }
@@ -404,18 +407,23 @@ enum fate state_renew(struct coroutine *c, struct actor *a)
     return process_fail_start(c, NULL, MESH_EINIT);
 }
 
+bool state_may_delete(const struct runtime *rt, const struct actor *a)
+{
+    return !state_has_snapshots(a) || a->class->state_ops->in_memory || rt->state->store.forget != NULL;
+}
+
 /* Returns the error for the caller of call_forget, given the result rc of the deletion. */
 static int state_forget_error(const struct runtime *rt, const struct actor *a, int rc)
 {
-    if (!a->class->state_ops->in_memory && rt->state->store.forget == NULL)
+    if (!state_may_delete(rt, a))
         return MESH_EINVAL;
     return rc == MESH_EMOVED ? MESH_ENOTSAVED : rc == MESH_ENOPROCESS ? MESH_OK : rc;
 }
 
 void state_forget(struct coroutine *c, struct actor *a, struct message *request)
 {
-    const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
-    if (a->class->module->ops.snapshot == NULL || (has_checkpoint && request == NULL))
+    const bool only_stops = request == NULL && !c->self.requests.forget;
+    if (a->class->module->ops.snapshot == NULL || (only_stops && actor_has_fact(a, ACTOR_HAS_CHECKPOINT)))
         return;
     user_begin(c->worker);
     const int rc = a->class->state_ops->remove(c->self.runtime, a);

@@ -1,8 +1,9 @@
 /* Saved state of processes that are not durable: snapshots, which the next activation of the same id starts from.
  *
  * A node keeps them in its memory (kind_memory.c) or in the program's mesh_store (kind_store.c). The rule is the same
- * for both: the next activation starts from the last saved snapshot, however this one ended. Only mesh_stop deletes the
- * snapshot, unless the same activation has made a checkpoint. version.h decides between two states of one process.
+ * for both: the next activation starts from the last saved snapshot, however this one ended. mesh_forget deletes the
+ * snapshot. So does mesh_stop, unless the id has made a checkpoint: that mark is saved with each of its later
+ * snapshots, and moves with them. version.h decides between two states of one process.
  *
  * Functions that take a coroutine follow the rules of actor/runtime/state_ops.h. The others are thread-safe. */
 #ifndef ACTOR_STATE_STATE_H
@@ -108,6 +109,9 @@ bool state_take_for_move(struct coroutine *c, struct actor *a, mesh_buf *out, st
 
 /* Returns the epoch under which this node holds the process's shard. */
 uint64_t state_hold_epoch(const struct actor *a);
+
+/* Whether the saved state of a process can be deleted, which it cannot in a custom store without `forget`. */
+bool state_may_delete(const struct runtime *rt, const struct actor *a);
 
 /* Members of struct state_ops that the memory and the store share. */
 int state_restore(struct coroutine *c, struct actor *a, bool discard);

@@ -141,7 +141,11 @@ static void handoff_put_item(const struct cluster *c, struct writer *w, const st
 {
     const struct cluster_state state = migration_state(c, p);
     const mesh_bytes rest = {(const uint8_t *)state.snapshot.data + sent, state.snapshot.len - sent};
-    writer_item(w, F_ITEMS, p->snapshot_len == 0 ? 4 : p->deleted ? 9 : p->exact ? 8 : p->awake ? 7 : 6);
+    const bool flags[] = {p->awake, p->exact, p->deleted, p->has_checkpoint};
+    uint32_t flag_count = sizeof flags / sizeof *flags;
+    while (flag_count > 0 && !flags[flag_count - 1])
+        flag_count--;
+    writer_item(w, F_ITEMS, p->snapshot_len == 0 ? 4 : 6 + flag_count);
     writer_must(mesh_put_uint(&w->buf, p->shard));
     writer_must(mesh_put_binary(&w->buf, (mesh_bytes){p->bytes, p->module_len}));
     writer_must(mesh_put_binary(&w->buf, (mesh_bytes){p->bytes + p->module_len, p->id_len}));
@@ -150,12 +154,8 @@ static void handoff_put_item(const struct cluster *c, struct writer *w, const st
         return;
     writer_must(mesh_put_binary(&w->buf, p->deleted || p->stateless ? mesh_str("") : rest));
     writer_must(mesh_put_uint(&w->buf, state.age_ms));
-    if (p->awake || p->exact)
-        writer_must(mesh_put_uint(&w->buf, p->awake));
-    if (p->exact)
-        writer_must(mesh_put_uint(&w->buf, 1));
-    if (p->deleted)
-        writer_must(mesh_put_uint(&w->buf, 1));
+    for (uint32_t i = 0; i < flag_count; i++)
+        writer_must(mesh_put_uint(&w->buf, flags[i]));
 }
 
 /* Sends one `parcel` message, starting at out->unsent. */
@@ -588,11 +588,12 @@ static int handoff_read_state(uint64_t late_ms, struct items *it, uint32_t arity
     state->awake = arity > 6 && items_number(it, INT64_MAX, &error) == 1;
     state->exact = arity > 7 && items_number(it, INT64_MAX, &error) == 1;
     state->deleted = arity > 8 && items_number(it, INT64_MAX, &error) == 1 && state->exact;
+    state->has_checkpoint = arity > 9 && items_number(it, INT64_MAX, &error) == 1;
     state->awake = state->awake && !state->deleted;
     state->stateless = state->awake && state->snapshot.len == 0;
     if (state->deleted || state->stateless)
         state->snapshot = (mesh_bytes){term_nil().data, term_nil().len};
-    items_close(it, arity, arity > 8 ? 9 : arity, &error);
+    items_close(it, arity, arity > 9 ? 10 : arity, &error);
     if (!error && state->snapshot.len > 0)
         error = term_check_snapshot(state->snapshot);
     return error;

@@ -26,6 +26,7 @@ struct migration *migration_create(const struct cluster *c, struct cluster_cap *
     p->stateless = state->stateless;
     p->exact = state->exact;
     p->deleted = state->deleted;
+    p->has_checkpoint = state->has_checkpoint;
     memcpy(p->bytes, key->module.data, key->module.len);
     memcpy(p->bytes + p->module_len, key->id.data, key->id.len);
     bytes_put(p->bytes + p->module_len + p->id_len, snapshot.data, snapshot.len);
@@ -49,7 +50,8 @@ struct cluster_state migration_state(const struct cluster *c, const struct migra
                                   .awake = p->awake,
                                   .stateless = p->stateless,
                                   .exact = p->exact,
-                                  .deleted = p->deleted};
+                                  .deleted = p->deleted,
+                                  .has_checkpoint = p->has_checkpoint};
 }
 
 size_t migration_cost(const struct migration *p)

@@ -21,7 +21,7 @@ struct migration {
     };
     uint32_t module_len, id_len, snapshot_len; /* snapshot_len 0: the entry only ends the peer's wait */
     bool is_grant;
-    bool awake, stateless, exact, deleted; /* as in struct cluster_state */
+    bool awake, stateless, exact, deleted, has_checkpoint; /* as in struct cluster_state */
     uint8_t bytes[];
 };
 

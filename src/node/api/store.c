@@ -11,6 +11,8 @@
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/typed/scratch.h"
+#include "actor/state/state.h"
 #include "actor/state/stored/store_adapter.h"
 #include "base/util/alloc.h"
 #include "base/util/threads/descriptors.h"
@@ -24,8 +26,10 @@ enum { API_STORE_CLOSE_MS = 5000 };
 
 int mesh_forget(mesh_process *self)
 {
-    if (self == NULL || self->actor == NULL || !self->actor->class->durable)
-        return diagnosis_durable_result(__func__, MESH_EINVAL);
+    if (self == NULL || self->actor == NULL)
+        return MESH_EINVAL;
+    if (!state_may_delete(self->runtime, self->actor))
+        return scratch_note_effect(diagnosis_explain(__func__, MESH_EINVAL, "the node's store has no `forget`"));
     if (self->callback == IN_HANDLER && (self->requests.notes & NOTED_FETCH) != 0 && actor_is_typed(self->actor))
         return diagnosis_refuse_unsent_fetch(__func__);
     if (callback_may(self, OPERATION_REQUEST))

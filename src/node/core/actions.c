@@ -62,7 +62,8 @@ struct cluster_state action_state_of(const struct saved_state *saved)
                                   .awake = saved->awake,
                                   .stateless = saved_is_beacon(saved),
                                   .exact = saved->version.exact,
-                                  .deleted = saved->deleted};
+                                  .deleted = saved->deleted,
+                                  .has_checkpoint = saved->has_checkpoint};
 }
 
 static void action_on_snapshot(void *context, const mesh_store_key *key, const struct saved_state *saved)

@@ -30,7 +30,8 @@ static struct saved_state adoption_state(const struct cluster_action *a)
         .version = {.epoch = a->state.epoch, .changed = state_changed_of_age(a->state.age_ms), .exact = a->state.exact},
         .snapshot = {.data = a->state.snapshot.data, .len = a->state.snapshot.len},
         .awake = a->state.awake,
-        .deleted = a->state.deleted};
+        .deleted = a->state.deleted,
+        .has_checkpoint = a->state.has_checkpoint};
 }
 
 static bool adoption_has_snapshot(const struct cluster_action *a)

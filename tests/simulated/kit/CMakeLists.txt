@@ -2,6 +2,8 @@
 mesh_test(unit kit_time time_test.c diary.c DETERMINISTIC SLOW_IN tsan)
 mesh_test(unit kit_repeating outside/repeating_test.c DETERMINISTIC)
 mesh_test(unit kit_misuse misuse_test.c diary.c)
+mesh_test(unit kit_durability typed/durability_test.c DETERMINISTIC)
+mesh_test(unit kit_durability_cpp typed/durability_cpp_test.cpp DETERMINISTIC)
 mesh_test(unit kit_fields fields_test.c DETERMINISTIC)
 mesh_test(unit kit_actor typed/actor_test.c RELEASE_TOO)
 mesh_test(unit kit_replies typed/replies_test.c ../../system/modules/inquirer.c ../../system/modules/inquirer.cpp

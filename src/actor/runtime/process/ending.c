@@ -100,7 +100,7 @@ void ending_account_state(struct coroutine *c, enum ending_cause cause)
     struct actor *a = c->self.actor;
     const struct module *module = actor_module(a);
     const enum ending_state outcome = ending_rules[cause].state;
-    const bool has_checkpoint = actor_has_flag(a, ACTOR_SAVED);
+    const bool has_checkpoint = actor_has_fact(a, ACTOR_HAS_CHECKPOINT) && !c->self.requests.forget;
     if (a->class->durable || a->class->capability->supervised || actor_is_tentative(a) || module->ops.state_size == 0 ||
         module->has_spare_state || (outcome == ENDING_DROPS && has_checkpoint))
         c->self.is_settled = true;

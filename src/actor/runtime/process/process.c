@@ -172,12 +172,12 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
 __attribute__((noinline)) static enum fate process_checkpoint_or_stop(struct coroutine *c, struct actor *a)
 {
     const struct state_ops *kind = a->class->state_ops;
-    const bool checkpoint = c->self.requests.checkpoint;
+    const bool checkpoint = c->self.requests.checkpoint && !(c->self.requests.stop && c->self.requests.forget);
     if ((c->self.requests.notes & NOTED_CRASH) != 0)
         return process_crash(c, NULL, MESH_ECRASHED);
-    c->self.requests.checkpoint = false;
     if (checkpoint && kind->save != NULL)
         (void)kind->save(c, a, c->self.requests.stop);
+    c->self.requests.checkpoint = false;
     if (!c->self.requests.stop)
         return ACTOR_KEPT;
     if (kind->forget != NULL && !checkpoint) /* after a failed checkpoint, the previous snapshot stays */
@@ -525,7 +525,7 @@ static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, str
         fate = process_apply_requests(c, a, fate);
         if (fate == ACTOR_KEPT && process_is_overloaded(a))
             overload_after_message(c->worker, a);
-        assert(!c->self.requests.forget); /* only a durable process can request this */
+        assert(!c->self.requests.forget); /* it has ended the process, or was withdrawn */
     }
     assert(!process_has_requests(c));
     if (CHECKED_BUILD)

@@ -68,12 +68,17 @@ static void kind_add_ancestor(const struct runtime *rt, struct actor *a, struct 
 
 /* ---- Loading ---- */
 
-int state_store_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out)
+static int kind_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, bool *has_checkpoint)
 {
     const enum helper_kind before = task_set_helper_kind(HELPER_STORE);
-    const int rc = rt->state->store.load(rt->state->store.context, key, out);
+    const int rc = store_adapter_load(&rt->state->store, key, out, has_checkpoint);
     task_set_helper_kind(before);
     return rc;
+}
+
+int state_store_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out)
+{
+    return kind_read(rt, key, out, &(bool){false});
 }
 
 /* Whether the store has the snapshot with this hash. */
@@ -104,12 +109,14 @@ static uint64_t kind_stored_epoch(struct runtime *rt, const mesh_store_key *key)
 static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed)
 {
     const mesh_store_key key = state_key_of(a);
-    uint64_t epoch;
+    struct unsaved_write last = {0};
     int rc;
-    if (unsaved_settle(rt, &key) == MESH_OK || !unsaved_read(rt, &key, out, &epoch, &rc)) {
-        rc = state_store_read(rt, &key, out);
-        epoch = rc == MESH_OK ? kind_stored_epoch(rt, &key) : 0;
+    if (unsaved_settle(rt, &key) == MESH_OK || !unsaved_read(rt, &key, out, &last, &rc)) {
+        rc = kind_read(rt, &key, out, &last.has_checkpoint);
+        last.epoch = rc == MESH_OK ? kind_stored_epoch(rt, &key) : 0;
     }
+    const uint64_t epoch = last.epoch;
+    actor_set_fact(a, ACTOR_HAS_CHECKPOINT, last.has_checkpoint);
     const bool partitioned = atomic_load_explicit(&rt->partition_tick, memory_order_relaxed) != 0;
     kind_set_ancestor(rt, a, rc == MESH_OK ? mesh_buf_term(out) : (mesh_term){0}, epoch);
     *changed = partitioned ? state_changed_of_epoch(rt, epoch) : STATE_LONG_AGO;
@@ -151,7 +158,7 @@ static int kind_write_through(struct runtime *rt, const mesh_store_key *key, con
     const bool forgets = write->snapshot.data == NULL;
     int rc = kind_prepare_write(rt, key, write);
     if (rc == MESH_OK && !forgets)
-        rc = store->save(store->context, key, write->epoch, write->snapshot);
+        rc = store_adapter_save(store, key, write);
     else if (forgets && store->forget != NULL)
         rc = store->forget(store->context, key, write->epoch);
     task_set_helper_kind(before);
@@ -165,7 +172,7 @@ static int kind_write_again(struct runtime *rt, const mesh_store_key *key, const
     if (store == NULL)
         return kind_write_through(rt, key, write);
     const int rc = kind_prepare_write(rt, key, write);
-    return rc ? rc : store_adapter_retry(store, rt->state->retry_group, key, write->epoch, write->snapshot);
+    return rc ? rc : store_adapter_retry(store, rt->state->retry_group, key, write);
 }
 
 static bool kind_is_stalled(struct runtime *rt)
@@ -225,10 +232,11 @@ int state_store_retry(struct runtime *rt, const mesh_store_key *key, const struc
 
 /* Replaces the ancestor in the store, raising *epoch as far as that takes. Without a snapshot, deletes it. MESH_EMOVED:
  * there is a later state of another activation. */
-static int kind_replace(struct runtime *rt, struct actor *a, uint64_t *epoch, mesh_term snapshot)
+static int kind_replace(struct runtime *rt, struct actor *a, uint64_t *epoch, const struct saved_state *state)
 {
     const mesh_store_key key = state_key_of(a);
-    struct unsaved_write write = {*epoch, kind_ancestor(a).hash, snapshot};
+    const mesh_term snapshot = state->snapshot;
+    struct unsaved_write write = {*epoch, kind_ancestor(a).hash, snapshot, state->has_checkpoint};
     int rc = kind_write_or_keep(rt, &key, &write);
     if (rc == MESH_EMOVED && !unsaved_has(rt, &key))
         rc = kind_write_higher(rt, &key, &write, kind_write_or_keep);
@@ -242,6 +250,12 @@ static int kind_replace(struct runtime *rt, struct actor *a, uint64_t *epoch, me
     return rc;
 }
 
+/* Whether this is the id's first checkpoint, which a built-in store must record even if it has the state. */
+static bool kind_lacks_mark(struct runtime *rt, const struct actor *a, const struct saved_state *state)
+{
+    return state->has_checkpoint && !actor_has_fact(a, ACTOR_HAS_CHECKPOINT) && store_of(&rt->state->store) != NULL;
+}
+
 static int kind_put(struct runtime *rt, struct actor *a, struct saved_state *state)
 {
     const mesh_store_key key = state_key_of(a);
@@ -249,11 +263,16 @@ static int kind_put(struct runtime *rt, struct actor *a, struct saved_state *sta
     kind_add_ancestor(rt, a, state);
     uint64_t epoch = state_version_store_epoch(rt, v);
     if (v->equals_ancestor) { /* the state is saved or kept already, so a failure loses nothing */
-        if (!unsaved_has(rt, &key) && !kind_is_stalled(rt))
-            (void)kind_write_through(rt, &key, &(struct unsaved_write){.epoch = epoch, .snapshot = state->snapshot});
+        struct unsaved_write again = {epoch, 0, state->snapshot, state->has_checkpoint};
+        if (kind_lacks_mark(rt, a, state)) {
+            again.epoch = max_u64(epoch, v->ancestor_epoch);
+            (void)kind_write_or_keep(rt, &key, &again);
+        } else if (!unsaved_has(rt, &key) && !kind_is_stalled(rt)) {
+            (void)kind_write_through(rt, &key, &again);
+        }
         return MESH_OK;
     }
-    const int rc = kind_replace(rt, a, &epoch, state->snapshot);
+    const int rc = kind_replace(rt, a, &epoch, state);
     return rc == MESH_EMOVED && v->changed == STATE_UNCHANGED ? MESH_OK : rc;
 }
 
@@ -285,7 +304,7 @@ static int kind_remove(struct runtime *rt, struct actor *a)
         (void)kind_load(rt, a, &stored, &(uint32_t){0}); /* an unreadable snapshot is deleted too */
     }
     kind_add_ancestor(rt, a, &nothing);
-    return kind_replace(rt, a, &(uint64_t){state_version_store_epoch(rt, &nothing.version)}, nothing.snapshot);
+    return kind_replace(rt, a, &(uint64_t){state_version_store_epoch(rt, &nothing.version)}, &nothing);
 }
 
 /* ---- Moving to another node ---- */
@@ -325,7 +344,7 @@ static void kind_prepare_move(struct runtime *rt, struct actor *a, struct saved_
         return;
     if (ancestor.epoch == 0 && kind_store_has(rt, &key, ancestor.hash)) {
         epoch = state_version_store_epoch(rt, &state->version);
-        (void)kind_replace(rt, a, &epoch, state->snapshot); /* the receiver saves it again, and reports a failure */
+        (void)kind_replace(rt, a, &epoch, state); /* the receiver saves it again, and reports a failure */
     } else {
         kind_add_ancestor(rt, a, state);
         const bool is_stored = state->version.equals_ancestor && ancestor.epoch != 0;
@@ -343,14 +362,15 @@ static int kind_replace_future(struct runtime *rt, const mesh_store_key *key, co
     const uint64_t sender_ms = (state->version.epoch >> EPOCH_COUNTER_BITS) + state_age_ms(state->version.changed);
     const uint64_t future_ms = max_u64(sender_ms, clock_wall_ms()) + KIND_FUTURE_MS;
     *epoch = kind_stored_epoch(rt, key) + 1;
-    const struct unsaved_write write = {.epoch = *epoch, .snapshot = state->snapshot};
+    const struct unsaved_write write = {*epoch, 0, state->snapshot, state->has_checkpoint};
     return *epoch >> EPOCH_COUNTER_BITS > future_ms ? kind_write_or_keep(rt, key, &write) : MESH_EMOVED;
 }
 
 int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
 {
     uint64_t epoch = state_version_store_epoch(rt, &state->version);
-    const struct unsaved_write write = {.epoch = epoch, .snapshot = state->deleted ? (mesh_term){0} : state->snapshot};
+    const struct unsaved_write write = {epoch, 0, state->deleted ? (mesh_term){0} : state->snapshot,
+                                        state->has_checkpoint};
     int rc = kind_write_or_keep(rt, key, &write);
     if (rc == MESH_EMOVED && !state->version.exact && epoch != STATE_LOWEST_EPOCH)
         rc = kind_replace_future(rt, key, state, &epoch);
@@ -413,20 +433,23 @@ static int kind_let_store_decide(struct runtime *rt, struct actor *a, mesh_buf *
     int rc = unsaved_settle(rt, &key);
     if (rc != MESH_OK)
         return rc == MESH_ENOPROCESS ? MESH_ESYSTEM : rc;
-    rc = state_store_read(rt, &key, stored);
+    bool has_checkpoint = false;
+    rc = kind_read(rt, &key, stored, &has_checkpoint);
     const mesh_term other = mesh_buf_term(stored);
     if (rc != MESH_OK || kind_is_ancestor(rt, a, other))
         return rc == MESH_OK ? MESH_ENOPROCESS : rc;
+    own->has_checkpoint = own->has_checkpoint || has_checkpoint;
     kind_add_ancestor(rt, a, own); /* without the epoch of the hold, which was renewed when the partition healed */
     const uint64_t other_epoch = kind_stored_epoch(rt, &key), epoch = state_version_store_epoch(rt, &own->version);
-    const struct unsaved_write write = {.epoch = epoch, .snapshot = own->snapshot};
+    const struct unsaved_write write = {epoch, 0, own->snapshot, own->has_checkpoint};
     rc = own->snapshot.data != NULL ? kind_write_through(rt, &key, &write) : MESH_EMOVED;
     if (rc != MESH_OK && rc != MESH_EMOVED)
         return rc;
     const bool refused = rc == MESH_EMOVED;
     kind_set_ancestor(rt, a, refused ? other : own->snapshot, refused ? other_epoch : epoch);
-    merge->incoming =
-        (struct saved_state){.version.changed = state_changed_of_epoch(rt, other_epoch), .snapshot = other};
+    merge->incoming = (struct saved_state){.version.changed = state_changed_of_epoch(rt, other_epoch),
+                                           .snapshot = other,
+                                           .has_checkpoint = has_checkpoint};
     merge->incoming_wins = refused;
     /* A stored state that loses even to one without a dated change has no change to report. */
     merge->is_conflict = own->version.changed > (refused ? STATE_UNCHANGED : STATE_LONG_AGO);

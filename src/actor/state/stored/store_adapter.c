@@ -9,6 +9,7 @@
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/stored/load_slots.h"
+#include "actor/state/stored/unsaved.h"
 #include "base/term/local_buf.h"
 #include "base/term/snapshot.h"
 #include "base/util/bytes.h"
@@ -52,7 +53,7 @@ struct adapter_query {
     struct store_id of;
     struct store_version version;
     mesh_buf *out;
-    bool found;
+    bool found, has_checkpoint;
     int rc;
 };
 
@@ -110,6 +111,7 @@ static void adapter_on_row(void *context, const struct store_row *row)
     if (row->part != STORE_STATE || q->rc != MESH_OK)
         return;
     q->found = true;
+    q->has_checkpoint = row->due_ms == STORE_CHECKPOINT_NOTE;
     q->rc = mesh_buf_append(q->out, row->value.data, row->value.len);
 }
 
@@ -125,17 +127,19 @@ static struct store_id adapter_id_of(const mesh_store_key *key)
 }
 
 /* Whether the store has this snapshot, under the version that `known` has read. */
-static bool adapter_has(const struct store_try *known, mesh_term snapshot)
+static bool adapter_has(const struct store_try *known, mesh_term snapshot, bool has_checkpoint)
 {
     LOCAL_BUF(stored);
     struct adapter_query q = {.store = known->store, .of = known->save.of, .out = &stored};
     return adapter_load_snapshot(&q) == MESH_OK && store_version_same(q.version, known->save.expected) &&
+           q.has_checkpoint == has_checkpoint &&
            bytes_equal(mesh_buf_bytes(&stored), (mesh_bytes){snapshot.data, snapshot.len});
 }
 
 struct adapter_write {
     uint64_t epoch;
     mesh_term snapshot; /* data NULL: a deletion */
+    bool has_checkpoint;
     uint16_t group;
     bool is_retry;
 };
@@ -148,12 +152,15 @@ static int adapter_change_snapshot(void *context, const struct store_try *loaded
     struct store_save save = loaded->save;
     save.group = w->group;
     save.version.count = w->epoch + 1;
-    save.rows = &(struct store_row){.part = STORE_STATE, .value = {w->snapshot.data, w->snapshot.len}};
+    save.rows = &(struct store_row){.part = STORE_STATE,
+                                    .value = {w->snapshot.data, w->snapshot.len},
+                                    .due_ms = w->has_checkpoint ? STORE_CHECKPOINT_NOTE : 0};
     if (save.expected.count > save.version.count)
         return MESH_EMOVED;
     if (w->snapshot.data == NULL) /* a deletion has no row, and leaves no version */
         save.version = (struct store_version){0};
-    else if (w->is_retry && save.expected.count == save.version.count && adapter_has(loaded, w->snapshot))
+    else if (w->is_retry && save.expected.count == save.version.count &&
+             adapter_has(loaded, w->snapshot, w->has_checkpoint))
         save.version = save.expected;
     else
         save.row_count = 1;
@@ -169,10 +176,12 @@ static int adapter_run_write(struct store *store, const mesh_store_key *key, str
                                                        .context = &w});
 }
 
-int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_key *key, uint64_t epoch,
-                        mesh_term snapshot)
+int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_key *key,
+                        const struct unsaved_write *write)
 {
-    return adapter_run_write(store, key, (struct adapter_write){epoch, snapshot, group, .is_retry = true});
+    return adapter_run_write(
+        store, key,
+        (struct adapter_write){write->epoch, write->snapshot, write->has_checkpoint, group, .is_retry = true});
 }
 
 int store_adapter_confirm(struct store *store, const struct store_id *of, struct store_version loaded, uint64_t session)
@@ -186,6 +195,13 @@ int store_adapter_confirm(struct store *store, const struct store_id *of, struct
 static int adapter_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
 {
     return adapter_run_write(context, key, (struct adapter_write){.epoch = epoch, .snapshot = snapshot});
+}
+
+int store_adapter_save(const mesh_store *store, const mesh_store_key *key, const struct unsaved_write *write)
+{
+    const struct adapter_write w = {write->epoch, write->snapshot, .has_checkpoint = write->has_checkpoint};
+    return store->save == adapter_save ? adapter_run_write(store->context, key, w)
+                                       : store->save(store->context, key, w.epoch, w.snapshot);
 }
 
 /* The version that this thread loaded last, which saves a query in the epoch_of that follows a load. Its accessors are
@@ -220,13 +236,26 @@ __attribute__((noinline)) static bool adapter_take_cached_version(struct adapter
     return true;
 }
 
+static int adapter_load_marked(struct store *store, const mesh_store_key *key, mesh_buf *out, bool *has_checkpoint)
+{
+    struct adapter_query q = {.store = store, .of = adapter_id_of(key), .out = out};
+    const int rc = adapter_load_snapshot(&q);
+    if (rc != MESH_OK)
+        return rc;
+    adapter_cache_version(&q);
+    *has_checkpoint = q.has_checkpoint;
+    return MESH_OK;
+}
+
 static int adapter_load(void *context, const mesh_store_key *key, mesh_buf *out)
 {
-    struct adapter_query q = {.store = context, .of = adapter_id_of(key), .out = out};
-    const int rc = adapter_load_snapshot(&q);
-    if (rc == MESH_OK)
-        adapter_cache_version(&q);
-    return rc;
+    return adapter_load_marked(context, key, out, &(bool){false});
+}
+
+int store_adapter_load(const mesh_store *store, const mesh_store_key *key, mesh_buf *out, bool *has_checkpoint)
+{
+    return store->load == adapter_load ? adapter_load_marked(store->context, key, out, has_checkpoint)
+                                       : store->load(store->context, key, out);
 }
 
 static int adapter_epoch_of(void *context, const mesh_store_key *key, uint64_t *epoch)

@@ -6,13 +6,20 @@
 
 #include "store/reads.h"
 
+struct unsaved_write;
+
 /* Wraps a built-in store as a mesh_store. The result borrows the store, and store_of returns it again. */
 mesh_store store_adapter_of(struct store *store);
 
-/* Repeats a failed `save` of that mesh_store, or its `forget` if snapshot.data is NULL. group: see store_new_group.
- * MESH_ETIMEOUT: the store is stalled. MESH_ENOTSAVED: the version was different at every attempt. */
-int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_key *key, uint64_t epoch,
-                        mesh_term snapshot);
+/* Call the `load` and the `save` of any mesh_store. Only a built-in one records that an id has made a checkpoint; with
+ * another, *has_checkpoint is not set. */
+int store_adapter_load(const mesh_store *store, const mesh_store_key *key, mesh_buf *out, bool *has_checkpoint);
+int store_adapter_save(const mesh_store *store, const mesh_store_key *key, const struct unsaved_write *write);
+
+/* Repeats a failed `save` of a built-in store, or its `forget` if the write has no snapshot. group: see
+ * store_new_group. MESH_ETIMEOUT: the store is stalled. MESH_ENOTSAVED: the version was different at every attempt. */
+int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_key *key,
+                        const struct unsaved_write *write);
 
 /* Returns once a commit has confirmed a load of a process, so that a failover cannot undo what it has read. `session`
  * is the store_session from before the load. MESH_ETIMEOUT: the store is stalled. MESH_ENOTSAVED: the store has

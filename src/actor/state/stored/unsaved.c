@@ -398,7 +398,8 @@ static int unsaved_set(struct runtime *rt, struct unsaved_entry *e, const mesh_s
     atomic_fetch_add_explicit(&u->bytes, snapshot.len, memory_order_relaxed);
     atomic_fetch_sub_explicit(&u->bytes, e->write.snapshot.len, memory_order_relaxed);
     free((void *)(uintptr_t)e->write.snapshot.data);
-    e->write = (struct unsaved_write){write->epoch, ancestor_hash, {.data = copy, .len = snapshot.len}};
+    e->write =
+        (struct unsaved_write){write->epoch, ancestor_hash, {.data = copy, .len = snapshot.len}, write->has_checkpoint};
     e->rewritten = true;
     e->moved = false;
     return MESH_OK;
@@ -488,13 +489,14 @@ bool unsaved_has_module(struct runtime *rt, const char *capability, const char *
     return has;
 }
 
-bool unsaved_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, uint64_t *epoch, int *rc)
+bool unsaved_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, struct unsaved_write *write, int *rc)
 {
     const struct unsaved_entry *e = unsaved_lock_entry(rt, key);
     if (e == NULL)
         return false;
     const mesh_term snapshot = e->write.snapshot;
-    *epoch = e->write.epoch;
+    *write = e->write;
+    write->snapshot = (mesh_term){0};
     *rc = snapshot.data != NULL ? mesh_buf_append(out, snapshot.data, snapshot.len) : MESH_ENOPROCESS;
     pthread_mutex_unlock(&rt->state->unsaved.lock);
     return true;
@@ -535,7 +537,8 @@ bool unsaved_take(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, 
         write.epoch > STATE_LOWEST_EPOCH ? state_changed_of_epoch(rt, write.epoch) : STATE_UNCHANGED;
     *state = (struct saved_state){.version = {.epoch = write.epoch, .changed = changed, .exact = true},
                                   .snapshot = mesh_buf_term(out),
-                                  .deleted = deleted};
+                                  .deleted = deleted,
+                                  .has_checkpoint = write.has_checkpoint};
     return true;
 }
 

@@ -361,8 +361,7 @@ static const struct {
                        {"{:remind, \"r\", 10, []}", "mesh_remind"},
                        {"{:put, \"k\"}", "mesh_table_put"},
                        {"{:delete, \"k\"}", "mesh_table_delete"},
-                       {"{:tag, \"t\"}", "mesh_tag"},
-                       {":forget", "mesh_forget"}};
+                       {"{:tag, \"t\"}", "mesh_tag"}};
 
 TEST(a_function_without_an_effect_is_reported)
 {
@@ -400,9 +399,9 @@ TEST(a_crash_names_its_method_function_and_cause)
                   mesh_strerror(MESH_ENOMATCH));
     (void)scripted_call(till_node, "Till", "c", "{:ask, {:call, {\"Nobody\", \"n\"}, []}}");
     assert_logged("WARN process crashed * method=ask function=mesh_call why=\"module Nobody, capability Nobody: *\"");
-    till_scripts.init = ":forget";
+    till_scripts.init = "{:tag, \"t\"}";
     (void)scripted_call(till_node, "Till", "d", "{:reply, []}");
-    assert_logged("WARN process failed to start * method=init function=mesh_forget why=\"it needs a durable *\"");
+    assert_logged("WARN process failed to start * method=init function=mesh_tag why=\"it needs a durable *\"");
     till_end();
 }
 

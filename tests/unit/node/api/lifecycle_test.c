@@ -578,7 +578,7 @@ TEST(test_checkpoint_outlives_a_crash)
     assert_int_equal(keeper_number("x", act_stop), 0);
     assert_int_equal(keeper_number("x", act_add), 5); /* a life that saved a checkpoint leaves it */
     assert_int_equal(keeper_number("x", act_stop), 0);
-    assert_int_equal(keeper_number("x", act_add), 1); /* the next had saved none */
+    assert_int_equal(keeper_number("x", act_add), 5); /* and so does the next, which has saved none */
 }
 
 /* A store of the program's own. */

@@ -1,0 +1,468 @@
+/* Which typed actors are durable, and what mesh_stop, mesh_checkpoint and mesh_forget leave in each kind of module. */
+#include <mesh/actor.h>
+#include <mesh_test.h>
+
+#include "support/check.h"
+#include "support/fixtures/setup.h"
+#include "support/logged.h"
+
+/* The flags of player_end, in the order of its calls. */
+enum { CHECKPOINT = 1, FORGET = 2, STOP = 4 };
+
+struct player {
+    int score, lives;
+    const char *title;
+};
+MESH_FIELDS(player, score, lives, (MESH_DEFAULT, lives, 3), title);
+MESH_METHODS(player, "Player", (void, win, (int)), (int, score, (void), const), (int, lives, (void), const),
+             (void, end, (mesh_process *, int)), (void, cheat, (mesh_process *)), (void, note, (mesh_process *), const),
+             (uint64_t, notes, (mesh_process *), const));
+
+int player_win(struct player *p, int points)
+{
+    p->score += points;
+    return MESH_OK;
+}
+
+int player_score(const struct player *p, int *score)
+{
+    *score = p->score;
+    return MESH_OK;
+}
+
+int player_lives(const struct player *p, int *lives)
+{
+    *lives = p->lives;
+    return MESH_OK;
+}
+
+/* Ignores the results, as a careless program would. */
+int player_end(struct player *p, mesh_process *self, int how)
+{
+    (void)p;
+    if (how & CHECKPOINT)
+        (void)mesh_checkpoint(self);
+    if (how & FORGET)
+        (void)mesh_forget(self);
+    if (how & STOP)
+        (void)mesh_stop(self, (mesh_term){0});
+    return MESH_OK;
+}
+
+int player_cheat(struct player *p, mesh_process *self)
+{
+    p->lives = 99;
+    return mesh_roll_backf(self, 0, ":cheated");
+}
+
+int player_note(const struct player *p, mesh_process *self)
+{
+    (void)p;
+    return mesh_table_put(self, "notes", mesh_str("first"), mesh_constant(":seen"));
+}
+
+int player_notes(const struct player *p, mesh_process *self, uint64_t *count)
+{
+    (void)p;
+    return mesh_table_count(self, "notes", count);
+}
+
+MESH_ACTOR(player);
+
+struct session {
+    bool is_valid;
+};
+MESH_FIELDS(session, is_valid);
+MESH_METHODS(session, "Session", (void, log_in, (void)), (bool, is_valid, (void), const));
+
+int session_log_in(struct session *s)
+{
+    s->is_valid = true;
+    return MESH_OK;
+}
+
+int session_is_valid(const struct session *s, bool *is_valid)
+{
+    *is_valid = s->is_valid;
+    return MESH_OK;
+}
+
+MESH_ACTOR(session, .durable = false);
+
+struct worker {
+    int cache;
+};
+MESH_FIELDS(worker, (MESH_UNSAVED, cache));
+MESH_METHODS(worker, "Worker", (void, quit, (mesh_process *)));
+
+int worker_quit(struct worker *w, mesh_process *self)
+{
+    (void)w;
+    return mesh_stop(self, (mesh_term){0});
+}
+
+MESH_ACTOR(worker);
+
+/* ---- The node ---- */
+
+static const mesh_request ada = {.capability = "game", .id = {"ada", 3}};
+static const mesh_store *store;
+static mesh_module module;
+static mesh_node *node;
+
+static mesh_node *start_named(const char *name, const mesh_module *served)
+{
+    mesh_node *started =
+        new_joined_node((mesh_node_options){.name = name, .store = store, .log = logged_sink, .reloadable = true});
+    serve_module(started, served, "game");
+    mesh_test_advance(5000);
+    return started;
+}
+
+static void start(void)
+{
+    node = start_named("a@test", &module);
+}
+
+static void kill_and_restart(void)
+{
+    mesh_test_crash(node);
+    start();
+}
+
+static void stop_and_restart(void)
+{
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    start();
+}
+
+static void passivate(void)
+{
+    assert_int_equal(mesh_passivate(node, "game", 0, NULL), MESH_OK);
+}
+
+/* The processes of `node` move to another one, which then takes its place. */
+static void move_to(const char *name, const mesh_module *served)
+{
+    mesh_node *next = start_named(name, served);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    node = next;
+}
+
+static void win(int points)
+{
+    assert_int_equal(mesh_invoke(node, &ada, NULL, player_win, points), MESH_OK);
+}
+
+static int end(int how)
+{
+    const int rc = mesh_invoke(node, &ada, NULL, player_end, how);
+    mesh_test_settle();
+    return rc;
+}
+
+static int score(void)
+{
+    int value = -1;
+    assert_int_equal(mesh_invoke(node, &ada, NULL, player_score, &value), MESH_OK);
+    return value;
+}
+
+static bool is_stored(void)
+{
+    mesh_buf state;
+    mesh_buf_init(&state);
+    const int rc = store->load(store->context, &(mesh_store_key){"game", "Player", ada.id}, &state);
+    mesh_buf_fini(&state);
+    assert_true(rc == MESH_OK || rc == MESH_ENOPROCESS);
+    return rc == MESH_OK;
+}
+
+static int begin(void **state)
+{
+    (void)state;
+    logged_clear();
+    mesh_test_begin(1);
+    store = mesh_test_store();
+    module = player_module;
+    return 0;
+}
+
+FIXTURE(begin, end_test_kit)
+
+/* ---- The setting ---- */
+
+static int keep_own_state(mesh_process *self, void *state, mesh_term other)
+{
+    (void)self, (void)state, (void)other;
+    return MESH_OK;
+}
+
+TEST(with_a_store_an_answered_change_survives_a_kill)
+{
+    start();
+    win(7);
+    kill_and_restart();
+    assert_int_equal(score(), 7);
+}
+
+TEST(a_module_opts_out_in_its_definition)
+{
+    bool is_valid = true;
+    module = session_module;
+    start();
+    assert_int_equal(mesh_invoke(node, &ada, NULL, session_log_in), MESH_OK);
+    kill_and_restart();
+    assert_int_equal(mesh_invoke(node, &ada, NULL, session_is_valid, &is_valid), MESH_OK);
+    assert_false(is_valid);
+}
+
+TEST(a_copy_opts_out_by_its_setting_or_by_a_conflict_callback)
+{
+    module.durable = false;
+    start();
+    win(7);
+    module = player_module;
+    module.conflict = keep_own_state;
+    kill_and_restart();
+    assert_int_equal(score(), 0);
+    win(7);
+    kill_and_restart();
+    assert_int_equal(score(), 0);
+}
+
+TEST(without_a_store_only_the_setting_is_refused)
+{
+    mesh_module demanding = session_module;
+    demanding.durable = true;
+    store = NULL;
+    start();
+    assert_int_equal(mesh_register_module(node, &demanding), MESH_ENOSTORE);
+    win(7);
+    assert_int_equal(end(STOP), MESH_OK);
+    assert_int_equal(score(), 0);
+}
+
+TEST(a_module_that_saves_nothing_may_stop)
+{
+    module = worker_module;
+    start();
+    assert_int_equal(mesh_invoke(node, &ada, NULL, worker_quit), MESH_OK);
+}
+
+TEST(a_reload_may_change_the_setting_but_not_its_effect)
+{
+    const mesh_module *const one = &module;
+    mesh_reason why;
+    start();
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    win(7);
+    module.durable = false;
+    assert_int_equal(mesh_replace_modules(node, &one, 1, &why), MESH_EINVAL);
+    assert_string_equal(why.text, "module Player: only a restart can change whether it is durable");
+    module = player_module;
+    module.conflict = keep_own_state;
+    assert_int_equal(mesh_replace_modules(node, &one, 1, &why), MESH_EINVAL);
+    module = player_module;
+    module.durable = true;
+    assert_int_equal(mesh_replace_modules(node, &one, 1, &why), MESH_OK);
+    assert_int_equal(end(STOP), MESH_OK);
+    assert_int_equal(score(), 7);
+}
+
+static int save_nowhere(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
+{
+    (void)context, (void)key, (void)epoch, (void)snapshot;
+    return MESH_OK;
+}
+
+static int load_nothing(void *context, const mesh_store_key *key, mesh_buf *out)
+{
+    (void)context, (void)key, (void)out;
+    return MESH_ENOPROCESS;
+}
+
+static const mesh_store custom = {.size = sizeof custom, .save = save_nowhere, .load = load_nothing};
+
+TEST(a_custom_store_demands_a_setting)
+{
+    store = &custom;
+    module = worker_module;
+    start();
+    assert_int_equal(mesh_register_module(node, &session_module), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &player_module), MESH_EINVAL);
+    assert_logged("WARN definition refused * name=Player why=\"a custom store * set .durable = false*");
+}
+
+/* As in a rolling upgrade from a release without the default, and in its roll-back. */
+TEST(a_state_passes_between_nodes_that_differ_in_durability)
+{
+    mesh_module in_memory = player_module;
+    in_memory.durable = false;
+    start();
+    for (int round = 0; round < 3; round++) {
+        win(1);
+        move_to("b@test", &in_memory);
+        assert_int_equal(score(), 2 * round + 1);
+        win(1);
+        move_to("a@test", &player_module);
+        assert_int_equal(score(), 2 * round + 2);
+    }
+    kill_and_restart();
+    assert_int_equal(score(), 6);
+}
+
+/* ---- Unknown ids ---- */
+
+TEST(a_process_with_its_defaults_is_not_stored)
+{
+    int lives = 0;
+    start();
+    assert_int_equal(score(), 0);
+    win(0);
+    assert_int_equal(mesh_invoke(node, &ada, NULL, player_cheat), MESH_EREFUSED);
+    assert_int_equal(mesh_invoke(node, &ada, NULL, player_lives, &lives), MESH_OK);
+    assert_int_equal(lives, 3);
+    assert_int_equal(stats_of(node).activations, 1);
+    passivate();
+    assert_int_equal(score(), 0);
+    stop_and_restart();
+    assert_false(is_stored());
+}
+
+TEST(a_state_that_returns_to_its_defaults_is_saved)
+{
+    start();
+    assert_int_equal(score(), 0);
+    win(7);
+    win(-7);
+    kill_and_restart();
+    assert_int_equal(score(), 0);
+    assert_true(is_stored());
+}
+
+TEST(the_first_row_of_a_process_saves_its_defaults)
+{
+    uint64_t count = 0;
+    start();
+    assert_int_equal(score(), 0);
+    assert_int_equal(mesh_invoke(node, &ada, NULL, player_note), MESH_OK);
+    assert_true(is_stored());
+    kill_and_restart();
+    assert_int_equal(mesh_invoke(node, &ada, NULL, player_notes, &count), MESH_OK);
+    assert_int_equal(count, 1);
+}
+
+static int change_nothing(mesh_process *self, void *state, mesh_term argument)
+{
+    (void)self, (void)state, (void)argument;
+    return MESH_OK;
+}
+
+/* Otherwise init would run again. */
+TEST(a_process_with_init_is_stored_at_once)
+{
+    module.init = change_nothing;
+    start();
+    assert_int_equal(score(), 0);
+    assert_true(is_stored());
+}
+
+/* Otherwise restore would never run. */
+TEST(a_process_with_restore_is_stored_at_once)
+{
+    module.restore = change_nothing;
+    start();
+    assert_int_equal(score(), 0);
+    assert_true(is_stored());
+}
+
+/* ---- Stopping and forgetting ---- */
+
+TEST(a_stop_fails_its_method_unless_the_program_has_decided_on_the_state)
+{
+    start();
+    win(7);
+    assert_int_not_equal(end(STOP), MESH_OK);
+    assert_logged("ERROR stop refused, since the store would keep the state module=Player * "
+                  "remedy=\"call mesh_forget *.durable = true*.durable = false\"");
+    assert_int_equal(end(CHECKPOINT), MESH_OK);
+    assert_int_equal(end(CHECKPOINT | STOP), MESH_OK);
+    assert_int_equal(score(), 7);
+    assert_int_equal(end(FORGET | STOP), MESH_OK);
+    assert_int_equal(score(), 0);
+    assert_false(is_stored());
+}
+
+static void check_that_only_forget_deletes_a_checkpoint(void)
+{
+    start();
+    win(7);
+    assert_int_equal(end(CHECKPOINT), MESH_OK);
+    for (int visit = 0; visit < 2; visit++) {
+        assert_int_equal(end(STOP), MESH_OK);
+        assert_int_equal(score(), 7);
+    }
+    win(1);
+    passivate();
+    assert_int_equal(end(STOP), MESH_OK);
+    assert_int_equal(score(), 8);
+    move_to("b@test", &module);
+    assert_int_equal(end(STOP), MESH_OK);
+    assert_int_equal(score(), 8);
+    win(1);
+    move_to("a@test", &module);
+    assert_int_equal(end(STOP), MESH_OK);
+    assert_int_equal(score(), 9);
+    assert_int_equal(end(CHECKPOINT | FORGET), MESH_OK);
+    assert_int_equal(score(), 0);
+
+    win(5); /* the id's new life has made no checkpoint */
+    passivate();
+    assert_int_equal(score(), 5);
+    assert_int_equal(end(STOP), MESH_OK);
+    assert_int_equal(score(), 0);
+}
+
+TEST(only_forget_deletes_a_checkpoint_in_a_store)
+{
+    module.durable = false;
+    check_that_only_forget_deletes_a_checkpoint();
+}
+
+TEST(only_forget_deletes_a_checkpoint_in_memory)
+{
+    store = NULL;
+    check_that_only_forget_deletes_a_checkpoint();
+}
+
+TEST(a_checkpoint_of_an_unchanged_snapshot_outlives_its_node)
+{
+    module.durable = false;
+    start();
+    win(7);
+    passivate();
+    assert_int_equal(end(CHECKPOINT), MESH_OK);
+    kill_and_restart();
+    assert_int_equal(end(STOP), MESH_OK);
+    assert_int_equal(score(), 7);
+}
+
+TEST(a_stop_deletes_what_a_module_has_saved_before_it_opted_out)
+{
+    start();
+    win(7);
+    module.durable = false;
+    stop_and_restart();
+    assert_int_equal(score(), 7);
+    assert_int_equal(end(STOP), MESH_OK);
+    assert_false(is_stored());
+}
+
+TEST(forgetting_fails_its_method_if_the_store_cannot_delete)
+{
+    store = &custom;
+    module.durable = false;
+    start();
+    assert_int_not_equal(end(FORGET), MESH_OK);
+}
