@@ -103,4 +103,4 @@ struct agent {
 MESH_FIELDS(agent, current);
 MESH_TABLES(agent, history, tokens);
 MESH_METHODS(agent, join, ask, stop, reset, token, done);
-MESH_ACTOR(agent, "Agent", mesh::durable);
+MESH_ACTOR(agent, "Agent");

@@ -114,7 +114,7 @@ int main()
     model.bearer = "model-key";
     test.set_secret("model-key", "sk-1");
     test.add_service("model", model);
-    test.add<agent>("Agent", mesh::durable, mesh::on_purpose("refused_message")); // the model sends a malformed token
+    test.add<agent>("Agent", mesh::on_purpose("refused_message")); // the model sends a malformed token
     test.add_capability("agents");
     every_tab_hears_the_answer(test);
     an_answer_finishes_after_a_kill(test);

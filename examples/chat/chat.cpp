@@ -92,4 +92,4 @@ struct room {
 MESH_FIELDS(room, owner, members);
 MESH_TABLES(room, history);
 MESH_METHODS(room, join, say, earlier, invite, expel);
-MESH_ACTOR(room, "Room", mesh::durable, mesh::presence);
+MESH_ACTOR(room, "Room", mesh::presence);

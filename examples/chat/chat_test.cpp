@@ -88,7 +88,7 @@ int main()
     mesh::test test(options);
     test.strict();
     // A client requests methods that are only for members.
-    test.add<room>("Room", mesh::durable, mesh::presence, mesh::on_purpose("refused_message"));
+    test.add<room>("Room", mesh::presence, mesh::on_purpose("refused_message"));
     test.add_capability("chat");
 
     lobby_shows_who_is_present(test);

@@ -41,4 +41,4 @@ int counter_read(const struct counter *c, int64_t *total)
     return MESH_OK;
 }
 
-MESH_ACTOR(counter, .durable = true);
+MESH_ACTOR(counter);

@@ -30,4 +30,4 @@ MESH_FIELDS(counter, total, last);
 MESH_TABLES(counter);  // list each mesh::table and mesh::log that you add
 MESH_UNSAVED(counter); // and each member that is not to be saved, such as a cache
 MESH_METHODS(counter, join, add, read);
-MESH_ACTOR(counter, "@MODULE@", mesh::durable);
+MESH_ACTOR(counter, "@MODULE@");

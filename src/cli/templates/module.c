@@ -16,14 +16,13 @@ struct product {
     int64_t quotes; /* number of quotes given */
 };
 
-/* The members that are saved: at a checkpoint, when the process moves or is passivated, and when its node stops.
- * List any other one, such as a cache, as (MESH_UNSAVED, name). */
+/* The members that are saved. List any other one, such as a cache, as (MESH_UNSAVED, name). */
 MESH_FIELDS(product, price, (MESH_DEFAULT, price, 1000), quotes);
 
 /* Each method is (result, name, (parameters)), with const if it only reads. */
 MESH_METHODS(product, "@MODULE@",
-             (int64_t, quote, (mesh_process *, int64_t)),  /* a mesh_process * is not a part of the message */
-             (void, set_price, (mesh_process *, int64_t)), /* a call of a void method gets :ok */
+             (int64_t, quote, (int64_t)),  /* the result is the reply */
+             (void, set_price, (int64_t)), /* a call of a void method gets :ok */
              (struct product, read, (void), const));
 
 static const struct pack {
@@ -47,22 +46,22 @@ static int64_t best_price(int64_t price, int64_t qty)
     return best[qty % (LARGEST + 1)];
 }
 
-int product_quote(struct product *p, mesh_process *self, int64_t qty, int64_t *cents)
+int product_quote(struct product *p, int64_t qty, int64_t *cents)
 {
     /* A refusal keeps the changes made so far, so check first. */
     if (qty < 1 || qty > QTY_MAX)
         return mesh_refusef(0, ":qty");
     p->quotes++;
     *cents = best_price(p->price, qty);
-    return mesh_checkpoint(self); /* saves the change, which a crash or a kill would otherwise lose */
+    return MESH_OK;
 }
 
-int product_set_price(struct product *p, mesh_process *self, int64_t cents)
+int product_set_price(struct product *p, int64_t cents)
 {
     if (cents < 0 || cents > PRICE_MAX)
         return mesh_refusef(0, ":price");
     p->price = cents;
-    return mesh_checkpoint(self);
+    return MESH_OK;
 }
 
 int product_read(const struct product *p, struct product *current)
@@ -76,7 +75,8 @@ int product_read(const struct product *p, struct product *current)
 static int other_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     int64_t qty, cents;
-    if (mesh_match(message, "%{qty: ~i}", &qty) != MESH_OK || product_quote(state, self, qty, &cents) != MESH_OK)
+    (void)self;
+    if (mesh_match(message, "%{qty: ~i}", &qty) != MESH_OK || product_quote(state, qty, &cents) != MESH_OK)
         return mesh_replyf(from, "{:error, :qty}");
     return mesh_replyf(from, "{:ok, ~i}", cents);
 }
@@ -84,14 +84,14 @@ static int other_call(mesh_process *self, void *state, mesh_from from, mesh_term
 static int other_cast(mesh_process *self, void *state, mesh_term message)
 {
     int64_t cents;
+    (void)self;
     if (mesh_match(message, "%{price: ~i}", &cents) == MESH_OK)
-        (void)product_set_price(state, self, cents);
+        (void)product_set_price(state, cents);
     return MESH_OK;
 }
 
-/* A checkpoint is saved after the reply, and only in memory unless the node has a store: `mesh run --store FILE`.
- * With a store and `.durable = true`, each change is saved before its reply is sent, and needs no checkpoint.
- * A method can then undo its changes and refuse the call with mesh_roll_backf.
+/* With a store (`mesh run --store FILE`), each change is saved before its reply is sent. Add `.durable = false` for a
+ * cache, or if Elixir nodes share the capability.
  * If the module runs on timers, set them in `.init` and in `.restore`, and add `.awake = true`, so that its processes
  * restart as soon as their shard moves. */
 MESH_ACTOR(product, .handle_call = other_call, .handle_cast = other_cast);

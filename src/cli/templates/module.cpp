@@ -13,29 +13,26 @@ struct product {
     std::uint32_t price = 1000;
     std::int64_t quotes = 0; // number of quotes given
 
-    std::int64_t quote(mesh::process &self, int qty)
+    std::int64_t quote(int qty)
     {
         if (qty < 1 || qty > 100000)
             mesh::refuse("qty"_atom); // keeps the changes made so far, so check first
         quotes++;
-        self.checkpoint(); // saves the change, which a crash or a kill would otherwise lose
         return std::int64_t{price} * qty * (qty >= 6 ? 95 : 100) / 100;
     }
-    void set_price(mesh::process &self, std::uint32_t cents)
+    void set_price(std::uint32_t cents)
     {
         price = cents;
-        self.checkpoint();
     }
 };
 
-// The members that are saved: at a checkpoint, when the process moves or is passivated, and when its node stops.
+// The members that are saved.
 MESH_FIELDS(product, price, quotes);
 MESH_UNSAVED(product); // list each member that is not to be saved, such as a cache
 // The methods that can be called.
 MESH_METHODS(product, quote, set_price);
-MESH_TABLES(product); // list each mesh::table and mesh::log that you add, once the actor is durable
+MESH_TABLES(product); // list each mesh::table and mesh::log that you add
 
-// A checkpoint is saved after the reply, and only in memory unless the node has a store: `mesh run --store FILE`.
-// With a store and mesh::durable as a third argument, each change is saved before its reply, and needs no checkpoint.
-// A method can then undo its changes and refuse the call with mesh::roll_back.
+// With a store (`mesh run --store FILE`), each change is saved before its reply is sent. Add mesh::durable(false) as a
+// third argument for a cache, or if Elixir nodes share the capability.
 MESH_ACTOR(product, "@MODULE@");

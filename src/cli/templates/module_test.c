@@ -25,7 +25,6 @@ static void start_node(void)
 
 static void kill_and_restart_node(void)
 {
-    mesh_test_settle(); /* completes the checkpoints, which follow their replies */
     mesh_test_crash(node);
     start_node();
 }

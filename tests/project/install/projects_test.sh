@@ -71,7 +71,7 @@ check_build() {
     ! grep -v ' mesh_plugin_actor_' "$dir/out" | grep -E ' u |counter|product' || fail "the module exports its own symbols"
 }
 
-# The README's last call reads what the cast has changed, so the checkpoint of that change is complete.
+# The README's last call reads what the cast has changed, so that change is saved.
 check_run() {
     start "$(commands 'mesh run')" 'is ready'
     follow "$(commands 'mesh (call|cast)')"

@@ -276,13 +276,13 @@ def explains_refusals(dev: Dev) -> None:
     edit_all(NARROW, WIDE)
     dev.expect("the code is unchanged")
     edit("int counter_add(", f"{REFUSES}\nint counter_add(")
-    edit(".durable = true", ".restore = refuse, .durable = true")
+    edit("MESH_ACTOR(counter", "MESH_ACTOR(counter, .restore = refuse")
     dev.expect("refuses their state: 1; .*main")
     dev.expect("mesh dev --fresh")
     assert call(":read") == "1305"
-    edit(".restore = refuse, ", "")
+    edit(", .restore = refuse", "")
     edit(REFUSES, "")
-    edit(".durable = true", ".durable = true, .short_lived = true")
+    edit("MESH_ACTOR(counter", "MESH_ACTOR(counter, .short_lived = true")
     dev.expect("cannot reload: .*short_lived")
     dev.expect("^mesh dev: restarted")
     assert call(":read") == "1305"

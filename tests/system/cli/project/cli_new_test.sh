@@ -127,10 +127,9 @@ found() {
     cp intact.c "$1/$1.c"
 }
 found pricer 's/{6, 570}/{6, 571}/' 'check failed: .*== 6700'
-found pricer '/^int product_quote/,/^}/s/mesh_checkpoint(self)/MESH_OK/' 'check failed: .*quotes == 1'
-found pricer '/^int product_set_price/,/^}/s/mesh_checkpoint(self)/MESH_OK/' 'check failed: .*== 30'
+found pricer 's/^MESH_ACTOR(product/&, .durable = false/' 'check failed: .*== 30'
 found pricer 's/, quotes);/);/' 'hazard=unlisted_member' # only a strict test ends there
-found votes 's/, \.durable = true//' 'check failed: .*total == 2'
+found votes 's/^MESH_ACTOR(counter/&, .durable = false/' 'check failed: .*total == 2'
 found votes 's/total, last);/total);/' 'hazard=unlisted_member'
 run 0 make -C pricer clean
 [ ! -e pricer/pricer.so ] || fail "clean leaves pricer.so"
