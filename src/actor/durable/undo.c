@@ -224,12 +224,12 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     LOCAL_BUF(saved);
     if (!s->gate->has_snapshot && !undo_spares_start(s, restores))
         return false;
-    /* Only a destructor would drop the deferred replies that the discarded state holds. */
-    if (restores && !mesh_shape_is_typed_(actor_module(a)->declared.shape) && actor_has_deferred(a))
+    /* A plain module may hold deferred replies anywhere, and would not expect them to fail while it runs. */
+    if (restores && !actor_is_typed(a) && actor_has_deferred(a))
         return false;
     callback_withdraw_requests(c);
     user_begin(c->worker);
-    const bool has_cancelled = reload_timers_cancel(c->self.runtime, &u->speculation);
+    const bool has_cancelled = reload_timers_withdraw(c, &u->speculation);
     (void)user_end(c);
     if (!has_cancelled || (restores && !durable_read_state(c, &saved)) || !undo_take_back(s, restores))
         return false;

@@ -6,8 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actor/runtime/actor_module.h"
-#include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/callback.h"
@@ -397,8 +395,6 @@ enum fate state_renew(struct coroutine *c, struct actor *a)
     if (!c->self.is_terminated) { /* a reloadable process keeps its old state if restore fails */
         if (rc != MESH_OK)
             process_log(c->self.runtime, MESH_LOG_WARN, "process failed to start", a, payload_term(&c->self.reason));
-        else if (!mesh_shape_is_typed_(actor_module(a)->declared.shape)) /* no destructor has dropped them */
-            deferred_reply_fail_all(c->self.runtime, c->worker, a);
         return ACTOR_KEPT;
     }
     if (!state_put(c, a, &state))

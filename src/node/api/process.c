@@ -234,7 +234,7 @@ int mesh_send_every(mesh_node *node, uint64_t interval_ms, const mesh_pid *pid, 
 
 int mesh_cancel_timer(mesh_node *node, mesh_timer timer)
 {
-    return !is_live(node) ? check_error(node) : timers_cancel(&node->runtime, timer);
+    return !is_live(node) ? check_error(node) : reload_timers_cancel(&node->runtime, timer);
 }
 
 int mesh_spawn(mesh_node *node, mesh_task_fn fn, void *arg, mesh_task **task)

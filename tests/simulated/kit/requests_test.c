@@ -21,9 +21,6 @@ static int purse_run(mesh_process *self, void *state, mesh_term message)
         case '+':
             ++*(int *)state;
             break;
-        case 'r':
-            rc = mesh_read_only(self);
-            break;
         case 'x':
             rc = mesh_stop(self, (mesh_term){0});
             break;
@@ -67,27 +64,23 @@ FIXTURE(begin, end_test_kit)
 #define assert_call(id, script, reply)                                                                                 \
     assert_string_equal(mesh_test_call(node, "c", "Purse", id, "\"" script "\""), reply)
 
-TEST(a_reader_survives_a_bad_id_after_another_process_has_written)
+TEST(a_crash_of_one_process_is_not_that_of_the_next)
 {
-    assert_call("a", "+", "1");
-    assert_call("other", "+", "1");
-    assert_call("a", "r!", "MESH_ECRASHED");
+    assert_call("other", "c", "0");
+    assert_logged("WARN process crashed *:reconsidered*");
+    assert_call("a", "+!", "MESH_ECRASHED");
+    assert_logged("WARN message failed *MESH_EBADID*");
     assert_call("a", "", "1");
 }
 
-TEST(a_writer_crashes_over_a_bad_id_after_another_process_has_read)
+TEST(a_crash_in_an_init_that_succeeds_is_not_that_of_its_handler)
 {
-    assert_call("a", "r", "0");
-    assert_call("other", "r", "0");
-    assert_call("a", "+!", "MESH_ECRASHED");
-    assert_call("a", "", "0");
-}
-
-TEST(an_unused_reason_is_not_that_of_the_next_crash)
-{
-    assert_call("other", "c", "0");
-    assert_call("a", "!", "MESH_ECRASHED");
-    assert_logged("WARN process crashed *MESH_EBADID*");
+    const mesh_request to = {
+        .capability = "c", .module = "Purse", .id = mesh_str("a"), .init_arg = mesh_constant("\"+c\"")};
+    mesh_result result;
+    assert_int_equal(mesh_callf(node, &to, &result, "~s", "!"), MESH_ECRASHED);
+    mesh_result_release(&result);
+    assert_call("a", "", "1");
 }
 
 TEST(a_supervised_process_can_stop_in_init)

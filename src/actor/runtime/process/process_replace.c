@@ -1,6 +1,8 @@
 /* Replacing the state of a running process, for a reload, an undone step or a merge. Runs on its coroutine. */
 #include <assert.h>
 
+#include "actor/runtime/actor_module.h"
+#include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
@@ -8,6 +10,17 @@
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/runtime.h"
+
+/* Fails the deferred replies of a state in C that an undo discards. In C++, its destructor does that. A move or a
+ * reload that has waited for them can then go on. */
+static void process_drop_deferred(struct coroutine *c)
+{
+    struct actor *a = c->self.actor;
+    if (!actor_has_deferred(a) || mesh_shape_is_typed_(actor_module(a)->declared.shape))
+        return;
+    deferred_reply_retry_releases(c->self.runtime, c->worker, a, NULL);
+    deferred_reply_fail_all(c->self.runtime, c->worker, a);
+}
 
 /* The parts of a process that are swapped when it switches between its old and its new state. */
 struct process_side {
@@ -67,6 +80,8 @@ int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacem
     uint8_t space[MESSAGE_INLINE];
     const mesh_term reason = process_atom_term(why == REPLACE_MERGE ? "shutdown" : "reload", space);
     assert(c->self.callback == IN_RUNTIME && (v != NULL) == (why == REPLACE_RELOAD));
+    if (why == REPLACE_UNDO)
+        process_drop_deferred(c);
     c->current = NULL;
     c->deadline_ns = 0;
     c->interrupted = false;

@@ -43,7 +43,7 @@ static void reload_end_speculation(struct coroutine *c, enum callback callback, 
     user_begin(c->worker);
     if (rc != MESH_OK) {
         callback_withdraw_requests(c);
-        (void)reload_timers_cancel(c->self.runtime, spec);
+        (void)reload_timers_withdraw(c, spec);
         if (c->step == NULL && actor_has_transfers(c->self.actor))
             c->self.runtime->fetches.withdraw(c);
     } else if (callback == IN_REPLACING_RESTORE) {

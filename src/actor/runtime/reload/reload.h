@@ -61,9 +61,13 @@ void reload_start_sweep(struct runtime *rt);
 MUST_CHECK int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number,
                                         mesh_term message, mesh_timer *timer);
 
-/* reload_timers_cancel cancels a speculation's timers, and returns whether all were pending. reload_timers_replace
- * makes them replace the earlier ones, and takes over the list. Both run as user code. */
-bool reload_timers_cancel(struct runtime *rt, struct reload_speculation *spec);
+/* Implements mesh_cancel_timer, like timers_cancel. A durable step then need not withdraw that timer. */
+int reload_timers_cancel(struct runtime *rt, mesh_timer timer);
+
+/* reload_timers_withdraw cancels a speculation's timers, and takes the messages of those that have fired out of the
+ * mailbox. It returns false if one may still arrive. reload_timers_replace makes them replace the earlier ones, and
+ * takes over the list. Both run as user code. */
+bool reload_timers_withdraw(struct coroutine *c, struct reload_speculation *spec);
 void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_speculation *spec);
 
 /* Whether the process on c is to handle m, the info of a timer, which may have been cancelled or replaced since. */

@@ -20,7 +20,7 @@ struct reload_timer {
     uint64_t first_ns; /* in a process's list: when its first message is due; 0 once an earlier timer has sent that */
 };
 
-/* A speculation's list is in the order of setting, and a process's is sorted. There, entries with the same hash are
+/* A speculation's list has no order, and a process's is sorted. There, entries with the same hash are
  * from the same speculation. */
 struct reload_timers {
     size_t count, capacity;
@@ -93,11 +93,48 @@ int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint
     return MESH_OK;
 }
 
-bool reload_timers_cancel(struct runtime *rt, struct reload_speculation *spec)
+int reload_timers_cancel(struct runtime *rt, mesh_timer timer)
+{
+    const int rc = timers_cancel(rt, timer);
+    const struct coroutine *c = coroutine_here();
+    if (rc != MESH_OK || c == NULL || c->step == NULL || c->self.callback != IN_HANDLER)
+        return rc;
+    struct reload_timers *list = c->speculation != NULL ? c->speculation->timers : c->step->timers;
+    for (size_t i = list != NULL ? list->count : 0; i-- > 0;) {
+        if (list->at[i].timer.timer == timer.timer && list->at[i].timer.ticket == timer.ticket) {
+            list->at[i] = list->at[--list->count];
+            break;
+        }
+    }
+    return rc;
+}
+
+/* Drops the message of a single timer that has fired, and returns whether it was in the mailbox. That message is the
+ * timer itself. If it was refused, its memory may serve another timer by now, so the hash must match too. */
+static bool reload_timers_drop_fired(struct coroutine *c, const struct reload_timer *fired)
+{
+    struct actor *a = c->self.actor;
+    struct message **at = &a->pending;
+    actor_take_all(a);
+    while (*at != NULL && *at != fired->timer.timer)
+        at = (struct message **)&(*at)->item.next;
+    struct message *m = *at;
+    if (m == NULL || m->kind != MESSAGE_INFO || !m->from_timer ||
+        reload_timers_hash(c->self.runtime, payload_term(&m->body)) != fired->hash)
+        return false;
+    *at = (struct message *)m->item.next;
+    actor_count_taken(a, 1);
+    message_unref(c->self.runtime, NULL, m);
+    return true;
+}
+
+bool reload_timers_withdraw(struct coroutine *c, struct reload_speculation *spec)
 {
     bool has_all = true;
-    for (size_t i = 0; spec->timers != NULL && i < spec->timers->count; i++)
-        has_all = timers_cancel(rt, spec->timers->at[i].timer) == MESH_OK && has_all;
+    for (size_t i = 0; spec->timers != NULL && i < spec->timers->count; i++) {
+        const struct reload_timer *t = &spec->timers->at[i];
+        has_all = (timers_cancel(c->self.runtime, t->timer) == MESH_OK || reload_timers_drop_fired(c, t)) && has_all;
+    }
     return has_all;
 }
 

@@ -18,7 +18,7 @@ MESH_METHODS(purse, "Purse", (int, add, (int)), (int, ticks, (void), const), (vo
              (void, crash, (mesh_process *, bool)), (void, later, (mesh_process *, int)),
              (void, tick, (mesh_process *)), (void, follow, (mesh_process *, bool)),
              (void, defer_failure, (mesh_process *, bool)), (void, flaky, (void)), (void, spoil, (void)),
-             (void, enter, (mesh_process *, mesh_client, bool)));
+             (void, fail_late, (mesh_process *, bool)), (void, enter, (mesh_process *, mesh_client, bool)));
 
 static const mesh_request ada = {.capability = "c", .module = "Purse", .id = {"ada", 3}};
 static const mesh_request bob = {.capability = "c", .module = "Purse", .id = {"bob", 3}};
@@ -135,6 +135,22 @@ int purse_spoil(struct purse *p)
     return MESH_OK;
 }
 
+/* Sets a timer and fails, after that timer was cancelled, or has fired during a call that times out. */
+int purse_fail_late(struct purse *p, mesh_process *self, bool cancels)
+{
+    mesh_request slow = bob;
+    mesh_timer timer;
+    mesh_result reply;
+    mesh_pid me;
+    mesh_self(self, &me);
+    p->coins += 100;
+    slow.timeout_ms = 50;
+    assert_int_equal(mesh_send_afterf(node, 10, &me, &timer, mesh_message(purse_add, 1000)), MESH_OK);
+    if (cancels)
+        assert_int_equal(mesh_cancel_timer(node, timer), MESH_OK);
+    return mesh_callf(node, &slow, &reply, ":defer");
+}
+
 int purse_enter(struct purse *p, mesh_process *self, mesh_client client, bool fails)
 {
     (void)p, (void)self, (void)client;
@@ -153,10 +169,12 @@ static int purse_restore(mesh_process *self, struct purse *p, mesh_term snapshot
     return restore_fails ? MESH_EINVAL : purse_init(self, p, snapshot);
 }
 
-/* Accepts a join whose parameter is true, and fails on everything else. */
+/* Never answers :defer, accepts a join whose parameter is true, and fails on everything else. */
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     (void)self;
+    if (mesh_match(message, ":defer") == MESH_OK)
+        return MESH_OK;
     if (mesh_match(message, "{:join, _, true}") == MESH_OK)
         return mesh_replyf(from, "{:ok, %{}}");
     ((struct purse *)state)->coins += 100;
@@ -330,6 +348,42 @@ TEST(a_state_that_cannot_be_saved_fails_only_its_message)
         mesh_test_advance(1000);
         assert_int_equal(ticks(), 1);
         assert_int_equal(coins(), 5);
+        mesh_test_end();
+    }
+}
+
+TEST(a_failed_step_withdraws_its_own_timer_and_keeps_the_others)
+{
+    for (int i = 0; i < SETUPS; i++) {
+        begin(i | 1);
+        assert_string_equal(call("{:add, 5}"), "5");
+        assert_string_equal(call("{:later, 1000}"), ":ok");
+        assert_fails(i % 2 == 0 ? "{:fail_late, true}" : "{:fail_late, false}", ":MESH_ETIMEOUT");
+        mesh_test_advance(1000);
+        assert_int_equal(ticks(), 1);
+        assert_int_equal(coins(), 5);
+        mesh_test_end();
+    }
+}
+
+static void keep_error(void *context, int error, const mesh_result *result)
+{
+    (void)result;
+    *(int *)context = error;
+}
+
+TEST(an_undo_fails_the_deferred_replies_and_keeps_the_timers)
+{
+    for (int setup = 1; setup < SETUPS; setup += 2) {
+        int error = MESH_OK;
+        begin(setup);
+        assert_string_equal(call("{:add, 5}"), "5");
+        assert_string_equal(call("{:later, 1000}"), ":ok");
+        assert_int_equal(mesh_call_asyncf(node, &ada, keep_error, &error, ":defer"), MESH_OK);
+        assert_fails("{:fail, \"invalid\"}", ":MESH_EINVAL");
+        mesh_test_advance(1000);
+        assert_int_equal(error, MESH_ENOREPLY);
+        assert_int_equal(ticks(), 1);
         mesh_test_end();
     }
 }

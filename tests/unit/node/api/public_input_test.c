@@ -173,15 +173,14 @@ TEST(a_non_durable_process_survives_a_bad_value)
     assert_string_equal(request("den", "relay", too_long, NULL), REFUSAL(500, "MESH_ECRASHED"));
     assert_string_equal(mesh_test_client_push(ada, "invite", "\"a\""), "{:ok, 2}");
 
-    /* Without clients, the same failure is a crash. */
+    /* Without clients, the state stays too. */
     mesh_test_client_leave(ada);
     mesh_test_client_leave(eve);
     (void)request("den", "relay", too_long, NULL);
-    assert_int_not_equal(public_room_crashes, 0);
-    public_room_crashes = 0;
+    assert_int_equal(public_room_crashes, 0);
     mesh_test_advance(60000);
     assert_string_equal(mesh_test_client_join(ada, "app", "Lobby", "hall", NULL), DONE);
-    assert_string_equal(mesh_test_client_push(ada, "invite", "\"a\""), "{:ok, 1}");
+    assert_string_equal(mesh_test_client_push(ada, "invite", "\"a\""), "{:ok, 3}");
 }
 
 TEST(refusals_without_an_effect_store_nothing)
