@@ -127,9 +127,13 @@ static void undo_attach(struct step *s, struct undo u)
 void undo_begin(struct step *s)
 {
     struct gate *g = s->gate;
-    struct undo u = {.before = step_digest_rows(g), .object_hash = undo_hash_object(s)};
+    struct undo u = {.before = step_digest_rows(g),
+                     .object_hash = undo_hash_object(s),
+                     .forgets = s->coroutine->self.requests.forget};
     u.before.state_hash = g->has_snapshot ? g->hash : step_hash_state(s);
     u.follows_work = !g->has_snapshot && (u.before.rows != NULL || u.before.table_bytes != 0 || gate_has_output(g));
+    if (!g->has_snapshot && !u.follows_work) /* the step's savepoint precedes the load, and so lacks the tables */
+        *s->begun = savepoint_of(g);
     undo_attach(s, u);
 }
 
@@ -164,7 +168,9 @@ bool undo_is_needed(struct step *s)
         hazard_is_on_purpose(&actor_module(c->self.actor)->declared, HAZARD_COMMITTED_REFUSAL))
         return false;
     (void)user_end(c);
-    const bool is_needed = s->has_sent || c->self.requests.forget || undo_changes_data(s);
+    const bool is_stored = s->gate->hash != 0 && s->gate->defaults.len == 0;
+    const bool deletes = c->self.requests.forget && !s->undo->forgets && is_stored;
+    const bool is_needed = s->has_sent || deletes || undo_changes_data(s);
     if (is_needed)
         step_warn_of_refusal(s);
     user_begin(c->worker);

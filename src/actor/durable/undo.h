@@ -42,6 +42,7 @@ struct undo {
     struct reload_speculation speculation;
     struct step_digest before;
     uint64_t object_hash; /* of the state's own bytes, which include its unsaved members; 0: unknown */
+    bool forgets;         /* mesh_forget has preceded the commit */
     bool follows_work;    /* init or restore has left changes or output in the step, which a rollback would take too */
 };
 

@@ -428,16 +428,13 @@ void a_step_that_fails_its_late_check_saves_nothing()
     scripted::step = put_unrecorded;
     CHECK(l.call(":run") == "1");
     l.restart<scripted>();
-    for (const bool splits : {false, true}) {
+    for (const bool commits : {false, true}) {
         scripted::step = [&](mesh::process &self) {
             rows<double>().erase(rows<double>().before(9));
             rows<double>().put(1, 1);
             post_later(self);
-            if (splits) {
-                const auto other = mesh::node_ref(l.node).get<scripted>("shop", "b");
-                other.cast(&scripted::pay, right());
-                other.call(&scripted::pay, right());
-            }
+            if (commits)
+                self.commit();
         };
         CHECK(l.call(":run") == "MESH_ECRASHED" && lab_count_records() == 1);
         mesh_test_advance(10000);

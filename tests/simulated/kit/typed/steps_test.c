@@ -36,6 +36,7 @@ static mesh_node *node;
 static mesh_store *store;
 static mesh_pid desk_pid;
 static const char *start_script; /* of init and restore */
+static uint64_t row_count;
 static int starts, last_error, last_read;
 
 int desk_hear(struct desk *d)
@@ -88,6 +89,8 @@ static int shop_act(struct shop *s, mesh_process *self, char action)
     /* clang-format off */
     switch (action) {
     case '+': s->stock++; s->label = mesh_textf("%d", s->stock); return MESH_OK;
+    case 'T': return mesh_table_put(self, "rows", mesh_key_int(s->stock), mesh_constant("1"));
+    case '#': return mesh_table_count(self, "rows", &row_count);
     case 'v': s->visits++; return MESH_OK;
     case 't': return mesh_send_afterf(node, 500, &own, NULL, "{:run, \"+\"}");
     case 'm': return mesh_remindf(self, "m", mesh_now_ms() + 500, 0, "{:run, \"+\"}");
@@ -274,6 +277,19 @@ TEST(a_refusal_undoes_changes_messages_timers_and_reminders)
     assert_int_equal(stock_after_a_kill(), 1);
 }
 
+TEST(a_refusal_in_a_first_step_keeps_the_saved_rows)
+{
+    begin();
+    OK(run("T+T"));
+    for (int is_first = 0; is_first < 2; is_first++) {
+        if (is_first)
+            kill_and_restart();
+        assert_int_equal(run("+TR"), MESH_EREFUSED);
+        OK(run("#"));
+        assert_int_equal(row_count, 2);
+    }
+}
+
 TEST(a_client_gets_the_status_of_a_refusal_that_undoes)
 {
     begin();
@@ -366,6 +382,18 @@ TEST(a_commit_keeps_what_precedes_it)
     assert_int_equal(logged_count("* hazard=split_step *") + logged_count("* hazard=committed_refusal *"), 0);
     assert_int_equal(stock_after_a_kill(), 4);
     assert_error(mesh_commit(NULL), MESH_EINVAL);
+}
+
+TEST(a_refusal_may_forget_a_new_id_or_after_a_commit)
+{
+    begin();
+    assert_int_equal(run("FR"), MESH_EREFUSED);
+    mesh_test_settle();
+    assert_int_equal(stats_of(node).processes, 1); /* the desk */
+    OK(run("+"));
+    assert_int_equal(run("F!R"), MESH_EREFUSED);
+    assert_int_equal(logged_count("WARN *"), 0);
+    assert_int_equal(stock_after_a_kill(), 0);
 }
 
 TEST(a_commit_is_harmless_in_a_module_that_is_not_durable)
