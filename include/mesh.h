@@ -28,7 +28,7 @@
  *     callers           mesh_invoke, mesh_castf, mesh_message, mesh_strerror
  *     methods           mesh_refusef, mesh_push, mesh_textf, mesh_process_node, mesh_send_afterf, mesh_blocking
  *     other messages    mesh_callf, mesh_result_release, mesh_match, mesh_replyf
- *     durable handlers  mesh_postf, mesh_remindf, mesh_roll_backf, mesh_forget
+ *     durable handlers  mesh_postf, mesh_remindf, mesh_commit, mesh_roll_backf, mesh_forget
  *
  * The headers in mesh/ cover:
  *

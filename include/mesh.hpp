@@ -12,8 +12,8 @@
 //     node.add_capability("counters");
 //     std::int64_t count = node.get<counter>("counters", "apples").call(&counter::add, 1);
 //
-// List each member in MESH_FIELDS, MESH_TABLES or MESH_UNSAVED. Refuse a call with mesh::refuse before any change, and
-// in a durable process with mesh::roll_back after one. `mesh dev` and strict tests report code that does not.
+// List each member in MESH_FIELDS, MESH_TABLES or MESH_UNSAVED. Refuse a call with mesh::refuse, which undoes the step
+// of a durable process.
 //
 // The headers in mesh/cpp/ cover:
 //

@@ -67,7 +67,7 @@ struct room {
             mesh::refuse(422, "The name is empty or too long.");
         members.insert(name);
         if (members.size() > max_members)
-            mesh::roll_back(409, "The room is full."); // unlike refuse, it undoes the insertion
+            mesh::roll_back(409, "The room is full."); // undoes the insertion
         self.broadcast("members", object<std::set<std::string>>{{"members", members}});
     }
 

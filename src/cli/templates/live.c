@@ -26,7 +26,6 @@ int counter_join(const struct counter *c, mesh_client who, struct counter *curre
 
 int counter_add(struct counter *c, mesh_process *self, mesh_requester who, int amount)
 {
-    /* A refusal keeps the changes made so far. After a change, use mesh_roll_backf, which undoes them. */
     if (amount < 1 || amount > 100)
         return mesh_refusef(422, "\"The amount must be from 1 to 100.\"");
     c->total += amount;

@@ -13,7 +13,6 @@ struct counter {
     // A client sends {"value": 1}. For a struct, it would send the fields.
     void add(mesh::process &self, const mesh::requester &who, int amount)
     {
-        // A refusal keeps the changes made so far. After a change, use mesh::roll_back, which undoes them.
         if (amount < 1 || amount > 100)
             mesh::refuse(422, "The amount must be from 1 to 100.");
         total += amount;

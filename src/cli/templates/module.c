@@ -48,7 +48,6 @@ static int64_t best_price(int64_t price, int64_t qty)
 
 int product_quote(struct product *p, int64_t qty, int64_t *cents)
 {
-    /* A refusal keeps the changes made so far, so check first. */
     if (qty < 1 || qty > QTY_MAX)
         return mesh_refusef(0, ":qty");
     p->quotes++;
