@@ -136,7 +136,7 @@ await test("crashes and errors, by module and reason", async (page) => {
         },
     );
     await card(page, "Errors").getByRole("link", {name: "MESH_ECRASHED"}).click();
-    await sees(card(page, "MESH_ECRASHED"), "The process crashed");
+    await sees(card(page, "MESH_ECRASHED"), "The handler failed");
 });
 
 await test("a node with another build of a module", async (page) => {

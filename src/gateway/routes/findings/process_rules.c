@@ -60,10 +60,10 @@ static void rules_crash(struct findings *f, const char *node, mesh_term item)
         ago_ms >= RULES_CRASH_MS)
         return;
     if (count > 1)
-        snprintf(others, sizeof others, " Its module has had %" PRIu64 " crashes %s since the start of %s.", count,
+        snprintf(others, sizeof others, " Its module has had %" PRIu64 " failures %s since the start of %s.", count,
                  pattern.len > 0 ? "like this" : "of various kinds", node);
     const struct culprit c = rules_process(node, item);
-    findings_add(f, FINDING_CRASH, FINDINGS_CAUSE(c, c.module, pattern), "Crashed %s ago with %.*s.%s",
+    findings_add(f, FINDING_CRASH, FINDINGS_CAUSE(c, c.module, pattern), "Failed %s ago with %.*s.%s",
                  findings_time(ago_ms).text, FINDINGS_TEXT(reason), others);
 }
 

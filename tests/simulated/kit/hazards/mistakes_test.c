@@ -98,7 +98,7 @@ static int refuse_start(mesh_process *self, void *state, mesh_term term)
 
 /* ---- Trials ---- */
 
-enum setup { DURABLE, PLAIN, CLUSTER, FAILING_INIT, FAILING_RESTORE, NO_HANDLER, NO_FIELDS, AFTER_KILL };
+enum setup { DURABLE, PLAIN, CLUSTER, FAILING_INIT, FAILING_RESTORE, NO_HANDLER, NO_FIELDS, AFTER_KILL, TYPED };
 enum action { CALL, CAST, KEEP_RESULT, KEEP_COMPLETION, REGISTER };
 
 struct trial {
@@ -146,8 +146,10 @@ static void act(mesh_node *node, const struct trial *t)
 
 static void play(const struct trial *t, const char *on_purpose)
 {
+    static const mesh_shape typed = {0};
     const mesh_module module = {.size = sizeof module,
                                 .name = "Account",
+                                .shape = t->setup == TYPED ? &typed : NULL,
                                 .fields = t->setup != NO_FIELDS ? account_fields : NULL,
                                 .state_size = sizeof(struct account),
                                 .durable = t->setup == DURABLE,
@@ -212,6 +214,7 @@ TEST(a_logged_mistake_fails_the_test)
                                           {PLAIN, CALL, ":nan", "unsaved_state", "rate"},
                                           {DURABLE, CALL, ":nan", "crash", "rate"},
                                           {PLAIN, CAST, ":unknown", "crash", "method=unknown"},
+                                          {TYPED, CAST, ":unknown", "crash", "message failed"},
                                           {PLAIN, CAST, ":crash", "crash", "list crash in the module's on_purpose"},
                                           {PLAIN, CAST, ":busy", "crash", "remedy: return MESH_OK"},
                                           {AFTER_KILL, CAST, ":unknown", "crash", "process crashed"},

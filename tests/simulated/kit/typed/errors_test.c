@@ -3,6 +3,8 @@
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
+#include "actor/runtime/crash/crash_groups.h"
+#include "node/core/node.h"
 #include "support/check.h"
 #include "support/fixtures/setup.h"
 #include "support/logged.h"
@@ -18,7 +20,8 @@ MESH_METHODS(purse, "Purse", (int, add, (int)), (int, ticks, (void), const), (vo
              (void, crash, (mesh_process *, bool)), (void, later, (mesh_process *, int)),
              (void, tick, (mesh_process *)), (void, follow, (mesh_process *, bool)),
              (void, defer_failure, (mesh_process *, bool)), (void, flaky, (void)), (void, spoil, (void)),
-             (void, fail_late, (mesh_process *, bool)), (void, enter, (mesh_process *, mesh_client, bool)));
+             (void, fail_late, (mesh_process *, bool)), (void, follow_stranger, (mesh_process *)),
+             (void, enter, (mesh_process *, mesh_client, bool)));
 
 static const mesh_request ada = {.capability = "c", .module = "Purse", .id = {"ada", 3}};
 static const mesh_request bob = {.capability = "c", .module = "Purse", .id = {"bob", 3}};
@@ -119,6 +122,16 @@ int purse_follow(struct purse *p, mesh_process *self, bool is_late)
     assert_int_equal(mesh_link(self, &pid), MESH_OK);
     return is_late ? mesh_invoke(node, &bob, NULL, purse_add, 0, NULL)
                    : mesh_castf(node, &bob, mesh_message(purse_crash, true));
+}
+
+/* Links to a pid of a node that cannot be reached. */
+int purse_follow_stranger(struct purse *p, mesh_process *self)
+{
+    mesh_pid pid;
+    (void)p;
+    mesh_self(self, &pid);
+    strcpy(pid.node, "gone@test");
+    return mesh_link(self, &pid);
 }
 
 int purse_defer_failure(struct purse *p, mesh_process *self, bool posts)
@@ -335,6 +348,49 @@ TEST(a_supervised_process_crashes_on_an_error)
     mesh_test_end();
 }
 
+/* A caller by pid learns of a crash from its monitor, so the node must answer in the place of that. */
+TEST(a_caller_on_another_node_gets_the_reason)
+{
+    mesh_result result;
+    mesh_test_begin(1);
+    first_tick_ms = -1;
+    node = new_joined_node((mesh_node_options){.name = "a@test", .log = logged_sink});
+    serve_module(node, &purse_module, "c");
+    mesh_node *other = new_joined_node((mesh_node_options){.name = "b@test", .log = logged_sink});
+    mesh_test_advance(5000);
+    assert_int_equal(mesh_callf(other, &ada, &result, "{:add, 5}"), MESH_OK);
+    const mesh_pid pid = result.pid;
+    const mesh_server server = mesh_server_pid(&pid);
+    mesh_result_release(&result);
+    for (int by_pid = 0; by_pid < 2; by_pid++) {
+        assert_int_equal(by_pid ? mesh_gen_callf(other, &server, 1000, &result, "{:fail, ~s}", "callee")
+                                : mesh_callf(other, &ada, &result, "{:fail, ~s}", "callee"),
+                         MESH_ECRASHED);
+        assert_int_equal(mesh_match(result.value, "{:refused, :empty}"), MESH_OK);
+        mesh_result_release(&result);
+    }
+    assert_int_equal(coins(), 205);
+    mesh_test_end();
+}
+
+static void count_crashes(void *context, const struct crash_group *group)
+{
+    assert_string_equal(group->reason, ":MESH_EINVAL");
+    *(uint64_t *)context += group->crashes;
+}
+
+TEST(a_failure_is_in_the_groups_from_which_findings_are_made)
+{
+    for (int setup = 0; setup < SETUPS; setup++) {
+        uint64_t count = 0;
+        begin(setup);
+        assert_string_equal(call("{:fail, \"invalid\"}"), "MESH_ECRASHED");
+        crash_groups_each(node->runtime.crash_groups, count_crashes, &count);
+        assert_int_equal(count, 1);
+        mesh_test_end();
+    }
+}
+
 /* ---- Durable processes ---- */
 
 TEST(a_state_that_cannot_be_saved_fails_only_its_message)
@@ -478,16 +534,37 @@ TEST(a_state_outlasts_a_restore_that_fails_after_a_timer)
 
 TEST(a_process_that_a_link_ends_is_saved)
 {
-    for (int i = 0; i < 2 * SETUPS; i++) {
+    static const char *const links[] = {"{:follow, true}", "{:follow, false}", ":follow_stranger"};
+    for (int i = 0; i < 3 * SETUPS; i++) {
         begin(i % SETUPS);
         assert_string_equal(call("{:add, 5}"), "5");
-        assert_string_equal(call(i < SETUPS ? "{:follow, true}" : "{:follow, false}"), ":ok");
+        assert_string_equal(call(links[i / SETUPS]), ":ok");
         mesh_test_settle();
         assert_int_equal(coins(), 5);
-        assert_int_equal(restores > 0, true);
+        assert_true(restores > 0);
         assert_int_equal(logged_count("* hazard=linked_exit *"), 0);
         mesh_test_end();
     }
+}
+
+static int plain_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    struct purse *p = state;
+    const int rc = mesh_match(message, ":follow") == MESH_OK ? purse_follow(p, self, true) : MESH_OK;
+    return rc == MESH_OK ? mesh_replyf(from, "~i", ++p->coins) : rc;
+}
+
+TEST(a_plain_process_is_saved_if_its_link_comes_too_late)
+{
+    const mesh_module plain = {
+        .size = sizeof plain, .name = "Plain", .fields = purse_fields, .handle_call = plain_call};
+    begin(0);
+    assert_int_equal(mesh_register_module(node, &plain), MESH_OK);
+    assert_string_equal(mesh_test_call(node, "c", "Plain", "p", ":follow"), "1");
+    mesh_test_settle();
+    assert_string_equal(mesh_test_call(node, "c", "Plain", "p", ":count"), "2");
+    assert_int_equal(stats_of(node).restores, 1);
+    mesh_test_end();
 }
 
 TEST(a_failure_ends_no_join_and_a_failed_join_has_no_leave)

@@ -156,10 +156,10 @@ static const struct example {
      "[%{capability: nil, module: nil, id: \"\", mailbox: 0, max_mailbox: 0, handler_ms: 7200000, stuck: true}]",
      "stuck|Room lobby|Has held a thread of a@h for 2.5 s.\nstuck|a task|Has held a thread of b@h for 2 h.\n"},
     {"crashes", CRASH(40), "[%{" ROOM "id: \"hall\", pattern: \":oops\", reason: \":oops\", crashes: 1, ago_ms: 9}]",
-     "crash|Room lobby|Crashed 40 ms ago with :oops. Its module has had 2 crashes like this since the start of a@h. "
+     "crash|Room lobby|Failed 40 ms ago with :oops. Its module has had 2 failures like this since the start of a@h. "
      "Also reported by b@h.\n"},
     {"crashes", CRASH(60000), CRASH(40),
-     "crash|Room lobby|Crashed 40 ms ago with :oops. Its module has had 2 crashes like this since the start of b@h.\n"},
+     "crash|Room lobby|Failed 40 ms ago with :oops. Its module has had 2 failures like this since the start of b@h.\n"},
     {"vitals", "%{span_ms: 35000, errors: [%{" ROOM "error: :MESH_EBUSY, count: 1}]}",
      "%{span_ms: 35000, errors: [%{capability: \"\", module: \"\", error: :MESH_ENOMODULE, count: 5}]}",
      "calls failing|Room in chat|1 message from a@h failed with MESH_EBUSY in the last 35 s: busy: a mailbox, the "
