@@ -16,7 +16,7 @@ struct product {
     std::int64_t quote(int qty)
     {
         if (qty < 1 || qty > 100000)
-            mesh::refuse("qty"_atom); // keeps the changes made so far, so check first
+            mesh::refuse("qty"_atom);
         quotes++;
         return std::int64_t{price} * qty * (qty >= 6 ? 95 : 100) / 100;
     }

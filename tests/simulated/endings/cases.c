@@ -38,7 +38,8 @@ static bool function_is_possible(const struct world *world, const size_t *is)
 {
     const unsigned traits = functions[is[FUNCTION]].traits;
     unsigned lacking = world->is_real ? NEEDS_KIT | NEEDS_CLIENT | NEEDS_RELOADS : NEEDS_NETWORK;
-    lacking |= is[PROCESS] < DURABLE ? NEEDS_DURABLE : NEEDS_VOLATILE;
+    lacking |= is[PROCESS] < DURABLE ? NEEDS_DURABLE : 0;
+    lacking |= is[WORK] == REMINDER ? COMMITS : 0;
     lacking |= is[STORE] != BUILT_IN ? NEEDS_STORE : 0;
     lacking |= is[NODE] == OUTSIDE ? NEEDS_CLUSTER | NEEDS_NETWORK : 0;
     lacking |= is[WORK] != ONE_CALL ? NEEDS_CALL : 0;

@@ -104,7 +104,7 @@ enum {
     NEEDS_CLIENT = 1 << 6,
     NEEDS_CALL = 1 << 7, /* which it answers, without a change of the state */
     NEEDS_REMINDER = 1 << 8,
-    NEEDS_VOLATILE = 1 << 9, /* a process that is not durable */
+    COMMITS = 1 << 9, /* which the handler of a saved message cannot */
     /* What it does. */
     WAITS = 1 << 10,        /* for the target or a thread, and any number of processes may call it at once */
     CASTS = 1 << 11,        /* to the target's id */

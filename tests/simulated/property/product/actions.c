@@ -380,7 +380,8 @@ static int find(struct script_step *s)
 
 static int perform(struct script_step *s, enum action action)
 {
-    s->has_output |= action == ACT_CAST || action == ACT_PUBLISH || action == ACT_BROADCAST;
+    if (!journals_is_typed(s->process)) /* only a reply ends a typed step */
+        s->has_output |= action == ACT_CAST || action == ACT_PUBLISH || action == ACT_BROADCAST;
     switch (action) {
     case ACT_CALL:
         return call_from_handler(s);

@@ -25,7 +25,8 @@ void journals_draw_form(struct op *op)
     if (!op->is_typed)
         return;
     op->script.reply = REPLY_LAST; /* a method has no other way */
-    op->script.refuses = run_one_in(op->via >= VIA_POST ? 2 : 6);
+    /* The refusal of any other durable op is a form of step_roll_back. */
+    op->script.refuses = op->via >= VIA_POST ? run_one_in(2) : !is_durable(op->process) && run_one_in(6);
 }
 
 struct op *journals_op_in(mesh_term message)

@@ -50,7 +50,7 @@ static bool draws_roll_back(const struct script_step *s)
 static void end_process(const struct script_step *s, enum ending ending)
 {
     struct version *v = version_at(*s->state);
-    const bool forgets = ending == END_FORGET && is_durable(s->process);
+    const bool forgets = ending == END_FORGET && is_durable(s->process) && !s->has_fetched;
     run_trace("[%c] v%u %s", letter_of(s->process), v->number, forgets ? "forgets" : "stops");
     run_note(USES_FORGETTING);
     v->request = forgets || v->request == END_FORGET ? END_FORGET : END_STOP;

@@ -86,7 +86,9 @@ int step_roll_back(const struct script_step *s)
     if (s->script->only_reads && observed_first_step(s->self))
         history.processes[s->process].running[nodes_find(s->node)->number] = 0;
     if (!s->script->only_reads && run_one_in(8))
-        EXPECT_OK(run_one_in(2) ? mesh_forget(s->self) : mesh_stop(s->self, (mesh_term){0}));
+        EXPECT_OK(run_one_in(2) && !s->has_fetched ? mesh_forget(s->self) : mesh_stop(s->self, (mesh_term){0}));
+    if (s->op != NULL && s->op->is_typed && !s->script->only_reads && run_one_in(2)) /* a refusal undoes as much */
+        return mesh_refusef(ROLL_BACK_STATUS, "%{run: ~u}", s->op->runs);
     const int rc = mesh_roll_backf(s->self, ROLL_BACK_STATUS, "%{run: ~u}", s->op != NULL ? s->op->runs : 0);
     return run_one_in(4) ? MESH_OK : rc;
 }

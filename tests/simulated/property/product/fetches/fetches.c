@@ -1,5 +1,6 @@
 /* The model of fetches: see fetches.h. The message of a fetch, and its path, are its number. */
 #include "simulated/property/product/fetches/fetches.h"
+#include "simulated/property/product/journals.h"
 
 #include "actor/durable/delivery/fetch_record.h"
 #include "actor/durable/delivery/letter_rows.h"
@@ -107,6 +108,11 @@ int fetches_start(struct script_step *s)
     const bool replaces = run.has[USES_CANCELS] && run_one_in(2);
     const bool continues = mesh_is_fetching(s->self, names[f.name]) && !replaces;
     const int rc = submit(s, &f, replaces);
+    if (journals_is_typed(s->process) && s->site == SITE_HANDLER) {
+        s->has_fetched |= rc == MESH_OK;
+        if (version_at(*s->state)->request == END_FORGET && rc == MESH_ECONTEXT) /* by the start of the same step */
+            (void)step_note_effect(s, rc);
+    }
     EXPECT(!continues || rc != MESH_OK || s->site != SITE_HANDLER, "%c has reused the pending name %s",
            letter_of(s->process), names[f.name]);
     EXPECT(continues || rc != MESH_EEXISTS, "%c cannot use the free name %s", letter_of(s->process), names[f.name]);

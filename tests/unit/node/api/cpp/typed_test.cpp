@@ -464,10 +464,10 @@ void read_only_steps()
         node.add<pointer_meter>("Pointer", mesh::durable, mesh::idle_timeout(1h));
         node.add_capability("shop");
         snapshots = 0;
-        for (int i = 1; i <= 3; i++) // those of the first step, and of the module's defaults
-            CHECK(node.get<plain_meter>("shop", "a").call(&plain_meter::read) == 0 && snapshots == 2);
+        for (int i = 1; i <= 3; i++) // those before and after the first step, and of the module's defaults
+            CHECK(node.get<plain_meter>("shop", "a").call(&plain_meter::read) == 0 && snapshots == 3);
         for (int i = 1; i <= 3; i++)
-            CHECK(node.get<pointer_meter>("shop", "a").call(&pointer_meter::read) == i && snapshots == 2 + i);
+            CHECK(node.get<pointer_meter>("shop", "a").call(&pointer_meter::read) == i && snapshots == 4 + i);
     }
     CHECK(unlink(path.c_str()) + unlink((path + ".journal").c_str()) + rmdir(folder) == 0);
 }
