@@ -13,7 +13,7 @@
  *     member                    term
  *     a struct                  a map with atom keys; binary keys are read too
  *     any integer type          an integer
- *     float, double             a float; an integer is read too
+ *     float, double             a float, or :infinity, :neg_infinity or :nan; an integer is read too
  *     bool                      true or false
  *     char[N]                   a binary of fewer than N bytes, none of them NUL
  *     const char *, mesh_bytes  a binary; the first without NUL. Assign, and never free (mesh/actor.h)
@@ -105,7 +105,7 @@ typedef struct mesh_field {
 /* Replaces the content of buf with the map of a struct, like the pattern "~m". After an error buf is empty.
  * value: from mesh_struct.
  * why: may be NULL; after an error it receives the reason, which names the field.
- * Errors: MESH_EINVAL (the table does not fit the struct, or no term can represent a member: NaN, a char[N] without
+ * Errors: MESH_EINVAL (the table does not fit the struct, or no term can represent a member: a char[N] without
  * NUL, a count above the capacity, an enum value without a name), MESH_ETOOBIG, MESH_ENOMEM. */
 MESH_API int mesh_struct_build(mesh_buf *buf, mesh_arg value, mesh_reason *why);
 

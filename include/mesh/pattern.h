@@ -102,7 +102,7 @@ typedef struct mesh_arg {
  * args: an array of count arguments, none of which may point into buf; may be NULL if count is 0.
  * column: may be NULL; after MESH_EINVAL it receives the 1-based byte position of the fault in the pattern.
  * Errors: MESH_EINVAL (a malformed pattern, the wrong number or type of arguments, or a value that no term can
- * represent: NaN, an atom over 255 characters, a duplicate map key), MESH_ETOOBIG (the pattern nests more than 64 deep,
+ * represent: an atom over 255 characters, a duplicate map key), MESH_ETOOBIG (the pattern nests more than 64 deep,
  * or the term exceeds MESH_BUF_MAX_BYTES), MESH_ENOMEM. */
 MESH_API int mesh_build_args(mesh_buf *buf, const char *pattern, const mesh_arg *args, size_t count, size_t *column);
 

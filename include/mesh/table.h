@@ -49,7 +49,7 @@ enum {
  *
  *   a binary    its own bytes, unless it is in a tuple
  *   an integer  by value; up to 256 bits
- *   a float     by value; -0.0 is the same key as 0.0
+ *   a float     by value; -0.0 is the same key as 0.0. An infinity or NaN is an atom (mesh_put_float)
  *   an atom     by its name
  *   a tuple     by its elements, from the left; up to 255 of these types, nested up to 16 deep
  *

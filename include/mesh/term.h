@@ -181,7 +181,7 @@ MESH_API bool mesh_ref_equal(const mesh_ref *a, const mesh_ref *b);
  * Errors: MESH_EINVAL (no term can represent the value), and those of mesh_buf_reserve. */
 MESH_API int mesh_put_int(mesh_buf *buf, int64_t value);
 MESH_API int mesh_put_uint(mesh_buf *buf, uint64_t value);
-MESH_API int mesh_put_float(mesh_buf *buf, double value);   /* NaN and infinities give MESH_EINVAL */
+MESH_API int mesh_put_float(mesh_buf *buf, double value);   /* or :infinity, :neg_infinity or :nan */
 MESH_API int mesh_put_bool(mesh_buf *buf, bool value);      /* appends the atom true or false */
 MESH_API int mesh_put_nil(mesh_buf *buf);                   /* appends the atom nil; for [] use mesh_put_empty */
 MESH_API int mesh_put_empty(mesh_buf *buf);                 /* appends [], which also ends a proper list */
@@ -253,7 +253,7 @@ MESH_API enum mesh_type mesh_read_type(const mesh_reader *r);
  * (malformed bytes). */
 MESH_API int mesh_read_int(mesh_reader *r, int64_t *out);
 MESH_API int mesh_read_uint(mesh_reader *r, uint64_t *out);
-MESH_API int mesh_read_float(mesh_reader *r, double *out);
+MESH_API int mesh_read_float(mesh_reader *r, double *out); /* also the atoms of mesh_put_float */
 MESH_API int mesh_read_bool(mesh_reader *r, bool *out);
 MESH_API int mesh_read_empty(mesh_reader *r); /* reads the empty list, [] */
 

@@ -3,14 +3,11 @@
 //     C++                                             term
 //     bool                                            true, false
 //     integers                                        an integer; no match if out of the type's range
-//     float, double                                   a float; an integer is read too, if a double holds it exactly
-//     std::string, std::string_view, bytes            a binary
-//     const char *                                    a binary; encoding only
-//     atom, kept_atom                                 an atom
-//     nil_type                                        nil
-//     pid, ref                                        a pid, a reference
-//     term                                            any term; decoded as a view
-//     kept_term                                       any term; decoded as an owned copy
+//     float, double                                   a float, :infinity, :neg_infinity or :nan; an exact integer is
+//     read std::string, std::string_view, bytes            a binary const char *                                    a
+//     binary; encoding only atom, kept_atom                                 an atom nil_type nil pid, ref a pid, a
+//     reference term                                            any term; decoded as a view kept_term any term; decoded
+//     as an owned copy
 //
 // Beside this header, containers.hpp covers the standard containers, fields.hpp structs, choices.hpp enums and
 // variants, and durations.hpp the types of std::chrono.
@@ -289,7 +286,7 @@ template <class T> struct codec<T, std::enable_if_t<std::is_same_v<T, double> ||
             error = detail::read_whole_double(r, value);
         if (error != MESH_OK)
             return error;
-        if (std::fabs(value) > static_cast<double>(std::numeric_limits<T>::max()) ||
+        if ((std::fabs(value) > static_cast<double>(std::numeric_limits<T>::max()) && detail::wire::is_finite(value)) ||
             (detail::is_saved(how) && std::islessgreater(static_cast<double>(static_cast<T>(value)), value))) {
             *r = before;
             return MESH_ENOMATCH;
@@ -496,7 +493,7 @@ class value : public buffer
     // Constructs an empty value, which means nil. Fill it with assign or mesh_build(&value, …).
     value() noexcept = default;
 
-    // Encodes a C++ value. Throws mesh::error with MESH_EINVAL if no term can represent it (NaN, an atom over 255
+    // Encodes a C++ value. Throws mesh::error with MESH_EINVAL if no term can represent it (an atom over 255
     // characters), MESH_ETOOBIG or MESH_ENOMEM.
     template <class T, class = std::enable_if_t<is_writable<T> && !std::is_base_of_v<value, std::decay_t<T>>>>
     value(const T &from)

@@ -87,7 +87,7 @@ template <class T> json_status read_json(std::string_view json, T &fresh, mesh_r
 
 } // namespace detail
 
-// Returns compact JSON. Throws mesh::error with MESH_EINVAL if no term can represent the value (NaN, an enum value that
+// Returns compact JSON. Throws mesh::error with MESH_EINVAL if no term can represent the value (an enum value that
 // is not listed), MESH_ETOOBIG (it is nested too deeply) or MESH_ENOMEM.
 template <class T> std::string to_json(const T &from, json_nulls nulls = json_nulls::write)
 {

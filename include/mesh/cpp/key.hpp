@@ -1,7 +1,7 @@
 // Keys of tables and values of tags in C++: conversion to bytes that sort like the values (mesh/table.h).
 //
-// A key is a number, a bool, a string, an enum (which sorts by name), a std::chrono type, or a pair or tuple of keys.
-// For another type whose codec writes one of these, specialize mesh::is_key.
+// A key is a finite number, a bool, a string, an enum (which sorts by name), a std::chrono type, or a pair or tuple of
+// keys. For another type whose codec writes one of these, specialize mesh::is_key.
 #ifndef MESH_CPP_KEY_HPP
 #define MESH_CPP_KEY_HPP
 
@@ -29,6 +29,33 @@ template <class Clock, class Duration> struct is_key<std::chrono::time_point<Clo
 namespace detail
 {
 
+// Whether a key has only finite numbers. The terms of the others are atoms, which would not sort by value.
+template <class K> bool is_finite_key(const K &key) noexcept;
+template <class Rep, class Period> bool is_finite_key(const std::chrono::duration<Rep, Period> &key) noexcept
+{
+    return detail::is_finite_key(key.count());
+}
+template <class Clock, class D> bool is_finite_key(const std::chrono::time_point<Clock, D> &key) noexcept
+{
+    return detail::is_finite_key(key.time_since_epoch());
+}
+template <class A, class B> bool is_finite_key(const std::pair<A, B> &key) noexcept;
+template <class... K> bool is_finite_key(const std::tuple<K...> &key) noexcept
+{
+    return std::apply([](const K &...part) { return (detail::is_finite_key(part) && ...); }, key);
+}
+template <class A, class B> bool is_finite_key(const std::pair<A, B> &key) noexcept
+{
+    return detail::is_finite_key(key.first) && detail::is_finite_key(key.second);
+}
+template <class K> bool is_finite_key([[maybe_unused]] const K &key) noexcept
+{
+    if constexpr (std::is_floating_point_v<K>)
+        return wire::is_finite(static_cast<double>(key));
+    else
+        return true;
+}
+
 // By default the result may be too long for a key, and then finds nothing.
 template <class K>
 std::string key_bytes(const K &key, [[maybe_unused]] int (*encode)(mesh_term, mesh_buf *) = mesh_key_for_lookup)
@@ -43,7 +70,7 @@ std::string key_bytes(const K &key, [[maybe_unused]] int (*encode)(mesh_term, me
     } else {
         const detail::message_of<K> encoded(key);
         buffer out;
-        check(encoded.error(), "encoding a key");
+        check(detail::is_finite_key(key) ? encoded.error() : MESH_EINVAL, "encoding a key");
         check(encode(encoded.view(), &out), "encoding a key");
         return std::string(detail::view_of(mesh_buf_bytes(&out)));
     }

@@ -173,7 +173,7 @@ template <class E> int append_element(std::string &position, const E &element)
 {
     buffer alone, encoded;
     check(mesh_put_tuple(&alone, 1), "encoding a key");
-    check(codec<E>::put(&alone, element), "encoding a key");
+    check(detail::is_finite_key(element) ? codec<E>::put(&alone, element) : MESH_EINVAL, "encoding a key");
     check(mesh_key_for_lookup(alone.view(), &encoded), "encoding a key");
     position += view_of(mesh_buf_bytes(&encoded)).substr(1);
     return 0;

@@ -106,6 +106,14 @@ inline int put_uint(mesh_buf *buf, std::uint64_t number) noexcept
 
 constexpr std::uint64_t float_exponent = std::uint64_t{0x7ff} << 52; // all set: NaN or an infinity
 
+// Unlike std::isfinite, this also works with -ffast-math.
+inline bool is_finite(double number) noexcept
+{
+    std::uint64_t bits;
+    std::memcpy(&bits, &number, sizeof bits);
+    return (bits & float_exponent) != float_exponent;
+}
+
 inline int read_float(mesh_reader *r, double *out) noexcept
 {
     if (!begins(r, new_float, 9))

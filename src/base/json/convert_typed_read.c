@@ -96,6 +96,12 @@ static ON_PATH bool convert_typed_name(mesh_reader *r, mesh_bytes *name)
     return cursor_read_binary(r, name) == MESH_OK || mesh_read_atom(r, name) == MESH_OK;
 }
 
+/* Reads a float, but no atom that stands for one. A client cannot send NaN, which would pass every check of a range. */
+static bool convert_typed_finite(mesh_reader *r, double *value)
+{
+    return mesh_read_type(r) == MESH_TYPE_FLOAT && mesh_read_float(r, value) == MESH_OK;
+}
+
 static bool convert_typed_number(mesh_reader *r, long double *value)
 {
     int64_t whole;
@@ -105,7 +111,7 @@ static bool convert_typed_number(mesh_reader *r, long double *value)
         *value = (long double)whole;
     else if (mesh_read_uint(r, &large) == MESH_OK)
         *value = (long double)large;
-    else if (mesh_read_float(r, &real) == MESH_OK)
+    else if (convert_typed_finite(r, &real))
         *value = (long double)real;
     else
         return false;
@@ -123,7 +129,7 @@ static int convert_typed_whole(mesh_buf *out, const struct catalog_type *type, m
     int64_t whole;
     uint64_t large;
     double real;
-    if (mesh_read_float(r, &real) == MESH_OK) {
+    if (convert_typed_finite(r, &real)) {
         if (fabs(real) > 0x1p53 || islessgreater(real, (double)(int64_t)real))
             return MESH_ENOMATCH;
         whole = (int64_t)real;

@@ -8,6 +8,7 @@
 #include "base/term/fields/method.h"
 #include "base/term/head.h"
 #include "base/term/local_buf.h"
+#include "base/term/nonfinite.h"
 #include "base/term/order.h"
 #include "base/term/pattern.h"
 #include "base/term/wire.h"
@@ -75,7 +76,7 @@ static ON_PATH size_t build_size_of(uint8_t hole, const mesh_arg *arg)
     case HOLE_UINT:
         return (arg->type == MESH_ARG_INT && arg->as.i >= 0) || arg->type == MESH_ARG_UINT ? WIRE_INT_MAX : 0;
     case HOLE_FLOAT:
-        return arg->type == MESH_ARG_DOUBLE && isfinite(arg->as.f) ? 9 : 0;
+        return arg->type == MESH_ARG_DOUBLE ? NONFINITE_TERM_BYTES : 0;
     case HOLE_BOOL:
         return arg->type == MESH_ARG_BOOL || arg->type == MESH_ARG_INT ? 7 : 0;
     case HOLE_BINARY:
@@ -149,6 +150,8 @@ static ON_PATH uint8_t *build_write_hole(uint8_t *p, uint8_t hole, const mesh_ar
     case HOLE_UINT:
         return arg->type == MESH_ARG_INT ? wire_put_int(p, arg->as.i) : wire_put_uint(p, arg->as.u);
     case HOLE_FLOAT:
+        if (__builtin_expect(!isfinite(arg->as.f), 0))
+            return build_write_atom(p, nonfinite_name(arg->as.f));
         p[0] = TAG_NEW_FLOAT;
         wire_put_double(p + 1, arg->as.f);
         return p + 9;

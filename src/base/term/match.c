@@ -8,6 +8,7 @@
 #include "base/term/block.h"
 #include "base/term/fields/fields.h"
 #include "base/term/head.h"
+#include "base/term/nonfinite.h"
 #include "base/term/wire.h"
 #include "base/util/bytes.h"
 
@@ -83,6 +84,8 @@ static bool match_capture_double(struct capture *f, const struct head *h)
     int64_t number;
     if (h->type == MESH_TYPE_FLOAT)
         return head_double(h, &f->as.f);
+    if (h->type == MESH_TYPE_ATOM)
+        return nonfinite_read((mesh_bytes){h->data, h->count}, &f->as.f);
     if (h->type != MESH_TYPE_INT || !head_int64(h, &number) || number > exact || number < -exact)
         return false;
     f->as.f = (double)number;

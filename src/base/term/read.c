@@ -1,6 +1,7 @@
 /* mesh_reader: a forward cursor over an encoded term. The elements of a compact list (STRING_EXT) are bare bytes. While
  * the reader is inside one, its field `chars` is the number of unread bytes, plus 1 for the list's final []. */
 #include "base/term/head.h"
+#include "base/term/nonfinite.h"
 #include "base/term/wire.h"
 
 /* Decodes the next scalar or container header without advancing. Returns MESH_ENOMATCH for another type, at the end of
@@ -83,10 +84,11 @@ int mesh_read_float(mesh_reader *r, double *out)
     struct head h;
     double value;
     int error = term_read_peek(r, MESH_TYPE_FLOAT, &h);
-    if (error)
-        return error;
-    if (!head_double(&h, &value))
+    if (error == MESH_OK && !head_double(&h, &value))
         return MESH_EBADTERM;
+    if (error != MESH_OK &&
+        (term_read_peek(r, MESH_TYPE_ATOM, &h) != MESH_OK || !nonfinite_read((mesh_bytes){h.data, h.count}, &value)))
+        return error;
     *out = value;
     r->at = h.next;
     return MESH_OK;

@@ -6,6 +6,7 @@
 #include <mesh/term.h>
 
 #include "base/term/head.h"
+#include "base/term/nonfinite.h"
 #include "base/term/wire.h"
 #include "base/util/bytes.h"
 
@@ -125,7 +126,7 @@ int mesh_put_float(mesh_buf *buf, double value)
 {
     uint8_t bytes[9] = {TAG_NEW_FLOAT};
     if (!isfinite(value))
-        return MESH_EINVAL;
+        return mesh_put_atom(buf, nonfinite_name(value));
     wire_put_double(bytes + 1, value);
     return mesh_buf_append(buf, bytes, sizeof bytes);
 }

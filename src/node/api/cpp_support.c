@@ -224,7 +224,7 @@ int mesh_cpp_keep_fields(const mesh_reader *at, const mesh_cpp_layout *of, bool 
         map = cpp_map_begin(&buf);
         for (size_t i = 0; i < of->count; i++)
             if ((seen >> i & 1) == 0)
-                (void)cpp_map_put(&map, &of->fields[i], object, (mesh_term){0}); /* a default may be NaN */
+                (void)cpp_map_put(&map, &of->fields[i], object, (mesh_term){0}); /* a default may have no term */
         rc = cpp_map_keep(&map, &out->absent);
     }
     return rc;

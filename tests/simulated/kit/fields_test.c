@@ -1,8 +1,6 @@
 /* Tests of modules with field tables: callbacks, failures with their reasons, and versions in a rolling upgrade. */
 #include "support/check.h"
 
-#include <math.h>
-
 #include <mesh_test.h>
 
 #include "support/fixtures/callbacks.h"
@@ -133,8 +131,6 @@ static int user_call(mesh_process *self, void *state, mesh_from from, mesh_term 
         return mesh_replyf(from, "~i", u->limit > 0 ? ++u->visits : ++u->level);
     if (mesh_match(message, ":about") == MESH_OK)
         return mesh_replyf(from, "{~s, ~o}", u->name, u->restored);
-    if (mesh_match(message, ":nan") == MESH_OK)
-        u->scores[u->score_count++] = NAN;
     (void)mesh_match(message, "{:count, ~u}", &u->score_count);
     (void)mesh_match(message, "{:limit, ~i}", &u->limit);
     (void)mesh_match(message, "{~i, ~f}", &u->serial, &u->wide);
@@ -266,8 +262,6 @@ TEST_RUNS(an_invalid_member_is_never_saved, PLAIN, DURABLE)
     mesh_node *node = start("a@h", first_fields);
     expect(node, "u", ":visit", "1");
     if (durable) {
-        expect_failure(node, "u", ":nan", MESH_ECRASHED,
-                       "{:snapshot, {:MESH_EINVAL, \"field scores[0]: the number is NaN or infinite\"}}");
         expect_failure(node, "u", "{:count, 99}", MESH_ECRASHED,
                        "{:snapshot, {:MESH_EINVAL, \"field scores: the count is 99, and the capacity 2\"}}");
     } else {

@@ -32,7 +32,8 @@ static bool tables_is_text(mesh_bytes key)
 static bool tables_is_number(mesh_term key)
 {
     (void)mesh_match(key, "{~t, ~a}", &key, &(mesh_bytes){0});
-    return mesh_match(key, "~i", &(int64_t){0}) == MESH_OK || mesh_match(key, "~f", &(double){0}) == MESH_OK;
+    const mesh_reader r = mesh_reader_of(key);
+    return mesh_match(key, "~i", &(int64_t){0}) == MESH_OK || mesh_read_type(&r) == MESH_TYPE_FLOAT;
 }
 
 /* Checks the first or last key, apart from the empty one, which a log uses. takes_text: UTF-8 is a string, even if it

@@ -190,9 +190,10 @@ static int fields_read_float(const mesh_field *row, void *at, mesh_reader *r, st
     const mesh_reader start = *r;
     double value;
     bool rounded = false;
-    if (mesh_read_float(r, &value) != MESH_OK && !fields_read_rounded(r, &value, &rounded))
+    const bool is_float = mesh_read_float(r, &value) == MESH_OK;
+    if (!is_float && !fields_read_rounded(r, &value, &rounded))
         return fields_expect(in, fault, "a number", "float", start);
-    if (row->size == sizeof(float) ? !isfinite((float)value) : !isfinite(value))
+    if ((row->size == sizeof(float) ? isinf((float)value) : isinf(value)) && (!is_float || isfinite(value)))
         return fields_refuse_number(in, row, fault, start);
     rounded |= row->size == sizeof(float) && islessgreater((double)(float)value, value);
     if (rounded && fields_is_saved(in, start.at))

@@ -1,7 +1,6 @@
 /* Writes a struct as a map, by its field table. A handler may have left any bytes in the struct, so each member is
  * checked before it is used as a length or an index. */
 #include <inttypes.h>
-#include <math.h>
 #include <string.h>
 
 #include <mesh/clients.h>
@@ -45,8 +44,6 @@ static int fields_write_enum(const mesh_field *row, const void *at, mesh_buf *ou
 static int fields_write_float(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault)
 {
     const double value = row->size == sizeof(float) ? (double)*(const float *)at : *(const double *)at;
-    if (!isfinite(value))
-        return fields_fail(fault, MESH_EINVAL, "the number is NaN or infinite");
     return fields_wrote(fault, mesh_put_float(out, value));
 }
 

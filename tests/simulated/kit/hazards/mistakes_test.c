@@ -1,6 +1,5 @@
 /* A strict test fails for each mistake of a module, unless on_purpose names it, and passes the correct code beside it.
  * Each trial runs in a child, with a node that logs no warnings. */
-#include <math.h>
 #include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -13,10 +12,10 @@
 
 struct account {
     int cents;
-    double rate;
+    char code[2];
 };
 
-static const mesh_field account_fields[] = {MESH_FIELD(struct account, cents), MESH_FIELD(struct account, rate), {0}};
+static const mesh_field account_fields[] = {MESH_FIELD(struct account, cents), MESH_FIELD(struct account, code), {0}};
 
 /* ---- The module. It makes the mistake that a message names ---- */
 
@@ -39,12 +38,12 @@ static void send_carelessly(mesh_process *self, mesh_term message)
     to.capability = IS(":capability") ? "ap" : to.capability;
     to.id = IS(":literal") ? (mesh_bytes){"b", 0} : IS(":self") ? mesh_id(self) : to.id;
     (void)mesh_match(message, "~b", &to.id);
-    const double amount = IS(":nan") ? (double)NAN : 5;
+    const int amount = IS(":negative") ? -5 : 5;
     message = how;
     if (IS(":post"))
-        (void)mesh_postf(self, &to, "{:credit, ~f}", amount);
+        (void)mesh_postf(self, &to, "{:credit, ~u}", amount);
     else if (IS(":cast"))
-        (void)mesh_castf(node, &to, "{:credit, ~f}", amount);
+        (void)mesh_castf(node, &to, "{:credit, ~u}", amount);
     else if (IS(":call"))
         (void)mesh_callf(node, &to, &result, ":read");
 }
@@ -58,7 +57,8 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     if (mesh_match(message, "{:checked, ~b}", &to.id) == MESH_OK && mesh_postf(self, &to, "{:credit, 5.0}") != MESH_OK)
         return mesh_replyf(from, "{:error, :id}");
     a->cents -= IS(":read") ? 0 : 5;
-    a->rate = IS(":nan") ? (double)NAN : a->rate;
+    if (IS(":no_nul"))
+        memset(a->code, 'x', sizeof a->code);
     send_carelessly(self, message);
     if (IS(":pattern"))
         (void)mesh_postf(self, &to, "{:credit, ~i", 5);
@@ -211,8 +211,8 @@ TEST(a_logged_mistake_fails_the_test)
 {
     static const struct trial trials[] = {{DURABLE, CALL, ":pattern", "invalid_argument", "in: Account pattern\n"},
                                           {PLAIN, CALL, ":hole", "invalid_argument", "pattern=\"{:credit, ~f}\""},
-                                          {PLAIN, CALL, ":nan", "unsaved_state", "rate"},
-                                          {DURABLE, CALL, ":nan", "crash", "rate"},
+                                          {PLAIN, CALL, ":no_nul", "unsaved_state", "code"},
+                                          {DURABLE, CALL, ":no_nul", "crash", "code"},
                                           {PLAIN, CAST, ":unknown", "crash", "method=unknown"},
                                           {TYPED, CAST, ":unknown", "crash", "message failed"},
                                           {PLAIN, CAST, ":crash", "crash", "list crash in the module's on_purpose"},
@@ -248,8 +248,8 @@ TEST(a_refused_request_fails_the_test)
         {PLAIN, CALL, "{:cast, :literal}", "invalid_request", "hazard=invalid_request"},
         {PLAIN, CALL, "{:call, :literal}", "invalid_request", "hazard=invalid_request"},
         {DURABLE, CALL, "{:post, :no_module}", "invalid_request", "hazard=invalid_request"},
-        {DURABLE, CALL, "{:post, :nan}", "invalid_argument", "column=11"},
-        {PLAIN, CALL, "{:cast, :nan}", "invalid_argument", "column=11"},
+        {DURABLE, CALL, "{:post, :negative}", "invalid_argument", "column=11"},
+        {PLAIN, CALL, "{:cast, :negative}", "invalid_argument", "column=11"},
         {PLAIN, CALL, "{:post, :correct}", "not_durable", "hazard=not_durable"},
         {DURABLE, CALL, "{:post, \"\"}", "ignored_error", "function=mesh_post"},
         {PLAIN, CALL, "{:call, :module}", "ignored_error", "function=mesh_call"},

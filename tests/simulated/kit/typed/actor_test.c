@@ -1,5 +1,4 @@
 /* Typed actors in C: messages, results, refusals, the copying of states, and the mistakes that are found. */
-#include <math.h>
 #include <pthread.h>
 #include <unistd.h>
 
@@ -108,6 +107,8 @@ int cart_name(struct cart *c, const char *name, mesh_term note)
 int cart_read(const struct cart *c, struct cart *all)
 {
     *all = *c;
+    if (c->total == 5) /* no term can hold this item */
+        mesh_push(&all->items, (struct item){.rest = mesh_constant("1")});
     return MESH_OK;
 }
 
@@ -127,7 +128,7 @@ int cart_count(struct cart *c, int64_t more, int64_t *total)
 int cart_divide(struct cart *c, float a, double b, double *quotient)
 {
     (void)c;
-    *quotient = b > 0 ? (double)a / b : (double)NAN;
+    *quotient = (double)a / b;
     return MESH_OK;
 }
 
@@ -217,7 +218,7 @@ int cart_err(struct cart *c, mesh_process *self, const char *how, int *result)
     else if (strcmp(how, "reminder") == 0)
         mesh_remind_everyf(self, "never", 0, mesh_message(cart_count, 1));
     else if (strcmp(how, "row") == 0)
-        mesh_table_putf(self, "t", mesh_str("k"), "~f", (double)NAN);
+        mesh_table_putf(self, "t", mesh_str("k"), "~u", -1);
     else if (strcmp(how, "broadcast") == 0)
         mesh_broadcastf(self, "", "%{}");
     else if (strcmp(how, "roll back") == 0)
@@ -361,7 +362,6 @@ TEST(a_caller_gets_results_and_refusals)
     assert_int_equal(mesh_invoke(node, &meter, NULL, meter_add, 1, -1, &sum), MESH_EINVAL);
     assert_int_equal(mesh_invoke(node, &meter, NULL, meter_low, 256, NULL), MESH_EINVAL);
     assert_int_equal(mesh_castf(node, &meter, mesh_message(meter_add, INT64_MAX, 0)), MESH_EINVAL);
-    assert_int_equal(mesh_invoke(node, &ada, NULL, cart_divide, NAN, 1, NULL), MESH_EINVAL);
     assert_int_equal(mesh_invoke(node, NULL, &reply, meter_reset), MESH_EINVAL);
     assert_int_equal(mesh_invoke(node, &ada, NULL, cart_peek, false, NULL), MESH_EREFUSED);
     assert_int_equal(mesh_invoke(node, &ada, NULL, cart_peek, true, NULL), MESH_OK);
@@ -490,8 +490,8 @@ TEST(a_method_that_would_lose_data_fails)
     assert_crash("row", ":MESH_EINVAL");
     assert_crash("broadcast", ":MESH_EBADNAME");
     assert_cart("{:err, \"checked post\"}", "{:error, :no_id}");
-    assert_cart("{:divide, 1, 0}", "MESH_ECRASHED");
-    assert_logged("WARN message failed*bad_result*NaN*");
+    assert_cart(":read", "MESH_ECRASHED");
+    assert_logged("WARN message failed*bad_result*not a map*");
 }
 
 /* Short ones have a shortcut on both sides, unless the node checks its handlers. */

@@ -332,8 +332,6 @@ TEST(invalid_members_are_not_written)
     assert_unwritable((struct sample){.byte_count = -1}, "field bytes: the count is -1, and the capacity 4");
     assert_unwritable((struct sample){.names = {{'a', 'b', 'c', 'd'}}, .name_count = 1},
                       "field names[0]: the string has no NUL in its 4 bytes");
-    assert_unwritable((struct sample){.real = NAN}, "field real: the number is NaN or infinite");
-    assert_unwritable((struct sample){.single = INFINITY}, "field single: the number is NaN or infinite");
     assert_unwritable((struct sample){.color = (enum color)2}, "field color: the enum value 2 has no name");
     assert_unwritable((struct sample){.color = (enum color)4}, "field color: the enum value 4 has no name");
     assert_unwritable((struct sample){.extra.rest = mesh_constant("1")},

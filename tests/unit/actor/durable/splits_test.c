@@ -1,8 +1,6 @@
 /* Where a durable step ends: only its handler's own code may split it, and an unfinished start is never saved. */
 #include "support/check.h"
 
-#include <math.h>
-
 #include <mesh.h>
 #include <mesh_test.h>
 
@@ -14,7 +12,7 @@ static const mesh_request other_office = {.capability = "c", .module = "Office",
 
 struct counter {
     int64_t count;
-    double ratio;
+    char code[8];
 };
 
 static struct {
@@ -68,7 +66,7 @@ static int run_script(mesh_process *self, struct counter *counter, mesh_bytes sc
         if (operation == '+')
             counter->count++;
         else if (operation == 'n')
-            counter->ratio = NAN;
+            memset(counter->code, 'x', sizeof counter->code);
         else if (operation == 't')
             assert_int_equal(mesh_spawn(t.node, reply_later, NULL, &t.task), MESH_OK);
         else if (operation == 'c')
@@ -132,7 +130,7 @@ static int office_cast(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static const mesh_field counter_fields[] = {MESH_FIELD(struct counter, count), MESH_FIELD(struct counter, ratio), {0}};
+static const mesh_field counter_fields[] = {MESH_FIELD(struct counter, count), MESH_FIELD(struct counter, code), {0}};
 static const mesh_module counter_module = {.size = sizeof(mesh_module),
                                            .name = "Counter",
                                            .fields = counter_fields,

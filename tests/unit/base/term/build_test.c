@@ -122,8 +122,6 @@ TEST(invalid_arguments_are_rejected_with_their_column)
         assert_refuses(6, "{~i, ~b}", 1, 2);
         assert_refuses(2, "{~u}", -1);
         assert_refuses(1, "~f", 1);
-        assert_refuses(1, "~f", (double)NAN);
-        assert_refuses(1, "~f", HUGE_VAL);
         assert_refuses(1, "~s", mesh_str("x"));
         assert_refuses(1, "~b", "x");
         assert_refuses(1, "~a", 1);

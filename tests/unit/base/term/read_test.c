@@ -132,8 +132,6 @@ TEST(the_writer_rejects_invalid_values)
     name[256] = '\0';
     mesh_pid pid = {1, 1, "\xFF"};
     mesh_ref ref = {1, 6, {1}, "n"};
-    assert_int_equal(mesh_put_float(&b, (double)NAN), MESH_EINVAL);
-    assert_int_equal(mesh_put_float(&b, -HUGE_VAL), MESH_EINVAL);
     assert_int_equal(mesh_put_atom(&b, mesh_str(name)), MESH_EINVAL);
     assert_int_equal(mesh_put_atom(&b, mesh_str("\xC0\x80")), MESH_EINVAL);
     assert_int_equal(mesh_put_bits(&b, mesh_str("x"), 0), MESH_EINVAL);
@@ -228,4 +226,26 @@ TEST(equality_does_not_depend_on_the_encoding)
                                  TERM(116, 0, 0, 0, 2, 97, 1, 106, 97, 2, 97, 4)));
     assert_false(mesh_term_equal(TERM(97, 1), (mesh_term){NULL, 0, NULL}));
     assert_true(mesh_term_equal((mesh_term){NULL, 0, NULL}, (mesh_term){NULL, 0, NULL}));
+}
+
+TEST(a_double_that_is_not_finite_is_an_atom)
+{
+    const double values[] = {HUGE_VAL, -HUGE_VAL, (double)NAN};
+    const char *const atoms[] = {":infinity", ":neg_infinity", ":nan"};
+    for (size_t i = 0; i < 3; i++) {
+        mesh_buf put, built;
+        double read = 0, matched = 0;
+        mesh_buf_init(&put);
+        mesh_buf_init(&built);
+        assert_int_equal(mesh_put_float(&put, values[i]), MESH_OK);
+        assert_int_equal(mesh_build(&built, "~f", values[i]), MESH_OK);
+        assert_string_equal(mesh_inspect_text(mesh_buf_term(&put), (char[16]){0}, 16), atoms[i]);
+        assert_true(mesh_term_equal(mesh_buf_term(&put), mesh_buf_term(&built)));
+        mesh_reader r = mesh_reader_of(mesh_buf_term(&put));
+        assert_int_equal(mesh_read_float(&r, &read), MESH_OK);
+        assert_int_equal(mesh_match(mesh_buf_term(&put), "~f", &matched), MESH_OK);
+        assert_memory_equal(&read, &values[i], sizeof read);
+        assert_memory_equal(&matched, &values[i], sizeof matched);
+    }
+    assert_int_equal(mesh_match(mesh_constant(":inf"), "~f", &(double){0}), MESH_ENOMATCH);
 }

@@ -119,15 +119,27 @@ TEST(terms_are_matched_and_built)
     assert_int_equal(term.len, 0);
 }
 
+TEST(a_number_that_is_not_finite_is_written_as_a_string_and_not_read)
+{
+    struct invoice value = {.rate = -HUGE_VAL};
+    LOCAL_BUF(json);
+    assert_int_equal(mesh_to_json(&json, mesh_struct(invoice_fields, &value), MESH_JSON_OMIT_NULL, NULL), MESH_OK);
+    assert_non_null(memmem(json.data, json.len, "\"rate\":\"neg_infinity\"", 21));
+    assert_int_equal(mesh_from_json(mesh_buf_bytes(&json), mesh_struct(invoice_fields, &value), NULL), MESH_EBADJSON);
+    assert_int_equal(
+        mesh_payload_read(mesh_constant("%{\"rate\" => \"nan\"}"), mesh_struct(invoice_fields, &value), NULL),
+        MESH_ENOMATCH);
+}
+
 TEST(bad_arguments_are_refused)
 {
     static const struct line fixed = {"tea", 1};
-    struct invoice value = {.rate = NAN};
+    struct invoice value = {.line_count = 3};
     mesh_reason why;
     LOCAL_BUF(json);
     assert_int_equal(mesh_jsonf(&json, "1"), MESH_OK);
     assert_int_equal(mesh_to_json(&json, mesh_struct(invoice_fields, &value), 0, &why), MESH_EINVAL);
-    assert_non_null(strstr(why.text, "rate"));
+    assert_non_null(strstr(why.text, "lines"));
     assert_int_equal(json.len, 0);
     assert_int_equal(mesh_to_json(&json, mesh_struct(line_fields, &fixed), 2, NULL), MESH_EINVAL);
     assert_int_equal(mesh_to_json(NULL, mesh_struct(line_fields, &fixed), 0, NULL), MESH_EINVAL);

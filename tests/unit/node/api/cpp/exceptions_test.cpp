@@ -37,7 +37,7 @@ struct thrower {
         case 6:
             throw std::runtime_error(std::string(100000, 'x'));
         default:
-            return std::numeric_limits<double>::infinity(); // no term
+            return mesh::atom("\xff"); // no term
         }
     }
 };

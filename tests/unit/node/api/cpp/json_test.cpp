@@ -148,7 +148,8 @@ void values_are_written()
     CHECK_TEXT(to_json(mesh::value(vector{1, 2})), "[1,2]");
     CHECK_TEXT(to_json(vector<optional<delta>>{delta{"a", {}}, {}}, mesh::json_nulls::omit),
                R"([{"content":"a"},null])");
-    CHECK(error_of([] { to_json(std::nan("")); }) == MESH_EINVAL);
+    CHECK_TEXT(to_json(vector{std::nan(""), HUGE_VAL, -HUGE_VAL}), R"(["nan","infinity","neg_infinity"])");
+    CHECK_TEXT(to_json(std::chrono::duration<double>(HUGE_VAL)), R"("infinity")");
     tree deep;
     tree *last = &deep;
     for (int i = 0; i < MESH_JSON_MAX_DEPTH / 2; i++)

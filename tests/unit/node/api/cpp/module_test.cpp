@@ -165,7 +165,7 @@ void failed_calls(mesh::node_ref node)
     // Without exceptions.
     const mesh::answer none = node.try_call({"bank", "Nothing", "x"}, 1);
     CHECK(!none && none.code() == MESH_ENOMODULE);
-    CHECK(node.try_call(apples, std::numeric_limits<double>::infinity()).number() == MESH_EINVAL);
+    CHECK(node.try_call(apples, mesh::atom("\xff")).number() == MESH_EINVAL);
     CHECK(node.try_cast({"none", "Account", "x"}, 1) == MESH_ENOCAPABILITY);
     CHECK(mesh::answer().number() == MESH_EINVAL);
     // With them.
@@ -229,7 +229,7 @@ class gate
             CHECK(!from && from.try_reply(1) == MESH_EREPLIED);
         }
         if (message == mesh::value("bad"_atom).view()) {
-            CHECK(from.try_reply(std::numeric_limits<double>::quiet_NaN()) == MESH_EINVAL && from);
+            CHECK(from.try_reply(mesh::atom("\xff")) == MESH_EINVAL && from);
             const std::uint8_t broken[] = {104, 9};
             CHECK(from.try_reply(mesh_term{broken, sizeof broken, nullptr}) == MESH_EBADTERM && from);
             from.reply("good"_atom);

@@ -106,7 +106,6 @@ void marked_values_are_valid()
 void values_without_a_term_fail()
 {
     mesh::value encoded;
-    CHECK(encoded.assign(std::vector<double>{1, std::numeric_limits<double>::quiet_NaN()}) == MESH_EINVAL);
     CHECK(encoded.assign(std::vector<mesh::kept_atom>{{"\xff"}}) == MESH_EINVAL);
     CHECK(encoded.assign(std::map<size, int>{{static_cast<size>(7), 1}}) == MESH_EINVAL);
 }

@@ -158,9 +158,16 @@ void mismatches()
     mismatch<mesh::nil_type>("[]");
     mismatch<mesh::pid>("1");
 
+    // Numbers that are not finite.
+    const mesh::value beyond(std::tuple(HUGE_VAL, -HUGE_VALF, std::nanf("")));
+    const auto [high, low, none] = beyond.view().as<std::tuple<float, double, float>>();
+    CHECK(beyond.view().inspect() == "{:infinity, :neg_infinity, :nan}");
+    CHECK(std::isinf(high) && high > 0 && std::isinf(low) && low < 0 && std::isnan(none));
+    CHECK(error_of([] { mesh::encode_key(std::pair(1, std::chrono::duration<float>(HUGE_VALF))); }) == MESH_EINVAL);
+
     // What no term can have.
     mesh::value value;
-    CHECK(value.assign(std::nan("")) == MESH_EINVAL && value.len == 0);
+    CHECK(value.assign(mesh::atom("\xff")) == MESH_EINVAL && value.len == 0);
     CHECK(error_of([] { mesh::value(mesh::atom(std::string_view("\xff", 1))); }) == MESH_EINVAL);
 
     // Bytes that are no term, or more than one, however long they claim to be.
