@@ -22,6 +22,13 @@
  * elements. A string begins as "", and NULL becomes that too. A pointer into the state lasts only until the handler
  * returns. One to a local variable, or to an array in a parameter, fails the message with the member's name.
  *
+ * The same holds for a MESH_UNSAVED member of these types, or of a struct with MESH_FIELDS. But Mesh leaves it alone
+ * while it is NULL, or points to static memory or to memory from malloc.
+ *
+ * What a handler or task receives or builds lasts until it returns, and so does what its awaited tasks have received or
+ * built. A task frees it earlier with mesh_release_all, mesh_result_release or mesh_struct_free. If a task is detached,
+ * or a plain thread awaits it, a struct outside its stack keeps its lists and matches until mesh_struct_free.
+ *
  * mesh.h does not include this header. In C++ it is empty, and mesh.hpp has the macros of the same names. */
 #ifndef MESH_ACTOR_H
 #define MESH_ACTOR_H
@@ -64,20 +71,23 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
         return MESH_CLEAR_PADDING_((struct tag *)mesh_object_);                                                        \
     }                                                                                                                  \
     static const mesh_field tag##_fields[] MESH_UNUSED_ = {MESH_MAP_(MESH_MEMBER_, tag, __VA_ARGS__)                   \
-        {.name = #tag, .owner_size = sizeof(struct tag), .convert = tag##_clear_padding_}}
+        {.name = #tag, .owner_size = sizeof(struct tag), .convert = tag##_clear_padding_}};                               \
+    MESH_FILL_SLOT_(tag, __COUNTER__)
 
 /* MESH_LIST(tag, type) defines struct tag, a growable array that is empty when zeroed, and tag_fields. The type is one
  * that MESH_FIELDS takes, but no array. Its term is a list. To remove elements, lower the count. */
 #define MESH_LIST(tag, T)                                                                                              \
     MESH_BY_TYPE_(T, MESH_STRUCT_TYPE_, MESH_PLAIN_TYPE_, MESH_PLAIN_TYPE_, MESH_PLAIN_TYPE_)(T, tag, _element_)       \
-    struct tag { tag##_element_ *items; size_t count; const void *header_; };                                          \
+    struct tag { tag##_element_ *items; size_t count; const void *header_; size_t pushes_; };                          \
     static const mesh_field tag##_fields[] MESH_UNUSED_ = {                                                            \
         {MESH_ROW_(struct tag, items, tag##_element_), .count_kind = MESH_FIELD_LIST_,                                 \
          MESH_KIND_OF_(T, tag##_element_)},                                                                            \
-        {.name = #tag}}
+        {.name = #tag}};                                                                                               \
+    MESH_FILL_SLOT_(tag, __COUNTER__)
 
-/* void mesh_push(struct tag *list, type element) appends an element, which may move the others. The memory lasts until
- * the calling handler returns. In a task or a plain thread, the list owns it until mesh_struct_free. */
+/* void mesh_push(struct tag *list, type element) appends an element, which may move the others. Copies of the list
+ * keep their elements. The memory lasts until the calling handler or task returns. On a plain thread, the list owns it
+ * until mesh_struct_free, and an emptied list reuses it. */
 #define mesh_push(list, ...)                                                                                           \
     __extension__({                                                                                                    \
         __auto_type mesh_items_ = &(list)->items;                                                                      \
@@ -120,7 +130,7 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
 #define MESH_ACTOR(tag, ...)                                                                                           \
     typedef int (*tag##_init_or_restore_)(mesh_process *, struct tag *, mesh_term);                                    \
     struct tag##_settings_ { char none_; tag##_init_or_restore_ init, restore;                                         \
-        MESH_APPLY_(MESH_SETTINGS_, (MESH_SLOT_)) };                                                                   \
+        MESH_APPLY_(MESH_SETTINGS_, (MESH_SETTING_)) };                                                                \
     MESH_STRICT_ _Pragma("GCC diagnostic ignored \"-Woverride-init\"") static const struct tag##_settings_             \
         tag##_settings_ = {.durable = MESH_DURABLE_UNSET_, .none_ = 0, __VA_ARGS__}; MESH_LAX_                         \
     static int tag##_init_(mesh_process *p, void *s, mesh_term t) { return tag##_settings_.init(p, s, t); }            \
@@ -142,7 +152,8 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  * Calls a method, such as counter_add, like mesh_call. The request may omit its module. Put parentheses around a
  * compound literal in `to`.
  * out: may be NULL, and is absent if the result is void. Its strings and lists last until the calling handler returns.
- * Elsewhere they last until `reply` is released; if that is NULL, until the task returns. A plain thread needs a reply.
+ * So they do in a task, which keeps only the latest 4 MiB of those whose reply it has released. A plain thread needs a
+ * reply, and they last until that is released.
  * reply: may be NULL. Otherwise it is set as by mesh_call, and after MESH_EREFUSED its value is the reason.
  * The callee may also be a GenServer or a plain module: see docs/reference/types.md#replies.
  * Errors: those of mesh_call; MESH_EREFUSED; MESH_ENOMATCH (the reply has another type); MESH_EINVAL (also if an
@@ -260,6 +271,37 @@ enum { MESH_READY_ };
 #define MESH_TABLE_OF_(T) MESH_TABLE_AFTER_(MESH_IS_##T)
 #define MESH_TABLE_AFTER_(...) MESH_TABLE_NAMED_(__VA_ARGS__)
 #define MESH_TABLE_NAMED_(a, b, other) other##_fields
+
+/* (MESH_UNSAVED, name) does not name a type, and C cannot go from a type to its table. So each MESH_FIELDS and MESH_LIST
+ * fills the *slot* that __COUNTER__ selects, and MESH_UNSAVED compares its member's type with those of the first 200.
+ * Filling a slot completes its struct, defines its pointer, and gives its array a length, by which it counts as filled.
+ * That array exists only as a declaration. */
+#define MESH_FILL_SLOT_(tag, n) MESH_FILL_SLOT_AT_(tag, n)
+#define MESH_FILL_SLOT_AT_(tag, n)                                                                                     \
+    struct mesh_slot_##n##_ { struct tag *type; };                                                                     \
+    _Pragma("GCC diagnostic push") _Pragma("GCC diagnostic ignored \"-Wredundant-decls\"")                             \
+    extern char mesh_slot_mark_##n##_[2] MESH_UNUSED_; _Pragma("GCC diagnostic pop")                                   \
+    static const mesh_field *const mesh_slot_table_##n##_ MESH_UNUSED_ = tag##_fields
+#define MESH_SLOTS_10_(f, x, n)                                                                                        \
+    f(x, n##0) f(x, n##1) f(x, n##2) f(x, n##3) f(x, n##4) f(x, n##5) f(x, n##6) f(x, n##7) f(x, n##8) f(x, n##9)
+#define MESH_SLOTS_5_(f, x, a, b, c, d, e) MESH_SLOTS_10_(f, x, a) MESH_SLOTS_10_(f, x, b) MESH_SLOTS_10_(f, x, c)     \
+    MESH_SLOTS_10_(f, x, d) MESH_SLOTS_10_(f, x, e)
+#define MESH_SLOTS_(f, x) MESH_SLOTS_5_(f, x,, 1, 2, 3, 4) MESH_SLOTS_5_(f, x, 5, 6, 7, 8, 9)                          \
+    MESH_SLOTS_5_(f, x, 10, 11, 12, 13, 14) MESH_SLOTS_5_(f, x, 15, 16, 17, 18, 19)
+#define MESH_EMPTY_SLOT_(unused, n) struct mesh_slot_##n##_; extern char mesh_slot_mark_##n##_[];                      \
+    static const mesh_field *const mesh_slot_table_##n##_ MESH_UNUSED_;
+struct mesh_no_slot_ { struct mesh_no_slot_ *type; };
+MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
+
+#define MESH_SLOT_TYPE_(n) __typeof__(*_Generic(&mesh_slot_mark_##n##_, char (*)[1]: (struct mesh_no_slot_ *)0,        \
+    default: (struct mesh_slot_##n##_ *)0)->type)
+#define MESH_FITS_SLOT_(T, n) _Generic((T *)0, MESH_SLOT_TYPE_(n) *: 1, MESH_SLOT_TYPE_(n) (*)[]: 1, default: 0)
+#define MESH_SLOT_OR_(T, n) MESH_FITS_SLOT_(T, n) |
+#define MESH_SLOT_ELSE_(T, n) MESH_FITS_SLOT_(T, n) ? &mesh_slot_table_##n##_ :
+#undef MESH_HAS_SLOT_
+#undef MESH_SLOT_OF_
+#define MESH_HAS_SLOT_(type) (MESH_SLOTS_(MESH_SLOT_OR_, type) 0)
+#define MESH_SLOT_OF_(type) (MESH_SLOTS_(MESH_SLOT_ELSE_, type) NULL)
 
 /* The checks of one argument of MESH_FIELDS. They define its type and its code (mesh/fields.h). */
 #define MESH_MEMBER_CHECK_(tag, m) MESH_BY_FORM_(m, MESH_LISTED_CHECK_, MESH_NOTHING_, MESH_NAMED_CHECK_)(tag, m)
@@ -413,7 +455,7 @@ enum { MESH_READY_ };
     f(handle_call) f(handle_cast) f(handle_info) f(terminate) f(conflict) f(idle_timeout_ms) f(max_mailbox) f(durable) \
     f(awake) f(key_ms) f(post_attempts) f(post_retry_ms) f(reminder_attempts) f(reminder_retry_ms) f(short_lived)      \
     f(presence) f(on_purpose)
-#define MESH_SLOT_(m) __typeof__(MESH_OF_(mesh_module, m)) m;
+#define MESH_SETTING_(m) __typeof__(MESH_OF_(mesh_module, m)) m;
 #define MESH_COPY_(m) .m = mesh_given_->m,
 
 // clang-format on

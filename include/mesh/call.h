@@ -54,7 +54,7 @@ typedef struct mesh_result {
 /* Calls a process, starting it if necessary, and waits for its reply. In a plain thread this blocks. In a handler or
  * task it suspends only that handler or task.
  * result: always set, unless it is NULL (MESH_EINVAL). A plain thread must pass it to mesh_result_release. The results
- * of a handler or task are released when it returns, but a long loop should release them itself.
+ * of a handler or task are released when it returns, or its awaiter does, but a long loop should release them itself.
  *
  * Errors after which the call had no effect, so that a retry is safe: MESH_EINVAL (a NULL argument), MESH_EBADNAME,
  * MESH_EBADID, MESH_EBADTERM and MESH_ETOOBIG (result locates the fault), MESH_ENOMODULE, MESH_ENOCAPABILITY,

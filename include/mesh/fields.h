@@ -26,9 +26,8 @@
  *     an array with a count     a list. Elements from the count on are ignored, and own nothing
  *     a MESH_LIST               a list
  *
- * What a handler reads into a const char *, mesh_bytes or MESH_LIST lasts until it returns, and a module's `fields`
- * then copy what is in the state (mesh/actor.h). Outside a handler, and in a state without `fields`, the struct owns it
- * until the next read or mesh_struct_free.
+ * What a handler or task reads into a const char *, mesh_bytes or MESH_LIST lasts until it returns (mesh/actor.h). On a
+ * plain thread, and in a state without `fields`, the struct owns it until the next read or mesh_struct_free.
  *
  * A read replaces all listed members. A missing field gets its default, which is zero unless the table has a
  * MESH_DEFAULT. An unknown field is kept and written back at the top of a module's state, and in a struct with a
@@ -36,8 +35,7 @@
  * range, and a string or list that is too long. Only the key __struct__, which Elixir adds to its structs, is ignored.
  * A number is rounded to fit a float or double, except in a state or a row (docs/reference/types.md#rounding).
  *
- * A read allocates up to 1 GiB for the members that are assigned. That memory lasts until the calling handler or task
- * returns, and elsewhere until mesh_struct_free.
+ * A read allocates up to 1 GiB for the members that are assigned.
  *
  * Define tables at file scope, and end each with {0}. The macros are for C. The functions are thread-safe. */
 #ifndef MESH_FIELDS_H
@@ -74,7 +72,7 @@ enum mesh_field_kind {
     MESH_FIELD_UNSAVED_,
     MESH_FIELD_TEXT_, /* a const char *. This kind and the next two are copied */
     MESH_FIELD_BYTES_,
-    MESH_FIELD_VIEW_, /* a mesh_term. Also the count_kind of a MESH_REST that is copied */
+    MESH_FIELD_VIEW_, /* a mesh_term. Also the count_kind of a MESH_REST or MESH_UNSAVED that is copied */
     MESH_FIELD_CLIENT_,
     MESH_FIELD_REQUESTER_,
     MESH_FIELD_LIST_, /* only a count_kind: the row is the only one of a MESH_LIST */
@@ -95,7 +93,7 @@ typedef struct mesh_field {
     uint32_t offset;
     uint32_t size;                   /* of the member, or of an array's element */
     uint32_t capacity, count_offset; /* of an array */
-    uint32_t name_count;             /* of an enum */
+    uint32_t name_count;             /* of an enum; in a MESH_UNSAVED, the code of its type */
     const void *details;             /* a struct's table, an enum's names, or a default value */
     mesh_convert_fn convert;
     const char *owner_name;      /* of the struct that has the member; NULL if the row names none */
@@ -119,7 +117,8 @@ MESH_API int mesh_struct_read(mesh_term term, mesh_arg value, mesh_reason *why);
  * as 3.0 for an integer, and a string of digits for one of 64 bits (docs/reference/arguments.md). */
 MESH_API int mesh_payload_read(mesh_term payload, mesh_arg value, mesh_reason *why);
 
-/* Frees the strings and terms that a struct owns, and zeroes its listed members.
+/* Frees the strings and terms that a struct owns, and zeroes its listed members. Its copies share some of that
+ * memory, so call it after their last use.
  * value: from mesh_struct; ignored if the table does not fit the struct, or the struct is const. */
 MESH_API void mesh_struct_free(mesh_arg value);
 
@@ -163,9 +162,10 @@ MESH_API void mesh_struct_free(mesh_arg value);
     {MESH_ROW_(T, member, MESH_OF_(T, member)), .kind = _Generic(&MESH_OF_(T, member), mesh_term *: MESH_FIELD_REST_)}
 
 /* A member of any type that is left out on purpose, such as a cache or a timer. In a state, it is zero after each
- * restore. A node that checks its handlers reports a member without a row. One that fits into the struct's padding is
+ * restore, and its strings and lists are copied unless the program has allocated them (mesh/actor.h). A node that checks its handlers reports a member without a row. One that fits into the struct's padding is
  * found only with MESH_FIELDS and gcc. */
-#define MESH_UNSAVED(T, member) {MESH_ROW_(T, member, __typeof__(MESH_OF_(T, member))), .kind = MESH_FIELD_UNSAVED_}
+#define MESH_UNSAVED(T, member)                                                                                        \
+    {MESH_ROW_(T, member, __typeof__(MESH_OF_(T, member))), MESH_UNSAVED_AS_(__typeof__(MESH_OF_(T, member)))}
 
 /* The value of a listed member whose field is missing; in a module's state, also its value before init. member may be
  * a path such as place.floor, but not an array or a mesh_term. A string is copied. */
@@ -247,6 +247,16 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
     MESH_CODED_ROW_(T, member, offsetof(T, member), type, MESH_OWNED_CODE_(type)),                                     \
     .count_kind = MESH_REQUIRE_(MESH_OWNED_CODE_(type), "MESH_FIELD cannot take the type of " #member)
 #define MESH_OWNED_CODE_(type) MESH_CODE_(type, char **: MESH_FIELD_STRING_, mesh_term *: MESH_FIELD_TERM_,)
+
+/* What is known of an unsaved member's type. mesh/actor.h redefines the last two macros, to find a struct's table. */
+#define MESH_UNSAVED_AS_(type)                                                                                         \
+    .kind = MESH_FIELD_UNSAVED_, .name_count = MESH_COPIED_CODE_(type), .details = MESH_SLOT_OF_(type),                \
+    .count_kind = MESH_COPIED_CODE_(type) != 0 || MESH_HAS_SLOT_(type) ? MESH_FIELD_VIEW_ : 0
+#define MESH_COPIED_CODE_(type)                                                                                        \
+    _Generic((type *)0, MESH_CODES_(const char *, MESH_FIELD_TEXT_) MESH_CODES_(mesh_bytes, MESH_FIELD_BYTES_)         \
+        MESH_CODES_(mesh_term, MESH_FIELD_VIEW_) default: 0)
+#define MESH_HAS_SLOT_(type) 0
+#define MESH_SLOT_OF_(type) NULL
 
 #define MESH_NAMES_(value, names)                                                                                      \
     .kind = MESH_FIELD_ENUM_ + 0 * MESH_INTEGER_KIND_(value),                                                          \

@@ -213,6 +213,8 @@ MESH_API int mesh_spawn_service(mesh_node *node, mesh_task_fn fn, void *arg, mes
     __attribute__((warn_unused_result));
 
 /* Waits for a task to return, then frees it. Blocks a plain thread; suspends a handler or task.
+ * The results, strings and lists that the task has received or built then last until the calling handler or task
+ * returns. On a plain thread they last until its next mesh_spawn, but results at most until the node stops.
  * timeout_ms: 0 or MESH_NEVER waits without limit.
  * value: may be NULL; receives the task function's return value.
  * Errors, after which the task continues and must be awaited again: MESH_EINVAL (task is NULL), MESH_ETIMEOUT,
@@ -222,6 +224,11 @@ MESH_API int mesh_await(mesh_task *task, uint32_t timeout_ms, int *value);
 
 /* Gives up the handle of a task, which continues and is freed when it returns. Does not wait. Ignores NULL. */
 MESH_API void mesh_detach(mesh_task *task);
+
+/* Frees all results, strings and lists that the calling task has received or built, as if it had returned. A task that
+ * runs for ever calls this after each round. On a plain thread, it frees those of the tasks that the thread has
+ * awaited. Errors: MESH_ECONTEXT (called from a handler, a completion callback or a function of mesh_blocking). */
+MESH_API int mesh_release_all(void);
 
 /* Runs fn(arg) on a helper thread, where it may make blocking system calls, and waits for it to return. The calling
  * handler is suspended meanwhile: its process handles no other message, but other processes are not delayed. In a plain

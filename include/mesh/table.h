@@ -153,6 +153,7 @@ MESH_API int mesh_table_scan(mesh_process *self, const char *table, const mesh_r
 /* Returns the next row of a scan, as the table is now: the handler may change the table meanwhile, and the scan sees
  * the changes that are ahead of it. Rows are loaded a page at a time, so a scan of any length needs little memory.
  * row: views that are valid until the next call with this cursor, or the end of the handler, even if the row changes.
+ * In a typed C actor, the first 8 MiB of rows last until the handler returns.
  * Errors: MESH_ENOROW (the scan is at its end, or closed), MESH_ECONTEXT (the cursor is invalid, or from another step
  * or process), MESH_ESYSTEM and MESH_ENOTSAVED (the step is void). */
 MESH_API int mesh_table_next(mesh_process *self, const mesh_cursor *cursor, mesh_row *row);

@@ -269,8 +269,11 @@ static const struct state_ops durable_ops = {
     .release_gate = gate_release,
 };
 
-static const struct fields_host durable_fields_host = {
-    .is_in_row = tables_is_in_row, .warn = typed_state_warn, .memory = scratch_memory_for};
+static const struct fields_host durable_fields_host = {.is_in_row = tables_is_in_row,
+                                                       .warn = typed_state_warn,
+                                                       .memory = scratch_memory_for,
+                                                       .place = scratch_place_of,
+                                                       .is_temporary = pointers_is_temporary};
 
 void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store)
 {

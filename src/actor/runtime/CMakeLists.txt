@@ -73,6 +73,7 @@ mesh_sources(
     metrics/tracing.c
     scheduler/trim.c
     typed/defaults.c
+    typed/leftovers.c
     typed/methods.c
     typed/pointers.c
     typed/scratch.c

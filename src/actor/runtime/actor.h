@@ -44,6 +44,7 @@ struct module {
     bool is_plain;    /* a typed method may take the fast path: no state values need copying, and guard_states is off */
     int durable_setting; /* may be MESH_DURABLE_UNSET_, whereas the three definitions above say true or false */
     _Atomic(mesh_term *) defaults; /* owned: the snapshot of a new state, once it is needed (typed/defaults.h) */
+    bool watches_pointers; /* callbacks need pointers_is_temporary: for unsaved strings or lists, or for guard_states */
     /* Set by crash_limit_repeats to skip a callback that keeps crashing. Relaxed: a stale read costs one more crash. */
     atomic_bool skips_snapshot, skips_terminate;
     atomic_bool has_checked_members;  /* the state was checked for unlisted members (hazards/unlisted.c). Relaxed */

@@ -1,5 +1,6 @@
 /* Initialization, start and stop of a node's actor runtime: see runtime.h. */
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/typed/leftovers.h"
 #include "base/util/hot_path.h"
 
 #include <assert.h>
@@ -374,6 +375,7 @@ void runtime_fini(struct runtime *rt)
 {
     if (!atomic_load_explicit(&rt->ending, memory_order_relaxed))
         runtime_end_threads(rt);
+    leftovers_forget_runtime(rt);
     for (uint32_t i = 0; rt->workers != NULL && i < rt->worker_count; i++) {
         if (rt->workers[i].ready_to_fini)
             timers_drop_all(&rt->workers[i]);

@@ -44,6 +44,14 @@ bool arena_contains(const struct arena *arena, const void *address)
     return arena != NULL;
 }
 
+size_t arena_measure(const struct arena *arena)
+{
+    size_t size = 0;
+    for (; arena != NULL; arena = arena->next)
+        size += sizeof *arena + arena->size;
+    return size;
+}
+
 void arena_join(struct arena **arena, struct arena *other)
 {
     struct arena **end = &other;

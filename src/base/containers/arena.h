@@ -20,6 +20,9 @@ void *arena_must_allocate(struct arena **arena, size_t size);
 /* Whether an address lies in memory that was allocated from the arena. */
 bool arena_contains(const struct arena *arena, const void *address);
 
+/* Returns the size of the arena's chunks in bytes. */
+size_t arena_measure(const struct arena *arena);
+
 /* Moves all memory of the arena `other` into *arena, which frees it from then on. */
 void arena_join(struct arena **arena, struct arena *other);
 

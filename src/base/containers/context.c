@@ -103,3 +103,12 @@ void context_trim(struct context *ctx, const struct stack_pool *pool)
         stack_trim(pool, ctx->stack);
     ctx->peer = NULL;
 }
+
+__attribute__((weak)) void *__asan_get_current_fake_stack(void);
+__attribute__((weak)) void *__asan_addr_is_in_fake_stack(void *fake_stack, void *address, void **begin, void **end);
+
+bool context_is_on_fake_stack(const void *address)
+{
+    return __asan_get_current_fake_stack != NULL && __asan_addr_is_in_fake_stack != NULL &&
+           __asan_addr_is_in_fake_stack(__asan_get_current_fake_stack(), (void *)address, NULL, NULL) != NULL;
+}

@@ -50,6 +50,9 @@ __attribute__((weak)) void __sanitizer_start_switch_fiber(void **fake_stack, con
 __attribute__((weak)) void __sanitizer_finish_switch_fiber(void *fake_stack, const void **low, size_t *size);
 #endif
 
+/* Whether an address is that of a local variable which ASan has moved off the running stack. */
+bool context_is_on_fake_stack(const void *address);
+
 /* Whether stack switches must be announced to ASan. The value does not change once a context exists. */
 #if defined(CONTEXT_ASAN)
 #define CONTEXT_CHECKED true

@@ -59,15 +59,17 @@ int mesh_refusef_args(struct mesh_pattern *site, int status, const char *pattern
 
 /* ---- Calls ---- */
 
-/* Makes the memory behind a result last as long as the handler or, in a task or a plain thread, as long as the reply
- * that the caller keeps. Consumes the arena that the result was read into. */
+/* Makes the memory behind a result last as long as the handler. Elsewhere it ends with the reply if the caller keeps
+ * one, so that a loop can free it. Consumes the arena that the result was read into. */
 static int api_actor_keep(const mesh_field *row, void *value, struct arena *memory, mesh_result *kept_reply)
 {
-    const struct coroutine *c = state_pins_caller();
+    struct coroutine *c = (struct coroutine *)state_pins_caller();
     if (kept_reply == NULL || (c != NULL && c->self.actor != NULL)) {
         arena_join(scratch_memory_for(NULL), memory);
         return MESH_OK;
     }
+    if (c != NULL)
+        c->spare_releases = 1;
     const size_t size = fields_measure(row, value);
     uint8_t *room = result_extend(kept_reply, size);
     if (room != NULL)
@@ -187,6 +189,6 @@ int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *repl
                                             method_read_word(row, result->value.data, frame->result) == NULL))
         rc = api_actor_take_reply(frame, result, reply != NULL);
     if (reply == NULL)
-        result_release(&own);
+        result_discard(&own);
     return rc;
 }

@@ -258,6 +258,11 @@ void mesh_detach(mesh_task *task)
         task_drop(task);
 }
 
+int mesh_release_all(void)
+{
+    return scratch_release_all();
+}
+
 int mesh_blocking(mesh_node *node, void (*fn)(void *arg), void *arg)
 {
     return !is_live(node) || fn == NULL ? check_error(node) : task_blocking_as(task_helper_kind(), fn, arg);

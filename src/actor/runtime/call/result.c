@@ -8,10 +8,14 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/runtime/typed/leftovers.h"
 #include "actor/runtime/typed/scratch.h"
 #include "actor/runtime/typed/typed_state.h"
+#include "base/term/fields/memory.h"
 #include "base/util/container_of.h"
 #include "base/util/hot_path.h"
+
+enum { RESULT_SPARED_BYTES = 16 << 10 }; /* a handler keeps one released result that is larger, and then none */
 
 /* ---- Remote processes ---- */
 
@@ -110,6 +114,30 @@ void result_release_tracked(struct worker *w, struct coroutine *c)
     }
 }
 
+struct message *result_take_tracked(struct coroutine *c)
+{
+    struct message *results = c->results;
+    c->results = NULL;
+    for (struct message *m = results; m != NULL; m = m->list_next) {
+        if (m->local) /* the callee, which may still run, is on this worker */
+            m->local = false;
+        if (m->waiter != WAITER_COROUTINE) /* a call to another runtime; mesh_result_release must ignore it too */
+            m->waiter = WAITER_COROUTINE;
+    }
+    return results;
+}
+
+bool result_list_contains(const struct message *results, const void *address)
+{
+    const struct message *m = results;
+    while (m != NULL &&
+           !fields_is_within(m->reply.block != NULL ? (mesh_bytes){m->reply.block->bytes, m->reply.block->len}
+                                                    : payload_bytes(&m->reply),
+                             address))
+        m = m->list_next;
+    return m != NULL;
+}
+
 /* Removes m from c's unreleased results, and returns whether it was there. The search reverses the entries that it
  * passes, so that releasing many results from the oldest on takes linear time. */
 static bool result_untrack(struct coroutine *c, const struct message *m)
@@ -161,12 +189,27 @@ static void result_release_at_home(struct worker *w, struct deferred *p)
     message_unref(w->runtime, w, container_of(p, struct message, arm));
 }
 
+/* A program may still point into a result that it has released, and a long loop releases its results to bound its
+ * memory. To serve both, a handler whose state or result is copied keeps its first results until it returns, and a task
+ * keeps the strings and lists of its latest ones. Returns whether m must stay tracked. */
+static bool result_spare(struct coroutine *c, const struct message *m)
+{
+    if (c->self.actor == NULL) {
+        if (m->reply.block != NULL)
+            leftovers_add_released(scratch_own_leftovers(c), block_hold(m->reply.block));
+        return false;
+    }
+    c->spare_releases = m->reply.len + m->body.len <= RESULT_SPARED_BYTES ? (uint8_t)(c->spare_releases - 1) : 0;
+    pointers_retire(c, payload_bytes(&m->reply));
+    return true;
+}
+
 /* Releases a result. c is NULL outside a handler or task. w is also NULL if the handler ran too long and lost its
  * worker. That handler may hold a lock, so it must not change threads. Instead it sends the message to its worker, the
  * only one that may change the non-atomic reference count. */
-static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, struct message *m)
+static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, struct message *m, bool was_seen)
 {
-    if (c != NULL && m->waiter == WAITER_COROUTINE && pointers_retire(c, payload_bytes(&m->reply)))
+    if (was_seen && c != NULL && c->spare_releases > 0 && m->waiter == WAITER_COROUTINE && result_spare(c, m))
         return;
     const bool is_own = c != NULL && result_untrack(c, m), is_row = m->kind == MESSAGE_INFO;
     if (m->waiter == WAITER_THREAD && m->done_context != NULL) {
@@ -184,7 +227,7 @@ static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, 
 }
 
 /* The fast path applies if the result is the latest one of the running handler or task. */
-ON_PATH void result_release(mesh_result *result)
+static ON_PATH void result_release_as(mesh_result *result, bool was_seen)
 {
     struct message *m = result->held;
     result->held = NULL;
@@ -195,11 +238,23 @@ ON_PATH void result_release(mesh_result *result)
     struct coroutine *c = thread != NULL ? thread->running : NULL;
     struct worker *w =
         c != NULL && (thread_slot_enter_runtime(thread) || thread_slot_enter_slow(thread)) ? thread->worker : NULL;
-    if (__builtin_expect(w != NULL && c->results == m && m->runtime == c->self.runtime && c->scratch == NULL, 1)) {
+    if (__builtin_expect(w != NULL && c->results == m && m->runtime == c->self.runtime &&
+                             (!was_seen || c->spare_releases == 0),
+                         1)) {
         c->results = m->list_next;
         message_unref(m->runtime, w, m);
     } else {
-        result_release_slow(w, c, m);
+        result_release_slow(w, c, m, was_seen);
     }
     worker_leave(w);
+}
+
+ON_PATH void result_release(mesh_result *result)
+{
+    result_release_as(result, true);
+}
+
+ON_PATH void result_discard(mesh_result *result)
+{
+    result_release_as(result, false);
 }

@@ -34,6 +34,12 @@ void result_track(struct coroutine *c, struct message *m);
 /* Releases the results that the handler on c has not released itself, and frees its scratch memory. */
 void result_release_tracked(struct worker *w, struct coroutine *c);
 
+/* Returns c's unreleased results, linked by list_next, which any thread may then drop. Call it like result_track. */
+struct message *result_take_tracked(struct coroutine *c);
+
+/* Whether an address is in the memory of one of these results, which list_next links. */
+bool result_list_contains(const struct message *results, const void *address);
+
 /* result_hold records that a plain thread now holds the result in m; `class` is the callee's, or NULL. With the option
  * guard_states, such results are counted until released, and result_check_released reports leaks after a stop. */
 void result_hold(struct runtime *rt, struct message *m, const struct class *class);
@@ -41,6 +47,9 @@ void result_check_released(struct runtime *rt);
 
 /* Implements mesh_result_release, in user code on any thread. */
 void result_release(mesh_result *result);
+
+/* Like result_release, for a result that the program has never seen, and so cannot point to. */
+void result_discard(mesh_result *result);
 
 /* Encodes a node's name and `creation` (its incarnation) into a new block for ticket_end; NULL if out of memory. */
 struct block *result_encode_node(mesh_bytes node, uint32_t creation);

@@ -135,6 +135,7 @@ struct coroutine {
     bool must_not_suspend;        /* the snapshot callback or an asynchronous call's callback is running */
     bool interrupted;             /* mesh_await has returned MESH_ESTOPPING to this handler */
     bool has_replied;             /* the handler of a call has answered it with mesh_reply */
+    uint8_t spare_releases;       /* if not 0, mesh_result_release may leave the memory valid: result_release_slow */
     bool traced;                  /* `trace` is valid; false while idle */
 
     uint8_t helper;         /* the enum helper_kind that mesh_blocking uses here; HELPER_USER while idle */

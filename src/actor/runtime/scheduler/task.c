@@ -14,6 +14,8 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/runtime/typed/leftovers.h"
+#include "actor/runtime/typed/scratch.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
@@ -33,18 +35,21 @@ struct mesh_task {
     int value;
     _Atomic uint32_t state; /* also the futex word of an awaiting thread */
     _Atomic uint32_t refs;
-    struct spin lock;          /* guards waiter, and the change of state to TASK_DONE */
-    struct coroutine *waiter;  /* the awaiting handler or task */
-    struct deferred item;      /* resumes the waiter on its worker */
-    bool delivered;            /* `item` has run. Only the waiter's worker accesses this */
-    struct tracing_copy trace; /* the spawner's trace context */
-    struct state_pin *pin;     /* keeps the spawner's state alive until the task ends; may be NULL */
+    struct spin lock;            /* guards waiter, and the change of state to TASK_DONE */
+    struct coroutine *waiter;    /* the awaiting handler or task */
+    struct deferred item;        /* resumes the waiter on its worker */
+    bool delivered;              /* `item` has run. Only the waiter's worker accesses this */
+    struct tracing_copy trace;   /* the spawner's trace context */
+    struct state_pin *pin;       /* keeps the spawner's state alive until the task ends; may be NULL */
+    struct leftovers *leftovers; /* set before TASK_DONE, and taken by the awaiter; may be NULL */
 };
 
 void task_drop(struct mesh_task *task)
 {
-    if (atomic_fetch_sub_explicit(&task->refs, 1, memory_order_acq_rel) == 1)
-        free(task);
+    if (atomic_fetch_sub_explicit(&task->refs, 1, memory_order_acq_rel) > 1)
+        return;
+    leftovers_free(task->leftovers, false);
+    free(task);
 }
 
 /* Counts a new task, unless its limit is reached. */
@@ -70,6 +75,8 @@ static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, v
         return MESH_ESTOPPING;
     if (!task_admit(rt, is_service))
         return limit_refuse(rt->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
+    if (c == NULL)
+        leftovers_trim_thread();
     struct mesh_task *t = must_calloc(1, sizeof *t);
     t->helper = is_of_store ? HELPER_STORE : is_service ? HELPER_SERVICE : HELPER_USER;
     t->is_counted = is_service;
@@ -178,7 +185,10 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
     user_begin(w);
     task->value = task->fn(rt->owner, task->arg);
     w = user_end(c);
-    result_release_tracked(w, c);
+    /* With one reference, nobody has a handle. A relaxed load suffices, since a stale count only delays the release. */
+    if (atomic_load_explicit(&task->refs, memory_order_relaxed) == 1)
+        result_release_tracked(w, c);
+    task->leftovers = scratch_hand_over(c);
     c->helper = HELPER_USER;
     if (task->helper != HELPER_USER)
         coroutine_refill_reserve(w);
@@ -337,6 +347,9 @@ int task_await(struct mesh_task *task, uint32_t timeout_ms, int *value)
         return rc;
     if (value != NULL)
         *value = task->value;
+    if (task->leftovers != NULL)
+        scratch_inherit(task->leftovers);
+    task->leftovers = NULL;
     task_drop(task);
     return MESH_OK;
 }

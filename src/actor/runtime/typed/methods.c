@@ -141,7 +141,7 @@ static OFF_PATH int methods_run(const struct methods_call *call, const mesh_meth
         memset(frame->result, METHODS_UNSET, row->size);
     if (only_reads)
         (void)mesh_read_only(call->self);
-    typed_state_begin(call->self, call->state);
+    typed_state_begin(call->self, call->state, call->message);
     int rc = methods_serve(method, call->self, call->state, frame);
     if (rc != MESH_OK || c->scratch != NULL)
         rc = methods_outcome(call->self, rc);

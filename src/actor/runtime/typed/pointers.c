@@ -1,25 +1,36 @@
 /* The checks of the pointers in a state or a result.
  *
  * A pointer to a local variable is always detected. A node with guard_states also reports hazards. To detect pointers
- * to table rows and results that are no longer valid, it keeps a limited number of these until the callback returns. */
+ * to table rows and results that are no longer valid, it keeps a limited number of these until the callback returns.
+ *
+ * In a typed actor the rows of a scan last until the handler returns, like all that it receives. But a scan of any
+ * length must need little memory, so that holds only up to a limit. */
 #include "actor/runtime/typed/typed_state.h"
 
 #include <dlfcn.h>
+#include <string.h>
 
 #include <mesh/messages.h>
 
+#include "actor/runtime/actor_module.h"
+#include "actor/runtime/call/result.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/typed/leftovers.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/containers/arena.h"
 #include "base/containers/stack.h"
 #include "base/term/fields/memory.h"
+#include "base/term/fields/method.h"
 #include "base/term/local_buf.h"
 #include "base/term/pattern.h"
 #include "base/util/log/log.h"
 
-enum { POINTERS_VIEWS_MAX = 256 }; /* the most rows and results tracked per callback; bugs show in the first few */
+enum {
+    POINTERS_VIEWS_MAX = 256,    /* the most rows and results tracked per callback; bugs show in the first few */
+    POINTERS_ROW_BYTES = 8 << 20 /* the most bytes of scanned rows that a typed actor's handler keeps */
+};
 
 /* ---- Rows and results ---- */
 
@@ -50,12 +61,25 @@ static const struct pointers_view *pointers_find(const struct coroutine *c, cons
     return view;
 }
 
+/* Copies a row that a typed actor has scanned, and returns true, unless its handler has passed the limit. */
+static bool pointers_keep_row(struct coroutine *c, mesh_bytes *row)
+{
+    if (row->len == 0 || !module_is_typed_c(&actor_module(c->self.actor)->declared))
+        return false;
+    struct scratch *s = scratch_of(c);
+    s->row_bytes += (row->len + _Alignof(max_align_t) - 1) / _Alignof(max_align_t) * _Alignof(max_align_t);
+    if (s->row_bytes > POINTERS_ROW_BYTES)
+        return false;
+    row->data = memcpy(arena_must_allocate(&s->rows, row->len), row->data, row->len);
+    return true;
+}
+
 mesh_bytes pointers_lend_row(struct coroutine *c, uint64_t cursor, mesh_bytes row)
 {
     for (struct pointers_view *view = c->scratch != NULL ? c->scratch->views : NULL; view != NULL; view = view->next)
         if (view->cursor == cursor + 1)
             view->cursor = 0;
-    if (row.len > 0 && pointers_may_track(c)) {
+    if (!pointers_keep_row(c, &row) && row.len > 0 && pointers_may_track(c)) {
         row.data = scratch_copy(c, (mesh_term){.data = row.data, .len = row.len}).data;
         pointers_track(c->scratch, row, cursor + 1);
     }
@@ -64,15 +88,13 @@ mesh_bytes pointers_lend_row(struct coroutine *c, uint64_t cursor, mesh_bytes ro
 
 bool pointers_is_lent(const struct coroutine *c, const void *address)
 {
-    return pointers_find(c, address) != NULL;
+    return pointers_find(c, address) != NULL || (c->scratch != NULL && arena_contains(c->scratch->rows, address));
 }
 
-bool pointers_retire(struct coroutine *c, mesh_bytes value)
+void pointers_retire(struct coroutine *c, mesh_bytes value)
 {
-    const bool is_kept = pointers_may_track(c);
-    if (is_kept)
+    if (pointers_may_track(c))
         pointers_track(c->scratch, value, 0);
-    return is_kept;
 }
 
 /* ---- Checks ---- */
@@ -83,6 +105,7 @@ struct pointers_check {
     mesh_bytes dead;
     const char *dangling;
     bool checks_strings;
+    const char *in_rows; /* a member that points to a row, although the later rows were not kept */
 };
 
 static void pointers_report(const struct pointers_check *check, enum hazard hazard)
@@ -90,20 +113,26 @@ static void pointers_report(const struct pointers_check *check, enum hazard haza
     hazard_report_in(check->coroutine, hazard, log_name("member", mesh_str(check->visitor.member)), NULL);
 }
 
-/* Whether an address is in memory that is invalid after the running callback: its message, stack or scratch. */
-static bool pointers_is_temporary(const struct coroutine *c, const void *address)
+bool pointers_is_temporary(const void *address)
 {
-    const bool is_in_message =
-        c->self.callback == IN_HANDLER && fields_is_within(payload_bytes(&c->current->body), address);
-    return is_in_message || fields_is_within(pointers_dead_stack(c, c->stack->top), address) ||
-           (c->scratch != NULL && arena_contains(c->scratch->memory, address));
+    const struct coroutine *c = coroutine_here();
+    const struct scratch *s = c->scratch;
+    return fields_is_within(fields_block_bytes(s->block), address) || fields_is_within(s->argument, address) ||
+           (c->self.callback == IN_HANDLER && c->current != NULL &&
+            fields_is_within(payload_bytes(&c->current->body), address)) ||
+           fields_is_within(pointers_dead_stack(c, c->stack->top), address) || arena_contains(s->memory, address) ||
+           arena_contains(s->rows, address) || result_list_contains(c->results, address) ||
+           leftovers_contain(s->leftovers, address);
 }
 
-/* The type of an unsaved member is unknown, so each of its words may be a pointer. */
+/* Each word of an unsaved member of an unknown type may be a pointer. One into the state's block is not reported,
+ * since the program may set it anew in each handler. */
 static void pointers_check_unsaved(const struct pointers_check *check, const mesh_field *row, const void *at)
 {
+    const void *const *words = at;
     for (size_t i = 0; row->align >= sizeof(void *) && i < row->size / sizeof(void *); i++)
-        if (pointers_is_temporary(check->coroutine, ((const void *const *)at)[i]))
+        if (pointers_is_temporary(words[i]) &&
+            !fields_is_within(fields_block_bytes(check->coroutine->scratch->block), words[i]))
             pointers_report(check, HAZARD_UNSAVED_POINTER);
 }
 
@@ -111,7 +140,8 @@ static bool pointers_check_copied(struct fields_visitor *v, const mesh_field *ro
 {
     struct pointers_check *check = (struct pointers_check *)v;
     if (row->kind == MESH_FIELD_UNSAVED_) {
-        pointers_check_unsaved(check, row, at);
+        if (row->count_kind != MESH_FIELD_VIEW_)
+            pointers_check_unsaved(check, row, at);
         return false;
     }
     const mesh_bytes *value = at; /* a list has the same first two members */
@@ -120,6 +150,9 @@ static bool pointers_check_copied(struct fields_visitor *v, const mesh_field *ro
     const struct pointers_view *view = pointers_find(check->coroutine, *(const void **)at);
     if (view != NULL && view->cursor == 0)
         pointers_report(check, HAZARD_ENDED_VIEW);
+    const struct scratch *s = check->coroutine->scratch;
+    if (s != NULL && s->row_bytes > POINTERS_ROW_BYTES && arena_contains(s->rows, *(const void **)at))
+        check->in_rows = v->member;
     if (fields_is_within(check->dead, *(const void **)at))
         check->dangling = v->member;
     return check->dangling == NULL;
@@ -150,25 +183,41 @@ mesh_bytes pointers_dead_stack(const struct coroutine *c, const void *frame)
     return (mesh_bytes){c->stack->low, (uintptr_t)frame - (uintptr_t)c->stack->low};
 }
 
-int pointers_crash(struct coroutine *c, const char *name)
+static int pointers_fail(struct coroutine *c, const char *mistake, const char *name)
 {
     LOCAL_BUF(reason);
-    const int rc = mesh_build(&reason, "{:points_to_local_variable, ~a}", name);
+    const int rc = mesh_build(&reason, "{~a, ~a}", mistake, name);
     return rc == MESH_OK ? process_fail_with(&c->self, mesh_buf_term(&reason)) : rc;
+}
+
+int pointers_crash(struct coroutine *c, const char *name)
+{
+    return pointers_fail(c, "points_to_local_variable", name);
 }
 
 int pointers_check_result(struct coroutine *c, const mesh_field *row, void *result, mesh_bytes dead)
 {
-    struct pointers_check check = {{pointers_check_copied, FIELDS_COPIED, .member = "result"}, c, dead, NULL, false};
+    struct pointers_check check = {
+        .visitor = {.visit = pointers_check_copied, .wanted = FIELDS_COPIED, .member = "result"},
+        .coroutine = c,
+        .dead = dead};
     fields_visit_value(row, result, &check.visitor);
-    return check.dangling != NULL ? pointers_crash(c, check.dangling) : MESH_OK;
+    if (check.dangling != NULL)
+        return pointers_crash(c, check.dangling);
+    return check.in_rows != NULL ? pointers_fail(c, "points_into_long_scan", check.in_rows) : MESH_OK;
 }
 
-void pointers_check_state(struct coroutine *c, const mesh_field *fields, void *state, mesh_bytes dead)
+int pointers_check_state(struct coroutine *c, const mesh_field *fields, void *state, mesh_bytes dead)
 {
+    const struct scratch *s = c->scratch;
+    if (!s->tracks_views && s->row_bytes <= POINTERS_ROW_BYTES)
+        return MESH_OK;
     struct pointers_check check = {
-        {.visit = pointers_check_copied, .wanted = FIELDS_COPIED | FIELDS_UNSAVED}, c, dead, NULL, false};
+        .visitor = {.visit = pointers_check_copied, .wanted = FIELDS_COPIED | (s->tracks_views ? FIELDS_OPAQUE : 0)},
+        .coroutine = c,
+        .dead = dead};
     fields_visit(fields, state, &check.visitor);
+    return check.in_rows != NULL ? mesh_crashf(&c->self, "{:points_into_long_scan, ~a}", check.in_rows) : MESH_OK;
 }
 
 void pointers_check_owned(const struct coroutine *c, const mesh_field *fields, const void *state, bool checks_strings)

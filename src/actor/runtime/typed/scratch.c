@@ -2,10 +2,20 @@
 #include "actor/runtime/typed/scratch.h"
 
 #include "actor/runtime/actor_module.h"
+#include "actor/runtime/call/result.h"
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/scheduler/worker.h"
+#include "actor/runtime/typed/leftovers.h"
 #include "base/containers/arena.h"
+#include "base/containers/stack.h"
 #include "base/term/fields/memory.h"
+
+enum {
+    SCRATCH_LARGE_BYTES = 64 << 20, /* a task that holds more is reported */
+    SCRATCH_RECENT_PIECES = 64      /* how many pieces are searched for the list that contains another list */
+};
 
 struct scratch *scratch_of(struct coroutine *c)
 {
@@ -21,8 +31,24 @@ struct scratch *scratch_of(struct coroutine *c)
 static bool scratch_is_in_uncopied_state(struct actor *a, const void *address)
 {
     const struct module *module = actor_module(a);
-    return (module->pointers & FIELDS_COPIED) == 0 &&
+    return (module->pointers & FIELDS_KEPT) == 0 &&
            fields_is_within((mesh_bytes){actor_module_state(a), module->ops.state_size}, address);
+}
+
+/* Reports a task whose memory has grown large, once. The checks become rarer, since each takes linear time. */
+static void scratch_note_growth(struct coroutine *c)
+{
+    struct scratch *s = scratch_of(c);
+    if (c->self.actor != NULL || ++s->uses < s->uses_at_check)
+        return;
+    s->uses_at_check = s->uses + s->uses / 4 + 16;
+    const size_t size = s->uses > 1 ? arena_measure(s->memory) + leftovers_measure(s->leftovers) : 0;
+    if (size <= SCRATCH_LARGE_BYTES)
+        return;
+    s->uses_at_check = SIZE_MAX;
+    log_write(&c->self.runtime->log, MESH_LOG_WARN, "task holds much memory until it returns",
+              log_number("bytes", (int64_t)size),
+              log_bytes("hint", mesh_str("in a task that runs for ever, call mesh_release_all() after each round")));
 }
 
 struct arena **scratch_memory_for(const void *owner)
@@ -30,7 +56,82 @@ struct arena **scratch_memory_for(const void *owner)
     struct coroutine *c = (struct coroutine *)state_pins_caller(); /* also finds c from its blocking function */
     if (c == NULL || (owner != NULL && (c->self.actor == NULL || scratch_is_in_uncopied_state(c->self.actor, owner))))
         return NULL;
+    if (c->self.actor == NULL)
+        scratch_note_growth(c);
     return &scratch_of(c)->memory;
+}
+
+struct leftovers *scratch_own_leftovers(struct coroutine *c)
+{
+    struct scratch *s = scratch_of(c);
+    if (s->leftovers == NULL)
+        s->leftovers = leftovers_create();
+    return s->leftovers;
+}
+
+/* Whether an address is that of a local variable of a task, or of the blocking function that the thread runs for it. */
+static bool scratch_is_on_stack(const struct coroutine *c, const void *address)
+{
+    const struct stack *stack = coroutine_here() == c ? c->stack : stack_of_thread();
+    return fields_is_within((mesh_bytes){c->stack->low, (uintptr_t)c->stack->top - (uintptr_t)c->stack->low},
+                            address) ||
+           fields_is_within((mesh_bytes){stack->low, (uintptr_t)stack->top - (uintptr_t)stack->low}, address) ||
+           context_is_on_fake_stack(address);
+}
+
+struct owned_place scratch_place_of(const void *owner)
+{
+    struct coroutine *c = (struct coroutine *)state_pins_caller();
+    if (c == NULL || c->self.actor != NULL || c->must_not_suspend) /* the last runs the callback of a call */
+        return (struct owned_place){.owner = owner};
+    scratch_note_growth(c);
+    struct list *scope = leftovers_scope(scratch_own_leftovers(c));
+    return (struct owned_place){
+        scope, owner, scratch_is_on_stack(c, owner) || owned_is_in(scope, owner, SCRATCH_RECENT_PIECES, true)};
+}
+
+struct leftovers *scratch_hand_over(struct coroutine *c)
+{
+    c->spare_releases = 0;
+    if (c->scratch == NULL && c->results == NULL)
+        return NULL;
+    struct leftovers *l = c->scratch != NULL ? scratch_own_leftovers(c) : leftovers_create();
+    leftovers_add_results(l, result_take_tracked(c));
+    if (c->scratch != NULL)
+        leftovers_add_memory(l, c->scratch->memory);
+    c->scratch = NULL;
+    return l;
+}
+
+void scratch_inherit(struct leftovers *leftovers)
+{
+    struct coroutine *c = (struct coroutine *)state_pins_caller();
+    if (c == NULL) {
+        leftovers_keep_on_thread(leftovers);
+        return;
+    }
+    if (c->self.actor == NULL) /* a handler frees them all anyway */
+        leftovers_make_local(leftovers);
+    leftovers_join(&scratch_of(c)->leftovers, leftovers);
+    scratch_note_growth(c);
+}
+
+int scratch_release_all(void)
+{
+    struct coroutine *c = coroutine_here();
+    if (state_pins_caller() != c || (c != NULL && (c->self.actor != NULL || c->must_not_suspend)))
+        return MESH_ECONTEXT;
+    if (c == NULL) {
+        leftovers_free_thread();
+        return MESH_OK;
+    }
+    if (c->scratch != NULL)
+        leftovers_make_local(c->scratch->leftovers);
+    struct worker *w = user_end(c);
+    c->spare_releases = 0;
+    result_release_tracked(w, c);
+    user_begin(w);
+    return MESH_OK;
 }
 
 mesh_term scratch_copy(struct coroutine *c, mesh_term term)
@@ -57,7 +158,13 @@ int scratch_note_send(int rc)
 
 void scratch_release(struct coroutine *c)
 {
-    if (c->scratch != NULL)
-        arena_free(c->scratch->memory);
+    struct scratch *s = c->scratch;
     c->scratch = NULL;
+    if (s == NULL)
+        return;
+    if (s->leftovers != NULL)
+        leftovers_free(s->leftovers, c->self.actor != NULL);
+    if (s->rows != NULL)
+        arena_free(s->rows);
+    arena_free(s->memory);
 }

@@ -1,14 +1,18 @@
 /* The scratch of a callback or task: its temporary memory, and the facts that decide how a typed method ends.
  *
  * The scratch is created on first use, so a callback that needs none pays nothing. It is freed, with the callback's
- * results, when the callback returns. Only the code on the coroutine, or its blocking function, may use it. */
+ * results, when the callback returns. That of a task goes to whoever awaits it (leftovers.h). Only the code on the
+ * coroutine, or its blocking function, may use it. */
 #ifndef ACTOR_RUNTIME_TYPED_SCRATCH_H
 #define ACTOR_RUNTIME_TYPED_SCRATCH_H
 
 #include <mesh/term.h>
 
+#include "base/term/fields/owned.h"
+
 struct arena;
 struct coroutine;
+struct leftovers;
 struct pointers_view;
 
 struct scratch {
@@ -18,8 +22,16 @@ struct scratch {
     int status;               /* the HTTP status of `refusal` */
     int failure;              /* the error of the first post, reminder, table write, send or commit that has failed */
 
-    /* Used only with guard_states, to check the pointers in the state (pointers.c). */
-    const void *block; /* a copy of the pointer that is stored after the state, to detect an overrun of the state */
+    struct leftovers *leftovers; /* of the awaited tasks, or NULL. In a task, the first has its own pieces */
+    size_t uses, uses_at_check;  /* in a task: how often it has grown, and when its size is checked next */
+
+    /* The rows that a typed method has scanned (pointers.c). */
+    struct arena *rows;
+    size_t row_bytes; /* of all rows, including those beyond the limit, which are not in `rows` */
+
+    /* Set only with guard_states, or for a state with unsaved strings or lists (typed_state_begin). */
+    const void *block;   /* the state's block when the callback began; also serves to detect an overrun of the state */
+    mesh_bytes argument; /* the term that the callback has got */
     bool tracks_views;
     uint32_t view_count;
     struct pointers_view *views;
@@ -28,8 +40,23 @@ struct scratch {
 struct scratch *scratch_of(struct coroutine *c);
 
 /* Returns the arena for new values of the struct or list `owner`. Returns NULL if `owner` must own them itself: outside
- * a callback, or in a state that is not copied. If owner is NULL, returns the calling code's arena. Any thread. */
+ * a process, or in a state that is not copied. If owner is NULL, returns the calling code's arena. Any thread. */
 struct arena **scratch_memory_for(const void *owner);
+
+/* Returns who else frees the values that `owner` owns. Any thread. */
+struct owned_place scratch_place_of(const void *owner);
+
+/* Returns the leftovers to which the running task adds its own memory. */
+struct leftovers *scratch_own_leftovers(struct coroutine *c);
+
+/* Takes the scratch and the results of the task on c, or returns NULL if it has neither. Call it inside the runtime. */
+struct leftovers *scratch_hand_over(struct coroutine *c);
+
+/* Gives the leftovers of an awaited task to the calling handler, task or plain thread. */
+void scratch_inherit(struct leftovers *leftovers);
+
+/* Implements mesh_release_all, in user code on any thread. */
+int scratch_release_all(void);
 
 /* Copies a term into the scratch. Aborts without memory. */
 mesh_term scratch_copy(struct coroutine *c, mesh_term term);

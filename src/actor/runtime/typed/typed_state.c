@@ -34,21 +34,25 @@ static void typed_state_release(mesh_process *self, void *state)
 /* Returns the block that holds a state's copied values, or NULL. Its address is stored right after the state. */
 static const void *typed_state_block(const struct module *module, void *state)
 {
-    return (module->pointers & FIELDS_COPIED) != 0 ? *(void **)fields_tail(module->declared.fields, state) : NULL;
+    return (module->pointers & FIELDS_KEPT) != 0 ? *(void **)fields_tail(module->declared.fields, state) : NULL;
 }
 
-void typed_state_begin(mesh_process *self, void *state)
+void typed_state_begin(mesh_process *self, void *state, mesh_term argument)
 {
-    if (!self->actor->class->is_checked)
+    const struct module *module = actor_module(self->actor);
+    self->coroutine->spare_releases = UINT8_MAX;
+    if (!module->watches_pointers)
         return;
     struct scratch *s = scratch_of(self->coroutine);
-    s->tracks_views = true;
-    s->block = typed_state_block(actor_module(self->actor), state);
+    s->tracks_views = self->actor->class->is_checked;
+    s->block = typed_state_block(module, state);
+    s->argument = (mesh_bytes){argument.data, argument.len};
 }
 
 void typed_state_end_reading(mesh_process *self, void *state)
 {
     const struct module *module = actor_module(self->actor);
+    self->coroutine->spare_releases = 0;
     if (self->actor->class->is_checked && scratch_of(self->coroutine)->block != typed_state_block(module, state))
         guard_report_overrun(self->actor, fields_size(module->declared.fields));
 }
@@ -60,9 +64,13 @@ int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
     const struct module *module = actor_module(self->actor);
     const char *dangling = NULL;
     typed_state_end_reading(self, state);
-    if (self->actor->class->is_checked)
-        pointers_check_state(self->coroutine, module->declared.fields, state, dead);
-    if ((module->pointers & FIELDS_COPIED) == 0)
+    const struct scratch *s = self->coroutine->scratch;
+    if (s != NULL && (s->tracks_views || s->row_bytes > 0) &&
+        pointers_check_state(self->coroutine, module->declared.fields, state, dead) != MESH_OK) {
+        fields_empty_state(module->declared.fields, state);
+        return MESH_ECRASHED;
+    }
+    if ((module->pointers & FIELDS_KEPT) == 0)
         return rc;
     const int error = fields_keep_state(module->declared.fields, state, dead, &dangling);
     if (error != MESH_OK)
@@ -74,14 +82,14 @@ int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
 static OFF_PATH int typed_state_run(mesh_process *self, void *state, mesh_term term,
                                     int (*callback)(mesh_process *, void *, mesh_term))
 {
-    typed_state_begin(self, state);
+    typed_state_begin(self, state, term);
     const int rc = callback != NULL ? callback(self, state, term) : MESH_OK;
     return typed_state_end(self, state, pointers_dead_stack(self->coroutine, __builtin_frame_address(0)), rc);
 }
 
 OFF_PATH int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    typed_state_begin(self, state);
+    typed_state_begin(self, state, message);
     const int rc = typed_state_module(self)->handle_call(self, state, from, message);
     return typed_state_end(self, state, pointers_dead_stack(self->coroutine, __builtin_frame_address(0)), rc);
 }
@@ -227,7 +235,7 @@ void typed_state_wrap(mesh_module *ops)
     ops->snapshot = typed_state_snapshot;
     ops->restore = typed_state_restore;
     ops->terminate = typed_state_terminate;
-    if ((fields_pointers(ops->fields) & FIELDS_COPIED) != 0) {
+    if ((fields_pointers(ops->fields) & FIELDS_KEPT) != 0) {
         ops->state_size = fields_size_with_tail(ops->state_size);
         ops->handle_call = ops->handle_call != NULL ? typed_state_handle_call : NULL;
         ops->handle_cast = ops->handle_cast != NULL ? typed_state_handle_cast : NULL;

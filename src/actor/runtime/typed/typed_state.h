@@ -20,7 +20,7 @@ void typed_state_wrap(mesh_module *ops);
 
 /* Call these around a callback that may change the state. typed_state_end copies what the state points to (memory.h),
  * and returns the callback's result rc, or an error that fails its message. dead: from pointers_dead_stack. */
-void typed_state_begin(mesh_process *self, void *state);
+void typed_state_begin(mesh_process *self, void *state, mesh_term argument);
 int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc);
 
 /* Takes the place of typed_state_end after a callback that only reads. */
@@ -53,19 +53,25 @@ int pointers_crash(struct coroutine *c, const char *name);
 /* Checks the result of a method. Returns MESH_OK, or the error of pointers_crash. */
 int pointers_check_result(struct coroutine *c, const mesh_field *row, void *result, mesh_bytes dead);
 
-/* Report hazardous pointers in a state. pointers_check_state runs after a callback, before the state's values are
- * copied. pointers_check_owned runs before a snapshot. */
-void pointers_check_state(struct coroutine *c, const mesh_field *fields, void *state, mesh_bytes dead);
+/* Checks a state after a callback, before its values are copied. Returns MESH_OK, or an error that crashes the process
+ * because the state cannot be copied. */
+int pointers_check_state(struct coroutine *c, const mesh_field *fields, void *state, mesh_bytes dead);
+
+/* Whether an address is in memory that ends with the running callback, or with the state's block. The state must have
+ * unsaved strings or lists, or else the node must check its handlers. */
+bool pointers_is_temporary(const void *address);
+
+/* Reports hazardous pointers in a state, before a snapshot. */
 void pointers_check_owned(const struct coroutine *c, const mesh_field *fields, const void *state, bool checks_strings);
 
-/* Returns the bytes that a table cursor must give the program for a row: `row` itself, or a tracked copy. Marks the
+/* Returns the bytes that a table cursor must give the program for a row: `row` itself, or a copy. Marks the
  * cursor's previous row as invalid. When the cursor ends, call this with an empty row. */
 mesh_bytes pointers_lend_row(struct coroutine *c, uint64_t cursor, mesh_bytes row);
 
-/* Whether an address is in a copy from pointers_lend_row, or in a result that pointers_retire has kept. */
+/* Whether an address is in a copy from pointers_lend_row, or in a result of pointers_retire. */
 bool pointers_is_lent(const struct coroutine *c, const void *address);
 
-/* Notes that the program has released a result with this value. True: keep its memory until the callback returns. */
-bool pointers_retire(struct coroutine *c, mesh_bytes value);
+/* Notes that the program has released a result with this value, which stays valid until the callback returns. */
+void pointers_retire(struct coroutine *c, mesh_bytes value);
 
 #endif

@@ -66,15 +66,33 @@ const char *fields_tag(const mesh_field *fields)
     return fields_row_of_kind(fields, MESH_FIELD_END_)->name;
 }
 
+mesh_field fields_unsaved_value(const mesh_field *row)
+{
+    const mesh_field *table = row->details != NULL ? *(const mesh_field *const *)row->details : NULL;
+    const uint32_t code = row->name_count; /* see MESH_CODE_ */
+    if (table != NULL)
+        return (mesh_field){.kind = MESH_FIELD_STRUCT_, .size = (uint32_t)fields_size(table), .details = table};
+    return (mesh_field){.kind = (uint8_t)(code % 256), .size = code < 256 ? row->size : code / 256};
+}
+
+static unsigned fields_unsaved_pointers(const mesh_field *row)
+{
+    const mesh_field value = fields_unsaved_value(row);
+    const unsigned found = fields_row_pointers(&value);
+    return (found & (FIELDS_IN_LIST | FIELDS_OPAQUE)) | ((found & FIELDS_KEPT) != 0 ? FIELDS_CACHED : 0);
+}
+
 unsigned fields_row_pointers(const mesh_field *row)
 {
     static const uint8_t of_kind[MESH_FIELD_LIST_] = {
-        [MESH_FIELD_STRING_] = FIELDS_OWNED,    [MESH_FIELD_TERM_] = FIELDS_OWNED,  [MESH_FIELD_REST_] = FIELDS_OWNED,
-        [MESH_FIELD_UNSAVED_] = FIELDS_UNSAVED, [MESH_FIELD_TEXT_] = FIELDS_COPIED, [MESH_FIELD_BYTES_] = FIELDS_COPIED,
+        [MESH_FIELD_STRING_] = FIELDS_OWNED,   [MESH_FIELD_TERM_] = FIELDS_OWNED,  [MESH_FIELD_REST_] = FIELDS_OWNED,
+        [MESH_FIELD_UNSAVED_] = FIELDS_OPAQUE, [MESH_FIELD_TEXT_] = FIELDS_COPIED, [MESH_FIELD_BYTES_] = FIELDS_COPIED,
         [MESH_FIELD_VIEW_] = FIELDS_COPIED};
     if (row->kind == MESH_FIELD_STRUCT_)
         return fields_pointers(row->details);
-    return row->count_kind == MESH_FIELD_VIEW_ ? FIELDS_COPIED : of_kind[row->kind];
+    if (row->count_kind != MESH_FIELD_VIEW_)
+        return of_kind[row->kind];
+    return row->kind == MESH_FIELD_UNSAVED_ ? fields_unsaved_pointers(row) : FIELDS_COPIED;
 }
 
 unsigned fields_pointers(const mesh_field *fields)
@@ -336,6 +354,6 @@ void mesh_struct_free(mesh_arg value)
     struct fields_fault fault;
     if (fields_check_argument(&value, true, &fault) != MESH_OK)
         return;
-    fields_release_owned(value.as.object.fields, (void *)value.as.object.data);
+    fields_release_owned(value.as.object.fields, (void *)value.as.object.data, NULL);
     fields_clear(value.as.object.fields, (void *)value.as.object.data, true);
 }

@@ -6,6 +6,8 @@
 
 #include <mesh/fields.h>
 
+#include "base/term/fields/owned.h"
+
 struct arena;
 
 /* Says why and where reading or writing a value failed. The path is built from the inside out as the error returns. */
@@ -47,6 +49,7 @@ struct __attribute__((may_alias)) fields_list {
     void *items;
     size_t count;
     const void *header; /* points to the struct fields_header (memory.c) that records the capacity of `items` */
+    size_t pushes;      /* equals that header's count of pushes, unless another copy of the list has pushed since */
 };
 
 /* Returns the address of the member that a row describes, or of its first element, and sets *count to the number of
@@ -61,13 +64,19 @@ enum {
     FIELDS_COPIED = 1,  /* pointers to data that the library copies, and the program never frees (memory.h) */
     FIELDS_IN_LIST = 2, /* a list's pointer to its elements, which stay writable even in a const struct */
     FIELDS_OWNED = 4,   /* pointers to memory that the struct owns and frees */
-    FIELDS_UNSAVED = 8  /* a member whose type the table does not describe, and which is not saved */
+    FIELDS_OPAQUE = 8,  /* an unsaved member whose type the table does not describe */
+    FIELDS_CACHED = 16, /* pointers like those of FIELDS_COPIED, in an unsaved member */
+    FIELDS_KEPT = FIELDS_COPIED | FIELDS_CACHED /* the pointers for which a state needs a block */
 };
 unsigned fields_pointers(const mesh_field *fields);
 unsigned fields_row_pointers(const mesh_field *row);
 
 /* Whether a table saves any member. */
 bool fields_save_something(const mesh_field *fields);
+
+/* Returns a row for one value of an unsaved member, or for one element if it is an array. Its kind is MESH_FIELD_END_
+ * if the type is unknown. */
+mesh_field fields_unsaved_value(const mesh_field *row);
 
 /* Returns the size of the struct that a table describes, or 0 if no row names a member. */
 size_t fields_size(const mesh_field *fields);
@@ -146,11 +155,15 @@ int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bo
 struct fields_host {
     bool (*is_in_row)(const void *at); /* whether an address is in a durable table's row; may be NULL */
     bool (*warn)(const char *problem);
-    struct arena **(*memory)(const void *owner); /* the arena for the struct `owner`; NULL if it owns its values */
+    struct arena **(*memory)(const void *owner);    /* the arena for the struct `owner`; NULL if it owns its values */
+    struct owned_place (*place)(const void *owner); /* who else frees the values that it owns; may be NULL */
+    bool (*is_temporary)(const void *address);      /* whether an address ends with the running handler; may be NULL */
 };
 void fields_set_host(const struct fields_host *host);
 bool fields_warn(const char *problem);                /* calls the runtime's `warn`; false if none is registered */
 struct arena **fields_host_memory(const void *owner); /* calls the runtime's `memory`; NULL if none is registered */
+struct owned_place fields_host_place(const void *owner);
+bool fields_host_is_temporary(const void *address);
 
 /* Read a term into a validated mesh_struct argument, all or nothing. fields_stage reads into a new copy of the struct,
  * and sets *copy only on success. fields_settle frees the copy, after moving it into the struct if `commit` is true. */

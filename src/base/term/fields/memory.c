@@ -8,10 +8,9 @@
 #include <mesh/actor.h>
 
 #include "base/containers/arena.h"
-#include "base/util/alloc.h"
 #include "base/util/bytes.h"
-#include "base/util/hash_table.h"
-#include "base/util/threads/lock.h"
+#include "base/util/hot_path.h"
+#include "base/util/minmax.h"
 
 enum {
     FIELDS_ALIGN = _Alignof(max_align_t),
@@ -26,55 +25,39 @@ static size_t fields_round_up(size_t size, size_t multiple)
 
 /* ---- Values that a struct owns ---- */
 
-/* The live allocations that the library has made for struct members. A member that points elsewhere, such as to a
- * literal, must not be freed. The set stores hashes instead of addresses, so that a leak checker still finds leaks. */
-static struct hash_table fields_owned_table;
-static struct spin fields_owned_lock; /* leaf lock for fields_owned_table */
-
-static void *fields_allocate_owned(size_t size)
-{
-    void *value = must_malloc(size);
-    struct hash_node *entry = must_calloc(1, sizeof *entry);
-    entry->hash = hash_table_hash_address(value);
-    spin_lock(&fields_owned_lock);
-    hash_table_must_add(&fields_owned_table, entry);
-    spin_unlock(&fields_owned_lock);
-    return value;
-}
-
-/* Removes an address from the set of owned values. Returns true if it was there; the caller then frees the memory. */
-static bool fields_disown(const void *address)
-{
-    spin_lock(&fields_owned_lock);
-    struct hash_node *entry = hash_table_find(&fields_owned_table, hash_table_hash_address(address));
-    if (entry != NULL)
-        hash_table_remove(&fields_owned_table, entry);
-    spin_unlock(&fields_owned_lock);
-    free(entry);
-    return entry != NULL;
-}
+struct fields_releaser {
+    struct fields_visitor visitor; /* must be first */
+    struct list *scope;
+    mesh_bytes object;
+};
 
 static bool fields_release_value(struct fields_visitor *v, const mesh_field *row, void *at)
 {
+    const struct fields_releaser *r = (struct fields_releaser *)v;
     const void *value = row->kind == MESH_FIELD_STRUCT_ ? ((struct fields_list *)at)->header : *(const void **)at;
-    if (value == NULL || !fields_disown(value))
-        return false;
-    if (row->kind == MESH_FIELD_STRUCT_)
+    if (value != NULL && r->scope != NULL)
+        return owned_give_to(r->scope, value, r->object);
+    struct owned_piece *piece = value != NULL ? owned_take(value) : NULL;
+    if (piece != NULL && row->kind == MESH_FIELD_STRUCT_)
         fields_visit(row->details, at, v);
-    free((void *)value);
+    owned_free(piece);
     return false;
 }
 
-void fields_release_owned(const mesh_field *fields, void *object)
+void fields_release_owned(const mesh_field *fields, void *object, struct list *scope)
 {
-    fields_visit_value(&(mesh_field){.kind = MESH_FIELD_STRUCT_, .details = fields}, object,
-                       &(struct fields_visitor){.visit = fields_release_value, .wanted = FIELDS_COPIED});
+    struct fields_releaser r = {
+        {.visit = fields_release_value, .wanted = FIELDS_COPIED}, scope, {object, fields_size(fields)}};
+    fields_visit_value(&(mesh_field){.kind = MESH_FIELD_STRUCT_, .details = fields}, object, &r.visitor);
 }
+
+/* ---- Lists ---- */
 
 /* The header before a list's elements, if the library has allocated them. It records how many elements fit. */
 struct fields_header {
     _Alignas(FIELDS_ALIGN) const struct fields_list *owner;
-    size_t capacity;
+    uint32_t capacity;
+    uint32_t pushes; /* since the elements were allocated; it wraps around */
 };
 
 /* Returns the capacity of a list, or 0 unless the library allocated its elements for this same list. The check is
@@ -88,28 +71,49 @@ static size_t fields_capacity(const struct fields_list *list)
 /* Copies a list's elements into the memory that follows header, and makes the list point there. */
 static void fields_adopt(struct fields_list *list, struct fields_header *header, size_t capacity, size_t element_size)
 {
-    *header = (struct fields_header){list, capacity};
+    *header = (struct fields_header){list, (uint32_t)min_u64(capacity, UINT32_MAX), 0};
     bytes_put((uint8_t *)(header + 1), list->items, list->count * element_size);
     list->header = header;
     list->items = header + 1;
+    list->pushes = 0;
 }
 
-/* Inside a handler, an emptied list gets new memory instead of reusing the old, which a copy of it may still use. */
+/* Gives a list new memory, unless it is empty and on a plain thread, which would never free the old. The old memory
+ * stays valid, since a copy of the list may still use it. is_own: it is the list's own, and has room unless full. */
+static OFF_PATH void fields_make_room(struct fields_list *list, size_t element_size, bool is_own)
+{
+    const size_t wanted = 2 * list->count + 4, size = sizeof(struct fields_header) + wanted * element_size;
+    struct arena **memory = fields_host_memory(list);
+    if (memory != NULL) {
+        fields_adopt(list, arena_must_allocate(memory, size), wanted, element_size);
+        return;
+    }
+    const struct owned_place place = fields_host_place(list);
+    const void *old = list->header;
+    const bool is_emptied = is_own && list->count == 0;
+    if (is_emptied && place.scope == NULL)
+        return;
+    fields_adopt(list, owned_allocate(size, place), wanted, element_size);
+    if (is_emptied)
+        (void)owned_give_to(place.scope, old, (mesh_bytes){NULL, SIZE_MAX});
+    else if (old != NULL)
+        owned_note_move(old, list->header, is_own);
+}
+
+/* Only the list for which the memory was allocated appends to it, and only its latest version: a variable may be
+ * assigned an earlier copy of itself, whose next element another copy already has. */
 void *mesh_list_append(void *any_list, size_t element_size)
 {
     struct fields_list *list = any_list;
     const size_t capacity = fields_capacity(list);
-    struct arena **memory = list->count == 0 || list->count >= capacity ? fields_host_memory(list) : NULL;
-    if (list->count >= capacity || memory != NULL) {
-        const void *old = memory == NULL ? list->header : NULL;
-        const size_t wanted = 2 * list->count + 4, size = sizeof(struct fields_header) + wanted * element_size;
-        fields_adopt(list, memory != NULL ? arena_must_allocate(memory, size) : fields_allocate_owned(size), wanted,
-                     element_size);
-        if (old != NULL && fields_disown(old))
-            free((void *)old);
-    }
+    const bool is_own = capacity > 0 && list->pushes == ((const struct fields_header *)list->header)->pushes;
+    if (!is_own || list->count - 1 >= capacity - 1) /* also if the list is empty */
+        fields_make_room(list, element_size, is_own);
+    list->pushes = ++((struct fields_header *)list->header)->pushes;
     return (char *)list->items + list->count++ * element_size;
 }
+
+/* ---- Walking ---- */
 
 void fields_visit(const mesh_field *fields, void *object, struct fields_visitor *v)
 {
@@ -139,6 +143,13 @@ void fields_visit_value(const mesh_field *row, void *at, struct fields_visitor *
         fields_visit(row->details, at, v);
 }
 
+void fields_visit_unsaved(const mesh_field *row, void *at, struct fields_visitor *v)
+{
+    const mesh_field value = fields_unsaved_value(row);
+    for (size_t offset = 0; value.size > 0 && offset < row->size; offset += value.size)
+        fields_visit_value(&value, (char *)at + offset, v);
+}
+
 /* ---- Copying ---- */
 
 /* A visitor that copies a struct's lists into the start of a free memory range, and its strings into the end. Members
@@ -151,19 +162,19 @@ struct fields_mover {
     mesh_bytes lists;              /* the memory of the lists that were copied earlier, and need no new copy */
     mesh_bytes dead;
     const char *dangling;
-    bool owns; /* each value gets an allocation of its own, instead of a part of the free range */
+    const struct owned_place *place; /* if set, each value becomes a piece, instead of a part of the free range */
 };
 
 static bool fields_may_write(const struct fields_mover *m)
 {
-    return m->owns || (m->missing == 0 && m->low != NULL);
+    return m->place != NULL || (m->missing == 0 && m->low != NULL);
 }
 
 /* Allocates size bytes for a list or a string. If they do not fit, adds them to m->missing and returns NULL. */
 static void *fields_take(struct fields_mover *m, size_t size, bool is_list)
 {
-    if (m->owns)
-        return fields_allocate_owned(size);
+    if (m->place != NULL)
+        return owned_allocate(size, *m->place);
     if (m->missing > 0 || size > (uintptr_t)m->high - (uintptr_t)m->low) {
         m->missing += size;
         return NULL;
@@ -195,6 +206,28 @@ static bool fields_move_list(struct fields_mover *m, const mesh_field *row, stru
     return true;
 }
 
+static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *at);
+
+/* Takes the place of fields_move within an unsaved member. A list that the library has allocated is always copied. */
+static bool fields_move_temporary(struct fields_visitor *v, const mesh_field *row, void *at)
+{
+    const struct fields_list *list = row->kind == MESH_FIELD_STRUCT_ ? at : NULL;
+    const bool moves = row->kind == MESH_FIELD_UNSAVED_ ||
+                       (list != NULL && list->header != NULL &&
+                        (uintptr_t)list->header + sizeof(struct fields_header) == (uintptr_t)list->items) ||
+                       fields_host_is_temporary(*(const void **)at);
+    return moves && fields_move(v, row, at);
+}
+
+static OFF_PATH bool fields_move_unsaved(struct fields_visitor *v, const mesh_field *row, void *at)
+{
+    const struct fields_visitor outer = *v;
+    v->visit = fields_move_temporary;
+    fields_visit_unsaved(row, at, v);
+    *v = outer;
+    return false;
+}
+
 /* Copies the data that one member points to. A const char *, a mesh_bytes and a mesh_term are handled alike, since each
  * begins with the pointer, and the last two continue with the length. */
 static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *at)
@@ -202,6 +235,8 @@ static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *a
     struct fields_mover *m = (struct fields_mover *)v;
     if (row->kind == MESH_FIELD_STRUCT_)
         return fields_move_list(m, row->details, at);
+    if (row->kind == MESH_FIELD_UNSAVED_)
+        return fields_move_unsaved(v, row, at);
     mesh_term value = {0};
     memcpy(&value, at, row->size);
     if (row->kind == MESH_FIELD_TEXT_ || value.len > 0)
@@ -218,9 +253,9 @@ static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *a
 }
 
 /* Returns a mover that copies into memory, or that only measures if memory is NULL. */
-static struct fields_mover fields_mover_to(uint8_t *memory, size_t size, mesh_bytes dead)
+static struct fields_mover fields_mover_to(uint8_t *memory, size_t size, mesh_bytes dead, unsigned wanted)
 {
-    return (struct fields_mover){.visitor = {.visit = fields_move, .wanted = FIELDS_COPIED},
+    return (struct fields_mover){.visitor = {.visit = fields_move, .wanted = wanted},
                                  .low = memory,
                                  .high = memory != NULL ? memory + size : NULL,
                                  .dead = dead};
@@ -228,22 +263,22 @@ static struct fields_mover fields_mover_to(uint8_t *memory, size_t size, mesh_by
 
 size_t fields_measure(const mesh_field *row, void *at)
 {
-    struct fields_mover m = fields_mover_to(NULL, 0, (mesh_bytes){0});
+    struct fields_mover m = fields_mover_to(NULL, 0, (mesh_bytes){0}, FIELDS_COPIED);
     fields_visit_value(row, at, &m.visitor);
     return m.missing;
 }
 
 void fields_relocate(const mesh_field *row, void *at, uint8_t *memory, size_t size)
 {
-    struct fields_mover m = fields_mover_to(memory, size, (mesh_bytes){0});
+    struct fields_mover m = fields_mover_to(memory, size, (mesh_bytes){0}, FIELDS_COPIED);
     fields_visit_value(row, at, &m.visitor);
     assert(m.missing == 0);
 }
 
-void fields_own(const mesh_field *fields, void *object)
+void fields_own(const mesh_field *fields, void *object, struct owned_place place)
 {
-    struct fields_mover m = fields_mover_to(NULL, 0, (mesh_bytes){0});
-    m.owns = true;
+    struct fields_mover m = fields_mover_to(NULL, 0, (mesh_bytes){0}, FIELDS_COPIED);
+    m.place = &place;
     fields_visit_value(&(mesh_field){.kind = MESH_FIELD_STRUCT_, .details = fields}, object, &m.visitor);
 }
 
@@ -270,7 +305,7 @@ void *fields_tail(const mesh_field *fields, void *object)
 static bool fields_fill(const mesh_field *fields, void *state, struct fields_block *b, mesh_bytes dead,
                         const char **dangling)
 {
-    struct fields_mover m = fields_mover_to(b->low, (size_t)(b->high - b->low), dead);
+    struct fields_mover m = fields_mover_to(b->low, (size_t)(b->high - b->low), dead, FIELDS_KEPT);
     m.lists = (mesh_bytes){b->bytes, (size_t)(b->low - b->bytes)};
     m.visitor.skipped = (mesh_bytes){b->high, (size_t)(b->bytes + b->size - b->high)};
     fields_visit(fields, state, &m.visitor);
@@ -280,6 +315,26 @@ static bool fields_fill(const mesh_field *fields, void *state, struct fields_blo
     return m.missing == 0;
 }
 
+mesh_bytes fields_block_bytes(const void *block)
+{
+    const struct fields_block *b = block;
+    return b != NULL ? (mesh_bytes){b->bytes, b->size} : (mesh_bytes){0};
+}
+
+static bool fields_empty_unsaved(struct fields_visitor *v, const mesh_field *row, void *at)
+{
+    (void)v;
+    if (row->kind == MESH_FIELD_UNSAVED_)
+        memset(at, 0, row->size);
+    return false;
+}
+
+void fields_empty_state(const mesh_field *fields, void *state)
+{
+    fields_clear(fields, state, true);
+    fields_visit(fields, state, &(struct fields_visitor){.visit = fields_empty_unsaved, .wanted = FIELDS_CACHED});
+}
+
 int fields_keep_state(const mesh_field *fields, void *state, mesh_bytes dead, const char **dangling)
 {
     struct fields_block **tail = fields_tail(fields, state), *old = *tail,
@@ -287,7 +342,7 @@ int fields_keep_state(const mesh_field *fields, void *state, mesh_bytes dead, co
     const bool fits = fields_fill(fields, state, old != NULL ? old : &none, dead, dangling);
     if (fits && (old == NULL || old->size <= FIELDS_SHRINK_BYTES || ++old->handlers % FIELDS_SHRINK_EVERY != 0))
         return MESH_OK;
-    struct fields_mover m = fields_mover_to(NULL, 0, dead);
+    struct fields_mover m = fields_mover_to(NULL, 0, dead, FIELDS_KEPT);
     fields_visit(fields, state, &m.visitor);
     if (fits && m.missing > old->size / 4)
         return MESH_OK;
@@ -298,7 +353,7 @@ int fields_keep_state(const mesh_field *fields, void *state, mesh_bytes dead, co
         const bool is_whole = fields_fill(fields, state, b, dead, dangling);
         assert(is_whole);
     } else {
-        fields_clear(fields, state, true);
+        fields_empty_state(fields, state);
     }
     free(old);
     return b != NULL ? MESH_OK : MESH_ENOMEM;
@@ -307,7 +362,7 @@ int fields_keep_state(const mesh_field *fields, void *state, mesh_bytes dead, co
 void fields_release_state(const mesh_field *fields, void *state)
 {
     fields_clear(fields, state, true);
-    if ((fields_pointers(fields) & FIELDS_COPIED) == 0)
+    if ((fields_pointers(fields) & FIELDS_KEPT) == 0)
         return;
     void **tail = fields_tail(fields, state);
     free(*tail);

@@ -4,7 +4,10 @@
  * While a handler runs, these members may point anywhere, and new values are allocated in the handler's arena. When it
  * returns, the data that the process's state points to is copied into one block, unless it is there already. So a state
  * needs one allocation, and each handler costs a walk over the pointers and a copy of what changed. Outside a handler,
- * a struct owns its new values until mesh_struct_free. */
+ * a struct owns its new values (owned.h).
+ *
+ * An unsaved member is copied too, but only if it points to memory that ends with the handler. Any other pointer stays
+ * as it is, since the program may have allocated it, and may free it. */
 #ifndef BASE_TERM_FIELDS_MEMORY_H
 #define BASE_TERM_FIELDS_MEMORY_H
 
@@ -13,15 +16,16 @@
 /* ---- Values that a struct owns; any thread may call these functions ---- */
 
 /* Replaces each value that a struct or a list points to with a copy that it owns. Aborts if out of memory. */
-void fields_own(const mesh_field *fields, void *object);
+void fields_own(const mesh_field *fields, void *object, struct owned_place place);
 
-/* Frees the values that a struct owns, without clearing its members. */
-void fields_release_owned(const mesh_field *fields, void *object);
+/* Frees the values that a struct owns, without clearing its members. With a scope, they end with that instead. */
+void fields_release_owned(const mesh_field *fields, void *object, struct list *scope);
 
 /* ---- Walking the pointers of a value ---- */
 
 struct fields_visitor {
-    /* Called for each list, string, bytes or term. For a list, it returns whether to visit the elements too. */
+    /* Called for each list, string, bytes, term or unsaved member. For a list, it returns whether to visit the elements
+     * too. */
     bool (*visit)(struct fields_visitor *v, const mesh_field *row, void *at);
     unsigned wanted;    /* the kinds of pointers to visit, such as FIELDS_COPIED */
     mesh_bytes skipped; /* strings and terms that begin in this range are not visited */
@@ -30,6 +34,9 @@ struct fields_visitor {
 
 void fields_visit_value(const mesh_field *row, void *at, struct fields_visitor *v);
 void fields_visit(const mesh_field *fields, void *object, struct fields_visitor *v);
+
+/* Visits the pointers inside the unsaved member that `row` describes. */
+void fields_visit_unsaved(const mesh_field *row, void *at, struct fields_visitor *v);
 
 static inline bool fields_is_within(mesh_bytes range, const void *address)
 {
@@ -47,6 +54,12 @@ void *fields_tail(const mesh_field *fields, void *object);
  * is memory that is no longer valid: a member that points into it is emptied, and *dangling is set to that member's
  * name. On MESH_ENOMEM, all members in the field table are cleared. */
 int fields_keep_state(const mesh_field *fields, void *state, mesh_bytes dead, const char **dangling);
+
+/* Empties the members of a state, also the unsaved ones that a block would hold, without following their pointers. */
+void fields_empty_state(const mesh_field *fields, void *state);
+
+/* Returns the memory of a state's block, which may be NULL. */
+mesh_bytes fields_block_bytes(const void *block);
 
 /* Frees the memory that a state owns, including its block of copied data if it has one. */
 void fields_release_state(const mesh_field *fields, void *state);

@@ -59,6 +59,19 @@ struct arena **fields_host_memory(const void *owner)
     return host != NULL ? host->memory(owner) : NULL;
 }
 
+struct owned_place fields_host_place(const void *owner)
+{
+    const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
+    return host != NULL && host->place != NULL ? host->place(owner) : (struct owned_place){.owner = owner};
+}
+
+bool fields_host_is_temporary(const void *address)
+{
+    const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
+    return address != NULL && host != NULL && host->is_temporary != NULL &&
+           (host->is_temporary(address) || host->is_in_row(address));
+}
+
 static bool fields_is_typed(const struct fields_input *in)
 {
     return in->source >= FIELDS_ARGUMENT;
@@ -711,13 +724,15 @@ void fields_settle(const mesh_arg *value, void *copy, bool commit)
     struct arena *memory = *(struct arena **)fields_tail(fields, copy);
     const bool has_copied = commit && (fields_pointers(fields) & FIELDS_COPIED) != 0;
     struct arena **temporary = has_copied ? fields_host_memory(object) : NULL;
-    if (has_copied && temporary == NULL)
-        fields_release_owned(fields, object);
+    const bool owns = has_copied && temporary == NULL;
+    const struct owned_place place = owns ? fields_host_place(object) : (struct owned_place){0};
+    if (owns && !place.is_local) /* the earlier values of a task's own variable end with the task anyway */
+        fields_release_owned(fields, object, place.scope);
     fields_clear(fields, commit ? object : copy, true);
     if (commit)
         memcpy(object, copy, fields_size(fields));
-    if (has_copied && temporary == NULL)
-        fields_own(fields, object);
+    if (owns)
+        fields_own(fields, object, place);
     if (temporary != NULL)
         arena_join(temporary, memory);
     else

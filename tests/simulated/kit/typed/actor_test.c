@@ -27,7 +27,7 @@ struct cart {
     mesh_term note;
     int64_t total;
     int starts;
-    const char *cached;
+    const void *cached;
 };
 MESH_FIELDS(cart, owner, (MESH_RENAMED, "name"), (struct items, items), board, note, total, starts,
             (MESH_UNSAVED, cached));
@@ -557,13 +557,12 @@ TEST(a_struct_that_nothing_copies_owns_its_strings)
 TEST(a_checked_node_reports_hazards)
 {
     assert_cart("{:scan, true}", "[\"tea\", \"jam\"]");
+    assert_cart("{:scan, false}", "[\"a\", \"b\"]");
     assert_cart("{:err, \"none\"}", "7");
     assert_cart("{:tell, \"\"}", "{:error, :bad_id}");
     assert_int_equal(logged_count("WARN*hazard=*"), 0);
-    assert_cart("{:scan, false}", "[\"a\", \"b\"]");
-    assert_logged("WARN member points to an earlier row* member=result module=Cart*hazard=ended_view*");
     assert_cart("{:err, \"released\"}", "7");
-    assert_logged("WARN member points to an earlier row* member=note module=Cart*");
+    assert_logged("WARN member points to an earlier row* member=note module=Cart*hazard=ended_view*");
     assert_cart("{:err, \"unset\"}", "0");
     assert_logged("WARN method has returned MESH_OK without setting its result method=err*hazard=unset_result*");
     assert_cart("{:err, \"unsaved\"}", "7");

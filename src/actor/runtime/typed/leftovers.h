@@ -1,0 +1,56 @@
+/* Leftovers: all that a task has received or built, once it has returned.
+ *
+ * The task may have stored pointers to that memory in its argument, so it lasts as long as the memory of whoever awaits
+ * the task. A handler or a task adds the leftovers to its scratch. A plain thread has no end that Mesh could wait for,
+ * so it keeps them until it spawns again, and then still the latest MiB.
+ *
+ * One thread uses a set of leftovers at a time, and any thread may free it. */
+#ifndef ACTOR_RUNTIME_TYPED_LEFTOVERS_H
+#define ACTOR_RUNTIME_TYPED_LEFTOVERS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "base/util/list.h"
+
+struct arena;
+struct block;
+struct leftovers;
+struct message;
+struct runtime;
+
+/* Returns empty leftovers. The functions that add to them consume their argument. All abort without memory. */
+struct leftovers *leftovers_create(void);
+void leftovers_add_memory(struct leftovers *l, struct arena *memory);
+
+/* results: linked by list_next. Any thread must be allowed to drop the reference to each. */
+void leftovers_add_results(struct leftovers *l, struct message *results);
+
+/* Keeps the block of a result that the program has released, until 4 MiB of later ones have followed. */
+void leftovers_add_released(struct leftovers *l, struct block *block);
+
+/* Returns the scope of the strings and lists that structs own (base/term/fields/owned.h). */
+struct list *leftovers_scope(struct leftovers *l);
+
+/* Moves `other` into *l. Either may be NULL. */
+void leftovers_join(struct leftovers **l, struct leftovers *other);
+
+/* Both take linear time, and accept NULL. The size is in bytes. */
+size_t leftovers_measure(struct leftovers *l);
+bool leftovers_contain(struct leftovers *l, const void *address);
+
+/* Lets leftovers, which may be NULL, free also the strings and lists of structs outside their tasks. */
+void leftovers_make_local(struct leftovers *l);
+
+/* Frees leftovers, which may be NULL. Unless `in_handler`, a struct that outlives its task keeps what it owns. */
+void leftovers_free(struct leftovers *l, bool in_handler);
+
+/* Releases the results of a runtime in all leftovers. Call it before the runtime frees its messages. */
+void leftovers_forget_runtime(const struct runtime *rt);
+
+/* These give leftovers to the calling plain thread, free its older ones before it spawns a task, and free all. */
+void leftovers_keep_on_thread(struct leftovers *l);
+void leftovers_trim_thread(void);
+void leftovers_free_thread(void);
+
+#endif
