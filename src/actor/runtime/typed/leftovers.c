@@ -132,10 +132,10 @@ bool leftovers_contain(struct leftovers *l, const void *address)
     return false;
 }
 
-void leftovers_make_local(struct leftovers *l)
+void leftovers_claim(struct leftovers *l, mesh_bytes spared)
 {
     for (; l != NULL; l = l->next)
-        owned_make_local(&l->scope);
+        owned_claim(&l->scope, spared);
 }
 
 /* Releases the results that belong to rt, or all if it is NULL. The lock is held. */
@@ -225,8 +225,8 @@ void leftovers_trim_thread(void)
 
 void leftovers_free_thread(void)
 {
-    leftovers_make_local(leftovers_of_thread.older);
-    leftovers_make_local(leftovers_of_thread.newer);
+    leftovers_claim(leftovers_of_thread.older, (mesh_bytes){0});
+    leftovers_claim(leftovers_of_thread.newer, (mesh_bytes){0});
     leftovers_age_thread();
     leftovers_age_thread();
 }

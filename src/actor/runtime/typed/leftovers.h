@@ -11,6 +11,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include <mesh/bytes.h>
+
 #include "base/util/list.h"
 
 struct arena;
@@ -39,10 +41,11 @@ void leftovers_join(struct leftovers **l, struct leftovers *other);
 size_t leftovers_measure(struct leftovers *l);
 bool leftovers_contain(struct leftovers *l, const void *address);
 
-/* Lets leftovers, which may be NULL, free also the strings and lists of structs outside their tasks. */
-void leftovers_make_local(struct leftovers *l);
+/* Lets leftovers, which may be NULL, free also the strings and lists of structs outside their tasks, unless those lie
+ * in `spared`. */
+void leftovers_claim(struct leftovers *l, mesh_bytes spared);
 
-/* Frees leftovers, which may be NULL. Unless `in_handler`, a struct that outlives its task keeps what it owns. */
+/* Frees leftovers, which may be NULL. Unless `in_handler`, strings and lists are only abandoned (owned.h). */
 void leftovers_free(struct leftovers *l, bool in_handler);
 
 /* Releases the results of a runtime in all leftovers. Call it before the runtime frees its messages. */

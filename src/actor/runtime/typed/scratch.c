@@ -27,12 +27,12 @@ struct scratch *scratch_of(struct coroutine *c)
     return c->scratch;
 }
 
-/* Whether an address is in the process's state, and that state has no members that are copied after a callback. */
-static bool scratch_is_in_uncopied_state(struct actor *a, const void *address)
+/* Returns the process's state if it has no members that are copied after a callback, and otherwise nothing. */
+static mesh_bytes scratch_uncopied_state(struct actor *a)
 {
     const struct module *module = actor_module(a);
-    return (module->pointers & FIELDS_KEPT) == 0 &&
-           fields_is_within((mesh_bytes){actor_module_state(a), module->ops.state_size}, address);
+    return (module->pointers & FIELDS_KEPT) == 0 ? (mesh_bytes){actor_module_state(a), module->ops.state_size}
+                                                 : (mesh_bytes){0};
 }
 
 /* Reports a task whose memory has grown large, once. The checks become rarer, since each takes linear time. */
@@ -54,7 +54,8 @@ static void scratch_note_growth(struct coroutine *c)
 struct arena **scratch_memory_for(const void *owner)
 {
     struct coroutine *c = (struct coroutine *)state_pins_caller(); /* also finds c from its blocking function */
-    if (c == NULL || (owner != NULL && (c->self.actor == NULL || scratch_is_in_uncopied_state(c->self.actor, owner))))
+    if (c == NULL ||
+        (owner != NULL && (c->self.actor == NULL || fields_is_within(scratch_uncopied_state(c->self.actor), owner))))
         return NULL;
     if (c->self.actor == NULL)
         scratch_note_growth(c);
@@ -110,8 +111,7 @@ void scratch_inherit(struct leftovers *leftovers)
         leftovers_keep_on_thread(leftovers);
         return;
     }
-    if (c->self.actor == NULL) /* a handler frees them all anyway */
-        leftovers_make_local(leftovers);
+    leftovers_claim(leftovers, c->self.actor != NULL ? scratch_uncopied_state(c->self.actor) : (mesh_bytes){0});
     leftovers_join(&scratch_of(c)->leftovers, leftovers);
     scratch_note_growth(c);
 }
@@ -126,7 +126,7 @@ int scratch_release_all(void)
         return MESH_OK;
     }
     if (c->scratch != NULL)
-        leftovers_make_local(c->scratch->leftovers);
+        leftovers_claim(c->scratch->leftovers, (mesh_bytes){0});
     struct worker *w = user_end(c);
     c->spare_releases = 0;
     result_release_tracked(w, c);

@@ -53,6 +53,11 @@ static size_t owned_cost(const struct owned_piece *piece)
     return sizeof *piece + piece->size;
 }
 
+static bool owned_is_of(const struct owned_piece *piece, mesh_bytes owners)
+{
+    return ~piece->owner - (uintptr_t)owners.data < owners.len;
+}
+
 /* Moves a piece to the end of a list, or out of any if that is NULL. */
 static void owned_relink(struct owned_piece *piece, struct list *list)
 {
@@ -159,11 +164,17 @@ struct owned_piece *owned_take(const void *address)
 
 /* ---- Scopes ---- */
 
-void owned_make_local(struct list *scope)
+void owned_claim(struct list *scope, mesh_bytes spared)
 {
     spin_lock(&owned_all.lock);
-    for (struct list *at = scope->next; at != scope; at = at->next)
-        container_of(at, struct owned_piece, link)->is_local = true;
+    for (struct list *next, *at = scope->next; at != scope; at = next) {
+        struct owned_piece *piece = container_of(at, struct owned_piece, link);
+        next = at->next;
+        if (!piece->is_local && owned_is_of(piece, spared))
+            owned_relink(piece, NULL);
+        else
+            piece->is_local = true;
+    }
     spin_unlock(&owned_all.lock);
 }
 
@@ -171,7 +182,7 @@ bool owned_give_to(struct list *scope, const void *address, mesh_bytes owners)
 {
     spin_lock(&owned_all.lock);
     struct owned_piece *piece = owned_find(hash_table_hash_address(address));
-    const bool is_given = piece != NULL && ~piece->owner - (uintptr_t)owners.data < owners.len;
+    const bool is_given = piece != NULL && owned_is_of(piece, owners);
     if (is_given) {
         piece->is_local = true;
         owned_relink(piece, scope);

@@ -38,8 +38,8 @@ void owned_free(struct owned_piece *piece);
  * piece, or if its owner is outside `owners`: a stale pointer may meet the piece of another struct. */
 bool owned_give_to(struct list *scope, const void *address, mesh_bytes owners);
 
-/* Makes all pieces of a scope end with it, whatever their structs. */
-void owned_make_local(struct list *scope);
+/* Makes all pieces of a scope end with it, except those whose structs lie in `spared`, which leave the scope. */
+void owned_claim(struct list *scope, mesh_bytes spared);
 
 /* Whether an address lies in one of the `most` pieces of a scope that were last made or found. With
  * `only_local`, the pieces of structs that outlive the scope do not count. */

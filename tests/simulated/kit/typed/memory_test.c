@@ -282,6 +282,37 @@ TEST(a_struct_outside_a_detached_task_keeps_its_list)
     mesh_struct_free(mesh_struct(numbers_fields, &numbers));
 }
 
+static int tally_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    const struct numbers *numbers = state;
+    int64_t sum = 0;
+    (void)self;
+    (void)message;
+    assert_int_equal(in_task(push_to, state), MESH_OK);
+    for (size_t i = 0; i < numbers->count; i++)
+        sum += numbers->items[i];
+    return mesh_replyf(from, "~i", sum);
+}
+
+static void tally_terminate(mesh_process *self, void *state, mesh_term reason)
+{
+    (void)self;
+    (void)reason;
+    mesh_struct_free(mesh_struct(numbers_fields, (struct numbers *)state));
+}
+
+TEST(a_state_without_fields_keeps_the_list_of_an_awaited_task)
+{
+    const mesh_module tally = {.size = sizeof tally,
+                               .name = "Tally",
+                               .state_size = sizeof(struct numbers),
+                               .handle_call = tally_call,
+                               .terminate = tally_terminate};
+    assert_int_equal(mesh_register_module(node, &tally), MESH_OK);
+    assert_string_equal(mesh_test_call(node, "c", "Tally", "t", ":add"), "7");
+    assert_string_equal(mesh_test_call(node, "c", "Tally", "t", ":add"), "14");
+}
+
 TEST(freeing_a_copy_that_has_grown_leaves_the_original)
 {
     struct numbers original = {0};
