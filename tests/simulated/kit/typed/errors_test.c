@@ -58,8 +58,8 @@ int purse_fail(struct purse *p, mesh_process *self, const char *how)
     p->label = how;
     if (strcmp(how, "callee") == 0)
         return mesh_invoke(node, &bob, NULL, purse_decline);
-    if (strcmp(how, "unreturned") == 0)
-        return (void)mesh_refusef(400, ":no"), MESH_OK;
+    if (strcmp(how, "unreturned") == 0 && mesh_refusef(400, ":no") == MESH_EREFUSED)
+        return MESH_OK;
     if (strcmp(how, "effect") == 0)
         return (void)mesh_table_put(self, "", mesh_str("key"), mesh_constant("1")), MESH_OK;
     if (strcmp(how, "stop") == 0)
@@ -404,6 +404,22 @@ TEST(a_state_that_cannot_be_saved_fails_only_its_message)
         mesh_test_advance(1000);
         assert_int_equal(ticks(), 1);
         assert_int_equal(coins(), 5);
+        mesh_test_end();
+    }
+}
+
+/* Such a process has no saved state to return to. */
+TEST(a_process_that_has_only_set_a_timer_keeps_it)
+{
+    for (int i = 0; i < SETUPS; i++) {
+        mesh_module module = purse_module;
+        module.init = i % 2 == 0 ? NULL : module.init;
+        begin_with(i | 1, module);
+        assert_string_equal(call("{:later, 1000}"), ":ok");
+        assert_fails("{:fail, \"invalid\"}", ":MESH_EINVAL");
+        mesh_test_advance(1000);
+        assert_int_equal(ticks(), 1);
+        assert_int_equal(coins(), 0);
         mesh_test_end();
     }
 }
