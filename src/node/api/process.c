@@ -3,10 +3,10 @@
 
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/diagnosis.h"
-#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/ending.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/epochs.h"
@@ -67,29 +67,6 @@ int mesh_raise_epoch(mesh_process *self, uint64_t above)
     return MESH_OK;
 }
 
-/* Whether a stop would keep a state that it drops on a node without a store, and the program has not chosen either. */
-static bool api_process_stop_is_ambiguous(const mesh_process *self)
-{
-    return self->actor->class->durable && module_is_durable_by_default(actor_module(self->actor)) &&
-           !self->requests.forget && !self->requests.checkpoint;
-}
-
-/* Logs the refusal itself, since a handler that is no method may ignore the error. */
-static int api_process_refuse_stop(mesh_process *self)
-{
-    const char *remedy =
-        hazard_is_of_class(&actor_module(self->actor)->declared)
-            ? "call self.forget() to delete the state; or add mesh::durable to keep it, or mesh::durable(false)"
-            : "call mesh_forget to delete the state; or set .durable = true to keep it, or .durable = false";
-    struct runtime *rt = self->runtime;
-    const struct class *class = self->actor->class;
-    log_limited(&rt->log, &rt->log_errors, clock_now_ns(), MESH_LOG_ERROR,
-                "stop refused, since the store would keep the state", log_name("module", class->module_name),
-                log_name("capability", class->capability_name), log_bytes("id", mesh_id(self)),
-                log_bytes("remedy", mesh_str(remedy)));
-    return scratch_note_effect(diagnosis_explain("mesh_stop", MESH_EINVAL, "%s", remedy));
-}
-
 int mesh_stop(mesh_process *self, mesh_term reason)
 {
     if (self == NULL)
@@ -97,8 +74,9 @@ int mesh_stop(mesh_process *self, mesh_term reason)
     int rc = check_term_argument(self->runtime, "mesh_stop", "reason", reason);
     if (rc != MESH_OK || !callback_may(self, OPERATION_REQUEST))
         return rc;
-    if (api_process_stop_is_ambiguous(self))
-        return api_process_refuse_stop(self);
+    const char *remedy = ending_check_stop(self);
+    if (remedy != NULL)
+        return scratch_note_effect(diagnosis_explain(__func__, MESH_EINVAL, "%s", remedy));
     rc = process_set_reason(self, reason);
     if (rc == MESH_OK)
         self->requests.stop = true;

@@ -1,7 +1,8 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program, dir and node
 # Tests that a node whose store makes a module durable leaves a capability to an Elixir node that has it too, and names
-# the setting with which they share it. Exits with 77 if Elixir is not installed.
+# the setting with which they share it. GenServer.stop needs a setting too.
+# Exits with 77 if Elixir is not installed.
 #   cli_elixir_default_test.sh MESH UNSET IN_MEMORY    builds of a module without a setting, and with .durable = false
 . "$(dirname "$0")/../../support/lib.sh"
 command -v elixir >/dev/null || skip "there is no elixir"
@@ -20,6 +21,7 @@ meet() {
 has_score() { [ "$("$program" call scores Score ada '{:add, 0}' --node c@127.0.0.1 2>&1)" = "$1" ]; }
 
 meet "$2" 1
+has_line 'stop: failed'
 has '^scores .*nodes disagree'
 cp "$dir/c.err" "$dir/err"
 has_error 'ERROR.*capability=scores .*this node serves none of it.*set \.durable = false'
@@ -28,4 +30,5 @@ kill "$node"
 wait "$node"
 
 meet "$3" 2
+has_line 'stop: ok'
 has '^scores .*ok'

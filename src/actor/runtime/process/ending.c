@@ -2,10 +2,12 @@
 #include "actor/runtime/process/ending.h"
 
 #include "actor/runtime/actor_module.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "base/util/clock.h"
 
 /* The outcome of each cause for which a process ends. A test compares this table with the manual. */
 const struct ending_rule ending_rules[ENDING_CAUSES] = {
@@ -78,6 +80,25 @@ bool ending_excuses(const struct coroutine *c, int rc)
         return true;
     return (rc == MESH_ESTOPPING || rc == MESH_ENOCAPABILITY) && runtime_is_leaving(rt) &&
            !a->class->capability->supervised; /* the callee is ending because this node leaves */
+}
+
+const char *ending_check_stop(const struct mesh_process *self)
+{
+    struct runtime *rt = self->runtime;
+    struct actor *a = self->actor;
+    const struct module *module = actor_module(a);
+    if (!a->class->durable || !module_is_durable_by_default(module) || self->requests.forget ||
+        self->requests.checkpoint)
+        return NULL;
+    const char *remedy =
+        hazard_is_of_class(&module->declared)
+            ? "call self.forget() to delete the state; or add mesh::durable to keep it, or mesh::durable(false)"
+            : "call mesh_forget to delete the state; or set .durable = true to keep it, or .durable = false";
+    log_limited(&rt->log, &rt->log_errors, clock_now_ns(), MESH_LOG_ERROR,
+                "stop refused, since the store would keep the state", log_name("module", a->class->module_name),
+                log_name("capability", a->class->capability_name),
+                log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}), log_bytes("remedy", mesh_str(remedy)));
+    return remedy;
 }
 
 void ending_discard_state(struct coroutine *c, enum discard_cause cause)

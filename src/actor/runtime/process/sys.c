@@ -14,6 +14,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/ending.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/runtime.h"
@@ -88,6 +89,17 @@ static int sys_build_state(struct mesh_process *self, enum sys_query query, mesh
                       relations != NULL && relations->gate != NULL ? relations->since_ms : 0);
 }
 
+/* GenServer.stop exits unless it gets :ok. */
+static int sys_terminate(struct mesh_process *self, mesh_term reason, mesh_buf *reply)
+{
+    const char *remedy = ending_check_stop(self);
+    if (remedy != NULL)
+        return mesh_build(reply, "{:error, ~s}", remedy);
+    const int rc = process_set_reason(self, reason);
+    self->requests.stop = rc == MESH_OK;
+    return rc ? rc : mesh_put_atom(reply, mesh_str("ok"));
+}
+
 void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request)
 {
     mesh_term reason;
@@ -102,9 +114,7 @@ void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request)
     } else if (mesh_match(request, ":mesh_bonds") == MESH_OK) {
         rc = sys_build_relations(self, &reply);
     } else if (mesh_match(request, "{:terminate, ~t}", &reason) == MESH_OK) {
-        rc = process_set_reason(self, reason);
-        self->requests.stop = rc == MESH_OK;
-        rc = rc ? rc : mesh_put_atom(&reply, mesh_str("ok"));
+        rc = sys_terminate(self, reason, &reply);
     } else {
         rc = mesh_build(&reply, "{:error, {:unknown_system_msg, ~t}}", request);
     }

@@ -11,12 +11,21 @@ defmodule Default do
     {:ok, _} = Mesh.Supervisor.start_link([])
     true = Node.connect(@c)
     await([@c], fn -> Mesh.nodes_for(:scores) end)
+    {:ok, pid, _} = GenServer.call({:mesh, @c}, {:call, :scores, Score, "ada", {:add, 0}}, :infinity)
+    IO.puts("stop: #{try_stop(pid)}")
     :ok = Mesh.register_capabilities([:scores])
     serving = Enum.take([@c, node()], -String.to_integer(count))
     await(serving, fn -> :erpc.call(@c, Mesh, :nodes_for, [:scores]) end)
     await(serving, fn -> Enum.sort(Mesh.nodes_for(:scores)) end)
     {output, 0} = System.cmd(program, ["capabilities", "--node", "#{@c}"])
     IO.write(output)
+  end
+
+  @spec try_stop(pid) :: :ok | :failed
+  defp try_stop(pid) do
+    GenServer.stop(pid)
+  catch
+    _, _ -> :failed
   end
 
   @spec await(term, (() -> term), integer) :: :ok
