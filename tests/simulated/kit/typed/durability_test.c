@@ -13,7 +13,7 @@ struct player {
     int score, lives;
     const char *title;
 };
-MESH_FIELDS(player, score, lives, (MESH_DEFAULT, lives, 3), title);
+MESH_FIELDS(player, score, lives, (MESH_DEFAULT, lives, 3), title, (MESH_DEFAULT, title, "novice"));
 MESH_METHODS(player, "Player", (void, win, (int)), (int, score, (void), const), (int, lives, (void), const),
              (void, end, (mesh_process *, int)), (void, cheat, (mesh_process *)), (void, note, (mesh_process *), const),
              (uint64_t, notes, (mesh_process *), const));
