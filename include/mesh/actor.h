@@ -132,7 +132,7 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
     struct tag##_settings_ { char none_; tag##_init_or_restore_ init, restore;                                         \
         MESH_APPLY_(MESH_SETTINGS_, (MESH_SETTING_)) };                                                                \
     MESH_STRICT_ _Pragma("GCC diagnostic ignored \"-Woverride-init\"") static const struct tag##_settings_             \
-        tag##_settings_ = {.durable = MESH_DURABLE_UNSET_, .none_ = 0, __VA_ARGS__}; MESH_LAX_                         \
+        tag##_settings_ = {.durable = MESH_DURABLE_UNSET_, .none_ = 0, ##__VA_ARGS__}; MESH_LAX_                       \
     static int tag##_init_(mesh_process *p, void *s, mesh_term t) { return tag##_settings_.init(p, s, t); }            \
     static int tag##_restore_(mesh_process *p, void *s, mesh_term t) { return tag##_settings_.restore(p, s, t); }      \
     __attribute__((constructor(101))) static void tag##_fill_(void)                                                    \
@@ -247,11 +247,14 @@ enum { MESH_READY_ };
 #define MESH_TOO_MANY_(...) MESH_PRAGMA_(GCC error #__VA_ARGS__)
 #define MESH_PRAGMA_(...) _Pragma(#__VA_ARGS__)
 
-/* One of three macros: for an argument in parentheses, an empty one, and a name. */
+/* One of three macros: for an argument in parentheses, an empty one, and a name. No parenthesis may follow a name,
+ * which can also be that of a macro, such as min. */
 #define MESH_BY_FORM_(a, list, empty, name)                                                                            \
-    MESH_SECOND_(MESH_IF_LIST_ a, MESH_SECOND_(MESH_IF_EMPTY_ a(), MESH_PICK_3_, ~), ~)(list, empty, name, ~)
-#define MESH_IF_LIST_(...) ~, MESH_PICK_1_,
-#define MESH_IF_EMPTY_(...) ~, MESH_PICK_2_,
+    MESH_SECOND_(MESH_IF_LIST_ a, MESH_FORM_OF_NAME_, ~)(a)(list, empty, name, ~)
+#define MESH_IF_LIST_(...) ~, MESH_FORM_OF_LIST_,
+#define MESH_FORM_OF_LIST_(a) MESH_PICK_1_
+#define MESH_FORM_OF_NAME_(a) MESH_SECOND_(MESH_IF_EMPTY_##a, MESH_PICK_3_, ~)
+#define MESH_IF_EMPTY_ ~, MESH_PICK_2_,
 
 /* One of four macros, by the first token of a type: for a struct, void or nothing, the process, and any other. */
 #define MESH_BY_TYPE_(T, tagged, none, self, any) MESH_SECOND_(MESH_IS_##T, MESH_PICK_4_, ~)(tagged, none, self, any)

@@ -49,6 +49,12 @@ int use(mesh_node *node, const mesh_request *to, int64_t *total, int *small)
                         mesh_message(cart_put, (struct item){"jam", 1}, "note", true));
     return mesh_invoke(node, to, NULL, cart_add, 1, total);
 }
+
+#define max(a, b) ((a) > (b) ? (a) : (b))
+struct gauge { int max; };
+MESH_FIELDS(gauge, max);
+MESH_METHODS(gauge, "Gauge", (int, max, (void)));
+MESH_ACTOR(gauge);
 """
 
 # The name that the first error must have, a text of the correct file, and its replacement.
