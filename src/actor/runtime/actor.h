@@ -39,7 +39,6 @@ struct module {
     mesh_module declared; /* the definition as registered, without the wrappers of guard.h and typed_state.h */
     struct build build;   /* identifies the binary that contains the module's handlers */
     uint32_t index;
-    bool has_spare_state; /* the module declares no state, so it gets LOSSES_SPARE_BYTES of zeros (hazards/losses.h) */
     uint8_t pointers; /* the kinds of pointers in the state, as flags like FIELDS_COPIED (base/term/fields/fields.h) */
     bool is_plain;    /* a typed method may take the fast path: no state values need copying, and guard_states is off */
     int durable_setting; /* may be MESH_DURABLE_UNSET_, whereas the three definitions above say true or false */
@@ -94,8 +93,8 @@ struct class
 {
     struct capability *capability;
     const struct module *module;
-    uint64_t salt;     /* mixed into the hash of an id */
-    uint32_t state_at; /* offset of the state in an actor */
+    uint64_t salt;      /* mixed into the hash of an id */
+    uintptr_t state_at; /* offset of the state in an actor, which may include ACTOR_NO_STATE */
     uint32_t id_at;
     uint32_t guard_bytes;   /* the number of guard bytes between the state and the id, to detect overruns (guard.h) */
     _Atomic uint32_t index; /* selects the class's statistics and cached routes; read it with class_index_of */
@@ -192,6 +191,10 @@ static inline bool inbox_is_empty(const struct message *inbox)
 {
     return (uintptr_t)inbox <= (uintptr_t)INBOX_IDLE;
 }
+
+/* This bit puts an address outside of all memory. The state of a module that declares none has it, so that an access
+ * faults at once instead of damaging the process. Such an address still identifies its process, and costs nothing. */
+#define ACTOR_NO_STATE ((uintptr_t)1 << 55)
 
 static inline void *actor_state(struct actor *a)
 {

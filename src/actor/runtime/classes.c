@@ -180,14 +180,16 @@ static struct class *class_find(struct runtime *rt, uint64_t hash, const char *m
 static void class_lay_out(const struct runtime *rt, struct class *c)
 {
     const uint32_t size = (uint32_t)c->module->ops.state_size;
-    c->state_at =
+    const bool has_no_state = size == 0 && !c->reloadable && !c->is_checked; /* guard bytes explain a write better */
+    uint32_t at =
         (uint32_t)(size % 16 != 0 || size == 0 ? sizeof(struct actor) : (sizeof(struct actor) + 15) / 16 * 16);
-    c->guard_bytes = guard_bytes_after(rt, c->state_at + size);
+    c->guard_bytes = has_no_state ? 0 : guard_bytes_after(rt, at + size);
     if (c->reloadable) { /* the state is allocated separately, with its guard bytes, so `size` is 0 */
-        c->state_at += (uint32_t)sizeof(struct instance);
+        at += (uint32_t)sizeof(struct instance);
         c->guard_bytes = 0;
     }
-    c->id_at = c->state_at + size + c->guard_bytes + c->state_ops->extra_bytes;
+    c->state_at = has_no_state ? at | ACTOR_NO_STATE : at;
+    c->id_at = at + size + c->guard_bytes + c->state_ops->extra_bytes;
     if (c->module->ops.awake)
         c->id_at += (uint32_t)sizeof(uint32_t); /* room for the time at which the process started (shard_note_start) */
 }

@@ -109,9 +109,6 @@ void module_init(struct module *m, struct runtime *rt, const mesh_module *defini
     typed_state_wrap(&m->ops);
     if (rt->kinds.wrap != NULL)
         rt->kinds.wrap(rt, m);
-    m->has_spare_state = m->ops.state_size == 0 && !rt->options.guard_states;
-    if (m->has_spare_state)
-        m->ops.state_size = LOSSES_SPARE_BYTES;
     m->given = m->ops;
     if (rt->options.guard_states)
         guard_wrap(&m->ops);

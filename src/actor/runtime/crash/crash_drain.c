@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/message/message.h"
@@ -155,10 +156,14 @@ static void crash_log(void *arg)
 {
     const struct crash *crash = arg;
     struct actor *a = crash->coroutine->self.actor;
-    log_write(&crash->coroutine->self.runtime->log, MESH_LOG_ERROR, "handler crashed; draining node and exiting",
-              log_name("signal", mesh_str(crash->signal)),
-              log_name("module", mesh_str(a != NULL ? a->class->module->ops.name : "(task)")),
-              log_bytes("id", a != NULL ? (mesh_bytes){actor_id(a), a->id_len} : (mesh_bytes){NULL, 0}));
+    const bool has_no_state = a != NULL && ((uintptr_t)actor_module_state(a) & ACTOR_NO_STATE) != 0;
+    const mesh_log_field fields[] = {
+        log_name("signal", mesh_str(crash->signal)),
+        log_name("module", mesh_str(a != NULL ? a->class->module->ops.name : "(task)")),
+        log_bytes("id", a != NULL ? (mesh_bytes){actor_id(a), a->id_len} : (mesh_bytes){NULL, 0}),
+        log_bytes("hint", mesh_str("if the module uses its state, set .fields or .state_size"))};
+    log_emit(&crash->coroutine->self.runtime->log, MESH_LOG_ERROR, "handler crashed; draining node and exiting", fields,
+             has_no_state ? 4 : 3);
 }
 
 static void crash_blame(void *arg)

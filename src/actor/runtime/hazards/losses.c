@@ -36,15 +36,6 @@ static bool losses_has_plain_restore(const struct actor *a)
     return losses_has_snapshots(a) && (module->restore == NULL || (module->traits & MESH_MODULE_PLAIN_RESTORE_) != 0);
 }
 
-void losses_check_spare_state(const struct coroutine *c)
-{
-    static const uint8_t zeros[LOSSES_SPARE_BYTES];
-    struct actor *a = c->self.actor;
-    const void *state = actor_module(a)->has_spare_state ? actor_module_state(a) : NULL;
-    if (state != NULL && memcmp(state, zeros, sizeof zeros) != 0)
-        hazard_report_in(c, HAZARD_UNDECLARED_STATE, log_name("capability", a->class->capability_name), NULL);
-}
-
 void losses_note_setup(const struct coroutine *c, const char *subject)
 {
     if (c->self.callback == IN_START && losses_has_plain_restore(c->self.actor))
@@ -104,7 +95,6 @@ void losses_check_end(struct coroutine *c, const struct process_ending *e)
     const struct process_requests *requests = &c->self.requests;
     const char *occasion = ending_rules[e->cause].occasion;
     const bool has_checkpoint = actor_has_flag(a, ACTOR_SAVED);
-    losses_check_spare_state(c);
     /* In a test, check a timed-out call now: the test usually ends before the call expires, and no other thread can
      * reply to it. */
     const struct message *call =

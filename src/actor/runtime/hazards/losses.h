@@ -12,13 +12,6 @@ struct coroutine;
 struct message;
 struct process_ending;
 
-/* The size of the zeroed dummy state that a module without a state gets, unless guard_states is on. If the module has
- * forgotten its field table and writes to the state, the write is reported, and usually does not reach the id. */
-enum { LOSSES_SPARE_BYTES = 32 };
-
-/* Reports a write to the dummy state. To keep the fast path fast, it runs only after the first message and at exit. */
-void losses_check_spare_state(const struct coroutine *c);
-
 /* Reports a hazard if init sets up `subject`, such as a timer, and no user code would do so again after a restore. */
 void losses_note_setup(const struct coroutine *c, const char *subject);
 

@@ -123,7 +123,7 @@ void ending_account_state(struct coroutine *c, enum ending_cause cause)
     const enum ending_state outcome = ending_rules[cause].state;
     const bool has_checkpoint = actor_has_fact(a, ACTOR_HAS_CHECKPOINT) && !c->self.requests.forget;
     if (a->class->durable || a->class->capability->supervised || actor_is_tentative(a) || module->ops.state_size == 0 ||
-        module->has_spare_state || (outcome == ENDING_DROPS && has_checkpoint))
+        (outcome == ENDING_DROPS && has_checkpoint))
         c->self.is_settled = true;
     else if (module->ops.snapshot == NULL || a->class->state_ops->put == NULL)
         ending_discard_state(c, DISCARD_NO_SNAPSHOTS);

@@ -421,8 +421,6 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
     else if (__builtin_expect(m->conflict, 0))
         return a->class->state_ops->merge(c, a, m);
     const int rc = process_run_handler(w, c, a, m, payload_term(&m->body));
-    if (__builtin_expect((flags & ACTOR_FRESH) != 0, 0))
-        losses_check_spare_state(c);
     return process_after_handler(rt, c, a, m, rc);
 }
 

@@ -66,6 +66,12 @@ static struct state_pin *state_pins_find(const struct state_pins_stripe *stripe,
     return (struct state_pin *)hash_table_find(&stripe->table, hash_table_hash_address(state));
 }
 
+/* Frees a state of instance_create_state. */
+static void state_pins_free_memory(void *state)
+{
+    free((void *)((uintptr_t)state & ~ACTOR_NO_STATE));
+}
+
 /* ---- Tasks and completions ---- */
 
 const struct coroutine *state_pins_work_for(const struct coroutine *c)
@@ -134,7 +140,7 @@ void state_pins_release(struct runtime *rt, struct state_pin *pin)
     if (!is_last)
         return;
     if (pin->owns_state)
-        free(pin->state);
+        state_pins_free_memory(pin->state);
     if (pin->actor != NULL)
         route_discard(rt, NULL, pin->actor);
     free(pin->copy);
@@ -185,7 +191,7 @@ void state_pins_free_fields(struct runtime *rt, void *state, const mesh_field *f
 void state_pins_free_state(struct runtime *rt, void *state)
 {
     if (!state_pins_defer(rt, state, NULL, NULL, true))
-        free(state);
+        state_pins_free_memory(state);
 }
 
 bool state_pins_keep_actor(struct runtime *rt, struct actor *a)

@@ -22,7 +22,7 @@ bool instance_create_state(struct coroutine *c, struct module_version *v)
     const uint32_t guard_bytes = guard_bytes_of_instance(c->self.runtime);
     const size_t bytes = v->module.ops.state_size + guard_bytes;
     void *state = calloc(1, bytes > 0 ? bytes : 1);
-    instance_set(a, v, state);
+    instance_set(a, v, state != NULL && bytes == 0 ? (void *)((uintptr_t)state | ACTOR_NO_STATE) : state);
     if (state != NULL && guard_bytes != 0)
         guard_arm(a);
     return state != NULL;

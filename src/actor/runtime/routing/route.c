@@ -275,7 +275,7 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
     } else if (r->known != w->fetched) { /* repeating a prefetch would take cache lines from the actor's core */
         w->fetched = r->known;
         path_fetch(r->known);
-        path_fetch((const char *)r->known + r->class->state_at);
+        path_fetch((const char *)r->known + (uint32_t)r->class->state_at);
         __builtin_prefetch((const char *)r->known + r->class->id_at + r->id.len - 1);
     }
 }

@@ -1,9 +1,11 @@
-/* A node without checks explains a definition that it refuses, and reports a state that is not declared. */
+/* A node without checks explains a definition that it refuses, and gives no memory to a module that declares no state.
+ */
 #include <mesh.h>
 
 #include "support/check.h"
 #include "support/fixtures/setup.h"
 #include "support/logged.h"
+#include "unit/actor/runtime/child.h"
 
 struct counter {
     int total;
@@ -55,39 +57,38 @@ TEST(an_unknown_name_in_on_purpose_only_gets_a_notice)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static int add(mesh_process *self, void *state, mesh_from from, mesh_term message)
+/* A sanitizer would report the write, instead of letting it fault. */
+__attribute__((no_sanitize("address", "thread", "undefined"))) static int add(mesh_process *self, void *state,
+                                                                              mesh_from from, mesh_term message)
 {
-    int more = 0;
     (void)self;
-    (void)mesh_match(message, "~i", &more);
-    return mesh_replyf(from, "~i", more > 0 ? ((struct counter *)state)->total += more : 0);
+    if (mesh_match(message, ":add") == MESH_OK)
+        ((volatile struct counter *)state)->total = 1;
+    return mesh_reply(from, message);
 }
 
-/* The calls add `first` and `second`. */
-static void check_undeclared(bool reloadable, int first, int second)
+static void write_undeclared_state(const char *kind)
 {
     const mesh_module module = {.size = sizeof module, .name = "Counter", .handle_call = add};
     const mesh_request to = {.capability = "app", .module = "Counter", .id = mesh_str("apples")};
-    mesh_node *node = start(reloadable);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    for (int i = 0; i < 2; i++) {
-        mesh_result result;
-        int total = -1;
-        assert_int_equal(mesh_callf(node, &to, &result, "~i", i == 0 ? first : second), MESH_OK);
-        assert_int_equal(mesh_match(result.value, "~i", &total), MESH_OK);
-        assert_int_equal(total, first + i * second);
-        mesh_result_release(&result);
-    }
-    assert_int_equal(logged_count("* hazard=undeclared_state *"), first > 0);
-    assert_int_equal(mesh_node_stop(node), MESH_OK);
-    assert_int_equal(logged_count("WARN *hazard=*"), first + second > 0);
+    mesh_result result;
+    mesh_node *node = new_node((mesh_node_options){.workers = 1, .reloadable = *kind == 'r', .crash_reports = true});
+    serve_module(node, &module, "app");
+    if (mesh_callf(node, &to, &result, ":read") != MESH_OK || mesh_passivate(node, "app", 0, NULL) != MESH_OK)
+        return;
+    fputs("it has served\n", stderr);
+    if (mesh_callf(node, &to, &result, ":add") != MESH_OK)
+        (void)mesh_node_stop(node);
 }
 
-TEST(a_write_to_an_undeclared_state_is_reported)
+TEST(a_module_cannot_write_to_a_state_that_it_does_not_declare)
 {
     for (int reloadable = 0; reloadable < 2; reloadable++) {
-        check_undeclared(reloadable, 1, 1);
-        check_undeclared(reloadable, 0, 1);
-        check_undeclared(reloadable, 0, 0);
+        struct end end;
+        in_child(write_undeclared_state, reloadable ? "reloadable" : "fixed", &end);
+        assert_killed(&end, SIGSEGV);
+        assert_says(&end, "it has served");
+        assert_says(&end,
+                    "module=Counter id=\"apples\" hint=\"if the module uses its state, set .fields or .state_size");
     }
 }
