@@ -32,6 +32,7 @@ struct typed {
     }
 };
 MESH_METHODS(typed, add, put);
+MESH_UNSAVED(typed, count, last);
 
 struct hand : typed {
     mesh::reply handle_call(mesh::process &, mesh::term message)

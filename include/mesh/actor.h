@@ -63,15 +63,14 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  *
  *     name                      a number, bool, char[N], const char *, mesh_bytes or mesh_term; or an array of one
  *     (struct other, name)      a struct with MESH_FIELDS, an array of them, or a list
- *     (MESH_DEFAULT, name, 1)   any row of mesh/fields.h, without its type. Also (MESH_RENAMED, "old name") */
+ *     (MESH_DEFAULT, name, 1)   any row of mesh/fields.h, without its type. Also (MESH_RENAMED, "old name")
+ *
+ * List every member, if only as (MESH_UNSAVED, name): a module that uses an incomplete list cannot be registered. */
 #define MESH_FIELDS(tag, ...)                                                                                          \
     MESH_MAP_(MESH_MEMBER_CHECK_, tag, __VA_ARGS__)                                                                    \
-    static inline int tag##_clear_padding_(void *mesh_object_, mesh_term mesh_none_ MESH_UNUSED_)                      \
-    {                                                                                                                  \
-        return MESH_CLEAR_PADDING_((struct tag *)mesh_object_);                                                        \
-    }                                                                                                                  \
+    MESH_PROBE_(tag, __VA_ARGS__)                                                                                      \
     static const mesh_field tag##_fields[] MESH_UNUSED_ = {MESH_MAP_(MESH_MEMBER_, tag, __VA_ARGS__)                   \
-        {.name = #tag, .owner_size = sizeof(struct tag), .convert = tag##_clear_padding_}};                               \
+        {.name = #tag, .owner_size = sizeof(struct tag), .count_kind = MESH_PROBE_KIND_, .convert = tag##_probe_}};    \
     MESH_FILL_SLOT_(tag, __COUNTER__)
 
 /* MESH_LIST(tag, type) defines struct tag, a growable array that is empty when zeroed, and tag_fields. The type is one
@@ -165,7 +164,7 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
         MESH_STRICT_ const int mesh_invoked_ =                                                                         \
             MESH_APPLY_(MESH_NAME_, (method, _call_))(node, to, reply, 0, ##__VA_ARGS__); MESH_LAX_                    \
         mesh_invoked_; /* an invalid call as the last statement would cause a second error */                          \
-    })
+    }))
 
 /* mesh_message(method, argument…) takes the place of the pattern and its arguments in mesh_castf, mesh_postf,
  * mesh_remindf, mesh_send_afterf, mesh_build and the like. The request may omit its module. It expands to the pattern
@@ -180,11 +179,60 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
 #define MESH_UNUSED_ __attribute__((unused))
 #define MESH_HIDDEN_ __attribute__((visibility("hidden")))
 
-/* Zeroes the padding of a struct, which tells it from a member without a row, and is MESH_OK. Only gcc can do that. */
-#if __has_builtin(__builtin_clear_padding)
-#define MESH_CLEAR_PADDING_(object) (__builtin_clear_padding(object), MESH_OK)
+/* The function tag_probe_, which tells a member without a row from padding (enum mesh_probe_kind). */
+#if defined(__clang__)
+/* The initializers after a designator fill the following members, and then each add an element to the array. Clang
+ * rejects braces around the value of an _Atomic, so a union stands in for a struct with one, and reveals nothing. */
+#define MESH_PROBE_KIND_ MESH_PROBE_COUNTS_
+#define MESH_PROBE_(tag, ...)                                                                                          \
+    _Pragma("clang diagnostic push") _Pragma("clang diagnostic ignored \"-Weverything\"")                              \
+    static inline int tag##_probe_(void *mesh_bytes_, mesh_term mesh_none_)                                            \
+    {                                                                                                                  \
+        typedef struct tag mesh_struct_;                                                                               \
+        typedef union { char mesh_none_; MESH_MAP_(MESH_PROBED_, MESH_STAND_IN_, __VA_ARGS__) } mesh_union_;           \
+        typedef __typeof__(*__builtin_choose_expr(MESH_MAP_(MESH_PROBED_, MESH_ATOMIC_, __VA_ARGS__) 0,                \
+                                                  (mesh_union_ *)0, (mesh_struct_ *)0)) mesh_probed_;                  \
+        MESH_MAP_(MESH_PROBED_, MESH_COUNT_FROM_, __VA_ARGS__) return MESH_OK;                                         \
+    }                                                                                                                  \
+    _Pragma("clang diagnostic pop")
+/* f##NAME_(m) for a member that is a value or a struct, and f##ROW_(m) for one with MESH_UNSAVED. */
+#define MESH_PROBED_(f, m) MESH_BY_FORM_(m, MESH_PROBED_LIST_, MESH_NOTHING_, MESH_PROBED_NAME_)(f, m)
+#define MESH_PROBED_NAME_(f, m) f##NAME_(m)
+#define MESH_PROBED_LIST_(f, m) MESH_APPLY_(MESH_PROBED_OTHER_, (f, MESH_LIST_ m))
+#define MESH_PROBED_OTHER_(f, T, ...)                                                                                  \
+    MESH_BY_TYPE_(T, f##NAME_, MESH_NOTHING_, MESH_NOTHING_, MESH_IF_UNSAVED_(T, f##ROW_))(__VA_ARGS__)
+#define MESH_IF_UNSAVED_(T, f) MESH_SECOND_(MESH_ROW_IS_##T, MESH_PICK_2_, ~)(f, MESH_NOTHING_, ~, ~)
+#define MESH_ROW_IS_MESH_UNSAVED ~, MESH_PICK_1_,
+#define MESH_STAND_IN_NAME_(m) char m;
+#define MESH_STAND_IN_ROW_(m)
+#define MESH_ATOMIC_NAME_(m)
+#define MESH_ATOMIC_ROW_(m) __builtin_types_compatible_p(__typeof__(MESH_OF_(mesh_struct_, m)),                        \
+    _Atomic(__typeof__(0, MESH_OF_(mesh_struct_, m)))) ||
+#define MESH_COUNT_FROM_NAME_(m) ((uint8_t *)mesh_bytes_)[__builtin_offsetof(mesh_struct_, m)] =                       \
+    130 - sizeof((mesh_probed_[]){[0].m = {0}, MESH_TWICE_(MESH_8_(MESH_8_({0})))}) / sizeof(mesh_probed_);
+#define MESH_COUNT_FROM_ROW_(m)
+#define MESH_TWICE_(...) __VA_ARGS__, __VA_ARGS__
+#define MESH_8_(...) MESH_TWICE_(MESH_TWICE_(MESH_TWICE_(__VA_ARGS__)))
+#elif __has_builtin(__builtin_clear_padding)
+/* After an array of structs, gcc before 14.2 clears the wrong bytes. It does not in a union, but there it emits a store
+ * for each element, which only a small struct can afford. The padding of the trailer shows whether it was right. */
+#define MESH_PROBE_KIND_ MESH_PROBE_PADDING_
+#define MESH_PROBE_(tag, ...)                                                                                          \
+    static inline int tag##_probe_(void *mesh_bytes_, mesh_term mesh_none_ MESH_UNUSED_)                               \
+    {                                                                                                                  \
+        struct mesh_probed_ { struct tag mesh_object_; _Alignas(16) char mesh_trailer_; };                             \
+        union mesh_exact_ { struct mesh_probed_ mesh_all_; };                                                          \
+        __builtin_clear_padding(__builtin_choose_expr(sizeof(struct tag) <= 4096, (union mesh_exact_ *)mesh_bytes_,    \
+                                                      (struct mesh_probed_ *)mesh_bytes_));                            \
+        return ((char *)mesh_bytes_)[sizeof(struct mesh_probed_) - 1] == 0 ? MESH_OK : MESH_EINVAL;                    \
+    }
 #else
-#define MESH_CLEAR_PADDING_(object) ((void)(object), MESH_EINVAL)
+#define MESH_PROBE_KIND_ MESH_PROBE_PADDING_
+#define MESH_PROBE_(tag, ...)                                                                                          \
+    static inline int tag##_probe_(void *mesh_bytes_ MESH_UNUSED_, mesh_term mesh_none_ MESH_UNUSED_)                  \
+    {                                                                                                                  \
+        return MESH_EINVAL;                                                                                            \
+    }
 #endif
 
 /* The macros that take a pattern expand its arguments several times, and would repeat each error. So mesh_message pads
@@ -330,7 +378,7 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
  * here. Those macros are selected like types. */
 #define MESH_MEMBER_(tag, m) MESH_BY_FORM_(m, MESH_LISTED_MEMBER_, MESH_NOTHING_, MESH_NAMED_MEMBER_)(tag, m)
 #define MESH_NAMED_MEMBER_(tag, m)                                                                                     \
-    {MESH_CODED_ROW_(struct tag, m, tag##_##m##_end_ - 1, tag##_##m##_member_, tag##_##m##_code_)},
+    {MESH_CODED_ROW_(struct tag, m, tag##_##m##_end_ - 1, 0, tag##_##m##_member_, tag##_##m##_code_)},
 #define MESH_LISTED_MEMBER_(tag, m) MESH_APPLY_(MESH_OTHER_MEMBER_, (tag, MESH_LIST_ m))
 #define MESH_OTHER_MEMBER_(tag, T, ...)                                                                                \
     MESH_BY_TYPE_(T, MESH_STRUCT_MEMBER_, MESH_VERSION_ROW_, MESH_REST_ROW_, MESH_TYPED_ROW_)(tag, T, __VA_ARGS__),
@@ -342,7 +390,7 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
 #define MESH_TYPED_ROW_(tag, row, ...) row(struct tag, __VA_ARGS__)
 #define MESH_REST_ROW_(tag, row, m) {MESH_ROW_(struct tag, m, mesh_term), .count_kind = MESH_FIELD_VIEW_,              \
     .kind = _Generic(MESH_OF_(struct tag, m), mesh_term: MESH_FIELD_REST_)}
-#define MESH_STRUCT_MEMBER_(tag, T, m) {MESH_PLACE_(struct tag, m, tag##_##m##_end_ - 1, tag##_##m##_member_),         \
+#define MESH_STRUCT_MEMBER_(tag, T, m) {MESH_PLACE_(struct tag, m, tag##_##m##_end_ - 1, 0),                           \
     .kind = MESH_FIELD_STRUCT_, .size = sizeof(T), .details = MESH_TABLE_OF_(T),                                       \
     .capacity = __builtin_types_compatible_p(tag##_##m##_member_, T) ? 0 : sizeof(tag##_##m##_member_) / sizeof(T)}
 #define MESH_APPLY_(f, arguments) f arguments

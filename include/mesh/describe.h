@@ -135,7 +135,7 @@ typedef struct mesh_shape_details {
     const char *const *alternatives;   /* of a variant: the qualified name of each */
     const char *const *declared;       /* of a struct, an enum or a module: each part's or value's name in the source */
     const mesh_module_details *module; /* of a module */
-    mesh_members_fn list_members;      /* of a struct that its fields do not fill */
+    mesh_members_fn list_members;      /* of a struct that its fields do not fill, or a module that saves nothing */
 } mesh_shape_details;
 
 /* ---- Shapes. Internal ---- */

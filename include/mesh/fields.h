@@ -78,6 +78,14 @@ enum mesh_field_kind {
     MESH_FIELD_LIST_, /* only a count_kind: the row is the only one of a MESH_LIST */
 };
 
+/* The last row of MESH_FIELDS has the struct's tag as its name, a probe as its `convert`, and one of these as its
+ * count_kind. The probe gets memory that is aligned like the struct, and longer by that alignment and 32 bytes. It
+ * fails if it cannot tell. The numbers are part of the ABI. Internal. */
+enum mesh_probe_kind {
+    MESH_PROBE_PADDING_, /* it zeroes the struct's padding */
+    MESH_PROBE_COUNTS_,  /* at the offsets of some members, it stores the number of members from there on */
+};
+
 /* A conversion for MESH_CONVERT: sets members of the struct `object` from value, which is valid until it returns. It
  * runs after the other fields are read, possibly on a copy of the struct, and must change only listed members. It may
  * run more than once. Any result but MESH_OK makes the read fail. */
@@ -97,7 +105,7 @@ typedef struct mesh_field {
     const void *details;             /* a struct's table, an enum's names, or a default value */
     mesh_convert_fn convert;
     const char *owner_name;      /* of the struct that has the member; NULL if the row names none */
-    uint32_t align, owner_align; /* of the member, and of its struct */
+    uint32_t align, owner_align; /* of the member, or 0 if that is unknown; and of its struct */
 } mesh_field;
 
 /* Replaces the content of buf with the map of a struct, like the pattern "~m". After an error buf is empty.
@@ -162,8 +170,9 @@ MESH_API void mesh_struct_free(mesh_arg value);
     {MESH_ROW_(T, member, MESH_OF_(T, member)), .kind = _Generic(&MESH_OF_(T, member), mesh_term *: MESH_FIELD_REST_)}
 
 /* A member of any type that is left out on purpose, such as a cache or a timer. In a state, it is zero after each
- * restore, and its strings and lists are copied unless the program has allocated them (mesh/actor.h). A node that checks its handlers reports a member without a row. One that fits into the struct's padding is
- * found only with MESH_FIELDS and gcc. */
+ * restore, and its strings and lists are copied unless the program has allocated them (mesh/actor.h). A module whose
+ * struct has a member without a row cannot be registered. In a table that is written by hand, a member that fits into
+ * the struct's padding is not found. */
 #define MESH_UNSAVED(T, member)                                                                                        \
     {MESH_ROW_(T, member, __typeof__(MESH_OF_(T, member))), MESH_UNSAVED_AS_(__typeof__(MESH_OF_(T, member)))}
 
@@ -211,11 +220,11 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
 #define MESH_OF_(T, member) (((T *)0)->member)
 #define MESH_THIRD_(a, b, c, ...) c
 #define MESH_REQUIRE_(condition, text) (0 * sizeof(struct { _Static_assert(condition, text); int unused; }))
-#define MESH_PLACE_(T, member, at, type)                                                                               \
-    .name = #member, .owner_size = sizeof(T), .offset = at, .owner_name = #T, .align = __alignof__(type),              \
+#define MESH_PLACE_(T, member, at, alignment)                                                                          \
+    .name = #member, .owner_size = sizeof(T), .offset = at, .owner_name = #T, .align = alignment,                      \
     .owner_align = __alignof__(T)
 #define MESH_ROW_(T, member, element)                                                                                  \
-    MESH_PLACE_(T, member, offsetof(T, member), MESH_OF_(T, member)), .size = sizeof(element)
+    MESH_PLACE_(T, member, offsetof(T, member), __alignof__(MESH_OF_(T, member))), .size = sizeof(element)
 
 /* X(type, kind) for the types that may also be the elements of a fixed array. */
 #define MESH_INTEGER_TYPES_(X)                                                                                         \
@@ -239,12 +248,12 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
 #define MESH_CODE_(type, ...)                                                                                          \
     _Generic((type *)0, MESH_PLAIN_TYPES_(MESH_CODES_) __VA_ARGS__ char *: MESH_CHAR_KIND_,                            \
         char (*)[]: MESH_FIELD_CHARS_, default: 0)
-#define MESH_CODED_ROW_(T, member, at, type, code)                                                                     \
-    MESH_PLACE_(T, member, at, type), .kind = (code) % 256,                                                            \
+#define MESH_CODED_ROW_(T, member, at, alignment, type, code)                                                          \
+    MESH_PLACE_(T, member, at, alignment), .kind = (code) % 256,                                                       \
     .size = MESH_ELEMENT_SIZE_(type, code), .capacity = (code) < 256 ? 0 : sizeof(type) / MESH_ELEMENT_SIZE_(type, code)
 #define MESH_ELEMENT_SIZE_(type, code) ((code) < 256 ? sizeof(type) : (code) / 256)
 #define MESH_FIELD_ROW_(T, member, type)                                                                               \
-    MESH_CODED_ROW_(T, member, offsetof(T, member), type, MESH_OWNED_CODE_(type)),                                     \
+    MESH_CODED_ROW_(T, member, offsetof(T, member), __alignof__(MESH_OF_(T, member)), type, MESH_OWNED_CODE_(type)),   \
     .count_kind = MESH_REQUIRE_(MESH_OWNED_CODE_(type), "MESH_FIELD cannot take the type of " #member)
 #define MESH_OWNED_CODE_(type) MESH_CODE_(type, char **: MESH_FIELD_STRING_, mesh_term *: MESH_FIELD_TERM_,)
 

@@ -151,7 +151,7 @@ typedef struct mesh_module {
 /* The traits of a mesh_module. The numbers are part of the ABI. Internal. */
 enum {
     MESH_MODULE_CLASS_ = 1,         /* it is a C++ class */
-    MESH_MODULE_HAS_STATE_ = 2,     /* which is not empty */
+    MESH_MODULE_HAS_STATE_ = 2,     /* which is neither typed nor empty */
     MESH_MODULE_PLAIN_RESTORE_ = 4, /* whose restore only reads the fields */
     MESH_MODULE_TYPED_ = 8,         /* it is a MESH_ACTOR of C */
     MESH_MODULE_NO_INIT_ = 256      /* it is a typed C++ class without init */

@@ -248,6 +248,8 @@ struct room {
     }
 };
 MESH_FIELDS(room, steps, ratio, motto);
+MESH_TABLES(room, names, pairs, history);
+MESH_UNSAVED(room, unsaved_steps, waiting);
 MESH_METHODS(room, tick, charge, store, dump, join, look, page, at, invert, erase, put, note, order, buy, call, forward,
              name, delay, divide, echo, deny, defer, wait, is_awaited, count, claim, drop_first, ask, start_task,
              invite, greet, relay, ignore, drop, apply, decide);

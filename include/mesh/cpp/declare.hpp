@@ -22,8 +22,10 @@ namespace detail
 template <class T> struct tag : mesh_global_tag {
 };
 
-// A member of a class or a value of an enum. Mutable: a data member that a const method can change.
-template <auto Value, bool Mutable = false> struct member {
+// A member of a class or a value of an enum. Mutable: a data member that a const method can change. Align:
+// that of a data member, which an alignas may raise above that of its type.
+template <auto Value, bool Mutable = false, std::size_t Align = 1> struct member {
+    static constexpr std::size_t align = Align;
     static constexpr auto value = Value;
     static constexpr bool is_mutable = Mutable;
     const char *name;

@@ -312,6 +312,8 @@ constexpr detailed_shape shape_of_module(const char *const *labels) noexcept
     detailed_shape made =
         shape_with(MESH_SHAPE_MODULE_, sizeof...(Parts), shapes<Parts...>::value, 0, 0, nullptr, labels);
     made.details.module = &module_details<T, Typed>::value;
+    if constexpr (Typed && !std::is_empty_v<T> && !is_detected<fields_of, T> && !is_detected<snapshot_of, T>)
+        made.details.list_members = &list_unsaved_members<T>;
     return made.named(qualified_name<T>::value.text)
         .flag(MESH_SHAPE_UNTYPED_, !Typed)
         .flag(MESH_SHAPE_OWN_RESTORE_, is_detected<snapshot_of, T>)

@@ -9,8 +9,8 @@
 // Write the macros of this header in the namespace of the struct or in the global one, before the first use of the
 // codec. For private members, write `friend MESH_FIELDS(…);` inside the class.
 //
-// A member that is not listed is not saved. Unless MESH_UNSAVED or MESH_TABLES has it, a node that checks its handlers
-// reports that as a hazard (docs/reference/hazards.md).
+// List every member in MESH_FIELDS, MESH_UNSAVED or MESH_TABLES: a module that uses a struct with any other cannot be
+// registered (docs/reference/types.md#unlisted-members).
 //
 // Reading accepts binary keys too, and in a message a keyword list. A missing field keeps its default. An unknown field
 // goes to the struct's mesh::rest if it lists one, and is otherwise a mismatch, except beside a known one in a reply.
@@ -33,7 +33,8 @@
 #define MESH_FIELDS(...) MESH_DECLARE_(mesh_fields_of, checked_fields, MESH_FIELDS_ONE_, __VA_ARGS__)
 #define MESH_FIELDS_ONE_(x)                                                                                            \
     , ::mesh::detail::member<&mesh_declared::x,                                                                        \
-                             ::mesh::detail::is_mutable<decltype((::std::declval<const mesh_declared &>().x))>>        \
+                             ::mesh::detail::is_mutable<decltype((::std::declval<const mesh_declared &>().x))>,        \
+                             __alignof__(::std::declval<const mesh_declared &>().x)>                                   \
     {                                                                                                                  \
 #x                                                                                                             \
     }

@@ -4,7 +4,7 @@
 //     MESH_DROPPED_TABLES(shop, carts, "old-orders");
 //
 // Write these macros beside MESH_FIELDS, with `friend` inside the class for private members. A table that is not listed
-// works too, but is compared only at its first use, and counts as an unlisted member (mesh/cpp/fields.hpp).
+// works too, but is compared only at its first use. As a member, it then belongs in MESH_UNSAVED.
 //
 // A table's name is an argument of its constructor. To learn the names, the library constructs and destroys an object
 // of the class, outside any process.

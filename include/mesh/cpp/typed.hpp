@@ -3,7 +3,8 @@
 //     MESH_ACTOR(cart, "Cart");     // in a plugin; or node.add<cart>("Cart")
 //
 // Calls, casts, posts, reminders, timers, fetches and other messages all invoke methods. The state's unknown fields are
-// kept and written back. A class without MESH_FIELDS is not saved. These public members are optional:
+// kept and written back. A class without MESH_FIELDS is not saved, and lists its data in MESH_UNSAVED. These public
+// members are optional:
 //
 //     void init(mesh::process &self);                       // or with mesh::term init_arg; runs if nothing is saved
 //     void after_restore(mesh::process &self);              // runs after the fields are read
@@ -363,7 +364,7 @@ template <class T, class... Settings> mesh_module typed_module(const char *name,
     static_assert(saves || !(std::is_same_v<Settings, durable_setting> || ...), "a durable class needs MESH_FIELDS");
     mesh_module made = module<host>(name);
     made.ignores_init_arg = !detail::is_detected<detail::init_of, T>;
-    made.traits = detail::traits_of<T>;
+    made.traits = MESH_MODULE_CLASS_;
     if constexpr (host::saves_fields && !detail::is_detected<detail::after_restore_of, T>)
         made.traits |= MESH_MODULE_PLAIN_RESTORE_;
     if constexpr (!detail::is_detected<detail::init_of, T> && !detail::is_detected<detail::plain_init_of, T>)

@@ -19,7 +19,6 @@ mesh_sources(
     hazards/diagnosis.c
     hazards/hazards.c
     hazards/losses.c
-    hazards/unlisted.c
     process/bad_value.c
     process/callback.c
     process/discard.c

@@ -46,7 +46,7 @@ struct module {
     bool watches_pointers; /* callbacks need pointers_is_temporary: for unsaved strings or lists, or for guard_states */
     /* Set by crash_limit_repeats to skip a callback that keeps crashing. Relaxed: a stale read costs one more crash. */
     atomic_bool skips_snapshot, skips_terminate;
-    atomic_bool has_checked_members;  /* the state was checked for unlisted members (hazards/unlisted.c). Relaxed */
+    const void *_Atomic complete_rows[16]; /* a cache of the types that module_check_row has accepted. Relaxed */
     _Atomic uint64_t held_results;    /* counts unreleased call results, to report leaks. Relaxed: read after a stop */
     struct module_versions *versions; /* the versions that `ops` forwards to; NULL unless reloadable (versions.h) */
     struct schema_build *schemas;     /* the schemas of the types that the module saves; NULL if none are checked */
@@ -198,7 +198,7 @@ static inline bool inbox_is_empty(const struct message *inbox)
 
 static inline void *actor_state(struct actor *a)
 {
-    return (char *)a + a->class->state_at;
+    return (void *)((uintptr_t)a + a->class->state_at);
 }
 
 static inline size_t actor_bytes(const struct class *class, size_t id_len)

@@ -4,13 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/runtime/hazards/losses.h"
+#include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/guard.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/reload/versions.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/typed/typed_state.h"
+#include "base/schema/unlisted.h"
 #include "base/term/fields/method.h"
 #include "base/util/alloc.h"
 #include "base/util/build_id.h"
@@ -119,6 +121,20 @@ void module_fini(struct module *m)
     build_fini(&m->build);
     free(m->defaults);
     free((char *)m->ops.name);
+}
+
+int module_check_row(const struct module *m, const void *identity, enum type_graph_form form, const void *type,
+                     const char *function)
+{
+    const size_t at = hash_table_hash_address(identity) % (sizeof m->complete_rows / sizeof *m->complete_rows);
+    const void *_Atomic *cached = &((struct module *)m)->complete_rows[at];
+    mesh_reason why;
+    if (atomic_load_explicit(cached, memory_order_relaxed) == identity)
+        return MESH_OK;
+    if (!hazard_is_listed(m->declared.on_purpose, UNLISTED_MARKER) && unlisted_check_type(form, type, &why) != MESH_OK)
+        return diagnosis_explain(function, MESH_EINVAL, "%s", why.text);
+    atomic_store_explicit(cached, identity, memory_order_relaxed);
+    return MESH_OK;
 }
 
 /* ---- Registration ---- */

@@ -9,6 +9,8 @@
 #include <mesh/error.h>
 #include <mesh/module.h>
 
+#include "base/schema/type_graph.h"
+
 struct module;
 struct runtime;
 
@@ -44,5 +46,10 @@ void classes_update_limits(struct runtime *rt, const struct module *m);
 
 /* Frees the modules of a stopped runtime. */
 void modules_fini(struct runtime *rt);
+
+/* Checks the type of a table's row that m is about to write, which its registration may not have seen, for unlisted
+ * members. identity: a constant address that stands for the type. MESH_EINVAL is recorded as an error of `function`. */
+int module_check_row(const struct module *m, const void *identity, enum type_graph_form form, const void *type,
+                     const char *function);
 
 #endif

@@ -4,4 +4,5 @@ mesh_sources(
     fit.c
     part.c
     schema.c
-    type_graph.c)
+    type_graph.c
+    unlisted.c)

@@ -4,9 +4,14 @@
 #include <string.h>
 
 #include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "actor/supervisor/supervisor.h"
+#include "base/schema/unlisted.h"
 #include "base/term/quick.h"
+#include "base/util/bytes.h"
+#include "base/util/clock.h"
 #include "base/util/hot_path.h"
 #include "base/util/utf8.h"
 #include "node/core/node.h"
@@ -45,7 +50,7 @@ void check_note_purposes(mesh_node *node, const mesh_module *module)
 {
     const char *list = module->on_purpose;
     for (mesh_bytes name; hazard_next_name(&list, &name);)
-        if (!hazard_has_name(name) && !strict_has_name(name))
+        if (!hazard_has_name(name) && !strict_has_name(name) && !bytes_equal_text(name, UNLISTED_MARKER))
             log_write(&node->runtime.log, MESH_LOG_INFO, "name in on_purpose has no effect",
                       log_name("module", mesh_str(module->name)), log_name("name", name));
 }

@@ -13,6 +13,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/runtime/typed/typed_state.h"
 #include "base/placement/phash2.h"
+#include "base/schema/unlisted.h"
 #include "base/util/bytes.h"
 #include "base/util/reason.h"
 #include "node/admin/saved.h"
@@ -126,6 +127,13 @@ static int api_node_check_store(const mesh_node *node, const mesh_module *module
     return MESH_OK;
 }
 
+static int api_node_check_members(const mesh_module *module, mesh_reason *why)
+{
+    return hazard_is_listed(module->on_purpose, UNLISTED_MARKER)
+               ? MESH_OK
+               : unlisted_check_module(module, hazard_is_listed(module->on_purpose, "discarded_state"), why);
+}
+
 int check_module(const mesh_node *node, const mesh_module *module, mesh_reason *why)
 {
     if (module == NULL || module->size != sizeof *module)
@@ -141,7 +149,10 @@ int check_module(const mesh_node *node, const mesh_module *module, mesh_reason *
         rc = check_not_reserved(m.name);
     if (rc == MESH_OK && module_is_durable(module, true) && (m.snapshot == NULL || m.restore == NULL))
         return reason_set(why, MESH_EINVAL, "a durable module needs .fields, or both .snapshot and .restore");
-    return rc == MESH_OK ? api_node_check_store(node, module, why) : reason_set(why, rc, "%s", mesh_strerror(rc));
+    if (rc != MESH_OK)
+        return reason_set(why, rc, "%s", mesh_strerror(rc));
+    rc = api_node_check_members(module, why);
+    return rc ? rc : api_node_check_store(node, module, why);
 }
 
 int mesh_register_module(mesh_node *node, const mesh_module *module)

@@ -3,6 +3,7 @@
 
 #include "actor/durable/tables/tables.h"
 #include "actor/runtime/actor.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/callback.h"
@@ -99,10 +100,11 @@ int mesh_table_putf_args(struct mesh_pattern *site, mesh_process *self, const ch
 {
     LOCAL_BUF(value);
     int rc = mesh_build_compiled(site, NULL, &value, pattern, args, count);
-    rc = rc ? rc : mesh_table_put(self, table, key, mesh_buf_term(&value));
-    for (size_t i = 0; rc == MESH_OK && self->runtime->options.guard_states && i < count; i++)
+    for (size_t i = 0; rc == MESH_OK && i < count && api_table_check_step(self) == MESH_OK; i++)
         if (args[i].type == MESH_ARG_STRUCT || args[i].type == MESH_ARG_TO_STRUCT)
-            unlisted_check(self->coroutine, TYPE_GRAPH_TABLE, args[i].as.object.fields);
+            rc = module_check_row(actor_module(self->actor), args[i].as.object.fields, TYPE_GRAPH_TABLE,
+                                  args[i].as.object.fields, "mesh_table_putf");
+    rc = rc ? rc : mesh_table_put(self, table, key, mesh_buf_term(&value));
     return scratch_note_effect(rc);
 }
 

@@ -145,7 +145,8 @@ static const mesh_module user = {.size = sizeof user,
                                  .terminate = user_terminate,
                                  .handle_call = user_call,
                                  .handle_cast = user_letter,
-                                 .handle_info = user_letter};
+                                 .handle_info = user_letter,
+                                 .on_purpose = "unlisted_member"}; /* the versions share one struct */
 
 static mesh_store *store;
 static bool durable, has_restore;

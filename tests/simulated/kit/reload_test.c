@@ -928,7 +928,10 @@ enum parting { BY_PASSIVATION, BY_STOP, BY_CRASH, BY_SWITCH, BY_REFUSAL, PARTING
 
 static void assert_state_outlives(enum parting parting, bool reloadable)
 {
-    static const mesh_field fields[] = {MESH_FIELD(struct account, balance), MESH_FIELD(struct account, owner), {0}};
+    static const mesh_field fields[] = {MESH_FIELD(struct account, balance),
+                                        MESH_FIELD(struct account, owner),
+                                        MESH_UNSAVED(struct account, unused),
+                                        {0}};
     mesh_module module = {
         .size = sizeof module, .name = "Cell", .fields = fields, .handle_call = account_call, .durable = is_durable};
     node = new_node((mesh_node_options){.store = mesh_test_store(), .log = logged_sink, .reloadable = reloadable});

@@ -101,7 +101,8 @@ static int room_conflict(mesh_process *self, void *state, mesh_term loser)
 
 static mesh_node *start(const char *name)
 {
-    static const mesh_field fields[] = {MESH_FIELD(struct room, calls), {0}};
+    static const mesh_field fields[] = {
+        MESH_FIELD(struct room, calls), MESH_UNSAVED(struct room, name), MESH_UNSAVED(struct room, timer), {0}};
     mesh_module room = {.size = sizeof room,
                         .name = "Room",
                         .fields = fields,

@@ -59,6 +59,7 @@ static const mesh_module meter = {.size = sizeof meter,
                                   .handle_info = meter_info,
                                   .methods = meter_methods,
                                   .reminder_attempts = 1,
-                                  .durable = true};
+                                  .durable = true,
+                                  .on_purpose = "unlisted_member"}; /* the versions share one struct */
 
 MESH_PLUGIN(&meter);

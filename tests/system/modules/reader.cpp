@@ -86,8 +86,10 @@ template <class... Who> struct reader {
     int unused = 0;
 };
 MESH_FIELDS(reader<>, unused);
+MESH_UNSAVED(reader<>, waiting);
 MESH_METHODS(reader<>, all, flag, number, text, maybe, box, counts, turn, several, deny, deny_later, answer);
 MESH_ACTOR(reader<>, "Private", mesh::durable);
+MESH_UNSAVED(reader<mesh::requester>, waiting, unused);
 MESH_METHODS(reader<mesh::requester>, all, flag, number, text, maybe, box, counts, turn, several, join, deny,
              deny_later, answer);
 MESH_ACTOR(reader<mesh::requester>, "Public");

@@ -22,7 +22,8 @@ struct shelf {
     size_t count;
     char trace[MESH_TRACE_TEXT_SIZE];
 };
-static const mesh_field shelf_fields[] = {MESH_ARRAY(struct shelf, items, count, item_fields), {0}};
+static const mesh_field shelf_fields[] = {
+    MESH_ARRAY(struct shelf, items, count, item_fields), MESH_UNSAVED(struct shelf, trace), {0}};
 
 static int shelf_note_trace(mesh_process *self, void *state, mesh_term message)
 {

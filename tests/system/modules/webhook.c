@@ -20,7 +20,10 @@ struct webhook {
     int held_count;
 };
 
-static const mesh_field webhook_fields[] = {MESH_FIELD(struct webhook, count), {0}};
+static const mesh_field webhook_fields[] = {MESH_FIELD(struct webhook, count),
+                                            MESH_UNSAVED(struct webhook, held),
+                                            MESH_UNSAVED(struct webhook, held_count),
+                                            {0}};
 
 /* Decodes the value of a parameter of the query. Returns false if it is absent. */
 static bool webhook_read(const mesh_hook_request *r, const char *name, char value[WEBHOOK_TEXT_SIZE])

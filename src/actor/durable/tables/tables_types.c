@@ -15,7 +15,7 @@
 #include "actor/durable/tables/overlay_cache.h"
 #include "actor/durable/tables/tables.h"
 #include "actor/durable/tables/tables_load.h"
-#include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -158,8 +158,10 @@ int tables_admit(struct coroutine *c, const struct tables_access *access, mesh_r
     t->types = access->types;
     if ((t->admitted & access->kind) != 0)
         return MESH_OK;
-    if (access->kind == MESH_CPP_PUT && c->self.runtime->options.guard_states)
-        unlisted_check(c, TYPE_GRAPH_ROW, (const mesh_shape *[]){access->types->key, access->types->value});
+    const mesh_shape *const row[] = {access->types->key, access->types->value};
+    if (access->kind == MESH_CPP_PUT &&
+        module_check_row(actor_module(c->self.actor), access->types, TYPE_GRAPH_ROW, row, "mesh::table") != MESH_OK)
+        return MESH_EINVAL;
     const bool is_plain = tables_is_text(access->key) && *(const uint8_t *)access->key.data >= ' ';
     const struct schemas_check check = {tables_judge_late, t,        access->table, access->types,
                                         access->kind,      is_plain, NULL};

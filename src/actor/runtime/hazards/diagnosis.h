@@ -6,7 +6,6 @@
 #define ACTOR_RUNTIME_HAZARDS_DIAGNOSIS_H
 
 #include "actor/runtime/scheduler/coroutine.h"
-#include "base/schema/type_graph.h"
 
 struct log_limit;
 
@@ -60,15 +59,5 @@ void diagnosis_log(const struct coroutine *c, struct log_limit *limit, const cha
 
 /* Logs a warning with a hint when a message names an unknown method, but only under `mesh dev` and in a strict test. */
 void diagnosis_log_unknown_method(const struct coroutine *c);
-
-/* ---- unlisted.c: members that a saved struct's field table does not list ----
- *
- * These functions check nested structs too. They allocate, so call them only on nodes with guard_states. */
-
-/* Checks a type that the process on c saves. A field table must be valid. */
-void unlisted_check(const struct coroutine *c, enum type_graph_form form, const void *type);
-
-/* Checks the state of the process on c, once for each version of its module. */
-void unlisted_check_state(const struct coroutine *c);
 
 #endif

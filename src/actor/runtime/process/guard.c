@@ -145,7 +145,6 @@ static int guard_end(const struct guard_run *run, int rc)
 static const mesh_module *guard_begin_start(struct guard_run *run, const mesh_process *self, const char *callback)
 {
     diagnosis_note_method(self->coroutine, callback, (mesh_term){0});
-    unlisted_check_state(self->coroutine);
     return guard_begin(run, self, callback);
 }
 

@@ -3,63 +3,6 @@
 #include "support/fixtures/setup.h"
 #include "till.h"
 
-/* ---- Members ---- */
-
-struct seat {
-    char row;
-    int64_t price;
-    _Alignas(16) int32_t holders[3];
-    uint8_t holder_count;
-    double extra;
-};
-
-struct hall {
-    struct seat seats[2];
-    size_t count;
-};
-
-#define ROW MESH_FIELD(struct seat, row)
-#define PRICE MESH_FIELD(struct seat, price), MESH_DEFAULT(struct seat, price, 5)
-#define HOLDERS MESH_ARRAY(struct seat, holders, holder_count)
-static const mesh_field whole[] = {MESH_DROPPED("old"), MESH_UNSAVED(struct seat, extra), HOLDERS, PRICE, ROW, {0}};
-static const mesh_field without_first[] = {PRICE, HOLDERS, MESH_FIELD(struct seat, extra), {0}};
-static const mesh_field without_middle[] = {ROW, PRICE, MESH_FIELD(struct seat, extra), {0}};
-static const mesh_field without_last[] = {ROW, PRICE, HOLDERS, {0}};
-static const mesh_field nested[] = {MESH_ARRAY(struct hall, seats, count, without_last), {0}};
-
-static int put_seat(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    const struct seat seat = {0};
-    (void)state;
-    if (mesh_match(message, ":put") == MESH_OK)
-        assert_int_equal(mesh_table_putf(self, "seats", mesh_str("1"), "~m", mesh_struct(without_last, &seat)),
-                         MESH_OK);
-    return mesh_replyf(from, ":ok");
-}
-
-static void check_members(const mesh_field *fields, const char *message, const char *gap)
-{
-    till_begin((mesh_module){
-        .size = sizeof(mesh_module), .name = "Till", .fields = fields, .durable = true, .handle_call = put_seat});
-    assert_string_equal(till_call(message), ":ok");
-    assert_string_equal(scripted_call(till_node, "Till", "b", message), ":ok");
-    if (gap != NULL)
-        assert_logged("WARN member is not listed, so its value is not saved type=\"struct seat\" module=Till "
-                      "detail=\"%s*\" hint=\"add it to MESH_FIELDS*\" hazard=unlisted_member id=\"a\"",
-                      gap);
-    till_end();
-}
-
-TEST(an_unlisted_member_is_reported)
-{
-    check_members(whole, "nil", NULL);
-    check_members(without_first, "nil", "the first member");
-    check_members(without_middle, "nil", "the member after price");
-    check_members(without_last, "nil", "the member after holders");
-    check_members(nested, "nil", "the member after holders");
-    check_members(whole, ":put", "the member after holders");
-}
-
 /* ---- Steps ---- */
 
 TEST(a_refusal_with_its_own_changes_is_reported)

@@ -1,6 +1,5 @@
 // The hazards and the safe forms of typed C++ actors.
-#include <map>
-#include <mutex>
+#include <vector>
 
 #include <mesh_test.hpp>
 
@@ -32,74 +31,6 @@ struct logged_test : mesh::test {
         CHECK(logged_count("* hazard=*") == 0);
     }
 };
-
-// ---- Members ----
-
-// clang-format off
-struct in_gap { std::int64_t coins = 0, gems = 0; };
-struct in_padding { std::string holder; int price = 0; bool sold = false; };
-struct in_row { std::optional<int> floor; std::string note; };
-struct base { std::int64_t wide; int narrow; };
-struct nothing {};
-struct derived : base { std::uint8_t letter; };
-struct aligned { std::uint8_t letter = 0; alignas(16) int number = 0; };
-struct padded { bool flag = false; std::optional<std::string> text; std::variant<int, base> either; };
-struct with_array { int number = 0; char cache[3] = {}; };
-struct polymorphic { virtual ~polymorphic() = default; int number = 0; };
-struct money {
-    money() = default;
-    template <class N, class = std::enable_if_t<!std::is_same_v<std::decay_t<N>, money>>>
-    constexpr money(N &&units) : cents(units * 100) {}
-    long cents = 0;
-};
-struct forwarding { std::optional<long> limit; money cache; };
-// clang-format on
-MESH_FIELDS(in_gap, coins);
-MESH_FIELDS(in_padding, holder, price);
-MESH_FIELDS(in_row, note);
-MESH_FIELDS(base, narrow, wide);
-MESH_FIELDS(nothing);
-MESH_FIELDS(derived, wide, narrow, letter);
-MESH_FIELDS(aligned, letter, number);
-MESH_FIELDS(padded, flag, text, either);
-MESH_FIELDS(with_array, number);
-MESH_UNSAVED(with_array, cache);
-MESH_FIELDS(forwarding, limit);
-MESH_FIELDS(polymorphic, number);
-
-class museum
-{
-  public:
-    void put()
-    {
-        const std::lock_guard<std::mutex> held(lock);
-        rows.put(1, {});
-    }
-    void look() const
-    {
-    }
-
-  private:
-    std::mutex lock;
-    std::map<int, std::vector<std::tuple<in_gap, in_padding, forwarding>>> wrong;
-    mesh::table<int, in_row> rows{"rows"};
-    std::tuple<nothing, derived, aligned, padded, with_array, polymorphic> right;
-    friend MESH_FIELDS(museum, wrong, right);
-    friend MESH_TABLES(museum, rows);
-    friend MESH_UNSAVED(museum, lock);
-};
-MESH_METHODS(museum, put, look);
-
-void unlisted_members_are_reported()
-{
-    logged_test test;
-    test.add<museum>("Museum", mesh::durable);
-    test.get<museum>("app", "m").call(&museum::put);
-    assert_logged("WARN * type=in_gap module=Museum detail=\"the member after coins\" hint=\"add it to MESH_FIELDS*");
-    assert_logged("WARN * type=in_padding * detail=\"the member after price\" * hazard=unlisted_member id=\"m\"");
-    assert_logged("WARN * type=forwarding * hazard=unlisted_member *");
-    assert_logged("WARN * type=in_row module=Museum detail=\"the first member\" *");
-}
 
 // ---- Refusals and reminders ----
 
@@ -245,7 +176,6 @@ MESH_FIELDS(renewing);
 MESH_METHODS(listener);
 MESH_METHODS(renewing);
 MESH_METHODS(stateless);
-MESH_METHODS(stateful);
 
 void the_library_knows_which_classes_restore_and_have_a_state()
 {
@@ -253,21 +183,21 @@ void the_library_knows_which_classes_restore_and_have_a_state()
     test.add<listener>("Listener");
     test.add<renewing>("Renewing");
     test.add<stateless>("Stateless");
-    test.add<stateful>("Stateful");
+    test.add(mesh::module<stateful>("Stateful"));
     test.add(mesh::module<stateless>("Untyped"));
     for (const char *module : {"Listener", "Renewing", "Stateless", "Stateful", "Untyped"})
         (void)test.try_call({"app", module, "x"}, 1);
     assert_logged("WARN * method=handle_call module=Untyped * hazard=no_handler *");
+    assert_logged("WARN * method=handle_call module=Stateful * hazard=no_handler *");
     CHECK(test.passivate("app") == 3);
     assert_logged("WARN * module=Listener detail=\"a subscription\" hint=\"*after_restore*\" hazard=only_in_init *");
-    assert_logged("WARN * module=Stateful hint=\"add MESH_FIELDS*\" hazard=discarded_state *");
+    assert_logged("WARN * module=Stateful hint=\"define both snapshot and restore\" hazard=discarded_state *");
 }
 
 } // namespace
 
 int main()
 {
-    unlisted_members_are_reported();
     a_refusal_that_undoes_a_change_is_logged_and_a_roll_back_is_not();
     an_unnamed_reminder_that_replaces_another_is_reported();
     failures_name_their_method_and_cause();

@@ -85,6 +85,8 @@ struct order {
     }
 };
 MESH_FIELDS(order, placed, done);
+MESH_TABLES(order, items);
+MESH_UNSAVED(order, waiting);
 MESH_METHODS(order, place, repeat, charged, finish, look);
 
 // Starts an order with a request whose reply is deferred.
@@ -333,6 +335,7 @@ struct lobby {
     }
 };
 MESH_FIELDS(lobby, seats);
+MESH_UNSAVED(lobby, waiting);
 MESH_METHODS(lobby, join, admit, left, look);
 
 void an_undone_acceptance_is_followed_by_left_if_the_join_is_saved(void **)

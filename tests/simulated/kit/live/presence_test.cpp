@@ -89,6 +89,7 @@ struct room {
     }
 };
 MESH_FIELDS(room, number);
+MESH_UNSAVED(room, waiting);
 MESH_METHODS(room, join, admit, left, show, quit, fail, team);
 MESH_ACTOR(room, "Room", mesh::durable, mesh::presence);
 

@@ -20,7 +20,7 @@ struct till {
     mesh_from waiting;
 };
 
-static const mesh_field till_fields[] = {MESH_FIELD(struct till, count), {0}};
+static const mesh_field till_fields[] = {MESH_FIELD(struct till, count), MESH_UNSAVED(struct till, waiting), {0}};
 static mesh_node *front, *server;
 static mesh_store *store;
 

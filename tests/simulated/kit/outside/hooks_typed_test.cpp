@@ -52,6 +52,7 @@ struct slow {
     }
 };
 MESH_METHODS(slow, take, finish);
+MESH_UNSAVED(slow, waiting);
 
 int other_calls;
 
@@ -68,6 +69,7 @@ struct closed {
     }
 };
 MESH_METHODS(closed, hook);
+MESH_UNSAVED(closed, calls);
 
 mesh::http::request signed_with(std::string_view key, const std::string &body)
 {

@@ -19,6 +19,7 @@ struct tally {
     }
 };
 MESH_METHODS(tally, add, read);
+MESH_UNSAVED(tally, last);
 
 void casts_wait_for_room()
 {

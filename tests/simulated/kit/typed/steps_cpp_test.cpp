@@ -71,6 +71,7 @@ struct vault {
     }
 };
 MESH_FIELDS(vault, coins, misses);
+MESH_TABLES(vault, receipts);
 MESH_UNSAVED(vault, watcher);
 MESH_METHODS(vault, take, order, join, unlock, write_and_read, watch, decline, look);
 

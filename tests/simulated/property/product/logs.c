@@ -50,7 +50,6 @@ static bool may_have_hazard(mesh_bytes hazard, mesh_bytes module)
         const char *name;
         bool is_possible;
     } hazards[] = {
-        {"unlisted_member", is_counter},
         {"plain_payload", !is_counter && has[USES_RELOADS]},
         {"discarded_state", is_stateless},
         {"not_renewed", is_stateless},

@@ -128,9 +128,9 @@ found() {
 }
 found pricer 's/{6, 570}/{6, 571}/' 'check failed: .*== 6700'
 found pricer 's/^MESH_ACTOR(product/&, .durable = false/' 'check failed: .*== 30'
-found pricer 's/, quotes);/);/' 'hazard=unlisted_member' # only a strict test ends there
+found pricer 's/, quotes);/);/' 'has an unlisted member'
 found votes 's/^MESH_ACTOR(counter/&, .durable = false/' 'check failed: .*total == 2'
-found votes 's/total, last);/total);/' 'hazard=unlisted_member'
+found votes 's/total, last);/total);/' 'has an unlisted member'
 run 0 make -C pricer clean
 [ ! -e pricer/pricer.so ] || fail "clean leaves pricer.so"
 PKG_CONFIG_LIBDIR=/nowhere PKG_CONFIG_PATH='' run 2 make -C pricer

@@ -322,7 +322,8 @@ static void register_build(const struct node *node)
                                 .terminate = on_counter_end,
                                 .idle_timeout_ms = run.has[USES_PASSIVATION] ? 2 * counters.tick_ms : 0,
                                 .durable = b->is_durable,
-                                .awake = b->is_awake};
+                                .awake = b->is_awake,
+                                .on_purpose = "unlisted_member"}; /* the builds share one struct */
     EXPECT_OK(mesh_register_module(node->handle, &module));
 }
 

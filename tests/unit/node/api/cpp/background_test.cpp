@@ -49,6 +49,7 @@ struct silent {
     }
 };
 MESH_METHODS(silent, ignore);
+MESH_UNSAVED(silent, waiting);
 
 // Suspends the calling task for a simulated second.
 void wait_a_second(mesh::node_ref node)
@@ -114,11 +115,13 @@ struct room {
     }
 };
 MESH_FIELDS(room, score, running);
+MESH_UNSAVED(room, ticker, kept);
 MESH_METHODS(room, start, stop, join, start_and_fail, try_interval, add, read, work, keep_failing_task);
 
 struct next_room : room {
 };
 MESH_FIELDS(next_room, score, running);
+MESH_UNSAVED(next_room, ticker, kept);
 MESH_METHODS(next_room, start, stop, add, read);
 
 struct fixture : mesh::test {

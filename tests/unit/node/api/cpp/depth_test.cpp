@@ -30,6 +30,7 @@ struct wide {
     std::map<int, wide> map;
 };
 MESH_FIELDS(wide, list, map);
+MESH_UNSAVED(wide, cache);
 
 struct packed {
     char cache[32 << 10];
@@ -156,6 +157,7 @@ struct keeper {
     }
 };
 MESH_FIELDS(keeper, kept, tree, pack);
+MESH_TABLES(keeper, rows);
 MESH_METHODS(keeper, set, grow, get, widen, save_row, row, send, take, offer, cycle);
 
 void keeper::send(mesh::process &self, int levels)

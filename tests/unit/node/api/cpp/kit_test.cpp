@@ -274,6 +274,7 @@ struct notebook_v1 {
     }
 };
 MESH_FIELDS(notebook_v1, lines);
+MESH_UNSAVED(notebook_v1, tool);
 MESH_METHODS(notebook_v1, write);
 
 struct notebook_v2 {
@@ -293,6 +294,7 @@ struct notebook_v2 {
     }
 };
 MESH_FIELDS(notebook_v2, title, lines);
+MESH_UNSAVED(notebook_v2, tool);
 MESH_METHODS(notebook_v2, read);
 
 void typed_actors_switch_unless_they_throw()
@@ -508,6 +510,7 @@ struct desk {
     }
 };
 MESH_METHODS(desk, hold, ask);
+MESH_UNSAVED(desk, waiting);
 
 void a_test_runs_handlers_in_a_catch_block()
 {

@@ -25,6 +25,7 @@ struct relay {
     int factor = 2;
 };
 MESH_METHODS(relay, add);
+MESH_UNSAVED(relay, factor);
 MESH_ACTOR(relay, "Relay");
 
 struct silent {

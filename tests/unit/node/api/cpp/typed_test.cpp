@@ -219,6 +219,7 @@ class cart
     mesh::deferred<int> waiting_;
 
     friend MESH_FIELDS(cart, items_, notes_, last_);
+    friend MESH_UNSAVED(cart, waiting_);
     friend MESH_METHODS(cart, add, total, last, note, notes, wait, wake, plan, tick, give, ask_for, slip);
 };
 MESH_ACTOR(cart, "Cart", mesh::durable, mesh::post_attempts(2, 10ms));
