@@ -159,8 +159,9 @@ MESH_API int mesh_log(mesh_node *node, mesh_log_level level, const char *message
 
 /* Registers a module with a node, so that requests can name it. The struct is copied; its callbacks must stay valid.
  * Registering an identical definition again succeeds.
- * Errors: MESH_EINVAL (NULL, wrong size field, state_size over 16 MiB, or durable without snapshot and restore),
- * MESH_EBADNAME, MESH_EEXISTS (the name has a different definition, or is the reserved mesh_supervisor), MESH_ENOSTORE
+ * Errors: MESH_EINVAL (NULL, wrong size field, state_size over 16 MiB, durable without snapshot and restore, or a
+ * struct with an unlisted member), MESH_ENOMATCH (saved data looks renamed; docs/changes.md), MESH_EBADNAME,
+ * MESH_EEXISTS (the name has a different definition, or is the reserved mesh_supervisor), MESH_ENOSTORE
  * (the module is durable and the node has no store from mesh_store_open). */
 MESH_API int mesh_register_module(mesh_node *node, const mesh_module *module);
 
@@ -183,7 +184,8 @@ typedef struct mesh_capability_options {
  * (registered with other options, registered earlier with another shard count, or the reserved mesh_supervised),
  * MESH_ELIMIT (a node in a cluster already has MESH_CLUSTER_CAPABILITIES_MAX, the node has registered a million
  * names, or the limit `classes` leaves no room for the modules that ran in it earlier), MESH_EDENIED (forbidden by
- * may_serve in mesh_cluster_options), MESH_ESTOPPING (the node has begun to drain), MESH_ENOMEM.
+ * may_serve in mesh_cluster_options), MESH_ESTOPPING (the node has begun to drain), MESH_ENOMATCH (a module
+ * with saved states looks renamed; docs/changes.md), MESH_ENOMEM.
  * In Elixir: Mesh.register_capabilities/1, which replaces the node's set instead of adding to it. */
 MESH_API int mesh_register_capability(mesh_node *node, const char *name, const mesh_capability_options *options);
 

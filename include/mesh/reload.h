@@ -35,8 +35,8 @@ enum {
  * reason: may be NULL; receives the reason for a refusal.
  * Errors: MESH_EINVAL (NULL, the node is not reloadable, a name has two definitions, or a module changes durable, awake
  * or short_lived, or gains or loses its snapshots), MESH_ELIMIT (MESH_RELOADS_MAX is reached), MESH_ESTOPPING,
- * MESH_ENOMATCH (the new types would misread saved data), MESH_ESYSTEM or MESH_ETIMEOUT (the store has failed), and
- * those of mesh_register_module and mesh_blocking. */
+ * MESH_ENOMATCH (the new types would misread saved data, or rename it), MESH_ESYSTEM or MESH_ETIMEOUT (the store has
+ * failed), and those of mesh_register_module and mesh_blocking. */
 MESH_API int mesh_replace_modules(mesh_node *node, const mesh_module *const *modules, size_t count,
                                   mesh_reason *reason);
 

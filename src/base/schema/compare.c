@@ -83,8 +83,9 @@ void compare_report(struct comparison *c, enum schema_verdict verdict, const cha
             reason_write(&c->remedy, COMPARE_TRY);
         }
     }
-    const struct schema_difference found = {verdict,   c->saved.id, mode & COMPARE_IN_KEY,
-                                            path.text, effect.text, c->remedy.text};
+    const bool is_rename = c->is_rename && verdict >= SCHEMA_ORPHANS;
+    const struct schema_difference found = {verdict,        c->saved.id, mode & COMPARE_IN_KEY, path.text, effect.text,
+                                            c->remedy.text, is_rename};
     schema_format("", &found, line, sizeof line);
     if (c->advises == (verdict == SCHEMA_ADVICE)) {
         c->worst = verdict > c->worst ? verdict : c->worst;
@@ -92,6 +93,7 @@ void compare_report(struct comparison *c, enum schema_verdict verdict, const cha
             c->report(c->context, &found);
     }
     c->remedy.text[0] = '\0';
+    c->is_rename = false;
 }
 
 void compare_suggest_conversion(struct comparison *c, const char *otherwise)

@@ -30,7 +30,11 @@ struct comparison {
     bool advises;   /* only SCHEMA_ADVICE is reported, and no other verdict */
     bool is_strict; /* a harmful difference keeps its verdict even if the module converts the value */
     enum schema_verdict worst;
-    bool loses_facts; /* the new types cannot express all that the saved types did; for schema_subsumes */
+    bool loses_facts;   /* the new types cannot express all that the saved types did; for schema_subsumes */
+    bool adds_field;    /* the new types write a field that the saved ones did not */
+    bool keeps_field;   /* the new types read a field that the saved ones wrote */
+    bool is_unrecorded; /* adds_field holds for every saved version of the current part */
+    bool is_rename;     /* of the difference that the next compare_report reports */
     struct hash_table reported, visited;
     struct schema_part saved, next;
     struct compare_pair *at, *last;

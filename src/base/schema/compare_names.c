@@ -27,6 +27,14 @@ static const struct catalog_part *compare_declared(const struct catalog_type *ty
     return NULL;
 }
 
+static bool compare_writes(const struct catalog_type *type, const char *label)
+{
+    for (const struct catalog_part *p = type->parts; p != type->parts + type->count; p++)
+        if (p->declared[0] != '\0' && strcmp(p->label, label) == 0)
+            return true;
+    return false;
+}
+
 /* Guesses which member of the new type is the missing member `gone` under a new name. Returns NULL if none is. The
  * candidates are the new members, and `gone` itself if removing its MESH_RENAMED has changed its saved name. */
 static const struct catalog_part *compare_successor(const struct compare_pair *at, const struct catalog_part *gone,
@@ -83,6 +91,7 @@ static void compare_gone(struct comparison *c, const struct catalog_part *gone, 
                      c->unread.text);
     else if (heir != NULL)
         reason_write(remedy, "%s if it was renamed, or else keep the value", remedy->text);
+    c->is_rename = heir != NULL && next->kind == MESH_SHAPE_STRUCT_ && c->is_unrecorded;
     compare_report(c,
                    moves_rows ? SCHEMA_MISREADS
                    : keeps    ? SCHEMA_ORPHANS
@@ -150,6 +159,8 @@ void compare_members(struct comparison *c)
     for (const struct catalog_part *p = next->parts; p != next->parts + next->count; p++) {
         const struct catalog_part *older = compare_reader(saved, p->label);
         is_new[p - next->parts] = p->declared[0] != '\0' && older == NULL;
+        if (next->kind == MESH_SHAPE_STRUCT_ && p->declared[0] != '\0')
+            *(compare_writes(saved, p->label) ? &c->keeps_field : &c->adds_field) = true;
         if (older != NULL && older->type->kind == MESH_SHAPE_VOID_ && p->type->kind != MESH_SHAPE_VOID_)
             compare_report(c, SCHEMA_ONE_WAY, p->label, "the older build lists it as dropped, and discards its values");
         if (p->declared[0] == '\0')

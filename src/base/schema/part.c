@@ -11,6 +11,7 @@
 
 #include "base/term/fields/method.h"
 #include "base/term/items.h"
+#include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/siphash.h"
 
@@ -57,6 +58,16 @@ int schema_of_table(mesh_bytes name, const mesh_shape *key, const mesh_shape *va
 {
     const mesh_shape *const row[] = {key, value};
     return schema_encode(SCHEMA_TABLE, name, is_listed ? SCHEMA_LISTED : 0, TYPE_GRAPH_ROW, row, out);
+}
+
+int schema_of_table_name(mesh_bytes name, mesh_buf *out)
+{
+    LOCAL_BUF(marked);
+    int rc = mesh_buf_append(&marked, "", 1);
+    rc = rc ? rc : mesh_buf_append(&marked, name.data, name.len);
+    return rc ? rc
+              : schema_encode(SCHEMA_TABLE, mesh_buf_bytes(&marked), SCHEMA_LISTED | SCHEMA_DROPPED, TYPE_GRAPH_ROW,
+                              NULL, out);
 }
 
 static void schema_add(struct item_list *parts, enum schema_kind kind, const char *name, uint32_t flags,

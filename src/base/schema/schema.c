@@ -21,6 +21,21 @@ mesh_term schema_find(mesh_term schema, enum schema_kind kind, mesh_bytes name)
     return (mesh_term){0};
 }
 
+bool schema_knows_table(mesh_term parts, mesh_bytes name)
+{
+    struct schema_id id;
+    mesh_term part;
+    for (struct item_cursor at = items_of(parts); items_next(&at, &part);) {
+        if (!schema_identify(part, &id) || id.kind != SCHEMA_TABLE)
+            continue;
+        const char *own = id.name.data;
+        const size_t mark = id.name.len > 0 && own[0] == '\0';
+        if (bytes_equal((mesh_bytes){own + mark, id.name.len - mark}, name))
+            return true;
+    }
+    return false;
+}
+
 static bool schema_have_same_types(const struct schema_part *a, const struct schema_part *b)
 {
     return a->version == b->version && mesh_term_equal(a->encoded_types, b->encoded_types);
@@ -30,11 +45,20 @@ static bool schema_have_same_types(const struct schema_part *a, const struct sch
 struct schema_survey {
     uint32_t flags;      /* the union of the flags of all parts of the new schema */
     mesh_reason owner;   /* the name of the module's class */
-    mesh_reason heir;    /* the name of a new part with the missing part's types, which suggests a rename */
+    mesh_reason heir;    /* the name of a new part with the missing part's types, or else of any new table */
     mesh_reason dropped; /* the arguments of the module's MESH_DROPPED_TABLES, each after a comma */
 };
 
 #define SCHEMA_PRINTED(bytes) (int)(bytes).len, (bytes).len > 0 ? (const char *)(bytes).data : ""
+
+static bool schema_is_better_heir(const struct schema_part *part, const struct schema_part *gone, mesh_term saved,
+                                  const mesh_reason *best)
+{
+    const bool is_first = best->text[0] == '\0', is_alike = schema_have_same_types(part, gone);
+    if (part->id.kind == SCHEMA_TABLE)
+        return (is_first || is_alike) && !schema_knows_table(saved, part->id.name);
+    return is_first && is_alike && schema_find(saved, part->id.kind, part->id.name).len == 0;
+}
 
 static void schema_take_survey(const struct schema_part *gone, mesh_term saved, mesh_term next,
                                struct schema_survey *out)
@@ -52,8 +76,7 @@ static void schema_take_survey(const struct schema_part *gone, mesh_term saved, 
         else if (part.id.kind == SCHEMA_STATE && !(part.flags & SCHEMA_OWN_RESTORE) &&
                  mesh_match(part.encoded_types, "[[_, ~b | _] | _]", &name) == MESH_OK)
             reason_write(&out->owner, "%.*s", SCHEMA_PRINTED(name));
-        else if (part.id.kind == gone->id.kind && out->heir.text[0] == '\0' && schema_have_same_types(&part, gone) &&
-                 schema_find(saved, part.id.kind, part.id.name).len == 0)
+        else if (part.id.kind == gone->id.kind && schema_is_better_heir(&part, gone, saved, &out->heir))
             reason_write(&out->heir, "%.*s", SCHEMA_PRINTED(part.id.name));
     }
 }
@@ -78,6 +101,7 @@ static void schema_report_gone(struct comparison *c, mesh_term saved, mesh_term 
                      SCHEMA_PRINTED(id->name));
     else
         reason_write(&c->remedy, "keep the method until they are delivered");
+    c->is_rename = is_table && has_heir;
     compare_report(c, is_table ? SCHEMA_ORPHANS : SCHEMA_UNREADABLE, NULL, "%.*s is gone%s%s%s, so its saved %s",
                    SCHEMA_PRINTED(id->name), has_heir ? " and " : "", found.heir.text, has_heir ? " is new" : "",
                    is_table ? "rows are no longer read" : "posts and reminders are refused");
@@ -105,12 +129,43 @@ enum schema_verdict schema_compare_parts(mesh_term saved, mesh_term next, schema
     return c.worst;
 }
 
-static enum schema_verdict schema_judge_all(struct comparison *c, mesh_term saved, mesh_term next)
+/* Compares a saved part with `next` without a report. Returns false if they are not two versions of one part. */
+static bool schema_walk(struct comparison *c, mesh_term saved, mesh_term next)
 {
+    *c = (struct comparison){0};
+    if (!schema_part_open(&c->saved, saved) || !schema_part_open(&c->next, next) ||
+        c->saved.id.kind != c->next.id.kind || !bytes_equal(c->saved.id.name, c->next.id.name))
+        return false;
+    if (!schema_have_same_types(&c->saved, &c->next))
+        compare_walk(c);
+    return true;
+}
+
+/* Whether the part `next` has a field that is new to each of its versions in the list `saved`. Not inlined, so that its
+ * comparison is off the stack during that of its caller. */
+__attribute__((noinline)) static bool schema_is_unrecorded(mesh_term saved, mesh_term next)
+{
+    struct comparison c;
     mesh_term part;
     for (struct item_cursor at = items_of(saved); items_next(&at, &part);)
-        if (schema_part_open(&c->saved, part))
-            schema_judge(c, schema_find(next, c->saved.id.kind, c->saved.id.name), saved, next);
+        if (schema_walk(&c, part, next) && !c.adds_field)
+            return false;
+    return true;
+}
+
+static enum schema_verdict schema_judge_all(struct comparison *c, mesh_term saved, mesh_term next)
+{
+    mesh_term part, previous = {0};
+    for (struct item_cursor at = items_of(saved); items_next(&at, &part);) {
+        if (!schema_part_open(&c->saved, part))
+            continue;
+        const mesh_term counterpart = schema_find(next, c->saved.id.kind, c->saved.id.name);
+        if (counterpart.len > 0 && counterpart.data != previous.data) {
+            c->is_unrecorded = schema_is_unrecorded(saved, counterpart);
+            previous = counterpart;
+        }
+        schema_judge(c, counterpart, saved, next);
+    }
     hash_table_fini(&c->reported, compare_free_node);
     return c->worst;
 }
@@ -133,13 +188,27 @@ enum schema_verdict schema_advise(mesh_term schema, schema_report_fn *report, vo
 
 bool schema_subsumes(mesh_term next, mesh_term saved)
 {
+    struct comparison c;
+    return schema_walk(&c, saved, next) && (!c.saved.id.is_listed || c.next.id.is_listed) && !c.loses_facts;
+}
+
+bool schema_resembles(mesh_term saved, mesh_term next)
+{
     struct comparison c = {0};
-    if (!schema_part_open(&c.saved, saved) || !schema_part_open(&c.next, next) || c.saved.id.kind != c.next.id.kind ||
-        !bytes_equal(c.saved.id.name, c.next.id.name) || (c.saved.id.is_listed && !c.next.id.is_listed))
-        return false;
-    if (!schema_have_same_types(&c.saved, &c.next))
+    struct schema_id id;
+    mesh_term part;
+    bool reads_state = false, shares_name = false;
+    for (struct item_cursor at = items_of(saved); items_next(&at, &part);) {
+        if (!schema_identify(part, &id) || id.kind == SCHEMA_METHOD || id.is_dropped || !id.is_listed)
+            continue;
+        c = (struct comparison){0};
+        if (!schema_part_open(&c.saved, part) || !schema_part_open(&c.next, schema_find(next, id.kind, id.name)))
+            return false;
         compare_walk(&c);
-    return !c.loses_facts;
+        reads_state |= id.kind == SCHEMA_STATE && c.worst <= SCHEMA_ONE_WAY;
+        shares_name |= id.kind == SCHEMA_TABLE || c.keeps_field;
+    }
+    return reads_state && shares_name;
 }
 
 const char *schema_path(const struct schema_id *id, char *text, size_t size)

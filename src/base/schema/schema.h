@@ -44,6 +44,8 @@ struct schema_difference {
     const char *path;   /* where the difference is, such as state.items[].price, tables.orders.key or methods.add[0] */
     const char *effect; /* what would happen to the saved data */
     const char *remedy; /* what to write in the source to avoid that; may be empty */
+    /* A field or a table is gone, and one that none of the saved parts has is new. Only schema_compare sets it. */
+    bool is_rename;
 };
 
 typedef void schema_report_fn(void *context, const struct schema_difference *difference);
@@ -54,6 +56,13 @@ typedef void schema_report_fn(void *context, const struct schema_difference *dif
  * empty schema. They return MESH_ENOMEM, or the error of a C++ constructor that throws. */
 int schema_of_module(const mesh_module *module, mesh_buf *out);
 int schema_of_table(mesh_bytes name, const mesh_shape *key, const mesh_shape *value, bool is_listed, mesh_buf *out);
+
+/* Replaces the content of out with a part that describes no data, and only says that a table of this name has been
+ * declared. Its own name begins with a NUL, so it is the counterpart of no other part. Errors: MESH_ENOMEM. */
+int schema_of_table_name(mesh_bytes name, mesh_buf *out);
+
+/* Whether a list of parts has one for this table, or one of schema_of_table_name. */
+bool schema_knows_table(mesh_term parts, mesh_bytes name);
 
 /* Sets *id to a part's kind and name. Returns false if the term is no part, or has a kind from a later release. */
 bool schema_identify(mesh_term part, struct schema_id *id);
@@ -75,6 +84,10 @@ enum schema_verdict schema_compare(mesh_term saved, mesh_term next, schema_repor
 
 /* Compares two schemas like schema_compare, but a harmful difference counts even if the module converts the value. */
 enum schema_verdict schema_compare_strictly(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
+
+/* Whether the schema `next` seems to be that of the module which has saved the list of parts: it has all of their
+ * tables, reads one of their states in full, and shares at least one field or table with them. */
+bool schema_resembles(mesh_term saved, mesh_term next);
 
 /* Reports the variants of a schema whose tags depend on the order of their alternatives. */
 enum schema_verdict schema_advise(mesh_term schema, schema_report_fn *report, void *context);

@@ -164,7 +164,10 @@ int start_capabilities(mesh_node *node, const struct settings *s, const struct c
             .size = sizeof options, .strategy = c->strategy, .shards = c->shards, .weight = c->weight};
         int rc = mesh_register_capability(node, c->name, &options);
         if (rc != MESH_OK)
-            return start_fail(command, c->name, mesh_strerror(rc));
+            return start_fail(command, c->name,
+                              rc == MESH_ENOMATCH ? "a module with saved states seems to have been renamed; the "
+                                                    "warning \"definition refused\" says how to go on"
+                                                  : mesh_strerror(rc));
         shell_await_capabilities(node, (const char *const[]){c->name}, 1);
     }
     return EXIT_DONE;

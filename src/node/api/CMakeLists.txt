@@ -22,6 +22,7 @@ mesh_sources(
     process.c
     quarantine.c
     reload.c
+    renames.c
     replies.c
     stats.c
     store.c

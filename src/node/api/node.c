@@ -18,6 +18,7 @@
 #include "base/util/reason.h"
 #include "node/admin/saved.h"
 #include "node/api/check.h"
+#include "node/api/renames.h"
 #include "node/assembly/node.h"
 #include "node/core/capabilities.h"
 #include "node/core/leaving.h"
@@ -161,6 +162,7 @@ int mesh_register_module(mesh_node *node, const mesh_module *module)
     if (!is_live(node))
         return check_error(node);
     int rc = check_module(node, module, &why);
+    rc = rc ? rc : renames_check_module(node, module, &module, 1, &why);
     if (rc == MESH_OK && runtime_add_modules(&node->runtime, &module, 1, NULL) != MESH_OK)
         rc = reason_set(&why, MESH_EEXISTS, "another module has this name");
     if (rc != MESH_OK) {
@@ -169,6 +171,7 @@ int mesh_register_module(mesh_node *node, const mesh_module *module)
     }
     check_note_purposes(node, module);
     schemas_on_register(&node->runtime, module->name);
+    renames_note_modules(node);
     capabilities_announce_store(&node->capabilities);
     return MESH_OK;
 }
@@ -213,6 +216,16 @@ static int api_node_check_new_names(const mesh_node *node, const char *const *na
     return rc;
 }
 
+static int api_node_add_capabilities(mesh_node *node, const char *function, const char *const *names, size_t count,
+                                     const mesh_capability_options *options, bool keeps)
+{
+    mesh_reason why;
+    const int rc = renames_check_capabilities(node, names, count, &why);
+    if (rc != MESH_OK)
+        api_node_log_refusal(&node->runtime.log, function, count == 1 ? names[0] : NULL, why.text);
+    return rc ? rc : capabilities_add(&node->capabilities, names, count, options, keeps);
+}
+
 int mesh_register_capability(mesh_node *node, const char *name, const mesh_capability_options *options)
 {
     mesh_capability_options o;
@@ -221,13 +234,13 @@ int mesh_register_capability(mesh_node *node, const char *name, const mesh_capab
         api_node_log_refusal(&node->runtime.log, __func__, name,
                              options->size != sizeof o ? REASON_WRONG_SIZE(mesh_capability_options)
                                                        : "check the ranges of shards and weight, strategy and place");
-    return rc == MESH_OK ? capabilities_add(&node->capabilities, &name, 1, &o, false) : rc;
+    return rc == MESH_OK ? api_node_add_capabilities(node, __func__, &name, 1, &o, false) : rc;
 }
 
 int mesh_register_capabilities(mesh_node *node, const char *const *names, size_t count)
 {
     const int rc = api_node_check_new_names(node, names, count);
-    return rc == MESH_OK ? capabilities_add(&node->capabilities, names, count, &api_node_defaults, false) : rc;
+    return rc == MESH_OK ? api_node_add_capabilities(node, __func__, names, count, &api_node_defaults, false) : rc;
 }
 
 /* An operation that waits for processes to end. It blocks, so a handler runs it on a helper thread. */
@@ -251,7 +264,7 @@ static void api_node_set(void *arg)
 {
     struct api_capability_change *c = arg;
     mesh_names *current = NULL;
-    c->rc = capabilities_add(&c->node->capabilities, c->names, c->count, &api_node_defaults, true);
+    c->rc = api_node_add_capabilities(c->node, "mesh_set_capabilities", c->names, c->count, &api_node_defaults, true);
     if (c->rc == MESH_OK)
         c->rc = capabilities_names(&c->node->capabilities, &current);
     for (size_t i = 0; c->rc == MESH_OK && i < current->count; i++)

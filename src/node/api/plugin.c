@@ -15,6 +15,7 @@
 #include "actor/loader/plugin_set.h"
 #include "node/api/check.h"
 #include "node/api/plugin_table.h"
+#include "node/api/renames.h"
 #include "node/core/node.h"
 
 /* ---- The modules that a loaded plugin exports ---- */
@@ -124,14 +125,23 @@ static int plugin_register(mesh_node *node, const struct plugin_image *image, st
     int error = plugin_table_read(node, image, &table, fault);
     if (error != MESH_OK)
         return error;
+    for (size_t i = 0; i < table.count; i++) {
+        mesh_reason why;
+        if ((error = renames_check_module(node, table.modules[i], table.modules, table.count, &why)) != MESH_OK) {
+            plugin_reject(fault, MESH_PLUGIN_BAD_MODULE, "%s", why.text);
+            return error;
+        }
+    }
     error = runtime_add_modules(&node->runtime, table.modules, table.count, &clash);
     for (size_t i = 0; error == MESH_OK && i < table.count; i++) {
         check_note_purposes(node, table.modules[i]);
         schemas_on_register(&node->runtime, table.modules[i]->name);
     }
-    if (error == MESH_OK)
-        capabilities_announce_store(&node->capabilities);
-    return error != MESH_OK ? plugin_reject_module(node, &table, clash, error, fault) : MESH_OK;
+    if (error != MESH_OK)
+        return plugin_reject_module(node, &table, clash, error, fault);
+    renames_note_modules(node);
+    capabilities_announce_store(&node->capabilities);
+    return MESH_OK;
 }
 
 /* Opens a plugin's file and registers its modules. The caller holds plugin_image_lock. */

@@ -21,6 +21,7 @@
 #include "base/util/reason.h"
 #include "base/util/threads/wait.h"
 #include "node/api/check.h"
+#include "node/api/renames.h"
 #include "node/core/capabilities.h"
 #include "node/core/node.h"
 
@@ -55,7 +56,8 @@ static void reload_check_report(void *context, const struct schema_difference *d
     char text[SCHEMA_TEXT_BYTES];
     schema_format(c->name, d, text, sizeof text);
     const bool is_new = c->known->len == 0 || memmem(c->known->data, c->known->len, text, strlen(text) + 1) == NULL;
-    const bool refuses = is_new && c->may_refuse && d->verdict >= (o->strict ? SCHEMA_UNREADABLE : SCHEMA_MISREADS);
+    const bool is_harmful = d->is_rename || d->verdict >= (o->strict ? SCHEMA_UNREADABLE : SCHEMA_MISREADS);
+    const bool refuses = is_new && c->may_refuse && is_harmful;
     if (refuses && c->refusal->text[0] == '\0')
         reason_fail(c->refusal, "%.511s", text);
     if (is_new && !o->quiet && d->verdict != SCHEMA_ADVICE)
@@ -215,11 +217,13 @@ int mesh_replace_modules_with(mesh_node *node, const mesh_module *const *modules
     if (rc != MESH_OK || options->dry_run)
         return rc;
     rc = modules_replace(&node->runtime, modules, count, why);
-    for (size_t i = 0; i < count && rc == MESH_OK; i++)
+    if (rc != MESH_OK)
+        return rc;
+    for (size_t i = 0; i < count; i++)
         check_note_purposes(node, modules[i]);
-    if (rc == MESH_OK)
-        capabilities_announce_store(&node->capabilities);
-    return rc;
+    renames_note_modules(node);
+    capabilities_announce_store(&node->capabilities);
+    return MESH_OK;
 }
 
 struct api_reload_wait {

@@ -52,39 +52,45 @@ static void missing_on_id(void *context, const struct store_id *of)
     copy_bytes(scan->id, of->id.data, scan->id_len);
 }
 
-/* Reports modules that have saved states but that this node lacks. Skips a capability that only peers have. */
-static int missing_check_capability(struct mesh_node *node, const char *capability, struct missing_scan *scan)
+static int missing_list_capability(struct store *store, const char *capability, missing_modules_fn *each, void *context,
+                                   struct missing_scan *scan)
 {
-    struct runtime *rt = &node->runtime;
     const struct store_id like = {.capability = mesh_str(capability), .id = mesh_str("")};
-    const bool is_known = runtime_capability(rt, capability) != NULL;
     char module[MESH_NAME_SIZE] = "";
-    if (!is_known && durable_has_peers(&node->durable, like.capability))
-        return MESH_OK;
     for (;;) {
         /* The name plus its NUL sorts after all of this module's ids, so the listing continues with the next module. */
         const struct store_id after = {like.capability, {module, strlen(module) + 1}, like.id};
         scan->found = false;
-        const int rc = store_list_ids(node->durable.store, &like, &after, 1, missing_on_id, scan);
+        const int rc = store_list_ids(store, &like, &after, 1, missing_on_id, scan);
         if (rc != MESH_OK || !scan->found)
             return rc;
         memcpy(module, scan->module, sizeof module);
-        if (!is_known || runtime_module(rt, module) == NULL)
-            hazard_report_named(rt, HAZARD_UNSERVED_STATES, module, log_name("capability", mesh_str(capability)),
-                                (mesh_bytes){scan->id, scan->id_len});
+        each(context, capability, module, (mesh_bytes){scan->id, scan->id_len});
     }
 }
 
-static int missing_check_store(struct mesh_node *node)
+int missing_modules_list_stored(struct mesh_node *node, const char *capability, missing_modules_fn *each, void *context)
 {
+    struct store *store = node->durable.store;
     struct missing_scan *scan = calloc(1, sizeof *scan);
     if (scan == NULL)
         return MESH_ENOMEM;
-    int rc = store_list_capabilities(node->durable.store, missing_on_capability, scan);
+    int rc = capability != NULL ? missing_list_capability(store, capability, each, context, scan)
+                                : store_list_capabilities(store, missing_on_capability, scan);
     for (uint32_t i = 0; i < scan->count && rc == MESH_OK; i++)
-        rc = missing_check_capability(node, scan->capabilities[i], scan);
+        rc = missing_list_capability(store, scan->capabilities[i], each, context, scan);
     free(scan);
     return rc;
+}
+
+/* Reports a module that has saved states but that this node lacks. Skips a capability that only peers have. */
+static void missing_check_stored(void *context, const char *capability, const char *module, mesh_bytes id)
+{
+    struct mesh_node *node = context;
+    struct runtime *rt = &node->runtime;
+    if (runtime_capability(rt, capability) != NULL ? runtime_module(rt, module) == NULL
+                                                   : !durable_has_peers(&node->durable, mesh_str(capability)))
+        hazard_report_named(rt, HAZARD_UNSERVED_STATES, module, log_name("capability", mesh_str(capability)), id);
 }
 
 /* ---- The peers ---- */
@@ -154,7 +160,7 @@ static int missing_run(struct background *job)
         return MESH_OK;
     }
     if (node->durable.store != NULL && !store_is_shared(node->durable.store))
-        rc = missing_check_store(node);
+        rc = missing_modules_list_stored(node, NULL, missing_check_stored, node);
     /* With access rules the peers are not asked, because one could refuse and log the request as a violation. */
     if (rc == MESH_OK && node->membership != NULL && node->transport.ops->ask != NULL && node->rights == NULL)
         rc = missing_check_peers(node->membership);

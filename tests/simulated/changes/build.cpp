@@ -306,6 +306,17 @@ bool build::save(const std::string &id, const object &value)
     });
 }
 
+extern "C" void retire_records(mesh_node *node, const char *module);
+
+// A field table always describes itself, so its records are deleted instead.
+build::~build()
+{
+    if (version_.described || version_.of.c == nullptr || !in_handler("last", [](mesh::process &, void *) {}))
+        return;
+    mesh_test_advance(100);
+    retire_records(node_.get(), "Holder");
+}
+
 std::optional<std::string> build::load(const std::string &id, const std::string &saved)
 {
     const version &v = version_;

@@ -23,6 +23,7 @@ class build
 {
   public:
     build(const version &, mesh_store *);
+    ~build();
 
     // Returns false if the value is refused.
     bool save(const std::string &id, const object &value);

@@ -135,7 +135,7 @@ struct matrix {
         {"a field is added beside mesh::rest",        with_rest, with_rest_and_level, safe},
         {"a field is removed beside mesh::rest",      with_rest_and_level, with_rest, orphans},
         {"a field is in MESH_DROPPED_FIELDS",         wallet, coins_dropped, drops},
-        {"a field is renamed",                        wallet, gold, unreadable},
+        {"a field is renamed",                        wallet, gold, unreadable, refused_both_ways},
         {"a field is renamed with MESH_SAVED_AS",     wallet, gold_saved_as, safe},
         {"a field is renamed by upgrade_fields",      wallet, gold_upgraded, converts},
         {"a recursive struct's field is widened",     tree, wide_tree, one_way},
@@ -177,7 +177,7 @@ struct matrix {
         {"C: a field is added",                       c_wallet, c_with_level, one_way},
         {"C: a field is added beside MESH_REST",      c_with_rest, c_with_rest_and_level, safe},
         {"C: a field is in MESH_DROPPED",             c_wallet, c_dropped, drops},
-        {"C: a field is renamed",                     c_wallet, c_gold, unreadable},
+        {"C: a field is renamed",                     c_wallet, c_gold, unreadable, refused_both_ways},
         {"C: a field is renamed with MESH_RENAMED",   c_wallet, c_gold_renamed, safe},
         {"C: a field is read by MESH_CONVERT",        c_wallet, c_converted, converts},
         {"C: an enum is renumbered",                  c_order, c_order_renumbered, safe},
@@ -192,7 +192,7 @@ struct matrix {
         {"C to C++: int64_t to int32_t",              c_wider, wallet, unreadable},
         {"C to C++: a field is added",                c_wallet, with_level, one_way},
         {"C to C++: a field is added beside a rest",  c_with_rest, with_rest_and_level, safe},
-        {"C to C++: MESH_RENAMED is forgotten",       c_gold_renamed, gold, unreadable},
+        {"C to C++: MESH_RENAMED is forgotten",       c_gold_renamed, gold, unreadable, refused_forward},
         {"C to C++: MESH_RENAMED to MESH_SAVED_AS",   c_gold_renamed, gold_saved_as, safe},
     };
 };

@@ -189,8 +189,12 @@ class trial
             return expect(bare.forward.wrong + bare.back.wrong + bare.own.wrong == 0, "no value is misread");
         const schema_verdict predicted = predict();
         check_verdict(observed, predicted);
-        check_restart(bare, predicted);
-        check_reload(predicted);
+        if (of_.refused == refused_both_ways || (of_.refused == refused_forward && !undone_)) {
+            check_refusal();
+        } else {
+            check_restart(bare, predicted);
+            check_reload(predicted);
+        }
         if (!undone_)
             std::printf(" %s: %s;", place_names[static_cast<int>(where_)], schema_verdict_name(predicted));
     }
@@ -234,6 +238,22 @@ class trial
         expect(real.saved_all && real.forward.text == bare.forward.text, "the next build is not hindered");
         if (!is_misread(bare.back, where_))
             expect(real.text() == bare.text(), "the roll-back is not hindered");
+    }
+
+    void check_refusal()
+    {
+        const simulation test;
+        std::optional<build> node(std::in_place, first_, test.store);
+        const saved_values values = save_samples(*node, first_.of, "old");
+        expect(!node->reload(next_), "a reload is refused");
+        try {
+            node.emplace(next_, test.store);
+            expect(false, "a start is refused");
+        } catch (const mesh::error &e) {
+            expect(e.number() == MESH_ENOMATCH, "a start is refused for its types");
+        }
+        expect(load_all(node.emplace(first_, test.store), values, where_).equal == values.size(),
+               "a roll-back finds every value");
     }
 
     void check_reload(schema_verdict predicted)

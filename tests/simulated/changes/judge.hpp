@@ -19,10 +19,14 @@ enum effect {
     converts, // the new type's own code reads the old values, so it must be reported as unchecked
 };
 
+// The directions in which a field is gone and another is new, so that the next build must be refused.
+enum refusal { admitted, refused_forward, refused_both_ways };
+
 struct change {
     const char *name;
     type from, to;
     effect listed;
+    refusal refused = admitted;
 };
 
 // Prints the change's verdicts, and each disagreement. Returns the number of those.

@@ -722,6 +722,13 @@ struct after {
     char *name;
 };
 
+struct between {
+    int added, dropped;
+    char *name;
+};
+
+static const mesh_field between_fields[] = {
+    MESH_FIELD(struct between, added), MESH_FIELD(struct between, dropped), MESH_FIELD(struct between, name), {0}};
 static const mesh_field before_fields[] = {MESH_FIELD(struct before, name), MESH_FIELD(struct before, dropped), {0}};
 static const mesh_field after_fields[] = {MESH_FIELD(struct after, added), MESH_FIELD(struct after, name), {0}};
 
@@ -746,6 +753,10 @@ TEST(unknown_fields_survive_switches)
     mesh_module after = {.size = sizeof after, .name = "Cell", .fields = after_fields, .handle_call = after_call};
     start(before);
     assert_string_equal(call("a", ""), "{\"ada\", 1}");
+    /* Without this version, the next one would look like a rename. */
+    assert_int_equal(replace((mesh_module){.size = sizeof before, .name = "Cell", .fields = between_fields}, NULL),
+                     MESH_OK);
+    mesh_test_settle();
     assert_int_equal(replace(after, NULL), MESH_OK);
     assert_string_equal(call("a", ""), "{1, \"ada\"}");
     assert_string_equal(reload(2), "0 0 1 0 rejected"); /* it reads no map */

@@ -170,6 +170,7 @@ struct bare {
     }
 };
 MESH_FIELDS(bare, other);
+MESH_DROPPED_FIELDS(bare, last, paid, repeats);
 MESH_METHODS(bare, get);
 
 void a_record_stays_until_a_later_one_subsumes_it()
@@ -323,7 +324,7 @@ void a_failing_store_only_delays_the_record()
         CHECK(lab_count_records() == 0);
         mesh_test_advance(30000);
         CHECK(l.call("{:pay, {:integer, 1}}", "b") == ":ok");
-        l.failing_loads = 1;
+        l.failing_loads = 2; // those of the check for renames and of the report
         l.restart<other_state>();
         CHECK(logged_count("*change=*") == 0 && l.call(":get", "b") == "MESH_EINIT");
         mesh_test_advance(1000);

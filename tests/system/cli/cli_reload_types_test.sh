@@ -69,7 +69,7 @@ has '"result": "reloaded", .*"differences": \[\]'
 adds 3
 
 build int gold
-reload 0 b@127.0.0.1
+reload 1 b@127.0.0.1
 has_error '^mesh reload: b@127.0.0.1: orphans data: Wallet state.coins: coins is gone and gold is new.*MESH_RENAMED\("coins"\)'
 await grep -q 'coins is gone and gold is new' b.log
 
@@ -77,15 +77,14 @@ build int coins
 reload 0 a@127.0.0.1 --all --strict
 adds 4
 
-# The remedy works after the build that lacks it has run.
+# A node does not start with the renamed member either.
 build int gold
-reload 0 a@127.0.0.1 --all
-build int gold 'MESH_RENAMED("coins"),'
-reload 0 a@127.0.0.1 --all --strict
-adds 5
+run 0 "$program" backup copy.db --node a@127.0.0.1
+run 1 "$program" run --name c@127.0.0.1 --module wallet.so --capability a --store copy.db
+has_error 'coins is gone and gold is new.*MESH_RENAMED\("coins"\).*MESH_DROPPED\("coins"\)'
 
-# If that build has changed the member, the two values must be merged.
-build int gold
+# If a state has both fields, their values must be merged.
+build 'int coins; int' gold 'MESH_FIELD(struct wallet, coins),'
 reload 0 a@127.0.0.1 --all
 adds 1
 build int gold 'MESH_RENAMED("coins"),'
@@ -93,7 +92,7 @@ reload 1 a@127.0.0.1
 has_error 'merge them with .MESH_CONVERT\("gold", function\)'
 build int gold 'MESH_RENAMED("coins"), MESH_CONVERT("gold", merge),'
 reload 0 a@127.0.0.1 --all --strict
-adds 7
+adds 6
 
 # A conversion that reads only the old type would refuse the next snapshot.
 build double gold 'MESH_RENAMED("coins"), MESH_CONVERT("coins", merge),'

@@ -211,6 +211,24 @@ static bool schema_cache_is_sibling(const struct schema_job *job, const struct s
     return job->judged.is_recorded && schema_compare_parts(job->use->part, row->part, NULL, NULL) == SCHEMA_MISREADS;
 }
 
+static void schema_cache_on_rename(void *context, const struct schema_difference *d)
+{
+    struct schema_job *job = context;
+    if (!d->is_rename || d->part.kind != SCHEMA_STATE || job->judged.refusal != NULL)
+        return;
+    struct schemas_refusal *refusal = job->judged.refusal = must_calloc(1, sizeof *refusal);
+    (void)schema_format(job->build->cache->name, d, refusal->text, sizeof refusal->text);
+}
+
+/* Refuses a state with a renamed field. Its registration has passed if the store failed then, or if another node has
+ * made the record since. */
+static void schema_cache_judge_names(struct schema_job *job)
+{
+    LOCAL_BUF(records);
+    if (schema_rows_list(&job->build->cache->rows, &records) == MESH_OK)
+        (void)schema_compare(mesh_buf_term(&records), mesh_buf_term(&job->build->schema), schema_cache_on_rename, job);
+}
+
 /* Sets job->judged, and returns whether a record differs. */
 static bool schema_cache_judge(struct schema_job *job)
 {
@@ -231,6 +249,8 @@ static bool schema_cache_judge(struct schema_job *job)
         job->judged.knows_key |= !job->key_differs;
         job->judged.doubts_key |= job->key_differs;
     }
+    if (differs && use->access.id.kind == SCHEMA_STATE && !job->judged.is_recorded)
+        schema_cache_judge_names(job);
     return differs;
 }
 
@@ -308,6 +328,23 @@ static void schema_cache_prepare_methods(struct schema_job job, bool writes)
     }
 }
 
+/* Plans to record the names of the declared tables, whose types are recorded only with their first row. After a
+ * roll-back, a table without rows would otherwise look new. These records take at most half of the room. */
+static void schema_cache_plan_table_names(struct schema_job *job)
+{
+    const struct schema_rows *rows = &job->build->cache->rows;
+    struct schema_id id;
+    mesh_term part;
+    LOCAL_BUF(records);
+    if (schema_rows_list(rows, &records) != MESH_OK)
+        return;
+    for (struct item_cursor at = items_of(mesh_buf_term(&job->build->schema)); items_next(&at, &part);)
+        if (schema_identify(part, &id) && id.kind == SCHEMA_TABLE && !id.is_dropped &&
+            rows->count + job->added->count < SCHEMA_ROWS_MAX / 2 &&
+            !schema_knows_table(mesh_buf_term(&records), id.name))
+            items_add_built(job->added, schema_of_table_name(id.name, &job->added->one));
+}
+
 /* Notes whether the build writes the job's table with another type of key. A first write outdates all judgements. */
 static void schema_cache_note_siblings(struct schema_job *job, bool writes)
 {
@@ -334,6 +371,8 @@ static int schema_cache_decide(struct schema_job *job, const struct schema_acces
     const bool serves = a->id.kind == SCHEMA_STATE && b->module->ops.durable && job->judged.refusal == NULL;
     if (serves)
         schema_cache_prepare_methods(*job, a->writes && !b->has_served);
+    if (serves && a->writes && !b->has_served)
+        schema_cache_plan_table_names(job);
     if (rc == MESH_OK && (added.count > 0 || added.rc != MESH_OK))
         rc = job->stays_local ? MESH_EBUSY : schema_cache_record(job);
     job->added = NULL;
@@ -467,6 +506,19 @@ static int schema_cache_renew(struct background *renewal)
 
 const struct background_type schema_cache_renewal = {
     "schema renewal", schema_cache_renew, .retry = {.first_ms = SCHEMA_CACHE_MS / 4, .max_ms = SCHEMA_CACHE_MS}};
+
+void schema_cache_introduce(struct schema_cache *cache)
+{
+    struct schema_job job;
+    LOCAL_ITEMS(none);
+    if (atomic_exchange(&cache->is_introduced, true) || schema_cache_begin(&job, cache->builds, true) != MESH_OK)
+        return; /* whoever has the turn is about to record the module */
+    job.added = &none;
+    schema_cache_run_load(&job);
+    if (schema_cache_update(&job, false) == MESH_OK && cache->rows.version.count == 0 && !job.is_shared)
+        (void)schema_cache_record(&job);
+    schema_cache_pass_turn(cache);
+}
 
 static int schema_cache_settle(struct schema_build *b, const struct schema_access *a, struct schemas_refusal *why)
 {

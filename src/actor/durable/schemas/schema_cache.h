@@ -28,8 +28,9 @@ struct schema_cache {
     uint64_t generation; /* of `rows`; 0: never loaded */
     uint64_t expires_ns;
     struct background renewal;
-    uint32_t idle_renewals;  /* since the last access */
-    atomic_bool is_renewing; /* `renewal` is requested or runs */
+    uint32_t idle_renewals;    /* since the last access */
+    atomic_bool is_renewing;   /* `renewal` is requested or runs */
+    atomic_bool is_introduced; /* schema_cache_introduce has run */
     struct log_limit log_refusals;
 };
 
@@ -63,6 +64,9 @@ struct schema_access {
 /* Compares a part with the records, and records it if the access writes. May suspend. MESH_ENOMATCH sets *why. Other
  * errors are the store's. */
 int schema_cache_admit(struct schema_build *b, const struct schema_access *access, struct schemas_refusal *why);
+
+/* Creates the module's reserved process without a record, unless it exists. The store must not be shared. */
+void schema_cache_introduce(struct schema_cache *cache);
 
 /* Whether the cache has later records than those just loaded. Needs the lock or the turn. */
 static inline bool schema_cache_is_ahead(const struct schema_cache *cache, const struct schema_rows *loaded)

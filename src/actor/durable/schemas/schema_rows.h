@@ -1,8 +1,9 @@
 /* The store's *records*: the parts of schemas (base/schema/schema.h) with which a module's data was written.
  *
  * Each module has a reserved process (store/system_rows.h), with a row of the part STORE_SCHEMA for each record. The
- * value is the part, and the name is its store_digest, so nodes that record the same part write the same row. These
- * functions need no node. Those that take a store block. */
+ * value is the part, and the name is its store_digest, so nodes that record the same part write the same row. In a
+ * store that is not shared, the process exists without rows once a node has served the module. These functions need no
+ * node. Those that take a store block. */
 #ifndef ACTOR_DURABLE_SCHEMAS_SCHEMA_ROWS_H
 #define ACTOR_DURABLE_SCHEMAS_SCHEMA_ROWS_H
 

@@ -62,10 +62,15 @@ void schemas_log(struct runtime *rt, const char *module, const struct schema_dif
         log_write(&rt->log, MESH_LOG_INFO, "types of saved data have changed", change);
 }
 
+bool schemas_has_data(struct runtime *rt, const char *module, const struct schema_id *part)
+{
+    return part->kind != SCHEMA_METHOD || letters_may_call(rt->durable->store, module, part->name);
+}
+
 static void schemas_on_difference(void *context, const struct schema_difference *d)
 {
     const struct schema_build *b = context;
-    if (d->part.kind != SCHEMA_METHOD || letters_may_call(b->runtime->durable->store, b->cache->name, d->part.name))
+    if (schemas_has_data(b->runtime, b->cache->name, &d->part))
         schemas_log(b->runtime, b->cache->name, d);
 }
 
@@ -318,10 +323,30 @@ static int schemas_before_save(struct runtime *rt, const char *module)
 
 /* ---- The node ---- */
 
+bool schemas_cover(const mesh_module *m)
+{
+    return m->fields != NULL || ((m->shape != NULL || m->methods != NULL) && m->snapshot != NULL && m->restore != NULL);
+}
+
+bool schemas_have_newcomers(struct runtime *rt)
+{
+    const struct schema_cache *cache = rt->durable->schemas;
+    while (cache != NULL && (cache->is_introduced || !cache->builds->is_typed))
+        cache = cache->next;
+    return cache != NULL;
+}
+
+void schemas_introduce(struct runtime *rt)
+{
+    for (struct schema_cache *cache = rt->durable->schemas; cache != NULL; cache = cache->next)
+        if (cache->builds->is_typed)
+            schema_cache_introduce(cache);
+}
+
 /* Implements state_kinds.wrap. A durable module without types may still have typed tables. */
 static void schemas_wrap(struct runtime *rt, struct module *m)
 {
-    const bool is_typed = m->ops.fields != NULL || m->ops.shape != NULL || m->ops.methods != NULL;
+    const bool is_typed = schemas_cover(&m->declared);
     if (m->ops.snapshot == NULL || m->ops.restore == NULL || (!is_typed && !m->ops.durable))
         return;
     struct schema_cache *cache = schemas_find(rt, mesh_str(m->ops.name));
@@ -329,7 +354,6 @@ static void schemas_wrap(struct runtime *rt, struct module *m)
         cache = must_calloc(1, sizeof *cache);
         *cache = (struct schema_cache){.next = rt->durable->schemas, .name = m->ops.name, .log_refusals = LOG_LIMIT(1)};
         background_init(&cache->renewal, rt, &schema_cache_renewal);
-        rt->durable->schemas = cache;
     }
     struct schema_build *b = m->schemas = must_calloc(1, sizeof *b);
     *b = (struct schema_build){.next = cache->builds,
@@ -342,6 +366,8 @@ static void schemas_wrap(struct runtime *rt, struct module *m)
     mesh_buf_init(&b->schema);
     background_init(&b->report, rt, &schemas_report_type);
     cache->builds = b;
+    if (b->next == NULL) /* a listed cache always has a build */
+        rt->durable->schemas = cache;
     if (is_typed) {
         m->ops.init = schemas_run_init;
         m->ops.restore = schemas_run_restore;

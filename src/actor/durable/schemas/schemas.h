@@ -21,6 +21,17 @@ struct store;
 void schemas_init(struct runtime *rt);
 void schemas_free(struct schema_cache *all);
 
+/* Whether a store records the types of a module's state. */
+bool schemas_cover(const mesh_module *definition);
+
+/* schemas_introduce records the name of each such module in a store that is not shared, without waiting for the commit.
+ * schemas_have_newcomers returns whether a module was registered since. */
+void schemas_introduce(struct runtime *rt);
+bool schemas_have_newcomers(struct runtime *rt);
+
+/* Whether a recorded part may have data. A method has some only while a message for it is saved. Blocks. */
+bool schemas_has_data(struct runtime *rt, const char *module, const struct schema_id *part);
+
 /* Logs how a module that was just registered differs from the records. It does not wait for a database. */
 void schemas_on_register(struct runtime *rt, const char *module);
 

@@ -231,7 +231,8 @@ void saves_on_save(int node, const struct store_save *save, const struct memory 
     const bool may_owe = !is_durable(process) && (run_store_was_down(0) || run.occurred[FAULT_SLOW_STORE]);
     if (head != 0 && run.has[USES_SCHEMAS] && !may_owe) {
         const struct store_id records = schema_rows_id(request_to(process).module);
-        EXPECT(memory_find_process(memory, &records) != NULL, "%c is saved before its type", letter_of(process));
+        const struct memory_process *of_type = memory_find_process(memory, &records);
+        EXPECT(of_type != NULL && of_type->rows.root != NULL, "%c is saved before its type", letter_of(process));
         run_note(USES_SCHEMAS);
     }
     if (!is_durable(process)) {

@@ -464,6 +464,9 @@ def compares_types(dev: Dev) -> None:
     assert call("{:add, %{value: 5}}", "--as", "bob") == "{:ok, nil}"
     edit("total", "sum")
     dev.expect("^mesh dev: orphans data: Votes state.total: total is gone and sum is new")
+    dev.expect("the node keeps the old code")
+    edit("sum, last", "(MESH_UNSAVED, sum), last")
+    dev.expect("^mesh dev: orphans data: Votes state.total: total is gone, so")
     edit_all(WIDE, NARROW)
     assert dev.expect("orphans data|^mesh dev: unreadable")[0] != "orphans data"
     dev.expect("the node keeps the old code")
@@ -475,9 +478,9 @@ def compares_types(dev: Dev) -> None:
 
 
 def shows_differences_at_its_start() -> None:
-    edit("sum", "total")
+    edit("sum), last", "sum), (MESH_UNSAVED, last)")
     dev = Dev("--log-level=error")
-    dev.expect("^mesh dev: orphans data: Votes state.sum")
+    dev.expect("^mesh dev: orphans data: Votes state.last")
     dev.expect("^mesh dev: ready")
     dev.stop(signal.SIGTERM)
 
