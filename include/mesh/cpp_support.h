@@ -124,9 +124,6 @@ MESH_API int mesh_cpp_crash(mesh_process *self, const char *tag, const mesh_term
 /* Adds the text of an exception to the log of the handler's failure, unless the library has explained that error. */
 MESH_API int mesh_cpp_explain(mesh_process *self, int error, const char *text);
 
-/* Reports the hazard if a reminder that is named after its method would replace one with another message. */
-MESH_API void mesh_cpp_check_reminder(mesh_process *self, const char *method, mesh_term message);
-
 /* These report a failed snapshot or restore as a module with a field table does, with the name of the field. */
 MESH_API int mesh_cpp_snapshot_failed(mesh_process *self, int error, const mesh_cpp_layout *of, const void *object);
 MESH_API int mesh_cpp_restore_failed(mesh_process *self, int error, const mesh_reason *why);

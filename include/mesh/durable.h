@@ -40,9 +40,9 @@ MESH_API int mesh_post(mesh_process *self, const mesh_request *request);
  * its repeats count from that time. 0 means at once, and its repeats count from now.
  * every_ms: the repeat interval; 0 for once. A repeat fires only after the handling of the previous one is saved.
  * message: copied; nil if data is NULL.
- * Errors: MESH_EINVAL (NULL, self is not durable, or a time after the year 9999), MESH_ECONTEXT (called from
- * terminate), MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_ELIMIT (the process has 1,000
- * reminders, or the step 512 MiB of posts and reminders). */
+ * Errors: MESH_EINVAL (NULL, self is not durable, a time after the year 9999, or one from 10 ms to March 1973, which
+ * looks like a delay), MESH_ECONTEXT (called from terminate), MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM,
+ * MESH_ELIMIT (the process has 1,000 reminders, or the step 512 MiB of posts and reminders). */
 MESH_API int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t every_ms, mesh_term message);
 
 /* Schedules a reminder that repeats every every_ms, and is first due after one interval. In init and restore, a

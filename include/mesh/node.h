@@ -27,13 +27,13 @@ enum {
     MESH_ID_MAX = 4096,         /* maximum length of a process id, in bytes */
     MESH_DEFAULT_SHARDS = 4096, /* default number of shards per capability, as in Elixir Mesh */
     MESH_NEVER = 0x7fffffff,    /* a timeout value, in ms, that means "no timeout" */
+    MESH_NO_TIMEOUT = MESH_NEVER,
 };
 
 /* Names for a timeout_ms of 0, whose meaning depends on the function. Each is right only for the functions listed. */
 enum {
     MESH_DEFAULT_TIMEOUT = 0, /* 5,000 ms: mesh_request, mesh_gen_call, mesh_register_global, mesh_unregister_global */
     MESH_NO_WAIT = 0,         /* mesh_connect, mesh_wait_for, mesh_drain, mesh_rpc, mesh_unexport */
-    MESH_NO_TIMEOUT = 0,      /* mesh_await, mesh_supervisor_stop */
 };
 
 /* Options for mesh_node_start. Set size to sizeof(mesh_node_options). A field left 0 or NULL takes its default. */

@@ -166,13 +166,13 @@ typedef struct mesh_timer {
     uint32_t worker;
 } mesh_timer;
 
-/* Starts a timer that sends message to the handle_info of a local process after delay_ms, which may be up to 100 years.
+/* Starts a timer that sends message to the handle_info of a local process after delay_ms, which may be up to 30 years.
  * The timer fires about 1 ms late, unless its worker is busy. If the mailbox is full then, the message is dropped
  * and counted. The timers of a process that has ended are freed.
  * timer: may be NULL; receives a handle for mesh_cancel_timer.
- * Errors: MESH_EINVAL (NULL, or a longer delay), MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_ESTOPPING,
- * MESH_ENOPROCESS (pid is not of this node), MESH_ELIMIT (too many timers), MESH_EBUSY (the message has 1 KiB or more,
- * and the node's memory for queued messages is full).
+ * Errors: MESH_EINVAL (NULL, or a longer delay, such as a date), MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM,
+ * MESH_ESTOPPING, MESH_ENOPROCESS (pid is not of this node), MESH_ELIMIT (too many timers), MESH_EBUSY (the message has
+ * 1 KiB or more, and the node's memory for queued messages is full).
  * In Elixir: Process.send_after/3. */
 MESH_API int mesh_send_after(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_term message,
                              mesh_timer *timer);

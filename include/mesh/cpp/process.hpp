@@ -206,7 +206,7 @@ class process
         remind(name, std::chrono::floor<clock::duration>(at), every, message);
     }
     // Schedules a persistent reminder that invokes a method of this process. It replaces a reminder of the same name,
-    // which by default is the method's. So reminders that must coexist, such as one for each seat, need names.
+    // which by default is the method's. One with arguments needs a name, since it would replace those with others.
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
     void remind(const char *name, schedule when, M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
     {
@@ -216,11 +216,7 @@ class process
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
     void remind(schedule when, M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
     {
-        const char *name = detail::name_of_method<detail::owner_of<M>>(method).data();
-        const value message = message_for(method, std::forward<Args>(args)...);
-        if (when.every_ms == 0)
-            mesh_cpp_check_reminder(self_, name, message.view());
-        set_reminder(name, when, message.view());
+        remind(default_name<M, Args...>(method), when, method, std::forward<Args>(args)...);
     }
     // The same for a reminder that repeats by the calendar; see mesh_remind_cron.
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
@@ -232,7 +228,7 @@ class process
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
     void remind(const cron &when, M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
     {
-        remind(detail::name_of_method<detail::owner_of<M>>(method).data(), when, method, std::forward<Args>(args)...);
+        remind(default_name<M, Args...>(method), when, method, std::forward<Args>(args)...);
     }
     // The same with any message, for the handle_info of an untyped module.
     template <class M, class = std::enable_if_t<is_writable<M>>>
@@ -449,6 +445,14 @@ class process
 
   private:
     friend struct detail::process_access;
+
+    template <class M, class... Args> static const char *default_name(M method)
+    {
+        static_assert(sizeof...(Args) == 0,
+                      "a reminder with arguments needs a name, or each would cancel the one before: write "
+                      "self.remind(name, when, method, arguments...), with another name for each that must stay");
+        return detail::name_of_method<detail::owner_of<M>>(method).data();
+    }
 
     void set_reminder(const char *name, const schedule &when, term message)
     {

@@ -159,7 +159,7 @@ struct runtime {
     struct logger log;
     bool uses_log_queue;             /* runtime_start has opened the log queue, so runtime_fini must close it */
     struct limits *limits;           /* counts how often each limit was reached (base/util/log/limits.h) */
-    struct log_limit log_bad_values; /* limits the warnings about handlers that fail on a client's invalid input */
+    struct log_limit log_bad_values; /* limits the warnings about invalid values, of a client or of the program */
     struct log_limit log_unanswered; /* limits the warnings about handlers' calls that time out */
     struct log_limit log_overdue;    /* limits the warnings about processes that delay a move or a reload (overdue.c) */
     struct log_limit log_cycles;     /* limits the reports of deadlocks */

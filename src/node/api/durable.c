@@ -1,6 +1,5 @@
 /* The functions of mesh/durable.h and mesh/cron.h (posts and reminders). They validate their arguments and forward to
  * src/actor/durable. */
-#include <mesh/cpp_support.h>
 #include <mesh/cron.h>
 #include <mesh/durable.h>
 
@@ -13,7 +12,6 @@
 #include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/hazards/diagnosis.h"
-#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
@@ -21,6 +19,7 @@
 #include "actor/runtime/typed/scratch.h"
 #include "base/calendar/cron.h"
 #include "base/term/local_buf.h"
+#include "base/util/clock.h"
 #include "base/util/quote.h"
 #include "base/util/reason.h"
 #include "node/api/check.h"
@@ -28,7 +27,7 @@
 
 #define API_DURABLE_LAST_MS UINT64_C(253402300800000) /* 1 January 10000 */
 
-/* A time in this range is probably a delay, or in seconds, by mistake. A lower one means "at once". */
+/* A time in this range is a delay, or in seconds, by mistake. A lower one means "at once". */
 #define API_DURABLE_DELAY_MIN_MS UINT64_C(10)
 #define API_DURABLE_DELAY_MAX_MS UINT64_C(100000000000)
 
@@ -86,12 +85,23 @@ static int api_durable_check_reminder(mesh_process *self, const char *function, 
     return rc ? rc : check_term_argument(self->runtime, function, "message", message);
 }
 
+/* This is also logged, since a plain handler that ignores the error would lose its reminder unnoticed. */
+static int api_durable_refuse_delay(mesh_process *self, const char *name, uint64_t at_ms)
+{
+    static const char hint[] = "pass milliseconds since 1970, such as mesh_now_ms() + delay_ms, or 0 for at once";
+    struct runtime *rt = self->runtime;
+    log_limited(&rt->log, &rt->log_bad_values, clock_now_ns(), MESH_LOG_WARN, "time of a reminder looks like a delay",
+                log_name("module", self->actor->class->module_name), log_name("reminder", mesh_str(name)),
+                log_number("at_ms", (int64_t)at_ms), log_bytes("hint", mesh_str(hint)));
+    return scratch_note_effect(diagnosis_explain("mesh_remind", MESH_EINVAL, "%s", hint));
+}
+
 int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
 {
     const bool has_schedule = at_ms < API_DURABLE_LAST_MS && every_ms < API_DURABLE_LAST_MS;
     int rc = api_durable_check_reminder(self, __func__, name, has_schedule, message);
-    if (rc == MESH_OK && every_ms == 0 && at_ms >= API_DURABLE_DELAY_MIN_MS && at_ms < API_DURABLE_DELAY_MAX_MS)
-        hazard_report(self->coroutine, HAZARD_REMINDER_IN_1970, name);
+    if (rc == MESH_OK && at_ms >= API_DURABLE_DELAY_MIN_MS && at_ms < API_DURABLE_DELAY_MAX_MS)
+        return api_durable_refuse_delay(self, name, at_ms);
     if (rc == MESH_OK && api_durable_may_remind(self, name, message, &rc))
         rc = reminders_set(self->coroutine, mesh_str(name), at_ms, every_ms, message);
     return diagnosis_effect_result(__func__, rc);
@@ -134,12 +144,6 @@ int mesh_cancel_reminder(mesh_process *self, const char *name)
     if (rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE))
         rc = reminders_cancel(self->coroutine, mesh_str(name));
     return diagnosis_effect_result(__func__, rc);
-}
-
-void mesh_cpp_check_reminder(mesh_process *self, const char *method, mesh_term message)
-{
-    if (api_durable_check(self) == MESH_OK && check_term(message, MESH_TERM_MAX_BYTES, &(size_t){0}) == MESH_OK)
-        reminders_check_unnamed(self->coroutine, mesh_str(method), message);
 }
 
 /* A process that a client has only started would otherwise be erased by the refusal that follows the commit. */

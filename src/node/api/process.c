@@ -18,7 +18,8 @@
 #include "node/api/check.h"
 #include "node/core/node.h"
 
-#define API_PROCESS_DELAY_MAX_MS (UINT64_C(36525) * 86400000) /* 100 years */
+/* 30 years. A longer delay is a time since 1970 by mistake. */
+#define API_PROCESS_DELAY_MAX_MS (UINT64_C(10958) * 86400000)
 
 mesh_node *mesh_process_node(const mesh_process *self)
 {
@@ -189,7 +190,9 @@ static int api_process_start_timer(mesh_node *node, struct timers_delay delay, c
                                    mesh_timer *timer)
 {
     const char *function = delay.repeats ? "mesh_send_every" : "mesh_send_after";
-    if (!is_live(node) || pid == NULL || delay.ms > API_PROCESS_DELAY_MAX_MS || (delay.repeats && delay.ms == 0))
+    if (delay.ms > API_PROCESS_DELAY_MAX_MS)
+        return scratch_note_send(diagnosis_explain(function, MESH_EINVAL, "the delay is over 30 years: pass no date"));
+    if (!is_live(node) || pid == NULL || (delay.repeats && delay.ms == 0))
         return diagnosis_send_result(function, check_error(node));
     int rc = check_term_argument(&node->runtime, function, "message", message);
     uint64_t number = runtime_number(&node->runtime, pid);

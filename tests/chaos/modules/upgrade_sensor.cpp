@@ -18,7 +18,7 @@ struct sensor {
         count++;
         readings.put(moment(std::chrono::milliseconds(1800000000000 + count)), 0.5);
         self.tag("uptime", std::chrono::seconds(count * 1800));
-        self.remind(std::chrono::hours(24), &sensor::prune, std::int64_t{0});
+        self.remind("prune", std::chrono::hours(24), &sensor::prune, std::int64_t{0});
         return {count, readings.all().rows().size()};
     }
     bool has(std::int64_t at) const

@@ -106,6 +106,10 @@ END
         'in the namespace of an alternative' 'no leading zero' misspelled; do
         grep -q "error.*$words" "$dir/said" || { echo "$compiler does not say '$words': $(cat "$dir/said")" && exit 1; }
     done
+    for when in 'std::chrono::seconds(1)' 'mesh::cron("@daily")'; do
+        actor '' '' '' "mesh::process self(nullptr); self.remind($when, &cart::resize, 1)" |
+            names 'a reminder with arguments needs a name'
+    done
     actor 'std::vector<handle> files;' ', files' '' '' | names cart::files 'has no mesh::codec'
     actor 'void open(handle);' '' ', open' 'node.add<cart>("Cart")' | names cart::open 'has no mesh::codec'
     actor 'mesh::http::reply a(mesh::http::request), b(mesh::http::request); void c(mesh::http::request);

@@ -49,7 +49,7 @@ using both = std::variant<charge::created, refund::created>;
         }                                                                                                              \
         void plan(mesh::process &self)                                                                                 \
         {                                                                                                              \
-            self.remind(24h, &name::settle, Argument{});                                                               \
+            self.remind("settle", 24h, &name::settle, Argument{});                                                     \
         }                                                                                                              \
         void settle(const Argument &)                                                                                  \
         {                                                                                                              \

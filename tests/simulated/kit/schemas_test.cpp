@@ -34,7 +34,7 @@ using wrong = std::variant<std::int32_t, std::int64_t>;
         }                                                                                                              \
         void remind(mesh::process &self)                                                                               \
         {                                                                                                              \
-            self.remind(1min, &till::pay, Argument());                                                                 \
+            self.remind("pay", 1min, &till::pay, Argument());                                                          \
         }                                                                                                              \
         void repeat(mesh::process &self)                                                                               \
         {                                                                                                              \
@@ -52,12 +52,12 @@ using wrong = std::variant<std::int32_t, std::int64_t>;
         }                                                                                                              \
         void put_later(mesh::process &self)                                                                            \
         {                                                                                                              \
-            self.remind(1min, &till::put, std::string("rows"));                                                        \
+            self.remind("put", 1min, &till::put, std::string("rows"));                                                 \
         }                                                                                                              \
         void after_restore(mesh::process &self)                                                                        \
         {                                                                                                              \
             if (repeats)                                                                                               \
-                self.remind(mesh::every(1h), &till::pay, Argument());                                                  \
+                self.remind("pay", mesh::every(1h), &till::pay, Argument());                                           \
         }                                                                                                              \
     };                                                                                                                 \
     MESH_FIELDS(till, last, paid, repeats);                                                                            \
@@ -411,7 +411,7 @@ void a_handler_may_hold_a_mutex_while_it_writes()
             rows<int>().erase(2);
             rows<int>().erase(rows<int>().from(9));
             post_later(self);
-            self.remind(1h, &scripted::pay, right());
+            self.remind("pay", 1h, &scripted::pay, right());
         };
         for (const unsigned pause_ms : {3000U, 70000U, 0U}) {
             for (const char *id : ids)

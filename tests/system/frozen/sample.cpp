@@ -63,7 +63,7 @@ struct sample {
         history.erase_before(2);
         self.tag("uptime", 1800s);
         self.tag("shade", color::green);
-        self.remind(24h, &sample::add, item{"reminded", 5});
+        self.remind("add", 24h, &sample::add, item{"reminded", 5});
         self.get<sample>("away", "twin").post(&sample::add, item{"posted", 6});
     }
     void add(const item &one)

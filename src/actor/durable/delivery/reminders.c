@@ -219,15 +219,6 @@ int reminders_set_cron(struct coroutine *c, mesh_bytes name, mesh_bytes cron, me
     return reminders_schedule(c, name, pending->due_ms, every, message);
 }
 
-void reminders_check_unnamed(const struct coroutine *c, mesh_bytes method, mesh_term message)
-{
-    const struct store_row *pending = rows_find(c->step->gate->rows, STORE_REMINDER, method);
-    const mesh_term once = mesh_constant("0");
-    if (pending != NULL && reminders_row_has(pending, once, (mesh_term){0}) &&
-        !reminders_row_has(pending, once, message))
-        hazard_report_in(c, HAZARD_REPLACED_REMINDER, log_name("method", method), NULL);
-}
-
 int reminders_cancel(struct coroutine *c, mesh_bytes name)
 {
     const int rc = delivery_drop_letter(c->step->gate->rows, LETTER_REMINDER, name);

@@ -54,7 +54,4 @@ int reminders_forget(struct rows *rows);
 uint64_t reminders_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);
 enum fate reminders_fire(struct step *s, struct message *m, const struct store_row *row);
 
-/* Implements mesh_cpp_check_reminder. */
-void reminders_check_unnamed(const struct coroutine *c, mesh_bytes method, mesh_term message);
-
 #endif

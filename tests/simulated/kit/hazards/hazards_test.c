@@ -233,7 +233,7 @@ static int remind_hourly(mesh_process *self, void *state, mesh_term argument)
                        : mesh_remindf(self, "r", mesh_now_ms() + 3600000, 3600000, "[]");
 }
 
-TEST(reminders_with_a_wrong_time_are_reported)
+TEST(a_reminder_that_each_start_postpones_is_reported)
 {
     mesh_module module = till_module(true);
     module.init = module.restore = remind_hourly;
@@ -246,8 +246,6 @@ TEST(reminders_with_a_wrong_time_are_reported)
         till_passivate();
     }
     assert_logged("WARN each start postpones a repeating reminder, * hazard=postponed_reminder *");
-    (void)till_call("{:remind_in, []}");
-    assert_logged("WARN reminder fires at once, * method=remind_in * hazard=reminder_in_1970 *");
     till_end();
 }
 

@@ -66,7 +66,7 @@ struct hall {
     }
     void hold(mesh::process &self, int seat)
     {
-        self.remind(5s, &hall::release, seat);
+        self.remind("release", 5s, &hall::release, seat);
     }
     void hold_as(mesh::process &self, const std::string &name, int seat)
     {
@@ -113,7 +113,7 @@ void a_refusal_that_undoes_a_change_is_logged_and_a_roll_back_is_not()
     assert_logged("WARN refusal has undone a change method=refuse_too *");
 }
 
-void an_unnamed_reminder_that_replaces_another_is_reported()
+void reminders_with_different_names_coexist()
 {
     logged_test test;
     test.add<hall>("Hall", mesh::durable, mesh::on_purpose("committed_refusal"));
@@ -123,13 +123,6 @@ void an_unnamed_reminder_that_replaces_another_is_reported()
     main.call(&hall::cancel, "seat 1");
     test.advance(6s);
     CHECK(main.call(&hall::read) == 101);
-    main.call(&hall::hold, 0);
-    main.call(&hall::hold, 0);
-    main.call(&hall::hold_as, "release", 1);
-    CHECK(main.try_call(&hall::refuse).refused() && logged_count("WARN *") == 0);
-    main.call(&hall::hold, 2);
-    assert_logged(
-        "WARN unnamed reminder cancels a pending one with other arguments method=release * hazard=replaced_reminder *");
 }
 
 void failures_name_their_method_and_cause()
@@ -199,7 +192,7 @@ void the_library_knows_which_classes_restore_and_have_a_state()
 int main()
 {
     a_refusal_that_undoes_a_change_is_logged_and_a_roll_back_is_not();
-    an_unnamed_reminder_that_replaces_another_is_reported();
+    reminders_with_different_names_coexist();
     failures_name_their_method_and_cause();
     the_library_knows_which_classes_restore_and_have_a_state();
     return failures != 0;

@@ -81,8 +81,6 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
         rc = mesh_subscribe(self, mesh_str("news"));
     else if (mesh_match(ending, ":quit") == MESH_OK)
         rc = mesh_stopf(self, ":done");
-    else if (mesh_match(ending, ":remind_in") == MESH_OK)
-        rc = mesh_remindf(self, "soon", 60000, 0, "[]");
     return rc;
 }
 

@@ -14,7 +14,7 @@ struct customer {
     std::string subscribe(mesh::process &self, const std::string &expression, const std::string &zone) const
     {
         try {
-            self.remind(mesh::cron(expression, zone), &customer::bill, 5);
+            self.remind("bill", mesh::cron(expression, zone), &customer::bill, 5);
             self.remind("extra", mesh::cron("3 1 1 1 *"), &customer::bill, 7);
             self.remind(mesh::cron("1 1 * * *"), &customer::greet);
             self.remind("untyped", mesh::cron("11 1 * * *"), mesh::atom("greet"));

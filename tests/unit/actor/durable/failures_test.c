@@ -74,7 +74,7 @@ static int clerk_handle(mesh_process *self, void *state, mesh_term message)
     if (mesh_match(message, ":signal") == MESH_OK)
         signal_witness(mesh_process_node(self));
     if (mesh_match(message, ":remind") == MESH_OK)
-        return mesh_remind(self, "r", 1000, 0, (mesh_term){0});
+        return mesh_remind(self, "r", 1, 0, (mesh_term){0});
     if (mesh_match(message, ":stop") == MESH_OK || mesh_match(message, "{:reminder, _, _, _, _}") == MESH_OK)
         return mesh_stop(self, (mesh_term){0});
     if (mesh_match(message, "{:post, ~b, ~t}", &to.id, &to.init_arg) == MESH_OK)

@@ -31,7 +31,7 @@ static int set_reminders(mesh_process *self)
 {
     int rc = MESH_OK;
     for (char name[2] = "a"; name[0] < 'a' + 20 && rc == MESH_OK; name[0]++)
-        rc = mesh_remind(self, name, 1000, 0, name[0] == 'k' ? mesh_constant(":spoil") : mesh_constant(":add"));
+        rc = mesh_remind(self, name, 1, 0, name[0] == 'k' ? mesh_constant(":spoil") : mesh_constant(":add"));
     return rc;
 }
 
@@ -43,7 +43,7 @@ static int post_many(mesh_process *self, int64_t *count)
     while ((rc = mesh_postf(self, &to, ":add")) == MESH_OK)
         ++*count;
     assert_int_equal(rc, MESH_ELIMIT);
-    assert_int_equal(mesh_remind(self, "r", 1000, 0, mesh_constant(":add")), MESH_ELIMIT);
+    assert_int_equal(mesh_remind(self, "r", 1, 0, mesh_constant(":add")), MESH_ELIMIT);
     return MESH_OK;
 }
 

@@ -14,7 +14,7 @@ enum { HANDLER_MS = 500, PATIENCE_MS = 10 * HANDLER_MS, KEY_MS = 4000, KEYS_CACH
 
 enum hog {
     HOG_AT_ONCE,     /* a reminder sets itself for the time 0 */
-    HOG_PAST,        /* it sets another name for a time in 1970 */
+    HOG_PAST,        /* it sets another name for a time in 1976 */
     HOG_CALLED,      /* each cast sets it for the time 0 */
     HOG_REPEAT,      /* its interval is shorter than its handler */
     HOG_RETRY,       /* it asks for a retry without a delay */
@@ -63,7 +63,7 @@ static int continue_hog(const struct scripted_frame *f)
     case HOG_AT_ONCE:
         return mesh_remindf(f->self, "hog", 0, 0, ":hog");
     case HOG_PAST:
-        return mesh_remindf(f->self, name, 2 + t.turns, 0, ":hog");
+        return mesh_remindf(f->self, name, UINT64_C(200000000000) + t.turns, 0, ":hog");
     case HOG_POST:
         return scripted_run(f, "{:post, {\"Job\", \"a\"}, :hog}");
     case HOG_CALLED:

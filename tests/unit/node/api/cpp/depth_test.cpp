@@ -163,7 +163,7 @@ MESH_METHODS(keeper, set, grow, get, widen, save_row, row, send, take, offer, cy
 void keeper::send(mesh::process &self, int levels)
 {
     self.node().get<keeper>("c", "b").post(&keeper::set, chain_of(levels));
-    self.remind(1min, &keeper::set, chain_of(levels));
+    self.remind("set", 1min, &keeper::set, chain_of(levels));
 }
 
 mesh::node_options smallest_stacks()

@@ -174,7 +174,7 @@ class cart
     void plan(mesh::process &self)
     {
         self.send_after(1s, &cart::note, "timer");
-        self.remind(30s, &cart::note, "delay");
+        self.remind("note", 30s, &cart::note, "delay");
         self.remind("at", std::chrono::system_clock::now() + 40s, &cart::note, "time");
         self.remind(mesh::every(1h), &cart::tick);
     }
@@ -200,7 +200,7 @@ class cart
     void slip(mesh::process &self, std::optional<std::uint8_t>)
     {
         auto method = &cart::unlisted; // not a constant, which clang would reject
-        self.remind(1s, method, "x");
+        self.remind("x", 1s, method, "x");
     }
     void after_restore(mesh::process &)
     {
@@ -556,7 +556,7 @@ struct user {
     }
     void plan(mesh::process &self)
     {
-        self.remind(1min, &user::move, 2, "reminded");
+        self.remind("move", 1min, &user::move, 2, "reminded");
     }
     void tell(mesh::process &self, const std::string &whom) const
     {
