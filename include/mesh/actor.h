@@ -111,7 +111,7 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  * refuses or rolls back. So does a send or a timer with invalid arguments. */
 #define MESH_METHODS(tag, module, ...)                                                                                 \
     struct tag;                                                                                                        \
-    static const char tag##_name_[] MESH_UNUSED_ = module;                                                             \
+    static const char *const tag##_name_ MESH_UNUSED_ = module; /* has the address of an equal literal */              \
     static const mesh_dispatcher_ tag##_dispatcher_ MESH_UNUSED_; /* MESH_ACTOR initializes it */                      \
     MESH_MAP_(MESH_DECLARE_, tag, __VA_ARGS__)                                                                         \
     static const mesh_method tag##_methods_[] MESH_UNUSED_ = {MESH_MAP_(MESH_DESCRIBE_, tag, __VA_ARGS__) {0}};        \
@@ -156,9 +156,10 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  * reply: may be NULL. Otherwise it is set as by mesh_call, and after MESH_EREFUSED its value is the reason.
  * The callee may also be a GenServer or a plain module: see docs/reference/types.md#replies.
  * Errors: those of mesh_call; MESH_EREFUSED; MESH_ENOMATCH (the reply has another type); MESH_EINVAL (also if an
- * integer does not fit its parameter). */
+ * integer does not fit its parameter, or the request names another module). The compiler warns if the error is
+ * ignored, unless the call is cast to void. */
 #define mesh_invoke(node, to, reply, method, ...)                                                                      \
-    __extension__({                                                                                                    \
+    MESH_USED_(method)(__extension__({                                                                                 \
         MESH_APPLY_(MESH_CHECK_, (mesh_check_, !MESH_FOLD_(__builtin_strchr(#to, '{') && !__builtin_strchr(#to, '}')), \
             "mesh_invoke(..., " #__VA_ARGS__ "): put parentheses around the compound literal"))                        \
         MESH_STRICT_ const int mesh_invoked_ =                                                                         \
@@ -247,7 +248,9 @@ enum { MESH_READY_ };
 
 /* Between MESH_STRICT_ and MESH_LAX_, a value of the wrong type is an error. MESH_CHECK_ is a static assertion.
  * MESH_CALLER_ begins the definition of a function for callers, and MESH_CALLED_AS_ follows it. MESH_YIELD_ and
- * MESH_YIELDED_ surround the value of a statement expression.
+ * MESH_YIELDED_ surround the value of a statement expression. MESH_USED_ is a function that returns its argument, and
+ * whose result must be used. In a system header, gcc warns only if the caller's text has formed that function's name,
+ * so MESH_USED_AS_ defines one for each method.
  *
  * Both compilers get the form with the shortest errors. Clang lists every step of the macros below most errors, but not
  * below the use of a deprecated or unavailable function. gcc adds a declaration to each, but not that of a pointer. */
@@ -266,6 +269,9 @@ enum { MESH_READY_ };
 #define MESH_CALLED_AS_(name)
 #define MESH_YIELD_ __auto_type mesh_value_ =
 #define MESH_YIELDED_ mesh_value_;
+#define MESH_USED_(method) mesh_invoke_error_
+#define MESH_USED_AS_(name)
+static inline __attribute__((warn_unused_result)) int mesh_invoke_error_(int error) { return error; }
 #else
 #define MESH_FORBID_(warning) MESH_PRAGMA_(GCC diagnostic error warning)
 #define MESH_CHECK_(name, condition, text) _Static_assert(condition, text);
@@ -273,6 +279,9 @@ enum { MESH_READY_ };
 #define MESH_CALLED_AS_(name) static __typeof__(name##is_) *const name MESH_UNUSED_ = name##is_;
 #define MESH_YIELD_
 #define MESH_YIELDED_
+#define MESH_USED_(method) MESH_BY_FORM_(method, MESH_NOTHING_, MESH_NOTHING_, MESH_USED_NAME_)(method)
+#define MESH_USED_NAME_(method) method##_error_
+#define MESH_USED_AS_(name) [[__nodiscard__]] static inline int name(int mesh_error_) { return mesh_error_; }
 #endif
 
 /* f(x, a) for each of 64 arguments a, of which the last are empty. Recursion would lengthen compilers' notes. */
@@ -489,7 +498,7 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
         MESH_VALUES_(MESH_PACK_, m, list) MESH_RESULT_(MESH_PACK_RESULT_, m, R)                                        \
         return mesh_invoke_frame(mesh_node_, mesh_to_, mesh_reply_, &mesh_packed_.frame->head);                        \
     }                                                                                                                  \
-    MESH_CALLED_AS_(m##_call_)
+    MESH_CALLED_AS_(m##_call_) MESH_USED_AS_(m##_error_)
 
 /* Its row in the module's methods, and the statement that calls it with a frame. */
 #define MESH_DESCRIBE_(tag, m) MESH_METHOD_(MESH_DESCRIBE_ONE_, tag, m)

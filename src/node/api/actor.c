@@ -4,11 +4,13 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <mesh/cpp_support.h>
 
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/modules.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/scratch.h"
@@ -17,6 +19,7 @@
 #include "base/term/fields/method.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/clock.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 
@@ -168,6 +171,26 @@ static OFF_PATH int api_actor_reject(const mesh_frame_ *frame, int rc, const str
                              reply, 0, false);
 }
 
+/* Whether a request for the module `name` may invoke a method: the name is that of the method's module, or this node
+ * has registered that module under it. Otherwise a method of the same name would run, on a state of another type. */
+static OFF_PATH bool api_actor_may_address(mesh_node *node, const char *name, const mesh_typed_method_ *method)
+{
+    if (strcmp(name, method->module) == 0 || !is_live(node))
+        return true;
+    const struct module *m = runtime_module(&node->runtime, name);
+    const mesh_module *named = m != NULL ? &module_serving(m)->declared : NULL;
+    if (named != NULL && module_is_typed_c(named) && named->methods->name != NULL &&
+        strcmp(method_type_of(named->methods)->module, method->module) == 0)
+        return true;
+    (void)diagnosis_explain("mesh_invoke", MESH_EINVAL, "%.40s is a method of %.40s, not of %.40s", method->name,
+                            method->module, name);
+    log_limited(&node->runtime.log, &node->runtime.log_bad_values, clock_now_ns(), MESH_LOG_WARN,
+                "typed call names another module", log_name("module", mesh_str(method->module)),
+                log_name("method", mesh_str(method->name)), log_name("to_module", mesh_str(name)),
+                log_bytes("hint", mesh_str("omit .module, or declare that module's methods with MESH_METHODS")));
+    return false;
+}
+
 int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh_frame_ *frame)
 {
     const mesh_field *row = &frame->method->result;
@@ -180,7 +203,10 @@ int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *repl
     if (__builtin_expect(rc != MESH_OK, 0))
         return api_actor_reject(frame, rc, &fault, reply);
     mesh_request request = *to;
-    request.module = to->module != NULL ? to->module : frame->method->module;
+    if (request.module == NULL)
+        request.module = frame->method->module;
+    else if (request.module != frame->method->module && !api_actor_may_address(node, request.module, frame->method))
+        return check_reject_call(MESH_EINVAL, reply, 0, false);
     request.payload = mesh_buf_term(&message);
     rc = mesh_call(node, &request, result);
     if (rc == MESH_OK &&

@@ -47,6 +47,7 @@ int use(mesh_node *node, const mesh_request *to, int64_t *total, int *small)
     *small = mesh_castf(node, to, mesh_message(cart_add, 2));
     *small = mesh_castf(node, &(mesh_request){.capability = "shop", .id = {"a", 1}},
                         mesh_message(cart_put, (struct item){"jam", 1}, "note", true));
+    (void)mesh_invoke(node, &to[1], NULL, cart_read, NULL);
     return mesh_invoke(node, to, NULL, cart_add, 1, total);
 }
 
@@ -140,6 +141,9 @@ def main(include, *compilers):
                                         "-Wshadow", "-Wmissing-prototypes", "-Werror")
         if status != 0:
             sys.exit(f"{compiler} refuses the correct file:\n{output}")
+        if "unused-result" not in compile_source(compiler, include, CORRECT.replace("(void)mesh_invoke", "mesh_invoke"),
+                                                 "-isystem", include)[1]:
+            sys.exit(f"{compiler} does not warn of an ignored mesh_invoke")
         for name, old, new in MISTAKES:
             problem = problem_of(compiler, include, name, old, new)
             if problem is not None:

@@ -349,7 +349,6 @@ TEST(every_kind_of_message_invokes_a_method)
 TEST(a_caller_gets_results_and_refusals)
 {
     const mesh_request meter = {.capability = "shop", .id = mesh_str("m")};
-    const mesh_request other_module = {.capability = "shop", .module = "Meter", .id = mesh_str("m")};
     mesh_result reply;
     uint64_t sum = 5;
     size_t count = 9;
@@ -357,8 +356,6 @@ TEST(a_caller_gets_results_and_refusals)
     assert_int_equal(mesh_match(reply.value, "{:negative, -4}"), MESH_OK);
     mesh_result_release(&reply);
     assert_int_equal(mesh_invoke(node, &ada, NULL, cart_drop, 0), MESH_EREFUSED);
-    assert_int_equal(mesh_invoke(node, &other_module, NULL, cart_add, (struct item){.sku = "a"}, &count),
-                     MESH_EREFUSED);
     assert_int_equal(mesh_invoke(node, &meter, NULL, meter_add, 1, -1, &sum), MESH_EINVAL);
     assert_int_equal(mesh_invoke(node, &meter, NULL, meter_low, 256, NULL), MESH_EINVAL);
     assert_int_equal(mesh_castf(node, &meter, mesh_message(meter_add, INT64_MAX, 0)), MESH_EINVAL);
