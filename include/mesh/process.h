@@ -14,7 +14,9 @@ extern "C" {
 
 /* ---- Identity ----
  *
- * self is the handle that was passed to the running handler, and must not be NULL. */
+ * self is the handle that was passed to the running handler, and must not be NULL. In a task, every function that
+ * would act on the process fails with MESH_ECONTEXT. The id, pid, shard and epoch can be read there until the handler
+ * returns, and are zero afterwards. Both mistakes are logged. */
 
 /* Returns the node on which the calling process runs. */
 MESH_API mesh_node *mesh_process_node(const mesh_process *self);

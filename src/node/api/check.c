@@ -46,6 +46,18 @@ int check_not_reserved(const char *name)
                : MESH_OK;
 }
 
+bool check_is_foreign(const mesh_process *self, const char *function)
+{
+    const struct coroutine *caller = state_pins_caller();
+    if (self == NULL || caller == NULL || (self == &caller->self && caller->self.actor != NULL))
+        return false;
+    struct runtime *rt = caller->self.runtime;
+    log_limited(&rt->log, &rt->log_bad_values, clock_now_ns(), MESH_LOG_WARN, "self is used outside its handler",
+                log_name("function", mesh_str(function)),
+                log_bytes("hint", mesh_str("let the task return its result, or send it to the process")));
+    return true;
+}
+
 void check_note_purposes(mesh_node *node, const mesh_module *module)
 {
     const char *list = module->on_purpose;

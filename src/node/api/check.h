@@ -42,6 +42,10 @@ int check_not_reserved(const char *name);
  * MESH_EEXISTS, MESH_ENOSTORE. */
 int check_module(const mesh_node *node, const mesh_module *module, mesh_reason *why);
 
+/* Whether a task or another process has passed self to `function`, which must then fail with MESH_ECONTEXT. Logs a
+ * warning if so, since a task's errors often go unread. False for NULL. self is not dereferenced. */
+bool check_is_foreign(const mesh_process *self, const char *function);
+
 /* Logs a notice for each name in a valid module's on_purpose that has no effect. That is no reason to refuse the
  * module, since the name may be that of a hazard which an earlier release had. */
 void check_note_purposes(mesh_node *node, const mesh_module *module);

@@ -47,6 +47,8 @@ int mesh_client_read(mesh_term term, mesh_client *client)
 
 int mesh_clients(mesh_process *self, mesh_client *clients, size_t max, size_t *count)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || count == NULL || (clients == NULL && max > 0))
         return MESH_EINVAL;
     *count = audience_list(self, clients, max);
@@ -55,6 +57,8 @@ int mesh_clients(mesh_process *self, mesh_client *clients, size_t max, size_t *c
 
 int mesh_client_find(mesh_process *self, uint64_t id, mesh_client *client)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || client == NULL)
         return MESH_EINVAL;
     const struct audience_client *found = audience_find(self->actor, id);
@@ -63,6 +67,8 @@ int mesh_client_find(mesh_process *self, uint64_t id, mesh_client *client)
 
 int mesh_broadcast(mesh_process *self, const char *name, mesh_term payload)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || name == NULL)
         return scratch_note_effect(MESH_EINVAL);
     const int rc = api_clients_check_sent(self, "mesh_broadcast", mesh_str(name), payload);
@@ -73,6 +79,8 @@ int mesh_broadcast(mesh_process *self, const char *name, mesh_term payload)
 
 int mesh_client_send(mesh_process *self, uint64_t id, const char *name, mesh_term payload)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || name == NULL)
         return scratch_note_effect(MESH_EINVAL);
     const int rc = api_clients_check_sent(self, "mesh_client_send", mesh_str(name), payload);
@@ -83,6 +91,8 @@ int mesh_client_send(mesh_process *self, uint64_t id, const char *name, mesh_ter
 
 int mesh_client_eject(mesh_process *self, uint64_t id)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL)
         return MESH_EINVAL;
     return callback_may(self, OPERATION_RELATE) ? audience_eject(self, id) : MESH_OK;
@@ -90,6 +100,8 @@ int mesh_client_eject(mesh_process *self, uint64_t id)
 
 static int api_clients_attach(mesh_process *self, uint64_t id, enum join_data_kind kind, mesh_term term)
 {
+    if (check_is_foreign(self, kind == JOIN_DATA_PRIVATE ? "mesh_client_set_data" : "mesh_client_set_presence"))
+        return MESH_ECONTEXT;
     if (self == NULL)
         return MESH_EINVAL;
     return callback_may(self, OPERATION_RELATE) ? join_data_set(self, id, kind, term) : MESH_OK;
@@ -107,6 +119,8 @@ int mesh_client_set_presence(mesh_process *self, uint64_t id, mesh_term metadata
 
 static int api_clients_read_attached(mesh_process *self, uint64_t id, enum join_data_kind kind, mesh_term *term)
 {
+    if (check_is_foreign(self, kind == JOIN_DATA_PRIVATE ? "mesh_client_data" : "mesh_client_presence"))
+        return MESH_ECONTEXT;
     if (self == NULL || term == NULL)
         return MESH_EINVAL;
     const struct audience_client *found = audience_find_any(self->actor, id);

@@ -44,6 +44,8 @@ static int api_durable_check(const mesh_process *self)
 
 int mesh_post(mesh_process *self, const mesh_request *request)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     struct term_fault fault;
     int rc = api_durable_check(self);
     if (rc == MESH_OK)
@@ -98,6 +100,8 @@ static int api_durable_refuse_delay(mesh_process *self, const char *name, uint64
 
 int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     const bool has_schedule = at_ms < API_DURABLE_LAST_MS && every_ms < API_DURABLE_LAST_MS;
     int rc = api_durable_check_reminder(self, __func__, name, has_schedule, message);
     if (rc == MESH_OK && at_ms >= API_DURABLE_DELAY_MIN_MS && at_ms < API_DURABLE_DELAY_MAX_MS)
@@ -109,6 +113,8 @@ int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t e
 
 int mesh_remind_every(mesh_process *self, const char *name, uint64_t every_ms, mesh_term message)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     const bool has_schedule = every_ms > 0 && every_ms < API_DURABLE_LAST_MS - mesh_now_ms();
     int rc = api_durable_check_reminder(self, __func__, name, has_schedule, message);
     if (rc == MESH_OK && api_durable_may_remind(self, name, message, &rc))
@@ -118,6 +124,8 @@ int mesh_remind_every(mesh_process *self, const char *name, uint64_t every_ms, m
 
 int mesh_remind_cron(mesh_process *self, const char *name, const char *expression, const char *zone, mesh_term message)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     int rc = api_durable_check_reminder(self, __func__, name, expression != NULL && zone != NULL, message);
     if (rc == MESH_OK && api_durable_may_remind(self, name, message, &rc))
         rc = reminders_set_cron(self->coroutine, mesh_str(name), mesh_str(expression), mesh_str(zone), message);
@@ -138,6 +146,8 @@ uint64_t mesh_reminder_due_ms(const mesh_process *self)
 
 int mesh_cancel_reminder(mesh_process *self, const char *name)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     int rc = api_durable_check(self);
     if (rc == MESH_OK)
         rc = check_name(name);
@@ -149,6 +159,8 @@ int mesh_cancel_reminder(mesh_process *self, const char *name)
 /* A process that a client has only started would otherwise be erased by the refusal that follows the commit. */
 int mesh_commit(mesh_process *self)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || self->actor == NULL)
         return diagnosis_result(__func__, MESH_EINVAL);
     struct coroutine *c = self->coroutine;
@@ -163,6 +175,8 @@ int mesh_commit(mesh_process *self)
 int mesh_roll_back(mesh_process *self, int status, mesh_term reason)
 {
     LOCAL_BUF(refused);
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || self->actor == NULL || !callback_may(self, OPERATION_REQUEST))
         return MESH_ECRASHED;
     payload_drop(&self->reason);

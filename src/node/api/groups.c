@@ -27,6 +27,8 @@ static bool api_groups_is_topic(mesh_bytes topic)
 
 int mesh_subscribe(mesh_process *self, mesh_bytes topic)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || !api_groups_is_topic(topic))
         return MESH_EINVAL;
     losses_note_setup(self->coroutine, "a subscription");
@@ -35,6 +37,8 @@ int mesh_subscribe(mesh_process *self, mesh_bytes topic)
 
 int mesh_unsubscribe(mesh_process *self, mesh_bytes topic)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || !api_groups_is_topic(topic))
         return MESH_EINVAL;
     if (callback_may(self, OPERATION_RELATE))
@@ -66,6 +70,8 @@ static int api_groups_check(struct runtime *rt, const char *function, const char
 
 int mesh_group_join(mesh_process *self, const char *scope, mesh_term group)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     const int rc = self == NULL ? MESH_EINVAL : api_groups_check(self->runtime, "mesh_group_join", &scope, group);
     if (rc == MESH_OK)
         losses_note_setup(self->coroutine, "a group");
@@ -75,6 +81,8 @@ int mesh_group_join(mesh_process *self, const char *scope, mesh_term group)
 
 int mesh_group_leave(mesh_process *self, const char *scope, mesh_term group)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     const int rc = self == NULL ? MESH_EINVAL : api_groups_check(self->runtime, "mesh_group_leave", &scope, group);
     return rc == MESH_OK && callback_may(self, OPERATION_RELATE) ? groups_leave(api_groups_of(self), self, scope, group)
                                                                  : rc;

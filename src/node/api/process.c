@@ -8,6 +8,7 @@
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/ending.h"
 #include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/epochs.h"
 #include "actor/runtime/routing/route_pid.h"
@@ -39,28 +40,49 @@ mesh_process *mesh_process_here(void)
     return c != NULL && c->self.actor != NULL ? &c->self : NULL;
 }
 
+/* Returns the process of self, or NULL in a task that has outlived its handler, whose handle may by now be that of any
+ * other process. */
+static struct actor *api_process_identify(const mesh_process *self, const char *function)
+{
+    const struct coroutine *caller = state_pins_caller();
+    struct actor *a = self->actor;
+    if (caller == NULL || (a != NULL && (self == &caller->self || state_pins_is_task_of(caller, a))))
+        return a;
+    (void)check_is_foreign(self, function);
+    return NULL;
+}
+
 void mesh_self(const mesh_process *self, mesh_pid *pid)
 {
-    runtime_pid(self->runtime, actor_number(self->actor), pid);
+    const struct actor *a = api_process_identify(self, __func__);
+    if (a != NULL)
+        runtime_pid(self->runtime, actor_number(a), pid);
+    else
+        *pid = (mesh_pid){0};
 }
 
 mesh_bytes mesh_id(const mesh_process *self)
 {
-    return (mesh_bytes){actor_id(self->actor), self->actor->id_len};
+    struct actor *a = api_process_identify(self, __func__);
+    return a != NULL ? (mesh_bytes){actor_id(a), a->id_len} : mesh_str("");
 }
 
 uint32_t mesh_shard(const mesh_process *self)
 {
-    return self->actor->shard;
+    const struct actor *a = api_process_identify(self, __func__);
+    return a != NULL ? a->shard : 0;
 }
 
 uint64_t mesh_epoch(const mesh_process *self)
 {
-    return epochs_token(self->runtime, self->actor);
+    struct actor *a = api_process_identify(self, __func__);
+    return a != NULL ? epochs_token(self->runtime, a) : 0;
 }
 
 int mesh_raise_epoch(mesh_process *self, uint64_t above)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || self->actor == NULL || above >= EPOCH_LIMIT - 1)
         return MESH_EINVAL;
     if (callback_may(self, OPERATION_RELATE))
@@ -70,6 +92,8 @@ int mesh_raise_epoch(mesh_process *self, uint64_t above)
 
 int mesh_stop(mesh_process *self, mesh_term reason)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL)
         return MESH_EINVAL;
     int rc = check_term_argument(self->runtime, "mesh_stop", "reason", reason);
@@ -88,6 +112,8 @@ int mesh_stop(mesh_process *self, mesh_term reason)
  * request to stop takes a process that is not durable off the fast path. */
 int mesh_crash(mesh_process *self, mesh_term reason)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL)
         return MESH_ECRASHED;
     if (check_term_argument(self->runtime, "mesh_crash", "reason", reason) == MESH_OK)
@@ -102,6 +128,8 @@ int mesh_crash(mesh_process *self, mesh_term reason)
 
 int mesh_checkpoint(mesh_process *self)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || self->actor == NULL || self->actor->class->module->ops.snapshot == NULL)
         return diagnosis_explain(__func__, MESH_EINVAL, "it needs snapshots: list the fields of the state");
     if (callback_may(self, OPERATION_REQUEST))
@@ -149,6 +177,8 @@ uint64_t mesh_from_system_ms(uint64_t system_ms)
 
 int mesh_monitor(mesh_process *self, const mesh_pid *pid, mesh_ref *ref)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || pid == NULL || ref == NULL)
         return MESH_EINVAL;
     if (callback_may(self, OPERATION_RELATE))
@@ -159,6 +189,8 @@ int mesh_monitor(mesh_process *self, const mesh_pid *pid, mesh_ref *ref)
 
 int mesh_demonitor(mesh_process *self, const mesh_ref *ref)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || ref == NULL)
         return MESH_EINVAL;
     return callback_may(self, OPERATION_RELATE) ? signal_demonitor(self, ref) : MESH_OK;
@@ -166,6 +198,8 @@ int mesh_demonitor(mesh_process *self, const mesh_ref *ref)
 
 int mesh_link(mesh_process *self, const mesh_pid *pid)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || pid == NULL)
         return MESH_EINVAL;
     return callback_may(self, OPERATION_RELATE) ? signal_link(self, pid) : MESH_OK;
@@ -173,6 +207,8 @@ int mesh_link(mesh_process *self, const mesh_pid *pid)
 
 int mesh_unlink(mesh_process *self, const mesh_pid *pid)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || pid == NULL)
         return MESH_EINVAL;
     return callback_may(self, OPERATION_RELATE) ? signal_unlink(self, pid) : MESH_OK;
@@ -180,6 +216,8 @@ int mesh_unlink(mesh_process *self, const mesh_pid *pid)
 
 void mesh_trap_exits(mesh_process *self, bool trap)
 {
+    if (check_is_foreign(self, __func__))
+        return;
     if (!callback_may(self, OPERATION_RELATE))
         return;
     actor_trap_exits(self->actor, trap);

@@ -26,6 +26,8 @@ enum { API_STORE_CLOSE_MS = 5000 };
 
 int mesh_forget(mesh_process *self)
 {
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
     if (self == NULL || self->actor == NULL)
         return MESH_EINVAL;
     if (!state_may_delete(self->runtime, self->actor))

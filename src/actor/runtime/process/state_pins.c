@@ -86,6 +86,11 @@ const struct coroutine *state_pins_caller(void)
     return coroutine_here() != NULL ? coroutine_here() : state_pins_blocked;
 }
 
+bool state_pins_is_task_of(const struct coroutine *c, struct actor *a)
+{
+    return c->self.actor == NULL && c->pin != NULL && c->pin->state == actor_module_state(a);
+}
+
 struct state_pin *state_pins_hold(struct runtime *rt)
 {
     const struct coroutine *c = state_pins_caller();

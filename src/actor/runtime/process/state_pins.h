@@ -34,6 +34,9 @@ const struct coroutine *state_pins_work_for(const struct coroutine *c);
 /* Returns the calling thread's coroutine, or else the one whose blocking function the thread runs, or NULL. */
 const struct coroutine *state_pins_caller(void);
 
+/* Whether c runs a task that the process `a` has started, directly or not. */
+bool state_pins_is_task_of(const struct coroutine *c, struct actor *a);
+
 /* The remaining functions are only for the thread that owns the state's process. */
 
 /* Whether a task or an asynchronous call may still use the state. */

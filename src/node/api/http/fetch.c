@@ -24,6 +24,8 @@
 
 static int api_fetch_check(const mesh_process *self, const char *name)
 {
+    if (check_is_foreign(self, "mesh_fetch"))
+        return MESH_ECONTEXT;
     if (self == NULL || self->actor == NULL)
         return MESH_EINVAL;
     const bool is_in_step = !self->actor->class->durable || self->coroutine->step != NULL;
