@@ -250,6 +250,20 @@ TEST(a_module_that_saves_nothing_may_stop)
     assert_int_equal(mesh_invoke(node, &ada, NULL, worker_quit), MESH_OK);
 }
 
+TEST(a_supervised_process_is_not_durable_and_may_stop)
+{
+    const mesh_child child = {.id = "player", .module = "Player", .name = "ada", .restart = MESH_TEMPORARY};
+    const mesh_supervisor tree = {.size = sizeof tree, .children = &child, .count = 1};
+    mesh_pid supervisor, pid;
+    start();
+    assert_int_equal(mesh_supervisor_start(node, &tree, &supervisor), MESH_OK);
+    assert_int_equal(mesh_whereis(node, "ada", &pid), MESH_OK);
+    assert_int_equal(mesh_sendf(node, &pid, mesh_message(player_end, STOP)), MESH_OK);
+    mesh_test_settle();
+    assert_int_equal(mesh_whereis(node, "ada", &pid), MESH_ENOPROCESS);
+    assert_int_equal(logged_count("ERROR stop refused*"), 0);
+}
+
 TEST(a_reload_may_change_the_setting_but_not_its_effect)
 {
     const mesh_module *const one = &module;
