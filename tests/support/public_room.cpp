@@ -158,10 +158,12 @@ struct room {
         begin();
         return {any, any, any};
     }
-    void deny(who, bool counts)
+    void deny(mesh::process &self, who, bool counts)
     {
         if (counts)
             unsaved_steps = ++steps;
+        if (counts && self.id() == "den")
+            self.commit();
         mesh::refuse(403, steps);
     }
     void defer(mesh::process &self, mesh::deferred<int> &reply, who)
@@ -221,6 +223,7 @@ struct room {
     {
         const auto hall = self.get<room>("app", "Lobby", "hall");
         hall.cast(&room::greet, id);
+        self.commit();
         hall.call(&room::greet, id);
     }
     void ignore(mesh::process &self, mesh::deferred<int> &reply, who)
@@ -232,14 +235,13 @@ struct room {
     {
         const mesh::deferred<int> dropped = std::move(waiting);
     }
-    // The call saves the first part of the step, because a message precedes it.
     void apply(mesh::process &self, who, text name)
     {
         const auto bank = self.get<room>("app", "Room", "bank");
         begin();
         if (self.id() == "poster")
             bank.post(&room::charge);
-        bank.cast(&room::dump);
+        self.commit();
         bank.call(&room::store, name);
     }
     void decide()

@@ -242,6 +242,7 @@ int step_end(struct step *s)
         rc = step_save(s, (struct gate_step){0});
     if (rc != MESH_OK)
         return rc;
+    assert(s->held_since_ns == 0); /* its timer is on the stack */
     marker_end(c);
     c->saved_message = 0;
     step_set_phase(s, STEP_CLOSED);

@@ -202,6 +202,18 @@ static void cast_in_callback(void *rc, int error, const mesh_result *result)
     *(int *)rc = mesh_cast_wait(a, &to);
 }
 
+TEST(a_durable_handler_waits_for_room)
+{
+    sink_begin(1, MAILBOX);
+    sink.module.durable = true;
+    a = sink_node("a@h", NULL);
+    sink_fill(a, "a1", HOLD_MS, MAILBOX);
+    start_senders("a1", 1, 4 * MAILBOX);
+    mesh_test_advance(HOLD_MS / 2);
+    assert_int_equal(count_sent(), 0);
+    expect_all_to_arrive();
+}
+
 TEST(a_sender_that_cannot_wait_fails_even_if_there_is_room)
 {
     const mesh_request to = sink_at("a2");

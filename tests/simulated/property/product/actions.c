@@ -144,10 +144,18 @@ int step_note_effect(struct script_step *s, int result)
     return result;
 }
 
-/* The handler is about to call, await or block. */
-static void step_wait(const struct script_step *s)
+/* The handler is about to call, await or block, and may commit first. */
+static void step_wait(struct script_step *s)
 {
-    version_at(*s->state)->is_boundary |= s->may_split && s->has_output && is_durable(s->process);
+    if (!s->may_split || !is_durable(s->process))
+        return;
+    const bool commits = run_one_in(6);
+    version_at(*s->state)->is_boundary |= s->has_output || commits;
+    if (!commits)
+        return;
+    run_trace("[%c] v%u commits", letter_of(s->process), *s->state);
+    s->op->has_effect = true;
+    (void)step_note_effect(s, mesh_commit(s->self));
 }
 
 /* The version that must be saved before a cast or a publication arrives, or 0. */
@@ -204,7 +212,8 @@ static int call_from_handler(struct script_step *s)
     if (op == NULL)
         return MESH_OK;
     step_wait(s);
-    return call(s->node, op);
+    const int rc = call(s->node, op);
+    return rc == MESH_ECONTEXT && s->holds_output ? MESH_OK : rc; /* it would have overtaken that output */
 }
 
 static int spawn(struct script_step *s)
@@ -380,8 +389,9 @@ static int find(struct script_step *s)
 
 static int perform(struct script_step *s, enum action action)
 {
-    if (!journals_is_typed(s->process)) /* only a reply ends a typed step */
-        s->has_output |= action == ACT_CAST || action == ACT_PUBLISH || action == ACT_BROADCAST;
+    const bool sends = action == ACT_CAST || action == ACT_PUBLISH || action == ACT_BROADCAST;
+    s->has_output |= sends && !journals_is_typed(s->process); /* only a reply ends a typed step */
+    s->holds_output |= sends && journals_is_typed(s->process) && is_durable(s->process);
     switch (action) {
     case ACT_CALL:
         return call_from_handler(s);

@@ -23,6 +23,7 @@ struct script_step {
     bool is_reminder;  /* it handles one */
     bool may_split;    /* it is a handler, and consumes no key, post or reminder */
     bool has_output;   /* so that a wait ends the step, if it may */
+    bool holds_output; /* of a typed step, which a call must not overtake */
     bool has_fetched;  /* as a typed handler, which then cannot forget its process */
     bool is_void;      /* a load has failed, so that nothing more of it may be saved */
 };

@@ -187,7 +187,10 @@ void history_on_run(struct op *op, int node)
         history_on_output(op->origin);
     if (op->cause != NULL)
         op->cause->has_effect = true;
-    const bool may_repeat = op->via >= VIA_POST || op->via == VIA_KEY || op->calls > 1;
+    /* A failed timer of a typed start is repeated where a restore cannot set it again. */
+    const bool resumes_chain =
+        op->via == VIA_TIMER && journals_is_typed(op->process) && op->cause == NULL && op->failures > 0;
+    const bool may_repeat = op->via >= VIA_POST || op->via == VIA_KEY || op->calls > 1 || resumes_chain;
     EXPECT(may_repeat || !op->has_effect, "%c runs op%u again, although it has had an effect", id, op->number);
     EXPECT(op->refused_run == 0 || op_may_have_expired(op) || custody_was_split(op->process, op->made_ms),
            "%c runs op%u again, although its key has a refusal", id, op->number);

@@ -134,8 +134,8 @@ TEST_RUNS(an_unchanged_state_keeps_what_is_not_saved, RUN("", set_up, tear_down,
     assert_string_equal(request("den", "claim", too_long, new_key()), TOO_BIG);
     assert_null(mesh_test_client_next(ada));
     assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":is_awaited"), "true");
-    assert_string_equal(request("den", "count", too_long, NULL), TOO_BIG);
-    assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{0, 0, 0.0, 0, 0, []}\"");
+    assert_string_equal(request("den", "count", too_long, NULL), TOO_BIG); /* it changes only an unsaved member */
+    assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{0, 1, 0.0, 0, 0, []}\"");
 }
 
 TEST_RUNS(a_task_cannot_write_to_the_restored_state, RUN("", set_up, tear_down, NULL),

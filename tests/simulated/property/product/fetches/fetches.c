@@ -102,17 +102,15 @@ static int submit(const struct script_step *s, const struct fetch *f, bool repla
 
 int fetches_start(struct script_step *s)
 {
-    if (fetch_count == FETCHES_BUDGET)
+    const bool is_typed_handler = journals_is_typed(s->process) && s->site == SITE_HANDLER;
+    /* A typed handler cannot fetch in a step whose start has forgotten the process. */
+    if (fetch_count == FETCHES_BUDGET || (is_typed_handler && version_at(*s->state)->request == END_FORGET))
         return MESH_OK;
     const struct fetch f = draw_fetch(s);
     const bool replaces = run.has[USES_CANCELS] && run_one_in(2);
     const bool continues = mesh_is_fetching(s->self, names[f.name]) && !replaces;
     const int rc = submit(s, &f, replaces);
-    if (journals_is_typed(s->process) && s->site == SITE_HANDLER) {
-        s->has_fetched |= rc == MESH_OK;
-        if (version_at(*s->state)->request == END_FORGET && rc == MESH_ECONTEXT) /* by the start of the same step */
-            (void)step_note_effect(s, rc);
-    }
+    s->has_fetched |= is_typed_handler && rc == MESH_OK;
     EXPECT(!continues || rc != MESH_OK || s->site != SITE_HANDLER, "%c has reused the pending name %s",
            letter_of(s->process), names[f.name]);
     EXPECT(continues || rc != MESH_EEXISTS, "%c cannot use the free name %s", letter_of(s->process), names[f.name]);
