@@ -29,7 +29,8 @@ mesh_test(property reads reads_test.c DETERMINISTIC)
 mesh_test(property answered answered_test.c UNTIMED NOT_UNDER thread)
 mesh_test(property order order_test.c DETERMINISTIC RELEASE_TOO)
 mesh_test(property product product/product_test.c product/actions.c product/applications/backlog.c
-    product/applications/clerks.c product/applications/counters.c product/applications/team.c product/beam.c
+    product/applications/clerks.c product/applications/counters.c product/applications/shop.c
+    product/applications/shoppers.c product/applications/team.c product/beam.c
     product/browsers.c product/bursts.c product/endings/casts.c product/endings/custody.c product/endings/discards.c
     product/endings/observed.c product/endings/stops.c product/endings/verdict.c product/faults.c
     product/fetches/causes.c product/fetches/fetches.c product/fetches/provider.c product/history.c product/journals.c

@@ -9,6 +9,7 @@
 #include "simulated/property/product/actions.h"
 #include "simulated/property/product/applications/clerks.h"
 #include "simulated/property/product/applications/counters.h"
+#include "simulated/property/product/applications/shoppers.h"
 #include "simulated/property/product/applications/team.h"
 #include "simulated/property/product/beam.h"
 #include "simulated/property/product/endings/casts.h"
@@ -261,6 +262,7 @@ void load_give_work(struct node *node)
 {
     team_give_work(node);
     clerks_call_export(node);
+    shoppers_start_stream();
 }
 
 void load_surge(void)
@@ -372,6 +374,8 @@ void load_add(void)
         team_passivate(node);
     } else if (choice == 21) {
         load_give_work(node);
+    } else if (choice < 25 && choice > 21 && run.has[USES_SHOP]) {
+        shoppers_start_stream();
     } else if (choice >= 35 && run.has[USES_HOOKS]) {
         send_hook();
     } else {

@@ -15,7 +15,7 @@ void load_call_durables(void);
 /* Starts a caller that repeats one kind of message at intervals, for duration_ms or until the phase changes. */
 void load_start_stream(uint64_t duration_ms);
 
-/* Gives work to the team and the exported function, through the node. */
+/* Gives work to the shop, and through the node to the team and the exported function. */
 void load_give_work(struct node *node);
 
 /* Starts a short and dense load, so that the change that follows finds handlers running and messages in flight. */

@@ -46,13 +46,16 @@ static bool may_have_hazard(mesh_bytes hazard, mesh_bytes module)
     const bool has_steps = bytes_equal_text(module, "Durable") || bytes_equal_text(module, "ShortLived");
     const bool is_counter = bytes_equal_text(module, "Counter"); /* its builds omit some fields, or all */
     const bool is_stateless = is_counter || bytes_equal_text(module, "Stateless");
+    const bool is_cart = bytes_equal_text(module, "Cart"); /* it rolls back, sets timers, and casts to an empty id */
     const struct {
         const char *name;
         bool is_possible;
     } hazards[] = {
         {"plain_payload", !is_counter && has[USES_RELOADS]},
         {"discarded_state", is_stateless},
-        {"not_renewed", is_stateless},
+        {"not_renewed", is_stateless || is_cart},
+        {"not_durable", is_cart},
+        {"invalid_request", is_cart},
         {"committed_refusal", has_steps && (has[USES_PUBLIC] || has[USES_PUBLIC_KEYS] || has[USES_CLIENTS])},
         {"split_step", has_steps && (has[USES_NESTED_CALLS] || has[USES_TASKS] || has[USES_BLOCKING])},
         {"unsaved_cast", has_steps || is_counter},

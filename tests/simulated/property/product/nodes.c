@@ -26,6 +26,7 @@
 #include "simulated/property/product/applications/backlog.h"
 #include "simulated/property/product/applications/clerks.h"
 #include "simulated/property/product/applications/counters.h"
+#include "simulated/property/product/applications/shoppers.h"
 #include "simulated/property/product/applications/team.h"
 #include "simulated/property/product/browsers.h"
 #include "simulated/property/product/endings/casts.h"
@@ -314,6 +315,7 @@ void nodes_start(void)
     counters_deploy(node);
     backlog_deploy(node);
     team_deploy(node);
+    shoppers_deploy(node);
     node->lacks_service = run.has[FAULT_NO_SERVICE] && run.phase == PHASE_FAULTS && run_one_in(3);
     if (!node->lacks_service)
         provider_add_service(node->handle, nodes.max_transfers);
@@ -324,6 +326,7 @@ void nodes_start(void)
     serve_scripts_and_counters(node);
     backlog_serve(node);
     team_serve(node);
+    shoppers_serve(node);
     clerks_deploy(node);
     mesh_test_settle();
     if (run.has[USES_ONLY_PLANS])

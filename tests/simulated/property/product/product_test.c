@@ -23,6 +23,7 @@
 #include "simulated/property/product/applications/backlog.h"
 #include "simulated/property/product/applications/clerks.h"
 #include "simulated/property/product/applications/counters.h"
+#include "simulated/property/product/applications/shoppers.h"
 #include "simulated/property/product/applications/team.h"
 #include "simulated/property/product/browsers.h"
 #include "simulated/property/product/bursts.h"
@@ -260,6 +261,13 @@ static bool team_answers(void)
     return rc == MESH_OK || lacks("&%u does not answer: %s", id, mesh_error_name(rc));
 }
 
+static bool carts_answer(void)
+{
+    uint32_t id;
+    const int rc = shoppers_probe(&id);
+    return rc == MESH_OK || lacks("cart %u does not answer: %s", id, mesh_error_name(rc));
+}
+
 static bool backlog_is_paid(void)
 {
     uint32_t payer;
@@ -285,6 +293,7 @@ static void expect_answers(void)
             await(process_answers, PATIENCE_MS);
     await(counters_answer, PATIENCE_MS);
     await(team_answers, PATIENCE_MS);
+    await(carts_answer, PATIENCE_MS);
     await(backlog_is_paid, PATIENCE_MS);
     FOR_EACH_NODE (NODE_SERVING)
         backlog_check_resends(node);
@@ -450,6 +459,7 @@ static uint64_t play(uint64_t seed)
     plan_begin();
     counters_begin();
     backlog_begin();
+    shoppers_begin();
     bursts_begin();
     nodes_begin();
     await(counters_answer, PATIENCE_MS);

@@ -167,6 +167,7 @@ static void draw_traits(void)
     has[FAULT_BACKLOG] &= run_has_built_in_store() && !has[USES_TIGHT_PLANS];
     has[FAULT_POISON] &= has[USES_DATABASE]; /* the fake file store does not record that it was left open */
     draw_team();
+    has[USES_SHOP] = has[USES_TYPED_ACTORS] && !has[TINY_PROCESSES] && !has[TINY_SHARD];
 }
 
 /* ---- Simulated threads ---- */

@@ -4,6 +4,7 @@
 #include <mesh_test.h>
 
 #include "simulated/property/product/applications/counters.h"
+#include "simulated/property/product/applications/shop.h"
 #include "simulated/property/product/endings/custody.h"
 #include "simulated/property/product/faults.h"
 #include "simulated/property/product/saves.h"
@@ -24,6 +25,8 @@ static int identity_of(const mesh_store_key *key)
     const int id = *(const uint8_t *)key->id.data;
     if (strcmp(key->capability, CAPABILITY) == 0)
         return id - 'a';
+    if (strcmp(key->capability, SHOP) == 0)
+        return id + FIRST_CART;
     return id + (strcmp(key->capability, COUNTERS) == 0 ? FIRST_COUNTER : FIRST_MEMBER);
 }
 

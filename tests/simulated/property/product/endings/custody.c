@@ -29,8 +29,10 @@ const char *custody_name(int who)
     char *name = ids[who].name;
     if (who < FIRST_COUNTER)
         snprintf(name, sizeof ids->name, "%c", letter_of(who));
-    else if (who < FIRST_MEMBER)
+    else if (who < FIRST_CART)
         snprintf(name, sizeof ids->name, "#%d", who - FIRST_COUNTER);
+    else if (who < FIRST_MEMBER)
+        snprintf(name, sizeof ids->name, "cart %d", who - FIRST_CART);
     else
         snprintf(name, sizeof ids->name, "&%d", who - FIRST_MEMBER);
     return name;
@@ -115,12 +117,17 @@ bool custody_was_idle(int who, const mesh_process *self, uint32_t idle_ms)
     return idle_ms != 0 && mesh_test_now_ms() + IDLE_RESOLUTION_MS >= custody_used_ms(who, self) + idle_ms;
 }
 
-void custody_on_loss(int who, uint64_t changed_ms)
+bool custody_excuses(int who, uint64_t changed_ms)
 {
     const struct node *twin = ids[who].abandoned_on;
     if (twin != NULL && (twin->life == NODE_STOPPING || changed_ms <= twin->stopped_ms)) /* its stop must fail */
-        return;
-    if (covers(ids[who].excused_until_ms, changed_ms) || custody_was_split(who, changed_ms))
+        return true;
+    return covers(ids[who].excused_until_ms, changed_ms) || custody_was_split(who, changed_ms);
+}
+
+void custody_on_loss(int who, uint64_t changed_ms)
+{
+    if (custody_excuses(who, changed_ms))
         return;
     discards_on_lost_state(custody_name(who), changed_ms);
     custody_excuse(who, mesh_test_now_ms());

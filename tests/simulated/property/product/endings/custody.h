@@ -13,13 +13,13 @@
 #include "simulated/property/product/endings/verdict.h"
 #include "simulated/property/product/nodes.h"
 
-/* `who` is a process of history.h, a counter or a member of the team. */
-enum { FIRST_COUNTER = PROCESSES, COUNTERS_MAX = 200, FIRST_MEMBER = FIRST_COUNTER + COUNTERS_MAX, MEMBERS = 8 };
-enum { IDENTITIES = FIRST_MEMBER + MEMBERS };
+/* `who` is a process of history.h, a counter, a process of the shop or a member of the team. */
+enum { FIRST_COUNTER = PROCESSES, COUNTERS_MAX = 200, FIRST_CART = FIRST_COUNTER + COUNTERS_MAX, SHOP_IDS = 5 };
+enum { FIRST_MEMBER = FIRST_CART + SHOP_IDS, MEMBERS = 8, IDENTITIES = FIRST_MEMBER + MEMBERS };
 
 void custody_begin(void);
 
-/* Returns the name that the trace has for it, such as "c", "#3" or "&3". */
+/* Returns the name that the trace has for it, such as "c", "#3", "cart 1" or "&3". */
 const char *custody_name(int who);
 
 /* ---- Callbacks ---- */
@@ -48,6 +48,9 @@ void custody_on_loss(int who, uint64_t changed_ms);
 
 /* Allows the loss of its changes until then. */
 void custody_excuse(int who, uint64_t until_ms);
+
+/* Whether a fault has allowed the loss of a change that was made at changed_ms. */
+bool custody_excuses(int who, uint64_t changed_ms);
 
 void custody_on_death(const struct node *dead);
 
