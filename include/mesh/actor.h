@@ -358,10 +358,7 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
 #define MESH_FITS_SLOT_(T, n) _Generic((T *)0, MESH_SLOT_TYPE_(n) *: 1, MESH_SLOT_TYPE_(n) (*)[]: 1, default: 0)
 #define MESH_SLOT_OR_(T, n) MESH_FITS_SLOT_(T, n) |
 #define MESH_SLOT_ELSE_(T, n) MESH_FITS_SLOT_(T, n) ? &mesh_slot_table_##n##_ :
-#undef MESH_HAS_SLOT_
-#undef MESH_SLOT_OF_
-#define MESH_HAS_SLOT_(type) (MESH_SLOTS_(MESH_SLOT_OR_, type) 0)
-#define MESH_SLOT_OF_(type) (MESH_SLOTS_(MESH_SLOT_ELSE_, type) NULL)
+#define MESH_SLOTS_EXIST_ ~, ~, MESH_SLOTS_
 
 /* The checks of one argument of MESH_FIELDS. They define its type and its code (mesh/fields.h). */
 #define MESH_MEMBER_CHECK_(tag, m) MESH_BY_FORM_(m, MESH_LISTED_CHECK_, MESH_NOTHING_, MESH_NAMED_CHECK_)(tag, m)

@@ -257,15 +257,18 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
     .count_kind = MESH_REQUIRE_(MESH_OWNED_CODE_(type), "MESH_FIELD cannot take the type of " #member)
 #define MESH_OWNED_CODE_(type) MESH_CODE_(type, char **: MESH_FIELD_STRING_, mesh_term *: MESH_FIELD_TERM_,)
 
-/* What is known of an unsaved member's type. mesh/actor.h redefines the last two macros, to find a struct's table. */
+/* What is known of an unsaved member's type. Only mesh/actor.h, which defines MESH_SLOTS_EXIST_, knows structs. */
 #define MESH_UNSAVED_AS_(type)                                                                                         \
     .kind = MESH_FIELD_UNSAVED_, .name_count = MESH_COPIED_CODE_(type), .details = MESH_SLOT_OF_(type),                \
     .count_kind = MESH_COPIED_CODE_(type) != 0 || MESH_HAS_SLOT_(type) ? MESH_FIELD_VIEW_ : 0
 #define MESH_COPIED_CODE_(type)                                                                                        \
     _Generic((type *)0, MESH_CODES_(const char *, MESH_FIELD_TEXT_) MESH_CODES_(mesh_bytes, MESH_FIELD_BYTES_)         \
         MESH_CODES_(mesh_term, MESH_FIELD_VIEW_) default: 0)
-#define MESH_HAS_SLOT_(type) 0
-#define MESH_SLOT_OF_(type) NULL
+#define MESH_HAS_SLOT_(type) (MESH_WITH_SLOTS_(MESH_SLOT_OR_, type) 0)
+#define MESH_SLOT_OF_(type) (MESH_WITH_SLOTS_(MESH_SLOT_ELSE_, type) NULL)
+#define MESH_WITH_SLOTS_(f, type) MESH_THIRD_OF_(MESH_SLOTS_EXIST_, MESH_NO_SLOTS_, MESH_NO_SLOTS_, ~)(f, type)
+#define MESH_THIRD_OF_(...) MESH_THIRD_(__VA_ARGS__)
+#define MESH_NO_SLOTS_(f, type)
 
 #define MESH_NAMES_(value, names)                                                                                      \
     .kind = MESH_FIELD_ENUM_ + 0 * MESH_INTEGER_KIND_(value),                                                          \

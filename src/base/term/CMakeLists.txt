@@ -7,7 +7,7 @@ mesh_sources(
     fields/fields.c
     fields/memory.c
     fields/method.c
-    fields/owned.c
+    fields/pieces.c
     fields/read.c
     fields/write.c
     hash.c

@@ -83,6 +83,11 @@ int mesh_read_float(mesh_reader *r, double *out)
 {
     struct head h;
     double value;
+    if (r->chars == 0 && r->end - r->at >= 9 && r->at[0] == TAG_NEW_FLOAT && isfinite(value = wire_double(r->at + 1))) {
+        *out = value;
+        r->at += 9;
+        return MESH_OK;
+    }
     int error = term_read_peek(r, MESH_TYPE_FLOAT, &h);
     if (error == MESH_OK && !head_double(&h, &value))
         return MESH_EBADTERM;

@@ -71,8 +71,10 @@ static int api_actor_keep(const mesh_field *row, void *value, struct arena *memo
         arena_join(scratch_memory_for(NULL), memory);
         return MESH_OK;
     }
-    if (c != NULL)
-        c->spare_releases = 1;
+    if (c != NULL) {
+        scratch_lend(c, kept_reply, memory);
+        return MESH_OK;
+    }
     const size_t size = fields_measure(row, value);
     uint8_t *room = result_extend(kept_reply, size);
     if (room != NULL)

@@ -195,8 +195,7 @@ static void result_release_at_home(struct worker *w, struct deferred *p)
 static bool result_spare(struct coroutine *c, const struct message *m)
 {
     if (c->self.actor == NULL) {
-        if (m->reply.block != NULL)
-            leftovers_add_released(scratch_own_leftovers(c), block_hold(m->reply.block));
+        leftovers_release(c->scratch->leftovers, m);
         return false;
     }
     c->spare_releases = m->reply.len + m->body.len <= RESULT_SPARED_BYTES ? (uint8_t)(c->spare_releases - 1) : 0;

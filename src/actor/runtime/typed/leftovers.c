@@ -7,16 +7,22 @@
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/message/message.h"
 #include "base/containers/arena.h"
-#include "base/term/fields/memory.h"
-#include "base/term/fields/owned.h"
+#include "base/term/fields/pieces.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
 
-enum { LEFTOVERS_RELEASED_BYTES = 4 << 20, LEFTOVERS_THREAD_BYTES = 1 << 20 };
+enum {
+    LEFTOVERS_RELEASED_BYTES = 4 << 20,
+    LEFTOVERS_THREAD_BYTES = 1 << 20,
+    LEFTOVERS_SEARCHED_LOANS = 64 /* the loan of an older reply ends only with the leftovers */
+};
 
-struct leftovers_block {
-    struct leftovers_block *next;
-    struct block *block;
+/* The memory of a typed result, which also holds this struct. */
+struct leftovers_loan {
+    struct leftovers_loan *next;
+    const struct message *reply; /* only compared */
+    struct arena *memory;
+    size_t size;
 };
 
 /* The leftovers of one task. Those of several tasks form a list. */
@@ -24,7 +30,8 @@ struct leftovers {
     struct leftovers *next;
     struct arena *memory;
     struct list scope;
-    struct leftovers_block *released, **released_end; /* oldest first */
+    struct leftovers_loan *lent;                     /* newest first */
+    struct leftovers_loan *released, **released_end; /* oldest first */
     size_t released_bytes;
     size_t results_bytes; /* 0 unless `link` is in leftovers_with_results */
     struct list link;
@@ -64,28 +71,45 @@ void leftovers_add_results(struct leftovers *l, struct message *results)
     pthread_mutex_unlock(&leftovers_lock);
 }
 
-static size_t leftovers_cost_of(const struct leftovers_block *b)
+void leftovers_lend(struct leftovers *l, const struct message *reply, struct arena *memory)
 {
-    return sizeof *b + sizeof *b->block + b->block->len;
+    struct leftovers_loan *loan = arena_must_allocate(&memory, sizeof *loan);
+    *loan = (struct leftovers_loan){l->lent, reply, memory, arena_measure(memory)};
+    l->lent = loan;
 }
 
-static void leftovers_drop_released(struct leftovers *l)
+/* Frees the first loan of a list. */
+static void leftovers_end_loan(struct leftovers_loan **list)
 {
-    struct leftovers_block *oldest = l->released;
-    l->released = oldest->next;
-    l->released_bytes -= leftovers_cost_of(oldest);
-    block_release(oldest->block);
-    free(oldest);
+    struct arena *memory = (*list)->memory;
+    *list = (*list)->next;
+    arena_free(memory);
 }
 
-void leftovers_add_released(struct leftovers *l, struct block *block)
+void leftovers_release(struct leftovers *l, const struct message *reply)
 {
-    struct leftovers_block *b = *l->released_end = must_malloc(sizeof *b);
-    *b = (struct leftovers_block){.block = block};
-    l->released_end = &b->next;
-    l->released_bytes += leftovers_cost_of(b);
-    while (l->released_bytes - leftovers_cost_of(l->released) > LEFTOVERS_RELEASED_BYTES)
-        leftovers_drop_released(l);
+    struct leftovers_loan **at = &l->lent;
+    for (int left = LEFTOVERS_SEARCHED_LOANS; *at != NULL && (*at)->reply != reply && left > 0; left--)
+        at = &(*at)->next;
+    struct leftovers_loan *loan = *at;
+    if (loan == NULL || loan->reply != reply)
+        return;
+    *at = loan->next;
+    loan->next = NULL;
+    *l->released_end = loan;
+    l->released_end = &loan->next;
+    l->released_bytes += loan->size;
+    while (l->released_bytes - l->released->size > LEFTOVERS_RELEASED_BYTES) {
+        l->released_bytes -= l->released->size;
+        leftovers_end_loan(&l->released);
+    }
+}
+
+static bool leftovers_have_loan_at(const struct leftovers_loan *loan, const void *address)
+{
+    while (loan != NULL && !arena_contains(loan->memory, address))
+        loan = loan->next;
+    return loan != NULL;
 }
 
 struct list *leftovers_scope(struct leftovers *l)
@@ -106,8 +130,11 @@ void leftovers_join(struct leftovers **l, struct leftovers *other)
 size_t leftovers_measure(struct leftovers *l)
 {
     size_t size = 0;
-    for (; l != NULL; l = l->next)
-        size += sizeof *l + arena_measure(l->memory) + owned_measure(&l->scope) + l->released_bytes + l->results_bytes;
+    for (; l != NULL; l = l->next) {
+        size += sizeof *l + arena_measure(l->memory) + pieces_measure(&l->scope) + l->released_bytes + l->results_bytes;
+        for (const struct leftovers_loan *loan = l->lent; loan != NULL; loan = loan->next)
+            size += loan->size;
+    }
     return size;
 }
 
@@ -122,10 +149,8 @@ static bool leftovers_have_result_at(const struct leftovers *l, const void *addr
 bool leftovers_contain(struct leftovers *l, const void *address)
 {
     for (; l != NULL; l = l->next) {
-        for (const struct leftovers_block *b = l->released; b != NULL; b = b->next)
-            if (fields_is_within((mesh_bytes){b->block->bytes, b->block->len}, address))
-                return true;
-        if (arena_contains(l->memory, address) || owned_is_in(&l->scope, address, SIZE_MAX, false) ||
+        if (arena_contains(l->memory, address) || leftovers_have_loan_at(l->lent, address) ||
+            leftovers_have_loan_at(l->released, address) || pieces_is_in(&l->scope, address, SIZE_MAX, false) ||
             (l->results_bytes > 0 && leftovers_have_result_at(l, address)))
             return true;
     }
@@ -135,7 +160,7 @@ bool leftovers_contain(struct leftovers *l, const void *address)
 void leftovers_claim(struct leftovers *l, mesh_bytes spared)
 {
     for (; l != NULL; l = l->next)
-        owned_claim(&l->scope, spared);
+        pieces_claim(&l->scope, spared);
 }
 
 /* Releases the results that belong to rt, or all if it is NULL. The lock is held. */
@@ -161,9 +186,11 @@ void leftovers_free(struct leftovers *l, bool in_handler)
             leftovers_release_results(l, NULL);
             pthread_mutex_unlock(&leftovers_lock);
         }
+        while (l->lent != NULL)
+            leftovers_end_loan(&l->lent);
         while (l->released != NULL)
-            leftovers_drop_released(l);
-        (in_handler ? owned_free_all : owned_abandon)(&l->scope);
+            leftovers_end_loan(&l->released);
+        (in_handler ? pieces_free_all : pieces_abandon)(&l->scope);
         arena_free(l->memory);
         free(l);
     }

@@ -16,7 +16,6 @@
 #include "base/util/list.h"
 
 struct arena;
-struct block;
 struct leftovers;
 struct message;
 struct runtime;
@@ -28,10 +27,12 @@ void leftovers_add_memory(struct leftovers *l, struct arena *memory);
 /* results: linked by list_next. Any thread must be allowed to drop the reference to each. */
 void leftovers_add_results(struct leftovers *l, struct message *results);
 
-/* Keeps the block of a result that the program has released, until 4 MiB of later ones have followed. */
-void leftovers_add_released(struct leftovers *l, struct block *block);
+/* Adds the strings and lists of a typed result. If leftovers_release is then told that the program has released their
+ * reply, they end once 4 MiB of later ones have been released. */
+void leftovers_lend(struct leftovers *l, const struct message *reply, struct arena *memory);
+void leftovers_release(struct leftovers *l, const struct message *reply);
 
-/* Returns the scope of the strings and lists that structs own (base/term/fields/owned.h). */
+/* Returns the scope of the strings and lists that structs own (base/term/fields/pieces.h). */
 struct list *leftovers_scope(struct leftovers *l);
 
 /* Moves `other` into *l. Either may be NULL. */
@@ -45,7 +46,7 @@ bool leftovers_contain(struct leftovers *l, const void *address);
  * in `spared`. */
 void leftovers_claim(struct leftovers *l, mesh_bytes spared);
 
-/* Frees leftovers, which may be NULL. Unless `in_handler`, strings and lists are only abandoned (owned.h). */
+/* Frees leftovers, which may be NULL. Unless `in_handler`, strings and lists are only abandoned (pieces.h). */
 void leftovers_free(struct leftovers *l, bool in_handler);
 
 /* Releases the results of a runtime in all leftovers. Call it before the runtime frees its messages. */

@@ -136,12 +136,13 @@ static OFF_PATH int methods_run(const struct methods_call *call, const mesh_meth
     frame->result = &scalar;
     if (row->kind == MESH_FIELD_STRUCT_) /* not on the stack, where pointers between its members would look dangling */
         frame->result = memset(arena_must_allocate(&scratch_of(c)->memory, row->size), 0, row->size);
-    (void)fields_set_value_default(row, frame->result); /* a default owns no memory */
+    if (row->kind >= MESH_FIELD_STRUCT_)
+        (void)fields_set_value_default(row, frame->result); /* a default owns no memory */
     if (methods_may_mark(call, row))
         memset(frame->result, METHODS_UNSET, row->size);
     if (only_reads)
         (void)mesh_read_only(call->self);
-    typed_state_begin(call->self, call->state, call->message);
+    typed_state_begin(call->self, call->state, &call->message);
     int rc = methods_serve(method, call->self, call->state, frame);
     if (rc != MESH_OK || c->scratch != NULL)
         rc = methods_outcome(call->self, rc);

@@ -36,11 +36,9 @@ static mesh_bytes scratch_uncopied_state(struct actor *a)
 }
 
 /* Reports a task whose memory has grown large, once. The checks become rarer, since each takes linear time. */
-static void scratch_note_growth(struct coroutine *c)
+static OFF_PATH void scratch_check_size(struct coroutine *c)
 {
-    struct scratch *s = scratch_of(c);
-    if (c->self.actor != NULL || ++s->uses < s->uses_at_check)
-        return;
+    struct scratch *s = c->scratch;
     s->uses_at_check = s->uses + s->uses / 4 + 16;
     const size_t size = s->uses > 1 ? arena_measure(s->memory) + leftovers_measure(s->leftovers) : 0;
     if (size <= SCRATCH_LARGE_BYTES)
@@ -51,23 +49,37 @@ static void scratch_note_growth(struct coroutine *c)
               log_bytes("hint", mesh_str("in a task that runs for ever, call mesh_release_all() after each round")));
 }
 
+static ON_PATH void scratch_note_growth(struct coroutine *c)
+{
+    struct scratch *s = scratch_of(c);
+    if (c->self.actor == NULL && ++s->uses >= s->uses_at_check)
+        scratch_check_size(c);
+}
+
 struct arena **scratch_memory_for(const void *owner)
 {
     struct coroutine *c = (struct coroutine *)state_pins_caller(); /* also finds c from its blocking function */
     if (c == NULL ||
         (owner != NULL && (c->self.actor == NULL || fields_is_within(scratch_uncopied_state(c->self.actor), owner))))
         return NULL;
-    if (c->self.actor == NULL)
-        scratch_note_growth(c);
-    return &scratch_of(c)->memory;
+    scratch_note_growth(c);
+    return &c->scratch->memory;
 }
 
-struct leftovers *scratch_own_leftovers(struct coroutine *c)
+/* Returns the leftovers to which the running task adds its own memory. */
+static struct leftovers *scratch_own_leftovers(struct coroutine *c)
 {
     struct scratch *s = scratch_of(c);
     if (s->leftovers == NULL)
         s->leftovers = leftovers_create();
     return s->leftovers;
+}
+
+void scratch_lend(struct coroutine *c, const mesh_result *reply, struct arena *memory)
+{
+    scratch_note_growth(c);
+    leftovers_lend(scratch_own_leftovers(c), reply->held, memory);
+    c->spare_releases = 1;
 }
 
 /* Whether an address is that of a local variable of a task, or of the blocking function that the thread runs for it. */
@@ -80,15 +92,15 @@ static bool scratch_is_on_stack(const struct coroutine *c, const void *address)
            context_is_on_fake_stack(address);
 }
 
-struct owned_place scratch_place_of(const void *owner)
+struct pieces_place scratch_place_of(const void *owner)
 {
     struct coroutine *c = (struct coroutine *)state_pins_caller();
     if (c == NULL || c->self.actor != NULL || c->must_not_suspend) /* the last runs the callback of a call */
-        return (struct owned_place){.owner = owner};
+        return (struct pieces_place){.owner = owner};
     scratch_note_growth(c);
     struct list *scope = leftovers_scope(scratch_own_leftovers(c));
-    return (struct owned_place){
-        scope, owner, scratch_is_on_stack(c, owner) || owned_is_in(scope, owner, SCRATCH_RECENT_PIECES, true)};
+    return (struct pieces_place){
+        scope, owner, scratch_is_on_stack(c, owner) || pieces_is_in(scope, owner, SCRATCH_RECENT_PIECES, true)};
 }
 
 struct leftovers *scratch_hand_over(struct coroutine *c)

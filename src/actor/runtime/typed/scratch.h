@@ -6,9 +6,9 @@
 #ifndef ACTOR_RUNTIME_TYPED_SCRATCH_H
 #define ACTOR_RUNTIME_TYPED_SCRATCH_H
 
-#include <mesh/term.h>
+#include <mesh/call.h>
 
-#include "base/term/fields/owned.h"
+#include "base/term/fields/pieces.h"
 
 struct arena;
 struct coroutine;
@@ -44,10 +44,10 @@ struct scratch *scratch_of(struct coroutine *c);
 struct arena **scratch_memory_for(const void *owner);
 
 /* Returns who else frees the values that `owner` owns. Any thread. */
-struct owned_place scratch_place_of(const void *owner);
+struct pieces_place scratch_place_of(const void *owner);
 
-/* Returns the leftovers to which the running task adds its own memory. */
-struct leftovers *scratch_own_leftovers(struct coroutine *c);
+/* Gives the running task the strings and lists of a typed result, which it may free by releasing their reply. */
+void scratch_lend(struct coroutine *c, const mesh_result *reply, struct arena *memory);
 
 /* Takes the scratch and the results of the task on c, or returns NULL if it has neither. Call it inside the runtime. */
 struct leftovers *scratch_hand_over(struct coroutine *c);

@@ -37,24 +37,33 @@ static const void *typed_state_block(const struct module *module, void *state)
     return (module->pointers & FIELDS_KEPT) != 0 ? *(void **)fields_tail(module->declared.fields, state) : NULL;
 }
 
-void typed_state_begin(mesh_process *self, void *state, mesh_term argument)
+static OFF_PATH void typed_state_watch(mesh_process *self, void *state, mesh_bytes argument)
 {
-    const struct module *module = actor_module(self->actor);
-    self->coroutine->spare_releases = UINT8_MAX;
-    if (!module->watches_pointers)
-        return;
     struct scratch *s = scratch_of(self->coroutine);
     s->tracks_views = self->actor->class->is_checked;
-    s->block = typed_state_block(module, state);
-    s->argument = (mesh_bytes){argument.data, argument.len};
+    s->block = typed_state_block(actor_module(self->actor), state);
+    s->argument = argument;
 }
 
-void typed_state_end_reading(mesh_process *self, void *state)
+void typed_state_begin(mesh_process *self, void *state, const mesh_term *argument)
+{
+    self->coroutine->spare_releases = UINT8_MAX;
+    if (actor_module(self->actor)->watches_pointers)
+        typed_state_watch(self, state, (mesh_bytes){argument->data, argument->len});
+}
+
+static OFF_PATH void typed_state_check_overrun(mesh_process *self, void *state)
 {
     const struct module *module = actor_module(self->actor);
-    self->coroutine->spare_releases = 0;
-    if (self->actor->class->is_checked && scratch_of(self->coroutine)->block != typed_state_block(module, state))
+    if (scratch_of(self->coroutine)->block != typed_state_block(module, state))
         guard_report_overrun(self->actor, fields_size(module->declared.fields));
+}
+
+ON_PATH void typed_state_end_reading(mesh_process *self, void *state)
+{
+    self->coroutine->spare_releases = 0;
+    if (self->actor->class->is_checked)
+        typed_state_check_overrun(self, state);
 }
 
 /* A copy that fails has cleared the state, which only a crash can repair. A dangling pointer has cost only its member,
@@ -82,14 +91,14 @@ int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
 static OFF_PATH int typed_state_run(mesh_process *self, void *state, mesh_term term,
                                     int (*callback)(mesh_process *, void *, mesh_term))
 {
-    typed_state_begin(self, state, term);
+    typed_state_begin(self, state, &term);
     const int rc = callback != NULL ? callback(self, state, term) : MESH_OK;
     return typed_state_end(self, state, pointers_dead_stack(self->coroutine, __builtin_frame_address(0)), rc);
 }
 
 OFF_PATH int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    typed_state_begin(self, state, message);
+    typed_state_begin(self, state, &message);
     const int rc = typed_state_module(self)->handle_call(self, state, from, message);
     return typed_state_end(self, state, pointers_dead_stack(self->coroutine, __builtin_frame_address(0)), rc);
 }

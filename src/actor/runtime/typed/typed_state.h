@@ -20,7 +20,7 @@ void typed_state_wrap(mesh_module *ops);
 
 /* Call these around a callback that may change the state. typed_state_end copies what the state points to (memory.h),
  * and returns the callback's result rc, or an error that fails its message. dead: from pointers_dead_stack. */
-void typed_state_begin(mesh_process *self, void *state, mesh_term argument);
+void typed_state_begin(mesh_process *self, void *state, const mesh_term *argument);
 int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc);
 
 /* Takes the place of typed_state_end after a callback that only reads. */

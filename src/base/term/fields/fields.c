@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/term/fields/memory.h"
+#include "base/util/hot_path.h"
 #include "base/util/reason.h"
 
 /* ---- Faults ---- */
@@ -75,7 +76,7 @@ mesh_field fields_unsaved_value(const mesh_field *row)
     return (mesh_field){.kind = (uint8_t)(code % 256), .size = code < 256 ? row->size : code / 256};
 }
 
-static unsigned fields_unsaved_pointers(const mesh_field *row)
+static OFF_PATH unsigned fields_unsaved_pointers(const mesh_field *row)
 {
     const mesh_field value = fields_unsaved_value(row);
     const unsigned found = fields_row_pointers(&value);

@@ -6,7 +6,7 @@
 
 #include <mesh/fields.h>
 
-#include "base/term/fields/owned.h"
+#include "base/term/fields/pieces.h"
 
 struct arena;
 
@@ -155,14 +155,14 @@ int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bo
 struct fields_host {
     bool (*is_in_row)(const void *at); /* whether an address is in a durable table's row; may be NULL */
     bool (*warn)(const char *problem);
-    struct arena **(*memory)(const void *owner);    /* the arena for the struct `owner`; NULL if it owns its values */
-    struct owned_place (*place)(const void *owner); /* who else frees the values that it owns; may be NULL */
-    bool (*is_temporary)(const void *address);      /* whether an address ends with the running handler; may be NULL */
+    struct arena **(*memory)(const void *owner);     /* the arena for the struct `owner`; NULL if it owns its values */
+    struct pieces_place (*place)(const void *owner); /* who else frees the values that it owns; may be NULL */
+    bool (*is_temporary)(const void *address);       /* whether an address ends with the running handler; may be NULL */
 };
 void fields_set_host(const struct fields_host *host);
 bool fields_warn(const char *problem);                /* calls the runtime's `warn`; false if none is registered */
 struct arena **fields_host_memory(const void *owner); /* calls the runtime's `memory`; NULL if none is registered */
-struct owned_place fields_host_place(const void *owner);
+struct pieces_place fields_host_place(const void *owner);
 bool fields_host_is_temporary(const void *address);
 
 /* Read a term into a validated mesh_struct argument, all or nothing. fields_stage reads into a new copy of the struct,

@@ -36,11 +36,11 @@ static bool fields_release_value(struct fields_visitor *v, const mesh_field *row
     const struct fields_releaser *r = (struct fields_releaser *)v;
     const void *value = row->kind == MESH_FIELD_STRUCT_ ? ((struct fields_list *)at)->header : *(const void **)at;
     if (value != NULL && r->scope != NULL)
-        return owned_give_to(r->scope, value, r->object);
-    struct owned_piece *piece = value != NULL ? owned_take(value) : NULL;
+        return pieces_give_to(r->scope, value, r->object);
+    struct piece *piece = value != NULL ? pieces_take(value) : NULL;
     if (piece != NULL && row->kind == MESH_FIELD_STRUCT_)
         fields_visit(row->details, at, v);
-    owned_free(piece);
+    pieces_free(piece);
     return false;
 }
 
@@ -88,16 +88,16 @@ static OFF_PATH void fields_make_room(struct fields_list *list, size_t element_s
         fields_adopt(list, arena_must_allocate(memory, size), wanted, element_size);
         return;
     }
-    const struct owned_place place = fields_host_place(list);
+    const struct pieces_place place = fields_host_place(list);
     const void *old = list->header;
     const bool is_emptied = is_own && list->count == 0;
     if (is_emptied && place.scope == NULL)
         return;
-    fields_adopt(list, owned_allocate(size, place), wanted, element_size);
+    fields_adopt(list, pieces_allocate(size, place), wanted, element_size);
     if (is_emptied)
-        (void)owned_give_to(place.scope, old, (mesh_bytes){NULL, SIZE_MAX});
+        (void)pieces_give_to(place.scope, old, (mesh_bytes){NULL, SIZE_MAX});
     else if (old != NULL)
-        owned_note_move(old, list->header, is_own);
+        pieces_note_move(old, list->header, is_own);
 }
 
 /* Only the list for which the memory was allocated appends to it, and only its latest version: a variable may be
@@ -162,7 +162,7 @@ struct fields_mover {
     mesh_bytes lists;              /* the memory of the lists that were copied earlier, and need no new copy */
     mesh_bytes dead;
     const char *dangling;
-    const struct owned_place *place; /* if set, each value becomes a piece, instead of a part of the free range */
+    const struct pieces_place *place; /* if set, each value becomes a piece, instead of a part of the free range */
 };
 
 static bool fields_may_write(const struct fields_mover *m)
@@ -174,7 +174,7 @@ static bool fields_may_write(const struct fields_mover *m)
 static void *fields_take(struct fields_mover *m, size_t size, bool is_list)
 {
     if (m->place != NULL)
-        return owned_allocate(size, *m->place);
+        return pieces_allocate(size, *m->place);
     if (m->missing > 0 || size > (uintptr_t)m->high - (uintptr_t)m->low) {
         m->missing += size;
         return NULL;
@@ -275,7 +275,7 @@ void fields_relocate(const mesh_field *row, void *at, uint8_t *memory, size_t si
     assert(m.missing == 0);
 }
 
-void fields_own(const mesh_field *fields, void *object, struct owned_place place)
+void fields_own(const mesh_field *fields, void *object, struct pieces_place place)
 {
     struct fields_mover m = fields_mover_to(NULL, 0, (mesh_bytes){0}, FIELDS_COPIED);
     m.place = &place;

@@ -4,7 +4,7 @@
  * While a handler runs, these members may point anywhere, and new values are allocated in the handler's arena. When it
  * returns, the data that the process's state points to is copied into one block, unless it is there already. So a state
  * needs one allocation, and each handler costs a walk over the pointers and a copy of what changed. Outside a handler,
- * a struct owns its new values (owned.h).
+ * a struct owns its new values (pieces.h).
  *
  * An unsaved member is copied too, but only if it points to memory that ends with the handler. Any other pointer stays
  * as it is, since the program may have allocated it, and may free it. */
@@ -16,7 +16,7 @@
 /* ---- Values that a struct owns; any thread may call these functions ---- */
 
 /* Replaces each value that a struct or a list points to with a copy that it owns. Aborts if out of memory. */
-void fields_own(const mesh_field *fields, void *object, struct owned_place place);
+void fields_own(const mesh_field *fields, void *object, struct pieces_place place);
 
 /* Frees the values that a struct owns, without clearing its members. With a scope, they end with that instead. */
 void fields_release_owned(const mesh_field *fields, void *object, struct list *scope);

@@ -59,10 +59,10 @@ struct arena **fields_host_memory(const void *owner)
     return host != NULL ? host->memory(owner) : NULL;
 }
 
-struct owned_place fields_host_place(const void *owner)
+struct pieces_place fields_host_place(const void *owner)
 {
     const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
-    return host != NULL && host->place != NULL ? host->place(owner) : (struct owned_place){.owner = owner};
+    return host != NULL && host->place != NULL ? host->place(owner) : (struct pieces_place){.owner = owner};
 }
 
 bool fields_host_is_temporary(const void *address)
@@ -725,7 +725,7 @@ void fields_settle(const mesh_arg *value, void *copy, bool commit)
     const bool has_copied = commit && (fields_pointers(fields) & FIELDS_COPIED) != 0;
     struct arena **temporary = has_copied ? fields_host_memory(object) : NULL;
     const bool owns = has_copied && temporary == NULL;
-    const struct owned_place place = owns ? fields_host_place(object) : (struct owned_place){0};
+    const struct pieces_place place = owns ? fields_host_place(object) : (struct pieces_place){0};
     if (owns && !place.is_local) /* the earlier values of a task's own variable end with the task anyway */
         fields_release_owned(fields, object, place.scope);
     fields_clear(fields, commit ? object : copy, true);

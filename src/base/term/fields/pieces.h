@@ -4,8 +4,8 @@
  *
  * A table has all pieces, because a member may also point elsewhere, such as to a literal. Any thread may call these
  * functions. They abort without memory. */
-#ifndef BASE_TERM_FIELDS_OWNED_H
-#define BASE_TERM_FIELDS_OWNED_H
+#ifndef BASE_TERM_FIELDS_PIECES_H
+#define BASE_TERM_FIELDS_PIECES_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -14,44 +14,44 @@
 
 #include "base/util/list.h"
 
-struct owned_piece;
+struct piece;
 
 /* Says who, besides a struct, frees the pieces of that struct. */
-struct owned_place {
+struct pieces_place {
     struct list *scope; /* the pieces of a task, which only the functions below may touch; NULL outside a task */
     const void *owner;  /* the struct */
     bool is_local;      /* the struct itself ends with the scope */
 };
 
-void *owned_allocate(size_t size, struct owned_place place);
+void *pieces_allocate(size_t size, struct pieces_place place);
 
 /* Notes that a list has moved from `old`, which may be any address, to the piece `value`. Copies of the list may still
  * use `old`, so it is not freed. If the list owned `old`, both are freed together. Otherwise the list was itself a
  * copy, and its original may be alive or not: freeing `value` then only abandons `old`. */
-void owned_note_move(const void *old, const void *value, bool owned_old);
+void pieces_note_move(const void *old, const void *value, bool owned_old);
 
-/* Takes the piece at an address out of the table and its scope, or returns NULL. owned_free takes either. */
-struct owned_piece *owned_take(const void *address);
-void owned_free(struct owned_piece *piece);
+/* Takes the piece at an address out of the table and its scope, or returns NULL. pieces_free takes either. */
+struct piece *pieces_take(const void *address);
+void pieces_free(struct piece *piece);
 
 /* Makes the piece at an address end with a scope, since its struct no longer points to it. Returns false if there is no
  * piece, or if its owner is outside `owners`: a stale pointer may meet the piece of another struct. */
-bool owned_give_to(struct list *scope, const void *address, mesh_bytes owners);
+bool pieces_give_to(struct list *scope, const void *address, mesh_bytes owners);
 
 /* Makes all pieces of a scope end with it, except those whose structs lie in `spared`, which leave the scope. */
-void owned_claim(struct list *scope, mesh_bytes spared);
+void pieces_claim(struct list *scope, mesh_bytes spared);
 
 /* Whether an address lies in one of the `most` pieces of a scope that were last made or found. With
  * `only_local`, the pieces of structs that outlive the scope do not count. */
-bool owned_is_in(struct list *scope, const void *address, size_t most, bool only_local);
+bool pieces_is_in(struct list *scope, const void *address, size_t most, bool only_local);
 
 /* Returns the size of a scope's pieces in bytes. */
-size_t owned_measure(struct list *scope);
+size_t pieces_measure(struct list *scope);
 
-/* Both empty a scope. owned_free_all frees its pieces. owned_abandon leaves them to the structs that outlive the scope,
+/* Both empty a scope. pieces_free_all frees its pieces. pieces_abandon leaves them to the structs that outlive the scope,
  * and abandons the others. An *abandoned* piece is probably unused, but the program may have passed a copy of its
  * struct on. It is freed once another MiB has been abandoned, unless mesh_struct_free comes first. */
-void owned_free_all(struct list *scope);
-void owned_abandon(struct list *scope);
+void pieces_free_all(struct list *scope);
+void pieces_abandon(struct list *scope);
 
 #endif

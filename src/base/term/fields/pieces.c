@@ -1,0 +1,240 @@
+/* The table of pieces, their scopes, and the queue of abandoned ones: see pieces.h. */
+#include "base/term/fields/pieces.h"
+
+#include <assert.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include "base/util/alloc.h"
+#include "base/util/container_of.h"
+#include "base/util/hash_table.h"
+#include "base/util/threads/lock.h"
+
+enum { PIECES_ABANDONED_BYTES = 1 << 20 };
+
+struct piece {
+    struct hash_node hashed; /* must be first; it has the hash of the address */
+    struct list link;        /* in a scope, in the queue of abandoned pieces, or in no list */
+    void *value;             /* the address; NULL while only a struct has it, so that a leak checker finds a leak */
+    uintptr_t hidden;        /* the complement of the address */
+    size_t size;
+    uintptr_t owner;       /* the complement of the struct's address */
+    uint64_t serial;       /* tells the piece from a later one at the same address */
+    struct piece *earlier; /* the list's previous memory, which has left the table and ends with this piece */
+    struct {
+        uint64_t hash, serial; /* the piece from which a copy of a list has taken its elements; serial 0: none */
+    } source;
+    bool is_local, is_abandoned;
+    uint8_t copies; /* how many lists have it as their source, counted up to 2 */
+};
+
+static struct {
+    struct spin lock; /* a leaf lock, which guards these fields, all pieces in the table, and all scopes */
+    struct hash_table table;
+    uint64_t serial;
+    struct list abandoned; /* oldest first */
+    size_t abandoned_bytes;
+} pieces_all = {.abandoned = {&pieces_all.abandoned, &pieces_all.abandoned}};
+
+/* ---- With the lock held ---- */
+
+static struct piece *pieces_find(uint64_t hash)
+{
+    return (struct piece *)hash_table_find(&pieces_all.table, hash);
+}
+
+static struct piece *pieces_first(struct list *list)
+{
+    return list_is_empty(list) ? NULL : container_of(list->next, struct piece, link);
+}
+
+static size_t pieces_cost(const struct piece *piece)
+{
+    return sizeof *piece + piece->size;
+}
+
+static bool pieces_is_of(const struct piece *piece, mesh_bytes owners)
+{
+    return ~piece->owner - (uintptr_t)owners.data < owners.len;
+}
+
+/* Moves a piece to the end of a list, or out of any if that is NULL. */
+static void pieces_relink(struct piece *piece, struct list *list)
+{
+    pieces_all.abandoned_bytes -= piece->is_abandoned ? pieces_cost(piece) : 0;
+    piece->is_abandoned = list == &pieces_all.abandoned;
+    pieces_all.abandoned_bytes += piece->is_abandoned ? pieces_cost(piece) : 0;
+    piece->value = list != NULL ? (void *)~piece->hidden : NULL;
+    list_remove(&piece->link);
+    if (list != NULL)
+        list_append(list, &piece->link);
+}
+
+/* Takes a piece out of the table. A source that several lists have copied is evidently in use, and is not abandoned. */
+static void pieces_remove(struct piece *piece)
+{
+    struct piece *source = piece->source.serial != 0 ? pieces_find(piece->source.hash) : NULL;
+    if (source != NULL && source->serial == piece->source.serial && source->copies == 1)
+        pieces_relink(source, &pieces_all.abandoned);
+    pieces_relink(piece, NULL);
+    hash_table_remove(&pieces_all.table, &piece->hashed);
+}
+
+/* Removes a piece, and returns it at the front of `chain`, which `earlier` links. */
+static struct piece *pieces_collect(struct piece *piece, struct piece *chain)
+{
+    struct piece *last = piece;
+    pieces_remove(piece);
+    while (last->earlier != NULL)
+        last = last->earlier;
+    last->earlier = chain;
+    return piece;
+}
+
+/* Collects the abandoned pieces that enough newer ones follow. */
+static struct piece *pieces_collect_expired(struct piece *chain)
+{
+    for (struct piece *oldest; (oldest = pieces_first(&pieces_all.abandoned)) != NULL &&
+                               pieces_all.abandoned_bytes - pieces_cost(oldest) > PIECES_ABANDONED_BYTES;)
+        chain = pieces_collect(oldest, chain);
+    return chain;
+}
+
+/* ---- Pieces ---- */
+
+void pieces_free(struct piece *piece)
+{
+    for (struct piece *next; piece != NULL; piece = next) {
+        next = piece->earlier;
+        free((void *)~piece->hidden);
+        free(piece);
+    }
+}
+
+void *pieces_allocate(size_t size, struct pieces_place place)
+{
+    void *value = must_malloc(size);
+    struct piece *piece = must_malloc(sizeof *piece);
+    *piece = (struct piece){.hashed.hash = hash_table_hash_address(value),
+                            .hidden = ~(uintptr_t)value,
+                            .size = size,
+                            .owner = ~(uintptr_t)place.owner,
+                            .is_local = place.is_local};
+    spin_lock(&pieces_all.lock);
+    piece->serial = ++pieces_all.serial;
+    hash_table_must_add(&pieces_all.table, &piece->hashed);
+    pieces_relink(piece, place.scope);
+    spin_unlock(&pieces_all.lock);
+    return value;
+}
+
+void pieces_note_move(const void *old, const void *value, bool owned_old)
+{
+    spin_lock(&pieces_all.lock);
+    struct piece *from = pieces_find(hash_table_hash_address(old)), *to = pieces_find(hash_table_hash_address(value));
+    assert(to != NULL && to->earlier == NULL);
+    if (from != NULL && owned_old) {
+        to->source = from->source;
+        to->earlier = from;
+        from->source.serial = 0;
+        pieces_remove(from);
+        from->value = (void *)old;
+    } else if (from != NULL) {
+        to->source.hash = from->hashed.hash;
+        to->source.serial = from->serial;
+        from->copies = from->copies == 0 ? 1 : 2;
+        if (from->is_abandoned)
+            pieces_relink(from, NULL);
+    }
+    spin_unlock(&pieces_all.lock);
+}
+
+struct piece *pieces_take(const void *address)
+{
+    spin_lock(&pieces_all.lock);
+    struct piece *piece = pieces_find(hash_table_hash_address(address));
+    if (piece != NULL)
+        pieces_remove(piece);
+    struct piece *expired = pieces_collect_expired(NULL);
+    spin_unlock(&pieces_all.lock);
+    pieces_free(expired);
+    return piece;
+}
+
+/* ---- Scopes ---- */
+
+void pieces_claim(struct list *scope, mesh_bytes spared)
+{
+    spin_lock(&pieces_all.lock);
+    for (struct list *next, *at = scope->next; at != scope; at = next) {
+        struct piece *piece = container_of(at, struct piece, link);
+        next = at->next;
+        if (!piece->is_local && pieces_is_of(piece, spared))
+            pieces_relink(piece, NULL);
+        else
+            piece->is_local = true;
+    }
+    spin_unlock(&pieces_all.lock);
+}
+
+bool pieces_give_to(struct list *scope, const void *address, mesh_bytes owners)
+{
+    spin_lock(&pieces_all.lock);
+    struct piece *piece = pieces_find(hash_table_hash_address(address));
+    const bool is_given = piece != NULL && pieces_is_of(piece, owners);
+    if (is_given) {
+        piece->is_local = true;
+        pieces_relink(piece, scope);
+    }
+    spin_unlock(&pieces_all.lock);
+    return is_given;
+}
+
+bool pieces_is_in(struct list *scope, const void *address, size_t most, bool only_local)
+{
+    struct piece *found = NULL;
+    spin_lock(&pieces_all.lock);
+    for (struct list *at = scope->prev; at != scope && most > 0 && found == NULL; at = at->prev, most--) {
+        struct piece *piece = container_of(at, struct piece, link);
+        for (const struct piece *p = piece; p != NULL && (piece->is_local || !only_local); p = p->earlier)
+            found = (uintptr_t)address - (uintptr_t)p->value < p->size ? piece : found;
+    }
+    if (found != NULL)
+        pieces_relink(found, scope);
+    spin_unlock(&pieces_all.lock);
+    return found != NULL;
+}
+
+size_t pieces_measure(struct list *scope)
+{
+    size_t size = 0;
+    spin_lock(&pieces_all.lock);
+    for (struct list *at = scope->next; at != scope; at = at->next)
+        size += pieces_cost(container_of(at, struct piece, link));
+    spin_unlock(&pieces_all.lock);
+    return size;
+}
+
+void pieces_free_all(struct list *scope)
+{
+    struct piece *chain = NULL;
+    spin_lock(&pieces_all.lock);
+    for (struct piece *piece; (piece = pieces_first(scope)) != NULL;) {
+        piece->source.serial = 0; /* the source is in this scope, or is not the scope's to free */
+        chain = pieces_collect(piece, chain);
+    }
+    spin_unlock(&pieces_all.lock);
+    pieces_free(chain);
+}
+
+void pieces_abandon(struct list *scope)
+{
+    spin_lock(&pieces_all.lock);
+    for (struct piece *piece; (piece = pieces_first(scope)) != NULL;) {
+        piece->source.serial = piece->is_local ? 0 : piece->source.serial;
+        pieces_relink(piece, piece->is_local ? &pieces_all.abandoned : NULL);
+    }
+    struct piece *expired = pieces_collect_expired(NULL);
+    spin_unlock(&pieces_all.lock);
+    pieces_free(expired);
+}
