@@ -168,6 +168,7 @@ mesh_module version::module() const
 {
     mesh_module made = number == 0 ? module_for<0>(of, where) : module_for<1>(of, where);
     made.durable = true;
+    made.traits &= ~std::uint32_t{MESH_MODULE_NO_INIT_}; // so that a sample is saved even if it is the default
     made.handle_call = run_job;
     made.post_attempts = 100;
     made.post_retry_ms = post_delay_ms;
@@ -311,8 +312,10 @@ extern "C" void retire_records(mesh_node *node, const char *module);
 // A field table always describes itself, so its records are deleted instead.
 build::~build()
 {
-    if (version_.described || version_.of.c == nullptr || !in_handler("last", [](mesh::process &, void *) {}))
+    const bool is_in_state = version_.where != place::row && version_.where != place::post;
+    if (version_.described || version_.of.c == nullptr || !is_in_state)
         return;
+    in_handler("recorder " + std::to_string(version_.number), [](mesh::process &, void *) {}); // so that it has one
     mesh_test_advance(100);
     retire_records(node_.get(), "Holder");
 }

@@ -89,7 +89,7 @@ reload 0 a@127.0.0.1 --all
 adds 1
 build int gold 'MESH_RENAMED("coins"),'
 reload 1 a@127.0.0.1
-has_error 'merge them with .MESH_CONVERT\("gold", function\)'
+has_error 'field gold: given a second time as :coins'
 build int gold 'MESH_RENAMED("coins"), MESH_CONVERT("gold", merge),'
 reload 0 a@127.0.0.1 --all --strict
 adds 6

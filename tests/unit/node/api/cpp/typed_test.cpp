@@ -629,7 +629,9 @@ void upgrade_and_back()
 void refused_reads_keep_the_data()
 {
     world w;
-    mesh::node_ref node = w.start(add_v2);
+    mesh::node_ref node = w.start(add_v1);
+    CHECK_TEXT(ask(node, "User", ":visit", "other"), "1"); // records the version, so that it may return
+    w.kill(std::exchange(node, w.start(add_v2)));
     CHECK_TEXT(ask(node, "User", ":buy"), ":ok");
     w.kill(std::exchange(node, w.start(add_v1)));
     CHECK_TEXT(ask(node, "User", ":visit"),
@@ -682,7 +684,9 @@ void to_c_and_back()
 {
     world w;
     const auto add_c = [](mesh::node_ref to) { to.add(c_user); };
-    mesh::node_ref node = w.start(add_v2);
+    mesh::node_ref node = w.start(add_c);
+    CHECK(ask(node, "User", ":visit", "other").find("visits: 1") != std::string::npos); // records the version
+    w.kill(std::exchange(node, w.start(add_v2)));
     CHECK(ask(node, "User", ":buy") == ":ok" && ask(node, "User", R"({:move, 75, "a@b"})") == ":ok");
     w.kill(std::exchange(node, w.start(add_c)));
     CHECK_TEXT(
