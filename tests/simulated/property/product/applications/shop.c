@@ -26,6 +26,12 @@ int stock_take(struct stock *s, uint32_t number, bool is_sold_out, const char **
     return MESH_OK;
 }
 
+int stock_close(struct stock *s, mesh_process *self)
+{
+    (void)s;
+    return mesh_forget(self);
+}
+
 MESH_ACTOR(stock);
 
 /* ---- The carts ---- */
@@ -74,6 +80,13 @@ static int link_to_stock(mesh_process *self, const mesh_request *stock, uint32_t
     return error ? error : mesh_link(self, &reply.pid);
 }
 
+static int link_to_closed_stock(mesh_process *self, const mesh_request *stock)
+{
+    mesh_result reply;
+    const int error = mesh_invoke(mesh_process_node(self), stock, &reply, stock_close);
+    return error ? error : mesh_link(self, &reply.pid);
+}
+
 static int announce(mesh_node *node, const mesh_request *stock, uint32_t number)
 {
     (void)mesh_publishf(node, mesh_str("orders"), "{:added, ~u}", number);
@@ -81,16 +94,12 @@ static int announce(mesh_node *node, const mesh_request *stock, uint32_t number)
     return error == MESH_EREFUSED ? mesh_refusef(409, ":sold_out") : error;
 }
 
-int cart_add(struct cart *c, mesh_process *self, struct line given, int way)
+static int finish_line(struct cart *c, mesh_process *self, struct line *line, enum way way)
 {
     mesh_node *node = mesh_process_node(self);
-    const mesh_request stock = shop_request_to(CARTS + given.number % STOCKS), nobody = {.capability = SHOP};
+    const mesh_request stock = shop_request_to(CARTS + line->number % STOCKS), nobody = {.capability = SHOP};
     mesh_pid me;
-    shoppers_on_method(self, c, given.number);
-    mesh_push(&c->recent, given);
-    mesh_push(&c->lines, given);
-    struct line *line = &c->lines.items[c->lines.count - 1];
-    switch ((enum way)way) {
+    switch (way) {
     case WAY_ASKS:
     case WAY_PASSES_ON:
         return mesh_invoke(node, &stock, NULL, stock_take, line->number, way == WAY_PASSES_ON, &line->label);
@@ -98,6 +107,11 @@ int cart_add(struct cart *c, mesh_process *self, struct line given, int way)
         return fan_out(node, line);
     case WAY_LINKS:
         return link_to_stock(self, &stock, line->number);
+    case WAY_LINKS_LATE:
+        return link_to_closed_stock(self, &stock);
+    case WAY_CHECKPOINTS:
+        shoppers_on_checkpoint(c);
+        return mesh_checkpoint(self);
     case WAY_EXPIRES:
         mesh_self(self, &me);
         return mesh_send_afterf(node, EXPIRY_MS, &me, NULL, mesh_message(cart_expire));
@@ -113,11 +127,21 @@ int cart_add(struct cart *c, mesh_process *self, struct line given, int way)
         (void)mesh_castf(node, &nobody, mesh_message(stock_take, line->number, false));
         return MESH_OK;
     case WAY_CRASHES:
-        shoppers_on_crash(self);
+        shoppers_on_crash(c);
         return mesh_crashf(self, ":broken");
     default:
         return MESH_OK;
     }
+}
+
+int cart_add(struct cart *c, mesh_process *self, struct line given, int way)
+{
+    shoppers_on_method(self, c, given.number);
+    mesh_push(&c->recent, given);
+    mesh_push(&c->lines, given);
+    const int error = finish_line(c, self, &c->lines.items[c->lines.count - 1], (enum way)way);
+    shoppers_on_return(given.number, error);
+    return error;
 }
 
 int cart_list(const struct cart *c, mesh_process *self, struct lines *lines)
@@ -141,10 +165,17 @@ int cart_expire(struct cart *c, mesh_process *self)
     return MESH_ENOROW;
 }
 
+int cart_leave(struct cart *c, mesh_process *self)
+{
+    shoppers_on_method(self, c, 0);
+    shoppers_on_leave(c);
+    return mesh_stop(self, (mesh_term){0});
+}
+
 int cart_check_out(struct cart *c, mesh_process *self)
 {
     shoppers_on_method(self, c, 0);
-    shoppers_on_check_out(self, c);
+    shoppers_on_check_out(c);
     return mesh_forget(self);
 }
 

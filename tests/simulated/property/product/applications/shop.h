@@ -13,16 +13,18 @@ enum { CARTS = 3, STOCKS = 2 };
 /* What cart_add does after it has added its line. The ways from FIRST_FAILING_WAY on always fail. */
 enum way {
     WAY_PLAIN,
-    WAY_ASKS,     /* takes the label from a call */
-    WAY_FANS_OUT, /* takes the label and the note from two tasks */
-    WAY_LINKS,    /* links to the stock */
-    WAY_EXPIRES,  /* sets a timer whose method fails */
+    WAY_ASKS,       /* takes the label from a call */
+    WAY_FANS_OUT,   /* takes the label and the note from two tasks */
+    WAY_LINKS,      /* links to the stock */
+    WAY_LINKS_LATE, /* links to a stock that has ended */
+    WAY_CHECKPOINTS,
+    WAY_EXPIRES, /* sets a timer whose method fails */
     WAY_REFUSES,
     WAY_ROLLS_BACK,
     WAY_RETURNS_ERROR,
-    WAY_PASSES_ON,      /* returns the refusal of the stock */
-    WAY_ANNOUNCES,      /* publishes, calls the stock, and then refuses */
-    WAY_SENDS_WRONGLY,  /* casts to an empty id, and ignores the error */
+    WAY_PASSES_ON,     /* returns the refusal of the stock */
+    WAY_ANNOUNCES,     /* publishes, calls the stock, and then refuses */
+    WAY_SENDS_WRONGLY, /* casts to an empty id, and ignores the error */
     WAY_CRASHES,
     WAYS,
     FIRST_FAILING_WAY = WAY_REFUSES
@@ -42,12 +44,13 @@ struct cart {
 };
 MESH_FIELDS(cart, (struct lines, lines), (MESH_UNSAVED, recent));
 
-/* `preview` returns the lines and one more, with the number 0. `check_out` forgets the cart. */
+/* `preview` returns the lines and one more, with the number 0. `leave` stops the process, and
+ * `check_out` forgets the cart. */
 MESH_METHODS(cart, "Cart", (void, add, (mesh_process *, struct line, int)),
              (struct lines, list, (mesh_process *), const), (struct lines, preview, (mesh_process *), const),
-             (void, expire, (mesh_process *)), (void, check_out, (mesh_process *)));
+             (void, expire, (mesh_process *)), (void, leave, (mesh_process *)), (void, check_out, (mesh_process *)));
 
-MESH_METHODS(stock, "Stock", (const char *, take, (uint32_t, bool)));
+MESH_METHODS(stock, "Stock", (const char *, take, (uint32_t, bool)), (void, close, (mesh_process *)));
 
 mesh_request shop_request_to(uint32_t id);
 

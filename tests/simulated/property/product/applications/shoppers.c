@@ -5,6 +5,7 @@
 
 #include <mesh_test.h>
 
+#include "simulated/property/fate.h"
 #include "simulated/property/product/endings/casts.h"
 #include "simulated/property/product/endings/custody.h"
 
@@ -16,10 +17,12 @@ struct order {
     bool is_cast;
     uint32_t cast; /* its number in casts.h */
     uint64_t ran_ms;
-    uint64_t confirmed; /* the moment at which a reply or a listing first showed that the cart has it, or 0 */
-    uint64_t removed;   /* the moment of the reply to a check-out that was sent after that, or 0 */
-    bool has_failed;    /* by its caller's error */
-    bool may_be_gone;   /* a check-out has run on it */
+    uint64_t checkpoint_ms; /* when a method last asked for a checkpoint of a cart that had it, or 0 */
+    uint64_t confirmed;     /* the moment at which a reply or a listing first showed that the cart has it, or 0 */
+    uint64_t removed;       /* the moment of the reply to a check-out that was sent after that, or 0 */
+    bool has_failed;        /* by its caller's error */
+    bool is_refused;        /* with an error that means "no effect" */
+    bool may_be_gone;       /* a method has discarded a state that had it, or a fault has */
 };
 
 static struct shoppers {
@@ -27,6 +30,7 @@ static struct shoppers {
     uint32_t count;
     bool opts_out; /* the modules have .durable = false, which a custom store demands */
     bool is_durable;
+    bool has_crashed;
     uint64_t moment; /* orders the events within one millisecond */
 } shoppers;
 
@@ -46,6 +50,13 @@ static double price_of(uint32_t number)
     return number % 16 < 3 ? unusual[number % 16] : number / 4.0;
 }
 
+/* Whether a call whose method cannot fail may end so. No fault makes it share the failure of another message. */
+static bool allows_error(const struct node *from, int rc)
+{
+    return plan_allows_error(from, rc) && rc != MESH_ECRASHED && rc != MESH_EREFUSED &&
+           (rc != MESH_EBACKOFF || shoppers.has_crashed || run_store_was_down(0));
+}
+
 /* ---- Listings ---- */
 
 static void check_line(uint32_t cart, const struct line *line)
@@ -61,11 +72,20 @@ static void check_line(uint32_t cart, const struct line *line)
            line->number, cart, line->price);
 }
 
-/* These faults may cost a state that exists only in memory, if a node counts it. */
+/* Whether a stop since then has given up its handover, or may still do so. */
+static bool has_stop_run_out_of_time(uint64_t since_ms)
+{
+    FOR_EACH_NODE (NODE_STOPPED)
+        if (node->is_late && (node->life == NODE_STOPPING || node->stopped_ms >= since_ms))
+            return true;
+    return false;
+}
+
+/* These faults may cost a state that was on its way to another node or to a store, if a node counts it. */
 static bool may_lose_in_transit(uint64_t since_ms)
 {
-    return run.has[FAULT_HASTE] || run_was_active(FAULT_SHORTAGE, since_ms) || nodes_were_split(since_ms) ||
-           run_store_was_down(since_ms) || nodes.killed_ms >= since_ms || run_was_active(FAULT_PAUSE, since_ms);
+    return (nodes.killed_ms != 0 && nodes.killed_ms >= since_ms) || nodes_were_split(since_ms) ||
+           has_stop_run_out_of_time(since_ms) || run_store_was_down(since_ms);
 }
 
 static void on_missing(struct order *o, uint32_t number)
@@ -83,6 +103,7 @@ static void on_present(struct order *o, uint32_t number, uint64_t asked)
     const bool may_be_older = !shoppers.is_durable && custody_excuses(identity_of_cart(o->cart), o->ran_ms);
     EXPECT(!shoppers.is_durable || (o->way < FIRST_FAILING_WAY && !o->has_failed),
            "cart %u has saved the order %u, which has failed", o->cart, number);
+    EXPECT(!o->is_refused, "cart %u has the order %u, whose error means that it had no effect", o->cart, number);
     EXPECT(o->removed == 0 || o->removed > asked || may_be_older, "cart %u has the order %u after its check-out",
            o->cart, number);
     if (o->confirmed == 0)
@@ -117,7 +138,7 @@ static int list_cart(mesh_node *node, uint32_t cart)
     const int rc = previews ? mesh_invoke(node, &to, &reply, cart_preview, &lines)
                             : mesh_invoke(node, &to, &reply, cart_list, &lines);
     run_trace("[cart %u] n%d lists %zu lines: %s", cart, nodes_find(node)->number, lines.count, mesh_error_name(rc));
-    EXPECT(plan_allows_error(nodes_find(node), rc), "a listing of cart %u fails with %s", cart, mesh_error_name(rc));
+    EXPECT(allows_error(nodes_find(node), rc), "a listing of cart %u fails with %s", cart, mesh_error_name(rc));
     if (rc == MESH_OK && run.phase != PHASE_OVER) {
         EXPECT(!previews || (lines.count > 0 && lines.items[--lines.count].number == 0), "a preview lacks its line");
         check_listing(cart, lines, asked);
@@ -152,15 +173,18 @@ static void on_outcome(const struct node *from, struct order *o, int rc)
 {
     const uint32_t number = (uint32_t)(o - shoppers.orders);
     const bool has_failed = rc == MESH_EREFUSED || rc == MESH_ECRASHED;
-    const bool may_fail = o->way >= FIRST_FAILING_WAY || (o->way != WAY_PLAIN && run.has[USES_TIGHT_PLANS]);
+    const bool may_fail =
+        o->way >= FIRST_FAILING_WAY || (o->way != WAY_PLAIN && (run.has[USES_TIGHT_PLANS] || !plan_is_smooth()));
     run_trace("[cart %u] n%d gets %s for the order %u", o->cart, from->number, mesh_error_name(rc), number);
-    EXPECT(plan_allows_error(from, rc) || (has_failed && may_fail), "the order %u fails with %s", number,
+    EXPECT(allows_error(from, rc) || (has_failed && may_fail), "the order %u fails with %s", number,
            mesh_error_name(rc));
     if (o->is_cast)
         return;
     EXPECT(rc != MESH_OK || o->way < FIRST_FAILING_WAY, "the order %u succeeds, although its method fails", number);
     EXPECT(!has_failed || o->confirmed == 0 || !shoppers.is_durable, "the order %u is saved, and fails", number);
     o->has_failed = has_failed;
+    o->is_refused = !has_failed && fate_of(rc) == FATE_REFUSED;
+    EXPECT(!o->is_refused || o->confirmed == 0, "the order %u has had an effect, despite its error", number);
     if (rc == MESH_OK && o->confirmed == 0)
         o->confirmed = ++shoppers.moment;
 }
@@ -192,10 +216,21 @@ static void check_out(mesh_node *node, uint32_t cart)
     const uint64_t asked = ++shoppers.moment;
     const int rc = mesh_invoke(node, &to, NULL, cart_check_out);
     run_trace("[cart %u] n%d checks out: %s", cart, nodes_find(node)->number, mesh_error_name(rc));
-    EXPECT(plan_allows_error(nodes_find(node), rc), "a check-out fails with %s", mesh_error_name(rc));
+    EXPECT(allows_error(nodes_find(node), rc), "a check-out fails with %s", mesh_error_name(rc));
     for (struct order *o = shoppers.orders + 1; o <= shoppers.orders + shoppers.count && rc == MESH_OK; o++)
         if (o->cart == cart && o->confirmed != 0 && o->confirmed < asked && o->removed == 0)
             o->removed = ++shoppers.moment;
+}
+
+/* A cart that is durable by default must say what becomes of its state, so its mesh_stop fails. */
+static void leave(mesh_node *node, uint32_t cart)
+{
+    const mesh_request to = shop_request_to(cart);
+    const int rc = mesh_invoke(node, &to, NULL, cart_leave);
+    run_trace("[cart %u] n%d leaves: %s", cart, nodes_find(node)->number, mesh_error_name(rc));
+    EXPECT(!shoppers.is_durable || rc != MESH_OK, "cart %u has stopped, and kept its state without a word", cart);
+    EXPECT(allows_error(nodes_find(node), rc) || (shoppers.is_durable && rc == MESH_ECRASHED),
+           "leaving cart %u fails with %s", cart, mesh_error_name(rc));
 }
 
 static int shop_from_task(mesh_node *node, void *unused)
@@ -204,6 +239,8 @@ static int shop_from_task(mesh_node *node, void *unused)
     (void)unused;
     if (choice == 0)
         check_out(node, cart);
+    else if (choice == 1)
+        leave(node, cart);
     else if (choice < 10)
         (void)list_cart(node, cart);
     else if (choice < 14)
@@ -248,20 +285,48 @@ void shoppers_on_method(mesh_process *self, const struct cart *cart, uint32_t nu
         casts_on_handled(o->cast, true);
 }
 
-void shoppers_on_crash(mesh_process *self)
+void shoppers_on_return(uint32_t number, int error)
 {
-    run_note(FAULT_BUGS);
-    custody_excuse(identity_of_cart(cart_of(self)), mesh_test_now_ms());
+    const struct order *o = &shoppers.orders[number];
+    if (o->is_cast && error != MESH_OK)
+        casts_on_failure(o->cast);
 }
 
-void shoppers_on_check_out(mesh_process *self, const struct cart *cart)
+void shoppers_on_checkpoint(const struct cart *cart)
 {
-    (void)self;
+    for (size_t i = 0; i < cart->lines.count; i++)
+        shoppers.orders[cart->lines.items[i].number].checkpoint_ms = mesh_test_now_ms();
+}
+
+/* The process ends without a save. A checkpoint may have failed while the store was down. */
+static void discard_state(const struct cart *cart, bool keeps_checkpoint)
+{
+    for (size_t i = 0; i < cart->lines.count && !shoppers.is_durable; i++) {
+        struct order *o = &shoppers.orders[cart->lines.items[i].number];
+        o->may_be_gone |= !keeps_checkpoint || o->checkpoint_ms == 0 || run_store_was_down(o->checkpoint_ms);
+    }
+}
+
+void shoppers_on_crash(const struct cart *cart)
+{
+    run_note(FAULT_BUGS);
+    shoppers.has_crashed = true;
+    discard_state(cart, true);
+}
+
+/* A custom store cannot tell a later process of a checkpoint. */
+void shoppers_on_leave(const struct cart *cart)
+{
+    discard_state(cart, !run.has[USES_CUSTOM_STORE]);
+}
+
+void shoppers_on_check_out(const struct cart *cart)
+{
     for (size_t i = 0; i < cart->lines.count; i++)
         shoppers.orders[cart->lines.items[i].number].may_be_gone = true;
 }
 
-/* The loss of the stock's node is an exit signal for a linked cart. No other reason excuses a loss. */
+/* No reason excuses a loss. */
 void shoppers_on_terminate(mesh_process *self, void *state, mesh_term reason)
 {
     const int who = identity_of_cart(cart_of(self));
@@ -270,8 +335,6 @@ void shoppers_on_terminate(mesh_process *self, void *state, mesh_term reason)
     mesh_inspect_text(reason, text, sizeof text);
     run_trace("[cart %u] n%d terminates it: %s", cart_of(self), nodes_find(mesh_process_node(self))->number, text);
     custody_on_terminate(who, self, mesh_constant(":normal"));
-    if (mesh_match(reason, ":noconnection") == MESH_OK)
-        custody_excuse(who, mesh_test_now_ms());
 }
 
 /* ---- Nodes ---- */

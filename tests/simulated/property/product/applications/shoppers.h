@@ -1,7 +1,9 @@
 /* The callers of the shop (shop.h), and what Mesh promises to modules that declare nothing special:
  *
  * - With a store, every answered change survives every fault, and a call that has failed has changed nothing.
- * - Without one, only mesh_crash, mesh_forget, an exit signal, a kill or a partition loses a state.
+ * - Without one, only mesh_crash, mesh_stop, mesh_forget, a kill or a partition loses a state. So does a stop of a node
+ *   that runs out of time, but it reports that. The end of a linked process loses nothing.
+ * - Neither mesh_crash nor mesh_stop loses what a checkpoint has saved.
  * - A method's error fails its own message and no other.
  * - Every string and number reads as it was written, also in a list that is not saved.
  * - A cart that has checked out stays empty.
@@ -32,8 +34,11 @@ int shoppers_probe(uint32_t *id);
 
 /* A method begins. number: that of its order, or 0. */
 void shoppers_on_method(mesh_process *self, const struct cart *cart, uint32_t number);
-void shoppers_on_crash(mesh_process *self);
-void shoppers_on_check_out(mesh_process *self, const struct cart *cart);
+void shoppers_on_return(uint32_t number, int error);
+void shoppers_on_checkpoint(const struct cart *cart);
+void shoppers_on_crash(const struct cart *cart);
+void shoppers_on_leave(const struct cart *cart);
+void shoppers_on_check_out(const struct cart *cart);
 void shoppers_on_terminate(mesh_process *self, void *state, mesh_term reason);
 
 #endif

@@ -17,7 +17,7 @@ static struct cast {
     int who;
     uint64_t sent_ms;
     uint64_t counted_before; /* discarded casts */
-    bool is_accepted, has_run, has_effect, may_be_discarded, is_excused, awaits_save;
+    bool is_accepted, has_run, has_effect, has_failed, may_be_discarded, is_excused, awaits_save;
 } casts[CASTS_MAX];
 
 static struct ledger {
@@ -57,6 +57,11 @@ void casts_on_handled(uint32_t cast, bool has_effect)
     EXPECT(!c->has_effect || !run.has[USES_ONLY_PLANS], "%s gets a cast twice", custody_name(c->who));
     c->has_run = true;
     c->has_effect |= has_effect;
+}
+
+void casts_on_failure(uint32_t cast)
+{
+    casts[cast].has_failed = true;
 }
 
 void casts_allow_discard(uint32_t cast)
@@ -135,7 +140,7 @@ static void check_counts(const struct node *at, uint64_t lost_casts)
 {
     uint64_t failed = 0, overflows = 0;
     for (const struct cast *c = casts; c < casts + ledger.count; c++) {
-        failed += is_open(c) || (c->op != NULL && (c->op->failures > 0 || c->op->runs == 0));
+        failed += is_open(c) || c->has_failed || (c->op != NULL && (c->op->failures > 0 || c->op->runs == 0));
         overflows += (is_open(c) || (c->op != NULL && c->op->runs == 0)) && may_overflow(c, at);
     }
     EXPECT(lost_casts <= failed || !plan_is_smooth(), "the nodes count %d lost casts, but only %d have failed",

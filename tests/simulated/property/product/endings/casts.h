@@ -23,6 +23,9 @@ void casts_on_result(uint32_t cast, int error);
 /* Its handler has returned. */
 void casts_on_handled(uint32_t cast, bool has_effect);
 
+/* Its typed method has returned an error. That is a discard only if an ending has caused it. */
+void casts_on_failure(uint32_t cast);
+
 /* Even a smooth plan may discard it, for example because its module is absent. */
 void casts_allow_discard(uint32_t cast);
 
