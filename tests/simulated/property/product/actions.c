@@ -212,6 +212,8 @@ static int call_from_handler(struct script_step *s)
     if (op == NULL)
         return MESH_OK;
     step_wait(s);
+    if (journals_is_typed(s->process) && is_durable(s->process))
+        history_on_typed_call(*s->state);
     const int rc = call(s->node, op);
     return rc == MESH_ECONTEXT && s->holds_output ? MESH_OK : rc; /* it would have overtaken that output */
 }

@@ -50,7 +50,7 @@ struct version *version_add(int process, uint32_t parent)
     v->process = process;
     v->made_ms = mesh_test_now_ms();
     v->op = v->returned = NULL;
-    v->is_first = v->is_boundary = v->forgets = v->is_undone = v->is_tick = false;
+    v->is_first = v->is_boundary = v->forgets = v->is_undone = v->is_tick = v->may_send_early = false;
     v->rank = v->fetched = 0;
     return v;
 }
@@ -162,6 +162,18 @@ void history_on_output(uint32_t version)
            letter_of(v->process), version);
 }
 
+void history_on_message(uint32_t version)
+{
+    if (!version_at(version)->may_send_early)
+        history_on_output(version);
+}
+
+void history_on_typed_call(uint32_t version)
+{
+    for (struct version *v = version_at(version); v->number != 0 && v->rank == 0; v = version_at(v->parent))
+        v->may_send_early = v->is_start;
+}
+
 void history_on_reminder(uint32_t version)
 {
     for (const struct version *v = version_at(version); v->number != 0 && v->rank == 0; v = version_at(v->parent))
@@ -183,7 +195,9 @@ mesh_bytes history_tag_of(uint32_t version, mesh_buf *key)
 void history_on_run(struct op *op, int node)
 {
     const char id = letter_of(op->process);
-    if (op->via == VIA_CAST || op->via >= VIA_POST)
+    if (op->via == VIA_CAST)
+        history_on_message(op->origin);
+    else if (op->via >= VIA_POST)
         history_on_output(op->origin);
     if (op->cause != NULL)
         op->cause->has_effect = true;

@@ -132,6 +132,7 @@ struct version {
     bool is_undone;      /* by mesh_roll_back */
     bool has_failed;     /* its handler has returned an error */
     bool is_tick;
+    bool may_send_early;        /* a typed start has made it, and a call of the same step may have sent its messages */
     bool is_start, is_reminder; /* made by one of those, which runs again if it is not saved */
     uint32_t rank;              /* its place among the saved versions of its process; 0: not saved */
 
@@ -227,8 +228,14 @@ void history_on_discarded_step(struct op *op);
 /* A handler rolls back at this version. op may be NULL. */
 void history_on_roll_back(uint32_t version, struct op *op);
 
-/* A reply, message or event of this version has arrived. */
+/* A reply, saved message or event of this version has arrived. */
 void history_on_output(uint32_t version);
+
+/* A cast or a publication of this version has arrived. */
+void history_on_message(uint32_t version);
+
+/* A typed process calls at this version, which first sends what its start has for the callee. */
+void history_on_typed_call(uint32_t version);
 
 /* The handler of a reminder begins with this version, and may act on it outside Mesh. */
 void history_on_reminder(uint32_t version);

@@ -458,7 +458,8 @@ static int on_fetch(mesh_process *self, void *state, struct fetch *f, mesh_term 
     if (signs)
         fetches_sign(&s, message);
     (void)step_succeed(&s);
-    if (ending == END_STOP || ending == END_FORGET)
+    /* One that has fetched would stop instead of forgetting, and an attempt that always stops is never sent. */
+    if (ending == END_STOP || (ending == END_FORGET && !(signs && s.has_fetched)))
         end_process(&s, ending);
     return MESH_OK;
 }
@@ -506,7 +507,7 @@ static int on_message(mesh_process *self, void *state, mesh_term message)
     if (mesh_match(message, "{:publish, ~b}", &bytes) == MESH_OK)
         (void)mesh_publishf(mesh_process_node(self), mesh_id(self), "{:probe, ~b}", bytes);
     else if (mesh_match(message, "{:news, ~u}", &number) == MESH_OK)
-        history_on_output(number);
+        history_on_message(number);
     else if (mesh_match(message, "{:every, ~u}", &number) == MESH_OK)
         schedules_on_tick(mesh_process_node(self), number);
     else

@@ -44,8 +44,17 @@ int step_succeed(struct script_step *s)
     return MESH_OK;
 }
 
+/* A step that is undone takes the request of its start with it, even if a commit has saved that version. */
+static void withdraw_request(const struct script_step *s)
+{
+    struct version *v = version_at(*s->state);
+    if (is_durable(s->process) && v->rank != 0)
+        v->request = END_RETURN;
+}
+
 int step_return_error(struct script_step *s, int error)
 {
+    withdraw_request(s);
     run_trace("[%c] v%u fails", letter_of(s->process), *s->state);
     history.processes[s->process].failed_ms = mesh_test_now_ms();
     version_at(*s->state)->has_failed = true;
@@ -85,9 +94,14 @@ int step_roll_back(const struct script_step *s)
     /* A handler that only reads has no version of its own, but undoes the start that shares its step. */
     if (s->script->only_reads && observed_first_step(s->self))
         history.processes[s->process].running[nodes_find(s->node)->number] = 0;
-    if (!s->script->only_reads && run_one_in(8))
+    const bool asks_to_end = !s->script->only_reads && run_one_in(8);
+    const bool ends = asks_to_end || version_at(*s->state)->request != END_RETURN;
+    withdraw_request(s);
+    if (asks_to_end)
         EXPECT_OK(run_one_in(2) && !s->has_fetched ? mesh_forget(s->self) : mesh_stop(s->self, (mesh_term){0}));
-    if (s->op != NULL && s->op->is_typed && !s->script->only_reads && run_one_in(2)) /* a refusal undoes as much */
+    /* A refusal undoes as much. But right after a commit it has nothing to undo, and a stop takes effect. */
+    if (s->op != NULL && s->op->is_typed && !s->script->only_reads && run_one_in(2) &&
+        !(ends && version_at(*s->state)->is_boundary))
         return mesh_refusef(ROLL_BACK_STATUS, "%{run: ~u}", s->op->runs);
     const int rc = mesh_roll_backf(s->self, ROLL_BACK_STATUS, "%{run: ~u}", s->op != NULL ? s->op->runs : 0);
     return run_one_in(4) ? MESH_OK : rc;
