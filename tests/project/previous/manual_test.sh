@@ -28,7 +28,8 @@ play() {
     else
         set -- tests/project/checks/document_test.sh "$1" "$dir/page"
     fi
-    "$@" -I"$root/include" -L"$build" -Wl,-rpath,"$build" -lmesh -pthread -lm
+    # A new warning of an ignored error does not break a program.
+    "$@" -Wno-error=unused-result -I"$root/include" -L"$build" -Wl,-rpath,"$build" -lmesh -pthread -lm
 }
 
 failed=""

@@ -14,6 +14,7 @@ MESH_FIELDS(owner, name, nickname, rest);
 using age = std::chrono::hours;
 using note = std::int64_t;
 MESH_FIELDS(owner, name, rest);
+MESH_UNSAVED(owner, nickname);
 #endif
 
 struct label {
@@ -81,9 +82,11 @@ struct till {
 #if VERSION == 1
 MESH_FIELDS(till, euros, keeper);
 MESH_TABLES(till, sales, notes, seals, labels, drafts);
+MESH_UNSAVED(till, cents);
 #else
 MESH_FIELDS(till, cents, keeper);
 MESH_TABLES(till, sales, notes, seals, labels);
+MESH_UNSAVED(till, euros, drafts);
 #endif
 MESH_METHODS(till, fill, empty, ring, forward, unsaved);
 MESH_ACTOR(till, "Till", mesh::durable);
