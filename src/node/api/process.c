@@ -1,6 +1,8 @@
 /* The functions of mesh/process.h. They validate their arguments and forward to the runtime. */
 #include <mesh/process.h>
 
+#include <mesh/cpp_support.h>
+
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/message/signals.h"
@@ -90,6 +92,14 @@ int mesh_raise_epoch(mesh_process *self, uint64_t above)
     return MESH_OK;
 }
 
+/* Dooms the step, so that a logout which ignores the error cannot report success and leave its session valid. */
+static int api_process_refuse_stop(mesh_process *self, const char *remedy)
+{
+    (void)mesh_cpp_crash(self, "stop_refused", NULL, remedy);
+    self->requests.roll_back = true;
+    return diagnosis_explain("mesh_stop", MESH_EINVAL, "%s", remedy);
+}
+
 int mesh_stop(mesh_process *self, mesh_term reason)
 {
     if (check_is_foreign(self, __func__))
@@ -101,7 +111,7 @@ int mesh_stop(mesh_process *self, mesh_term reason)
         return rc;
     const char *remedy = ending_check_stop(self);
     if (remedy != NULL)
-        return scratch_note_effect(diagnosis_explain(__func__, MESH_EINVAL, "%s", remedy));
+        return api_process_refuse_stop(self, remedy);
     rc = process_set_reason(self, reason);
     if (rc == MESH_OK)
         self->requests.stop = true;

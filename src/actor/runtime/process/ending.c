@@ -92,8 +92,8 @@ const char *ending_check_stop(const struct mesh_process *self)
         return NULL;
     const char *remedy =
         hazard_is_of_class(&module->declared)
-            ? "call self.forget() to delete the state; or add mesh::durable to keep it, or mesh::durable(false)"
-            : "call mesh_forget to delete the state; or set .durable = true to keep it, or .durable = false";
+            ? "call self.forget() instead to delete the state; or add mesh::durable to keep it, or mesh::durable(false)"
+            : "call mesh_forget instead to delete the state; or set .durable = true to keep it, or .durable = false";
     log_limited(&rt->log, &rt->log_errors, clock_now_ns(), MESH_LOG_ERROR,
                 "stop refused, since the store would keep the state", log_name("module", a->class->module_name),
                 log_name("capability", a->class->capability_name),

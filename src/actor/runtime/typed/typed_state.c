@@ -118,12 +118,20 @@ static int typed_state_conflict(mesh_process *self, void *state, mesh_term snaps
     return typed_state_run(self, state, snapshot, typed_state_module(self)->conflict);
 }
 
+/* Runs init or restore, which fails even if it has ignored a refusal of mesh_stop. */
+static int typed_state_start(mesh_process *self, void *state, mesh_term term,
+                             int (*callback)(mesh_process *, void *, mesh_term))
+{
+    const int rc = typed_state_run(self, state, term, callback);
+    return rc == MESH_OK && self->requests.roll_back && self->actor->class->durable ? MESH_EINVAL : rc;
+}
+
 static int typed_state_init(mesh_process *self, void *state, mesh_term init_arg)
 {
     const mesh_module *module = typed_state_module(self);
     int rc = fields_set_defaults(module->fields, state);
     if (rc == MESH_OK && module->init != NULL)
-        rc = typed_state_run(self, state, init_arg, module->init);
+        rc = typed_state_start(self, state, init_arg, module->init);
     if (rc != MESH_OK)
         typed_state_release(self, state);
     return rc;
@@ -204,7 +212,7 @@ static int typed_state_restore(mesh_process *self, void *state, mesh_term snapsh
     const mesh_module *module = typed_state_module(self);
     int rc = typed_state_read(self, state, snapshot);
     if (rc == MESH_OK)
-        rc = typed_state_run(self, state, snapshot, module->restore);
+        rc = typed_state_start(self, state, snapshot, module->restore);
     if (rc != MESH_OK)
         typed_state_release(self, state);
     return rc;

@@ -18,6 +18,14 @@ struct player {
     {
         self.stop();
     }
+    void stop_quietly(mesh::process &self)
+    {
+        try {
+            self.stop();
+        } catch (const mesh::error &) {
+            title = "stuck";
+        }
+    }
     void retire(mesh::process &self)
     {
         self.checkpoint();
@@ -25,7 +33,7 @@ struct player {
     }
 };
 MESH_FIELDS(player, score, title);
-MESH_METHODS(player, win, stop, retire);
+MESH_METHODS(player, win, stop, stop_quietly, retire);
 
 struct merging {
     int score = 0;
@@ -112,6 +120,7 @@ template <class... Settings> void check_stop(bool succeeds, int score_after, Set
     ada.call(&player::win, 7);
     CHECK(static_cast<bool>(ada.try_call(&player::stop)) == succeeds);
     CHECK(ada.call(&player::win, 0) == score_after);
+    CHECK(static_cast<bool>(ada.try_call(&player::stop_quietly)) == succeeds);
     ada.call(&player::win, 1);
     test.passivate("game");
     ada.call(&player::retire);

@@ -408,6 +408,71 @@ TEST(a_stop_fails_its_method_unless_the_program_has_decided_on_the_state)
     assert_false(is_stored());
 }
 
+static int stop_carelessly(mesh_process *self, void *state, mesh_term term)
+{
+    (void)state, (void)term;
+    (void)mesh_stop(self, (mesh_term){0});
+    return MESH_OK;
+}
+
+/* The request says whether the handler waits after its reply, which would end the step and send that reply. */
+static int log_out_carelessly(mesh_process *self, void *state, mesh_from from, mesh_term request)
+{
+    const mesh_request other = {.capability = "game", .id = mesh_str("bob")};
+    int points;
+    (void)stop_carelessly(self, state, request);
+    (void)mesh_replyf(from, ":ok");
+    if (mesh_match(request, ":log_out_and_wait") == MESH_OK)
+        (void)mesh_invoke(node, &other, NULL, player_score, &points);
+    return MESH_OK;
+}
+
+TEST(a_refused_stop_fails_a_handler_that_ignores_it)
+{
+    const mesh_term requests[] = {mesh_constant(":log_out"), mesh_constant(":log_out_and_wait")};
+    module.handle_call = log_out_carelessly;
+    start();
+    win(7);
+    for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
+        const mesh_request request = {.module = "Player", .capability = "game", .id = ada.id, .payload = requests[i]};
+        mesh_result result;
+        assert_int_equal(mesh_call(node, &request, &result), MESH_ECRASHED);
+        assert_int_equal(mesh_match(result.value, "{:stop_refused, _}"), MESH_OK);
+        mesh_result_release(&result);
+        assert_int_equal(score(), 7);
+    }
+}
+
+TEST(a_refused_stop_fails_an_init_that_ignores_it)
+{
+    module.init = stop_carelessly;
+    start();
+    assert_int_equal(mesh_invoke(node, &ada, NULL, player_win, 7), MESH_EINIT);
+    assert_false(is_stored());
+}
+
+/* Such a restore has found that its state has expired. */
+TEST(a_refused_stop_fails_a_restore_that_ignores_it)
+{
+    module.restore = stop_carelessly;
+    start();
+    win(7);
+    passivate();
+    assert_int_equal(mesh_invoke(node, &ada, NULL, player_score, &(int){0}), MESH_EINIT);
+}
+
+TEST(a_refused_stop_in_a_reload_keeps_the_earlier_version)
+{
+    mesh_module next = player_module;
+    next.restore = stop_carelessly;
+    start();
+    win(7);
+    (void)mesh_replace_modules(node, &(const mesh_module *){&next}, 1, NULL);
+    win(1);
+    assert_logged("ERROR stop refused*");
+    assert_int_equal(score(), 8);
+}
+
 static void check_that_only_forget_deletes_a_checkpoint(void)
 {
     start();
