@@ -191,8 +191,9 @@ static bool fields_dangles(struct fields_mover *m, const void *pointer)
 
 static bool fields_move_list(struct fields_mover *m, const mesh_field *row, struct fields_list *list)
 {
+    const bool may_point = row->kind >= MESH_FIELD_STRUCT_; /* otherwise the elements need no visit */
     if (fields_is_within(m->lists, list->header) && list->count - 1 < fields_capacity(list))
-        return true;
+        return may_point;
     if (list->count == 0 || fields_dangles(m, list->items)) {
         if (fields_may_write(m))
             *list = (struct fields_list){0};
@@ -203,7 +204,7 @@ static bool fields_move_list(struct fields_mover *m, const mesh_field *row, stru
         fields_take(m, sizeof *header + fields_round_up(capacity * row->size, FIELDS_ALIGN), true);
     if (header != NULL)
         fields_adopt(list, header, capacity, row->size);
-    return true;
+    return may_point;
 }
 
 static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *at);
@@ -211,9 +212,9 @@ static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *a
 /* Takes the place of fields_move within an unsaved member. A list that the library has allocated is always copied. */
 static bool fields_move_temporary(struct fields_visitor *v, const mesh_field *row, void *at)
 {
-    const struct fields_list *list = row->kind == MESH_FIELD_STRUCT_ ? at : NULL;
+    const struct fields_list *list = at;
     const bool moves = row->kind == MESH_FIELD_UNSAVED_ ||
-                       (list != NULL && list->header != NULL &&
+                       (row->kind == MESH_FIELD_STRUCT_ &&
                         (uintptr_t)list->header + sizeof(struct fields_header) == (uintptr_t)list->items) ||
                        fields_host_is_temporary(*(const void **)at);
     return moves && fields_move(v, row, at);
@@ -238,7 +239,9 @@ static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *a
     if (row->kind == MESH_FIELD_UNSAVED_)
         return fields_move_unsaved(v, row, at);
     mesh_term value = {0};
-    memcpy(&value, at, row->size);
+    memcpy(&value.data, at, sizeof value.data);
+    if (row->kind != MESH_FIELD_TEXT_)
+        memcpy(&value.len, (char *)at + sizeof value.data, sizeof value.len);
     if (row->kind == MESH_FIELD_TEXT_ || value.len > 0)
         value.len = fields_dangles(m, value.data)   ? 0
                     : row->kind == MESH_FIELD_TEXT_ ? mesh_str((const char *)value.data).len

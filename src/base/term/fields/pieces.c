@@ -190,14 +190,21 @@ bool pieces_give_to(struct list *scope, const void *address, mesh_bytes owners)
     return is_given;
 }
 
+static bool pieces_has_address(const struct piece *piece, const void *address)
+{
+    while (piece != NULL && (uintptr_t)address - ~piece->hidden >= piece->size)
+        piece = piece->earlier;
+    return piece != NULL;
+}
+
 bool pieces_is_in(struct list *scope, const void *address, size_t most, bool only_local)
 {
     struct piece *found = NULL;
     spin_lock(&pieces_all.lock);
     for (struct list *at = scope->prev; at != scope && most > 0 && found == NULL; at = at->prev, most--) {
         struct piece *piece = container_of(at, struct piece, link);
-        for (const struct piece *p = piece; p != NULL && (piece->is_local || !only_local); p = p->earlier)
-            found = (uintptr_t)address - (uintptr_t)p->value < p->size ? piece : found;
+        if ((piece->is_local || !only_local) && pieces_has_address(piece, address))
+            found = piece;
     }
     if (found != NULL)
         pieces_relink(found, scope);
