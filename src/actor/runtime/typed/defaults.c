@@ -11,6 +11,8 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 
+enum { TYPED_DEFAULTS_SAMPLES = 16 }; /* a constructor that tosses a coin passes for constant once in 32,768 times */
+
 static int typed_defaults_write_struct(const struct module *module, mesh_buf *out)
 {
     const mesh_field *fields = module->declared.fields;
@@ -36,6 +38,41 @@ static int typed_defaults_write_class(struct coroutine *c, const mesh_module_det
     return rc;
 }
 
+/* Whether a snapshot has a number that may be the Unix time in seconds or milliseconds, from 2017 on. */
+static bool typed_defaults_have_time(mesh_term snapshot)
+{
+    mesh_reader r = mesh_reader_of(snapshot);
+    for (int rc = MESH_OK; rc == MESH_OK;) {
+        int64_t whole = 0;
+        double number = 0;
+        uint32_t count;
+        if (mesh_read_int(&r, &whole) == MESH_OK)
+            number = (double)whole;
+        else if (mesh_read_float(&r, &number) != MESH_OK && mesh_read_map(&r, &count) != MESH_OK &&
+                 mesh_read_tuple(&r, &count) != MESH_OK &&
+                 (mesh_read_type(&r) != MESH_TYPE_LIST || mesh_read_list(&r, &count) != MESH_OK))
+            rc = mesh_read_skip(&r);
+        if (number >= 1.5e9 && number < 1e13)
+            return true;
+    }
+    return false;
+}
+
+/* Fails if the constructor seems to draw a random number or to read a clock. A finer clock differs between samples. */
+static int typed_defaults_sample_class(struct coroutine *c, const mesh_module_details *details, mesh_buf *out)
+{
+    int rc = typed_defaults_write_class(c, details, out);
+    if (rc == MESH_OK && typed_defaults_have_time(mesh_buf_term(out)))
+        return MESH_EINVAL;
+    for (int i = 1; rc == MESH_OK && i < TYPED_DEFAULTS_SAMPLES; i++) {
+        LOCAL_BUF(sample);
+        rc = typed_defaults_write_class(c, details, &sample);
+        if (rc == MESH_OK && !bytes_equal(mesh_buf_bytes(&sample), mesh_buf_bytes(out)))
+            rc = MESH_EINVAL;
+    }
+    return rc;
+}
+
 /* Returns the defaults in one allocation. */
 static mesh_term *typed_defaults_create(struct coroutine *c, const struct module *module)
 {
@@ -47,7 +84,7 @@ static mesh_term *typed_defaults_create(struct coroutine *c, const struct module
     if (module_is_typed_c(declared) && declared->init == NULL && declared->restore == NULL)
         rc = typed_defaults_write_struct(module, &snapshot);
     else if ((declared->traits & plain_start) == plain_start && details != NULL && details->write_defaults != NULL)
-        rc = typed_defaults_write_class(c, details, &snapshot);
+        rc = typed_defaults_sample_class(c, details, &snapshot);
     const size_t len = rc == MESH_OK ? snapshot.len : 0;
     mesh_term *defaults = must_malloc(sizeof *defaults + len);
     *defaults = (mesh_term){.data = (const uint8_t *)(defaults + 1), .len = len};

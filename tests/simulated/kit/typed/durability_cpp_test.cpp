@@ -90,6 +90,33 @@ struct ticket {
 MESH_FIELDS(ticket, number);
 MESH_METHODS(ticket, read);
 
+int coins_tossed;
+std::int64_t time_now = 1800000000;
+
+// A process and the first sample of its class get the same side.
+struct coin {
+    int side = coins_tossed++ / 2 % 2;
+
+    std::int64_t read() const
+    {
+        return side;
+    }
+};
+MESH_FIELDS(coin, side);
+MESH_METHODS(coin, read);
+
+struct trial {
+    std::vector<int> visits;
+    std::vector<std::chrono::seconds> began = {std::chrono::seconds(time_now)};
+
+    std::int64_t read() const
+    {
+        return began[0].count();
+    }
+};
+MESH_FIELDS(trial, visits, began);
+MESH_METHODS(trial, read);
+
 template <class T, class... Settings> int score_after_a_kill(Settings... settings)
 {
     mesh::test test;
@@ -162,6 +189,19 @@ void only_a_state_that_a_new_process_would_not_have_is_stored()
     mesh_test_end();
 }
 
+template <class T> void check_that_a_drawn_value_survives_a_kill()
+{
+    mesh::test test;
+    test.add<T>("Drawn");
+    test.add_capability("game");
+    const auto ada = test.get<T>("game", "ada");
+    const std::int64_t first = ada.call(&T::read);
+    coins_tossed = 2;
+    time_now++;
+    test.restart();
+    CHECK(ada.call(&T::read) == first);
+}
+
 } // namespace
 
 int main()
@@ -169,5 +209,7 @@ int main()
     a_class_that_saves_something_is_durable_unless_it_opts_out();
     a_stop_needs_a_setting_and_forgetting_does_not();
     only_a_state_that_a_new_process_would_not_have_is_stored();
+    check_that_a_drawn_value_survives_a_kill<coin>();
+    check_that_a_drawn_value_survives_a_kill<trial>();
     return failures != 0;
 }
