@@ -1,4 +1,4 @@
-/* The promises of docs/lifecycle.md and docs/reference/stopping.md, with their exceptions.
+/* The promises of docs/reference/processes.md and stopping.md, with their exceptions.
  *
  * 1. No answered change is lost. Stores and peers are healthy here, so only a crash can break this, and the crash of
  *    a process that is ending (a *marked* one) must then be reported.

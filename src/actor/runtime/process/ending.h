@@ -1,7 +1,7 @@
 /* Why an activation ends, and which errors are side effects of its end rather than crashes.
  *
- * ending_rules gives the outcome of each cause, as docs/lifecycle.md does. The functions run on c, the coroutine of the
- * process, inside the runtime. */
+ * ending_rules gives the outcome of each cause, as docs/reference/processes.md does. The functions run on c, the
+ * coroutine of the process, inside the runtime. */
 #ifndef ACTOR_RUNTIME_PROCESS_ENDING_H
 #define ACTOR_RUNTIME_PROCESS_ENDING_H
 

@@ -1,4 +1,5 @@
-/* The outcome of each ending, and the errors that an ending excuses (docs/lifecycle.md). */
+/* The outcome of each ending, and the errors that an ending excuses (docs/reference/processes.md and
+ * plain-modules.md). */
 #include "support/check.h"
 
 #include "actor/runtime/process/ending.h"
@@ -45,7 +46,7 @@ TEST_WITH(the_manual_has_the_table, NULL, NULL)
                                            [RESTART_ON_NEXT_HOLDER] = "on the next holder",
                                            [RESTART_AFTER_CRASH] = "as after a crash"};
     static char page[16384];
-    FILE *file = fopen(MESH_TESTS "/../docs/lifecycle.md", "r");
+    FILE *file = fopen(MESH_TESTS "/../docs/reference/processes.md", "r");
     assert_non_null(file);
     assert_in_range(fread(page, 1, sizeof page, file), 1, sizeof page - 1);
     assert_int_equal(fclose(file), 0);

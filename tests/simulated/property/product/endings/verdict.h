@@ -1,4 +1,4 @@
-/* The rule of docs/lifecycle.md for a plain handler that returns an error: whether its process crashes. */
+/* The rule of docs/reference/plain-modules.md for a handler that returns an error: whether its process crashes. */
 #ifndef TESTS_PROPERTY_PRODUCT_ENDINGS_VERDICT_H
 #define TESTS_PROPERTY_PRODUCT_ENDINGS_VERDICT_H
 
