@@ -26,7 +26,7 @@ static const char cli_new_description[] =
     "also the capability. It begins with a letter and contains only lower-case letters, digits and _.\n";
 
 static const struct flag cli_new_flags[] = {
-    {"live", NULL, "writes a durable module with live clients, and a web page for it; run it with mesh dev",
+    {"live", NULL, "writes a module with live clients, and a web page for it; run it with mesh dev",
      FLAG_FIELD(struct cli_new_project, live)},
     {"cpp", NULL, "writes the module and its test in C++", FLAG_FIELD(struct cli_new_project, cpp)},
     {"cmake", NULL, "writes a CMakeLists.txt instead of the Makefile", FLAG_FIELD(struct cli_new_project, cmake)},

@@ -1,5 +1,4 @@
-/* @MODULE@: a durable counter that browsers watch. Each id has its own. Replace the state and the methods with yours.
- */
+/* @MODULE@: a counter that browsers watch. Each id has its own. Replace the state and the methods with yours. */
 #include <mesh/actor.h>
 
 struct counter {
@@ -7,7 +6,7 @@ struct counter {
     mesh_bytes last; /* the user who added last */
 };
 
-/* The members that are saved. List any other one, such as a cache, as (MESH_UNSAVED, name). */
+/* Each change to these is saved before its reply and its events are sent. */
 MESH_FIELDS(counter, total, last);
 
 /* Each method is (result, name, (parameters)), with const if it only reads. Browsers can invoke only those that take a
@@ -30,7 +29,6 @@ int counter_add(struct counter *c, mesh_process *self, mesh_requester who, int a
         return mesh_refusef(422, "\"The amount must be from 1 to 100.\"");
     c->total += amount;
     c->last = who.subject; /* copied when the method returns */
-    /* The reply and the event are sent after the change is saved. */
     return mesh_broadcastf(self, "changed", "~m", mesh_struct(counter_fields, c));
 }
 

@@ -1,4 +1,4 @@
-// @MODULE@: a durable counter that browsers watch. Each id has its own. Replace the fields and methods with yours.
+// @MODULE@: a counter that browsers watch. Each id has its own. Replace the fields and methods with yours.
 #include <mesh.hpp>
 
 struct counter {
@@ -17,7 +17,7 @@ struct counter {
             mesh::refuse(422, "The amount must be from 1 to 100.");
         total += amount;
         last = who.subject;
-        self.broadcast("changed", *this); // sent after the change is saved
+        self.broadcast("changed", *this);
     }
     std::int64_t read() const
     {
@@ -25,8 +25,7 @@ struct counter {
     }
 };
 
+// Each change to these is saved before its reply and its events are sent.
 MESH_FIELDS(counter, total, last);
-MESH_TABLES(counter);  // list each mesh::table and mesh::log that you add
-MESH_UNSAVED(counter); // and each member that is not to be saved, such as a cache
 MESH_METHODS(counter, join, add, read);
 MESH_ACTOR(counter, "@MODULE@");

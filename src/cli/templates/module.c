@@ -10,17 +10,16 @@
 
 enum { QTY_MAX = 100000, PRICE_MAX = 1000000 };
 
-/* The state of one process. */
 struct product {
     int64_t price;
     int64_t quotes; /* number of quotes given */
 };
 
-/* The members that are saved. List any other one, such as a cache, as (MESH_UNSAVED, name). */
+/* With a store (`mesh run --store FILE`), each change to these is saved before its reply is sent. */
 MESH_FIELDS(product, price, (MESH_DEFAULT, price, 1000), quotes);
 
 /* Each method is (result, name, (parameters)), with const if it only reads. */
-MESH_METHODS(product, "@MODULE@",
+MESH_METHODS(product, "@MODULE@",          /* the name of the module */
              (int64_t, quote, (int64_t)),  /* the result is the reply */
              (void, set_price, (int64_t)), /* a call of a void method gets :ok */
              (struct product, read, (void), const));
@@ -84,13 +83,9 @@ static int other_cast(mesh_process *self, void *state, mesh_term message)
 {
     int64_t cents;
     (void)self;
-    if (mesh_match(message, "%{price: ~i}", &cents) == MESH_OK)
-        (void)product_set_price(state, cents);
-    return MESH_OK;
+    const int error = mesh_match(message, "%{price: ~i}", &cents);
+    return error ? error : product_set_price(state, cents);
 }
 
-/* With a store (`mesh run --store FILE`), each change is saved before its reply is sent. Add `.durable = false` for a
- * cache, or if Elixir nodes share the capability.
- * If the module runs on timers, set them in `.init` and in `.restore`, and add `.awake = true`, so that its processes
- * restart as soon as their shard moves. */
+/* Add `.durable = false` for a cache, or if Elixir nodes share the capability. */
 MESH_ACTOR(product, .handle_call = other_call, .handle_cast = other_cast);

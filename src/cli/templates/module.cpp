@@ -26,13 +26,9 @@ struct product {
     }
 };
 
-// The members that are saved.
+// With a store (`mesh run --store FILE`), each change to these is saved before its reply is sent.
 MESH_FIELDS(product, price, quotes);
-MESH_UNSAVED(product); // list each member that is not to be saved, such as a cache
-// The methods that can be called.
 MESH_METHODS(product, quote, set_price);
-MESH_TABLES(product); // list each mesh::table and mesh::log that you add
 
-// With a store (`mesh run --store FILE`), each change is saved before its reply is sent. Add mesh::durable(false) as a
-// third argument for a cache, or if Elixir nodes share the capability.
+// Add mesh::durable(false) for a cache, or if Elixir nodes share the capability.
 MESH_ACTOR(product, "@MODULE@");
