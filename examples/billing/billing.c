@@ -4,15 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <mesh.h>
+#include <mesh/actor.h>
 
 struct event {
     char id[64], customer[64], zone[64], url[512];
     uint32_t cents;
 };
-static const mesh_field event_fields[] = {MESH_FIELD(struct event, id),    MESH_FIELD(struct event, customer),
-                                          MESH_FIELD(struct event, zone),  MESH_FIELD(struct event, url),
-                                          MESH_FIELD(struct event, cents), {0}};
+MESH_FIELDS(event, id, customer, zone, url, cents);
 
 struct customer {
     char url[512];
@@ -20,11 +18,7 @@ struct customer {
     int64_t pending; /* the amount of the last bill, until the customer's server confirms it */
     uint32_t bills;
 };
-static const mesh_field customer_fields[] = {MESH_FIELD(struct customer, url),
-                                             MESH_FIELD(struct customer, cents),
-                                             MESH_FIELD(struct customer, pending),
-                                             MESH_FIELD(struct customer, bills),
-                                             {0}};
+MESH_FIELDS(customer, url, cents, pending, bills);
 
 /* Writes the signature of ID.TIME.BODY to `out`, or if that is NULL, looks for it among the `given` ones. */
 static int hmac(mesh_process *self, const char *name, const mesh_bytes parts[3], mesh_bytes given, char *out)

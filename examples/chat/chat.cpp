@@ -1,7 +1,7 @@
 // Chat rooms for browsers (docs/live.md), with history, presence and members-only access. `make demo-chat` runs them.
 //
 // Everybody may join the lobby. Any other room belongs to the first user who joins it, and admits those whom its owner
-// has invited. The rooms are durable, so a client hears a line only after it is saved.
+// has invited. With a store, a client hears a line only after it is saved.
 // Payloads are JSON objects, which every client library supports. A single argument arrives as {"value": …}.
 #include <map>
 #include <set>

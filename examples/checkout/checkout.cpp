@@ -41,7 +41,7 @@ struct stock {
 };
 MESH_FIELDS(stock, available, price);
 MESH_METHODS(stock, supply, take, left);
-MESH_ACTOR(stock, "Stock", mesh::durable);
+MESH_ACTOR(stock, "Stock");
 
 enum class stage { open, reserving, paying, paid, sold_out, declined, unknown };
 MESH_VALUES(stage, open, reserving, paying, paid, sold_out, declined, unknown);
@@ -108,4 +108,4 @@ struct cart {
 };
 MESH_FIELDS(cart, items, now);
 MESH_METHODS(cart, add, buy, status, reserve, charged);
-MESH_ACTOR(cart, "Cart", mesh::durable);
+MESH_ACTOR(cart, "Cart");

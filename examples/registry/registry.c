@@ -1,4 +1,4 @@
-/* A device registry. Each device is a durable process, which raises an alarm when it has been silent for a minute.
+/* A device registry. Each device is a process, which raises an alarm when it has been silent for a minute.
  *
  *    export MESH_COOKIE=secret
  *    mesh run --name iot@127.0.0.1 --module ./registry.so --capability iot --store iot.db &
@@ -9,38 +9,35 @@
 enum { SILENCE_MS = 60000 };
 
 struct place {
-    char site[32];
+    const char *site;
     int floor;
 };
 MESH_FIELDS(place, site, floor);
 
 struct sensor {
-    char name[16];
+    const char *name;
     double value;
 };
 MESH_FIELDS(sensor, name, value);
+MESH_LIST(sensors, struct sensor);
 
 struct device {
-    char model[32];
+    const char *model;
     struct place place;
-    struct sensor sensors[8];
-    size_t sensor_count;
+    struct sensors sensors;
 };
-MESH_FIELDS(device, model, (struct place, place), (MESH_ARRAY, sensors, sensor_count, sensor_fields));
+MESH_FIELDS(device, model, (struct place, place), (struct sensors, sensors));
 
-MESH_METHODS(device, "Device",
-             (void, report, (mesh_process *, mesh_term)), /* reads its term itself, to choose the reply to a bad one */
-             (void, raise_alarm, (mesh_process *)),       /* for the reminder */
+MESH_METHODS(device, "Device", (void, report, (mesh_process *, struct device)), /* replaces the previous report */
+             (void, raise_alarm, (mesh_process *)),                             /* for the reminder */
              (struct device, show, (void), const));
 
-/* A tag or a reminder that fails makes the method fail, so it needs no check. */
-int device_report(struct device *d, mesh_process *self, mesh_term report)
+int device_report(struct device *d, mesh_process *self, struct device report)
 {
-    if (mesh_struct_read(report, mesh_struct(device_fields, d), NULL) != MESH_OK)
-        return mesh_refusef(0, ":invalid");
+    *d = report;
     mesh_tag(self, "status", mesh_str("online"));
-    mesh_remindf(self, "silence", mesh_now_ms() + SILENCE_MS, 0, mesh_message(device_raise_alarm)); /* replaces it */
-    return MESH_OK;
+    /* A reminder replaces the one of the same name. */
+    return mesh_remindf(self, "silence", mesh_now_ms() + SILENCE_MS, 0, mesh_message(device_raise_alarm));
 }
 
 int device_raise_alarm(struct device *d, mesh_process *self)
@@ -56,13 +53,7 @@ int device_show(const struct device *d, struct device *shown)
     return MESH_OK;
 }
 
-static int other_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    (void)self, (void)state, (void)message;
-    return mesh_replyf(from, "{:error, :invalid}");
-}
-
-MESH_ACTOR(device, .durable = true, .handle_call = other_call);
+MESH_ACTOR(device);
 
 MESH_LIST(ids, mesh_bytes);
 

@@ -46,8 +46,7 @@ int main(void)
     start(store);
     expect("Device", "d1", "{:report, %{model: \"T2\", place: %{floor: 2}, sensors: [%{value: 21}]}}", ":ok");
     expect("Device", "d2", "{:report, %{}}", ":ok");
-    expect("Device", "d1", "{:report, %{place: %{floor: :top}}}", "{:error, :invalid}");
-    expect("Device", "d1", ":what", "{:error, :invalid}");
+    CHECK(strstr(mesh_test_call(node, "iot", "Device", "d1", "{:report, %{model: 7}}"), ":bad_argument") != NULL);
     mesh_test_advance(SILENCE_MS - 1000);
     expect("Device", "d2", "{:report, %{}}", ":ok");
     expect("Fleet", "all", "{:offline, \"\"}", "{:ok, [], \"\"}");
