@@ -103,8 +103,7 @@ static inline int store_compare_rows(const void *one, const void *other)
 
 enum { STORE_DUE_AT_ONCE = 1 }; /* a due_ms that has passed on every clock */
 
-/* The due_ms in the state row of a process that is not durable, if its id has made a checkpoint. Otherwise that is 0.
- */
+/* The state row of a process that is not durable has this due_ms if its id has made a checkpoint, and otherwise 0. */
 enum { STORE_CHECKPOINT_NOTE = 2 };
 
 enum { STORE_SHARDS = 4096 };

@@ -14,8 +14,7 @@
 struct module;
 struct runtime;
 
-/* Whether a definition has no setting, and is durable on a node with a built-in store. Its field table must be valid.
- */
+/* Whether a valid definition has no setting, and is durable on a node with a built-in store. */
 bool module_defaults_to_durable(const mesh_module *definition);
 
 /* Whether a valid definition is durable on a node that has a built-in store, or on one that has none. */

@@ -125,8 +125,7 @@ struct state_ops {
     /* ---- Snapshots, for src/actor/state. All but `prepare_merge` run as user code, since a store may suspend ---- */
 
     /* Reads the snapshot and the time of its last change, and sets ACTOR_HAS_CHECKPOINT. MESH_ENOPROCESS: there is
-     * none.
-     */
+     * none. */
     int (*load)(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed);
     /* Called when the process has started from the loaded snapshot. */
     void (*on_restored)(struct runtime *rt, struct actor *a);

@@ -17,6 +17,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/typed/scratch.h"
+#include "actor/state/state.h"
 #include "base/util/clock.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
@@ -116,6 +117,23 @@ int mesh_stop(mesh_process *self, mesh_term reason)
     if (rc == MESH_OK)
         self->requests.stop = true;
     return rc;
+}
+
+int mesh_forget(mesh_process *self)
+{
+    if (check_is_foreign(self, __func__))
+        return MESH_ECONTEXT;
+    if (self == NULL || self->actor == NULL)
+        return MESH_EINVAL;
+    if (!state_may_delete(self->runtime, self->actor))
+        return scratch_note_effect(diagnosis_explain(__func__, MESH_EINVAL, "the node's store has no `forget`"));
+    if (self->callback == IN_HANDLER && (self->requests.notes & NOTED_FETCH) != 0 && actor_is_typed(self->actor))
+        return diagnosis_refuse_unsent_fetch(__func__);
+    if (callback_may(self, OPERATION_REQUEST))
+        self->requests.forget = self->requests.stop = true;
+    else
+        (void)diagnosis_result(__func__, MESH_ECONTEXT);
+    return MESH_OK;
 }
 
 /* A handler that does not return the error crashes too. A typed method's scratch keeps it from replying, and the

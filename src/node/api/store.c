@@ -1,17 +1,11 @@
-/* The functions of mesh/store.h, which open, copy, rescue and close the built-in SQLite and PostgreSQL stores, and
- * mesh_forget. They validate their arguments and forward to src/store. */
+/* The functions of mesh/store.h, which open, copy, rescue and close the built-in SQLite and PostgreSQL stores. They
+ * validate their arguments and forward to src/store. */
 #include <mesh/admin.h>
-#include <mesh/process.h>
 #include <mesh/store.h>
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/runtime/actor_module.h"
-#include "actor/runtime/hazards/diagnosis.h"
-#include "actor/runtime/process/callback.h"
-#include "actor/runtime/scheduler/coroutine.h"
-#include "actor/runtime/typed/scratch.h"
 #include "actor/state/state.h"
 #include "actor/state/stored/store_adapter.h"
 #include "base/util/alloc.h"
@@ -23,23 +17,6 @@
 #include "store/store.h"
 
 enum { API_STORE_CLOSE_MS = 5000 };
-
-int mesh_forget(mesh_process *self)
-{
-    if (check_is_foreign(self, __func__))
-        return MESH_ECONTEXT;
-    if (self == NULL || self->actor == NULL)
-        return MESH_EINVAL;
-    if (!state_may_delete(self->runtime, self->actor))
-        return scratch_note_effect(diagnosis_explain(__func__, MESH_EINVAL, "the node's store has no `forget`"));
-    if (self->callback == IN_HANDLER && (self->requests.notes & NOTED_FETCH) != 0 && actor_is_typed(self->actor))
-        return diagnosis_refuse_unsent_fetch(__func__);
-    if (callback_may(self, OPERATION_REQUEST))
-        self->requests.forget = self->requests.stop = true;
-    else
-        (void)diagnosis_result(__func__, MESH_ECONTEXT);
-    return MESH_OK;
-}
 
 int mesh_store_stats_read(mesh_node *node, mesh_store_stats *stats)
 {
