@@ -47,7 +47,8 @@ typedef struct mesh_from {
  * client: see docs/reference/sockets.md.
  *
  * A process that is about to end, as in a move or a stop, survives any error that does not blame the program. It keeps
- * its state, with a half-made change, unless it is durable or has called mesh_crash: see docs/lifecycle.md.
+ * its state, with a half-made change, unless it is durable or has called mesh_crash: see
+ * docs/reference/plain-modules.md.
  *
  * In a typed actor, an error fails only its message: see docs/failures.md. */
 typedef struct mesh_module {
